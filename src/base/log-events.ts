@@ -135,6 +135,8 @@ export const logEvents = {
     'remote-log-recovered':
       'After an unclean election, the leader continued at the end of the bucket, or wrote a lost transaction marker again.',
     'remote-group-offsets-kept': 'The cluster has lost committed offsets. The bucket keeps them for `odradek restore --offsets-only`.',
+    'remote-store-taken-over': 'An operator made this cluster the owner of the remote store, in place of another history.',
+    'remote-history-discarded': 'An operator discarded the remote records of a displaced or lost history.',
     'remote-orphans-deleted': 'The objects of interrupted uploads or deletions were deleted.',
     'remote-storage-problem': 'A request to the store failed and is retried, or objects are missing, corrupt or from another cluster.',
     'remote-topic-deleted': 'The remote objects of a topic were deleted, because the topic was deleted or its tiering was turned off.',

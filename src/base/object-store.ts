@@ -86,3 +86,16 @@ export class StoreError extends Error {
     this.problem = problem
   }
 }
+
+/** Lists a prefix to its end. */
+export async function* pagesOf(
+  store: ObjectStore,
+  prefix: string,
+  { after }: { after?: string | undefined } = {},
+): AsyncGenerator<ObjectPage['objects']> {
+  do {
+    const page = await store.list(prefix, { after })
+    yield page.objects
+    after = page.next ?? undefined
+  } while (after !== undefined)
+}

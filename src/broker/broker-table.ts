@@ -34,6 +34,7 @@ import { shareAcknowledgeHandler } from './api/share/share-acknowledge.ts'
 import { shareFetchHandler } from './api/share/share-fetch.ts'
 import { shareStateHandlers } from './api/share/share-state-handlers.ts'
 import { alterReplicaLogDirsHandler } from './api/storage/alter-replica-log-dirs.ts'
+import { ErrorCode } from '../protocol/errors.ts'
 import { checkRemoteStorageHandler } from './api/storage/check-remote-storage.ts'
 import { withClientReport } from './api/storage/client-report.ts'
 import { describeLogDirsHandler } from './api/storage/describe-log-dirs.ts'
@@ -102,6 +103,12 @@ export function brokerTable(parts: BrokerParts, tiering: () => RemoteLogManager 
     inspectMirrorSource: (request) => parts.mirrors.inspect(request),
     appendRestored: (request) => parts.mirrors.appendRestored(request),
     checkRemoteStorage: checkRemoteStorageHandler(ports, identity.clusterId, view.config.remoteStorage),
+    resolveRemoteHistory: (request) =>
+      tiering()?.resolveHistory(request) ?? {
+        errorCode: ErrorCode.INVALID_REQUEST,
+        errorMessage: 'Tiered storage is not enabled on this broker.',
+        histories: [],
+      },
     writeTxnMarkers: (request) => parts.markerWriter.write(request),
   }
   const { memberConnections } = context.groups

@@ -2,10 +2,11 @@
 import { isTieredTopic, remoteFolderKey } from '../config/effective-topic-config.ts'
 import { parseStruct } from '../protocol/json-struct.ts'
 import { bool, int64, string, type StructOf, uuid } from '../protocol/schema.ts'
+import { ownershipKey } from './bucket-ownership.ts'
 import type { ClusterImage } from './image.ts'
 
-/** Controllers register this feature, and so do brokers that have a store. It is never finalized. */
-export const tieringFeature = { name: 'odradek.tiered.storage', minSupportedVersion: 0, maxSupportedVersion: 1 } as const
+/** Controllers register this feature, and so do brokers that have a store. It is never finalized. Version 2 adds claims. */
+export const tieringFeature = { name: 'odradek.tiered.storage', minSupportedVersion: 0, maxSupportedVersion: 2 } as const
 
 /** Followed by the folder's id, in the cluster defaults. */
 export const deletionKeyPrefix = 'odradek.remote.deletion.'
@@ -26,7 +27,14 @@ export type RemoteFolder = StructOf<typeof folderFields>
 export type RemoteDeletion = StructOf<typeof deletionFields>
 
 export function isTieringKey(name: string): boolean {
-  return name === remoteFolderKey || name.startsWith(deletionKeyPrefix)
+  return name === remoteFolderKey || name === ownershipKey || name.startsWith(deletionKeyPrefix)
+}
+
+/** Earlier releases neither number claims nor read stamped markers. */
+export function allNodesClaim({ brokers, controllers }: ClusterImage): boolean {
+  return [...brokers.all(), ...controllers.all()].every(({ features }) =>
+    features.some((it) => it.name === tieringFeature.name && it.maxSupportedVersion >= 2),
+  )
 }
 
 /** Null unless the topic is tiered. */

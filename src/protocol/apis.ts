@@ -73,6 +73,12 @@ import {
   updateMirrorTopicsRequest,
   updateMirrorTopicsResponse,
 } from './messages/mirrors.ts'
+import {
+  resolveRemoteHistoryRequest,
+  resolveRemoteHistoryResponse,
+  updateBucketOwnershipRequest,
+  updateBucketOwnershipResponse,
+} from './messages/bucket-ownership.ts'
 import { checkRemoteStorageRequest, checkRemoteStorageResponse } from './messages/check-remote-storage.ts'
 import { offsetCommitRequest, offsetCommitResponse } from './messages/offset-commit.ts'
 import { offsetDeleteRequest, offsetDeleteResponse } from './messages/offset-delete.ts'
@@ -414,6 +420,8 @@ export const apis = {
   checkRemoteStorage: api(checkRemoteStorageRequest, checkRemoteStorageResponse, 'broker', altersCluster),
   updateRemoteDeletion: api(updateRemoteDeletionRequest, updateRemoteDeletionResponse, 'controller', betweenNodes),
   recoverMetadata: api(recoverMetadataRequest, recoverMetadataResponse, 'forwarded', altersCluster),
+  updateBucketOwnership: api(updateBucketOwnershipRequest, updateBucketOwnershipResponse, 'controller', betweenNodes),
+  resolveRemoteHistory: api(resolveRemoteHistoryRequest, resolveRemoteHistoryResponse, 'broker', altersCluster),
 } as const
 
 /** False for Odradek's own APIs, whose keys are far above Kafka's. */

@@ -418,6 +418,7 @@ export type KafkaApiName =
   | 'AppendRestored'
   | 'CheckRemoteStorage'
   | 'RecoverMetadata'
+  | 'ResolveRemoteHistory'
 
 /** The errors of Kafka's protocol. */
 export type KafkaErrorName =

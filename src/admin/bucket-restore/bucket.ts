@@ -3,7 +3,10 @@ import { type ObjectPage, type ObjectStore, StoreError, type StoreProblem } from
 import type { Epoch, Uuid } from '../../base/units.ts'
 import { Slots } from '../../log/descriptors/slots.ts'
 import { chainOf, type History, needsEpochs } from '../../log/remote/chain.ts'
+import { listClaims, loadLineage } from '../../log/remote/claims.ts'
 import { decidingElection, type Election, electionsIn, hasWholeSegment, loadElection, newestFirst } from '../../log/remote/elections.ts'
+import { historyView } from '../../log/remote/history-view.ts'
+import { type Lineage, newestClaimFirst } from '../../log/remote/lineage.ts'
 import { completeSegments, keyBefore, parseObjectKey, partitionFolder, type RemoteSegment } from '../../log/remote/object-names.ts'
 import { loadManifest } from '../../log/remote/segment-objects.ts'
 import {
@@ -25,6 +28,8 @@ export interface BucketTopic {
   readonly name: string
   /** From the folder's name. */
   readonly id: Uuid
+  /** Differs between histories, so that an interrupted restore cannot continue with another one. */
+  readonly sourceId: Uuid
   readonly partitionCount: number
   /** Null if it is missing or corrupt. */
   readonly object: TopicObject | null
@@ -40,6 +45,9 @@ const partitionsMax = 100_000
 
 /** Reads the objects of a lost cluster, with retries. It never writes. */
 export class Bucket {
+  /** By cluster id: the histories that `topics` has not selected. */
+  readonly otherHistories = new Map<string, readonly string[]>()
+  private readonly lineages = new Map<string | undefined, Lineage>()
   private readonly store: ObjectStore
   private readonly client: Pick<AdminClient, 'sleep'>
   private readonly slots = new Slots(foldersAtOnce)
@@ -47,17 +55,23 @@ export class Bucket {
   private hasResponded: boolean
 
   constructor(store: ObjectStore, client: Pick<AdminClient, 'sleep'>, { hasResponded = false } = {}) {
-    this.store = store
+    this.store = historyView(store, (key) => this.lineages.get(key.split('/', 1)[0]))
     this.client = client
     this.hasResponded = hasResponded
   }
 
-  /** The topics that were not deleted, of one cluster or of all. */
-  async topics(clusterId: string | undefined): Promise<BucketTopic[]> {
+  /** The topics that were not deleted, of one cluster or of all. Without `history`, later calls see each cluster's latest owner. */
+  async topics(clusterId: string | undefined, history?: string): Promise<BucketTopic[]> {
     const found = (await this.entries('')).filter((it) => it.endsWith('/')).map((it) => it.slice(0, -1))
     if (clusterId !== undefined && !found.includes(clusterId))
       throw new AdminError('RESOURCE_NOT_FOUND', `The bucket has no cluster ${clusterId}. It has ${abbreviated(found) || 'none'}.`)
-    const clusters = clusterId === undefined ? found : [clusterId]
+    const candidates = clusterId === undefined ? found : [clusterId]
+    await Promise.all(candidates.map((it) => this.slots.run(() => this.selectHistory(it, history))))
+    const clusters = candidates.filter((it) => history === undefined || this.lineages.has(it))
+    if (history !== undefined && clusters.length === 0) {
+      const known = abbreviated([...this.otherHistories.values()].flat()) || 'none'
+      throw new AdminError('RESOURCE_NOT_FOUND', `The bucket has no history ${history}. It has ${known}.`)
+    }
     const folders = await Promise.all(clusters.map((it) => this.slots.run(() => this.entries(`${it}/`))))
     const topics = await Promise.all(folders.flat().map((it) => this.slots.run(() => this.topicIn(it))))
     return topics.filter((it) => it !== null)
@@ -99,6 +113,24 @@ export class Bucket {
     })
   }
 
+  private async selectHistory(clusterId: string, history: string | undefined): Promise<void> {
+    const claims = (await this.retrying((store) => listClaims(store, clusterId))).sort(newestClaimFirst)
+    const branch = history ?? claims[0]?.branch
+    this.otherHistories.set(
+      clusterId,
+      [...new Set(claims.map((it) => it.branch))].filter((it) => it !== branch),
+    )
+    const own = claims.filter((it) => it.branch === branch)
+    for (const claim of own) {
+      const lineage = await this.read((store) => loadLineage(store, clusterId, claim))
+      if (lineage === null) continue
+      // Only one history continues a branch, and it may still be running.
+      this.lineages.set(clusterId, { ...lineage, sequence: Infinity })
+      return
+    }
+    if (own.length > 0) throw new StoreError('corrupt', `No claim of history ${branch} in ${clusterId}/claims/ is readable.`)
+  }
+
   private async topicIn(folder: string): Promise<BucketTopic | null> {
     const [, clusterId = '', name = '', id] = /^([^/]+)\/([\w.-]+)-([\w-]{22})\/$/.exec(folder) ?? []
     if (id === undefined) return null
@@ -106,12 +138,16 @@ export class Bucket {
     if (entries.includes(deletionMarkerKey(folder))) return null
     const versions = entries.includes(topicVersionsFolder(folder)) ? await this.entries(topicVersionsFolder(folder)) : []
     const object = await newestTopicObject(await this.topicObject(topicObjectKey(folder)), versions, (key) => this.topicObject(key))
+    // Another history created the topic.
+    if (object === null && (await this.list(folder, false)).length === 0) return null
     // A new partition's first segment can precede the update of the topic object.
     const partitionCount = entries.reduce(
       (max, it) => Math.max(max, Number(/\/(\d{1,5})\/$/.exec(it)?.[1] ?? -1) + 1),
       object?.partitionCount ?? 0,
     )
-    return partitionCount === 0 ? null : { clusterId, folder, name: object?.name ?? name, id, partitionCount, object }
+    const { generation = 0, branch = '' } = this.lineages.get(clusterId) ?? {}
+    const sourceId = generation === 0 ? id : branch.slice(0, 11) + id.slice(11)
+    return partitionCount === 0 ? null : { clusterId, folder, name: object?.name ?? name, id, sourceId, partitionCount, object }
   }
 
   private async electionStarts(folder: string): Promise<History['epochs']> {

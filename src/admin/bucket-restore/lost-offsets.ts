@@ -8,6 +8,7 @@ import type { GroupOffset } from '../../network/client/copied-offsets.ts'
 import { latestTimestamp, listOffsets } from '../../network/client/offsets.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
+import { checkOwnsRemoteStore } from '../remote-history.ts'
 import { Bucket, type BucketTopic } from './bucket.ts'
 
 export interface LostOffsetsPlan {
@@ -49,6 +50,7 @@ export async function planLostOffsets(client: AdminClient, store: ObjectStore, {
 async function ownTopics(client: AdminClient, bucket: Bucket, names: readonly string[]): Promise<BucketTopic[]> {
   const { clusterId, topics } = await client.metadata(null)
   const ids = new Map(topics.map((it) => [it.name, it.topicId]))
+  await checkOwnsRemoteStore(client)
   const own = (await bucket.topics(clusterId ?? undefined)).filter((it) => it.object !== null && ids.get(it.name) === it.object.topicId)
   const unknown = names.find((name) => !own.some((it) => it.name === name))
   if (unknown !== undefined) throw new AdminError('UNKNOWN_TOPIC_OR_PARTITION', `The bucket has no topic ${unknown} of this cluster.`)

@@ -17,6 +17,8 @@ export interface PlanOptions extends Selection {
   readonly replicationFactor?: number | undefined
   /** Selects each partition's history before its first loss of records in this leader epoch or a later one. */
   readonly lostHistory?: Epoch | undefined
+  /** Selects a history that a take-over has displaced. */
+  readonly history?: string | undefined
   /** These override the stored settings. */
   readonly configs?: RestoredTopic['configs']
 }
@@ -60,11 +62,13 @@ export function isPending({ state }: PlannedTopic): boolean {
 export async function planRestore(client: AdminClient, store: ObjectStore, options: PlanOptions = {}): Promise<RestorePlan> {
   const cluster = await readCluster(client)
   const bucket = new Bucket(store, client)
-  const { clusterId, topics } = selectTopics(await bucket.topics(options.clusterId), cluster, options)
+  const { clusterId, topics } = selectTopics(await bucket.topics(options.clusterId, options.history), cluster, options)
   const planned = topics.map(async ({ topic, otherIds }) => {
     const plan = planTopic(topic, await bucket.histories(topic, options.lostHistory), cluster, options)
     const warnings = [...warningsOf(plan, topic, cluster), ...lostHistoryWarnings(plan.partitions, options)]
     if (otherIds.length > 0) warnings.push(`Selected id ${topic.id}. Other topics of this name, for --id: ${otherIds.join(', ')}.`)
+    const others = bucket.otherHistories.get(clusterId) ?? []
+    if (others.length > 0) warnings.push(`The bucket has other histories of this cluster, for --history: ${others.join(', ')}.`)
     const { groupOffsets } = options.lostHistory === undefined ? await bucket.offsets(topic) : plan
     return { ...plan, groupOffsets, warnings }
   })
@@ -100,7 +104,7 @@ function planTopic(
     name: topic.name,
     state: stateOf(topic, cluster),
     sourceClusterId: topic.clusterId,
-    sourceTopicId: topic.id,
+    sourceTopicId: topic.sourceId,
     partitionCount: partitions.length,
     replicationFactor: options.replicationFactor ?? Math.min(replicationFactor, cluster.brokerCount),
     configs: [...new Map([...kept, ...(options.configs ?? [])].map(({ name, value }) => [name, { name, value }])).values()],
@@ -110,9 +114,9 @@ function planTopic(
   }
 }
 
-function stateOf({ name, id }: BucketTopic, { restores, topicIds }: NewCluster): PlannedTopic['state'] {
+function stateOf({ name, sourceId }: BucketTopic, { restores, topicIds }: NewCluster): PlannedTopic['state'] {
   const earlier = restores.get(name)
-  if (earlier?.sourceTopicId === id) return isRestoring(earlier) ? 'interrupted' : 'restored'
+  if (earlier?.sourceTopicId === sourceId) return isRestoring(earlier) ? 'interrupted' : 'restored'
   return topicIds.has(name) ? 'exists' : 'new'
 }
 

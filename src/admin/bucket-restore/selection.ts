@@ -32,7 +32,7 @@ export function selectTopics(all: readonly BucketTopic[], destination: Destinati
   if (id !== undefined && names.length !== 1) throw new AdminError('INVALID_ARGUMENT', '--id needs the name of one topic.')
   const topics = [...new Set(names.length > 0 ? names : byName.keys())].sort().map((name) => {
     const same = (byName.get(name) ?? []).toSorted((a, b) => writtenAt(b) - writtenAt(a))
-    const begun = same.find((it) => it.id === destination.restores.get(name)?.sourceTopicId)
+    const begun = same.find((it) => it.sourceId === destination.restores.get(name)?.sourceTopicId)
     const topic = id === undefined ? (begun ?? same[0]) : same.find((it) => it.id === id)
     if (topic === undefined) throw notFound(`topic ${name}${id === undefined ? '' : ` with the id ${id}`}`)
     return { topic, otherIds: same.filter((it) => it !== topic).map((it) => it.id) }

@@ -144,23 +144,6 @@ test('a replica that sees only the new folder, as in a metadata snapshot, drops 
   assert.deepEqual([logOf(world, 't').logStartOffset, await firstValue(world, 't')], [1, 'b'])
 })
 
-test('the objects of a deleted topic stay while a cluster with the same id writes to its folder', async () => {
-  const { world, id, folder, untilDeleted } = await start()
-  const { clock } = world.node(1)
-  await world.run(deleteTopic(world.admin(), { name: 't', id }))
-  await world.clock.advance(1000)
-  clock.wallShiftMs += 3_600_000
-  world.bucket.objects.set(`${folder}0/original`, { bytes: Buffer.from('x'), modifiedAt: clock.wall() })
-  await world.clock.advance(1000)
-  assert.deepEqual(
-    world.bucket.keys(folder).filter((it) => !it.includes('/topic-versions/')),
-    [`${folder}0/original`, topicObjectKey(folder)],
-  )
-  assert.equal(world.lines.filter((it) => it.includes('Keeping the remote objects')).length, 1)
-  clock.wallShiftMs += 7 * 24 * 3_600_000
-  await untilDeleted(1000)
-})
-
 test('the objects of a deleted topic stay while a conflict marker exists', async () => {
   const { world, id, folder, store, untilDeleted } = await start()
   const marker = `${folder}0/conflict`

@@ -5,6 +5,7 @@ import type { Slots } from '../../log/descriptors/slots.ts'
 import type { BrokerContext } from '../context/broker-context.ts'
 import type { HostedPartition, OnDiskError } from '../replicas/hosted-partition.ts'
 import type { HostedPartitions } from '../replicas/hosted-partitions.ts'
+import type { BucketOwner } from './ownership/bucket-owner.ts'
 import type { PartitionListing } from './partition-listing.ts'
 import type { RemoteDamage } from './remote-damage.ts'
 import type { UploadThrottle } from './upload-throttle.ts'
@@ -30,9 +31,11 @@ export class TieringCounters {
 /** The state that the tiered partitions of one broker share. */
 export interface TieringContext {
   readonly ports: BrokerContext['ports']
+  /** Has only this cluster's history. */
   readonly store: ObjectStore
   readonly replicas: Pick<HostedPartitions, 'image' | 'resumeLeader'>
   readonly timing: TieringTiming
+  readonly owner: BucketOwner
   readonly counters: TieringCounters
   readonly uploads: UploadThrottle
   /** Limits the partitions that list or delete at once. */
@@ -59,6 +62,6 @@ export interface TieredReplica {
   readonly mayRepair: boolean
   /** The replica is online, and still tiered into this folder. */
   readonly isActive: boolean
-  /** The replica leads with a valid lease, and has listed the whole folder in this leader epoch. */
+  /** The replica leads with a valid lease, has listed the whole folder in this leader epoch, and may write to it. */
   readonly isReadyLeader: boolean
 }

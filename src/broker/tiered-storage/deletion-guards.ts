@@ -1,4 +1,4 @@
-// Markers in the bucket that stop deletions until an operator acts. They outlast restarts and elections, and a copy of the cluster obeys them.
+// Markers in the bucket that stop deletions until an operator acts. They outlast restarts and elections.
 import { conflictKey, isKept, lostHistoryKey } from '../../log/remote/object-names.ts'
 import { isFetching } from '../../metadata/mirrors.ts'
 import type { TieredReplica } from './context.ts'
@@ -6,7 +6,7 @@ import { divergingEpoch } from './tiering-rules.ts'
 
 /** Marks the earlier history if it has uploaded records that the leader lacks. The bucket may have their only copy. */
 export async function markLostHistory({ hosted, listing, context, isActive }: TieredReplica): Promise<void> {
-  if (!isActive || !hosted.isLeader || isFetching(hosted.mirror)) return
+  if (!isActive || !hosted.isLeader || !context.owner.mayWrite || isFetching(hosted.mirror)) return
   const { segments, logStarts, lostHistories } = listing.contents
   // The log start moves the first entry of the log's epochs, but not the replica's own epoch start.
   const epochs = [...hosted.log.epochs, { epoch: hosted.replica.leaderEpoch, startOffset: hosted.replica.epochStartOffset }]
@@ -30,13 +30,13 @@ export function lostHistoryProblem({ listing, hosted }: TieredReplica): string |
   if (lost === undefined) return null
   return (
     `The bucket has records that the partition lost. Run "odradek restore ${hosted.topic} --lost-history ${lost.beforeEpoch}" against ` +
-    `another cluster. To let them expire, add ".released" to the name of ${lostHistoryKey(listing.folder, lost)}`
+    `another cluster. To let them expire, run "odradek tiering discard ${hosted.topic}"`
   )
 }
 
-/** Records that a copy of this cluster writes to the folder. */
+/** Records a segment that differs from the local log, as from a copy of this cluster that runs a release without claims. */
 export async function markConflict({ listing, context }: TieredReplica): Promise<void> {
-  if (listing.contents.hasConflictMarker) return
+  if (!listing.hasConflict || listing.contents.hasConflictMarker) return
   await context.maintenance.run(() => context.store.put(conflictKey(listing.folder), Buffer.alloc(0)))
   listing.update({ hasConflictMarker: true })
 }

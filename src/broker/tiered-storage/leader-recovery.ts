@@ -26,8 +26,8 @@ export async function recoverLeader(tiered: TieredReplica): Promise<void> {
     () => listing.refresh(),
     () => continueFromBucket(tiered, isWanted),
     () => completeTransactions(tiered, isWanted),
-    // A leader that drops nothing stores its election in the background.
-    async () => (dropsUploadedRecords(tiered) ? recordElection(tiered, leaderEpoch) : undefined),
+    // A leader that drops nothing, or may not write yet, stores its election in the background.
+    async () => (context.owner.mayWrite && dropsUploadedRecords(tiered) ? recordElection(tiered, leaderEpoch) : undefined),
   ]
   for (const step of steps) if (isWanted()) await context.maintenance.run(async () => (isWanted() ? step() : undefined))
   // Uploaded records were committed, even if the ISR is now too small to advance the high watermark.

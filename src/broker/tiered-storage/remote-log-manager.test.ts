@@ -5,6 +5,7 @@ import { Readable } from 'node:stream'
 import { test } from 'node:test'
 import { planRestore } from '../../admin/bucket-restore/plan.ts'
 import { runRestore } from '../../admin/bucket-restore/restore.ts'
+import { discardRemoteHistories } from '../../admin/remote-history.ts'
 import { MetricWriter } from '../../base/metrics/writer.ts'
 import { logStartKey, segmentKeys } from '../../log/remote/object-names.ts'
 import { uploadSegment } from '../../log/remote/segment-objects.ts'
@@ -99,10 +100,13 @@ test('TS-2: a failing store keeps the local segments and shows as lag; afterward
   bucket.fault = () => null
   await until(() => localStarts() === '3,3,3')
   assert.deepEqual([status().problem, status().uploadLagMs, status().remoteBytes], ['', 0, 3 * batchBytes])
-  const requests = { ...bucket.requests }
+  const requested: string[] = []
+  bucket.fault = ({ key, operation }) => {
+    if (!key.includes('/claims/')) requested.push(operation)
+    return null
+  }
   await world.clock.advance(4_000)
-  assert.deepEqual({ ...bucket.requests, list: 0 }, { ...requests, list: 0 })
-  assert.ok(bucket.requests.list - requests.list <= 6, 'idle replicas list once in 20 task intervals')
+  assert.ok(requested.length <= 6 && requested.every((it) => it === 'list'), 'idle replicas list once in 20 task intervals')
   assert.equal(textsOf((await read(0)).records)[0], '0')
 })
 
@@ -132,7 +136,7 @@ test('TS-3: the log start is in the bucket before a segment is deleted, and surv
   bucket.fault = ({ key }) => (key.includes('log-start') ? { problem: 'unavailable' } : null)
   await deleteRecords(1)
   await until(() => status().problem !== '')
-  assert.equal(bucket.requests.delete, 0)
+  assert.equal(keys(/\.(log|indexes|manifest)$/).length, 9)
   bucket.fault = () => null
   await until(() => keys(/\.log$/).length === 2)
   await configure('retention.bytes', `${batchBytes}`)
@@ -353,9 +357,7 @@ test('the history of a partition that lost every disk outlasts retention and a r
   assert.deepEqual((await other.run(runRestore(client, store, plan), 120_000)).failed, [])
   assert.deepEqual(other.bytesOf(1, 't', 0, 3), oldBytes)
 
-  const [marker = ''] = keys(/lost-history/)
-  bucket.objects.delete(marker)
-  bucket.objects.set(`${marker}.released`, { bytes: Buffer.alloc(0), modifiedAt: 0 })
+  assert.deepEqual(await world.run(discardRemoteHistories(world.admin(), { topic: 't' })), [`t-0 before leader epoch ${lostHistory}`])
   await until(() => status().problem === '' && !oldKeys.some((key) => bucket.objects.has(key)))
 })
 
@@ -417,24 +419,15 @@ test("a clone's segment and log start pause all deletions, also after a restart,
   await world.run(bucket.open().put(logStartKey(listing.folder, 1, 1), Buffer.alloc(0)))
   await world.run(listing.refresh())
   await addSegments(1)
-  await until(() => keys(/conflict$/).length === 1)
+  await until(() => keys(/conflict/).length === 1)
   await world.stop(1)
   await world.startAll()
   await world.clock.advance(1_000)
   assert.match(status().problem, /^Another cluster with the same cluster id/)
-  assert.deepEqual([status().logStartOffset, status().localLogStartOffset, bucket.requests.delete], [0, 0, 0])
-  for (const key of keys(/\.clone\.|log-start|conflict$/)) bucket.objects.delete(key)
+  assert.deepEqual([status().logStartOffset, status().localLogStartOffset, keys(/\.clone\./).length], [0, 0, 3])
+  for (const key of keys(/\.clone\.|log-start|conflict/)) bucket.objects.delete(key)
   await until(() => status().localLogStartOffset === 1 && status().problem === '')
   assert.deepEqual(textsOf((await read(0)).records), ['0'])
-})
-
-test('a later leader epoch in the bucket is marked as a conflict only if this leader stays', async () => {
-  const { world, bucket, tiered, keys } = await setUp({}, { broker: { 'remote.log.manager.task.interval.ms': '10000' } })
-  await world.run(bucket.open().put(logStartKey(tiered().listing.folder, 9, 1), Buffer.alloc(0)))
-  await world.clock.advance(60_000)
-  assert.deepEqual(keys(/conflict$/), [])
-  await world.clock.advance(280_000)
-  assert.equal(keys(/conflict$/).length, 1)
 })
 
 test('an idle partition meets the upload delay, and remote.log.copy.disable stops uploads but not retention', async () => {

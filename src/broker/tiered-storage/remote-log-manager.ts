@@ -18,6 +18,9 @@ import type { LeaderLog } from '../replicas/fetchers/leader-offsets.ts'
 import type { ReplicaManager } from '../replicas/replica-manager.ts'
 import { collectTiering } from './collect-tiering.ts'
 import { defaultTiming, type TieringContext, TieringCounters, type TieringTiming } from './context.ts'
+import { BucketOwner } from './ownership/bucket-owner.ts'
+import { ownedStore } from './ownership/owned-store.ts'
+import { resolveHistory, type ResolveRequest, type ResolveResponse } from './ownership/resolve-history.ts'
 import { lookUpPrefix } from './prefix-lookup.ts'
 import { TieredPartition } from './tiered-partition.ts'
 import { TopicTasks } from './topics/topic-tasks.ts'
@@ -43,6 +46,7 @@ export interface TieringDeps {
 export class RemoteLogManager {
   readonly store: ObjectStore
   readonly reader: RemoteReader
+  private readonly wholeStore: ObjectStore
   private readonly broker: Context
   private readonly deps: TieringDeps
   private readonly context: TieringContext
@@ -52,16 +56,21 @@ export class RemoteLogManager {
   private readonly task: RepeatingTask
   private topicTasks: TopicTasks | null = null
 
-  constructor(broker: Context, store: ObjectStore, deps: TieringDeps) {
+  constructor(broker: Context, wholeStore: ObjectStore, deps: TieringDeps) {
+    const owner = new BucketOwner(broker, wholeStore, deps.metadata.channel)
+    const store = ownedStore(wholeStore, owner)
+    owner.onChange = () => this.relist()
     const { ports, view } = broker
     const settings: TieringContext['settings'] = () => view.config.tieredStorage
     this.broker = broker
+    this.wholeStore = wholeStore
     this.store = store
     this.deps = deps
     const dataCacheBytes = view.config.memory.remoteCacheBytes
     this.reader = new RemoteReader({ store, clock: ports.clock, settings, dataCacheBytes, indexesCacheBytes: dataCacheBytes / 2 })
     this.context = {
       ports,
+      owner,
       store,
       settings,
       replicas: deps.replicas.hosted,
@@ -83,13 +92,15 @@ export class RemoteLogManager {
   /** Needs the topic configurations. It does not wait for the store, so the length of the history does not affect start-up. */
   start(): void {
     if (this.task.isStopped) return
-    this.topicTasks = new TopicTasks(this.broker, this.store, this.deps.metadata.channel)
+    this.context.owner.start()
+    this.topicTasks = new TopicTasks(this.broker, this.store, this.context.owner, this.deps.metadata.channel)
     this.deps.replicas.deletedLogs.onPurged = (topicId) => this.topicTasks?.purge(topicId)
     this.task.wake()
   }
 
   stop(): void {
     this.task.stop()
+    this.context.owner.stop()
     this.topicTasks?.stop()
     for (const partition of this.partitions.values()) this.remove(partition)
     this.store.close()
@@ -112,6 +123,15 @@ export class RemoteLogManager {
     collectTiering(writer, [...this.partitions.values()], this.context.counters, this.reader)
   }
 
+  resolveHistory(request: ResolveRequest): Promise<ResolveResponse> {
+    return resolveHistory({ broker: this.broker, store: this.wholeStore, owner: this.context.owner }, request)
+  }
+
+  private relist(): void {
+    for (const partition of this.partitions.values()) partition.relist()
+    this.topicTasks?.reload()
+  }
+
   private async findPrefix(hosted: HostedPartition, leader: LeaderLog): Promise<LogPrefix | string> {
     const partition = this.partitionOf(hosted)
     if (partition === undefined) return 'the topic is not tiered'
@@ -130,6 +150,7 @@ export class RemoteLogManager {
   }
 
   private reconcile(): Millis {
+    this.context.owner.observe()
     for (const partition of this.partitions.values()) if (!partition.isActive) this.remove(partition)
     for (const hosted of this.deps.replicas.hosted.all()) {
       const partition = this.partitionOf(hosted)

@@ -84,10 +84,12 @@ export async function deleteExpiredSegments(tiered: TieredReplica): Promise<void
   const { logStartOffset } = hosted.log
   const { leaderEpoch } = hosted.replica
   const findExpired = () =>
-    listing.contents.segments.filter((it) => it.endOffset <= logStartOffset && !isKept(it, listing.contents.lostHistories))
+    listing.contents.segments.filter(
+      (it) => it.endOffset <= logStartOffset && !isKept(it, listing.contents.lostHistories) && !context.owner.isShared(dataKey(it)),
+    )
   if (!hosted.isLeader) return listing.forget(findExpired())
   if (mayDelete(tiered) && findExpired().length > 0) {
-    // The end of the folder has the markers, and the latest uploads of a copy of this cluster.
+    // The end of the folder has the markers, and the latest uploads of another leader.
     await context.maintenance.run(() => listing.refresh(listing.contents.segments.at(-1)?.startOffset))
     await markLostHistory(tiered)
     if (hosted.replica.leaderEpoch !== leaderEpoch) return
@@ -127,7 +129,9 @@ export async function deleteOrphans(tiered: TieredReplica, listedAt: Timestamp):
   const { hosted, listing, context } = tiered
   // While offsets are missing, an orphan may be their last copy.
   if (!mayDelete(tiered) || missingRange(tiered) !== null) return
-  const keys = listing.contents.orphans.filter((it) => listedAt - it.modifiedAt > context.timing.orphanGraceMs).map((it) => it.key)
+  const keys = listing.contents.orphans
+    .filter((it) => listedAt - it.modifiedAt > context.timing.orphanGraceMs && !context.owner.isShared(it.key))
+    .map((it) => it.key)
   if (keys.length === 0) return
   await deleteObjects(tiered, keys)
   context.ports.log.write('info', 'remote-orphans-deleted', `${hosted.name}: deleted ${keys.length} objects of incomplete remote segments`)

@@ -9,6 +9,7 @@ import { type Chunk, ChunkBuilder, encodeIndexes, SegmentIndexes } from '../../l
 import { type SegmentSource, uploadSegment } from '../../log/remote/segment-objects.ts'
 import type { SegmentExport } from '../../log/segment-export.ts'
 import type { TieredReplica } from './context.ts'
+import { UploadIds } from './ownership/upload-ids.ts'
 import { isDamage } from './partition-listing.ts'
 import { dueUploads, type Extent } from './tiering-rules.ts'
 
@@ -29,6 +30,7 @@ interface PendingUpload {
 /** Copies closed segments to the store, oldest first. A follower uploads only to replace damaged segments. */
 export class SegmentUploader {
   private readonly tiered: TieredReplica
+  private readonly ids: UploadIds
   /** When each pending upload was first seen to be due, by base offset. */
   private dueSince = new Map<Offset, Millis>()
   /** The start of an upload that no listing has followed. It may have succeeded although it failed. */
@@ -37,6 +39,7 @@ export class SegmentUploader {
 
   constructor(tiered: TieredReplica) {
     this.tiered = tiered
+    this.ids = new UploadIds(tiered)
   }
 
   lag(): { readonly uploadLagBytes: number; readonly uploadLagSegments: number; readonly uploadLagMs: Millis } {
@@ -63,9 +66,15 @@ export class SegmentUploader {
     const { uploads, counters } = this.tiered.context
     const isStillNext = (): boolean => {
       const next = this.next()
-      return next?.baseOffset === segment.baseOffset && next.endOffset === segment.endOffset && next.sizeBytes === segment.sizeBytes
+      return (
+        this.ids.covers(segment.endOffset) &&
+        next?.baseOffset === segment.baseOffset &&
+        next.endOffset === segment.endOffset &&
+        next.sizeBytes === segment.sizeBytes
+      )
     }
     try {
+      await this.ids.prepare(segment.endOffset)
       await uploads.run(segment.sizeBytes, isStillNext, () => this.upload(segment))
     } catch (error) {
       if (error instanceof StoreError) counters.copyErrors += 1
@@ -138,7 +147,7 @@ export class SegmentUploader {
 
   private async describe({ baseOffset, endOffset, sizeBytes }: Extent, source: SegmentExport): Promise<PendingUpload['description']> {
     const { hosted, listing, damage, context } = this.tiered
-    const { clock, entropy } = context.ports
+    const { clock } = context.ports
     const { pending } = this
     const uploaderEpoch = hosted.replica.leaderEpoch
     const subject = [uploaderEpoch, baseOffset, endOffset, sizeBytes].join()
@@ -146,7 +155,7 @@ export class SegmentUploader {
     if (pending?.subject === subject && clock.mono() < pending.expiresAt && !isCorrupt) return pending.description
     const description = {
       folder: listing.folder,
-      id: entropy.uuid(),
+      id: this.ids.next(),
       uploaderEpoch,
       startOffset: baseOffset,
       endOffset,

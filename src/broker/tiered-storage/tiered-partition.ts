@@ -26,8 +26,6 @@ import { SegmentUploader } from './segment-uploader.ts'
 const relistMsMin: Millis = 5_000
 /** A failed read is part of the status for this time. */
 const readProblemMs: Millis = 60_000
-/** A leader that is merely stale learns of its successor, or loses its lease, within this time. */
-const staleLeaderMsMax: Millis = 300_000
 const intervalMsMin: Millis = 100
 
 type Job =
@@ -61,7 +59,7 @@ export class TieredPartition implements TieredReplica {
   private readonly failures = new Map<Job, { readonly problem: string; readonly retries: number; readonly retryAt: Millis }>()
   private readFailure = { problem: '', until: -Infinity }
   private lastListing: { readonly leaderEpoch: Epoch; readonly at: Millis } = { leaderEpoch: NO_EPOCH, at: -Infinity }
-  private laterLeaderSince: Millis = Infinity
+  private relistings = 0
   private isListingRequested = true
   private seen: { readonly leaderEpoch: Epoch; readonly config: LogConfig; readonly activeBaseOffset: Offset } | null = null
 
@@ -85,12 +83,18 @@ export class TieredPartition implements TieredReplica {
 
   get isReadyLeader(): boolean {
     const { isLeader, replica } = this.hosted
-    return isLeader && this.lastListing.leaderEpoch === replica.leaderEpoch && this.context.hasLease() && this.isActive
+    return (
+      isLeader &&
+      this.lastListing.leaderEpoch === replica.leaderEpoch &&
+      this.context.hasLease() &&
+      this.context.owner.mayWrite &&
+      this.isActive
+    )
   }
 
   get mayRepair(): boolean {
     const isReadyFollower = this.hosted.replica.isInSyncFollower && this.listing.isComplete && this.context.hasLease() && this.isActive
-    return (this.isReadyLeader || isReadyFollower) && !this.listing.hasConflict
+    return (this.isReadyLeader || isReadyFollower) && this.context.owner.mayWrite && !this.listing.hasConflict
   }
 
   /** Runs the jobs early after an election, a configuration change or a roll, and while the disk is full. */
@@ -107,6 +111,15 @@ export class TieredPartition implements TieredReplica {
     this.maintenanceTask.wake()
     this.uploadTask.wake()
     this.scrubTask.wake()
+  }
+
+  /** The visible objects, or the right to change them, have changed. */
+  relist(): void {
+    this.lastListing = { leaderEpoch: NO_EPOCH, at: -Infinity }
+    this.relistings += 1
+    this.isListingRequested = true
+    this.failures.clear()
+    this.wake()
   }
 
   stop(): void {
@@ -145,7 +158,13 @@ export class TieredPartition implements TieredReplica {
     const { chain, isComplete } = this.listing
     const [failure] = this.failures.values()
     const readProblem = this.now < this.readFailure.until ? this.readFailure.problem : null
-    const unsafeProblem = recoveryProblem(this, this.failures.get('Recovery')?.problem) ?? this.folderProblem() ?? this.damage.problem()
+    const { owner } = this.context
+    const unsafeProblem =
+      recoveryProblem(this, this.failures.get('Recovery')?.problem) ??
+      owner.conflictProblem() ??
+      this.folderProblem() ??
+      this.damage.problem() ??
+      owner.keptProblem()
     return {
       isLeader,
       isListed: isComplete,
@@ -181,7 +200,7 @@ export class TieredPartition implements TieredReplica {
   private async upload(): Promise<Millis> {
     await this.attempt('Rolling', () => {
       // During an outage of the store, further rolls would only multiply the segments.
-      if (this.failures.has('Upload') && !this.hosted.directory.isFull) return
+      if ((this.failures.has('Upload') || this.context.owner.conflictProblem() !== null) && !this.hosted.directory.isFull) return
       this.roller.maybeRoll()
     })
     await this.attempt('Upload', async () => {
@@ -207,11 +226,12 @@ export class TieredPartition implements TieredReplica {
       if (this.isReadyLeader && lostHistoryProblem(this) !== null) await this.context.maintenance.run(() => this.listing.refreshMarkers())
     })
     await this.attempt('Retention', () => raiseLogStart(this))
-    if (this.listing.isComplete) {
+    // The owner may delete the remote segments that this cluster shares with it.
+    if (this.listing.isComplete && this.context.owner.mayWrite) {
       await this.attempt('Local retention', async () => {
         if (await deleteLocalSegments(this)) this.maintenanceTask.wake()
       })
-      await this.attempt('Conflict check', () => this.checkForConflict())
+      await this.attempt('Conflict check', () => markConflict(this))
       await this.attempt('Remote deletion', () => deleteExpiredSegments(this))
     }
     const problem = this.folderProblem()
@@ -222,7 +242,7 @@ export class TieredPartition implements TieredReplica {
   }
 
   private async maybeListAll(): Promise<void> {
-    const { context, hosted, lastListing } = this
+    const { context, hosted, lastListing, relistings } = this
     const leaderEpoch = hosted.isLeader ? hosted.replica.leaderEpoch : NO_EPOCH
     const ageMs = this.now - lastListing.at
     const isDue = hosted.isLeader && (lastListing.leaderEpoch !== leaderEpoch || ageMs >= context.timing.fullListingIntervalMs)
@@ -230,17 +250,13 @@ export class TieredPartition implements TieredReplica {
     const startedAt = context.ports.clock.wall()
     await context.maintenance.run(() => this.listing.refresh())
     await markLostHistory(this)
+    if (relistings !== this.relistings) return
     this.lastListing = { leaderEpoch, at: this.now }
     this.isListingRequested = false
     this.uploadTask.wake()
     await this.attempt('Orphan deletion', () => deleteOrphans(this, startedAt))
     // The next full listing finds the same orphans.
     this.failures.delete('Orphan deletion')
-  }
-
-  private async checkForConflict(): Promise<void> {
-    this.laterLeaderSince = this.isReadyLeader && hasLaterLeader(this) ? Math.min(this.laterLeaderSince, this.now) : Infinity
-    if (this.listing.hasConflict || this.now - this.laterLeaderSince >= staleLeaderMsMax) await markConflict(this)
   }
 
   /** The time until the next run, or the next retry. */

@@ -12,6 +12,7 @@ import { addGroupCommands } from './group.ts'
 import { addRecordCommands } from './records.ts'
 import { addRestoreCommand } from './restore.ts'
 import { addSetAsideCommands } from './set-aside.ts'
+import { addTieringCommands } from './tiering.ts'
 import type { Terminal } from './terminal.ts'
 import { addTopicCommands } from './topic.ts'
 import { addUserCommands } from './user.ts'
@@ -40,6 +41,7 @@ export function addClusterCommands(program: Command, terminal: Terminal): void {
   addMirrorCommands(program, run)
   addRestoreCommand(program, run)
   addSetAsideCommands(program, run)
+  addTieringCommands(program, run)
   addDoctorCommand(program, run)
   addCompletionCommands(program, terminal)
 }

@@ -17,6 +17,7 @@ export function addRestoreCommand(program: Command, run: Run): void {
       integerParser(...ranges.replicationFactor),
     )
     .addOption(listOption('-c, --config <name=value>', 'override a topic property (repeatable)'))
+    .option('--history <id>', 'restore the history that "tiering take-over" displaced, instead of the latest owner\'s')
     .option(
       '--lost-history <epoch>',
       'restore the history that partitions lost in or after this leader epoch',

@@ -71,6 +71,8 @@ export function failedReply(command: ApiCommand, error: ErrorName, message: stri
     case 'controllerRegistration':
     case 'updateRemoteDeletion':
       return { api: command.api, response: outcome }
+    case 'updateBucketOwnership':
+      return { api: command.api, response: { ...outcome, ownership: '' } }
     case 'assignReplicasToDirs':
       return { api: command.api, response: { ...code, directories: [] } }
     case 'allocateProducerIds':

@@ -9,6 +9,7 @@
 import { type Int64, toInt64 } from '../../base/int64.ts'
 import type { Epoch, Offset, Uuid } from '../../base/units.ts'
 import type { EpochStart } from '../leader-epoch-cache.ts'
+import { withoutStamp } from './claims.ts'
 
 /** One attempt to upload a segment. */
 export interface Upload {
@@ -106,8 +107,8 @@ const manifestSuffix = /^(\d{1,16})\.(-1|\d{1,10})\.(\d{1,15})\.(\d{1,15})\.(-1|
 /** Null for a key of another program or format, which must be left alone. */
 export function parseObjectKey(key: string): PartitionObject | null {
   const folder = key.slice(0, key.lastIndexOf('/') + 1)
-  const name = key.slice(folder.length)
-  if (key === conflictKey(folder)) return { kind: 'conflict' }
+  const name = withoutStamp(key.slice(folder.length))
+  if (folder + name === conflictKey(folder)) return { kind: 'conflict' }
   const lost = lostHistoryName.exec(name)
   if (lost !== null)
     return { kind: 'lost-history', beforeEpoch: Number(lost[1]), logStartOffset: Number(lost[2]), isReleased: lost[3] !== undefined }

@@ -111,7 +111,7 @@ export class TieringChecker {
         )
           for (const key of it.keys) needed.add(key)
     }
-    const orphan = this.site.world.bucket.keys().find((it) => /\.(log|indexes|manifest)$|\/conflict$/.test(it) && !needed.has(it))
+    const orphan = this.site.world.bucket.keys().find((it) => /\.(log|indexes|manifest)$|\/conflict/.test(it) && !needed.has(it))
     return orphan === undefined ? null : `${orphan} is an orphan`
   }
 

@@ -13,6 +13,7 @@ import { Sites } from '../mirroring/sites.ts'
 import { checkRule } from '../violation.ts'
 import { TieringChecker } from './checker.ts'
 import { TieringFaults } from './faults.ts'
+import { seesRival } from './histories/history.ts'
 import { brokerPropertiesOf, isUnclean, remoteFetchWaitMs, type TieringOptions, topicConfigsOf } from './options.ts'
 import { Reader } from './reader.ts'
 import { checkRestore } from './restore-check.ts'
@@ -145,6 +146,7 @@ export class TieringRun {
         this.site.nodes.reapExited()
       }
       this.checker.checkReplicas()
+      checkRule(!seesRival(this.site.world), 'TS-12', () => 'the cluster reports an ownership conflict, but it has only one history')
     }
   }
 

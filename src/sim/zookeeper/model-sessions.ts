@@ -30,7 +30,7 @@ export class ModelSessions {
   }
 
   set table(table: SessionTable) {
-    this.records = new Map(table)
+    this.records = new Map(Array.from(table, ([id, record]) => [id, { ...record }]))
   }
 
   create(at: number, timeoutMs: Millis, now: Millis): bigint {

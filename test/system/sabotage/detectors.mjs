@@ -10,6 +10,7 @@ import { drawVoterChanges, oneFollowerIsolated } from '../../../src/sim/raft-sim
 import { simulate } from '../../../src/sim/raft-simulation.ts'
 import { runSeed as runRestores } from '../../../src/sim/restores/run-seed.ts'
 import { simulateReplication } from '../../../src/sim/replication/simulate-replication.ts'
+import { runSeed as runTiered } from '../../../src/sim/tiered-storage/run-seed.ts'
 
 /** @typedef {{ rule: string, line: string }} Finding `rule`: the invariant or the error class; `line`: the first line of the message */
 
@@ -63,6 +64,7 @@ const simulations = {
     return findingOfSeed(result)
   },
   mirroring: async (seed, overrides) => findingOfSeed(await runPair(seed, { overrides })),
+  'tiered storage': async (seed, overrides) => findingOfSeed(await runTiered(seed, { overrides })),
   restores: async (seed, overrides) => findingOfSeed(await runRestores(seed, { overrides })),
 }
 

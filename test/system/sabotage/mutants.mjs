@@ -1,6 +1,7 @@
 // All mutants by subject.
 import { clusterMutants } from './mutants/cluster.mjs'
 import { dataSafetyMutants } from './mutants/data-safety.mjs'
+import { tieredStorageMutants } from './mutants/tiered-storage.mjs'
 import { durableMutants } from './mutants/durable.mjs'
 import { eligibleMutants } from './mutants/eligible.mjs'
 import { ensembleMutants } from './mutants/ensemble.mjs'
@@ -35,6 +36,7 @@ export const mutants = [
   ...of('Quorum', quorumMutants),
   ...of('Storage', [...storageMutants, ...durableMutants, ...silentMutants]),
   ...of('Data safety', dataSafetyMutants),
+  ...of('Tiered storage', tieredStorageMutants),
   ...of('Groups', groupsMutants),
   ...of('Transactions', transactionMutants),
   ...of('Share groups', shareMutants),

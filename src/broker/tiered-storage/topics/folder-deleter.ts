@@ -1,4 +1,4 @@
-import { type ObjectPage, type ObjectStore, StoreError, uploadMaxMs } from '../../../base/object-store.ts'
+import { type ObjectPage, type ObjectStore, pagesOf, StoreError, uploadMaxMs } from '../../../base/object-store.ts'
 import type { Millis, Timestamp, Uuid } from '../../../base/units.ts'
 import { parseObjectKey } from '../../../log/remote/object-names.ts'
 import { deletionMarkerKey, topicFolder } from '../../../log/remote/topic-object.ts'
@@ -7,14 +7,11 @@ import { check } from '../../../network/client/admin-error.ts'
 import { apis } from '../../../protocol/apis.ts'
 import type { BrokerContext } from '../../context/broker-context.ts'
 import type { ControllerChannel } from '../../channels/controller-channel.ts'
+import type { BucketOwner } from '../ownership/bucket-owner.ts'
 
 type Context = Pick<BrokerContext, 'ports' | 'identity' | 'view'>
 
 const controllerTimeoutMs: Millis = 10_000
-/** Covers the writes that were in progress when a topic was deleted, and the skew of the store's clock. */
-const ownWritesMsMax: Millis = 15 * 60_000
-const postponeMs: Millis = 7 * 24 * 3_600_000
-const recheckIntervalMs: Millis = 3_600_000
 
 /**
  * Deletes the folders that the metadata lists. A deletion waits while `topic restore` can cancel it. Once started, it empties the folder
@@ -23,13 +20,14 @@ const recheckIntervalMs: Millis = 3_600_000
 export class FolderDeleter {
   private readonly context: Context
   private readonly store: ObjectStore
+  private readonly owner: BucketOwner
   private readonly controller: ControllerChannel
   private readonly nextPassAt = new Map<Uuid, Timestamp>()
-  private readonly recheckAt = new Map<Uuid, Timestamp>()
 
-  constructor(context: Context, store: ObjectStore, controller: ControllerChannel) {
+  constructor(context: Context, store: ObjectStore, owner: BucketOwner, controller: ControllerChannel) {
     this.context = context
     this.store = store
+    this.owner = owner
     this.controller = controller
   }
 
@@ -39,13 +37,16 @@ export class FolderDeleter {
     if (since < 0) return this.report(deletion, 'schedule')
     const now = ports.clock.wall()
     const ageMs = now - since
-    if (!isStarted) return ageMs >= view.config.deletedTopicRetentionMs ? this.maybeStart(deletion, now) : undefined
+    if (!isStarted) return ageMs >= view.config.deletedTopicRetentionMs ? this.report(deletion, 'start') : undefined
     if (now < (this.nextPassAt.get(folderId) ?? 0)) return
     const folder = topicFolder(identity.clusterId, deletion)
+    await this.owner.claim()
     if (!this.nextPassAt.has(folderId)) {
       await this.checkNoConflict(folder)
       await this.store.put(deletionMarkerKey(folder), Buffer.from(JSON.stringify({ deletedAt: since })))
     }
+    const kept = this.owner.keptProblem()
+    if (kept !== null) throw new StoreError('access-denied', kept)
     const count = await this.deleteObjects(folder)
     if (count > 0) ports.log.write('info', 'remote-topic-deleted', `Deleted ${count} remote object(s) of topic ${topic} from ${folder}`)
     this.nextPassAt.set(folderId, Math.min(now + ageMs, since + uploadMaxMs))
@@ -54,7 +55,7 @@ export class FolderDeleter {
 
   retainOnly(deletions: readonly RemoteDeletion[]): void {
     const pending = new Set(deletions.map((it) => it.topicId))
-    for (const times of [this.nextPassAt, this.recheckAt]) for (const id of times.keys()) if (!pending.has(id)) times.delete(id)
+    for (const id of this.nextPassAt.keys()) if (!pending.has(id)) this.nextPassAt.delete(id)
   }
 
   async report({ topicId: folderId, ownerId }: RemoteDeletion, step: 'schedule' | 'start' | 'finish'): Promise<void> {
@@ -65,23 +66,6 @@ export class FolderDeleter {
       errorOf: (it) => it.errorCode,
     })
     check(response.errorCode, `${step} the deletion`)
-  }
-
-  /** A clone has the same metadata as its original, so only a write after the deletion shows that the folder is still in use. */
-  private async maybeStart(deletion: RemoteDeletion, now: Timestamp): Promise<void> {
-    if (now < (this.recheckAt.get(deletion.topicId) ?? 0)) return
-    const folder = topicFolder(this.context.identity.clusterId, deletion)
-    const foreignAfter = Math.max(deletion.since + ownWritesMsMax, now - postponeMs)
-    for await (const objects of this.pagesOf(folder)) {
-      const foreign = objects.find((it) => it.modifiedAt > foreignAfter)
-      if (foreign === undefined) continue
-      this.recheckAt.set(deletion.topicId, now + recheckIntervalMs)
-      const message =
-        `Keeping the remote objects of deleted topic ${deletion.topic} until they are unchanged for 7 days: ${foreign.key} was written ` +
-        `after the deletion. If another cluster with the same cluster id uses ${this.store.url}, give each its own odradek.remote.storage.url`
-      return this.context.ports.log.write('warn', 'remote-storage-problem', message)
-    }
-    await this.report(deletion, 'start')
   }
 
   private async checkNoConflict(folder: string): Promise<void> {
@@ -106,11 +90,6 @@ export class FolderDeleter {
 
   /** Leaves out the deletion marker. */
   private async *pagesOf(folder: string): AsyncGenerator<ObjectPage['objects']> {
-    let after: string | undefined
-    do {
-      const page = await this.store.list(folder, { after })
-      yield page.objects.filter((it) => it.key !== deletionMarkerKey(folder))
-      after = page.next ?? undefined
-    } while (after !== undefined)
+    for await (const objects of pagesOf(this.store, folder)) yield objects.filter((it) => it.key !== deletionMarkerKey(folder))
   }
 }

@@ -7,6 +7,7 @@ import { AdminError } from '../../../network/client/admin-error.ts'
 import type { BrokerContext } from '../../context/broker-context.ts'
 import { type ControllerChannel, NoControllerError } from '../../channels/controller-channel.ts'
 import { RepeatingTask } from '../../scheduling/repeating-task.ts'
+import type { BucketOwner } from '../ownership/bucket-owner.ts'
 import { FolderDeleter } from './folder-deleter.ts'
 import { TopicObjectWriter } from './topic-object-writer.ts'
 
@@ -24,20 +25,25 @@ const namedClustersMax = 5
 export class TopicTasks {
   private readonly context: Context
   private readonly store: ObjectStore
+  private readonly owner: BucketOwner
   private readonly deleter: FolderDeleter
+  private readonly writeTask: RepeatingTask
   private readonly tasks: readonly RepeatingTask[]
   private readonly warnings = limiterPerKind(warningIntervalMs)
   /** The ids of purged topics whose deletion has not started. */
   private purged: Uuid[] = []
   private writer: TopicObjectWriter | null = null
+  private isWriterStale = false
   private isStopped = false
 
-  constructor(context: Context, store: ObjectStore, controller: ControllerChannel) {
+  constructor(context: Context, store: ObjectStore, owner: BucketOwner, controller: ControllerChannel) {
     this.context = context
     this.store = store
-    this.deleter = new FolderDeleter(context, store, controller)
+    this.owner = owner
+    this.deleter = new FolderDeleter(context, store, owner, controller)
+    this.writeTask = new RepeatingTask(context.ports, 'Writing topic objects', () => this.writeTopicObjects())
     this.tasks = [
-      new RepeatingTask(context.ports, 'Writing topic objects', () => this.writeTopicObjects()),
+      this.writeTask,
       new RepeatingTask(context.ports, 'Deleting remote folders', () => this.deleteFolders()),
       new RepeatingTask(context.ports, 'Listing the clusters in the store', () => this.warnAboutOtherClusters()),
     ]
@@ -48,6 +54,12 @@ export class TopicTasks {
     this.isStopped = true
     for (const task of this.tasks) task.stop()
     this.writer?.close()
+  }
+
+  /** Forgets the stored topic objects, which a take-over replaces. */
+  reload(): void {
+    this.isWriterStale = true
+    this.writeTask.wake()
   }
 
   /** Ends the time in which a deleted topic can be restored. */
@@ -62,16 +74,17 @@ export class TopicTasks {
   private get isResponsible(): boolean {
     const { brokers } = this.context.view.image
     const active = Array.from(brokers.all(), (it) => it.id).filter((id) => brokers.isActive(id))
-    return !this.isStopped && !this.context.view.isHeld && Math.min(...active) === this.context.config.nodeId
+    return !this.isStopped && this.owner.mayWrite && !this.context.view.isHeld && Math.min(...active) === this.context.config.nodeId
   }
 
   private async writeTopicObjects(): Promise<Millis> {
     const topics = this.isResponsible ? tieredTopics(this.context.view.image) : []
-    if (topics.length === 0) {
+    if (topics.length === 0 || this.isWriterStale) {
       this.writer?.close()
       this.writer = null
-      return this.intervalMs
+      this.isWriterStale = false
     }
+    if (topics.length === 0) return this.intervalMs
     const writer = (this.writer ??= new TopicObjectWriter(this.context, this.store))
     const offsets = await writer.readOffsets(topics)
     if (offsets.problem !== null) this.warn('read the group offsets of', 'tiered topics', offsets.problem)
