@@ -102,7 +102,7 @@ test('--offsets-only commits the stored offset of a group that has none, and can
   assert.match(await same.ok(`${command} --yes`), /no lost offsets/)
   await fails(`${restore} --group readers`, 64, /--group needs --offsets-only/)
   await fails(`${command} -r 1`, 64, /cannot be used with/)
-  await fails(command, 1, /has no cluster/)
+  await fails(command, 1, /no topics of this cluster/)
 })
 
 test('lost objects need --allow-data-loss', async () => {

@@ -52,6 +52,7 @@ async function ownTopics(client: AdminClient, bucket: Bucket, names: readonly st
   const ids = new Map(topics.map((it) => [it.name, it.topicId]))
   await checkOwnsRemoteStore(client)
   const own = (await bucket.topics(clusterId ?? undefined)).filter((it) => it.object !== null && ids.get(it.name) === it.object.topicId)
+  if (own.length === 0) throw new AdminError('RESOURCE_NOT_FOUND', 'The bucket has no topics of this cluster. Check the URL.')
   const unknown = names.find((name) => !own.some((it) => it.name === name))
   if (unknown !== undefined) throw new AdminError('UNKNOWN_TOPIC_OR_PARTITION', `The bucket has no topic ${unknown} of this cluster.`)
   return own.filter((it) => names.length === 0 || names.includes(it.name))
