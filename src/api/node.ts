@@ -120,10 +120,10 @@ function printProblem({ level, event, message }: LogEntry): void {
   if (level !== 'info') process.stderr.write(`${textLine(new Date().toISOString(), level, event, message)}\n`)
 }
 
-/** The entry module is in dist/api or in dist/app. */
+/** The entry module is in dist/api or in dist/app. A build with tsc alone has no bundle. */
 function programFile(entryUrl: string): string {
   const dist = dirname(dirname(fileURLToPath(entryUrl)))
-  const file = join(dist, 'app', 'embedded-node.js')
-  if (existsSync(file)) return file
+  const found = ['app', 'cli'].map((it) => join(dist, it, 'embedded-node.js')).find((it) => existsSync(it))
+  if (found !== undefined) return found
   throw new NodeError('NODE_FAILED', `The node's program is missing from ${dist}. In a bundler, mark the package odradek as external.`)
 }

@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { Worker } from 'node:worker_threads'
@@ -134,8 +135,9 @@ export class ClusterWorker {
   }
 }
 
-/** The entry module is in dist/testing or in dist/app. */
+/** The entry module is in dist/testing or in dist/app. A build with tsc alone has no bundle. */
 function threadFile(entryUrl: string): string {
   const dist = dirname(dirname(fileURLToPath(entryUrl)))
-  return join(dist, 'app', 'cluster-thread.js')
+  const bundled = join(dist, 'app', 'cluster-thread.js')
+  return existsSync(bundled) ? bundled : join(dist, 'testing', 'cluster-thread.js')
 }
