@@ -1,5 +1,5 @@
 // Fetches and builds the stock clients for the integration tests: Kafka's jars (Maven), the Java programs (javac), the franz-go program
-// (Go), the Python clients (pip), two Node clients (npm, g++), a schema registry (Maven), MinIO and Kubernetes (micromamba), and a minimal
+// (Go), the Python clients (pip), two Node clients (npm, g++), a schema registry (Maven), S3 servers and Kubernetes (micromamba), and a minimal
 // Debian (debootstrap). Exits 1 if any step fails.
 //   node scripts/peers.mjs
 //   node scripts/peers.mjs --download        leaves out the Java builds, which need no network
@@ -13,6 +13,7 @@ import {
   fetchKafka43Jars,
   fetchKubernetes,
   fetchMinio,
+  fetchSeaweed,
   fetchStreamsJars,
   fetchZkDataJars,
   franzBinary,
@@ -29,6 +30,7 @@ import {
   onPath,
   python,
   schemaPythonRequirements,
+  seaweedBinary,
   streamsClassPath,
   streamsJarsComplete,
   without,
@@ -76,6 +78,9 @@ await step('kafka-python 2.0.2', () => {
 })
 await step('MinIO, an S3 server', () => {
   if (!existsSync(minioBinary)) fetchMinio()
+})
+await step('SeaweedFS, another S3 server', () => {
+  if (!existsSync(seaweedBinary)) fetchSeaweed()
 })
 await step("Kubernetes's API server", () => {
   if (!kubernetesComplete()) fetchKubernetes()

@@ -3,6 +3,8 @@ import type { Millis, Timestamp } from './units.ts'
 /** The time limit of one `put`, including its retries. */
 export const uploadMaxMs: Millis = 3_600_000
 export const stallTimeoutMsDefault: Millis = 15_000
+/** AWS's colder storage classes bill a smaller object as this size. */
+export const storageClassBytesMin = 128 * 1024
 
 export interface ObjectStoreSettings {
   /** `s3://bucket/prefix` or `file:///directory`. */
@@ -15,13 +17,20 @@ export interface ObjectStoreSettings {
 export const credentialSources = ['keys', 'environment', 'web-identity', 'container', 'instance'] as const
 
 export interface S3Settings {
-  /** Null for AWS. */
+  /** Null takes the endpoint from the environment, or else uses AWS. */
   readonly endpoint: string | null
   /** Null takes the region from the environment. */
   readonly region: string | null
   /** Null selects the style by the endpoint and the bucket's name. */
   readonly isPathStyle: boolean | null
   readonly caLocation: string | null
+  /** A URL, which may contain a password; `environment`; or `none`. Null leaves the choice to `NODE_USE_ENV_PROXY`. */
+  readonly proxy: string | null
+  /** Null leaves each of these four to the bucket. */
+  readonly encryption: string | null
+  readonly kmsKeyId: string | null
+  readonly usesBucketKey: boolean | null
+  readonly storageClass: string | null
   readonly credentials:
     | { readonly source: 'keys'; readonly accessKeyId: string; readonly secretAccessKey: string }
     | { readonly source: Exclude<(typeof credentialSources)[number], 'keys'> }
@@ -38,7 +47,10 @@ export interface ObjectStore {
   put(key: string, body: Buffer | StreamedBody): Promise<{ readonly etag: Etag }>
   /** The whole object, or exactly the range. */
   get(key: string, range?: ObjectRange): Promise<Buffer>
-  /** One page, in key order. With `isShallow`, the keys below each further `/` appear as one entry that ends with it. */
+  /**
+   * One page, in key order. With `isShallow`, the keys below each further `/` appear as one entry that ends with it. Some
+   * servers, such as SeaweedFS, still list such a folder after its last object is deleted.
+   */
   list(prefix: string, options?: { readonly after?: string | undefined; readonly isShallow?: boolean }): Promise<ObjectPage>
   /** Missing keys are ignored. */
   delete(keys: readonly string[]): Promise<void>
@@ -61,6 +73,7 @@ export interface ObjectRange {
   readonly signal?: AbortSignal | undefined
 }
 
+/** The records of a segment. Only such a body gets the configured storage class. */
 export interface StreamedBody {
   readonly sizeBytes: number
   /** Called for each attempt, and for a checksum if the store needs one in advance. It must yield the same bytes each time. */
@@ -68,6 +81,7 @@ export interface StreamedBody {
 }
 
 export interface ObjectPage {
+  /** If the store has refused this machine's time, `modifiedAt` is converted to this machine's clock. */
   readonly objects: readonly { readonly key: string; readonly sizeBytes: number; readonly modifiedAt: Timestamp; readonly etag: Etag }[]
   /** The `after` of the next page, or null. */
   readonly next: string | null

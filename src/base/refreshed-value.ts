@@ -56,6 +56,11 @@ export class RefreshedValue<T> {
     return this.loading
   }
 
+  /** The error of the latest load, or undefined if it succeeded. */
+  get lastError(): unknown {
+    return this.failure?.error
+  }
+
   /** Makes the next `get` try to refresh the value. */
   markStale(): void {
     if (this.cached !== null) this.cached = { ...this.cached, refreshAt: -Infinity }

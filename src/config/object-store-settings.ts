@@ -5,6 +5,8 @@ import { ServerValues } from './server-values.ts'
 import { objectStoreKeys as keys } from './tables/object-store.ts'
 import { validateValue } from './values.ts'
 
+const archiveClasses = new Set(['GLACIER', 'DEEP_ARCHIVE'])
+
 /** Null if the properties name no store. */
 export function objectStoreSettings(properties: ConfigLayer): ObjectStoreSettings | null {
   const values = new ServerValues(properties)
@@ -24,6 +26,11 @@ function s3SettingsOf(values: ServerValues): S3Settings {
     region: values.text(keys.region.name),
     isPathStyle: values.has(keys.pathStyle.name) ? values.boolean(keys.pathStyle.name) : null,
     caLocation: values.text(keys.caLocation.name),
+    proxy: values.text(keys.proxy.name),
+    encryption: values.text(keys.encryption.name),
+    kmsKeyId: values.text(keys.kmsKeyId.name),
+    usesBucketKey: values.has(keys.bucketKey.name) ? values.boolean(keys.bucketKey.name) : null,
+    storageClass: values.text(keys.storageClass.name),
     credentials: source === 'keys' ? { source, accessKeyId, secretAccessKey } : { source },
   }
 }
@@ -41,13 +48,39 @@ export function objectStoreProblems(properties: ConfigLayer): readonly ConfigPro
   const settings = objectStoreSettings(properties)
   if (settings !== null) report(keys.url, urlProblem(settings.url))
   if (settings?.s3 === undefined) return problems
-  const { endpoint, region, credentials } = settings.s3
+  const { endpoint, region, credentials, proxy, encryption, kmsKeyId, usesBucketKey, storageClass } = settings.s3
   if (endpoint !== null && !(/^https?:\/\/[^/@?#]+\/?$/.test(endpoint) && URL.canParse(endpoint)))
     report(keys.endpoint, 'must be https://host[:port] or http://host[:port], without a bucket or credentials')
   if (region !== null && !/^[\w-]+$/.test(region)) report(keys.region, 'must be the name of a region, such as eu-west-1')
   for (const part of ['accessKeyId', 'secretAccessKey'] as const)
     if (credentials.source === 'keys' && credentials[part] === '') report(keys[part], 'is required for the credential source keys')
+  if (proxy !== null) report(keys.proxy, proxyProblem(proxy))
+  if (kmsKeyId !== null) report(keys.kmsKeyId, kmsKeyProblem(kmsKeyId, encryption))
+  if (usesBucketKey === true && encryption !== 'aws:kms') report(keys.bucketKey, `needs ${keys.encryption.name}=aws:kms`)
+  if (storageClass !== null) report(keys.storageClass, storageClassProblem(storageClass))
   return problems
+}
+
+/** An unescaped `/`, `\`, `?` or `#` in a password would turn the credentials into the host, which errors name. */
+export function isProxyUrl(url: string): boolean {
+  return /^https?:\/\/[^/\\?#]+\/?$/i.test(url) && URL.canParse(url)
+}
+
+function proxyProblem(proxy: string): string | null {
+  if (proxy === 'environment' || proxy === 'none' || isProxyUrl(proxy)) return null
+  return 'must be environment, none or http[s]://[user:password@]host[:port], with a percent-encoded password'
+}
+
+function kmsKeyProblem(keyId: string, encryption: string | null): string | null {
+  if (!/^[!-~]+$/.test(keyId)) return 'must be the id, alias or ARN of a KMS key'
+  return encryption?.startsWith('aws:kms') === true ? null : `needs ${keys.encryption.name}=aws:kms`
+}
+
+/** Compatible servers have classes of their own, so any other name is allowed. */
+function storageClassProblem(name: string): string | null {
+  if (archiveClasses.has(name.toUpperCase()))
+    return 'is an archive class, which consumers cannot read; the coldest usable class is GLACIER_IR'
+  return /^[\w.-]+$/.test(name) ? null : 'must be the name of a storage class, such as STANDARD_IA'
 }
 
 function urlProblem(url: string): string | null {

@@ -99,6 +99,14 @@ function fetchFromCondaForge(spec, directory) {
 
 export const fetchMinio = () => fetchFromCondaForge(`minio-server=${minioVersion}`, minioDirectory)
 
+const seaweedVersion = '4.18'
+const seaweedDirectory = join(cache, `seaweedfs-${seaweedVersion}`)
+
+/** The second S3 server: SEAWEEDFS_BINARY, or the one that scripts/peers.mjs installs. */
+export const seaweedBinary = process.env.SEAWEEDFS_BINARY ?? join(seaweedDirectory, 'bin', 'weed')
+
+export const fetchSeaweed = () => fetchFromCondaForge(`seaweedfs=${seaweedVersion}`, seaweedDirectory)
+
 const kubernetesVersion = '1.34.3'
 const kubernetesDirectory = join(cache, `kubernetes-${kubernetesVersion}`)
 
@@ -340,6 +348,7 @@ const missing = {
     return onPath('kcat') === undefined ? 'needs kcat (Debian: apt-get install kcat)' : undefined
   },
   cc: () => (onPath('cc') === undefined ? 'needs a C compiler (Debian: apt-get install g++)' : undefined),
+  seaweedfs: () => (existsSync(seaweedBinary) ? undefined : `needs SeaweedFS; set SEAWEEDFS_BINARY, or ${FETCH} (requires micromamba)`),
   minio: () => (existsSync(minioBinary) ? undefined : `needs MinIO; set MINIO_BINARY, or ${FETCH} (requires micromamba)`),
   kubernetes: () => (kubernetesComplete() ? undefined : `needs Kubernetes's API server; ${FETCH} (requires micromamba)`),
   compose: () => (onPath('docker-compose') === undefined ? 'needs docker-compose (Debian: apt-get install docker-compose)' : undefined),

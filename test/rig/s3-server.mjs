@@ -1,25 +1,59 @@
-// A real S3 server (MinIO) on the loopback, with one empty bucket. Guard its tests with `skip: without('minio')`.
+// A real S3 server on the loopback, with one empty bucket. Guard its tests with `skip: without(kind)`.
 import { once } from 'node:events'
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import aws4 from 'aws4'
-import { minioBinary } from './peers.mjs'
+import { minioBinary, seaweedBinary } from './peers.mjs'
 import { freePorts, spawnBound, temporaryDirectory, until } from './processes.mjs'
 
 const credentials = { accessKeyId: 'test-user', secretAccessKey: 'test-password' }
 const bucket = 'odradek'
 
-export async function startS3Server() {
-  const home = temporaryDirectory('s3')
+/** The name of MinIO's KMS key. */
+export const kmsKeyId = 'test-key'
+
+async function minio(home) {
   const [port] = await freePorts(1)
-  const host = `127.0.0.1:${port}`
   const env = {
-    PATH: process.env.PATH,
-    HOME: home,
     MINIO_ROOT_USER: credentials.accessKeyId,
     MINIO_ROOT_PASSWORD: credentials.secretAccessKey,
+    MINIO_KMS_SECRET_KEY: `${kmsKeyId}:${Buffer.alloc(32, 'test').toString('base64')}`,
     MINIO_BROWSER: 'off',
     MINIO_UPDATE: 'off',
   }
+  return { port, env, command: [minioBinary, 'server', '--quiet', '--address', `127.0.0.1:${port}`, join(home, 'data')] }
+}
+
+/** Writes can wait until 15 s after its start, when the master begins to create further volumes. */
+async function seaweedfs(home) {
+  const listeners = ['s3', 'master', 'volume', 'filer'].flatMap((it) => [`${it}.port`, `${it}.port.grpc`])
+  const ports = await freePorts(listeners.length)
+  const keys = { accessKey: credentials.accessKeyId, secretKey: credentials.secretAccessKey }
+  writeFileSync(join(home, 's3.json'), JSON.stringify({ identities: [{ name: 'test', credentials: [keys], actions: ['Admin'] }] }))
+  const flags = {
+    ...Object.fromEntries(listeners.map((it, at) => [it, ports[at]])),
+    dir: home,
+    ip: '127.0.0.1',
+    'ip.bind': '127.0.0.1',
+    'master.telemetry': false,
+    'master.peers': 'none',
+    'volume.max': 100,
+    'volume.minFreeSpace': 0,
+    'filer.localSocket': join(home, 'filer.sock'),
+    s3: true,
+    's3.config': join(home, 's3.json'),
+    's3.localSocket': join(home, 's3.sock'),
+    's3.port.iceberg': 0,
+  }
+  const command = [seaweedBinary, '-logtostderr', 'server', ...Object.entries(flags).map(([name, it]) => `-${name}=${it}`)]
+  return { port: ports[0], env: {}, command }
+}
+
+/** @param {string} kind minio or seaweedfs */
+export async function startS3Server(kind = 'minio') {
+  const home = temporaryDirectory('s3')
+  const { port, env, command } = await { minio, seaweedfs }[kind](home)
+  const host = `127.0.0.1:${port}`
   /** @type {import('node:child_process').ChildProcess} */
   let child
   const signedUrl = (method, path) => `http://${host}${aws4.sign({ service: 's3', host, method, path, signQuery: true }, credentials).path}`
@@ -44,8 +78,8 @@ export async function startS3Server() {
     },
     /** Keeps the port and the data of an earlier run. */
     async start() {
-      child = spawnBound([minioBinary, 'server', '--quiet', '--address', host, join(home, 'data')], { env, stdio: 'ignore' })
-      await until('MinIO has the bucket', async () => [200, 409].includes((await server.request('PUT', `/${bucket}`)).status))
+      child = spawnBound(command, { env: { PATH: process.env.PATH, HOME: home, ...env }, cwd: home, stdio: 'ignore' })
+      await until(`${kind} has the bucket`, async () => [200, 409].includes((await server.request('PUT', `/${bucket}`)).status))
     },
     async stop() {
       if (child.kill('SIGKILL')) await once(child, 'exit')

@@ -23,7 +23,7 @@ export async function keysOf(store: ObjectStore, prefix: string, options: Parame
 }
 
 /** The behaviour that all stores share. `open` returns an empty store. */
-export function testStoreContract(open: () => Promise<ObjectStore>): void {
+export function testStoreContract(open: () => Promise<ObjectStore>, { keepsEmptyFolders = false } = {}): void {
   const check = (name: string, run: (store: ObjectStore) => Promise<void>): void =>
     void test(name, async () => {
       const store = await open()
@@ -78,7 +78,8 @@ export function testStoreContract(open: () => Promise<ObjectStore>): void {
     assert.deepEqual(await keysOf(store, 'a/', { isShallow: true }), ['a/1', 'a/2/', 'a/3'])
     assert.deepEqual(await keysOf(store, 'a/', { isShallow: true, after: 'a/2/' }), ['a/3'])
     await store.delete([...keys.slice(1), 'missing/key'])
-    assert.deepEqual(await keysOf(store, '', { isShallow: true }), ['a-b/'])
+    assert.deepEqual(await keysOf(store, ''), ['a-b/1'])
+    if (!keepsEmptyFolders) assert.deepEqual(await keysOf(store, '', { isShallow: true }), ['a-b/'])
   })
 
   check('passes the probe, which leaves nothing behind', async (store) => {

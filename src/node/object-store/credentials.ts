@@ -1,14 +1,17 @@
 // The sources of S3 credentials. They read the same environment variables as AWS's SDKs, but only the chosen source is ever tried.
 import { readFile } from 'node:fs/promises'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { jsonObjectOf } from '../../base/json.ts'
 import { messageOf } from '../../base/log-text.ts'
 import { type S3Settings, StoreError } from '../../base/object-store.ts'
-import type { Clock } from '../../base/ports.ts'
+import { type Clock, NetworkError } from '../../base/ports.ts'
 import { type Loaded, RefreshedValue } from '../../base/refreshed-value.ts'
 import type { Environment } from '../../config/environment.ts'
 import { slicesOf } from './body.ts'
-import { exchange } from './http-exchange.ts'
-import { awsHost } from './s3-address.ts'
+import { ConnectionPool } from './connection-pool.ts'
+import { type HttpProxy, proxyFor, unusedProxyHint } from './proxy.ts'
+import { stsUrlOf } from './s3-address.ts'
+import type { ServerClock } from './server-clock.ts'
 import { textOf } from './xml.ts'
 
 export interface Credentials {
@@ -20,12 +23,17 @@ export interface Credentials {
 interface Context {
   readonly environment: Environment
   readonly clock: Clock
-  readonly region: string
+  readonly serverClock: ServerClock
+  readonly bucketRegion: () => string
+  readonly proxy: S3Settings['proxy']
   readonly signal: AbortSignal
 }
 
 const backoff = { retryBackoffMs: 500, retryBackoffMaxMs: 10_000 }
 const limits = { responseBytesMax: 64 * 1024, stallTimeoutMs: 5_000, timeoutMs: 10_000 }
+const attemptsMax = 3
+const retryDelayMsMax = 200
+const transientCodes = new Set(['IDPCommunicationError', 'Throttling'])
 const refreshAfterMsMin = 10_000
 /** The loopback, and the agents of ECS and EKS. Other container services need TLS. */
 const plainContainerHosts = /^(localhost|127(\.\d+){3}|\[::1\]|169\.254\.170\.23?|\[fd00:ec2::23\])$/
@@ -53,7 +61,7 @@ function fromEnvironment({ environment }: Context): Loaded<Credentials> {
 }
 
 async function fromWebIdentity(context: Context): Promise<Loaded<Credentials>> {
-  const { environment, region } = context
+  const { environment } = context
   const form = new URLSearchParams({
     Action: 'AssumeRoleWithWebIdentity',
     Version: '2011-06-15',
@@ -61,8 +69,13 @@ async function fromWebIdentity(context: Context): Promise<Loaded<Credentials>> {
     RoleSessionName: environment['AWS_ROLE_SESSION_NAME'] || 'odradek',
     WebIdentityToken: await readToken(required(environment, 'AWS_WEB_IDENTITY_TOKEN_FILE')),
   })
-  const url = new URL(environment['AWS_ENDPOINT_URL_STS'] || `https://${awsHost('sts', region)}`)
-  const xml = await call(context, 'POST', url, { 'content-type': 'application/x-www-form-urlencoded' }, form.toString())
+  const url = stsUrlOf(context.bucketRegion(), environment)
+  const headers = { 'content-type': 'application/x-www-form-urlencoded' }
+  const proxy = proxyFor(url, context.proxy, environment)
+  const xml = await call(context, 'POST', url, headers, { form: form.toString(), proxy }).catch((error: unknown) => {
+    if (!(error instanceof NetworkError)) throw error
+    throw new Error(`${url.origin}: ${error.message}${unusedProxyHint(url, context.proxy, environment)}`)
+  })
   return temporary(context, (name) => textOf(xml, name === 'Token' ? 'SessionToken' : name))
 }
 
@@ -90,12 +103,13 @@ function permanent(value: Credentials): Loaded<Credentials> {
   return { value, refreshAfterMs: Infinity, expiresAfterMs: Infinity }
 }
 
-function temporary({ clock }: Context, field: (name: string) => string): Loaded<Credentials> {
+/** Only S3 decides that credentials have expired: AWS may accept them for longer during an outage of their source. */
+function temporary({ serverClock }: Context, field: (name: string) => string): Loaded<Credentials> {
   const value = { accessKeyId: field('AccessKeyId'), secretAccessKey: field('SecretAccessKey'), sessionToken: field('Token') }
-  const expiresAfterMs = Date.parse(field('Expiration')) - clock.wall()
+  const expiresAfterMs = Date.parse(field('Expiration')) - serverClock.now()
   if (value.accessKeyId === '' || value.secretAccessKey === '' || Number.isNaN(expiresAfterMs))
     throw new Error('the response lacks a key or its expiration')
-  return { value, refreshAfterMs: Math.max(refreshAfterMsMin, expiresAfterMs / 2), expiresAfterMs }
+  return { value, refreshAfterMs: Math.max(refreshAfterMsMin, expiresAfterMs / 2), expiresAfterMs: Infinity }
 }
 
 function fieldsOf(json: string): (name: string) => string {
@@ -114,11 +128,30 @@ async function readToken(path: string): Promise<string> {
   return (await readFile(path, 'utf8')).trim()
 }
 
-/** An error has only the response's code, because its text may repeat a token. */
-async function call({ signal }: Context, method: string, url: URL, headers: Record<string, string>, form = ''): Promise<string> {
-  const options = { method, headers: { ...headers, 'content-length': form.length }, agent: false }
-  const { status, body } = await exchange({ url, options, signals: [signal], body: slicesOf(Buffer.from(form)), ...limits })
-  const text = body.toString().trim()
-  if (status !== 200) throw new Error(`${url.origin} responded with HTTP ${status} ${textOf(text, 'Code').slice(0, 60)}`.trim())
-  return text
+/** The instance and container services are local, and never get a proxy. An error omits the response's text, which may repeat a token. */
+async function call(
+  { signal }: Context,
+  method: string,
+  url: URL,
+  headers: Record<string, string>,
+  { form, proxy }: { form: string; proxy: HttpProxy | null } = { form: '', proxy: null },
+): Promise<string> {
+  // Without keep-alive, each connection closes with its request.
+  const pool = new ConnectionPool(url, proxy, { agentOptions: {}, tunnelTimeoutMs: limits.stallTimeoutMs, signal })
+  const options = { method, headers: { ...headers, 'content-length': form.length } }
+  for (let attempt = 1; ; attempt += 1) {
+    let isTransient = false
+    try {
+      const { status, body } = await pool.exchange({ url, options, signals: [signal], body: slicesOf(Buffer.from(form)), ...limits })
+      const text = body.toString().trim()
+      if (status === 200) return text
+      const code = textOf(text, 'Code').slice(0, 60)
+      isTransient = status >= 500 || status === 429 || transientCodes.has(code)
+      throw new Error(`${url.origin} responded with HTTP ${status} ${code}`.trim())
+    } catch (error) {
+      isTransient ||= error instanceof NetworkError && error.code === 'ECONNRESET'
+      if (!isTransient || attempt === attemptsMax) throw error
+    }
+    await sleep(retryDelayMsMax * Math.random())
+  }
 }

@@ -1,4 +1,10 @@
-import { type ClientRequest, request as httpRequest, type IncomingHttpHeaders, type IncomingMessage } from 'node:http'
+import {
+  type ClientRequest,
+  request as httpRequest,
+  type IncomingHttpHeaders,
+  type IncomingMessage,
+  type OutgoingHttpHeaders,
+} from 'node:http'
 import { request as httpsRequest, type RequestOptions } from 'node:https'
 import type { Socket } from 'node:net'
 import { NetworkError } from '../../base/ports.ts'
@@ -6,7 +12,7 @@ import type { Millis } from '../../base/units.ts'
 
 export interface Exchange {
   readonly url: URL
-  readonly options: RequestOptions
+  readonly options: Omit<RequestOptions, 'headers'> & { readonly headers: OutgoingHttpHeaders | undefined }
   readonly body?: AsyncIterable<Buffer> | undefined
   readonly responseBytesMax: number
   /** Receives the body of a successful response, and holds `responseBytesMax`. It is not written after the exchange has ended. */
@@ -15,6 +21,8 @@ export interface Exchange {
   readonly signals: readonly (AbortSignal | undefined)[]
   /** Excludes the time spent waiting for `body` or for a free connection. */
   readonly stallTimeoutMs: Millis
+  /** Replaces the stall timeout between the last byte of `body` and the response. */
+  readonly confirmationTimeoutMs?: Millis | undefined
   readonly timeoutMs: Millis
   readonly onSocket?: (socket: Socket) => void
 }
@@ -29,38 +37,51 @@ const errorBytesMax = 64 * 1024
 
 /** Sends one request and reads its whole response. Never follows a redirect. Rejects with NetworkError, or with the error of `body`. */
 export async function exchange(settings: Exchange): Promise<Reply> {
-  const { url, options, body, signals, stallTimeoutMs, timeoutMs, onSocket } = settings
+  const { url, options, body, signals, stallTimeoutMs, confirmationTimeoutMs, timeoutMs, onSocket } = settings
   if (signals.some((it) => it?.aborted === true)) throw cancellation()
   const request = createRequest(url, options)
-  const timers: { stall?: NodeJS.Timeout; total?: NodeJS.Timeout } = {}
-  let isAwaitingBody = false
+  const timers: { stall?: NodeJS.Timeout; confirmation?: NodeJS.Timeout; total?: NodeJS.Timeout } = {}
+  let isStallExpected = false
+  let hasResponse = false
+  const onProgress = (): void => void timers.stall?.refresh()
   // `destroy` reports nothing while the request waits for a connection.
   const cancel = (): void => void request.emit('error', cancellation())
+  const timeOut = (message: string): void => void request.emit('error', new NetworkError('ETIMEDOUT', message))
+  const onStall = (): void => (isStallExpected && !hasResponse ? onProgress() : timeOut(`no progress for ${stallTimeoutMs} ms`))
   for (const it of signals) it?.addEventListener('abort', cancel)
-  const onProgress = (): void => void timers.stall?.refresh()
+
+  const awaitConfirmation = (): void => {
+    if (confirmationTimeoutMs === undefined || hasResponse || request.destroyed) return
+    isStallExpected = true
+    timers.confirmation = setTimeout(timeOut, confirmationTimeoutMs, `no confirmation within ${confirmationTimeoutMs} ms of the last byte`)
+  }
 
   const sendBody = async (): Promise<void> => {
-    isAwaitingBody = true
+    isStallExpected = true
     for await (const slice of body ?? []) {
-      isAwaitingBody = false
+      isStallExpected = false
       onProgress()
       if (!(await write(request, slice))) return
-      isAwaitingBody = true
+      isStallExpected = true
     }
-    isAwaitingBody = false
+    isStallExpected = false
     onProgress()
-    request.end()
+    request.end(awaitConfirmation)
   }
 
   try {
     const reply = await new Promise<Reply>((resolve, reject) => {
       const fail = (error: unknown): void => reject(networkErrorOf(error))
-      const timeOut = (message: string): void => reject(new NetworkError('ETIMEDOUT', message))
       timers.total = setTimeout(timeOut, timeoutMs, `no complete response within ${Math.round(timeoutMs)} ms`)
-      request.on('error', fail).on('response', (response) => void readReply(response, settings, onProgress).then(resolve, fail))
+      request.on('error', fail).on('response', (response) => {
+        hasResponse = true
+        clearTimeout(timers.confirmation)
+        onProgress()
+        readReply(response, settings, onProgress).then(resolve, fail)
+      })
       request.once('socket', (socket) => {
         onSocket?.(socket)
-        timers.stall = setTimeout(() => (isAwaitingBody ? onProgress() : timeOut(`no progress for ${stallTimeoutMs} ms`)), stallTimeoutMs)
+        timers.stall = setTimeout(onStall, stallTimeoutMs)
         sendBody().catch(reject)
       })
     })
@@ -73,8 +94,7 @@ export async function exchange(settings: Exchange): Promise<Reply> {
     throw error
   } finally {
     for (const it of signals) it?.removeEventListener('abort', cancel)
-    clearTimeout(timers.stall)
-    clearTimeout(timers.total)
+    for (const it of Object.values(timers)) clearTimeout(it)
   }
 }
 

@@ -1,8 +1,6 @@
 import { createHash } from 'node:crypto'
 import { setMaxListeners } from 'node:events'
 import { readFileSync } from 'node:fs'
-import { Agent as HttpAgent } from 'node:http'
-import { Agent as HttpsAgent } from 'node:https'
 import type { Socket } from 'node:net'
 import { stringify } from 'node:querystring'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -12,13 +10,16 @@ import { lazyPackage } from '../../base/lazy-package.ts'
 import { type ObjectStoreSettings, StoreError, type StoreProblem, type StreamedBody, uploadMaxMs } from '../../base/object-store.ts'
 import { type Clock, type ConnectionBudget, NetworkError } from '../../base/ports.ts'
 import type { RefreshedValue } from '../../base/refreshed-value.ts'
-import type { Millis } from '../../base/units.ts'
+import type { Millis, Timestamp } from '../../base/units.ts'
 import type { Environment } from '../../config/environment.ts'
 import { sizeOf, slicesOf } from './body.ts'
+import { ConnectionPool } from './connection-pool.ts'
 import { type Credentials, credentialsOf } from './credentials.ts'
-import { exchange, type Reply } from './http-exchange.ts'
+import type { Reply } from './http-exchange.ts'
+import { proxyFor, unusedProxyHint } from './proxy.ts'
 import { type S3Address, s3AddressOf } from './s3-address.ts'
 import { type Failure, failureOf, networkFailureOf, type S3Action } from './s3-errors.ts'
+import { ServerClock } from './server-clock.ts'
 
 const aws4 = lazyPackage<typeof Aws4>('aws4')
 
@@ -26,6 +27,8 @@ const attemptsMax = 3
 const backoff = { firstMs: 200, maxMs: 2_000 }
 /** The time limit of a request other than a streamed upload, in stall timeouts. */
 const stallTimeoutsPerRequest = 8
+/** A server or a buffering proxy may store a body only after its last byte. This wait doubles with each attempt. */
+const confirmation = { stallTimeouts: 4, msPerMebibyte: 250 }
 const documentBytesMax = 8 * 1024 ** 2
 /** Each kind of request has its own connections, so reads never wait behind uploads. */
 const connectionsMax = { reads: 64, uploads: 16, others: 16 }
@@ -57,14 +60,16 @@ export interface S3Request {
 
 /** Signs, sends and retries the requests to one bucket. */
 export class S3Client {
-  readonly address: S3Address
+  readonly serverClock: ServerClock
+  private readonly environment: Environment
   private readonly settings: Required<ObjectStoreSettings>
   private readonly clock: Clock
   private readonly budget: ConnectionBudget | undefined
   private readonly countedSockets = new WeakSet<Socket>()
   private readonly credentials: RefreshedValue<Credentials>
-  private readonly agents = new Map<keyof typeof connectionsMax, HttpAgent>()
+  private readonly pools = new Map<keyof typeof connectionsMax, ConnectionPool>()
   private readonly closing = new AbortController()
+  private resolvedAddress: S3Address | undefined
   private authorities: string | undefined
 
   constructor(settings: Required<ObjectStoreSettings>, deps: S3Deps) {
@@ -72,26 +77,42 @@ export class S3Client {
     this.settings = settings
     this.clock = deps.clock
     this.budget = deps.budget
-    this.address = s3AddressOf(settings.url, settings.s3, deps.environment)
-    this.credentials = credentialsOf(settings.s3.credentials, { ...deps, region: this.address.region, signal })
+    this.environment = deps.environment
+    this.serverClock = new ServerClock(deps.clock)
+    const { credentials, proxy } = settings.s3
+    const bucketRegion = (): string => this.address.region
+    this.credentials = credentialsOf(credentials, { ...deps, serverClock: this.serverClock, bucketRegion, proxy, signal })
     setMaxListeners(Infinity, signal)
+  }
+
+  /** Throws StoreError. An invalid endpoint variable fails the requests, and not the broker's start. */
+  get address(): S3Address {
+    return (this.resolvedAddress ??= s3AddressOf(this.settings.url, this.settings.s3, this.environment))
   }
 
   /** Rejects with StoreError, or with the error of the request's body. */
   async send(request: S3Request): Promise<Reply> {
     const limitMs = kindOf(request) === 'uploads' ? uploadMaxMs : stallTimeoutsPerRequest * this.settings.stallTimeoutMs
     const deadline = (request.startedAt ?? this.clock.mono()) + limitMs
-    for (let attempt = 1; !this.closing.signal.aborted; attempt += 1) {
-      const outcome = await this.attempt(request, deadline)
+    let hasRefreshed = false
+    for (let attempt = 1; !this.isClosed; attempt += 1) {
+      const outcome = await this.attempt(request, attempt, deadline)
       if ('status' in outcome) return outcome
       if (request.signal?.aborted === true) throw this.errorOf(request, 'unavailable', 'the request was cancelled')
       const delayMs = backoffMs(backoff, attempt - 1) * Math.random()
       if (!outcome.isRetriable || attempt === attemptsMax || this.clock.mono() + delayMs >= deadline)
-        throw this.errorOf(request, outcome.problem, outcome.reason)
-      if (outcome.problem === 'bad-credentials' && attempt === 1) await this.credentials.refresh()
+        throw this.errorOf(request, outcome.problem, this.reasonOf(outcome))
+      if (outcome.needsNewCredentials === true && !hasRefreshed) {
+        hasRefreshed = true
+        await this.credentials.refresh()
+      }
       await sleep(delayMs)
     }
     throw this.errorOf(request, 'unavailable', 'the store is closed')
+  }
+
+  get isClosed(): boolean {
+    return this.closing.signal.aborted
   }
 
   errorOf({ action, key = '' }: S3Request, problem: StoreProblem, reason: string): StoreError {
@@ -100,32 +121,48 @@ export class S3Client {
 
   close(): void {
     this.closing.abort()
-    for (const agent of this.agents.values()) agent.destroy()
+    for (const pool of this.pools.values()) pool.close()
   }
 
-  private async attempt(request: S3Request, deadline: Millis): Promise<Reply | Failure> {
+  private async attempt(request: S3Request, attempt: number, deadline: Millis): Promise<Reply | Failure> {
     const { method, body, responseBytesMax = documentBytesMax, acceptedStatuses = [] } = request
     const url = this.urlOf(request)
-    const { path, headers } = this.sign(request, url, await this.credentials.get())
+    const credentials = await this.credentials.get()
+    const signedAt = this.serverClock.now()
+    const { path, headers } = this.sign(request, url, credentials, signedAt)
     try {
-      const reply = await exchange({
+      const reply = await this.poolOf(request, url).exchange({
         url,
-        options: { method, path, headers, agent: this.agentOf(request), ca: this.readAuthorities(request) },
+        options: { method, path, headers, ca: this.readAuthorities(request) },
         signals: [this.closing.signal, request.signal],
         into: request.into,
         body: body === undefined ? undefined : slicesOf(body),
         responseBytesMax,
         stallTimeoutMs: this.settings.stallTimeoutMs,
+        confirmationTimeoutMs: this.confirmationTimeoutMs(request, attempt),
         timeoutMs: Math.max(1, deadline - this.clock.mono()),
         onSocket: (socket) => this.count(socket),
       })
+      if (this.serverClock.maybeCorrect(reply, signedAt)) return { ...failureOf(reply, request.action, this.address), isRetriable: true }
       return reply.status < 300 || acceptedStatuses.includes(reply.status) ? reply : failureOf(reply, request.action, this.address)
     } catch (error) {
       if (!(error instanceof NetworkError)) throw error
       // The file may have been replaced along with the server's certificate.
       this.authorities = undefined
-      return networkFailureOf(error, this.address)
+      const failure = networkFailureOf(error, this.address)
+      return { ...failure, reason: failure.reason + unusedProxyHint(url, this.settings.s3.proxy, this.environment) }
     }
+  }
+
+  private confirmationTimeoutMs({ method, body }: S3Request, attempt: number): Millis | undefined {
+    if (method === 'GET') return undefined
+    const mebibytes = body === undefined ? 0 : Math.floor(sizeOf(body) / 1024 ** 2)
+    return (confirmation.stallTimeouts * this.settings.stallTimeoutMs + confirmation.msPerMebibyte * mebibytes) * 2 ** (attempt - 1)
+  }
+
+  private reasonOf({ reason, needsNewCredentials = false }: Failure): string {
+    const { lastError } = this.credentials
+    return needsNewCredentials && lastError instanceof StoreError ? `${reason}. ${lastError.message.replace(/\.$/, '')}` : reason
   }
 
   private count(socket: Socket): void {
@@ -144,30 +181,34 @@ export class S3Client {
     return new URL(`${[bucketUrl, ...names.map(encodeURIComponent)].join('/')}?${stringify(query)}`)
   }
 
-  private sign({ method, body, headers: own }: S3Request, url: URL, credentials: Credentials): Aws4.Request {
+  private sign({ method, body, headers: own }: S3Request, url: URL, credentials: Credentials, at: Timestamp): Aws4.Request {
     const isInMemory = body === undefined || Buffer.isBuffer(body)
     const headers = {
       ...own,
       ...(body === undefined ? {} : { 'content-length': sizeOf(body) }),
-      ...(Buffer.isBuffer(body) ? { 'content-md5': createHash('md5').update(body).digest('base64') } : {}),
       'user-agent': 'odradek',
       'x-amz-content-sha256': isInMemory
         ? createHash('sha256')
             .update(body ?? '')
             .digest('hex')
         : 'UNSIGNED-PAYLOAD',
-      'x-amz-date': new Date(this.clock.wall()).toISOString().replace(/[:-]|\.\d+/g, ''),
+      'x-amz-date': new Date(at).toISOString().replace(/[:-]|\.\d+/g, ''),
     }
     const path = url.pathname + url.search
     return aws4().sign({ service: 's3', region: this.address.region, host: url.host, method, path, headers }, credentials)
   }
 
-  private agentOf(request: S3Request): HttpAgent {
+  private poolOf(request: S3Request, url: URL): ConnectionPool {
     const kind = kindOf(request)
-    const Agent = this.address.bucketUrl.startsWith('https:') ? HttpsAgent : HttpAgent
-    const agent = this.agents.get(kind) ?? new Agent({ keepAlive: true, maxSockets: connectionsMax[kind], timeout: idleMsMax })
-    this.agents.set(kind, agent)
-    return agent
+    const pool =
+      this.pools.get(kind) ??
+      new ConnectionPool(url, proxyFor(url, this.settings.s3.proxy, this.environment), {
+        agentOptions: { keepAlive: true, maxSockets: connectionsMax[kind], timeout: idleMsMax },
+        tunnelTimeoutMs: this.settings.stallTimeoutMs,
+        signal: this.closing.signal,
+      })
+    this.pools.set(kind, pool)
+    return pool
   }
 
   private readAuthorities(request: S3Request): string | undefined {

@@ -12,6 +12,7 @@ export interface Failure {
   readonly problem: StoreProblem
   readonly reason: string
   readonly isRetriable: boolean
+  readonly needsNewCredentials?: boolean
 }
 
 const credentialCodes = new Set(['InvalidAccessKeyId', 'ExpiredToken', 'InvalidToken', 'InvalidTokenId', 'TokenRefreshRequired'])
@@ -45,18 +46,29 @@ export function failureOf({ status, headers, body }: Reply, action: S3Action, ad
     return failure('no-bucket', `the bucket ${address.bucket} does not exist. Create it, or correct ${keys.url.name}`)
   if (region !== address.region && (status === 301 || status === 307 || /Malformed|Region|Location/.test(code)))
     return failure('no-bucket', `the bucket is not in the region ${address.region}. Set ${keys.region.name}=${region}`)
-  if (credentialCodes.has(code)) return failure('bad-credentials', 'the access key is unknown or has expired', true)
+  if (credentialCodes.has(code))
+    return { ...failure('bad-credentials', 'the access key is unknown or has expired', true), needsNewCredentials: true }
   if (code === 'SignatureDoesNotMatch') return failure('bad-credentials', 'the secret access key is wrong, or a proxy changes the requests')
   if (code === 'RequestTimeTooSkewed') return failure('bad-credentials', "this machine's clock differs too much from the server's")
   const message = field('Message') || 'the response has no S3 error message'
-  if (code === 'AccessDenied' || status === 403) return failure('access-denied', `this needs the permission s3:${action}: ${message}`)
-  if (code.startsWith('SlowDown') || status === 429) return failure('throttled', 'the server is throttling requests', true)
+  if (/^SlowDown|Throttl|^RequestLimitExceeded/.test(code) || status === 429)
+    return failure('throttled', 'the server is throttling requests', true)
+  if (code === 'AccessDenied' || status === 403) return failure('access-denied', `${denialOf(action, code, message)}: ${message}`)
+  if (code === 'InvalidStorageClass')
+    return failure('unavailable', `the server lacks this storage class. Correct ${keys.storageClass.name}`)
   if (status === 416) return failure('corrupt', 'the object is shorter than expected')
   return failure('unavailable', message, (status >= 500 && status !== 501) || status === 408 || transientCodes.has(code))
+}
+
+function denialOf(action: S3Action, code: string, message: string): string {
+  if (code === '') return 'a proxy or the server refused the request'
+  if (/\bkms\b/i.test(`${code} ${message}`)) return 'this needs an enabled KMS key, and the permissions kms:GenerateDataKey and kms:Decrypt'
+  const policy = action === 'PutObject' ? `, and ${keys.encryption.name} if a policy requires encryption` : ''
+  return `this needs the permission s3:${action}${policy}`
 }
 
 export function networkFailureOf({ code, message }: NetworkError, { bucketUrl }: S3Address): Failure {
   const isCertificate = /CERT|LEAF_SIGNATURE/.test(code)
   const reason = `${bucketUrl}: ${message}${isCertificate ? `. Check the server's certificate and ${keys.caLocation.name}` : ''}`
-  return { problem: 'unavailable', reason, isRetriable: !isCertificate && code !== 'EMSGSIZE' }
+  return { problem: 'unavailable', reason, isRetriable: !isCertificate && code !== 'EMSGSIZE' && code !== 'EINVAL' }
 }

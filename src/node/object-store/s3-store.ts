@@ -1,8 +1,17 @@
 import { createHash } from 'node:crypto'
-import type { Etag, ObjectPage, ObjectRange, ObjectStore, ObjectStoreSettings, StreamedBody } from '../../base/object-store.ts'
+import {
+  type Etag,
+  type ObjectPage,
+  type ObjectRange,
+  type ObjectStore,
+  type ObjectStoreSettings,
+  type S3Settings,
+  storageClassBytesMin,
+  type StreamedBody,
+} from '../../base/object-store.ts'
 import type { Clock } from '../../base/ports.ts'
+import type { Millis } from '../../base/units.ts'
 import { slicesOf, wholeObjectBytesMax } from './body.ts'
-import type { Reply } from './http-exchange.ts'
 import { S3Client, type S3Deps, type S3Request } from './s3-client.ts'
 import { failureOf } from './s3-errors.ts'
 import { elementsOf, escapeXml, textOf } from './xml.ts'
@@ -16,26 +25,34 @@ export class S3Store implements ObjectStore {
   readonly url: string
   private readonly client: S3Client
   private readonly clock: Clock
-  /** False for buckets that encrypt with KMS, for example. */
+  private readonly settings: S3Settings
+  /** Whether the ETag of the latest streamed upload was its MD5. */
   private isEtagMd5 = true
 
   constructor(settings: Required<ObjectStoreSettings>, deps: S3Deps) {
     this.url = settings.url
     this.client = new S3Client(settings, deps)
+    this.settings = settings.s3
     this.clock = deps.clock
   }
 
-  /** The ETag verifies a streamed upload in one pass. If it cannot, the server gets the checksum in advance, which takes a second pass. */
+  /** Reads the body twice, because the checksum is a header. Object Lock requires it, and it keeps a damaged upload from being stored. */
   async put(key: string, body: Buffer | StreamedBody): Promise<{ etag: Etag }> {
     const request: S3Request = { action: 'PutObject', method: 'PUT', key, body, startedAt: this.clock.mono() }
-    if (Buffer.isBuffer(body)) return this.onVerifiedPut(request, await this.client.send(request), await md5Of(body))
-    const hashed = new HashedBody(body)
-    if (this.isEtagMd5) {
-      const reply = await this.client.send({ ...request, body: hashed })
-      if (hasEtag(reply, hashed.md5)) return { etag: etagOf(reply.headers.etag) }
+    const md5 = await this.md5Of(request, body)
+    const headers = { 'content-md5': md5.toString('base64'), ...uploadHeadersOf(this.settings, body) }
+    // A server may ignore the checksum, so an unexpected ETag repeats a segment's upload once.
+    for (let mayRepeat = this.isEtagMd5 && !Buffer.isBuffer(body); ; mayRepeat = false) {
+      const reply = await this.client.send({ ...request, headers })
+      if (reply.headers.etag === undefined)
+        throw this.client.errorOf(request, 'unavailable', 'the response has no ETag, so it is not from S3')
+      const etag = etagOf(reply.headers.etag)
+      const isMd5 = etag.toLowerCase() === md5.toString('hex')
+      const usesKms = String(reply.headers['x-amz-server-side-encryption']).startsWith('aws:kms')
+      if (!isMd5 && !usesKms && mayRepeat) continue
+      if (!Buffer.isBuffer(body)) this.isEtagMd5 = isMd5
+      return { etag }
     }
-    const md5 = hashed.md5 ?? (await md5Of(body))
-    return this.onVerifiedPut(request, await this.client.send({ ...request, headers: { 'content-md5': md5.toString('base64') } }), md5)
   }
 
   async get(key: string, range?: ObjectRange): Promise<Buffer> {
@@ -67,7 +84,7 @@ export class S3Store implements ObjectStore {
       const xml = (await this.client.send({ ...request, query: { ...query, ...position } })).body.toString()
       // Any other document would read as an empty bucket.
       if (!xml.includes('</ListBucketResult>')) throw this.client.errorOf(request, 'unavailable', 'the response is not a complete listing')
-      const objects = entriesOf(xml, root).filter(({ key }) => key > after)
+      const objects = entriesOf(xml, root, this.client.serverClock.offsetMs).filter(({ key }) => key > after)
       if (textOf(xml, 'IsTruncated') !== 'true') return { objects, next: null }
       const last = objects.at(-1)
       if (last !== undefined) return { objects, next: last.key }
@@ -88,11 +105,13 @@ export class S3Store implements ObjectStore {
     this.client.close()
   }
 
-  private onVerifiedPut(request: S3Request, reply: Reply, md5: Buffer): { etag: Etag } {
-    if (reply.headers.etag === undefined)
-      throw this.client.errorOf(request, 'unavailable', 'the response has no ETag, so it is not from S3')
-    this.isEtagMd5 = hasEtag(reply, md5)
-    return { etag: etagOf(reply.headers.etag) }
+  private async md5Of(request: S3Request, body: Buffer | StreamedBody): Promise<Buffer> {
+    const hash = createHash('md5')
+    for await (const slice of slicesOf(body)) {
+      if (this.client.isClosed) throw this.client.errorOf(request, 'unavailable', 'the store is closed')
+      hash.update(slice)
+    }
+    return hash.digest()
   }
 
   /** Returns false if the server does not support DeleteObjects. */
@@ -101,7 +120,8 @@ export class S3Store implements ObjectStore {
     const objects = keys.map((key) => `<Object><Key>${escapeXml(address.prefix + key)}</Key></Object>`)
     const body = Buffer.from(`<Delete xmlns="http://s3.amazonaws.com/doc/2006-03-01/"><Quiet>true</Quiet>${objects.join('')}</Delete>`)
     const request: S3Request = { action: 'DeleteObject', method: 'POST', query: { delete: '' }, body, acceptedStatuses: [400, 405, 501] }
-    const reply = await this.client.send(request)
+    const md5 = await this.md5Of(request, body)
+    const reply = await this.client.send({ ...request, headers: { 'content-md5': md5.toString('base64') } })
     if (reply.status >= 300) return false
     const xml = reply.body.toString()
     const error = elementsOf(xml, 'Error').find((it) => textOf(it, 'Code') !== 'NoSuchKey')
@@ -111,49 +131,30 @@ export class S3Store implements ObjectStore {
   }
 }
 
-class HashedBody implements StreamedBody {
-  readonly sizeBytes: number
-  /** Null until the source has been read to its end. */
-  md5: Buffer | null = null
-  private readonly source: StreamedBody
-
-  constructor(source: StreamedBody) {
-    this.sizeBytes = source.sizeBytes
-    this.source = source
-  }
-
-  async *chunks(): AsyncIterable<Buffer> {
-    const hash = createHash('md5')
-    for await (const slice of slicesOf(this.source)) {
-      hash.update(slice)
-      yield slice
-    }
-    this.md5 = hash.digest()
-  }
-}
-
-async function md5Of(body: Buffer | StreamedBody): Promise<Buffer> {
-  const hash = createHash('md5')
-  for await (const slice of slicesOf(body)) hash.update(slice)
-  return hash.digest()
+/** Manifests, indexes and markers are small or read often, so they stay in the bucket's default class. */
+function uploadHeadersOf(settings: S3Settings, body: Buffer | StreamedBody): Record<string, string> {
+  const { encryption, kmsKeyId, usesBucketKey, storageClass } = settings
+  const headers: Record<string, string> = {}
+  if (encryption !== null) headers['x-amz-server-side-encryption'] = encryption
+  if (kmsKeyId !== null) headers['x-amz-server-side-encryption-aws-kms-key-id'] = kmsKeyId
+  if (usesBucketKey !== null) headers['x-amz-server-side-encryption-bucket-key-enabled'] = String(usesBucketKey)
+  if (storageClass !== null && !Buffer.isBuffer(body) && body.sizeBytes >= storageClassBytesMin)
+    headers['x-amz-storage-class'] = storageClass
+  return headers
 }
 
 /** Servers differ in where they quote an ETag. */
-function etagOf(text = ''): Etag {
+function etagOf(text: string): Etag {
   return text.replaceAll('"', '')
 }
 
-function hasEtag({ headers }: Reply, md5: Buffer | null): boolean {
-  return md5 !== null && etagOf(headers.etag).toLowerCase() === md5.toString('hex')
-}
-
-function entriesOf(xml: string, root: string): ObjectPage['objects'] {
+function entriesOf(xml: string, root: string, clockOffsetMs: Millis): ObjectPage['objects'] {
   // The copy keeps a cached key from retaining the whole document.
   const keyOf = (element: string, name: string): string => Buffer.from(textOf(element, name).slice(root.length)).toString()
   const objects = elementsOf(xml, 'Contents').map((it) => ({
     key: keyOf(it, 'Key'),
     sizeBytes: Number(textOf(it, 'Size')),
-    modifiedAt: Date.parse(textOf(it, 'LastModified')),
+    modifiedAt: Date.parse(textOf(it, 'LastModified')) - clockOffsetMs,
     etag: Buffer.from(etagOf(textOf(it, 'ETag'))).toString(),
   }))
   const folders = elementsOf(xml, 'CommonPrefixes').map((it) => ({ key: keyOf(it, 'Prefix'), sizeBytes: 0, modifiedAt: 0, etag: '' }))

@@ -2,63 +2,41 @@
 // @alone uses short timeouts
 // The S3 store and its credential sources against scripted servers. Every address is on the loopback.
 import assert from 'node:assert/strict'
-import { createHash } from 'node:crypto'
-import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
-import { createServer } from 'node:http'
-import { createServer as createTlsServer } from 'node:https'
 import { join } from 'node:path'
-import { buffer } from 'node:stream/consumers'
 import { test } from 'node:test'
+import { probeStore } from '../../../dist/base/object-store-probe.js'
 import { DescriptorBudget } from '../../../dist/network/server/descriptor-budget.js'
 import { keysOf, streamed } from '../../../dist/node/object-store/contract-fixture.test.js'
-import { s3AddressOf } from '../../../dist/node/object-store/s3-address.js'
-import { S3Store } from '../../../dist/node/object-store/s3-store.js'
-import { SystemClock } from '../../../dist/node/system/clock.js'
+import { s3AddressOf, stsUrlOf } from '../../../dist/node/object-store/s3-address.js'
 import { TestAuthority } from '../../../dist/node/tls/test-authority.js'
 import { temporaryDirectory, until } from '../../rig/processes.mjs'
+import { bytes, defaults, error, etag, hang, md5, reply, serve, stored, storeOn } from '../../rig/scripted-s3.mjs'
 
 const directory = temporaryDirectory('s3-faults')
-const bytes = Buffer.from('0123456789')
-const md5 = createHash('md5').update(bytes).digest()
-const credentials = { source: 'keys', accessKeyId: 'id', secretAccessKey: 'secret' }
-const defaults = { endpoint: null, region: null, isPathStyle: null, caLocation: null, credentials }
-
-const reply =
-  (body, status = 200, headers = {}) =>
-  (response) =>
-    response.writeHead(status, headers).end(body)
-const error = (status, code, more = '') => reply(`<Error><Code>${code}</Code>${more}</Error>`, status)
-const etag = (value) => reply('', 200, { etag: `"${value}"` })
-const hang = () => {}
-
-/** Uses one step per request, and repeats the last. */
-async function serve(t, steps, tls) {
-  const requests = []
-  const server = tls === undefined ? createServer() : createTlsServer(tls)
-  async function respond(request, response) {
-    const { method, url, headers, socket } = request
-    const seen = { method, url, headers, port: socket.remotePort, body: String(await buffer(request).catch(() => '')) }
-    steps[Math.min(requests.push(seen), steps.length) - 1](response, seen)
-  }
-  server.on('request', (request, response) => void respond(request, response))
-  await once(server.listen(0, '127.0.0.1'), 'listening')
-  t.after(() => server.close().closeAllConnections())
-  return { requests, endpoint: `http${tls === undefined ? '' : 's'}://127.0.0.1:${server.address().port}` }
-}
-
-async function storeOn(t, steps, { s3, tls, budget, stallTimeoutMs = 30_000, environment = {}, clock = new SystemClock() } = {}) {
-  const { requests, endpoint } = await serve(t, steps, tls)
-  const store = new S3Store({ url: 's3://b/p', stallTimeoutMs, s3: { ...defaults, ...s3, endpoint } }, { environment, clock, budget })
-  t.after(() => store.close())
-  return { store, requests }
-}
+const hourMs = 3_600_000
 
 test('the address follows the region, the endpoint and the style', () => {
   const urlOf = (url, s3) => s3AddressOf(url, { ...defaults, ...s3 }, { AWS_REGION: 'eu-west-1' }).bucketUrl
   assert.equal(urlOf('s3://logs/a'), 'https://logs.s3.eu-west-1.amazonaws.com')
   assert.equal(urlOf('s3://my.logs', { region: 'cn-north-1' }), 'https://s3.cn-north-1.amazonaws.com.cn/my.logs')
   assert.equal(urlOf('s3://logs/', { endpoint: 'https://s3.example:9000/', isPathStyle: false }), 'https://logs.s3.example:9000')
+})
+
+test("the endpoint variables rank below the setting, and STS is in the process's region", () => {
+  const urlsOf = (environment, s3) => [
+    s3AddressOf('s3://b', { ...defaults, ...s3 }, environment).bucketUrl,
+    stsUrlOf('us-east-1', environment).origin,
+  ]
+  const shared = { AWS_ENDPOINT_URL: 'http://all.test/' }
+  const all = { ...shared, AWS_ENDPOINT_URL_S3: 'http://s3.test', AWS_ENDPOINT_URL_STS: 'http://sts.test' }
+  assert.deepEqual(urlsOf(shared), ['http://all.test/b', 'http://all.test'])
+  assert.deepEqual(urlsOf(all), ['http://s3.test/b', 'http://sts.test'])
+  assert.deepEqual(urlsOf(all, { endpoint: 'http://own.test' }), ['http://own.test/b', 'http://sts.test'])
+  assert.deepEqual(urlsOf({ ...all, AWS_IGNORE_CONFIGURED_ENDPOINT_URLS: 'true' }), urlsOf({}))
+  assert.equal(urlsOf({})[1], 'https://sts.us-east-1.amazonaws.com')
+  assert.equal(urlsOf({ AWS_REGION: 'eu-west-1' })[1], 'https://sts.eu-west-1.amazonaws.com')
+  assert.throws(() => urlsOf({ AWS_ENDPOINT_URL: 'all.test:9000' }), { problem: 'no-bucket', message: /^AWS_ENDPOINT_URL must be/ })
 })
 
 test('throttling and a truncated body are retried, and connections are reused', async (t) => {
@@ -72,8 +50,8 @@ test('throttling and a truncated body are retried, and connections are reused', 
 test('each open connection counts once in the descriptor budget', async (t) => {
   const budget = DescriptorBudget.create(() => 1024)
   const { store } = await storeOn(t, [reply(bytes)], { budget })
-  await Promise.all(Array.from({ length: 40 }, () => store.get('a')))
-  assert.equal(budget.count('node'), 32)
+  await Promise.all(Array.from({ length: 70 }, () => store.get('a')))
+  assert.equal(budget.count('node'), 64)
   store.close()
   await until('the connections close', () => budget.count('node') === 0)
 })
@@ -88,7 +66,9 @@ test('each refusal names its cause, and only NoSuchKey means a missing object', 
     [error(403, 'AccessDenied'), 'access-denied', /permission s3:GetObject/],
     [error(400, 'AuthorizationHeaderMalformed', '<Region>eu-west-1</Region>'), 'no-bucket', /s3\.region=eu-west-1/],
     [reply('', 301, { 'x-amz-bucket-region': 'eu-west-2' }), 'no-bucket', /s3\.region=eu-west-2/],
-    [error(403, 'RequestTimeTooSkewed'), 'bad-credentials', /clock/],
+    [error(403, 'InvalidObjectState', '<StorageClass>GLACIER</StorageClass>'), 'archived', /archived in GLACIER/],
+    [error(403, 'AccessDenied', '<Message>no kms:Decrypt</Message>'), 'access-denied', /enabled KMS key/],
+    [reply('<html>', 403), 'access-denied', /a proxy or the server/],
     [reply('<html>', 404), 'unavailable', /HTTP 404/],
     [reply(bytes), 'unavailable', /larger than 2 bytes/],
     [reply('01', 206, { 'content-range': 'bytes 0-1/10' }), 'unavailable', /requested range/],
@@ -114,13 +94,83 @@ test('an upload whose response is lost is sent again', async (t) => {
   )
 })
 
-test('after an unexpected ETag, the server verifies the checksum', async (t) => {
+test('every upload has the checksum that Object Lock requires, and an unexpected ETag repeats only the first', async (t) => {
   const { store, requests } = await storeOn(t, [etag('opaque')])
-  for (const key of ['a', 'b']) await store.put(key, streamed(bytes))
+  for (const body of [streamed(bytes), streamed(bytes), bytes]) await store.put('a', body)
   assert.deepEqual(
     requests.map((it) => it.headers['content-md5']),
-    [undefined, md5.toString('base64'), md5.toString('base64')],
+    Array(4).fill(md5.toString('base64')),
   )
+})
+
+test('every upload has the encryption headers, only a large segment has the storage class, and a read has neither', async (t) => {
+  const s3 = { encryption: 'aws:kms', kmsKeyId: 'key', usesBucketKey: true, storageClass: 'GLACIER_IR' }
+  const { store, requests } = await storeOn(t, [reply('', 200, { etag: 'opaque', 'x-amz-server-side-encryption': 'aws:kms' })], { s3 })
+  const large = Buffer.alloc(128 * 1024)
+  for (const body of [streamed(large), streamed(bytes), large]) await store.put('a', body)
+  await store.get('a')
+  const sse = 'x-amz-server-side-encryption'
+  const names = [sse, `${sse}-aws-kms-key-id`, `${sse}-bucket-key-enabled`, 'x-amz-storage-class']
+  assert.deepEqual(
+    requests.map(({ headers }) => names.flatMap((it) => headers[it] ?? []).join(' ')),
+    ['aws:kms key true GLACIER_IR', 'aws:kms key true', 'aws:kms key true', ''],
+  )
+})
+
+test("the probe finds a server that refuses only a segment's upload or a ranged read", async (t) => {
+  for (const { isRefused, message } of [
+    { isRefused: (headers) => headers['x-amz-content-sha256'] === 'UNSIGNED-PAYLOAD', message: /^PutObject/ },
+    { isRefused: (headers) => 'x-amz-storage-class' in headers, message: /^PutObject/ },
+    { isRefused: (headers) => 'range' in headers, message: /^GetObject/ },
+  ]) {
+    const respond = (response, it) => (isRefused(it.headers) ? error(403, 'AccessDenied') : stored)(response, it)
+    const { store } = await storeOn(t, [respond], { s3: { storageClass: 'STANDARD_IA' } })
+    assert.match(await probeStore(store, 'probe'), message)
+  }
+})
+
+test('a confirmation may take longer than the stall timeout, but not for ever', async (t) => {
+  const late = await storeOn(t, [(...args) => setTimeout(stored, 700, ...args)], { stallTimeoutMs: 500 })
+  const never = await storeOn(t, [hang], { stallTimeoutMs: 40 })
+  const failure = assert.rejects(never.store.put('a', streamed(bytes)), /no confirmation within 640 ms|no progress/)
+  await Promise.all([late.store.put('a', streamed(bytes)), late.store.put('b', bytes), failure])
+  assert.equal(late.requests.length, 2)
+})
+
+test("after a refusal, requests are signed with the server's time, and listed times are converted", async (t) => {
+  const now = Date.UTC(2030, 0)
+  let server
+  function respond(response, { headers }) {
+    const time = new Date(now + server.skewMs)
+    response.setHeader('date', time.toUTCString())
+    if (headers['x-amz-date'] !== time.toISOString().replace(/[:-]|\.000/g, '')) return error(403, server.code)(response)
+    response.end(
+      `<ListBucketResult><Contents><Key>p/a</Key><LastModified>${time.toISOString()}</LastModified></Contents></ListBucketResult>`,
+    )
+  }
+  const { store, requests } = await storeOn(t, [respond], { clock: { mono: () => 0, wall: () => now } })
+  for (server of [
+    { skewMs: hourMs / 3, code: 'RequestTimeTooSkewed' },
+    { skewMs: -9 * hourMs, code: 'SignatureDoesNotMatch' },
+    { skewMs: 0, code: 'AccessDenied' },
+  ]) {
+    await Promise.all([store.list(''), store.list('')])
+    requests.length = 0
+    assert.equal((await store.list('')).objects[0].modifiedAt, now)
+    assert.equal(requests.length, 1)
+  }
+})
+
+test('a cancelled download closes its connection, and is not repeated', async (t) => {
+  const budget = DescriptorBudget.create(() => 1024)
+  const { store, requests } = await storeOn(t, [(response) => response.write('01')], { budget })
+  const [into, reading] = [Buffer.from('....'), new AbortController()]
+  const read = store.get('a', { start: 0, length: 4, into, signal: reading.signal })
+  await until('the first bytes arrive', () => String(into) === '01..')
+  reading.abort()
+  await assert.rejects(read, /cancelled/)
+  await until('the connection closes', () => budget.count('node') === 0)
+  assert.equal(requests.length, 1)
 })
 
 test('hung uploads delay no read, and closing fails them', async (t) => {
@@ -207,8 +257,7 @@ const services = {
 }
 
 for (const [source, service] of Object.entries(services)) {
-  test(`${source} credentials are refreshed early and when refused, and outlast an outage`, async (t) => {
-    const hourMs = 3_600_000
+  test(`${source} credentials are refreshed early and when refused, and outlast their expiry in an outage`, async (t) => {
     let [now, issued, isDown] = [0, 0, false]
     const clock = { mono: () => now, wall: () => now, after: () => ({ cancel() {} }) }
     const issue = () => ({
@@ -218,19 +267,22 @@ for (const [source, service] of Object.entries(services)) {
       Expiration: new Date(now + hourMs).toISOString(),
     })
     const { endpoint } = await serve(t, [
+      reply('', 503),
       (response, it) => (isDown ? reply('private-token', 500) : reply(service.respond(it, issue)))(response),
     ])
     const options = { s3: { credentials: { source } }, environment: service.environment(endpoint), clock }
-    const { store, requests } = await storeOn(t, [error(400, 'ExpiredToken'), reply(bytes)], options)
+    const expired = (response) => error(400, 'ExpiredToken')(response.setHeader('date', new Date(now).toUTCString()))
+    const steps = [expired, reply(bytes)]
+    const { store, requests } = await storeOn(t, steps, options)
     for (now of [0, 1, 0.6 * hourMs]) await store.get('a')
     isDown = true
-    now = 1.5 * hourMs
+    now = 2 * hourMs
     await store.get('a')
     assert.deepEqual(
       requests.map((it) => it.headers['x-amz-security-token']),
       ['t1', 't2', 't2', 't3', 't3'],
     )
-    now = 2 * hourMs
+    steps.push(expired)
     await assert.rejects(store.get('a'), { problem: 'bad-credentials', message: /responded with HTTP 500\.$/ })
   })
 }

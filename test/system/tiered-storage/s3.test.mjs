@@ -1,4 +1,4 @@
-// @tier integration
+// @tier integration, full
 // @seconds 35
 // The life of one tiered topic on a real S3 server, seen through stock clients and Kafka's tools. Each test continues from the one before.
 import assert from 'node:assert/strict'
@@ -18,6 +18,7 @@ import { startS3Server } from '../../rig/s3-server.mjs'
 import { waitForMetadata } from '../../rig/steady-cluster.mjs'
 import { firstOffsetOnDisk, logDirOf, offsetsAt, positions, startTieredCluster, waitOnlyRemote } from '../../rig/tiered-cluster.mjs'
 import { quickTransactions } from '../../rig/transaction-scenario.mjs'
+import { runsAllVariants } from '../../rig/variants.mjs'
 import { ask } from '../../rig/wire.mjs'
 
 const topic = 'events'
@@ -27,7 +28,10 @@ const recordsPerTransaction = 220
 const recordBytes = 5000
 const producerSettings = { 'batch.size': 100_000 }
 
-describe('tiered storage on S3', { skip: without('minio', 'java', 'python') }, () => {
+for (const kind of runsAllVariants ? ['minio', 'seaweedfs'] : ['minio'])
+  describe(`tiered storage on ${kind}`, { skip: without(kind, 'java', 'python') }, () => testTieredTopic(kind))
+
+function testTieredTopic(kind) {
   /** @type {Awaited<ReturnType<typeof startS3Server>>} */
   let s3
   /** @type {Awaited<ReturnType<typeof startTieredCluster>>} */
@@ -115,7 +119,7 @@ describe('tiered storage on S3', { skip: without('minio', 'java', 'python') }, (
 
   before(async () => {
     java = new Java()
-    s3 = await startS3Server()
+    s3 = await startS3Server(kind)
     cluster = await start()
   })
   after(async () => {
@@ -230,4 +234,4 @@ describe('tiered storage on S3', { skip: without('minio', 'java', 'python') }, (
     assert.deepEqual(await getOffsets('earliest'), await getOffsets('latest'))
     assert.deepEqual(await segmentObjects(lostClusterId), ofLostCluster)
   })
-})
+}

@@ -1,0 +1,76 @@
+import { type AgentOptions, Agent as HttpAgent, STATUS_CODES } from 'node:http'
+import { Agent as HttpsAgent } from 'node:https'
+import type * as ProxyAgents from 'https-proxy-agent'
+import { lazyPackage } from '../../base/lazy-package.ts'
+import { messageOf } from '../../base/log-text.ts'
+import { NetworkError } from '../../base/ports.ts'
+import type { Millis } from '../../base/units.ts'
+import { type Exchange, exchange, type Reply } from './http-exchange.ts'
+import type { HttpProxy } from './proxy.ts'
+
+const proxyAgents = lazyPackage<typeof ProxyAgents>('https-proxy-agent', (error) => new NetworkError('EUNKNOWN', messageOf(error)))
+
+export interface PoolSettings {
+  readonly agentOptions: AgentOptions
+  readonly tunnelTimeoutMs: Millis
+  /** Closes the tunnels that are not yet established. */
+  readonly signal: AbortSignal
+}
+
+/** The connections to one origin. A proxy tunnels HTTPS with CONNECT, and forwards HTTP, because many allow CONNECT only to port 443. */
+export class ConnectionPool {
+  private readonly proxy: HttpProxy | null
+  private readonly agent: HttpAgent
+
+  constructor(target: URL, proxy: HttpProxy | null, settings: PoolSettings) {
+    const Agent = (proxy ?? target).origin.startsWith('https:') ? HttpsAgent : HttpAgent
+    this.proxy = proxy
+    this.agent = proxy !== null && target.protocol === 'https:' ? tunnelAgent(proxy, settings) : new Agent(settings.agentOptions)
+  }
+
+  /** Like `exchange`. A NetworkError names the proxy. */
+  async exchange(request: Exchange): Promise<Reply> {
+    const { proxy, agent } = this
+    const pooled = { ...request, options: { ...request.options, agent } }
+    if (proxy === null) return exchange(pooled)
+    try {
+      const reply = await exchange(request.url.protocol === 'https:' ? pooled : forwarded(pooled, proxy))
+      if (reply.status === 407) throw new NetworkError('EPROXY', 'the request was refused with HTTP 407 Proxy Authentication Required')
+      return reply
+    } catch (error) {
+      throw error instanceof NetworkError ? new NetworkError(error.code, `${error.message} (through the proxy ${proxy.origin})`) : error
+    }
+  }
+
+  close(): void {
+    this.agent.destroy()
+  }
+}
+
+function tunnelAgent(proxy: HttpProxy, { agentOptions, tunnelTimeoutMs, signal }: PoolSettings): HttpAgent {
+  const agent = new (proxyAgents().HttpsProxyAgent)(proxy.origin, { ...agentOptions, headers: proxy.headers })
+  Object.assign(agent.connectOpts, { timeout: tunnelTimeoutMs, signal, noDelay: true, rejectUnauthorized: true })
+  let status = 0
+  agent.on('proxyConnect', ({ statusCode }: { statusCode: number }) => (status = statusCode))
+  const connect = agent.connect.bind(agent)
+  // The package presents a refusal as the server's response, on an unwritable socket. For a queued request, Node would reconnect for ever.
+  agent.connect = async (request, options) => {
+    // Node opens the replacements of all closed connections for the first queued request, and each adds a listener.
+    request.setMaxListeners(Infinity)
+    const socket = await connect(request, options)
+    if (socket.writable) return socket
+    socket.destroy()
+    throw new NetworkError('EPROXY', `CONNECT was refused with HTTP ${status} ${STATUS_CODES[status] ?? ''}`)
+  }
+  return agent
+}
+
+function forwarded(request: Exchange, proxy: HttpProxy): Exchange {
+  const { url, options } = request
+  const proxyUrl = new URL(proxy.origin)
+  const path = url.origin + (options.path ?? url.pathname + url.search)
+  const headers = { ...options.headers, host: url.host, ...proxy.headers }
+  // Node would check the proxy's certificate against the Host header. An address is not a valid server name.
+  const servername = /^[\d.]+$|:/.test(proxyUrl.hostname) ? '' : proxyUrl.hostname
+  return { ...request, url: proxyUrl, options: { ...options, path, headers, servername } }
+}
