@@ -88,8 +88,8 @@ test('a remote store that refuses, hangs or is not shared is named for its broke
   const { bucket } = tiered
   assert.equal((await tiered.run(diagnose(client))).filter(({ code }) => code === 'remote-storage').length, 2)
   let reads = 0
-  // The first two reads are the brokers' own probes.
-  bucket.fault = ({ operation }) => (operation === 'get' && ++reads > 2 ? { problem: 'no-object' } : null)
+  // The first four reads are the brokers' own probes.
+  bucket.fault = ({ operation }) => (operation === 'get' && ++reads > 4 ? { problem: 'no-object' } : null)
   assert.deepEqual(problemsOf(await tiered.run(diagnose(client))), [['remote-storage-not-shared', 2]])
   assert.deepEqual(bucket.keys(''), [])
   for (const fault of [{ problem: 'access-denied' }, { delayMs: 100_000 }] as const) {
