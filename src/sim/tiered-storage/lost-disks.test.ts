@@ -5,6 +5,7 @@ import { test } from 'node:test'
 import { Bucket } from '../../admin/bucket-restore/bucket.ts'
 import { planLostOffsets } from '../../admin/bucket-restore/lost-offsets.ts'
 import { commitOffsets } from '../../admin/bucket-restore/topic-steps.ts'
+import { claimKey, encodeLineage } from '../../log/remote/claims.ts'
 import { RECOVERED } from '../../metadata/partition-image.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
@@ -254,4 +255,12 @@ test('a late write of the topic object does not undo a later commit, and old ver
   await world.clock.advance(4_000)
   assert.equal((await stored()).topic.object?.groupOffsets[0]?.offset, 2)
   assert.equal(world.bucket.keys().filter((it) => it.includes('topic-versions')).length, 3)
+})
+
+test('the offsets of another history are not committed', async () => {
+  const { world, commit } = await setUp()
+  await commit(1)
+  const rival = { generation: 0, sequence: 1_000_000, branch: 'f'.repeat(16), token: 'copy', ancestors: [] }
+  await world.run(world.bucket.open().put(claimKey('simulated-cluster', rival), encodeLineage(rival)))
+  await assert.rejects(world.run(planLostOffsets(world.admin(), world.bucket.open(), { topics: [], groups: [] })), /Another history/)
 })
