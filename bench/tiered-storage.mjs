@@ -1,16 +1,19 @@
 // Measures tiered storage, with the brokers, the readers and MinIO on this machine. It needs three times --megabytes of disk space.
-//   node bench/tiered-storage.mjs [--only partition,start-up] [--megabytes 5000] [--readers 100] [--segments 100000] [--seconds 5]
+//   node bench/tiered-storage.mjs [--only read,partition,start-up] [--megabytes 5000] [--readers 100] [--segments 100000] [--seconds 5]
+// "read" has one node and one reader with 1 MiB per fetch, which reads up to 1,000 MB from the start; medians of three rounds.
+//   read      from MinIO, beside one GET after another of the same objects
+//   latency   from a server that responds to each request after 100 ms, and has the records in memory
 // "partition" fills one partition with 40 segments, and measures it before and after tiering. Local retention is 5 % of its size.
 //   replica   from the reassignment that adds an empty replica until that replica is in the ISR
-//   read      one reader with 1 MiB per fetch, beside one GET after another of the same objects; medians of three rounds
 //   memory    the leader's peak RSS with --readers, each in its own range of offsets, and the progress of the slowest one
 // "start-up" restarts one node with 100 partitions, which have one remote segment each, and then --segments in all. It uses a directory
 // as the store, and writes the segments itself. With 100,000 segments, that step and each restart take about a minute.
 //   start-up  from the start of the process until a write is acknowledged, and until offset 0 of every partition is read; medians of three
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
-import { mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
-import { get } from 'node:http'
+import { once } from 'node:events'
+import { appendFileSync, mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { createServer, get, request } from 'node:http'
 import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -18,10 +21,10 @@ import { pathToFileURL } from 'node:url'
 import { optionsOf } from '../scripts/options.mjs'
 import { buildBatch, load } from '../test/rig/build.mjs'
 import { cliFor } from '../test/rig/cli.mjs'
-import { temporaryDirectory, until } from '../test/rig/processes.mjs'
+import { freePorts, temporaryDirectory, until } from '../test/rig/processes.mjs'
 import { append, createTopic } from '../test/rig/records.mjs'
 import { startS3Server } from '../test/rig/s3-server.mjs'
-import { logDirOf, offsetsAt, positions, startTieredCluster, waitOnlyRemote } from '../test/rig/tiered-cluster.mjs'
+import { firstOffsetOnDisk, logDirOf, offsetsAt, positions, startTieredCluster, waitOnlyRemote } from '../test/rig/tiered-cluster.mjs'
 import { open } from './generator/connection.mjs'
 import { FetchConnection, Fetches } from './generator/fetch.mjs'
 import { waitUntilQuiet } from './meter.mjs'
@@ -29,7 +32,7 @@ import { median } from './results.mjs'
 import { fill, limits, million, requireNoErrors, segments } from './workload-helpers.mjs'
 
 const options = optionsOf({
-  only: { type: 'string', default: 'partition,start-up' },
+  only: { type: 'string', default: 'read,partition,start-up' },
   megabytes: { type: 'string', default: '5000' },
   readers: { type: 'string', default: '100' },
   segments: { type: 'string', default: '100000' },
@@ -39,6 +42,9 @@ const topic = 'history'
 const partitionBytes = Number(options.megabytes) * million
 const segmentCount = 40
 const localSegmentCount = 2
+const readBytesMax = 1000 * million
+const readSegmentCount = 8
+const storeLatencyMs = 100
 const startUpPartitions = 100
 const roundMs = Number(options.seconds) * 1000
 const patiently = { timeoutMs: 180_000, everyMs: 10 }
@@ -113,6 +119,58 @@ async function newReplicaMs(cluster, leader, follower) {
   return elapsedMs
 }
 
+/** Delays each request. It serves the records from memory, because a proxy for them would take the CPU time of the broker. */
+async function startSlowStore(urls) {
+  const objects = new Map()
+  for (const url of urls) {
+    const [response] = await once(get(url), 'response')
+    objects.set(decodeURIComponent(new URL(url).pathname), Buffer.concat(await response.toArray()))
+  }
+  const respond = (incoming, response) => {
+    const { url, method, headers } = incoming
+    const object = objects.get(decodeURIComponent(url))
+    if (object === undefined || headers.range === undefined) {
+      const forward = (reply) => reply.pipe(response.writeHead(reply.statusCode, reply.headers))
+      incoming.pipe(request(new URL(url, urls[0]), { method, headers }, forward).on('error', () => response.destroy()))
+      return
+    }
+    const [first, last] = headers.range.match(/\d+/g).map(Number)
+    response.writeHead(206, { 'content-length': last + 1 - first, 'content-range': `bytes ${first}-${last}/${object.length}` })
+    response.end(object.subarray(first, last + 1))
+  }
+  const server = createServer((incoming, response) => setTimeout(respond, storeLatencyMs, incoming, response))
+  const [port] = await freePorts(1)
+  await once(server.listen(port, '127.0.0.1'), 'listening')
+  return { endpoint: `http://127.0.0.1:${port}`, stop: () => server.close() }
+}
+
+async function measureRead() {
+  const s3 = await startS3Server()
+  const cluster = await startTieredCluster({ nodes: 1, properties: s3.properties })
+  const node = cluster.node(1)
+  const bytes = Math.min(partitionBytes, readBytesMax)
+  await createTopic(cluster, topic, 1, { 'segment.bytes': String(bytes / readSegmentCount) })
+  const subject = { leaders: () => [{ partition: 0, port: node.port }], directories: [logDirOf(node)] }
+  await fill(topic, { subject, settings: { recordSize: 1000 } }, bytes)
+  const [endOffset] = await offsetsAt(cluster, topic, positions.end)
+  await cliFor(cluster.bootstrap).ok(`topic alter ${topic} -c remote.storage.enable=true -c local.retention.ms=1`)
+  await until('all records are only remote', () => firstOffsetOnDisk(node, topic) === endOffset, patiently)
+  const urls = (await s3.keys('')).filter((key) => key.endsWith('.log')).map(s3.downloadUrl)
+  const readRate = async () => (await read(node, [{ partition: 0, offset: 0, endOffset }])).rate
+  const [plain, remote] = await mediansOf(async () => [await downloadRate(urls), await readRate()])
+  print('read', `${remote.toFixed(0)} MB/s, plain download ${plain.toFixed(0)} MB/s: ${(remote / plain).toFixed(2)} times`)
+
+  const [slowStore] = await Promise.all([startSlowStore(urls), shutDown(node)])
+  appendFileSync(node.file, `\nodradek.remote.storage.s3.endpoint=${slowStore.endpoint}\n`)
+  await node.restart()
+  await offsetsAt(cluster, topic, positions.end)
+  const [delayed] = await mediansOf(async () => [await readRate()])
+  print('latency', `${delayed.toFixed(0)} MB/s from a store with ${storeLatencyMs} ms of latency`)
+  await cluster.stop()
+  slowStore.stop()
+  await s3.stop()
+}
+
 async function measurePartition() {
   const s3 = await startS3Server()
   const cluster = await startTieredCluster({ properties: { ...s3.properties, 'min.insync.replicas': 1 } })
@@ -145,10 +203,6 @@ async function measurePartition() {
   await restartLeader()
   const [localStart] = await offsetsAt(cluster, topic, positions.localStart)
   await printMemory('remote', leader, localStart)
-  const urls = (await s3.keys('')).filter((key) => key.endsWith('.log')).map(s3.downloadUrl)
-  const history = { partition: 0, offset: 0, endOffset: localStart }
-  const [plain, remote] = await mediansOf(async () => [await downloadRate(urls), (await read(leader, [history])).rate])
-  print('read', `${remote.toFixed(0)} MB/s, plain download ${plain.toFixed(0)} MB/s: ${(remote / plain).toFixed(2)} times`)
   await cluster.stop()
   await s3.stop()
 }
@@ -211,7 +265,7 @@ async function measureStartUp() {
   await cluster.stop()
 }
 
-const measurements = { partition: measurePartition, 'start-up': measureStartUp }
+const measurements = { read: measureRead, partition: measurePartition, 'start-up': measureStartUp }
 const names = options.only.split(',')
 for (const name of names) assert.ok(name in measurements, `unknown measurement ${name}; see --help`)
 // After an error, the rig kills all child processes as this process exits.

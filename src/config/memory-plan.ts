@@ -31,7 +31,7 @@ const budgets = {
   decompressionBytes: { divisor: 12, max: Infinity },
   cleanerBytes: { divisor: 16, max: 128 * MiB },
   /** Records from the remote store. Their indexes get half as much again. */
-  remoteCacheBytes: { divisor: 24, max: 32 * MiB },
+  remoteCacheBytes: { divisor: 24, max: 128 * MiB },
   mirrorLinkBytes: { divisor: 64, max: 16_000_000 },
   /** One read from a socket, or one TLS write. Every connection can hold a few of these outside the other budgets. */
   socketBytes: { divisor: 16 * KiB, max: 256 * KiB },
@@ -82,12 +82,13 @@ export function memoryPlanOf(values: ServerValues): MemoryPlan {
   return planMemory(values.number(memoryLimitKey) || Infinity, values.number('odradek.server.brokers'))
 }
 
-/** The budgets that Kafka has a key for. */
+/** The budgets that have a key. */
 const budgetOfKey: Readonly<Record<string, Budget>> = {
   'queued.max.request.bytes': 'requestBytes',
   'socket.request.max.bytes': 'largestRequestBytes',
   'replica.fetch.response.max.bytes': 'replicaFetchBytes',
   'log.cleaner.dedupe.buffer.size': 'cleanerBytes',
+  'odradek.remote.cache.bytes': 'remoteCacheBytes',
 }
 
 /** Returns `layer` with lower values for the keys that the operator has not set in `given`, and warns of set ones that do not fit. */

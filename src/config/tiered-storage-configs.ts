@@ -15,6 +15,7 @@ export interface TieredStorageConfigs {
   readonly scrubIntervalMs: Millis
   readonly uploadsMax: number
   readonly downloadsMax: number
+  readonly cacheBytes: number
   readonly copyMaxBytesPerSecond: number
   readonly fetchMaxBytesPerSecond: number
   readonly fetchMaxWaitMs: Millis
@@ -32,6 +33,7 @@ export function tieredStorageConfigsOf(values: ServerValues): TieredStorageConfi
     scrubIntervalMs: values.number('odradek.remote.scrub.interval.ms'),
     uploadsMax: values.number('remote.log.manager.copier.thread.pool.size'),
     downloadsMax: values.number('remote.log.reader.threads'),
+    cacheBytes: values.number('odradek.remote.cache.bytes'),
     copyMaxBytesPerSecond: values.number('remote.log.manager.copy.max.bytes.per.second'),
     fetchMaxBytesPerSecond: values.number('remote.log.manager.fetch.max.bytes.per.second'),
     fetchMaxWaitMs: values.number('remote.fetch.max.wait.ms'),

@@ -4,7 +4,7 @@ import type { Millis, Offset } from '../base/units.ts'
 import { emptyRead } from './log-reader.ts'
 import { type AbortedLookup, type ReadOutcome, RemoteTimeoutError, type TimestampedOffset } from './outcomes.ts'
 import type { PartitionLog } from './partition-log.ts'
-import type { RemoteWaiter } from './remote/download-cache.ts'
+import type { Reader, RemoteWaiter } from './remote/download-cache.ts'
 import type { RemoteLog, RemoteRead, RemoteSearch } from './remote/remote-log.ts'
 
 type LogStarts = Pick<PartitionLog, 'logStartOffset' | 'localLogStartOffset'>
@@ -18,6 +18,9 @@ interface Tiers<Local> {
 type SearchedTiers = Tiers<LogStarts & Pick<PartitionLog, 'offsetForTimestamp' | 'offsetOfMaxTimestamp'>>
 type Bounds = [maxBytes: number, untilOffset: Offset, minOneMessage: boolean]
 type Reading = ReadOutcome | Promise<ReadOutcome>
+
+/** The broker's own reads share one place in the rotation of readers. */
+const internalReader: Reader = { onClose: () => {} }
 
 export interface ConsumedLog {
   read(offset: Offset, ...bounds: Bounds): Reading
@@ -33,16 +36,18 @@ export function isOnlyRemote(log: LogStarts, offset: Offset): boolean {
 export class TieredRead implements ConsumedLog {
   isPending = false
   private readonly tiers: Tiers<PartitionLog>
+  private readonly reader: Reader
   private readonly waiter: RemoteWaiter
 
-  constructor(tiers: Tiers<PartitionLog>, waiter: RemoteWaiter) {
+  constructor(tiers: Tiers<PartitionLog>, reader: Reader, waiter: RemoteWaiter) {
     this.tiers = tiers
+    this.reader = reader
     this.waiter = waiter
   }
 
   /** Null if the local log is all there is. */
-  static of(tiers: Tiers<PartitionLog>, offset: Offset, waiter: RemoteWaiter): TieredRead | null {
-    return tiers.remote !== null || isOnlyRemote(tiers.log, offset) ? new TieredRead(tiers, waiter) : null
+  static of(tiers: Tiers<PartitionLog>, offset: Offset, reader: Reader, waiter: RemoteWaiter): TieredRead | null {
+    return tiers.remote !== null || isOnlyRemote(tiers.log, offset) ? new TieredRead(tiers, reader, waiter) : null
   }
 
   read(offset: Offset, ...bounds: Bounds): Reading {
@@ -54,7 +59,7 @@ export class TieredRead implements ConsumedLog {
   }
 
   abortedTransactions(read: RemoteRead): AbortedLookup | Promise<AbortedLookup> {
-    return read.abortedTransactions?.() ?? this.tiers.log.abortedTransactions(read)
+    return read.abortedTransactions ?? this.tiers.log.abortedTransactions(read)
   }
 
   private readWith(method: 'read' | 'readToSend', offset: Offset, bounds: Bounds): Reading {
@@ -66,8 +71,8 @@ export class TieredRead implements ConsumedLog {
       return outcome.then((read) => (read.kind !== 'read' && isOnlyRemote(log, offset) ? this.readWith(method, offset, bounds) : read))
     }
     const [maxBytes, untilOffset, minOneMessage] = bounds
-    const read =
-      remote?.read({ offset, maxBytes, untilOffset, minOneMessage, localLogStartOffset: log.localLogStartOffset }, this.waiter) ?? null
+    const fetch = { offset, maxBytes, untilOffset, minOneMessage, localLogStartOffset: log.localLogStartOffset }
+    const read = remote?.read({ ...fetch, reader: this.reader, isToSend: method === 'readToSend' }, this.waiter) ?? null
     this.isPending = read === null
     if (read === null) return emptyRead(offset)
     return read.sizeBytes === 0 && read.endOffset > offset ? this.readWith(method, read.endOffset, bounds) : read
@@ -80,20 +85,25 @@ export async function readBatch(tiers: Tiers<PartitionLog>, offset: Offset, dead
   if (local.kind === 'read' || !isOnlyRemote(tiers.log, offset)) return local
   const remote = remoteOf(tiers)
   const fetch = { offset, maxBytes: 1, untilOffset: Infinity, minOneMessage: true, localLogStartOffset: offset + 1 }
-  return remote.waitFor(deadline, (waiter) => remote.read(fetch, waiter))
+  return remote.waitFor(deadline, (waiter) => remote.read({ ...fetch, reader: internalReader, isToSend: false }, waiter))
 }
 
-/** Rejects with RemoteTimeoutError, and as a local lookup. */
-export function offsetForTimestamp(tiers: SearchedTiers, timestamp: Int64, deadline: Millis): Promise<TimestampedOffset | null> {
-  return searchTiers(tiers, deadline, async (search) => {
+/** Rejects with RemoteTimeoutError or RemoteUnreadableError, and as a local lookup. */
+export function offsetForTimestamp(
+  tiers: SearchedTiers,
+  timestamp: Int64,
+  deadline: Millis,
+  reader = internalReader,
+): Promise<TimestampedOffset | null> {
+  return searchTiers(tiers, deadline, reader, async (search) => {
     const remote = search && (await remoteOf(tiers).offsetForTimestamp(timestamp, search))
     return remote ?? tiers.log.offsetForTimestamp(timestamp)
   })
 }
 
-/** Rejects with RemoteTimeoutError, and as a local lookup. */
-export function offsetOfMaxTimestamp(tiers: SearchedTiers, deadline: Millis): Promise<TimestampedOffset | null> {
-  return searchTiers(tiers, deadline, async (search) => {
+/** Rejects with RemoteTimeoutError or RemoteUnreadableError, and as a local lookup. */
+export function offsetOfMaxTimestamp(tiers: SearchedTiers, deadline: Millis, reader = internalReader): Promise<TimestampedOffset | null> {
+  return searchTiers(tiers, deadline, reader, async (search) => {
     const local = await tiers.log.offsetOfMaxTimestamp()
     return (search && (await remoteOf(tiers).offsetOfMaxTimestamp(local?.timestamp ?? 0, search))) ?? local
   })
@@ -103,12 +113,13 @@ export function offsetOfMaxTimestamp(tiers: SearchedTiers, deadline: Millis): Pr
 async function searchTiers(
   tiers: SearchedTiers,
   deadline: Millis,
+  reader: Reader,
   lookup: (search: RemoteSearch | null) => Promise<TimestampedOffset | null>,
 ): Promise<TimestampedOffset | null> {
   const startOffset = (): Offset => tiers.log.logStartOffset
   for (;;) {
     const endOffset = tiers.log.localLogStartOffset
-    const found = await lookup(startOffset() < endOffset ? { startOffset, endOffset, deadline } : null)
+    const found = await lookup(startOffset() < endOffset ? { startOffset, endOffset, deadline, reader } : null)
     if (tiers.log.localLogStartOffset === endOffset || tiers.remote === null) return found
   }
 }

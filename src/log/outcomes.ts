@@ -146,3 +146,12 @@ export class RemoteTimeoutError extends Error {
     super('the remote storage did not deliver the records in time')
   }
 }
+
+/** The store works, but every copy of the offset is corrupt, missing or archived. Clients get CORRUPT_MESSAGE (decision 0092). */
+export class RemoteUnreadableError extends Error {
+  override readonly name = 'RemoteUnreadableError'
+
+  constructor(offset: Offset, reason: string) {
+    super(`offset ${offset} cannot be read from remote storage: ${reason}`)
+  }
+}

@@ -20,6 +20,7 @@ export function logMemoryBudgets(log: Log, config: ServerConfig): void {
     largestRequestBytes: config.socketRequestMaxBytes,
     replicaFetchBytes: config.replicaFetchResponseMaxBytes,
     cleanerBytes: config.logCleanerDedupeBufferSize,
+    remoteCacheBytes: config.tieredStorage.cacheBytes,
   }
   const { count } = config.serverBrokers
   const limit = `The memory limit is ${inMebibytes(sizes.limitBytes)}${count > 1 ? ` for ${count} brokers` : ''}`

@@ -2,12 +2,14 @@
 // @needs only-cpu
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { sleep } from '../../base/time-slices.ts'
 import { apis } from '../../protocol/apis.ts'
 import { errorName } from '../../protocol/errors.ts'
 import { buildBatch } from '../../protocol/records/batch-builder.ts'
 import { ask, batchOf, fetchRaw } from '../../sim/cluster-requests.ts'
 import { contentOf, follower, leader, send, timestamp, transactional, transactionCluster } from '../transactions/fixture.test.ts'
 
+const limit = { timeoutMs: 10_000 }
 const timed = (text: string, ageMs: number) => buildBatch({ timestamp: timestamp - ageMs }, [{ value: Buffer.from(text) }])
 
 /** Both partitions have `a` and `b` only in the bucket. */
@@ -99,4 +101,58 @@ test('reads of a tiered topic', async (t) => {
     const { content, results } = await fetch([3], { isolationLevel: 1 })
     assert.deepEqual([content, results[0]?.abortedTransactions?.map((it) => [it.producerId, it.firstOffset])], [['aborted'], [[7, 3]]])
   })
+})
+
+for (const damage of ['corrupt', 'missing'] as const) {
+  test(`a ${damage} object fails its partition with CORRUPT_MESSAGE until it is put back, and other partitions continue`, async () => {
+    const { world, peer, topicId, hosted, fetch, offsetAt } = await tieredCluster()
+    // A follower with a local copy would repair the object.
+    await world.until(() => hosted(follower).log.localLogStartOffset === 2, 60_000)
+    const { objects } = world.bucket
+    const saved = [...objects].filter(([key]) => /\/0\/.*\.log$/.test(key))
+    assert.notEqual(saved.length, 0)
+    for (const [key, object] of saved) {
+      if (damage === 'missing') objects.delete(key)
+      else objects.set(key, { ...object, bytes: Buffer.alloc(object.bytes.length) })
+    }
+    const first = await fetch([0], { maxWaitMs: 20_000 })
+    assert.deepEqual([first.content, first.elapsedMs < 6_000], [['CORRUPT_MESSAGE'], true])
+    assert.equal(await offsetAt(0), 'CORRUPT_MESSAGE')
+
+    const partitions = [0, 1].map((partition) => ({ partition, fetchOffset: 0, partitionMaxBytes: 1 << 20 }))
+    const errors = []
+    for (let count = 0; count < 6; count++) {
+      const request = { maxWaitMs: 500, minBytes: 1, topics: [{ topicId, partitions }] }
+      const { responses } = await world.run(peer.request(apis.fetch, 16, request, limit))
+      const [lost, healthy] = responses.flatMap((it) => it.partitions).toSorted((a, b) => a.partitionIndex - b.partitionIndex)
+      assert.deepEqual(contentOf(healthy?.records ?? null), ['a', 'b'])
+      errors.push(errorName(lost?.errorCode ?? -1))
+      await world.run(sleep(world.clock, 600))
+    }
+    assert.deepEqual(errors, ['NONE', 'NONE', 'CORRUPT_MESSAGE', 'NONE', 'NONE', 'CORRUPT_MESSAGE'])
+
+    for (const [key, object] of saved) objects.set(key, object)
+    await world.run(sleep(world.clock, 6_000))
+    assert.deepEqual((await fetch([0])).content, ['a,b'])
+  })
+}
+
+test('a closed connection ends the downloads of its fetches', async () => {
+  const { world, peer, topicId } = await tieredCluster()
+  const downloads: string[] = []
+  world.bucket.fault = ({ operation, key }) => {
+    if (operation !== 'get' || !key.endsWith('.log')) return null
+    downloads.push(key)
+    return downloads.length === 1 ? { delayMs: 60_000 } : null
+  }
+  const request = {
+    maxWaitMs: 500,
+    minBytes: 1,
+    topics: [{ topicId, partitions: [{ partition: 0, fetchOffset: 0, partitionMaxBytes: 1 << 20 }] }],
+  }
+  await world.run(peer.request(apis.fetch, 16, request, limit))
+  peer.close()
+  await world.run(sleep(world.clock, 100))
+  const { responses } = await ask(world, leader, apis.fetch, request)
+  assert.deepEqual([contentOf(responses[0]?.partitions[0]?.records ?? null), downloads.length], [['a', 'b'], 2])
 })

@@ -331,6 +331,34 @@ test('a group starts by time in remote storage, and a dead letter copies its rec
   assert.equal(String(world.recordsOf(1, 'dlq.t', 0)[0]?.value), 'b')
 })
 
+test('archived remote records fail a fetch and a start by time, and are delivered after they are restored', async () => {
+  for (const reset of ['earliest', 'by_duration:PT1H']) {
+    const queue = await Queue.start({
+      broker: {
+        'remote.log.storage.system.enable': 'true',
+        'odradek.remote.storage.url': 'file:///bucket',
+        'remote.log.manager.task.interval.ms': '500',
+      },
+      topic: { 'remote.storage.enable': 'true', 'local.retention.ms': '1' },
+      group: { 'share.auto.offset.reset': reset },
+    })
+    const { world } = queue
+    await queue.produce(batchOf('a'))
+    await world.until(() => world.recordsOf(1, 't', 0).length === 0, 60_000)
+    world.bucket.fault = ({ key }) => (key.endsWith('.log') ? { problem: 'archived' } : null)
+    const member = queue.member('1')
+    assert.equal((await member.fetch({ maxWaitMs: 9_000 })).error, 'CORRUPT_MESSAGE')
+    world.bucket.fault = () => null
+    await world.clock.advance(3_000)
+    // The simulator overwrites a buffer once it is sent, which must not affect the cached records.
+    for (const acquired of ['0-0:1', '0-0:2']) {
+      const delivery = await member.fetch({ maxWaitMs: 5_000 })
+      assert.deepEqual([delivery.values, delivery.acquired], [['a'], acquired])
+      assert.equal(await member.acknowledge([range(0, 0, RELEASE)]), 'NONE')
+    }
+  }
+})
+
 test('offsets that compaction removed do not hold the start offset back, even if they were in flight', async () => {
   const broker = { 'log.cleaner.backoff.ms': '500', 'log.cleaner.min.cleanable.ratio': '0.01', 'log.roll.ms': '1000' }
   const queue = await Queue.start({ broker, topic: { 'cleanup.policy': 'compact' } })

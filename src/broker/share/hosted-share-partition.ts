@@ -5,7 +5,8 @@ import { type Clock, DiskError, type Log } from '../../base/ports.ts'
 import { sleep } from '../../base/time-slices.ts'
 import { type Epoch, type Millis, NEVER, NO_OFFSET, type Offset } from '../../base/units.ts'
 import { offsetForTimestamp, TieredRead } from '../../log/both-tiers.ts'
-import { CorruptLogError, RemoteTimeoutError } from '../../log/outcomes.ts'
+import { CorruptLogError, RemoteTimeoutError, RemoteUnreadableError } from '../../log/outcomes.ts'
+import type { Reader } from '../../log/remote/download-cache.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { clientErrorOf, SharePartition } from '../../coordinators/share/partition/share-partition.ts'
@@ -40,6 +41,7 @@ export interface SharePartitionDeps {
 /** One member's request for records. */
 export interface DeliveryRequest {
   readonly memberId: string
+  readonly reader: Reader
   readonly maxRecords: number
   readonly batchSize: number
   readonly recordLimit: boolean
@@ -145,7 +147,7 @@ export class HostedSharePartition implements Sleeper {
     return offset === null ? 0 : this.hosted.log.bytesFrom(offset)
   }
 
-  /** Null if the member gets no records now. Synchronous if the batches are in memory. Fails with DiskError or CorruptLogError. */
+  /** Null if the member gets no records now. Synchronous if the batches are in memory. Fails as a read of either tier does. */
   deliver(request: DeliveryRequest): Delivery | null | Promise<Delivery | null> {
     const offset = this.fetchOffset()
     if (offset === null || !request.isWanted()) return null
@@ -162,7 +164,7 @@ export class HostedSharePartition implements Sleeper {
     // The estimate must not leave out a large batch for which the response has space.
     const sized = fetch.maxBytes < request.maxBytes && request.maxBytes >= hosted.log.config.maxMessageBytes
     const bounds = sized ? { ...fetch, minOneMessage: true } : fetch
-    const tiered = TieredRead.of(hosted, offset, this)
+    const tiered = TieredRead.of(hosted, offset, request.reader, this)
     const source = tiered === null ? hosted : { log: tiered }
     const outcome = settings.readCommitted ? readCommitted(source, bounds) : readForConsumer(source.log, bounds)
     const acquire = (read: Awaited<typeof outcome>): Delivery | null => (read.kind === 'read' ? this.acquire(request, offset, read) : null)
@@ -323,8 +325,9 @@ export class HostedSharePartition implements Sleeper {
       return Math.min(found?.offset ?? highWatermark, highWatermark)
     } catch (error) {
       if (error instanceof RemoteTimeoutError) return null
-      if (!(error instanceof DiskError || error instanceof CorruptLogError)) throw error
-      this.failLoad({ errorCode: ErrorCode.KAFKA_STORAGE_ERROR, errorMessage: 'Failed to find the offset for share.auto.offset.reset.' })
+      if (!(error instanceof DiskError || error instanceof CorruptLogError || error instanceof RemoteUnreadableError)) throw error
+      const errorCode = error instanceof RemoteUnreadableError ? ErrorCode.CORRUPT_MESSAGE : ErrorCode.KAFKA_STORAGE_ERROR
+      this.failLoad({ errorCode, errorMessage: 'Failed to find the offset for share.auto.offset.reset.' })
       return null
     }
   }

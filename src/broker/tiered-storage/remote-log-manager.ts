@@ -66,8 +66,7 @@ export class RemoteLogManager {
     this.wholeStore = wholeStore
     this.store = store
     this.deps = deps
-    const dataCacheBytes = view.config.memory.remoteCacheBytes
-    this.reader = new RemoteReader({ store, clock: ports.clock, settings, dataCacheBytes, indexesCacheBytes: dataCacheBytes / 2 })
+    this.reader = new RemoteReader({ store, clock: ports.clock, settings, bufferToSend: (bytes) => ports.disk.bufferToSend(bytes) })
     this.context = {
       ports,
       owner,

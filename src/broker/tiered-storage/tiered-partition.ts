@@ -132,6 +132,10 @@ export class TieredPartition implements TieredReplica {
     return this.listing.isComplete ? this.damage.view.readableChain : null
   }
 
+  listedAt(): Millis {
+    return this.lastListing.at
+  }
+
   copiesAt(offset: Offset): ChainLink[] {
     return copiesAt(this.listing.contents.segments, this.hosted.log, offset)
   }

@@ -21,6 +21,11 @@ export const remoteStorageRows: readonly ConfigKey[] = [
     mode: 'cluster-wide',
     does: 'After an unclean election, the leader of a tiered partition waits for the store, and continues after the last uploaded record. Topics can override it.',
   }),
+  long('odradek.remote.cache.bytes', 134217728, 'medium', {
+    mode: 'cluster-wide',
+    valid: atLeast(1048576),
+    does: 'Memory of a broker for downloaded records. Their indexes get up to half as much again. A memory limit lowers the default.',
+  }),
   long('odradek.remote.upload.max.delay.ms', -1, 'medium', {
     mode: 'cluster-wide',
     valid: atLeast(-1),

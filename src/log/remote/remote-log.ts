@@ -1,42 +1,61 @@
 import { int32At } from '../../base/big-endian.ts'
 import type { Int64 } from '../../base/int64.ts'
-import type { StoreError } from '../../base/object-store.ts'
+import type { StoreError, StoreProblem } from '../../base/object-store.ts'
 import type { Clock } from '../../base/ports.ts'
-import type { Millis, Offset, Uuid } from '../../base/units.ts'
+import type { Millis, Offset } from '../../base/units.ts'
 import { baseOffsetAt, batchHeaders, lastOffsetAt, lengthAtByte, recordsLogOverhead } from '../../protocol/records/batch-header.ts'
-import { type AbortedTransaction, type Read, RemoteTimeoutError, type TimestampedOffset } from '../outcomes.ts'
+import { type AbortedTransaction, type Read, RemoteTimeoutError, RemoteUnreadableError, type TimestampedOffset } from '../outcomes.ts'
 import { findRecord, type RecordTime } from '../record-times.ts'
 import { runInSlices } from '../run-in-slices.ts'
 import { type Chain, type ChainLink, firstEndingAfter, linkAt } from './chain.ts'
-import type { RemoteWaiter } from './download-cache.ts'
+import type { Reader, RemoteWaiter, Requester } from './download-cache.ts'
 import type { RemoteSegment } from './object-names.ts'
+import { confirmationMs, isConfirmed, ReadFailures, type SegmentPart } from './read-failures.ts'
 import type { Chunk, SegmentIndexes } from './segment-indexes.ts'
 
-const readAheadBytesMax = 12 * 1024 * 1024
-/** The read-ahead covers this many reads of the same size, so a look at one record downloads little. */
-const readAheadReads = 12
-const readAheadSegmentsMax = 8
-/** A smaller read is copied, so that an unsent response does not keep a whole download in memory. */
-const sharedBytesMin = 64 * 1024
+/** The read-ahead is this multiple of the recently read bytes, or 2 s at a steady rate. A look at one record downloads little. */
+const readAheadFactor = 4
+/** The time constant with which read bytes stop being recent. */
+const recentMs: Millis = 500
+/** The read-ahead is extended each time that this part of it has been read. */
+const readAheadStep = 1 / 16
+/** A segment's records take three requests in sequence, so its indexes are requested three times as far ahead. */
+const indexesAheadFactor = 3
+const readAheadSegmentsMax = 32
 const uncoveredRetryMs: Millis = 100
-const damagedSegmentsMax = 100
+/** After these times, the store is asked again before a new reader gets an error, because the object may have been put back. */
+const failureValidMs: Millis = 2_000
+const listingValidMs: Millis = 10_000
+/** These concern one object. All others concern the store, and only delay readers. */
+const objectProblems: ReadonlySet<StoreProblem> = new Set(['corrupt', 'no-object', 'archived'])
 
 /** A replica's knowledge of the bucket. */
 export interface RemoteView {
   /** Null until the first listing is complete. */
   chain(): Chain | null
+  /** The time of the last complete listing. */
+  listedAt(): Millis
   copiesAt(offset: Offset): readonly ChainLink[]
   /** A reader needs an offset that the chain lacks. */
   onUncovered(offset: Offset): void
   onReadFailure(segment: RemoteSegment, error: StoreError): void
 }
 
-/** Access to the chunks of a segment, by their index. */
+export interface DownloadSize {
+  /** The size if memory is short. */
+  readonly fetchBytes: number
+  readonly wantedBytes: number
+}
+
+/** Gets the first part of a download, and the number of valid parts or the error. */
+export type OnDownload = (part: SegmentPart, outcome: number | StoreError) => void
+
+/** Access to the chunks of a segment, by their index. The indexes and chunks are the cache's memory: do not keep them across an await. */
 export interface SegmentReader {
   readonly indexes: SegmentIndexes
   isRequested(index: number): boolean
-  /** Downloads the chunk unless it is requested already, and with it some of the next chunks below `untilOffset`. */
-  request(index: number, untilOffset: Offset, fetchBytes?: number): void
+  /** Downloads the chunk unless it is requested already, and with a `size` some of the next chunks below `untilOffset`. */
+  request(index: number, untilOffset: Offset, size: DownloadSize | null): void
   chunk(index: number, waiter: RemoteWaiter | null): Buffer | undefined
   markConsumed(index: number): void
 }
@@ -44,12 +63,17 @@ export interface SegmentReader {
 interface RemoteLogDeps {
   readonly clock: Clock
   fetchMaxWaitMs(): Millis
-  mayReadAhead(): boolean
+  bufferToSend(bytes: number): Buffer
+  readAheadBytesMax(): number
+  mayReadAhead(reader: Reader): boolean
   /** Null until the indexes are downloaded. */
-  openSegment(segment: RemoteSegment, waiter: RemoteWaiter | null, onFailure: (error: StoreError) => void): SegmentReader | null
+  openSegment(segment: RemoteSegment, requester: Requester, onDownload: OnDownload): SegmentReader | null
 }
 
 export interface RemoteFetch {
+  readonly reader: Reader
+  /** The records go to at most one `Connection.write`, after which their memory is reused. */
+  readonly isToSend: boolean
   readonly offset: Offset
   readonly maxBytes: number
   readonly untilOffset: Offset
@@ -58,23 +82,39 @@ export interface RemoteFetch {
 }
 
 export interface RemoteRead extends Read {
-  readonly abortedTransactions?: () => readonly AbortedTransaction[]
+  readonly abortedTransactions?: readonly AbortedTransaction[]
 }
 
 /** The offsets of a lookup by time. The start is read repeatedly, because retention may raise it meanwhile. */
 export interface RemoteSearch {
+  readonly reader: Reader
   startOffset(): Offset
   readonly endOffset: Offset
   readonly deadline: Millis
 }
 
-/** The remote tier of one replica. A failing store makes readers wait; only the view learns of the error (TS-5). */
+/** One reader's use of this log. */
+interface Progress {
+  /** Decays with `recentMs`. */
+  recentBytes: number
+  readAt: Millis
+  bytesSinceReadAhead: number
+  /** Infinity if the last attempt got records or an error. */
+  waitingSince: Millis
+}
+
+/**
+ * The remote tier of one replica. A failing store makes readers wait (TS-5). Reads and lookups fail with RemoteUnreadableError only if a
+ * working store has no valid copy of an offset. Results are copies, so they stay valid when the cache reuses its memory.
+ */
 export class RemoteLog {
   private readonly view: RemoteView
   private readonly deps: RemoteLogDeps
   private readonly uncoveredWaiters = new Set<RemoteWaiter>()
-  /** The ids of missing or corrupt segments, with the latest failure last. */
-  private damaged: readonly Uuid[] = []
+  private readonly failures = new ReadFailures()
+  private readonly progress = new WeakMap<Reader, Progress>()
+  /** When readers first and last needed an offset that the chain lacks. */
+  private uncovered: { readonly firstAt: Millis; readonly lastAt: Millis } = { firstAt: Infinity, lastAt: -Infinity }
 
   constructor(view: RemoteView, deps: RemoteLogDeps) {
     this.view = view
@@ -96,18 +136,23 @@ export class RemoteLog {
    * empty and ends where the segment does.
    */
   read(fetch: RemoteFetch, waiter: RemoteWaiter): RemoteRead | null {
-    const link = this.linkFor(fetch.offset, waiter)
-    const reader = link && this.open(link, waiter)
-    if (link === null || reader === null) return null
+    const { offset, maxBytes } = fetch
+    const link = this.linkFor(offset, waiter)
+    const reader = link && this.open(link, { reader: fetch.reader, waiter })
+    if (link === null || reader === null) return this.waitOrFail(offset, fetch.reader)
     const { indexes } = reader
-    const first = firstEndingAfter(indexes, fetch.offset)
+    const first = firstEndingAfter(indexes, offset)
     if (first < indexes.length) {
-      reader.request(first, Math.min(link.endOffset, fetch.localLogStartOffset), fetch.maxBytes)
-      if (reader.chunk(first, waiter) === undefined) return null
+      // After a failure, the chunk is requested alone: the cause may be a later chunk of a truncated object.
+      const hasFailed = this.failures.at(link.segment.id, offset) !== undefined
+      const size = hasFailed ? null : { fetchBytes: maxBytes, wantedBytes: maxBytes * readAheadFactor }
+      reader.request(first, Math.min(link.endOffset, fetch.localLogStartOffset), size)
+      if (reader.chunk(first, waiter) === undefined) return this.waitOrFail(offset, fetch.reader)
     }
     const read = cachedBatches(reader, first, fetch, link.endOffset)
-    this.readAhead(read.endOffset, fetch.localLogStartOffset, Math.min(readAheadBytesMax, read.sizeBytes * readAheadReads))
-    return { ...read, abortedTransactions: () => indexes.abortedBetween(read.startOffset, read.endOffset) }
+    const records = read.sizeBytes === 0 ? [] : [this.copyOf(read, fetch.isToSend)]
+    this.onRead(fetch, read)
+    return { ...read, records, abortedTransactions: indexes.abortedBetween(read.startOffset, read.endOffset) }
   }
 
   /** Repeats `attempt` after each download that it waits for, until it has a result. Rejects with RemoteTimeoutError. */
@@ -169,18 +214,24 @@ export class RemoteLog {
   private nextChunkReaching(timestamp: Int64, from: Offset, search: RemoteSearch, waiter: RemoteWaiter): ChunkPart | 'none' | null {
     for (let offset = Math.max(from, search.startOffset()); offset < search.endOffset;) {
       const link = this.linkFor(offset, waiter)
-      if (link === null) return null
+      if (link === null) return this.waitOrFail(offset, search.reader)
       if (link.segment.maxTimestamp >= timestamp) {
-        const reader = this.open(link, waiter)
-        if (reader === null) return null
+        const reader = this.open(link, { reader: search.reader, waiter })
+        if (reader === null) return this.waitOrFail(offset, search.reader)
         const endOffset = Math.min(link.endOffset, search.endOffset)
         for (const [index, chunk] of chunksBetween(reader.indexes, offset, endOffset)) {
-          if (chunk.maxTimestamp < timestamp) continue
-          reader.request(index, chunk.endOffset)
+          if (chunk.maxTimestamp < timestamp) {
+            offset = chunk.endOffset
+            continue
+          }
+          // This chunk may have failed, although the earlier ones have not.
+          if (this.linkFor(offset, waiter)?.segment.id !== link.segment.id) return this.nextChunkReaching(timestamp, offset, search, waiter)
+          reader.request(index, chunk.endOffset, null)
           const bytes = reader.chunk(index, waiter)
-          if (bytes === undefined) return null
+          if (bytes === undefined) return this.waitOrFail(offset, search.reader)
           reader.markConsumed(index)
-          return { bytes, startOffset: offset, endOffset: Math.min(chunk.endOffset, endOffset) }
+          this.progressOf(search.reader).waitingSince = Infinity
+          return { bytes: Buffer.from(bytes), startOffset: offset, endOffset: Math.min(chunk.endOffset, endOffset) }
         }
       }
       offset = link.endOffset
@@ -212,8 +263,36 @@ export class RemoteLog {
       this.view.onUncovered(offset)
       return this.retryLater(waiter)
     }
-    const rank = ({ segment }: ChainLink): number => this.damaged.indexOf(segment.id)
-    return rank(link) < 0 ? link : this.view.copiesAt(offset).reduce((best, it) => (rank(it) < rank(best) ? it : best), link)
+    const rank = ({ segment }: ChainLink): Millis => this.failures.at(segment.id, offset)?.lastAt ?? -Infinity
+    return rank(link) === -Infinity ? link : this.view.copiesAt(offset).reduce((best, it) => (rank(it) < rank(best) ? it : best), link)
+  }
+
+  /** Call it after the offset has been requested, so that a repair is noticed. A reader gets every verdict that it has waited for. */
+  private waitOrFail(offset: Offset, reader: Reader): null {
+    const progress = this.progressOf(reader)
+    const link = linkAt(this.view.chain() ?? [], offset)
+    const reason =
+      link === undefined ? this.confirmedHole(progress.waitingSince) : this.confirmedDamage(link, offset, progress.waitingSince)
+    progress.waitingSince = reason === null ? Math.min(progress.waitingSince, this.deps.clock.mono()) : Infinity
+    if (reason !== null) throw new RemoteUnreadableError(offset, reason)
+    return null
+  }
+
+  private confirmedDamage(link: ChainLink, offset: Offset, waitingSince: Millis): string | null {
+    if (!isConfirmed(this.failures.at(link.segment.id, offset))) return null
+    const failures = [link, ...this.view.copiesAt(offset)].map((it) => this.failures.at(it.segment.id, offset))
+    const validFrom = Math.min(waitingSince, this.deps.clock.mono() - failureValidMs)
+    return failures.every((it) => isConfirmed(it) && it.lastAt >= validFrom) ? (failures[0]?.reason ?? null) : null
+  }
+
+  /** A hole counts only if a later listing has it too. Meanwhile a follower learns of a new log start, which would explain it. */
+  private confirmedHole(waitingSince: Millis): string | null {
+    if (this.view.chain() === null) return null
+    const now = this.deps.clock.mono()
+    const validFrom = Math.min(waitingSince, now - listingValidMs)
+    const firstAt = this.uncovered.lastAt >= validFrom ? this.uncovered.firstAt : now
+    this.uncovered = { firstAt, lastAt: now }
+    return now - firstAt >= confirmationMs && this.view.listedAt() > Math.max(firstAt, validFrom) ? 'no remote segment has it' : null
   }
 
   private retryLater(waiter: RemoteWaiter): null {
@@ -228,30 +307,63 @@ export class RemoteLog {
     return null
   }
 
-  private open({ segment }: ChainLink, waiter: RemoteWaiter | null): SegmentReader | null {
-    return this.deps.openSegment(segment, waiter, (error) => {
-      if (error.problem === 'corrupt' || error.problem === 'no-object')
-        this.damaged = [...this.damaged.filter((id) => id !== segment.id), segment.id].slice(-damagedSegmentsMax)
-      this.view.onReadFailure(segment, error)
+  private open({ segment }: ChainLink, requester: Requester): SegmentReader | null {
+    return this.deps.openSegment(segment, requester, (part, outcome) => {
+      if (typeof outcome === 'number') return this.failures.onSuccess(part, outcome)
+      if (objectProblems.has(outcome.problem)) this.failures.onFailure(part, outcome.message, this.deps.clock.mono())
+      this.view.onReadFailure(segment, outcome)
     })
   }
 
-  private readAhead(from: Offset, until: Offset, bytes: number): void {
+  private copyOf({ records, sizeBytes }: Read, isToSend: boolean): Buffer {
+    const copy = isToSend ? this.deps.bufferToSend(sizeBytes) : Buffer.allocUnsafe(sizeBytes)
+    let at = 0
+    for (const piece of records) at += piece.copy(copy, at)
+    return copy
+  }
+
+  private progressOf(reader: Reader): Progress {
+    const progress = this.progress.get(reader) ?? { recentBytes: 0, readAt: -Infinity, bytesSinceReadAhead: 0, waitingSince: Infinity }
+    this.progress.set(reader, progress)
+    return progress
+  }
+
+  private onRead(fetch: RemoteFetch, { sizeBytes, endOffset }: Read): void {
+    const progress = this.progressOf(fetch.reader)
+    const now = this.deps.clock.mono()
+    progress.recentBytes = progress.recentBytes * Math.exp((progress.readAt - now) / recentMs) + sizeBytes
+    progress.readAt = now
+    progress.waitingSince = Infinity
+    progress.bytesSinceReadAhead += sizeBytes
+    const bytes = Math.min(this.deps.readAheadBytesMax(), progress.recentBytes * readAheadFactor)
+    if (progress.bytesSinceReadAhead < bytes * readAheadStep || !this.deps.mayReadAhead(fetch.reader)) return
+    progress.bytesSinceReadAhead = 0
+    this.readAhead(fetch, endOffset, bytes)
+  }
+
+  private readAhead({ reader, maxBytes, localLogStartOffset }: RemoteFetch, from: Offset, bytes: number): void {
     const chain = this.view.chain() ?? []
     const first = firstEndingAfter(chain, from)
-    let bytesLeft = bytes
+    const size = { fetchBytes: maxBytes, wantedBytes: Math.max(bytes, maxBytes * readAheadFactor) }
+    let aheadBytes = 0
     for (const link of chain.slice(first, first + readAheadSegmentsMax)) {
-      if (bytesLeft <= 0 || Math.max(from, link.startOffset) >= until || !this.deps.mayReadAhead()) return
-      const reader = this.open(link, null)
-      if (reader === null) {
-        bytesLeft -= link.sizeBytes
+      const startOffset = Math.max(from, link.startOffset)
+      const endOffset = Math.min(link.endOffset, localLogStartOffset)
+      const hasFailed = (offset: Offset): boolean => this.failures.at(link.segment.id, offset) !== undefined
+      if (aheadBytes >= bytes * indexesAheadFactor || startOffset >= endOffset || hasFailed(startOffset)) return
+      const segment = this.open(link, { reader, waiter: null })
+      if (segment === null) {
+        aheadBytes += link.sizeBytes
         continue
       }
-      const endOffset = Math.min(link.endOffset, until)
-      for (const [index, { sizeBytes }] of chunksBetween(reader.indexes, Math.max(from, link.startOffset), endOffset)) {
-        if (bytesLeft <= 0) return
-        if (!reader.isRequested(index) && this.deps.mayReadAhead()) reader.request(index, endOffset)
-        bytesLeft -= sizeBytes
+      for (const [index, chunk] of chunksBetween(segment.indexes, startOffset, endOffset)) {
+        if (aheadBytes >= bytes) {
+          aheadBytes += link.segment.sizeBytes - chunk.position
+          break
+        }
+        if (hasFailed(chunk.endOffset - 1)) return
+        if (!segment.isRequested(index) && this.deps.mayReadAhead(reader)) segment.request(index, endOffset, size)
+        aheadBytes += chunk.sizeBytes
       }
     }
   }
@@ -298,6 +410,5 @@ function cachedBatches(reader: SegmentReader, firstChunk: number, fetch: RemoteF
   }
   if (pieces[0] === undefined)
     return { kind: 'read', records: [], sizeBytes, startOffset: fetch.offset, endOffset: isLinkRead ? linkEnd : endOffset }
-  const records = sizeBytes < sharedBytesMin ? [Buffer.concat(pieces)] : pieces
-  return { kind: 'read', records, sizeBytes, startOffset: baseOffsetAt(pieces[0], 0), endOffset }
+  return { kind: 'read', records: pieces, sizeBytes, startOffset: baseOffsetAt(pieces[0], 0), endOffset }
 }

@@ -3,8 +3,9 @@ import { test } from 'node:test'
 import { sleep } from '../../base/time-slices.ts'
 import { buildBatch } from '../../protocol/records/batch-builder.ts'
 import { ManualClock } from '../../sim/manual-clock.ts'
+import { bufferToSend } from '../../sim/sent-memory.ts'
 import { MemoryBucket } from '../../sim/tiered-storage/memory-bucket.ts'
-import { RemoteTimeoutError } from '../outcomes.ts'
+import { RemoteTimeoutError, RemoteUnreadableError } from '../outcomes.ts'
 import { chainOf, copiesAt } from './chain.ts'
 import { type RemoteSegment, segmentKeys } from './object-names.ts'
 import { RemoteReader } from './remote-reader.ts'
@@ -17,17 +18,22 @@ const batchAt = (baseOffset: number, bytes: number, timestamp = 0) =>
 const batches = Array.from({ length: 100 }, (_, offset) => batchAt(offset, 100_000))
 const bytesOf = (from: number, until: number) => Buffer.concat(batches.slice(from, until))
 
+const newReader = () => ({ onClose: () => {} })
+const client = newReader()
+
 function remoteTier(dataCacheBytes = 32 * mebibyte) {
   const clock = new ManualClock()
   const bucket = new MemoryBucket(clock)
   const store = bucket.open()
-  const settings = { downloadsMax: 10, fetchMaxBytesPerSecond: Infinity, fetchMaxWaitMs: 500 }
-  const reader = new RemoteReader({ store, clock, dataCacheBytes, settings: () => settings })
+  const settings = { cacheBytes: dataCacheBytes, downloadsMax: 10, fetchMaxBytesPerSecond: Infinity, fetchMaxWaitMs: 500 }
+  const reader = new RemoteReader({ store, clock, bufferToSend, settings: () => settings })
   const history = { epochs: [{ epoch: 0, startOffset: 0 }], logStartOffset: 0, logEndOffset: 1_000 }
   const segments: RemoteSegment[] = []
+  const listing = { at: clock.mono() }
   const problems = new Set<string>()
   const log = reader.open({
     chain: () => chainOf(segments, history),
+    listedAt: () => listing.at,
     copiesAt: (offset) => copiesAt(segments, history, offset),
     onUncovered: () => problems.add('uncovered'),
     onReadFailure: (_, error) => problems.add(error.problem),
@@ -55,7 +61,9 @@ function remoteTier(dataCacheBytes = 32 * mebibyte) {
     segments.push(segment)
     return segment
   }
-  const fetchAt = (offset: number, untilOffset: number) => ({
+  const fetchAt = (offset: number, untilOffset: number, by = client) => ({
+    reader: by,
+    isToSend: true,
     offset,
     untilOffset,
     maxBytes: mebibyte,
@@ -70,7 +78,7 @@ function remoteTier(dataCacheBytes = 32 * mebibyte) {
       offset = endOffset
     }
   }
-  return { clock, bucket, store, settings, reader, history, problems, log, run, upload, fetchAt, read, verify }
+  return { clock, bucket, store, settings, reader, history, listing, problems, log, run, upload, fetchAt, read, verify }
 }
 
 test('the chunks of a segment do not depend on the pieces in which it is read', () => {
@@ -103,7 +111,8 @@ test('TS-8: readers that need ten times the cache and do not wait for a slow sto
   await upload(0, 100)
   bucket.latencyMs = 700
   const poll = async (offset: number) => {
-    while (log.read(fetchAt(offset, offset + 2), { onRemoteProgress: () => {} }) === null) await sleep(clock, 2_000)
+    const fetch = fetchAt(offset, offset + 2, newReader())
+    while (log.read(fetch, { onRemoteProgress: () => {} }) === null) await sleep(clock, 2_000)
   }
   await run(Promise.all(Array.from({ length: 50 }, (_, at) => poll(at * 2))))
   assert.equal(reader.stats.requests, 51)
@@ -184,7 +193,7 @@ test('lookups by time ignore deleted records, and never skip a hole', async () =
   const { upload, run, log, clock, problems } = remoteTier()
   const timed = [90, 10, 30, 20, 70, 70].map((timestamp, offset) => batchAt(offset, 1, timestamp))
   await upload(3, 6, Buffer.concat(timed.slice(3)))
-  const from = (offset: number) => ({ startOffset: () => offset, endOffset: 6, deadline: clock.mono() + 1_000 })
+  const from = (offset: number) => ({ reader: client, startOffset: () => offset, endOffset: 6, deadline: clock.mono() + 1_000 })
   await assert.rejects(run(log.offsetForTimestamp(15, from(1))), RemoteTimeoutError)
   assert.deepEqual([...problems], ['uncovered'])
   await upload(0, 3, Buffer.concat(timed.slice(0, 3)))
@@ -196,4 +205,90 @@ test('lookups by time ignore deleted records, and never skip a hole', async () =
   assert.equal((await run(log.offsetOfMaxTimestamp(0, from(0))))?.offset, 0)
   assert.deepEqual(await run(log.offsetOfMaxTimestamp(70, from(1))), { offset: 4, timestamp: 70, leaderEpoch: 0 })
   assert.equal(await run(log.offsetOfMaxTimestamp(71, from(1))), null)
+})
+
+test('the results of reads and lookups stay valid while the cache reuses its memory', async () => {
+  const { upload, run, read, verify, log, clock } = remoteTier(mebibyte)
+  await upload(0, 30)
+  const first = await run(read(0))
+  await run(verify(0, 30))
+  assert.ok(Buffer.concat(first.records).equals(bytesOf(0, first.endOffset)))
+
+  const timed = Array.from({ length: 20 }, (_, at) => batchAt(30 + at, 1, at + 1))
+  await upload(30, 50, Buffer.concat(timed))
+  // The lookup pauses after it has taken its chunk, until the cache has released all blocks.
+  const waitFor = log.waitFor.bind(log)
+  log.waitFor = (deadline, attempt) => waitFor(deadline, attempt).then((part) => sleep(clock, 70_000).then(() => part))
+  const lookup = log.offsetForTimestamp(20, { reader: client, startOffset: () => 30, endOffset: 50, deadline: clock.mono() + 1_000 })
+  await clock.advance(80_000)
+  assert.equal((await lookup)?.offset, 49)
+})
+
+test('the read-ahead grows with the rate of a reader, and hides the latency of the store', async () => {
+  const { upload, run, read, verify, bucket, reader, clock } = remoteTier()
+  for (let offset = 0; offset < 100; offset += 5) await upload(offset, offset + 5)
+  bucket.latencyMs = 100
+  await run(read(0, 1))
+  await clock.advance(1_000)
+  assert.ok(reader.stats.bytes < mebibyte)
+  const startedAt = clock.mono()
+  await run(verify(0, 100))
+  // The 57 remaining requests would take 5.7 s in sequence.
+  assert.ok(clock.mono() - startedAt <= 1_200)
+})
+
+test('an offset whose every copy is corrupt, missing or archived fails until an object is put back', async () => {
+  for (const fault of [{ wrongByteAt: 0 }, { problem: 'no-object' }, { problem: 'archived' }] as const) {
+    for (const kind of ['manifest', 'indexes', 'data'] as const) {
+      const { upload, run, verify, bucket, log, clock } = remoteTier()
+      const keys = new Set([await upload(0, 1), await upload(0, 1)].map((it) => segmentKeys(it)[kind]))
+      bucket.fault = ({ key }) => (keys.has(key) ? fault : null)
+      await assert.rejects(run(verify(0, 1)), RemoteUnreadableError)
+      const search = { reader: client, startOffset: () => 0, endOffset: 1, deadline: clock.mono() + 1_000 }
+      await assert.rejects(run(log.offsetForTimestamp(0, search)), RemoteUnreadableError)
+      keys.delete([...keys][1] ?? '')
+      await clock.advance(3_000)
+      await run(verify(0, 1))
+    }
+  }
+})
+
+test('only the damaged chunks of a segment fail', async () => {
+  const { upload, run, verify, bucket, store } = remoteTier()
+  const { data } = segmentKeys(await upload(0, 8))
+  await run(store.put(data, bytesOf(0, 7)))
+  bucket.objects.get(data)?.bytes.writeUInt8(0x55, bytesOf(0, 2).length + 100)
+  for (const offset of [2, 6]) await assert.rejects(run(verify(offset, offset + 2)), RemoteUnreadableError)
+  for (const offset of [0, 4]) await run(verify(offset, offset + 2))
+})
+
+test('TS-5: a bad download, or a damaged copy beside an unreachable one, only delays a reader', async () => {
+  const { upload, run, verify, bucket } = remoteTier()
+  const damaged = segmentKeys(await upload(0, 1)).data
+  await upload(0, 1)
+  bucket.fault = ({ key }) => (key.endsWith('.log') ? { problem: key === damaged ? 'corrupt' : 'unavailable' } : null)
+  await assert.rejects(run(verify(0, 1)), RemoteTimeoutError)
+  let badDownloads = 2
+  bucket.fault = () => (badDownloads-- > 0 ? { wrongByteAt: 0 } : null)
+  await run(verify(0, 1))
+})
+
+test('a reader that rarely fetches from a slow store gets the error too', async () => {
+  const { upload, bucket, log, fetchAt, clock } = remoteTier()
+  await upload(0, 1)
+  bucket.fault = () => ({ problem: 'no-object', delayMs: 1_000 })
+  const poll = () => log.read(fetchAt(0, 1), { onRemoteProgress: () => {} })
+  for (let count = 0; count < 3; count++) {
+    assert.equal(poll(), null)
+    await clock.advance(60_000)
+  }
+  assert.throws(poll, RemoteUnreadableError)
+})
+
+test('a hole fails only after a new listing has confirmed it', async () => {
+  const { upload, run, read, listing, clock } = remoteTier()
+  await upload(1, 2)
+  await assert.rejects(run(read(0)), RemoteTimeoutError)
+  listing.at = clock.mono()
+  await assert.rejects(run(read(0)), RemoteUnreadableError)
 })

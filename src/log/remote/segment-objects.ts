@@ -1,6 +1,6 @@
 // Writes and reads the three objects of a segment. Every downloaded byte is verified. All functions reject with StoreError.
 import type { Int64 } from '../../base/int64.ts'
-import { type ObjectStore, StoreError, type StreamedBody } from '../../base/object-store.ts'
+import { type ObjectRange, type ObjectStore, StoreError, type StreamedBody } from '../../base/object-store.ts'
 import { NO_EPOCH, type Offset } from '../../base/units.ts'
 import { crc32c } from '../../protocol/records/crc32c.ts'
 import type { EpochStart } from '../leader-epoch-cache.ts'
@@ -74,9 +74,11 @@ export async function loadManifest(store: ObjectStore, segment: RemoteSegment): 
   return manifest
 }
 
-export async function loadIndexes(store: ObjectStore, segment: RemoteSegment): Promise<SegmentIndexes> {
+type DownloadTarget = Pick<ObjectRange, 'into' | 'signal'>
+
+export async function loadIndexes(store: ObjectStore, segment: RemoteSegment, target?: DownloadTarget): Promise<SegmentIndexes> {
   const { snapshotPosition, indexesCrc } = await loadManifest(store, segment)
-  return new SegmentIndexes(await getVerified(store, indexesKey(segment), 0, snapshotPosition, indexesCrc))
+  return new SegmentIndexes(await getVerified(store, indexesKey(segment), 0, snapshotPosition, indexesCrc, target))
 }
 
 /** Checks the whole indexes object with one request. */
@@ -95,9 +97,14 @@ export function loadProducerSnapshot(store: ObjectStore, segment: RemoteSegment,
 }
 
 /** Downloads consecutive chunks with one request. The result ends before the first corrupt chunk, and has at least one chunk. */
-export async function loadChunks(store: ObjectStore, segment: RemoteSegment, chunks: readonly Chunk[]): Promise<Buffer[]> {
+export async function loadChunks(
+  store: ObjectStore,
+  segment: RemoteSegment,
+  chunks: readonly Chunk[],
+  target?: DownloadTarget,
+): Promise<Buffer[]> {
   const start = chunks[0]?.position ?? 0
-  const bytes = await store.get(dataKey(segment), { start, length: chunks.reduce((sum, it) => sum + it.sizeBytes, 0) })
+  const bytes = await store.get(dataKey(segment), { ...target, start, length: chunks.reduce((sum, it) => sum + it.sizeBytes, 0) })
   const verified: Buffer[] = []
   for (const { position, sizeBytes, crc } of chunks) {
     const chunk = bytes.subarray(position - start, position - start + sizeBytes)
@@ -108,8 +115,15 @@ export async function loadChunks(store: ObjectStore, segment: RemoteSegment, chu
   return verified
 }
 
-async function getVerified(store: ObjectStore, key: string, start: number, end: number, crc: number): Promise<Buffer> {
-  const bytes = await store.get(key, { start, length: end - start })
+async function getVerified(
+  store: ObjectStore,
+  key: string,
+  start: number,
+  end: number,
+  crc: number,
+  target?: DownloadTarget,
+): Promise<Buffer> {
+  const bytes = await store.get(key, { ...target, start, length: end - start })
   if (crc32c(bytes) !== crc) throw checksumError(key, start)
   return bytes
 }

@@ -2,7 +2,7 @@ import type { DiskError } from '../../../base/ports.ts'
 import type { NodeId, Offset } from '../../../base/units.ts'
 import { isOnlyRemote } from '../../../log/both-tiers.ts'
 import { OldFormatError } from '../../../log/old-format.ts'
-import { type AbortedTransaction, CorruptLogError } from '../../../log/outcomes.ts'
+import { type AbortedTransaction, CorruptLogError, RemoteUnreadableError } from '../../../log/outcomes.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { divergence } from '../../replication/truncation.ts'
 import type { ResponseDraftOf, ResponseMemory } from '../../../network/server/handlers.ts'
@@ -148,7 +148,8 @@ export function consumerBytesMax(memory: ResponseMemory): number {
 }
 
 /** If another in-sync replica can take over, the consumer should retry there. Otherwise it must not wait for the corrupt data. */
-export function readFailureCode(error: DiskError | CorruptLogError, isLastCopy: boolean): ErrorCode {
+export function readFailureCode(error: DiskError | CorruptLogError | RemoteUnreadableError, isLastCopy: boolean): ErrorCode {
+  if (error instanceof RemoteUnreadableError) return ErrorCode.CORRUPT_MESSAGE
   if (error instanceof OldFormatError) return ErrorCode.UNSUPPORTED_FOR_MESSAGE_FORMAT
   return error instanceof CorruptLogError && isLastCopy ? ErrorCode.CORRUPT_MESSAGE : ErrorCode.KAFKA_STORAGE_ERROR
 }

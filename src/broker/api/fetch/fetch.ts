@@ -2,7 +2,7 @@ import { type Clock, DiskError } from '../../../base/ports.ts'
 import { type Millis, NEVER, NO_NODE, NO_OFFSET, type Offset } from '../../../base/units.ts'
 import { type ReplicaSelector, replicaSelectorOf } from '../../../config/replica-selector.ts'
 import { type ConsumedLog, TieredRead } from '../../../log/both-tiers.ts'
-import { CorruptLogError, type Read, type ReadOutcome } from '../../../log/outcomes.ts'
+import { CorruptLogError, type Read, type ReadOutcome, RemoteUnreadableError } from '../../../log/outcomes.ts'
 import type { ClusterImage } from '../../../metadata/image.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
@@ -34,6 +34,7 @@ import type { PeerContacts } from '../../metadata/peer-contacts.ts'
 import { LeaderHints } from '../leader-hints.ts'
 import type { Sleeper, WakeQueue } from '../../scheduling/wake-queue.ts'
 import { memoryWaitMsMax, ReadPermit } from './read-permit.ts'
+import { admitUnreadableReport } from './unreadable-partitions.ts'
 
 export interface FetchDeps {
   readonly clock: Clock
@@ -114,6 +115,8 @@ class FetchOperation implements FetchWaiter, Sleeper {
   /** The deadline has passed. */
   private expired = false
   private abandoned = false
+  /** The partitions whose remote records are lost. Their results are empty, and `respond` adds the error. */
+  private unreadablePartitions: Set<SessionPartition> | null = null
 
   constructor(deps: FetchDeps, selector: ReplicaSelector | null, request: RequestOf<'fetch'>, context: RequestContext) {
     const now = deps.clock.mono()
@@ -226,7 +229,7 @@ class FetchOperation implements FetchWaiter, Sleeper {
       this.hold(-this.heldBytes)
       results = []
       this.permit?.endRead()
-      if (this.permit !== null) this.reschedule()
+      if (this.permit !== null || this.unreadablePartitions !== null) this.reschedule()
       if (!this.touched) await this.waitForWake()
       this.touched = false
       // If the session's next request has arrived, the new data belongs in its response.
@@ -246,7 +249,7 @@ class FetchOperation implements FetchWaiter, Sleeper {
     return { responses: [] }
   }
 
-  /** A wait for memory moves `respondBy`. */
+  /** A wait for memory or an unreadable partition moves `respondBy`. */
   private reschedule(): void {
     this.expired = false
     this.deps.wakeQueue.schedule(this)
@@ -426,7 +429,7 @@ class FetchOperation implements FetchWaiter, Sleeper {
     bytesMax: number,
   ): Found | Promise<Found> {
     const maxBytes = Math.max(0, Math.min(bytesMax, budget.left))
-    const tiered = isFollower(this.fetcher) ? null : TieredRead.of(hosted, requested.fetchOffset, hosted)
+    const tiered = isFollower(this.fetcher) ? null : TieredRead.of(hosted, requested.fetchOffset, this.connection, hosted)
     const digest = (read: ReadOutcome): Found => {
       if (read.kind === 'out-of-range') return found(requested, outOfRange(hosted, requested))
       if (tiered?.isPending === true) return this.awaitingDownload(hosted, requested)
@@ -441,6 +444,7 @@ class FetchOperation implements FetchWaiter, Sleeper {
     }
     // The disk failed, the data is corrupt, or the log was deleted during the read.
     const failed = (error: unknown): Found => {
+      if (error instanceof RemoteUnreadableError) return this.unreadable(hosted, requested)
       if (!(error instanceof DiskError || error instanceof CorruptLogError)) throw error
       const errorCode = readFailureCode(error, !isFollower(this.fetcher) && hosted.replica.isr.length <= 1)
       const isUnknownToClient = errorCode === ErrorCode.KAFKA_STORAGE_ERROR && this.apiVersion < firstVersionWithStorageError
@@ -467,6 +471,24 @@ class FetchOperation implements FetchWaiter, Sleeper {
       this.minBytes = Math.min(this.minBytes, 1)
     }
     return found(requested, fetched(hosted, requested, this.fetcher, null), 0, true)
+  }
+
+  /** The error waits with the other partitions, for at most `remote.fetch.max.wait.ms`, or the client would fetch in a busy loop. */
+  private unreadable(hosted: HostedPartition, requested: SessionPartition): Found {
+    const result = this.awaitingDownload(hosted, requested)
+    this.deadline = Math.min(this.deadline, this.deps.clock.mono() + (hosted.remote?.fetchMaxWaitMs ?? 0))
+    this.unreadablePartitions ??= new Set()
+    this.unreadablePartitions.add(requested)
+    return result
+  }
+
+  private withUnreadableErrors(results: readonly Found[]): readonly Found[] {
+    if (!admitUnreadableReport(this.connection, this.heldBytes > 0, this.deps.clock.mono())) return results
+    return results.map((it) =>
+      this.unreadablePartitions?.has(it.partition) === true && it.read === null && it.data.errorCode === ErrorCode.NONE
+        ? { ...it, data: withoutRecords(it.partition.partition, ErrorCode.CORRUPT_MESSAGE) }
+        : it,
+    )
   }
 
   private readAsConsumer(
@@ -498,6 +520,7 @@ class FetchOperation implements FetchWaiter, Sleeper {
       const hosted = this.deps.hosted.peek(requested.topicId, requested.partition)
       return hosted === undefined ? null : offsetsFor(hosted, requested, this.fetcher)
     }
+    if (this.unreadablePartitions !== null) results = this.withUnreadableErrors(results)
     this.recordSent(results)
     // A follower may ignore the response to a superseded fetch, so overdue offsets are not sent in it.
     const overdue = this.superseded ? undefined : offsetsOf

@@ -3,7 +3,8 @@ import { DiskError } from '../../../base/ports.ts'
 import type { Millis, Offset } from '../../../base/units.ts'
 import { offsetForTimestamp, offsetOfMaxTimestamp } from '../../../log/both-tiers.ts'
 import { OldFormatError } from '../../../log/old-format.ts'
-import { CorruptLogError, RemoteTimeoutError, type TimestampedOffset } from '../../../log/outcomes.ts'
+import { CorruptLogError, RemoteTimeoutError, RemoteUnreadableError, type TimestampedOffset } from '../../../log/outcomes.ts'
+import type { Reader } from '../../../log/remote/download-cache.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { Handler, RequestOf, ResponseDraftOf } from '../../../network/server/handlers.ts'
 import type { HandlerContext, ServedPartition } from '../context.ts'
@@ -47,7 +48,7 @@ const offsetNotAvailableSince = 5
  */
 export function listOffsetsHandler(broker: HandlerContext): Handler<'listOffsets'> {
   return async (request, context) => {
-    const lookup = new OffsetLookup(broker, request, context.apiVersion)
+    const lookup = new OffsetLookup(broker, request, context.apiVersion, context.connection)
     const topics = request.topics.map(async (topic): Promise<TopicResult> => {
       const repeated = repeatedIndexes(topic)
       const partitions = topic.partitions.map(async (it) =>
@@ -78,10 +79,12 @@ class OffsetLookup {
   private readonly replicaId: number
   private readonly readCommitted: boolean
   private readonly version: number
+  private readonly reader: Reader
   /** Applies only to lookups in remote storage (KIP-1075). */
   private readonly deadline: Millis
 
-  constructor(broker: HandlerContext, { replicaId, isolationLevel, timeoutMs }: RequestOf<'listOffsets'>, version: number) {
+  constructor(broker: HandlerContext, { replicaId, isolationLevel, timeoutMs }: RequestOf<'listOffsets'>, version: number, reader: Reader) {
+    this.reader = reader
     this.broker = broker
     this.replicaId = replicaId
     this.readCommitted = isolationLevel === readCommittedLevel
@@ -102,6 +105,7 @@ class OffsetLookup {
       return isStillLeader ? result : failed(request, ErrorCode.NOT_LEADER_OR_FOLLOWER)
     } catch (error) {
       if (error instanceof RemoteTimeoutError) return failed(request, ErrorCode.REQUEST_TIMED_OUT)
+      if (error instanceof RemoteUnreadableError) return failed(request, ErrorCode.CORRUPT_MESSAGE)
       if (!(error instanceof DiskError || error instanceof CorruptLogError)) throw error
       if (error instanceof OldFormatError) return failed(request, ErrorCode.UNSUPPORTED_FOR_MESSAGE_FORMAT)
       this.broker.log.write(
@@ -139,9 +143,9 @@ class OffsetLookup {
         return withEpoch(uploadedEnd === null ? -1 : Math.max(uploadedEnd, log.logStartOffset))
       }
       case maxTimestamp:
-        return this.timed(partition, request, await offsetOfMaxTimestamp(partition, this.deadline))
+        return this.timed(partition, request, await offsetOfMaxTimestamp(partition, this.deadline, this.reader))
       default:
-        return this.timed(partition, request, await offsetForTimestamp(partition, request.timestamp, this.deadline))
+        return this.timed(partition, request, await offsetForTimestamp(partition, request.timestamp, this.deadline, this.reader))
     }
   }
 

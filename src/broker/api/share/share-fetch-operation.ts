@@ -1,6 +1,6 @@
 import { DiskError } from '../../../base/ports.ts'
 import { type Millis, NEVER } from '../../../base/units.ts'
-import { CorruptLogError } from '../../../log/outcomes.ts'
+import { CorruptLogError, RemoteUnreadableError } from '../../../log/outcomes.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { RequestContext, RequestOf } from '../../../network/server/handlers.ts'
 import {
@@ -172,6 +172,7 @@ export class ShareFetchOperation implements Sleeper {
   /** One pass over the partitions. It awaits only reads from disk. */
   private async acquire(): Promise<void> {
     const { request, session, isWanted } = this
+    const reader = this.context.connection
     const bytesMax = Math.min(this.bytesMax, consumerBytesMax(this.context.connection.responseMemory))
     for (const target of this.targets) {
       const { share } = target
@@ -186,10 +187,10 @@ export class ShareFetchOperation implements Sleeper {
         recordLimit: request.shareAcquireMode === AcquireMode.RECORD_LIMIT,
       }
       try {
-        const delivery = share.deliver({ ...limits, memberId: session.memberId, minOneMessage: this.heldBytes === 0, isWanted })
+        const delivery = share.deliver({ ...limits, memberId: session.memberId, reader, minOneMessage: this.heldBytes === 0, isWanted })
         target.delivery = delivery instanceof Promise ? await delivery : delivery
       } catch (error) {
-        if (!(error instanceof DiskError || error instanceof CorruptLogError)) throw error
+        if (!(error instanceof DiskError || error instanceof CorruptLogError || error instanceof RemoteUnreadableError)) throw error
         target.error = failure(readFailureCode(error, share.hosted.replica.isr.length <= 1))
         target.share = null
         share.unwatch(this.onTouched)

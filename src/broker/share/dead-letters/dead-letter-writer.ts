@@ -3,7 +3,7 @@ import { FatalError } from '../../../base/containment.ts'
 import { limiterPerKind, type LogRateLimiter } from '../../../base/log-rate-limiter.ts'
 import { type Millis, NEVER, type Offset, partitionName } from '../../../base/units.ts'
 import { readBatch } from '../../../log/both-tiers.ts'
-import { RemoteTimeoutError } from '../../../log/outcomes.ts'
+import { RemoteTimeoutError, RemoteUnreadableError } from '../../../log/outcomes.ts'
 import { deadLetterKeys as keys, deadLetterTopicOf } from '../../../config/dead-letter-configs.ts'
 import { printable } from '../../../config/look-alikes.ts'
 import { ResourceType } from '../../../metadata/configs-image.ts'
@@ -297,7 +297,7 @@ export class DeadLetterWriter implements DeadLetters, Sleeper {
       return await buildDeadLetterBatch(jobs, records, options)
     } catch (error) {
       if (error instanceof FatalError || !(error instanceof Error)) throw error
-      if (error instanceof RemoteTimeoutError)
+      if (error instanceof RemoteTimeoutError || error instanceof RemoteUnreadableError)
         return { kind: 'source', text: `The records cannot be read: ${error.message}`, mayPass: true }
       return unreadable(error.message)
     }

@@ -350,7 +350,7 @@ export class Fetcher {
   private onError(cursor: Cursor, errorCode: number, tookMs: Millis, detail = unavailability(errorCode)): void {
     cursor.failingMs += Math.max(1, tookMs)
     this.leaders.invalidate()
-    if (!isRetriable(errorCode) || cursor.failingMs >= this.client.options.timeoutMs)
+    if (!isRetriable(errorCode) || errorCode === ErrorCode.CORRUPT_MESSAGE || cursor.failingMs >= this.client.options.timeoutMs)
       throw brokerError(errorCode, `read ${partitionName(cursor.topic, cursor.partition)} at offset ${cursor.offset}`, detail)
   }
 
