@@ -25,7 +25,7 @@ interface DamageView {
   readonly wanted: readonly OffsetRange[]
 }
 
-/** A replica's knowledge of corrupt and missing segments (TS-10). Markers in the bucket share it, so it outlasts restarts and elections. */
+/** A replica's knowledge of corrupt and missing segments (TS-13). Markers in the bucket share it, so it outlasts restarts and elections. */
 export class RemoteDamage {
   private readonly tiered: TieredReplica
   /** This replica's findings that the markers do not show yet. Null means intact. */

@@ -235,7 +235,7 @@ for (const kind of damageKinds) {
     await until(() => events.has('remote-segment-damaged'))
   })
 
-  test(`TS-10: a ${kind} object is found without a consumer, and replaced from a follower's active segment`, async () => {
+  test(`TS-13: a ${kind} object is found without a consumer, and replaced from a follower's active segment`, async () => {
     const broker = kind === 'corrupted' ? { 'odradek.remote.scrub.interval.ms': '1000' } : {}
     const { world, bucket, addSegments, hosted, leader, status, until, read, keys } = await setUp({}, { nodes: 2, broker })
     await addSegments(2)
@@ -256,7 +256,7 @@ for (const kind of damageKinds) {
   })
 }
 
-test('TS-10: damage to the only copy is reported across a restart, until the object is put back or its records are deleted', async () => {
+test('TS-13: damage to the only copy is reported across a restart, until the object is put back or its records are deleted', async () => {
   const { world, bucket, addSegments, status, until, keys, deleteRecords } = await setUp(remoteOnly)
   await addSegments(2)
   await until(() => status().localLogStartOffset === 2)

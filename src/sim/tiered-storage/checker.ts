@@ -192,7 +192,7 @@ export class TieringChecker {
       if (this.damagedBatches.has(batch))
         checkRule(
           isStored || !isRetained || this.mayBeLocal(hosted.partition, baseOffset),
-          'TS-10',
+          'TS-13',
           () => `${name} has deleted offset ${baseOffset}, whose only other copy is damaged`,
         )
       else checkRule(isStored || !isRetained, 'TS-2', () => `${name} has deleted offset ${baseOffset}, which the bucket lacks`)
