@@ -14,6 +14,9 @@ const { fetchRaw, textsOf } = await load('sim/cluster-requests.js')
 const { ZooKeeperClient } = await load('metadata/zookeeper/client/client.js')
 const { evaluateHealth } = await load('admin/health/evaluate.js')
 const { readHealthState } = await load('admin/health/read-state.js')
+const { planRestore } = await load('admin/bucket-restore/plan.js')
+const { runRestore } = await load('admin/bucket-restore/restore.js')
+const { ClusterWorld } = await load('sim/cluster-world.js')
 const { restoreTopic } = await load('admin/restore/restore-topic.js')
 
 for (const quorum of ['kraft', 'zookeeper']) {
@@ -22,9 +25,9 @@ for (const quorum of ['kraft', 'zookeeper']) {
     const errors = []
     let east, west
 
-    const read = async (topic) => {
-      const { leader, topicId } = west.partition(topic, 0)
-      return textsOf((await fetchRaw(west, leader, topicId, 0, 0, { maxWaitMs: 500 })).records)
+    const read = async (topic, world = west) => {
+      const { leader, topicId } = world.partition(topic, 0)
+      return textsOf((await fetchRaw(world, leader, topicId, 0, 0, { maxWaitMs: 500 })).records)
     }
 
     before(async () => {
@@ -43,6 +46,26 @@ for (const quorum of ['kraft', 'zookeeper']) {
     })
 
     test('serves a record that is only in the bucket', async () => assert.deepEqual(await read('tiered'), ['uploaded']))
+
+    test('has a bucket that restores into a new cluster, both as it was stored and with the uploads of this build', async () => {
+      await produce(load, west, 'tiered', 'later')
+      const replicas = [...west.nodes.values()].flatMap((it) => [...it.incarnation.broker.partitions])
+      await west.until(() => replicas.every((it) => it.topic !== 'tiered' || it.log.localLogStartOffset === 2), 20_000)
+      const asStored = stored.west.objects.map(({ key, data, modifiedAt }) => [key, { bytes: Buffer.from(data, 'base64'), modifiedAt }])
+      for (const [objects, expected] of [
+        [asStored, ['uploaded']],
+        [west.bucket.objects, ['uploaded', 'later']],
+      ]) {
+        const world = new ClusterWorld(1, 7, {}, { quorum: 'kraft' })
+        for (const [key, object] of objects) world.bucket.objects.set(key, object)
+        await world.startAll()
+        const [client, store] = [world.admin(), world.bucket.open()]
+        const plan = await world.run(planRestore(client, store))
+        assert.deepEqual((await world.run(runRestore(client, store, plan), 120_000)).failed, [])
+        // A restore ends the log with a marker.
+        assert.deepEqual((await read('tiered', world)).slice(0, -1), expected)
+      }
+    })
 
     test('continues to mirror', async () => {
       await produce(load, east, 'mirrored', 'later')

@@ -4,11 +4,16 @@
 // @seconds 85
 // A cluster of each release becomes a cluster of this build, one node at a time and under load.
 import assert from 'node:assert/strict'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { test } from 'node:test'
+import { pathToFileURL } from 'node:url'
 import { ErrorCode } from '../../rig/build.mjs'
 import { startCluster, until } from '../../rig/cluster.mjs'
 import { releases, withoutHistory } from '../../rig/released.mjs'
 import { assertTransactions, loadProperties, startLoad } from '../../rig/steady-load.mjs'
+import { firstOffsetOnDisk, offsetsAt, positions } from '../../rig/tiered-cluster.mjs'
 import { ask } from '../../rig/wire.mjs'
 
 const newLevels = { 'metadata.version': 33, 'transaction.version': 2, 'share.version': 2, 'streams.version': 1 }
@@ -23,20 +28,49 @@ async function hasNewLevels(node) {
   return Object.entries(newLevels).every(([name, level]) => finalizedFeatures.find((it) => it.name === name)?.maxVersionLevel === level)
 }
 
+const tieringProperties = (bucket) => ({
+  'remote.log.storage.system.enable': 'true',
+  'odradek.remote.storage.url': pathToFileURL(bucket).href,
+  'remote.log.manager.task.interval.ms': 300,
+})
+
+async function enableTiering(cluster, topic) {
+  const settings = { 'remote.storage.enable': 'true', 'local.retention.ms': '1', 'segment.ms': '500' }
+  const configs = Object.entries(settings).map(([name, value]) => ({ name, value, configOperation: 0 }))
+  const resources = [{ resourceType: 2, resourceName: topic, configs }]
+  const { responses } = await cluster.ask('incrementalAlterConfigs', 1, { resources, validateOnly: false })
+  assert.equal(responses[0].errorCode, ErrorCode.NONE)
+}
+
+/** Each release must accept the uploads of the other one in order to delete its local segments. */
+async function waitUntilTiered(cluster, topic) {
+  const ends = await offsetsAt(cluster, topic, positions.end)
+  const haveLeft = (node) => ends.every((end, partition) => firstOffsetOnDisk(node, topic, partition) >= end)
+  await until('the records so far have left every disk', () => cluster.nodes.every(haveLeft))
+}
+
 async function upgradeFrom(release, t) {
-  const cluster = await startCluster({ kinds: [release, release, release], security: 'plaintext', properties: loadProperties })
+  const isTiered = !['0.1.0', '0.2.0'].includes(release)
+  const bucket = mkdtempSync(join(tmpdir(), 'odradek-upgrade-'))
+  const properties = { ...loadProperties, ...(isTiered && tieringProperties(bucket)) }
+  const cluster = await startCluster({ kinds: [release, release, release], security: 'plaintext', properties })
   let load
   t.after(() => {
     load?.cancel()
-    return cluster.stop()
+    return cluster.stop().finally(() => rmSync(bucket, { recursive: true }))
   })
   try {
     load = await startLoad(cluster)
-    await load.progress()
+    if (isTiered) await enableTiering(cluster, load.topic)
+    const progress = async () => {
+      await load.progress()
+      if (isTiered) await waitUntilTiered(cluster, load.topic)
+    }
+    await progress()
     const swap = async (node, kind) => {
       await cluster.swap(node, kind)
       await cluster.waitReady()
-      await load.progress()
+      await progress()
     }
 
     const lacksLevels = ['0.1.0', '0.2.0'].includes(release)
@@ -61,7 +95,8 @@ async function upgradeFrom(release, t) {
     await assertTransactions(cluster, 'transactions')
     await load.progress()
     t.diagnostic(`${await load.verify()} acknowledged records`)
-    for (const node of cluster.nodes) assert.doesNotMatch(node.logTail(Infinity), /\((metadata-conflict|records-set-aside)\)/)
+    for (const node of cluster.nodes)
+      assert.doesNotMatch(node.logTail(Infinity), /\((metadata-conflict|records-set-aside|remote-segment-damaged|remote-history-\w+)\)/)
   } catch (error) {
     t.diagnostic(cluster.logTails())
     throw error
