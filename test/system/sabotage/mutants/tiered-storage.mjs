@@ -1,4 +1,4 @@
-// Bugs that mix two histories in one bucket.
+// Bugs that mix two histories in one bucket, or that delete the last intact copy of a record.
 const histories = (overrides) => ({ simulation: 'tiered storage', seeds: 20, overrides: { nodes: 1, ...overrides } })
 
 /** @type {readonly import('../mutants.mjs').Mutant[]} */
@@ -29,5 +29,20 @@ export const tieredStorageMutants = [
     rule: 'TS-10',
     edits: [{ file: 'broker/tiered-storage/ownership/bucket-owner.ts', find: 'return kept.length > 0 &&', replace: 'return false &&' }],
     detectors: [histories({ event: 'rollback', takeOvers: 1, deletion: 'retention' })],
+  },
+  {
+    name: 'a replica deletes a segment whose remote data is corrupt',
+    history: 'Only the size of the data object was checked before a local deletion',
+    rule: 'TS-13',
+    edits: [
+      {
+        file: 'broker/tiered-storage/local-retention.ts',
+        find: 'if (bytes === null) throw',
+        replace: 'if (bytes === null) continue\nif (false) throw',
+      },
+    ],
+    detectors: [
+      { simulation: 'tiered storage', seeds: 20, overrides: { nodes: 1, nodeFaults: [], hasLateDamage: true, localRetentionMs: 1000 } },
+    ],
   },
 ]
