@@ -1,7 +1,7 @@
 // @tier integration
 // @needs npm-registry
 // @alone keeps both cores busy
-// @seconds 85
+// @seconds 95
 // A cluster of each release becomes a cluster of this build, one node at a time and under load.
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync } from 'node:fs'
@@ -9,11 +9,11 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { pathToFileURL } from 'node:url'
-import { ErrorCode } from '../../rig/build.mjs'
+import { buildBatch, ErrorCode, recordsOf } from '../../rig/build.mjs'
 import { startCluster, until } from '../../rig/cluster.mjs'
 import { releases, withoutHistory } from '../../rig/released.mjs'
 import { assertTransactions, loadProperties, startLoad } from '../../rig/steady-load.mjs'
-import { firstOffsetOnDisk, offsetsAt, positions } from '../../rig/tiered-cluster.mjs'
+import { waitOnlyRemote } from '../../rig/tiered-cluster.mjs'
 import { ask } from '../../rig/wire.mjs'
 
 const newLevels = { 'metadata.version': 33, 'transaction.version': 2, 'share.version': 2, 'streams.version': 1 }
@@ -31,22 +31,43 @@ async function hasNewLevels(node) {
 const tieringProperties = (bucket) => ({
   'remote.log.storage.system.enable': 'true',
   'odradek.remote.storage.url': pathToFileURL(bucket).href,
-  'remote.log.manager.task.interval.ms': 300,
+  'remote.log.manager.task.interval.ms': 200,
+  'remote.fetch.max.wait.ms': 5_000,
 })
 
-async function enableTiering(cluster, topic) {
-  const settings = { 'remote.storage.enable': 'true', 'local.retention.ms': '1', 'segment.ms': '500' }
-  const configs = Object.entries(settings).map(([name, value]) => ({ name, value, configOperation: 0 }))
-  const resources = [{ resourceType: 2, resourceName: topic, configs }]
-  const { responses } = await cluster.ask('incrementalAlterConfigs', 1, { resources, validateOnly: false })
-  assert.equal(responses[0].errorCode, ErrorCode.NONE)
-}
-
-/** Each release must accept the uploads of the other one in order to delete its local segments. */
-async function waitUntilTiered(cluster, topic) {
-  const ends = await offsetsAt(cluster, topic, positions.end)
-  const haveLeft = (node) => ends.every((end, partition) => firstOffsetOnDisk(node, topic, partition) >= end)
-  await until('the records so far have left every disk', () => cluster.nodes.every(haveLeft))
+/** Each release must accept the other's uploads in order to delete its local segments, and must serve them. */
+async function createTieredTopic(cluster) {
+  const topic = 'tiered'
+  const configs = Object.entries({ 'remote.storage.enable': 'true', 'local.retention.ms': '1' }).map(([name, value]) => ({ name, value }))
+  const topics = [{ name: topic, numPartitions: 3, replicationFactor: 3, assignments: [], configs }]
+  assert.equal((await cluster.ask('createTopics', 7, { topics, timeoutMs: 10_000 })).topics[0].errorCode, ErrorCode.NONE)
+  const toLeader = (partition, api, version, body, resultOf) =>
+    until(`${api} of ${topic}-${partition}`, async () => {
+      const result = resultOf((await ask((await cluster.leaderOf(topic, partition)).port, api, version, body, 10_000)).responses[0])
+      return result.errorCode === ErrorCode.NONE && result
+    })
+  const written = []
+  return async function writeAndReadAll() {
+    await cluster.waitInSync(topic)
+    for (const index of [0, 1, 2]) {
+      const value = Buffer.from(String(written.length))
+      const partitionData = [{ index, records: buildBatch({ timestamp: Date.now() }, [{ value }]) }]
+      const body = { acks: -1, timeoutMs: 5_000, topicData: [{ name: topic, partitionData }] }
+      const { baseOffset } = await toLeader(index, 'produce', 9, body, (it) => it.partitionResponses[0])
+      written.push({ partition: index, fetchOffset: baseOffset, value })
+    }
+    await waitOnlyRemote(cluster, topic)
+    for (const { value, ...position } of written) {
+      const body = {
+        replicaId: -1,
+        maxWaitMs: 5_000,
+        minBytes: 1,
+        topics: [{ topic, partitions: [{ ...position, partitionMaxBytes: 1 }] }],
+      }
+      const { records } = await toLeader(position.partition, 'fetch', 12, body, (it) => it.partitions[0])
+      assert.deepEqual(recordsOf(records)[0]?.value, value)
+    }
+  }
 }
 
 async function upgradeFrom(release, t) {
@@ -61,11 +82,8 @@ async function upgradeFrom(release, t) {
   })
   try {
     load = await startLoad(cluster)
-    if (isTiered) await enableTiering(cluster, load.topic)
-    const progress = async () => {
-      await load.progress()
-      if (isTiered) await waitUntilTiered(cluster, load.topic)
-    }
+    const checkTiering = isTiered ? await createTieredTopic(cluster) : null
+    const progress = () => Promise.all([load.progress(), checkTiering?.()])
     await progress()
     const swap = async (node, kind) => {
       await cluster.swap(node, kind)
