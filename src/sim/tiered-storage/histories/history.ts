@@ -97,7 +97,7 @@ export class History {
       const batch = batchAt(BigInt(Math.floor(world.clock.wall())), 'key', value)
       const { errorCode, baseOffset } = await produceRaw(world, world.leaderOf(topic, 0), { topic, partition: 0 }, batch)
       const isNext = errorCode === ErrorCode.NONE && baseOffset === values.length
-      checkRule(isNext, 'TS-1', () => `the write of ${value} returned ${errorName(errorCode)} and offset ${baseOffset}`)
+      checkRule(isNext, 'TS-10', () => `the write of ${value} returned ${errorName(errorCode)} and offset ${baseOffset}`)
       values.push(value)
     }
   }
