@@ -173,7 +173,7 @@ test('a long history is not listed again for each segment, and expires in steps 
   await until(() => status().localLogStartOffset === count)
   const { listing } = tiered()
   const real = listing.contents.segments[0] ?? assert.fail('no segment')
-  bucket.objects.clear()
+  for (const key of bucket.keys(listing.folder)) bucket.objects.delete(key)
   bucket.pageObjectsMax = 1_000
   for (let at = 0; at < count; at++) {
     const segment = { ...real, id: `${at}`, startOffset: at, endOffset: at + 1, sizeBytes: 1, indexesBytes: 1 }
