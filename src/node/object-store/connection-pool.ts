@@ -49,7 +49,7 @@ export class ConnectionPool {
 
 function tunnelAgent(proxy: HttpProxy, { agentOptions, tunnelTimeoutMs, signal }: PoolSettings): HttpAgent {
   const agent = new (proxyAgents().HttpsProxyAgent)(proxy.origin, { ...agentOptions, headers: proxy.headers })
-  Object.assign(agent.connectOpts, { timeout: tunnelTimeoutMs, signal, noDelay: true, rejectUnauthorized: true })
+  Object.assign(agent.connectOpts, { timeout: tunnelTimeoutMs, noDelay: true, rejectUnauthorized: true })
   let status = 0
   agent.on('proxyConnect', ({ statusCode }: { statusCode: number }) => (status = statusCode))
   const connect = agent.connect.bind(agent)
@@ -57,7 +57,13 @@ function tunnelAgent(proxy: HttpProxy, { agentOptions, tunnelTimeoutMs, signal }
   agent.connect = async (request, options) => {
     // Node opens the replacements of all closed connections for the first queued request, and each adds a listener.
     request.setMaxListeners(Infinity)
-    const socket = await connect(request, options)
+    signal.throwIfAborted()
+    // A socket never removes its listener from a signal, so the pool's signal would retain every closed tunnel.
+    const connecting = new AbortController()
+    const abort = (): void => connecting.abort()
+    signal.addEventListener('abort', abort)
+    Object.assign(agent.connectOpts, { signal: connecting.signal })
+    const socket = await connect(request, options).finally(() => signal.removeEventListener('abort', abort))
     if (socket.writable) return socket
     socket.destroy()
     throw new NetworkError('EPROXY', `CONNECT was refused with HTTP ${status} ${STATUS_CODES[status] ?? ''}`)

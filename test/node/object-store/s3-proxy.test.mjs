@@ -1,17 +1,20 @@
 // @tier integration
 // The S3 store and its credential sources behind an HTTP proxy. Every server is on the loopback.
 import assert from 'node:assert/strict'
-import { once } from 'node:events'
+import { execFile } from 'node:child_process'
+import { getEventListeners, once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { join } from 'node:path'
 import { pipeline } from 'node:stream'
 import { test } from 'node:test'
+import { promisify } from 'node:util'
+import { ConnectionPool } from '../../../dist/node/object-store/connection-pool.js'
 import { streamed } from '../../../dist/node/object-store/contract-fixture.test.js'
 import { proxyFor } from '../../../dist/node/object-store/proxy.js'
 import { TestAuthority } from '../../../dist/node/tls/test-authority.js'
 import { temporaryDirectory } from '../../rig/processes.mjs'
-import { bytes, reply, serve, stored, storeOn } from '../../rig/scripted-s3.mjs'
+import { bytes, defaults, reply, serve, stored, storeOn } from '../../rig/scripted-s3.mjs'
 
 const directory = temporaryDirectory('s3-proxy')
 const authority = new TestAuthority()
@@ -31,8 +34,8 @@ function tunnel(socket, port) {
 }
 
 /** Responds to plain requests itself, with `steps`. */
-async function startProxy(t, steps, onConnect = tunnel) {
-  const { server, requests, endpoint } = await serve(t, steps)
+async function startProxy(t, steps, onConnect = tunnel, identity) {
+  const { server, requests, endpoint } = await serve(t, steps, identity)
   server.on('connect', (request, socket) => {
     requests.push(request)
     t.after(() => socket.destroy())
@@ -79,6 +82,38 @@ test("the server's certificate is checked inside the tunnel", async (t) => {
   const proxy = await startProxy(t, [])
   const { store } = await storeOn(t, [reply(bytes)], { tls: identityOf('localhost'), s3: { caLocation, proxy: proxy.url } })
   await assert.rejects(store.get('a'), /does not match certificate/)
+})
+
+test("the store's signal retains no tunnel", async (t) => {
+  const proxy = await startProxy(t, [])
+  const url = new URL((await serve(t, [reply(bytes)], tls)).endpoint)
+  const { signal } = new AbortController()
+  const pool = new ConnectionPool(url, proxyFor(url, proxy.url, {}), { agentOptions: {}, tunnelTimeoutMs: 30_000, signal })
+  const limits = { responseBytesMax: bytes.length, stallTimeoutMs: 30_000, timeoutMs: 30_000 }
+  await pool.exchange({ url, options: { ca: authority.certificate }, signals: [signal], ...limits })
+  assert.equal(getEventListeners(signal, 'abort').length, 0)
+})
+
+test('an https:// proxy gets its password and the requests only if its certificate is trusted', async (t) => {
+  const script = `
+    const { openObjectStore } = await import('${new URL('../../../dist/node/object-store/open.js', import.meta.url).href}')
+    const store = await openObjectStore({ url: 's3://b', s3: JSON.parse(process.argv[1]) })
+    process.stdout.write(await store.get('a'))
+    store.close()`
+  for (const serverTls of [tls, undefined]) {
+    const proxy = await startProxy(t, [reply(bytes)], tunnel, tls)
+    const { store, endpoint } = await storeOn(t, [reply(bytes)], { tls: serverTls, s3: { proxy: proxy.url } })
+    await assert.rejects(store.get('a'), /certificate.*through the proxy https:/)
+    // Node reads this variable only when it starts.
+    const env = { NODE_EXTRA_CA_CERTS: caLocation }
+    const s3 = JSON.stringify({ ...defaults, endpoint, proxy: proxy.url })
+    const { stdout } = await promisify(execFile)(process.execPath, ['--input-type=module', '-e', script, s3], { env })
+    assert.equal(stdout, String(bytes))
+    assert.deepEqual(
+      proxy.requests.map((it) => it.headers['proxy-authorization']),
+      [basic],
+    )
+  }
 })
 
 test('HTTP is forwarded with the whole URL', async (t) => {
