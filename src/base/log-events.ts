@@ -135,6 +135,7 @@ export const logEvents = {
     'remote-log-recovered':
       'After an unclean election, the leader continued at the end of the bucket, or wrote a lost transaction marker again.',
     'remote-group-offsets-kept': 'The cluster has lost committed offsets. The bucket keeps them for `odradek restore --offsets-only`.',
+    'remote-store-degraded': 'Requests to S3 continue despite a wrong clock, a failed refresh of the credentials, or a timeout.',
     'remote-store-taken-over': 'An operator made this cluster the owner of the remote store, in place of another history.',
     'remote-history-discarded': 'An operator discarded the remote records of a displaced or lost history.',
     'remote-orphans-deleted': 'The objects of interrupted uploads or deletions were deleted.',

@@ -39,7 +39,9 @@ export async function serve(t, steps, tls) {
 
 export async function storeOn(t, steps, { s3, tls, budget, stallTimeoutMs = 30_000, environment = {}, clock = new SystemClock() } = {}) {
   const { requests, endpoint } = await serve(t, steps, tls)
-  const store = new S3Store({ url: 's3://b/p', stallTimeoutMs, s3: { ...defaults, ...s3, endpoint } }, { environment, clock, budget })
+  const warnings = []
+  const log = { write: (_level, _event, message) => warnings.push(message) }
+  const store = new S3Store({ url: 's3://b/p', stallTimeoutMs, s3: { ...defaults, ...s3, endpoint } }, { environment, clock, budget, log })
   t.after(() => store.close())
-  return { store, requests, endpoint }
+  return { store, requests, endpoint, warnings }
 }

@@ -7,8 +7,9 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type * as Aws4 from 'aws4'
 import { backoffMs } from '../../base/backoff.ts'
 import { lazyPackage } from '../../base/lazy-package.ts'
+import { limiterPerKind } from '../../base/log-rate-limiter.ts'
 import { type ObjectStoreSettings, StoreError, type StoreProblem, type StreamedBody, uploadMaxMs } from '../../base/object-store.ts'
-import { type Clock, type ConnectionBudget, NetworkError } from '../../base/ports.ts'
+import { type Clock, type ConnectionBudget, type Log, NetworkError } from '../../base/ports.ts'
 import type { RefreshedValue } from '../../base/refreshed-value.ts'
 import type { Millis, Timestamp } from '../../base/units.ts'
 import type { Environment } from '../../config/environment.ts'
@@ -34,11 +35,14 @@ const documentBytesMax = 8 * 1024 ** 2
 const connectionsMax = { reads: 64, uploads: 16, others: 16 }
 /** Closes an idle connection before the server is likely to. */
 const idleMsMax = 4_000
+const warningIntervalMs: Millis = 60_000
 
 export interface S3Deps {
   readonly environment: Environment
   readonly clock: Clock
   readonly budget?: ConnectionBudget | undefined
+  /** Receives the problems that have not yet failed a request. */
+  readonly log?: Log | undefined
 }
 
 export interface S3Request {
@@ -65,6 +69,8 @@ export class S3Client {
   private readonly settings: Required<ObjectStoreSettings>
   private readonly clock: Clock
   private readonly budget: ConnectionBudget | undefined
+  private readonly log: Log | undefined
+  private readonly warnings = limiterPerKind(warningIntervalMs)
   private readonly countedSockets = new WeakSet<Socket>()
   private readonly credentials: RefreshedValue<Credentials>
   private readonly pools = new Map<keyof typeof connectionsMax, ConnectionPool>()
@@ -77,6 +83,7 @@ export class S3Client {
     this.settings = settings
     this.clock = deps.clock
     this.budget = deps.budget
+    this.log = deps.log
     this.environment = deps.environment
     this.serverClock = new ServerClock(deps.clock)
     const { credentials, proxy } = settings.s3
@@ -102,6 +109,7 @@ export class S3Client {
       const delayMs = backoffMs(backoff, attempt - 1) * Math.random()
       if (!outcome.isRetriable || attempt === attemptsMax || this.clock.mono() + delayMs >= deadline)
         throw this.errorOf(request, outcome.problem, this.reasonOf(outcome))
+      if (outcome.isTimeout === true) this.warn('timeout', `${this.errorOf(request, outcome.problem, outcome.reason).message} Retrying.`)
       if (outcome.needsNewCredentials === true && !hasRefreshed) {
         hasRefreshed = true
         await this.credentials.refresh()
@@ -125,9 +133,11 @@ export class S3Client {
   }
 
   private async attempt(request: S3Request, attempt: number, deadline: Millis): Promise<Reply | Failure> {
-    const { method, body, responseBytesMax = documentBytesMax, acceptedStatuses = [] } = request
+    const { method, body, responseBytesMax = documentBytesMax } = request
     const url = this.urlOf(request)
     const credentials = await this.credentials.get()
+    const { lastError } = this.credentials
+    if (lastError instanceof StoreError) this.warn('credentials', `${lastError.message} Using the last credentials until S3 refuses them.`)
     const signedAt = this.serverClock.now()
     const { path, headers } = this.sign(request, url, credentials, signedAt)
     try {
@@ -143,8 +153,7 @@ export class S3Client {
         timeoutMs: Math.max(1, deadline - this.clock.mono()),
         onSocket: (socket) => this.count(socket),
       })
-      if (this.serverClock.maybeCorrect(reply, signedAt)) return { ...failureOf(reply, request.action, this.address), isRetriable: true }
-      return reply.status < 300 || acceptedStatuses.includes(reply.status) ? reply : failureOf(reply, request.action, this.address)
+      return reply.status < 300 ? reply : this.onRefusal(request, reply, signedAt)
     } catch (error) {
       if (!(error instanceof NetworkError)) throw error
       // The file may have been replaced along with the server's certificate.
@@ -152,6 +161,21 @@ export class S3Client {
       const failure = networkFailureOf(error, this.address)
       return { ...failure, reason: failure.reason + unusedProxyHint(url, this.settings.s3.proxy, this.environment) }
     }
+  }
+
+  private onRefusal({ action, acceptedStatuses = [] }: S3Request, reply: Reply, signedAt: Timestamp): Reply | Failure {
+    const failure = failureOf(reply, action, this.address)
+    if (this.serverClock.maybeCorrect(reply, signedAt)) {
+      const problem = this.serverClock.problem()
+      if (problem !== null) this.warn('clock', problem)
+      return { ...failure, isRetriable: true }
+    }
+    // AWS refuses an expired token with status 400, which other servers use for an unsupported request.
+    return acceptedStatuses.includes(reply.status) && failure.needsNewCredentials !== true ? reply : failure
+  }
+
+  private warn(kind: 'clock' | 'credentials' | 'timeout', message: string): void {
+    if (!this.isClosed && this.warnings(kind).admit(this.clock.mono())) this.log?.write('warn', 'remote-store-degraded', message)
   }
 
   private confirmationTimeoutMs({ method, body }: S3Request, attempt: number): Millis | undefined {

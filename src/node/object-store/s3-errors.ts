@@ -13,6 +13,7 @@ export interface Failure {
   readonly reason: string
   readonly isRetriable: boolean
   readonly needsNewCredentials?: boolean
+  readonly isTimeout?: boolean
 }
 
 const credentialCodes = new Set(['InvalidAccessKeyId', 'ExpiredToken', 'InvalidToken', 'InvalidTokenId', 'TokenRefreshRequired'])
@@ -70,5 +71,10 @@ function denialOf(action: S3Action, code: string, message: string): string {
 export function networkFailureOf({ code, message }: NetworkError, { bucketUrl }: S3Address): Failure {
   const isCertificate = /CERT|LEAF_SIGNATURE/.test(code)
   const reason = `${bucketUrl}: ${message}${isCertificate ? `. Check the server's certificate and ${keys.caLocation.name}` : ''}`
-  return { problem: 'unavailable', reason, isRetriable: !isCertificate && code !== 'EMSGSIZE' && code !== 'EINVAL' }
+  return {
+    problem: 'unavailable',
+    reason,
+    isRetriable: !isCertificate && code !== 'EMSGSIZE' && code !== 'EINVAL',
+    isTimeout: code === 'ETIMEDOUT',
+  }
 }

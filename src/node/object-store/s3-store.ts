@@ -17,8 +17,8 @@ import { failureOf } from './s3-errors.ts'
 import { elementsOf, escapeXml, textOf } from './xml.ts'
 
 const keysPerDeleteMax = 1_000
-/** A versioned bucket returns empty pages while it skips delete markers. */
-const emptyPagesMax = 1_000
+/** A versioned bucket returns empty pages while it skips delete markers, and Object Lock may keep millions of those. */
+const emptyPagesMsMax: Millis = 3_600_000
 
 /** A prefix in a bucket of S3, or of a compatible server. */
 export class S3Store implements ObjectStore {
@@ -75,12 +75,13 @@ export class S3Store implements ObjectStore {
 
   async list(prefix: string, { after = '', isShallow = false }: Parameters<ObjectStore['list']>[1] = {}): Promise<ObjectPage> {
     const root = this.client.address.prefix
-    const request: S3Request = { action: 'ListBucket', method: 'GET', startedAt: this.clock.mono() }
+    const request: S3Request = { action: 'ListBucket', method: 'GET' }
     const query = { 'list-type': '2', prefix: root + prefix, ...(isShallow ? { delimiter: '/' } : {}) }
     // Some servers refuse a start outside the prefix.
     if (after > prefix && !after.startsWith(prefix)) return { objects: [], next: null }
     let position: Record<string, string> = after > prefix ? { 'start-after': root + after } : {}
-    for (let page = 0; page < emptyPagesMax; page += 1) {
+    const deadline = this.clock.mono() + emptyPagesMsMax
+    while (this.clock.mono() < deadline) {
       const xml = (await this.client.send({ ...request, query: { ...query, ...position } })).body.toString()
       // Any other document would read as an empty bucket.
       if (!xml.includes('</ListBucketResult>')) throw this.client.errorOf(request, 'unavailable', 'the response is not a complete listing')
@@ -88,9 +89,16 @@ export class S3Store implements ObjectStore {
       if (textOf(xml, 'IsTruncated') !== 'true') return { objects, next: null }
       const last = objects.at(-1)
       if (last !== undefined) return { objects, next: last.key }
-      position = { 'continuation-token': textOf(xml, 'NextContinuationToken') }
+      const token = textOf(xml, 'NextContinuationToken')
+      if (token === '' || token === position['continuation-token'])
+        throw this.client.errorOf(request, 'unavailable', 'the listing does not advance')
+      position = { 'continuation-token': token }
     }
-    throw this.client.errorOf(request, 'unavailable', `the listing has ${emptyPagesMax} empty pages`)
+    throw this.client.errorOf(
+      request,
+      'unavailable',
+      `the listing of ${prefix} has too many empty pages. Add a lifecycle rule for delete markers`,
+    )
   }
 
   async delete(keys: readonly string[]): Promise<void> {

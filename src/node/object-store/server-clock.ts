@@ -21,6 +21,13 @@ export class ServerClock {
     return this.local.wall() + this.offsetMs
   }
 
+  /** Null if the clocks agree, as they do again after an operator has corrected the local one. */
+  problem(): string | null {
+    if (Math.abs(this.offsetMs) < skewMsMin) return null
+    const difference = `${Math.round(Math.abs(this.offsetMs) / 1000)} s ${this.offsetMs > 0 ? 'behind' : 'ahead of'}`
+    return `This machine's clock is ${difference} the S3 server's. Signing with the server's time. Correct the clock, because retention uses it.`
+  }
+
   /** Returns true if the request should be signed again. Servers differ in their error code for a wrong time. */
   maybeCorrect({ status, headers, body }: Reply, signedAt: Timestamp): boolean {
     if (!refusalStatuses.has(status)) return false

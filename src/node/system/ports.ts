@@ -60,7 +60,7 @@ export function nodePorts(
     clock,
     entropy: new SystemEntropy(),
     http: systemHttp,
-    openObjectStore: (settings) => openObjectStore(settings, budget),
+    openObjectStore: (settings) => openObjectStore(settings, budget, log),
     disk: new SystemDisk(buffers, log, descriptors),
     network,
     tlsStores: network.tlsStores,

@@ -135,6 +135,7 @@ test('a confirmation may take longer than the stall timeout, but not for ever', 
   const failure = assert.rejects(never.store.put('a', streamed(bytes)), /no confirmation within 640 ms|no progress/)
   await Promise.all([late.store.put('a', streamed(bytes)), late.store.put('b', bytes), failure])
   assert.equal(late.requests.length, 2)
+  assert.match(never.warnings.join('\n'), /^PutObject .*(no confirmation within 160 ms|no progress).* Retrying\.$/)
 })
 
 test("after a refusal, requests are signed with the server's time, and listed times are converted", async (t) => {
@@ -148,7 +149,7 @@ test("after a refusal, requests are signed with the server's time, and listed ti
       `<ListBucketResult><Contents><Key>p/a</Key><LastModified>${time.toISOString()}</LastModified></Contents></ListBucketResult>`,
     )
   }
-  const { store, requests } = await storeOn(t, [respond], { clock: { mono: () => 0, wall: () => now } })
+  const { store, requests, warnings } = await storeOn(t, [respond], { clock: { mono: () => 0, wall: () => now } })
   for (server of [
     { skewMs: hourMs / 3, code: 'RequestTimeTooSkewed' },
     { skewMs: -9 * hourMs, code: 'SignatureDoesNotMatch' },
@@ -159,6 +160,7 @@ test("after a refusal, requests are signed with the server's time, and listed ti
     assert.equal((await store.list('')).objects[0].modifiedAt, now)
     assert.equal(requests.length, 1)
   }
+  assert.match(warnings.join('\n'), /^This machine's clock is 1200 s behind.*$/)
 })
 
 test('a cancelled download closes its connection, and is not repeated', async (t) => {
@@ -190,6 +192,27 @@ test('a listing continues past an empty page', async (t) => {
   )
   assert.deepEqual(await keysOf(store, ''), ['a'])
   assert.match(requests[1].url, /continuation-token=t/)
+})
+
+test('a listing skips delete markers for up to an hour, but only while it advances', async (t) => {
+  let now = 0
+  const page = (content) => reply(`<ListBucketResult>${content}</ListBucketResult>`)
+  const empty = (token) => page(`<IsTruncated>true</IsTruncated><NextContinuationToken>${token}</NextContinuationToken>`)
+  const slow = (response) => empty((now += 200_000))(response)
+  const list = async (steps) => keysOf((await storeOn(t, steps, { clock: { mono: () => now, wall: () => now } })).store, '')
+  const last = (response) => setTimeout(page('<Contents><Key>p/a</Key></Contents>'), 20, response)
+  assert.deepEqual(await list([slow, slow, slow, last]), ['a'])
+  await assert.rejects(list([slow]), /Add a lifecycle rule/)
+  for (const token of ['', 'same']) await assert.rejects(list([empty(token)]), /does not advance/)
+})
+
+test('an expired token repeats a deletion as one request', async (t) => {
+  const { store, requests } = await storeOn(t, [error(400, 'ExpiredToken'), reply('<DeleteResult/>')])
+  await store.delete(['a', 'b'])
+  assert.deepEqual(
+    requests.map((it) => it.method),
+    ['POST', 'POST'],
+  )
 })
 
 test('a deletion reports an error inside a 200, and works without DeleteObjects', async (t) => {
@@ -273,7 +296,7 @@ for (const [source, service] of Object.entries(services)) {
     const options = { s3: { credentials: { source } }, environment: service.environment(endpoint), clock }
     const expired = (response) => error(400, 'ExpiredToken')(response.setHeader('date', new Date(now).toUTCString()))
     const steps = [expired, reply(bytes)]
-    const { store, requests } = await storeOn(t, steps, options)
+    const { store, requests, warnings } = await storeOn(t, steps, options)
     for (now of [0, 1, 0.6 * hourMs]) await store.get('a')
     isDown = true
     now = 2 * hourMs
@@ -282,6 +305,7 @@ for (const [source, service] of Object.entries(services)) {
       requests.map((it) => it.headers['x-amz-security-token']),
       ['t1', 't2', 't2', 't3', 't3'],
     )
+    assert.match(warnings.join('\n'), /^Cannot get S3 credentials .* HTTP 500\. Using the last credentials until S3 refuses them\.$/)
     steps.push(expired)
     await assert.rejects(store.get('a'), { problem: 'bad-credentials', message: /responded with HTTP 500\.$/ })
   })
