@@ -132,8 +132,8 @@ export const logEvents = {
     'remote-log-start-raised': 'Total retention raised the log start offset of a tiered partition.',
     'remote-segments-deleted': 'Remote segments below the log start offset were deleted.',
     'remote-history-diverged': 'After an unclean election or the loss of every replica, the bucket has records that the leader lacks.',
-    'remote-log-recovered':
-      'After an unclean election, the leader continued at the end of the bucket, or wrote a lost transaction marker again.',
+    'remote-log-recovered': 'After an unclean election, the leader continued at the end of the bucket, or wrote a lost ABORT marker again.',
+    'remote-transaction-incomplete': 'An unclean election lost the marker of a committed transaction, and possibly its last records.',
     'remote-group-offsets-kept': 'The cluster has lost committed offsets. The bucket keeps them for `odradek restore --offsets-only`.',
     'remote-store-degraded': 'Requests to S3 continue despite a wrong clock, a failed refresh of the credentials, or a timeout.',
     'remote-store-taken-over': 'An operator made this cluster the owner of the remote store, in place of another history.',

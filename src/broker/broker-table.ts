@@ -168,6 +168,7 @@ function handlerContext(
     controllerVersions: () => metadata.controllerVersions,
     partition: (topic, partition) => hosted.byName(topic, partition),
     directories: servedDirectories(ports.disk, directories, hosted, moves, (it) => tiering()?.partitionOf(it)?.status()),
+    tieredTopicProblems: () => tiering()?.topicProblems() ?? [],
     hold: () => view.hold,
     storedLogs: () => storedLogsOf(directories),
     unreachableBrokers: () => links.unreachable,

@@ -18,5 +18,7 @@ export const remoteStatusField = new PrivateField('RemoteStatus', 20_490, {
   problem: string('0+'),
   /** The problem puts records at risk, so `health` fails. Its text says what to do. */
   isUnsafe: bool('0+', { tag: 0 }),
+  /** The bucket does not show yet from which offset the last unclean election has reused offsets. */
+  hasUnstoredElection: bool('0+', { tag: 1 }),
 })
 export type RemoteStatus = Message<typeof remoteStatusField.schema>

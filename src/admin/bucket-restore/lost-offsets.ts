@@ -1,21 +1,27 @@
 // Finds the group offsets that a cluster has lost, and that its own bucket still has.
 import { grouped } from '../../base/grouped.ts'
 import type { ObjectStore } from '../../base/object-store.ts'
-import { NO_OFFSET, type Offset, partitionName } from '../../base/units.ts'
+import { type Millis, NO_OFFSET, type Offset, partitionName } from '../../base/units.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError, check } from '../../network/client/admin-error.ts'
 import type { GroupOffset } from '../../network/client/copied-offsets.ts'
 import { latestTimestamp, listOffsets } from '../../network/client/offsets.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
+import { describeLogs } from '../log-dirs.ts'
 import { checkOwnsRemoteStore } from '../remote-history.ts'
 import { Bucket, type BucketTopic } from './bucket.ts'
+
+/** Twice the time for which a starting broker may not write to the store. */
+const electionWaitMs: Millis = 30_000
 
 export interface LostOffsetsPlan {
   /** `current` is -1 if the group has no offset. */
   readonly offsets: readonly (GroupOffset & { readonly current: Offset })[]
   /** These groups have committed since the loss, and keep those offsets. */
   readonly movedGroups: readonly string[]
+  /** These groups move forward. They skip records if their current offsets come from a rewind, and not from the loss. */
+  readonly advancedGroups: readonly string[]
 }
 
 /** An empty list selects all. A selected group gets its lost offsets even if it has committed since. */
@@ -28,7 +34,9 @@ interface Selection {
 export async function planLostOffsets(client: AdminClient, store: ObjectStore, { topics, groups }: Selection): Promise<LostOffsetsPlan> {
   const bucket = new Bucket(store, client)
   const candidates: Awaited<ReturnType<typeof candidatesOf>>[] = []
-  for (const topic of await ownTopics(client, bucket, topics)) candidates.push(await candidatesOf(client, bucket, topic))
+  const own = await ownTopics(client, bucket, topics)
+  await awaitStoredElections(client, own)
+  for (const topic of own) candidates.push(await candidatesOf(client, bucket, topic))
   const byGroup = grouped(candidates.flat(), (it) => it.group)
   const unknown = groups.find((it) => !byGroup.has(it))
   if (unknown !== undefined) throw new AdminError('GROUP_ID_NOT_FOUND', `The bucket has no offsets of group ${unknown}.`)
@@ -44,7 +52,8 @@ export async function planLostOffsets(client: AdminClient, store: ObjectStore, {
       else movedGroups.add(group)
     }
   }
-  return { offsets, movedGroups: [...movedGroups] }
+  const advanced = offsets.filter((it) => it.current !== NO_OFFSET && it.current < it.offset)
+  return { offsets, movedGroups: [...movedGroups], advancedGroups: [...new Set(advanced.map((it) => it.group))] }
 }
 
 async function ownTopics(client: AdminClient, bucket: Bucket, names: readonly string[]): Promise<BucketTopic[]> {
@@ -56,6 +65,24 @@ async function ownTopics(client: AdminClient, bucket: Bucket, names: readonly st
   const unknown = names.find((name) => !own.some((it) => it.name === name))
   if (unknown !== undefined) throw new AdminError('UNKNOWN_TOPIC_OR_PARTITION', `The bucket has no topic ${unknown} of this cluster.`)
   return own.filter((it) => names.length === 0 || names.includes(it.name))
+}
+
+/** Only a stored election shows which offsets now belong to other records. A leader may accept records before it has stored one. */
+async function awaitStoredElections(client: AdminClient, topics: readonly BucketTopic[]): Promise<void> {
+  const partitions = topics.flatMap(({ name, partitionCount: length }) =>
+    Array.from({ length }, (_, partition) => ({ topic: name, partition })),
+  )
+  const findUnstored = async (): Promise<string | undefined> => {
+    const { brokers } = await client.metadata([])
+    const logs = await Promise.all(brokers.map((it) => describeLogs(client, it.nodeId, partitions, {})))
+    return logs.flatMap((it) => [...(it.remote ?? [])]).find(([, status]) => status.hasUnstoredElection)?.[0]
+  }
+  const name = await client.retrying({ timeoutMs: electionWaitMs }, findUnstored, (it) => it !== undefined)
+  if (name !== undefined)
+    throw new AdminError(
+      'OFFSET_NOT_AVAILABLE',
+      `The leader of ${name} has not stored its unclean election in the bucket yet. Run "odradek health".`,
+    )
 }
 
 /** `staleOffset` is null unless a broker has noticed a loss. */

@@ -1,7 +1,7 @@
 // Compares the bucket with the new cluster, and changes neither.
 import type { ObjectStore } from '../../base/object-store.ts'
 import type { Epoch, Timestamp, Uuid } from '../../base/units.ts'
-import type { TopicObject } from '../../log/remote/topic-object.ts'
+import { stillLostOffsets, type TopicObject } from '../../log/remote/topic-object.ts'
 import { isRestoring, restoreLink } from '../../metadata/mirrors.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
@@ -135,6 +135,9 @@ function* warningsOf(plan: Omit<PlannedTopic, 'warnings'>, { object }: BucketTop
   if (partitions.some((it) => it.holes.length > 0)) yield `The bucket lacks offsets ${holesText(partitions)}.`
   const empty = partitions.filter((it) => it.sizeBytes === 0).length
   if (empty > 0) yield `The bucket has no records for ${empty} of ${partitions.length} partitions.`
+  const lostGroups = new Set(object === null ? [] : stillLostOffsets(object).map((it) => it.group))
+  if (lostGroups.size > 0)
+    yield `These groups get offsets that the old cluster had lost: ${[...lostGroups].join(', ')}. If one was rewound just before that loss, rewind it again, or it skips records.`
   if (state === 'interrupted') return yield 'It keeps the settings and replicas of the first attempt.'
   if (object === null) yield 'Its settings and group offsets are lost, so its retention is unlimited. Check its partition count.'
   else if (replicationFactor < object.replicationFactor) yield `It had ${object.replicationFactor} replicas, and gets ${replicationFactor}.`

@@ -35,7 +35,7 @@ export function tieringProblems({ brokers, partitions }: ClusterState): Problem[
   return [...grouped(unsafe, (it) => it.name)].map(([topic, reports]) => {
     const causes = new Set(reports.map((it) => it.problem.replace(/\.?$/, '.')))
     const message = `Tiered storage of ${topic}: ${[...causes].slice(0, causesPerTopicMax).join(' ')}`
-    return { kind: 'remote-storage-unsafe', message, nodes: reports.map((it) => it.id), partitions: [] }
+    return { kind: 'remote-storage-unsafe', message, nodes: [...new Set(reports.map((it) => it.id))], partitions: [] }
   })
 }
 
@@ -65,5 +65,5 @@ function longestLagMs(topics: readonly { readonly uploadLagMs: Millis }[]): Mill
 }
 
 function namesOf(topics: readonly { readonly name: string }[]): string {
-  return abbreviated(topics.map((it) => it.name))
+  return abbreviated([...new Set(topics.map((it) => it.name))])
 }

@@ -10,7 +10,7 @@ import type { ClusterImage } from '../../metadata/image.ts'
 import type { PeerVersions } from '../../network/client/negotiation.ts'
 import type { OffsetsRestore, StagedOnBroker } from '../../protocol/deleted-topics.ts'
 import type { ErrorCode } from '../../protocol/errors.ts'
-import type { NodeFinding } from '../../protocol/health-fields.ts'
+import type { NodeFinding, TieredTopicHealth } from '../../protocol/health-fields.ts'
 import type { UnreachableBroker } from '../../protocol/unreachable-brokers.ts'
 import type { RemoteStatus } from '../../protocol/remote-status.ts'
 import type { ForwardingContext } from '../channels/forwarding.ts'
@@ -97,6 +97,7 @@ export interface HandlerContext extends ForwardingContext {
   readonly controllerVersions?: () => PeerVersions | null
   partition(topic: string, partition: number): ServedPartition | undefined
   readonly directories: readonly ServedDirectory[]
+  readonly tieredTopicProblems?: () => readonly TieredTopicHealth[]
   /** `MetadataView.hold` */
   readonly hold?: () => 'conflict' | 'waiting' | null
   readonly storedLogs?: () => StoredLogs

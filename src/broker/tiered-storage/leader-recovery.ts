@@ -1,16 +1,17 @@
 // Brings the log of an uncleanly elected leader up to the end of the bucket before it serves requests (decision 0132).
 // The partition stays RECOVERING until the last step, so the next leader repeats the steps after a crash.
+import { StoreError } from '../../base/object-store.ts'
 import { type Epoch, type Millis, NO_EPOCH, type Offset } from '../../base/units.ts'
 import type { LogPrefix } from '../../log/log-prefix.ts'
-import { chainOf, type History } from '../../log/remote/chain.ts'
+import { chainOf, copiesAt, type History } from '../../log/remote/chain.ts'
 import { decidingElection, hasWholeSegment, loadElection, newestFirst, storeElection } from '../../log/remote/elections.ts'
-import type { RemoteSegment } from '../../log/remote/object-names.ts'
+import { manifestKey, parseObjectKey, type RemoteSegment } from '../../log/remote/object-names.ts'
 import { corruptRangeOf, readBack } from '../../log/remote/read-back.ts'
 import { loadIndexes, loadManifest, loadProducerSnapshot } from '../../log/remote/segment-objects.ts'
 import { abortMarkers } from '../../log/seal.ts'
 import { followsSource } from '../replicas/mirror-rules.ts'
 import type { TieredReplica } from './context.ts'
-import { isDamage } from './partition-listing.ts'
+import { type FolderContents, isDamage } from './partition-listing.ts'
 import { impliedLogStart } from './tiering-rules.ts'
 
 /** The partition is unavailable during the check. Local records that remain unchecked are set aside. */
@@ -23,6 +24,7 @@ export async function recoverLeader(tiered: TieredReplica): Promise<void> {
   const { leaderEpoch } = hosted.replica
   const isWanted = (): boolean => tiered.isActive && hosted.awaitsBucket && hosted.replica.leaderEpoch === leaderEpoch && hosted.log === log
   const steps = [
+    () => context.owner.ensureClaimsAdopted(),
     () => listing.refresh(),
     () => continueFromBucket(tiered, isWanted),
     () => completeTransactions(tiered, isWanted),
@@ -36,13 +38,18 @@ export async function recoverLeader(tiered: TieredReplica): Promise<void> {
 
 /** Stores the last unclean election, even if it seems to drop nothing: an upload of the deposed leader may still arrive. */
 export async function maybeRecordElection(tiered: TieredReplica): Promise<void> {
-  const { hosted, listing, context } = tiered
-  if (!tiered.isReadyLeader || followsSource(hosted.mirror)) return
+  const epoch = unstoredElection(tiered)
+  if (epoch === null || !tiered.isReadyLeader) return
+  await tiered.context.maintenance.run(async () => (tiered.isReadyLeader ? recordElection(tiered, epoch) : undefined))
+}
+
+/** The epoch of the last unclean election, if this leader still has to store it. */
+export function unstoredElection({ hosted, listing, context }: TieredReplica): Epoch | null {
+  if (!(hosted.isLeader || hosted.awaitsBucket) || followsSource(hosted.mirror)) return null
   const { elections, lostHistories } = listing.contents
   const uncleanEpoch = context.replicas.image.partition(hosted.topicId, hosted.partition)?.uncleanEpoch ?? NO_EPOCH
   const epoch = Math.max(uncleanEpoch, lostHistories.at(-1)?.beforeEpoch ?? NO_EPOCH)
-  if (epoch <= (elections.at(-1)?.leaderEpoch ?? NO_EPOCH) || epoch > hosted.replica.leaderEpoch) return
-  await context.maintenance.run(async () => (tiered.isReadyLeader ? recordElection(tiered, epoch) : undefined))
+  return epoch > (elections.at(-1)?.leaderEpoch ?? NO_EPOCH) && epoch <= hosted.replica.leaderEpoch ? epoch : null
 }
 
 export function recoveryProblem({ hosted, context }: TieredReplica, failure: string | undefined): string | null {
@@ -54,8 +61,32 @@ export function recoveryProblem({ hosted, context }: TieredReplica, failure: str
   )
 }
 
+/** Newest first. A manifest's name proves that its offsets were committed, even if the segment's other objects are damaged. */
+function committedSegments({ segments, orphans }: FolderContents): RemoteSegment[] {
+  const incomplete = orphans.map((it) => parseObjectKey(it.key)).flatMap((it) => (it?.kind === 'manifest' ? it.segment : []))
+  return [...segments, ...incomplete].sort(newestFirst)
+}
+
+/** Reads the first intact copy of the end of `segment`. A repair leaves the damaged copy beside the new one. */
+async function readAnyCopy<T>(
+  segment: RemoteSegment,
+  copies: readonly RemoteSegment[],
+  read: (copy: RemoteSegment) => Promise<T>,
+): Promise<T> {
+  let cause = `an object that belongs to ${manifestKey(segment)} is missing or has the wrong size`
+  for (const copy of copies) {
+    try {
+      return await read(copy)
+    } catch (error) {
+      if (!isDamage(error)) throw error
+      cause = error.message
+    }
+  }
+  throw new StoreError('corrupt', `the last segment, with offsets ${segment.startOffset} to ${segment.endOffset - 1}, is damaged: ${cause}`)
+}
+
 function dropsUploadedRecords({ hosted: { log }, listing }: TieredReplica): boolean {
-  const [newest] = listing.contents.segments.toSorted(newestFirst)
+  const [newest] = committedSegments(listing.contents)
   return newest !== undefined && newest.endOffset > log.logStartOffset && !hasWholeSegment(log, newest)
 }
 
@@ -73,7 +104,9 @@ async function continueFromBucket(tiered: TieredReplica, isWanted: () => boolean
   if (prefix === null || !isWanted()) return
   const { logStartOffset, endOffset, epochs } = prefix
   const history = { epochs, logStartOffset, logEndOffset: endOffset }
-  const keepFrom = await storedUntil(tiered, history)
+  // Another history may delete the uploaded copies at any time.
+  const hasRival = listing.hasConflict || (await context.owner.hasRival())
+  const keepFrom = hasRival ? log.localLogStartOffset : await storedUntil(tiered, history)
   if (!isWanted()) return
   const restart = (): void => (logStartOffset < endOffset ? hosted.restartAfter(prefix) : hosted.truncateFullyAndStartAt(endOffset))
   if (keepFrom >= logEndOffset) restart()
@@ -112,8 +145,11 @@ async function storedUntil({ hosted: { log }, listing, context: { store, ports }
 async function findMissingPrefix({ hosted: { log, replica }, listing, context: { store } }: TieredReplica): Promise<LogPrefix | null> {
   const isEarlier = (it: { readonly leaderEpoch: Epoch }): boolean => it.leaderEpoch <= replica.leaderEpoch
   const { elections, lostHistories } = listing.contents
-  const segments = listing.contents.segments.filter((it) => it.uploaderEpoch <= replica.leaderEpoch).sort(newestFirst)
+  const segments = committedSegments(listing.contents).filter((it) => it.uploaderEpoch <= replica.leaderEpoch)
   const logStarts = listing.contents.logStarts.filter(isEarlier)
+  // A complete log must not depend on the content of any object.
+  const hasNewest = segments[0] === undefined || hasWholeSegment(log, segments[0])
+  if (hasNewest && logStarts.every((it) => it.offset <= log.logEndOffset)) return null
   const election = decidingElection(segments[0], elections.filter(isEarlier), lostHistories)
   if (election === 'unknown') return null
   const elected = election === null ? null : await loadElection(store, election)
@@ -123,7 +159,11 @@ async function findMissingPrefix({ hosted: { log, replica }, listing, context: {
     it.endOffset > log.logStartOffset &&
     !hasWholeSegment(log, it) &&
     (ownEpochs.at(-1)?.epoch ?? NO_EPOCH) < (election?.leaderEpoch ?? it.lastEpoch + 1)
-  const manifest = last !== undefined && isMissing(last) ? await loadManifest(store, last) : null
+  const isExpired = (it: RemoteSegment): boolean =>
+    logStarts.some(({ leaderEpoch, offset }) => leaderEpoch >= it.lastEpoch && offset >= it.endOffset)
+  const copies = listing.contents.segments.filter((it) => it.endOffset === last?.endOffset && it.lastEpoch === last.lastEpoch)
+  const isNeeded = last !== undefined && isMissing(last) && (copies.length > 0 || !isExpired(last))
+  const manifest = isNeeded ? await readAnyCopy(last, copies, (it) => loadManifest(store, it)) : null
   const startIn = (epochs: History['epochs']): Offset => impliedLogStart(logStarts, { epochs, logStartOffset: 0, logEndOffset: Infinity })
   const storedStart = Math.min(startIn(manifest?.epochs ?? ownEpochs), startIn(elected?.epochs ?? []))
   if (last === undefined || manifest === null || storedStart >= last.endOffset) {
@@ -137,7 +177,7 @@ async function findMissingPrefix({ hosted: { log, replica }, listing, context: {
     logStartOffset: Math.max(storedStart, startAtUpload, ownStart),
     endOffset: last.endOffset,
     epochs,
-    producerSnapshot: await loadProducerSnapshot(store, last, manifest),
+    producerSnapshot: await readAnyCopy(last, copies, async (it) => loadProducerSnapshot(store, it, await loadManifest(store, it))),
   }
 }
 
@@ -156,12 +196,21 @@ async function completeTransactions({ hosted, listing, context }: TieredReplica,
   const last = listing.chain.at(-1)
   const open = abortMarkers(hosted.log).filter((it) => it.firstOffset < (last?.endOffset ?? 0))
   if (last === undefined || open.length === 0) return
-  const aborted = (await loadIndexes(context.store, last.segment)).abortedBetween(last.endOffset - 1, last.endOffset)
+  const copies = copiesAt(listing.contents.segments, hosted.log, last.endOffset - 1).map((it) => it.segment)
+  const indexes = await readAnyCopy(last.segment, copies, (it) => loadIndexes(context.store, it))
+  const aborted = indexes.abortedBetween(last.endOffset - 1, last.endOffset)
   if (!isWanted()) return
   for (const marker of open) {
     const committed = !aborted.some((it) => it.producerId === marker.producerId)
+    const { log } = context.ports
+    const subject = `${hosted.name}: the transaction of producer ${marker.producerId} from offset ${marker.firstOffset}`
+    // The report comes first, because no later leader can detect the loss once the marker exists.
+    if (committed) {
+      const message =
+        `${subject} was committed, but may have lost its last records together with its marker. Writing the COMMIT marker at offset ` +
+        `${hosted.log.logEndOffset}. Consumers may read only a part of the transaction; check it in the application.`
+      log.write('warn', 'remote-transaction-incomplete', message)
+    } else log.write('warn', 'remote-log-recovered', `${subject} was aborted. Writing its lost marker again.`)
     hosted.appendLostMarker({ ...marker, committed })
-    const message = `${hosted.name}: wrote the lost ${committed ? 'COMMIT' : 'ABORT'} marker of producer ${marker.producerId} again, for its transaction from offset ${marker.firstOffset}`
-    context.ports.log.write('warn', 'remote-log-recovered', message)
   }
 }

@@ -9,6 +9,7 @@ import { partitionFolder } from '../../log/remote/object-names.ts'
 import { RemoteReader } from '../../log/remote/remote-reader.ts'
 import { topicFolder } from '../../log/remote/topic-object.ts'
 import { remoteFolderOf } from '../../metadata/tiered-topics.ts'
+import type { TieredTopicHealth } from '../../protocol/health-fields.ts'
 import { OFFSETS_TOPIC } from '../../protocol/internal-topics.ts'
 import type { BrokerContext } from '../context/broker-context.ts'
 import type { MetadataManager } from '../lifecycle/metadata-manager.ts'
@@ -116,6 +117,11 @@ export class RemoteLogManager {
   /** Runs the jobs of every partition ahead of their schedule. */
   wake(): void {
     for (const partition of this.partitions.values()) partition.wake()
+  }
+
+  /** The problems of whole topics, which may have no replica on this broker. */
+  topicProblems(): TieredTopicHealth[] {
+    return this.topicTasks?.problems() ?? []
   }
 
   collectMetrics(writer: MetricWriter): void {

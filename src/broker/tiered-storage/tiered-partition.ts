@@ -13,7 +13,7 @@ import { RepeatingTask } from '../scheduling/repeating-task.ts'
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
 import type { TieredReplica, TieringContext } from './context.ts'
 import { lostHistoryProblem, markConflict, markLostHistory } from './deletion-guards.ts'
-import { maybeRecordElection, recoverLeader, recoveryProblem } from './leader-recovery.ts'
+import { maybeRecordElection, recoverLeader, recoveryProblem, unstoredElection } from './leader-recovery.ts'
 import { deleteLocalSegments } from './local-retention.ts'
 import { isDamage, PartitionListing } from './partition-listing.ts'
 import { RemoteDamage } from './remote-damage.ts'
@@ -177,6 +177,7 @@ export class TieredPartition implements TieredReplica {
       logStartOffset: log.logStartOffset,
       localLogStartOffset: log.localLogStartOffset,
       ...this.uploader.lag(),
+      hasUnstoredElection: unstoredElection(this) !== null,
       isUnsafe: unsafeProblem !== null,
       problem: unsafeProblem ?? failure?.problem ?? readProblem ?? (isLeader ? lostHistoryProblem(this) : null) ?? '',
     }

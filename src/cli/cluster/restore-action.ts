@@ -36,6 +36,8 @@ async function restoreOffsets(store: ObjectStore, context: Context, topics: read
   )
   for (const group of movedGroups)
     context.note(`Group ${group} has committed since the loss. To replace those offsets, pass --group ${group}.`)
+  for (const group of plan.advancedGroups)
+    context.note(`Group ${group} moves forward. If it was rewound on purpose, it would skip records: select the others with --group.`)
   if (flags.dryRun || offsets.length === 0) {
     context.print({ ...plan, activeGroups: [] }, () => (offsets.length === 0 ? ['There are no lost offsets to restore.'] : preview))
     return exitCodes.ok

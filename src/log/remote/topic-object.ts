@@ -44,6 +44,14 @@ const storedFields = { version: int32('0+'), crc: int64('0+'), ...topicFields }
 export type OffsetLosses = StructOf<typeof lossFields>
 export type TopicObject = StructOf<typeof topicFields> & Partial<OffsetLosses>
 
+/** The lost offsets that their groups have neither got back nor replaced with a commit. */
+export function stillLostOffsets({ groupOffsets, lostOffsets = [] }: TopicObject): OffsetLosses['lostOffsets'] {
+  if (lostOffsets.length === 0) return []
+  const keyOf = (it: (typeof groupOffsets)[number]): string => [it.group, it.partition, it.offset].join()
+  const stored = new Set(groupOffsets.map(keyOf))
+  return lostOffsets.filter((it) => stored.has(keyOf(it)))
+}
+
 export function topicFolder(clusterId: string, { topic, topicId }: { readonly topic: string; readonly topicId: string }): string {
   return `${clusterId}/${topic.slice(0, folderTopicLengthMax)}-${topicId}/`
 }

@@ -4,14 +4,20 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Bucket } from '../../admin/bucket-restore/bucket.ts'
 import { planLostOffsets } from '../../admin/bucket-restore/lost-offsets.ts'
+import { planRestore } from '../../admin/bucket-restore/plan.ts'
 import { commitOffsets } from '../../admin/bucket-restore/topic-steps.ts'
+import { readClusterState } from '../../admin/health/read-state.ts'
+import { tieringProblems, tieringWarnings } from '../../admin/health/tiering-findings.ts'
+import { recoverMetadata } from '../../admin/metadata-recovery.ts'
 import { claimKey, encodeLineage } from '../../log/remote/claims.ts'
 import { RECOVERED } from '../../metadata/partition-image.ts'
+import { heldBrokers } from '../../metadata/timeline.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { buildBatch } from '../../protocol/records/batch-builder.ts'
 import { ask, batchOf, createTopic, fetchRaw, produceRaw, textsOf } from '../cluster-requests.ts'
 import { ClusterWorld } from '../cluster-world.ts'
+import { imageOf, restoreImage } from '../disk-image.ts'
 
 const at = { topic: 't', partition: 0 }
 const waitMs = 60_000
@@ -78,6 +84,16 @@ async function setUp(nodes = 1, quorum: 'kraft' | 'zookeeper' = 'kraft') {
       const { bucket, topic } = await stored()
       const [history] = await world.run(bucket.histories(topic, lostEpoch))
       return [history?.logEndOffset, history?.holes.length]
+    },
+    findings: async () => {
+      const state = await world.run(readClusterState(world.admin()))
+      return [...tieringProblems(state), ...tieringWarnings(state)].map((it) => `${it.kind}: ${it.message}`).join('\n')
+    },
+    planOffsets: (...groups: string[]) => world.run(planLostOffsets(world.admin(), world.bucket.open(), { topics: [], groups })),
+    keyOf: (part: string) => world.bucket.keys().findLast((it) => it.includes(part)) ?? assert.fail(`no ${part}`),
+    addRival: () => {
+      const rival = { generation: 0, sequence: 1_000_000, branch: 'f'.repeat(16), token: 'copy', ancestors: [] }
+      return world.run(world.bucket.open().put(claimKey('simulated-cluster', rival), encodeLineage(rival)))
     },
     commit: async (offset: number) => {
       await world.run(commitOffsets(world.admin(), null, [{ ...at, group: 'g', offset, metadata: '' }]))
@@ -209,6 +225,7 @@ test('lost markers are written again with their outcomes, despite a power loss i
     const { log, replica } = hosted()
     assert.deepEqual([log.logStartOffset, log.lastStableOffset(replica.highWatermark), outcomes()], [0, 4, [1, 0]], `write ${crashAt}`)
   }
+  assert.match(world.lines.join('\n'), /producer 1 from offset 0 was committed, but may have lost its last records/)
 })
 
 for (const offset of [1, 3])
@@ -224,7 +241,7 @@ for (const offset of [1, 3])
   })
 
 test('a group gets its lost offset back once, and skips no record that was written after the loss', async () => {
-  const { world, upload, produce, commit, loseDisks, untilLeads, stored } = await setUp()
+  const { world, upload, produce, commit, loseDisks, untilLeads, stored, findings, planOffsets } = await setUp()
   await upload(batchOf('a', 'b'))
   await produce(batchOf('local'))
   await commit(3)
@@ -234,11 +251,13 @@ test('a group gets its lost offset back once, and skips no record that was writt
   await world.clock.advance(3_000)
   assert.equal((await stored()).topic.object?.groupOffsets[0]?.offset, 3)
   const plan = async (...groups: string[]) => {
-    const { offsets, movedGroups } = await world.run(planLostOffsets(world.admin(), world.bucket.open(), { topics: [], groups }))
+    const { offsets, movedGroups } = await planOffsets(...groups)
     return [...offsets.map((it) => it.offset), ...movedGroups]
   }
   assert.deepEqual(await plan(), [2])
+  assert.match(await findings(), /^remote-storage-unsafe: .*restore t --offsets-only/)
   await commit(2)
+  assert.equal(await findings(), '')
   assert.deepEqual(await plan(), [])
   await commit(4)
   assert.deepEqual([await plan(), await plan('g')], [['g'], [2]])
@@ -258,9 +277,114 @@ test('a late write of the topic object does not undo a later commit, and old ver
 })
 
 test('the offsets of another history are not committed', async () => {
-  const { world, commit } = await setUp()
+  const { commit, addRival, planOffsets } = await setUp()
   await commit(1)
-  const rival = { generation: 0, sequence: 1_000_000, branch: 'f'.repeat(16), token: 'copy', ancestors: [] }
-  await world.run(world.bucket.open().put(claimKey('simulated-cluster', rival), encodeLineage(rival)))
-  await assert.rejects(world.run(planLostOffsets(world.admin(), world.bucket.open(), { topics: [], groups: [] })), /Another history/)
+  await addRival()
+  await assert.rejects(planOffsets(), /Another history/)
+})
+
+for (const suffix of ['.log', '.indexes'])
+  test(`the offsets of a last segment with a damaged ${suffix} object are not reused`, async () => {
+    const { world, upload, keyOf, loseDisks, findings, until, replicas, untilLeads, produce } = await setUp()
+    await upload(batchOf('a'))
+    await upload(batchOf('b'))
+    world.kill(1)
+    const [store, key] = [world.bucket.open(), keyOf(suffix)]
+    const bytes = await world.run(store.get(key))
+    if (suffix === '.log') world.bucket.objects.delete(key)
+    else await world.run(store.put(key, bytes.subarray(1)))
+    await loseDisks()
+    await until(() => replicas().some((it) => it.awaitsBucket))
+    await world.clock.advance(2_000)
+    assert.match(await findings(), /^remote-storage-unsafe: .*offsets 1 to 1, is damaged/)
+    await world.run(store.put(key, bytes))
+    await untilLeads()
+    assert.equal((await produce(batchOf('c'))).baseOffset, 2)
+  })
+
+for (const damaged of [0, 1])
+  test(`a leader continues from the intact copy of the last segment (copy ${damaged} is corrupt)`, async () => {
+    const { world, upload, keyOf, tiered, until, loseDisks, untilLeads, hosted } = await setUp()
+    await upload(batchOf('a'))
+    const manifests = () => world.bucket.keys().filter((it) => it.endsWith('.manifest'))
+    world.bucket.objects.get(keyOf('.log'))?.bytes.fill(7, 30, 31)
+    await world.run(tiered().damage.check(tiered().listing.contents.segments[0] ?? assert.fail('no segment')))
+    await until(() => manifests().length === 2)
+    world.bucket.objects.get(manifests()[damaged] ?? '')?.bytes.fill(0)
+    await loseDisks()
+    await untilLeads()
+    assert.equal(hosted().log.logEndOffset, 1)
+  })
+
+test('a corrupt election object does not stop a leader that has every uploaded record', async () => {
+  const { world, upload, keyOf, loseDisks, untilLeads, hosted } = await setUp()
+  await upload(batchOf('a'))
+  await loseDisks()
+  await untilLeads()
+  await world.clock.advance(2_000)
+  world.bucket.objects.get(keyOf('/election.'))?.bytes.fill(0)
+  world.kill(1, true)
+  world.start(1)
+  await untilLeads()
+  assert.equal(hosted().log.logEndOffset, 1)
+})
+
+test('a stale leader keeps its local records while another history owns the bucket', async () => {
+  const { world, upload, leader, addRival, untilLeads, hosted } = await setUp(2, 'zookeeper')
+  await upload(batchOf('a'))
+  const [first, stale] = [leader(), 3 - leader()]
+  await world.stop(stale)
+  await upload(batchOf('b'))
+  world.kill(first)
+  await addRival()
+  world.start(stale)
+  await untilLeads()
+  assert.deepEqual([hosted().log.logEndOffset, hosted().directory.setAside.all().length], [2, 1])
+})
+
+test('lost offsets are not planned before the leader has stored its election', async () => {
+  const { world, upload, produce, commit, loseDisks, untilLeads, planOffsets } = await setUp()
+  await upload(batchOf('a', 'b'))
+  await produce(batchOf('local'))
+  await commit(3)
+  const writableAt = world.clock.mono() + 15_000
+  world.bucket.fault = ({ key }) => (key.includes('/election.') && world.clock.mono() < writableAt ? { problem: 'unavailable' } : null)
+  await loseDisks()
+  await untilLeads()
+  await produce(batchOf('c', 'd'))
+  assert.equal((await planOffsets()).offsets[0]?.offset, 2)
+})
+
+test('both kinds of restore name a group whose rewind looks like a loss', async () => {
+  const { world, upload, commit, loseDisks, planOffsets, findings } = await setUp()
+  await upload(batchOf('a', 'b'))
+  await commit(2)
+  world.bucket.fault = ({ key }) => (key.includes('/topic') ? { problem: 'unavailable' } : null)
+  await loseDisks()
+  await commit(1)
+  world.bucket.fault = () => null
+  await world.clock.advance(2_000)
+  assert.match(await findings(), /^remote-storage-failing: .*--offsets-only/)
+  assert.deepEqual((await planOffsets()).advancedGroups, ['g'])
+  const other = new ClusterWorld(1, 2, {}, { site: { name: 'other', clock: world.clock, network: world.network } })
+  await other.startAll()
+  const { topics } = await other.run(planRestore(other.admin(), world.bucket.open()))
+  assert.match(topics[0]?.warnings.join() ?? '', /had lost: g\. If one was rewound/)
+})
+
+test('after a metadata recovery, a short log continues after the segments whose claims the metadata had lost', async () => {
+  const { world, upload, until, untilLeads, hosted } = await setUp()
+  await upload(batchOf('a'))
+  const { disk, config } = world.node(1)
+  const images = [config.metadataLogDir, `${config.logDirs[0]}/t-0`].map((path) => ({ path, image: imageOf(disk, path) }))
+  await upload(batchOf('b'))
+  await world.clock.advance(2_000)
+  await world.stop(1)
+  for (const { path, image } of images) restoreImage(disk, path, image)
+  world.start(1)
+  await until(() => world.activeController() !== null && heldBrokers(world.image()).size === 1)
+  await world.clock.advance(1_000)
+  await world.run(recoverMetadata(world.admin()))
+  await untilLeads()
+  assert.equal(hosted().log.logEndOffset, 2)
 })

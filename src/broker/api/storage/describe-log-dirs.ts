@@ -44,7 +44,7 @@ export function describeLogDirsHandler(broker: HandlerContext): Handler<'describ
     const unreachable = hasTaggedFields ? (broker.unreachableBrokers?.() ?? []) : []
     const response = { errorCode: ErrorCode.NONE, results, ...unreachableBrokersField(unreachable) }
     if (!wantsHealth) return response
-    return withHealthReport(request, withTieredTopics(response, broker.directories), broker)
+    return withHealthReport(request, withTieredTopics(response, broker.directories, broker.tieredTopicProblems?.()), broker)
   }
 }
 

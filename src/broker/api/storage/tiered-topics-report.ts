@@ -2,8 +2,12 @@ import { type TieredTopicHealth, tieredTopicsField } from '../../../protocol/hea
 import type { Tagged } from '../../../protocol/schema.ts'
 import type { ServedDirectory } from '../context.ts'
 
-/** Adds one entry for each tiered topic, so that `health` need not ask for every partition. */
-export function withTieredTopics<R extends Tagged>(response: R, directories: readonly ServedDirectory[]): R {
+/** Adds one entry for each tiered topic and each of `topicProblems`, so that `health` need not ask for every partition. */
+export function withTieredTopics<R extends Tagged>(
+  response: R,
+  directories: readonly ServedDirectory[],
+  topicProblems: readonly TieredTopicHealth[] = [],
+): R {
   const topics = new Map<string, TieredTopicHealth>()
   for (const directory of directories.filter((it) => !it.offline)) {
     for (const partition of directory.partitions) {
@@ -20,5 +24,6 @@ export function withTieredTopics<R extends Tagged>(response: R, directories: rea
       })
     }
   }
-  return topics.size === 0 ? response : { ...response, ...tieredTopicsField.write({ topics: [...topics.values()] }, response) }
+  const entries = [...topics.values(), ...topicProblems]
+  return entries.length === 0 ? response : { ...response, ...tieredTopicsField.write({ topics: entries }, response) }
 }

@@ -133,6 +133,19 @@ export class BucketOwner {
     }))
   }
 
+  /** Rejects while recovered metadata lacks the claims of this broker's logs, because listings then hide the latest segments. */
+  async ensureClaimsAdopted(): Promise<void> {
+    await this.maybeAdopt()
+    if (this.unadoptedClaims().length > 0) throw this.failure("the recovered metadata does not have this broker's claims yet")
+  }
+
+  /** Asks the store, because a broker that has just started may not know of a rival yet. */
+  async hasRival(): Promise<boolean> {
+    const listed = await this.list(this.ownership)
+    const ownership = allNodesClaim(this.context.view.image) ? await this.update('check', '', listed) : this.ownership
+    return rivalClaim(ownership, listed) !== undefined
+  }
+
   async ensureRecentClaim(): Promise<void> {
     if (!this.mayWrite || this.now - this.claimedAt > this.intervalMs) await this.claim()
   }
@@ -263,9 +276,12 @@ export class BucketOwner {
   }
 
   private async maybeAdopt(): Promise<void> {
+    for (const stored of this.unadoptedClaims()) await this.update('adopt', JSON.stringify(stored))
+  }
+
+  private unadoptedClaims(): Ownership[] {
     const { generation } = timelineOf(this.context.view.image)
-    for (const { stored } of this.files)
-      if (stored.recoveries < generation && isAhead(stored, this.ownership)) await this.update('adopt', JSON.stringify(stored))
+    return this.files.map((it) => it.stored).filter((it) => it.recoveries < generation && isAhead(it, this.ownership))
   }
 
   private list({ generation, sequence }: Ownership): Promise<Claim[]> {

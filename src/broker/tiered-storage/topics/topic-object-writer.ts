@@ -1,11 +1,12 @@
 import { grouped } from '../../../base/grouped.ts'
 import { type ObjectStore, StoreError } from '../../../base/object-store.ts'
-import type { Millis, Timestamp } from '../../../base/units.ts'
+import { type Millis, NO_OFFSET, type Timestamp } from '../../../base/units.ts'
 import { interBrokerSecurity } from '../../../config/client-security.ts'
 import {
   decodeTopicObject,
   encodeTopicObject,
   newestTopicObject,
+  stillLostOffsets,
   topicFolder,
   type TopicObject,
   topicObjectKey,
@@ -20,6 +21,7 @@ import { readGroupOffsets } from '../../mirroring/sync/group-offsets.ts'
 import { nextOffsets, type OffsetsSource } from './stored-offsets.ts'
 import { configsToStore } from './topic-description.ts'
 import { apis } from '../../../protocol/apis.ts'
+import type { TieredTopicHealth } from '../../../protocol/health-fields.ts'
 
 type Context = Pick<BrokerContext, 'ports' | 'config' | 'identity' | 'view' | 'settings'>
 
@@ -51,6 +53,8 @@ export class TopicObjectWriter {
   private readonly store: ObjectStore
   private readonly client: AdminClient
   private readonly stored = new Map<string, Stored>()
+  /** By topic id. Unlike `stored`, it outlasts a failed write. */
+  private readonly losses = new Map<string, TieredTopicHealth>()
   private verifyAt: Millis = 0
 
   constructor(context: Context, store: ObjectStore) {
@@ -68,6 +72,14 @@ export class TopicObjectWriter {
 
   close(): void {
     this.client.close()
+  }
+
+  /** The tiered topics with lost group offsets. */
+  problems(): TieredTopicHealth[] {
+    const { image } = this.context.view
+    for (const [id, { name }] of this.losses)
+      if (image.topics.byName(name)?.id !== id || remoteFolderOf(image, name) === null) this.losses.delete(id)
+    return [...this.losses.values()]
   }
 
   async readOffsets(topics: readonly string[]): Promise<CommittedOffsets> {
@@ -119,6 +131,9 @@ export class TopicObjectWriter {
       configs,
       ...groups,
     }
+    const loss = this.lossOf(object)
+    if (loss === null) this.losses.delete(topic.id)
+    else this.losses.set(topic.id, loss)
     const bytes = encodeTopicObject(object)
     if (before !== null && stored.isCurrent && bytes.equals(encodeTopicObject({ ...before, writtenAt: object.writtenAt })))
       return void this.stored.set(path, { ...stored, absent })
@@ -127,15 +142,22 @@ export class TopicObjectWriter {
     const versionKey = topicVersionKey(path, object.writtenAt)
     await this.store.put(versionKey, bytes)
     await this.store.put(topicObjectKey(path), bytes)
-    if (newlyLost.length > 0) {
-      const message =
-        `The cluster has lost offsets of ${newlyLost.length} group(s) for topic ${name}, such as ${newlyLost[0]}. To get them back, stop ` +
-        `the consumers and run "odradek restore ${name} --offsets-only --from ${this.store.url}".`
-      ports.log.write('warn', 'remote-group-offsets-kept', message)
-    }
+    if (loss !== null && newlyLost.length > 0)
+      ports.log.write('warn', 'remote-group-offsets-kept', `${loss.problem} One of the groups is ${newlyLost[0]}.`)
     const versionKeys = [...stored.versionKeys.filter((it) => it !== versionKey), versionKey]
     if (versionKeys.length > versionsKept) await this.store.delete(versionKeys.slice(0, -versionsKept))
     this.stored.set(path, { object, isCurrent: true, versionKeys: versionKeys.slice(-versionsKept), absent })
+  }
+
+  /** A group without an offset may skip records. One with an older offset only repeats some, and may have been rewound on purpose. */
+  private lossOf(object: TopicObject): TieredTopicHealth | null {
+    const { name } = object
+    const lost = stillLostOffsets(object)
+    if (lost.length === 0) return null
+    const problem =
+      `The cluster has lost offsets of ${new Set(lost.map((it) => it.group)).size} group(s) for topic ${name}. To list them and get them ` +
+      `back, stop the consumers and run "odradek restore ${name} --offsets-only --from ${this.store.url}".`
+    return { name, problem, isUnsafe: lost.some((it) => it.staleOffset === NO_OFFSET), uploadLagBytes: 0, uploadLagMs: 0 }
   }
 
   private async readAllGroups(topics: readonly string[]): ReturnType<typeof readGroupOffsets> {

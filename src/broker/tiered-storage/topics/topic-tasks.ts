@@ -4,6 +4,7 @@ import { type ObjectStore, StoreError } from '../../../base/object-store.ts'
 import { type Millis, NEVER, type Uuid } from '../../../base/units.ts'
 import { remoteDeletionsOf, tieredTopics } from '../../../metadata/tiered-topics.ts'
 import { AdminError } from '../../../network/client/admin-error.ts'
+import type { TieredTopicHealth } from '../../../protocol/health-fields.ts'
 import type { BrokerContext } from '../../context/broker-context.ts'
 import { type ControllerChannel, NoControllerError } from '../../channels/controller-channel.ts'
 import { RepeatingTask } from '../../scheduling/repeating-task.ts'
@@ -60,6 +61,10 @@ export class TopicTasks {
   reload(): void {
     this.isWriterStale = true
     this.writeTask.wake()
+  }
+
+  problems(): TieredTopicHealth[] {
+    return this.writer?.problems() ?? []
   }
 
   /** Ends the time in which a deleted topic can be restored. */
