@@ -90,6 +90,8 @@ export class HostedPartition implements Sleeper {
   move: { readonly future: PartitionLog | null; truncated(): void } | null = null
   /** Null unless the topic is tiered. */
   remote: RemoteLog | null = null
+  /** The followers that this leader has recently sent to remote storage. */
+  rebuildingFollowers: Set<NodeId> | null = null
   /** This broker was elected uncleanly. The replica acts as if it had no leader until tiered storage has compared it with the bucket. */
   awaitsBucket = false
   private currentLog: PartitionLog

@@ -11,6 +11,7 @@ import { loadManifest, verifyIndexes } from '../../log/remote/segment-objects.ts
 import type { ClosedSegment } from '../../log/segment-export.ts'
 import type { TieredReplica } from './context.ts'
 import { isDamage } from './partition-listing.ts'
+import type { RebuildHold } from './rebuild-hold.ts'
 import { haveSameEpochs } from './tiering-rules.ts'
 
 /** A listing starts this many segments early, because a new leader's first segment may start before the known ones. */
@@ -19,26 +20,22 @@ const lookBackSegments = 8
 const roundMs: Millis = 1_000
 
 /** Returns true if more segments can be deleted at once. */
-export async function deleteLocalSegments(tiered: TieredReplica): Promise<boolean> {
+export async function deleteLocalSegments(tiered: TieredReplica, hold: RebuildHold): Promise<boolean> {
   const { hosted, damage, context } = tiered
   const { log, replica } = hosted
-  const { leaderEpoch } = replica
   const from = Math.max(log.localLogStartOffset, log.logStartOffset)
   const expiredUntil = Math.max(log.logStartOffset, Math.min(log.localRetentionOffset(context.ports.clock.wall()), replica.highWatermark))
   const boundaryBelow = (limit: Offset): Offset => log.closedSegments().findLast((it) => it.endOffset <= limit)?.endOffset ?? 0
-  const deletableUntil = (): Offset => boundaryBelow(Math.min(expiredUntil, coveredUntil(damage.view.intactChain, from)))
+  const deletableUntil = (): Offset => boundaryBelow(Math.min(hold.limit(expiredUntil), coveredUntil(damage.view.intactChain, from)))
   // A follower learns of uploads only from a listing.
   if ((hosted.isLeader ? deletableUntil() : boundaryBelow(expiredUntil)) === 0) return false
 
-  // A truncation or a rebuild during the requests invalidates their results.
-  const epochs = JSON.stringify(log.epochs)
-  const isUnchanged = (): boolean =>
-    tiered.isActive && hosted.log === log && replica.leaderEpoch === leaderEpoch && JSON.stringify(log.epochs) === epochs
+  const isUnchanged = watchHistory(tiered)
   await context.maintenance.run(() => listAround(tiered, from))
   const until = isUnchanged() ? deletableUntil() : 0
   if (until === 0) return false
   const verified = await context.comparisons.run(() => verifyUntil(tiered, until, isUnchanged))
-  const count = isUnchanged() ? await log.deleteLocalSegmentsBelow(verified) : 0
+  const count = isUnchanged() ? await log.deleteLocalSegmentsBelow(Math.min(verified, hold.limit(expiredUntil))) : 0
   if (count === 0) return false
   context.ports.log.write(
     'info',
@@ -46,6 +43,14 @@ export async function deleteLocalSegments(tiered: TieredReplica): Promise<boolea
     `${hosted.name}: deleted ${count} segments due to local retention; the local log start offset is now ${log.localLogStartOffset}`,
   )
   return verified < until
+}
+
+/** The function returns false after an election, a truncation or a rebuild, which invalidate a comparison. */
+export function watchHistory(tiered: TieredReplica): () => boolean {
+  const { log, replica } = tiered.hosted
+  const { leaderEpoch } = replica
+  const epochs = JSON.stringify(log.epochs)
+  return () => tiered.isActive && tiered.hosted.log === log && replica.leaderEpoch === leaderEpoch && JSON.stringify(log.epochs) === epochs
 }
 
 async function listAround({ listing }: TieredReplica, offset: Offset): Promise<void> {
@@ -63,7 +68,7 @@ async function verifyUntil(tiered: TieredReplica, until: Offset, isUnchanged: ()
   let verified = 0
   for (const local of isUnchanged() ? tiered.hosted.log.closedSegments() : []) {
     try {
-      if (local.endOffset > until || !(await isStored(tiered, local, isUnchanged))) break
+      if (local.endOffset > until || !(await isStored(tiered, local, local.baseOffset, isUnchanged))) break
     } catch (error) {
       // Otherwise the next round starts with this segment, and reports its failure.
       if (verified === 0 || !(error instanceof StoreError || error instanceof CorruptLogError)) throw error
@@ -75,10 +80,11 @@ async function verifyUntil(tiered: TieredReplica, until: Offset, isUnchanged: ()
   return verified
 }
 
-async function isStored(tiered: TieredReplica, local: ClosedSegment, isUnchanged: () => boolean): Promise<boolean> {
+/** Whether the store has the segment's retained records at and above `from`. */
+export async function isStored(tiered: TieredReplica, local: ClosedSegment, from: Offset, isUnchanged: () => boolean): Promise<boolean> {
   const { hosted, listing, damage, context } = tiered
   const comparison = new SegmentComparison(hosted.log.exportSegment(local.baseOffset), context.ports.clock)
-  for (let startOffset = Math.max(local.baseOffset, hosted.log.logStartOffset); startOffset < local.endOffset;) {
+  for (let startOffset = Math.max(from, local.baseOffset, hosted.log.logStartOffset); startOffset < local.endOffset;) {
     const link = linkAt(damage.view.intactChain, startOffset)
     if (link === undefined || listing.hasConflict || !isUnchanged()) return false
     const endOffset = Math.min(link.endOffset, local.endOffset)

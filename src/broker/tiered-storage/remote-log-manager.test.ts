@@ -278,6 +278,82 @@ test('TS-13: damage to the only copy is reported across a restart, until the obj
   await until(() => status().problem === '' && keys(/damaged/).length === 0)
 })
 
+test('TS-13: a new leader reports the damage that the former leader found', async () => {
+  const { world, bucket, addSegments, hosted, leader, status, until, keys } = await setUp(remoteOnly, { nodes: 3 })
+  await addSegments(1)
+  await until(() => [1, 2, 3].every((node) => hosted(node).log.localLogStartOffset === 1))
+  const first = leader()
+  bucket.damage(keys(/\.log$/)[0] ?? '', 'replaced')
+  await until(() => keys(/damaged/).length === 1)
+  // The new leader can learn of the damage only from the marker.
+  bucket.fault = ({ key }) => (key.endsWith('.log') ? { problem: 'unavailable' } : null)
+  await world.stop(first)
+  await until(() => leader() > 0 && leader() !== first && status().isUnsafe)
+  bucket.fault = () => null
+  await world.clock.advance(5_000)
+  assert.equal(status().isUnsafe, true)
+  assert.match(status().problem, /^Offsets 0 to 0 are corrupt/)
+})
+
+/** A stopped follower has the only local copy of offset 0, and the other replicas start at offset 2. */
+async function setUpRebuild() {
+  const rig = await setUp({}, { nodes: 3 })
+  const { world, addSegments, hosted, leader, until, configure } = rig
+  const follower = (leader() % 3) + 1
+  await addSegments(1)
+  await world.stop(follower)
+  await addSegments(1)
+  await configure('local.retention.ms', '1')
+  await until(() => [1, 2, 3].every((node) => node === follower || hosted(node).log.localLogStartOffset === 2))
+  return { ...rig, follower, isInSync: () => hosted().replica.isr.includes(follower) }
+}
+
+for (const kind of ['corrupted', 'removed'] as const) {
+  test(`TS-2: a follower replaces a ${kind} object before its rebuild drops the last copy`, async () => {
+    const { world, bucket, configure, status, until, keys, read, follower, isInSync, events } = await setUpRebuild()
+    await configure('local.retention.ms', '-2')
+    bucket.damage(keys(/\.log$/)[0] ?? '', kind)
+    world.start(follower)
+    await until(isInSync)
+    await world.clock.advance(5_000)
+    assert.equal(textsOf((await read(0)).records)[0], '0')
+    assert.deepEqual([status().problem, events.has('records-set-aside')], ['', false])
+  })
+}
+
+test('TS-2: a rebuild sets aside the last copy if the follower may not upload it', async () => {
+  const { world, bucket, configure, until, keys, follower, isInSync, events } = await setUpRebuild()
+  await configure('local.retention.ms', '-2')
+  await configure('remote.log.copy.disable', 'true')
+  bucket.damage(keys(/\.log$/)[0] ?? '', 'corrupted')
+  world.start(follower)
+  await until(isInSync)
+  assert.ok(events.has('records-set-aside'))
+})
+
+test('a slow rebuild finishes under steady writes with a short local retention', async () => {
+  const { world, bucket, produce, follower, isInSync } = await setUpRebuild()
+  bucket.pageObjectsMax = 1_000
+  bucket.fault = ({ node }) => (node === follower ? { delayMs: 300 } : null)
+  world.start(follower)
+  for (let writes = 0; !isInSync(); writes++) {
+    assert.ok(writes < 100, 'the follower is still outside the ISR')
+    await produce()
+    await world.clock.advance(150)
+  }
+})
+
+test("a rebuild that keeps failing delays the leader's local retention only for a limited time", async () => {
+  const { world, bucket, addSegments, hosted, until, follower } = await setUpRebuild()
+  bucket.fault = ({ node }) => (node === follower ? { problem: 'unavailable' } : null)
+  world.start(follower)
+  await until(() => hosted().rebuildingFollowers !== null)
+  await addSegments(1)
+  await world.clock.advance(10_000)
+  assert.equal(hosted().log.localLogStartOffset, 2)
+  await until(() => hosted().log.localLogStartOffset === 3)
+})
+
 test('objects that are written again with the same bytes are read, and raise no alarm', async () => {
   const { world, bucket, addSegments, status, until, keys, events } = await setUp()
   await addSegments(1)

@@ -4,7 +4,6 @@ import type { ObjectStore } from '../../base/object-store.ts'
 import type { Millis } from '../../base/units.ts'
 import { remoteFolderKey } from '../../config/effective-topic-config.ts'
 import { Slots } from '../../log/descriptors/slots.ts'
-import type { LogPrefix } from '../../log/log-prefix.ts'
 import { partitionFolder } from '../../log/remote/object-names.ts'
 import { RemoteReader } from '../../log/remote/remote-reader.ts'
 import { topicFolder } from '../../log/remote/topic-object.ts'
@@ -15,6 +14,7 @@ import type { BrokerContext } from '../context/broker-context.ts'
 import type { MetadataManager } from '../lifecycle/metadata-manager.ts'
 import { RepeatingTask } from '../scheduling/repeating-task.ts'
 import type { HostedPartition, OnDiskError } from '../replicas/hosted-partition.ts'
+import type { Rebuild } from '../replicas/fetchers/leader-lookups.ts'
 import type { LeaderLog } from '../replicas/fetchers/leader-offsets.ts'
 import type { ReplicaManager } from '../replicas/replica-manager.ts'
 import { collectTiering } from './collect-tiering.ts'
@@ -137,11 +137,13 @@ export class RemoteLogManager {
     this.topicTasks?.reload()
   }
 
-  private async findPrefix(hosted: HostedPartition, leader: LeaderLog): Promise<LogPrefix | string> {
+  private async findPrefix(hosted: HostedPartition, leader: LeaderLog): Promise<Rebuild | string> {
     const partition = this.partitionOf(hosted)
     if (partition === undefined) return 'the topic is not tiered'
     const { context, store } = this
     const isEmpty = hosted.log.logStartOffset === hosted.log.logEndOffset
+    const storedUntil = await partition.rebuildCheck.run(leader)
+    if (typeof storedUntil === 'string') return storedUntil
     const found = await lookUpPrefix({
       store,
       leader,
@@ -151,7 +153,8 @@ export class RemoteLogManager {
         return partition.listing.contents.segments
       },
     })
-    return partition.isActive ? found : 'tiering was switched off'
+    if (typeof found === 'string') return found
+    return partition.isActive ? { prefix: found, storedUntil } : 'tiering was switched off'
   }
 
   private reconcile(): Millis {

@@ -63,24 +63,29 @@ export class SegmentUploader {
     await this.listLastUpload()
     const segment = this.next()
     if (segment === undefined) return false
-    const { uploads, counters } = this.tiered.context
-    const isStillNext = (): boolean => {
+    await this.uploadIf(segment, () => {
       const next = this.next()
-      return (
-        this.ids.covers(segment.endOffset) &&
-        next?.baseOffset === segment.baseOffset &&
-        next.endOffset === segment.endOffset &&
-        next.sizeBytes === segment.sizeBytes
-      )
-    }
+      return next?.baseOffset === segment.baseOffset && next.endOffset === segment.endOffset && next.sizeBytes === segment.sizeBytes
+    })
+    return true
+  }
+
+  /** Returns false if the upload is no longer wanted or allowed after its wait for the throttle. */
+  async uploadIf(segment: Extent, isWanted: () => boolean): Promise<boolean> {
+    const { uploads, counters } = this.tiered.context
+    const mayStart = (): boolean => isWanted() && this.ids.covers(segment.endOffset)
+    let isUploaded = false
     try {
       await this.ids.prepare(segment.endOffset)
-      await uploads.run(segment.sizeBytes, isStillNext, () => this.upload(segment))
+      await uploads.run(segment.sizeBytes, mayStart, async () => {
+        await this.upload(segment)
+        isUploaded = true
+      })
     } catch (error) {
       if (error instanceof StoreError) counters.copyErrors += 1
       throw error
     }
-    return true
+    return isUploaded
   }
 
   private next(): Extent | undefined {

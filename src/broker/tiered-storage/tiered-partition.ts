@@ -16,6 +16,8 @@ import { lostHistoryProblem, markConflict, markLostHistory } from './deletion-gu
 import { maybeRecordElection, recoverLeader, recoveryProblem, unstoredElection } from './leader-recovery.ts'
 import { deleteLocalSegments } from './local-retention.ts'
 import { isDamage, PartitionListing } from './partition-listing.ts'
+import { RebuildCheck } from './rebuild-check.ts'
+import { RebuildHold } from './rebuild-hold.ts'
 import { RemoteDamage } from './remote-damage.ts'
 import { deleteExpiredSegments, deleteOrphans, hasLaterLeader, missingRange, raiseLogStart } from './remote-retention.ts'
 import { RemoteScrubber } from './remote-scrubber.ts'
@@ -49,6 +51,8 @@ export class TieredPartition implements TieredReplica {
   readonly hosted: HostedPartition
   readonly listing: PartitionListing
   readonly damage: RemoteDamage = new RemoteDamage(this)
+  readonly rebuildCheck: RebuildCheck
+  private readonly rebuildHold: RebuildHold = new RebuildHold(this)
   private readonly isCurrent: () => boolean
   private readonly roller: SegmentRoller
   private readonly uploader: SegmentUploader
@@ -71,6 +75,7 @@ export class TieredPartition implements TieredReplica {
     this.listing = new PartitionListing(context.store, folder, () => hosted.log)
     this.roller = new SegmentRoller(this)
     this.uploader = new SegmentUploader(this)
+    this.rebuildCheck = new RebuildCheck(this, this.uploader)
     this.scrubber = new RemoteScrubber(this)
     this.scrubTask = new RepeatingTask(context.ports, `Scrubbing ${hosted.name}`, () => this.scrub())
     this.uploadTask = new RepeatingTask(context.ports, `Uploading ${hosted.name}`, () => this.upload())
@@ -234,7 +239,7 @@ export class TieredPartition implements TieredReplica {
     // The owner may delete the remote segments that this cluster shares with it.
     if (this.listing.isComplete && this.context.owner.mayWrite) {
       await this.attempt('Local retention', async () => {
-        if (await deleteLocalSegments(this)) this.maintenanceTask.wake()
+        if (await deleteLocalSegments(this, this.rebuildHold)) this.maintenanceTask.wake()
       })
       await this.attempt('Conflict check', () => markConflict(this))
       await this.attempt('Remote deletion', () => deleteExpiredSegments(this))

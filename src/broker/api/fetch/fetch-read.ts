@@ -74,6 +74,7 @@ export function admitFetch(
   }
   const diverging = checkDivergence(hosted, requested, isFollower(fetcher))
   if (diverging !== null) return diverging
+  if (isFollower(fetcher) && isOnlyRemote(log, requested.fetchOffset)) (hosted.rebuildingFollowers ??= new Set()).add(fetcher.replicaId)
   const startOffset = isFollower(fetcher) ? log.localLogStartOffset : log.logStartOffset
   if (requested.fetchOffset < startOffset || requested.fetchOffset > log.logEndOffset) return outOfRange(hosted, requested)
   if (acknowledges && isFollower(fetcher)) {

@@ -8,7 +8,6 @@ import { WorkBudget } from '../../../protocol/compression/work-budget.ts'
 import { ErrorCode, errorName } from '../../../protocol/errors.ts'
 import { superUsersRemedy } from '../../../network/security/acls/acl.ts'
 import type { FetchRequestDraft } from '../../../protocol/messages/fetch.ts'
-import type { LogPrefix } from '../../../log/log-prefix.ts'
 import { CorruptLogError } from '../../../log/outcomes.ts'
 import { largeFrames, retainBytes } from '../../../protocol/frame-memory.ts'
 import { MalformedError } from '../../../protocol/reader.ts'
@@ -23,7 +22,7 @@ import { type AppendQueues, appendSliceMs, discardWriteAhead, writeAhead } from 
 import type { PeerContacts } from '../../metadata/peer-contacts.ts'
 import { FetchLogger } from './fetch-logger.ts'
 import type { FollowerThrottle } from './follower-throttle.ts'
-import { LeaderLookups, type PrefixFinder } from './leader-lookups.ts'
+import { LeaderLookups, type PrefixFinder, type Rebuild } from './leader-lookups.ts'
 import { findCommonEnd } from './reused-epochs.ts'
 import { leaderLog, leaderOffsets, type RequestOptions } from './leader-offsets.ts'
 import { mayBeCommitted, mayOutliveLeader } from '../lost-history.ts'
@@ -386,8 +385,8 @@ export class FetchLoop {
     this.dropRecords(partition, action, keepFrom, () => partition.truncateTo(offset))
   }
 
-  private dropAllRecords(partition: HostedPartition, action: FetchAction, drop: () => void): void {
-    this.dropRecords(partition, action, mayOutliveLeader(this.deps.hosted.image, partition) ? 0 : null, drop)
+  private dropAllRecords(partition: HostedPartition, action: FetchAction, drop: () => void, keepFrom: Offset | null = null): void {
+    this.dropRecords(partition, action, mayOutliveLeader(this.deps.hosted.image, partition) ? 0 : keepFrom, drop)
   }
 
   /** Every record that a follower drops to match its leader passes here. Those from `keepFrom` on are set aside first. */
@@ -516,7 +515,7 @@ export class FetchLoop {
     return !this.stopped && this.followed.has(partition) && partition.replica.leaderEpoch === leaderEpoch
   }
 
-  private restartAfter(partition: HostedPartition, action: FetchAction, prefix: LogPrefix): void {
+  private restartAfter(partition: HostedPartition, action: FetchAction, { prefix, storedUntil }: Rebuild): void {
     const { logStartOffset, endOffset } = prefix
     try {
       // The log may have grown since the leader's response, and may have acknowledged those records.
@@ -525,7 +524,9 @@ export class FetchLoop {
         partition,
         `Truncating fully and starting at offset ${endOffset}; remote storage has the records from ${logStartOffset}`,
       )
-      this.dropAllRecords(partition, action, () => partition.restartAfter(prefix))
+      const unstoredFrom = Math.max(storedUntil, logStartOffset, partition.log.localLogStartOffset)
+      const keepFrom = unstoredFrom < partition.log.logEndOffset ? unstoredFrom : null
+      this.dropAllRecords(partition, action, () => partition.restartAfter(prefix), keepFrom)
     } catch (error) {
       this.onActionFailed(partition, action, error)
     }

@@ -1,6 +1,6 @@
 import { backoffMs } from '../../../base/backoff.ts'
 import { StoreError } from '../../../base/object-store.ts'
-import type { Epoch, Millis } from '../../../base/units.ts'
+import type { Epoch, Millis, Offset } from '../../../base/units.ts'
 import type { LogPrefix } from '../../../log/log-prefix.ts'
 import type { Peer } from '../../../network/client/peer.ts'
 import type { HostedPartition } from '../hosted-partition.ts'
@@ -10,7 +10,13 @@ import { type LeaderLog, leaderLog, type RequestOptions } from './leader-offsets
 export type Lookup<T> = (partition: HostedPartition, leader: LeaderLog) => Promise<T | string>
 
 /** Finds the state in remote storage after which a follower can fetch again (Kafka's TierStateMachine). */
-export type PrefixFinder = Lookup<LogPrefix>
+export type PrefixFinder = Lookup<Rebuild>
+
+export interface Rebuild {
+  readonly prefix: LogPrefix
+  /** The follower's records from this offset on may be the only copy. */
+  readonly storedUntil: Offset
+}
 
 type LookupOutcome<T> =
   | { readonly kind: 'found'; readonly result: T }
