@@ -138,7 +138,9 @@ for (const damage of ['corrupt', 'missing'] as const) {
 }
 
 test('a closed connection ends the downloads of its fetches', async () => {
-  const { world, peer, topicId } = await tieredCluster()
+  const { world, peer, topicId, hosted } = await tieredCluster()
+  // A follower downloads each segment before it deletes its local copy.
+  await world.until(() => [0, 1].every((it) => hosted(follower, it).log.localLogStartOffset === 2), 60_000)
   const downloads: string[] = []
   world.bucket.fault = ({ operation, key }) => {
     if (operation !== 'get' || !key.endsWith('.log')) return null

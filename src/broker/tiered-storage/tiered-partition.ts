@@ -23,6 +23,7 @@ import { deleteExpiredSegments, deleteOrphans, hasLaterLeader, missingRange, rai
 import { RemoteScrubber } from './remote-scrubber.ts'
 import { SegmentRoller } from './segment-roller.ts'
 import { SegmentUploader } from './segment-uploader.ts'
+import { impliedLogStart } from './tiering-rules.ts'
 
 /** Readers of a missing offset cause at most one listing in this time. */
 const relistMsMin: Millis = 5_000
@@ -139,6 +140,10 @@ export class TieredPartition implements TieredReplica {
 
   listedAt(): Millis {
     return this.lastListing.at
+  }
+
+  isDeleted(offset: Offset): boolean {
+    return !this.hosted.isLeader && offset < impliedLogStart(this.listing.contents.logStarts, this.hosted.log)
   }
 
   copiesAt(offset: Offset): ChainLink[] {

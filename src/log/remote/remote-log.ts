@@ -23,6 +23,7 @@ const readAheadStep = 1 / 16
 const indexesAheadFactor = 3
 const readAheadSegmentsMax = 32
 const uncoveredRetryMs: Millis = 100
+const uncoveredOffsetsMax = 1_000
 /** After these times, the store is asked again before a new reader gets an error, because the object may have been put back. */
 const failureValidMs: Millis = 2_000
 const listingValidMs: Millis = 10_000
@@ -35,6 +36,8 @@ export interface RemoteView {
   chain(): Chain | null
   /** The time of the last complete listing. */
   listedAt(): Millis
+  /** The leader has deleted the offset, and this follower has yet to learn the new log start. */
+  isDeleted(offset: Offset): boolean
   copiesAt(offset: Offset): readonly ChainLink[]
   /** A reader needs an offset that the chain lacks. */
   onUncovered(offset: Offset): void
@@ -99,8 +102,8 @@ interface Progress {
   recentBytes: number
   readAt: Millis
   bytesSinceReadAhead: number
-  /** Infinity if the last attempt got records or an error. */
-  waitingSince: Millis
+  /** Null if the last attempt got records or an error. */
+  waiting: { readonly offset: Offset; readonly since: Millis } | null
 }
 
 /**
@@ -113,8 +116,8 @@ export class RemoteLog {
   private readonly uncoveredWaiters = new Set<RemoteWaiter>()
   private readonly failures = new ReadFailures()
   private readonly progress = new WeakMap<Reader, Progress>()
-  /** When readers first and last needed an offset that the chain lacks. */
-  private uncovered: { readonly firstAt: Millis; readonly lastAt: Millis } = { firstAt: Infinity, lastAt: -Infinity }
+  /** When readers first and last needed each offset that the chain lacks, with the latest last. */
+  private readonly uncovered = new Map<Offset, { readonly firstAt: Millis; readonly lastAt: Millis }>()
 
   constructor(view: RemoteView, deps: RemoteLogDeps) {
     this.view = view
@@ -230,7 +233,7 @@ export class RemoteLog {
           const bytes = reader.chunk(index, waiter)
           if (bytes === undefined) return this.waitOrFail(offset, search.reader)
           reader.markConsumed(index)
-          this.progressOf(search.reader).waitingSince = Infinity
+          this.progressOf(search.reader).waiting = null
           return { bytes: Buffer.from(bytes), startOffset: offset, endOffset: Math.min(chunk.endOffset, endOffset) }
         }
       }
@@ -271,11 +274,12 @@ export class RemoteLog {
   private waitOrFail(offset: Offset, reader: Reader): null {
     const progress = this.progressOf(reader)
     const link = linkAt(this.view.chain() ?? [], offset)
-    const reason =
-      link === undefined ? this.confirmedHole(progress.waitingSince) : this.confirmedDamage(link, offset, progress.waitingSince)
-    progress.waitingSince = reason === null ? Math.min(progress.waitingSince, this.deps.clock.mono()) : Infinity
-    if (reason !== null) throw new RemoteUnreadableError(offset, reason)
-    return null
+    if (progress.waiting?.offset !== offset) progress.waiting = { offset, since: this.deps.clock.mono() }
+    const { since } = progress.waiting
+    const reason = link === undefined ? this.confirmedHole(offset, since) : this.confirmedDamage(link, offset, since)
+    if (reason === null || this.view.isDeleted(offset)) return null
+    progress.waiting = null
+    throw new RemoteUnreadableError(offset, reason)
   }
 
   private confirmedDamage(link: ChainLink, offset: Offset, waitingSince: Millis): string | null {
@@ -286,12 +290,16 @@ export class RemoteLog {
   }
 
   /** A hole counts only if a later listing has it too. Meanwhile a follower learns of a new log start, which would explain it. */
-  private confirmedHole(waitingSince: Millis): string | null {
+  private confirmedHole(offset: Offset, waitingSince: Millis): string | null {
     if (this.view.chain() === null) return null
     const now = this.deps.clock.mono()
     const validFrom = Math.min(waitingSince, now - listingValidMs)
-    const firstAt = this.uncovered.lastAt >= validFrom ? this.uncovered.firstAt : now
-    this.uncovered = { firstAt, lastAt: now }
+    const earlier = this.uncovered.get(offset)
+    const firstAt = earlier !== undefined && earlier.lastAt >= validFrom ? earlier.firstAt : now
+    this.uncovered.delete(offset)
+    this.uncovered.set(offset, { firstAt, lastAt: now })
+    const [oldest = offset] = this.uncovered.keys()
+    if (this.uncovered.size > uncoveredOffsetsMax) this.uncovered.delete(oldest)
     return now - firstAt >= confirmationMs && this.view.listedAt() > Math.max(firstAt, validFrom) ? 'no remote segment has it' : null
   }
 
@@ -323,7 +331,7 @@ export class RemoteLog {
   }
 
   private progressOf(reader: Reader): Progress {
-    const progress = this.progress.get(reader) ?? { recentBytes: 0, readAt: -Infinity, bytesSinceReadAhead: 0, waitingSince: Infinity }
+    const progress = this.progress.get(reader) ?? { recentBytes: 0, readAt: -Infinity, bytesSinceReadAhead: 0, waiting: null }
     this.progress.set(reader, progress)
     return progress
   }
@@ -333,7 +341,7 @@ export class RemoteLog {
     const now = this.deps.clock.mono()
     progress.recentBytes = progress.recentBytes * Math.exp((progress.readAt - now) / recentMs) + sizeBytes
     progress.readAt = now
-    progress.waitingSince = Infinity
+    progress.waiting = null
     progress.bytesSinceReadAhead += sizeBytes
     const bytes = Math.min(this.deps.readAheadBytesMax(), progress.recentBytes * readAheadFactor)
     if (progress.bytesSinceReadAhead < bytes * readAheadStep || !this.deps.mayReadAhead(fetch.reader)) return

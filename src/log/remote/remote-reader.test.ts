@@ -29,11 +29,12 @@ function remoteTier(dataCacheBytes = 32 * mebibyte) {
   const reader = new RemoteReader({ store, clock, bufferToSend, settings: () => settings })
   const history = { epochs: [{ epoch: 0, startOffset: 0 }], logStartOffset: 0, logEndOffset: 1_000 }
   const segments: RemoteSegment[] = []
-  const listing = { at: clock.mono() }
+  const listing = { at: clock.mono(), logStartOffset: 0 }
   const problems = new Set<string>()
   const log = reader.open({
     chain: () => chainOf(segments, history),
     listedAt: () => listing.at,
+    isDeleted: (offset) => offset < listing.logStartOffset,
     copiesAt: (offset) => copiesAt(segments, history, offset),
     onUncovered: () => problems.add('uncovered'),
     onReadFailure: (_, error) => problems.add(error.problem),
@@ -291,4 +292,21 @@ test('a hole fails only after a new listing has confirmed it', async () => {
   await assert.rejects(run(read(0)), RemoteTimeoutError)
   listing.at = clock.mono()
   await assert.rejects(run(read(0)), RemoteUnreadableError)
+})
+
+test('an earlier wait at another offset does not confirm a hole', async () => {
+  for (const pauseMs of [0, 3_600_000]) {
+    const { run, read, listing, clock } = remoteTier()
+    await assert.rejects(run(read(0)), RemoteTimeoutError)
+    listing.at = clock.mono() - 1
+    await clock.advance(pauseMs)
+    await assert.rejects(run(read(5)), RemoteTimeoutError)
+  }
+})
+
+test('a lagging follower does not report the offsets that retention has deleted as lost', async () => {
+  const { run, read, listing } = remoteTier()
+  Object.assign(listing, { at: Infinity, logStartOffset: 1 })
+  await assert.rejects(run(read(0)), RemoteTimeoutError)
+  await assert.rejects(run(read(1)), RemoteUnreadableError)
 })

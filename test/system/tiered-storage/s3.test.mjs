@@ -1,5 +1,5 @@
 // @tier integration, full
-// @seconds 35
+// @seconds 40
 // The life of one tiered topic on a real S3 server, seen through stock clients and Kafka's tools. Each test continues from the one before.
 import assert from 'node:assert/strict'
 import { rmSync, writeFileSync } from 'node:fs'
@@ -233,5 +233,23 @@ function testTieredTopic(kind) {
     await waitForMetadata(cluster)
     assert.deepEqual(await getOffsets('earliest'), await getOffsets('latest'))
     assert.deepEqual(await segmentObjects(lostClusterId), ofLostCluster)
+  })
+
+  test('Java and librdkafka report a lost object to the application, and do not skip its records', async (t) => {
+    const lost = 'lost'
+    await cli().ok(`topic create ${lost} -p 1 --replication-factor 3 -c remote.storage.enable=true -c local.retention.ms=1`)
+    await cli().ok(`produce ${lost}`, { input: 'first\n' })
+    await waitOnlyRemote(cluster, lost)
+    const keys = (await segmentObjects(cluster.clusterId)).filter((key) => key.endsWith('.log'))
+    assert.notDeepEqual(keys, [])
+    for (const key of keys) assert.ok((await s3.request('DELETE', new URL(s3.downloadUrl(key)).pathname)).ok)
+    await cli().ok(`produce ${lost}`, { input: 'second\n' })
+    const python = new CommandProcess(pythonProgram('transactions.py', 'confluent-kafka', cluster.bootstrap))
+    t.after(() => python.stop())
+    const read = (client) => driverOf(client)('read', { topic: lost, partitions: 1, isolation: 'read_uncommitted', count: 1 })
+    await Promise.all([
+      assert.rejects(read(java), /corrupt message when fetching offset 0/),
+      assert.rejects(read(python), /Invalid message/),
+    ])
   })
 }
