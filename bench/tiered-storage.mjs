@@ -2,6 +2,7 @@
 //   node bench/tiered-storage.mjs [--only read,partition,start-up] [--megabytes 5000] [--readers 100] [--segments 100000] [--seconds 5]
 // "read" has one node and one reader with 1 MiB per fetch, which reads up to 1,000 MB from the start; medians of three rounds.
 //   read      from MinIO, beside one GET after another of the same objects
+//   cpu       the broker's CPU time during that read
 //   latency   from a server that responds to each request after 100 ms, and has the records in memory
 // "partition" fills one partition with 40 segments, and measures it before and after tiering. Local retention is 5 % of its size.
 //   replica   from the reassignment that adds an empty replica until that replica is in the ISR
@@ -27,7 +28,7 @@ import { startS3Server } from '../test/rig/s3-server.mjs'
 import { firstOffsetOnDisk, logDirOf, offsetsAt, positions, startTieredCluster, waitOnlyRemote } from '../test/rig/tiered-cluster.mjs'
 import { open } from './generator/connection.mjs'
 import { FetchConnection, Fetches } from './generator/fetch.mjs'
-import { waitUntilQuiet } from './meter.mjs'
+import { usageOf, waitUntilQuiet } from './meter.mjs'
 import { median } from './results.mjs'
 import { fill, limits, million, requireNoErrors, segments } from './workload-helpers.mjs'
 
@@ -66,6 +67,7 @@ async function read(node, ranges, limitMs = roundMs) {
   for (const reader of readers)
     reader.socket = await open(node.port, { receiveBytes: 512 * 1024, onFrame: (frame) => reader.onFrame(frame), onEnd })
   const began = performance.now()
+  const cpuSecondsBefore = usageOf(node.pid).cpuSeconds
   let peakMiB = 0
   for (const reader of readers) reader.sendFetch()
   while (performance.now() - began < limitMs && !readers.every((it) => it.isDone)) {
@@ -74,8 +76,10 @@ async function read(node, ranges, limitMs = roundMs) {
   }
   assert.ifError(failures[0])
   const rates = readers.map((it) => rateSince(began, requireNoErrors(it.fetches).bytes))
+  const megabytes = readers.reduce((sum, it) => sum + it.fetches.bytes, 0) / million
+  const cpuMsPerMegabyte = ((usageOf(node.pid).cpuSeconds - cpuSecondsBefore) * 1000) / megabytes
   for (const reader of readers) reader.socket.destroy()
-  return { rate: rates.reduce((sum, it) => sum + it), slowestRate: Math.min(...rates), peakMiB }
+  return { rate: rates.reduce((sum, it) => sum + it), slowestRate: Math.min(...rates), peakMiB, cpuMsPerMegabyte }
 }
 
 async function downloadRate(urls) {
@@ -156,15 +160,16 @@ async function measureRead() {
   await cliFor(cluster.bootstrap).ok(`topic alter ${topic} -c remote.storage.enable=true -c local.retention.ms=1`)
   await until('all records are only remote', () => firstOffsetOnDisk(node, topic) === endOffset, patiently)
   const urls = (await s3.keys('')).filter((key) => key.endsWith('.log')).map(s3.downloadUrl)
-  const readRate = async () => (await read(node, [{ partition: 0, offset: 0, endOffset }])).rate
-  const [plain, remote] = await mediansOf(async () => [await downloadRate(urls), await readRate()])
+  const readAll = () => read(node, [{ partition: 0, offset: 0, endOffset }]).then((it) => [it.rate, it.cpuMsPerMegabyte])
+  const [plain, remote, cpuMs] = await mediansOf(async () => [await downloadRate(urls), ...(await readAll())])
   print('read', `${remote.toFixed(0)} MB/s, plain download ${plain.toFixed(0)} MB/s: ${(remote / plain).toFixed(2)} times`)
+  print('cpu', `${cpuMs.toFixed(1)} ms per MB`)
 
   const [slowStore] = await Promise.all([startSlowStore(urls), shutDown(node)])
   appendFileSync(node.file, `\nodradek.remote.storage.s3.endpoint=${slowStore.endpoint}\n`)
   await node.restart()
   await offsetsAt(cluster, topic, positions.end)
-  const [delayed] = await mediansOf(async () => [await readRate()])
+  const [delayed] = await mediansOf(readAll)
   print('latency', `${delayed.toFixed(0)} MB/s from a store with ${storeLatencyMs} ms of latency`)
   await cluster.stop()
   slowStore.stop()

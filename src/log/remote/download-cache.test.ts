@@ -115,3 +115,10 @@ test('after a seek, a reader does not wait for its own unread data to expire', a
   await clock.advance(latencyMs)
   assert.ok(reader.fetch('b'))
 })
+
+test('an idle cache frees its memory without a garbage collection', async () => {
+  const { clock, cache, started, connect } = setUp()
+  connect().fetchMany('a', 2)
+  await clock.advance(70_000)
+  assert.deepEqual([cache.usedBytes, ...started.map((it) => it.into.buffer.byteLength)], [0, 0, 0])
+})

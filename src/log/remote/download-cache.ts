@@ -1,4 +1,5 @@
 import { markReleased } from '../../base/borrowed.ts'
+import { freeMemory } from '../../base/free-memory.ts'
 import type { Clock, Timer } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
 
@@ -247,7 +248,8 @@ export class DownloadCache {
     for (const download of this.queued.all) if (now - download.usedAt >= idleMs) this.releaseAll(download)
     for (const download of this.evictable) {
       if (now - download.usedAt < idleMs && this.usedBytes <= this.limits().capacityBytes) break
-      this.evict(download)
+      const block = this.evict(download)
+      if (block !== null) this.free(block)
     }
   }
 
@@ -297,21 +299,25 @@ export class DownloadCache {
       // A reader may still use a recent block, so only the older half is searched for one of the right size.
       let candidates = this.evictable.size / 2
       const victim = firstOf(this.evictable, (it) => candidates-- > 0 && it.blockBytes === bytes)
-      if (victim?.state.kind !== 'finished') return null
-      this.evict(victim)
-      if (victim.blockBytes !== bytes) continue
-      this.usedBytes += bytes
-      return victim.state.block
+      const block = victim === undefined ? null : this.evict(victim)
+      if (block === null || block.length === bytes) return block
+      this.free(block)
     }
   }
 
-  private evict(download: Download): void {
+  /** The caller reuses or frees the returned block. */
+  private evict(download: Download): Buffer | null {
     const { state, request } = download
-    if (state.kind !== 'finished') return
+    if (state.kind !== 'finished') return null
     this.evictable.delete(download)
-    this.usedBytes -= download.blockBytes
     for (const key of request.keys.slice(0, state.values.length)) this.byKey.delete(key)
     markReleased(state.block)
+    return state.block
+  }
+
+  private free(block: Buffer): void {
+    this.usedBytes -= block.length
+    freeMemory(block)
   }
 
   private async run(download: Download, block: Buffer): Promise<void> {
@@ -331,9 +337,9 @@ export class DownloadCache {
     this.runningCount -= 1
     this.schedule()
     if (abort.signal.aborted) {
-      this.usedBytes -= block.length
+      this.free(block)
     } else if (values.length === 0) {
-      this.usedBytes -= block.length
+      this.free(block)
       download.state = { kind: 'failed' }
       this.releaseAll(download)
       // Readers may now try another copy. The keys stay, so that this one is retried only after a pause.

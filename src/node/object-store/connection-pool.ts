@@ -1,5 +1,6 @@
 import { type AgentOptions, Agent as HttpAgent, STATUS_CODES } from 'node:http'
 import { Agent as HttpsAgent } from 'node:https'
+import type { OnReadOpts, Socket } from 'node:net'
 import type * as ProxyAgents from 'https-proxy-agent'
 import { lazyPackage } from '../../base/lazy-package.ts'
 import { messageOf } from '../../base/log-text.ts'
@@ -9,6 +10,8 @@ import { type Exchange, exchange, type Reply } from './http-exchange.ts'
 import type { HttpProxy } from './proxy.ts'
 
 const proxyAgents = lazyPackage<typeof ProxyAgents>('https-proxy-agent', (error) => new NetworkError('EUNKNOWN', messageOf(error)))
+
+const receiveBytes = 256 * 1024
 
 export interface PoolSettings {
   readonly agentOptions: AgentOptions
@@ -25,7 +28,8 @@ export class ConnectionPool {
   constructor(target: URL, proxy: HttpProxy | null, settings: PoolSettings) {
     const Agent = (proxy ?? target).origin.startsWith('https:') ? HttpsAgent : HttpAgent
     this.proxy = proxy
-    this.agent = proxy !== null && target.protocol === 'https:' ? tunnelAgent(proxy, settings) : new Agent(settings.agentOptions)
+    this.agent =
+      proxy !== null && target.protocol === 'https:' ? tunnelAgent(proxy, settings) : new Agent(withSharedBuffer(settings.agentOptions))
   }
 
   /** Like `exchange`. A NetworkError names the proxy. */
@@ -45,6 +49,19 @@ export class ConnectionPool {
   close(): void {
     this.agent.destroy()
   }
+}
+
+/**
+ * Reads all connections into one buffer, which is safe because the HTTP parser runs synchronously and copies the bytes that it keeps.
+ * The tunnel agent cannot use this: it reads the proxy's response from the socket's stream.
+ */
+function withSharedBuffer(options: AgentOptions): AgentOptions & { readonly onread: OnReadOpts } {
+  const buffer = Buffer.allocUnsafeSlow(receiveBytes)
+  function callback(this: Socket, count: number): boolean {
+    this.emit('data', buffer.subarray(0, count))
+    return true
+  }
+  return { ...options, onread: { buffer, callback } }
 }
 
 function tunnelAgent(proxy: HttpProxy, { agentOptions, tunnelTimeoutMs, signal }: PoolSettings): HttpAgent {

@@ -7,6 +7,7 @@ import {
 } from 'node:http'
 import { request as httpsRequest, type RequestOptions } from 'node:https'
 import type { Socket } from 'node:net'
+import { freeMemory } from '../../base/free-memory.ts'
 import { NetworkError } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
 
@@ -128,6 +129,8 @@ function readReply(response: IncomingMessage, { responseBytesMax, into }: Exchan
       if (end > bytesMax) return reject(new NetworkError('EMSGSIZE', `the response (HTTP ${status}) is larger than ${bytesMax} bytes`))
       if (end > body.length) body = Buffer.concat([body], Math.min(2 * end, bytesMax))
       bytes += chunk.copy(body, bytes)
+      // The parser allocates each chunk. The next one reuses this memory, without page faults or garbage collections.
+      freeMemory(chunk)
       onProgress()
     })
     response.on('error', () => reject(new NetworkError('ECONNRESET', `the response was truncated after ${bytes} bytes`)))

@@ -2,6 +2,7 @@
 // @alone uses short timeouts
 // The S3 store and its credential sources against scripted servers. Every address is on the loopback.
 import assert from 'node:assert/strict'
+import { randomBytes } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
@@ -236,6 +237,30 @@ test('only the configured authority is trusted, and its file can be replaced', a
   await assert.rejects(store.get('a'), /s3\.ca\.location/)
   writeFileSync(caLocation, authority.certificate)
   assert.deepEqual(await store.get('a'), bytes)
+})
+
+test('concurrent downloads share a receive buffer without mixing their bytes, with and without TLS', async (t) => {
+  const authority = new TestAuthority()
+  const { key, certificate: cert } = authority.issue({ subject: 'CN=s3', hosts: ['127.0.0.1'] })
+  const caLocation = join(directory, 'downloads-ca.pem')
+  writeFileSync(caLocation, authority.certificate)
+  const objects = [1, 20_000, 70_000, 1_000_000, 3_000_000].map((length) => randomBytes(length))
+  for (const options of [{}, { tls: { key, cert }, s3: { caLocation } }]) {
+    for (const connection of ['keep-alive', 'close']) {
+      const { store, requests } = await storeOn(
+        t,
+        [(response, { url }) => reply(objects[url.at(-1)], 200, { connection })(response)],
+        options,
+      )
+      const verify = async (object, at) => {
+        const { length } = object
+        assert.ok(object.equals(await store.get(String(at), { start: 0, length, into: Buffer.alloc(length) })))
+        assert.ok(object.equals(await store.get(String(at))))
+      }
+      await Promise.all(objects.map(verify))
+      assert.equal(requests.length, 2 * objects.length)
+    }
+  }
 })
 
 test('credentials come from the environment, or the missing variable is named', async (t) => {
