@@ -554,3 +554,18 @@ for (const [key, value, delayMs] of [
     )
   })
 }
+
+test('TS-12: a cluster that starts during an outage of the store leaves its original time to claim afterwards', async () => {
+  const { world, bucket, until, keys } = await setUp()
+  const claims = () => keys(/\/claims\//).join()
+  await world.clock.advance(500)
+  world.kill(1)
+  bucket.fault = () => ({ problem: 'unavailable' })
+  await world.startAll(30_000)
+  await world.clock.advance(2_000)
+  const before = claims()
+  bucket.fault = () => null
+  await world.clock.advance(290)
+  assert.equal(claims(), before)
+  await until(() => claims() !== before)
+})

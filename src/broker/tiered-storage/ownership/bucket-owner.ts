@@ -48,7 +48,9 @@ export class BucketOwner {
   /** The token of a claim whose attempt failed. Reusing it keeps an outage of the store from filling the metadata. */
   private unfinished: Uuid | null = null
   private claimedAt: Millis = -Infinity
-  private waitsUntil: Millis = Infinity
+  private isWaiting = true
+  /** The end of the start delay; null until the store responds. */
+  private waitsUntil: Millis | null = null
   private renewAt: Millis = 0
   private seen = { sequence: 0, access: '' }
   /** Stands in for the metadata's field while some nodes run a release without claims. */
@@ -64,7 +66,7 @@ export class BucketOwner {
 
   start(): void {
     const { branch, sequence } = this.ownership
-    this.waitsUntil = branch === '' ? 0 : this.now + startDelay * this.intervalMs
+    this.isWaiting = branch !== ''
     this.seen = { sequence, access: this.access }
     this.task.wake()
   }
@@ -79,7 +81,7 @@ export class BucketOwner {
 
   /** False shortly after a start, and while another history owns the folder. */
   get mayWrite(): boolean {
-    return this.now >= this.waitsUntil && this.rival === ''
+    return !this.isWaiting && this.rival === ''
   }
 
   /** Whether a displaced history may need the object. */
@@ -108,7 +110,7 @@ export class BucketOwner {
     for (const file of this.files) void file.maybeWrite(ownership)
     if (ownership.sequence !== seen.sequence && ownership.recoveries === timelineOf(this.context.view.image).generation) {
       // A broker of this cluster has made a claim.
-      this.waitsUntil = 0
+      this.isWaiting = false
       this.scheduleRenewal()
     }
     this.seen = { sequence: ownership.sequence, access: this.access }
@@ -121,8 +123,8 @@ export class BucketOwner {
    */
   claim(): Promise<Stamp | null> {
     return (this.nextClaim ??= this.oneAtATime.run(async () => {
-      do await sleep(this.context.ports.clock, this.now < this.waitsUntil ? this.intervalMs / 10 : 0)
-      while (this.now < this.waitsUntil && !this.task.isStopped)
+      do await sleep(this.context.ports.clock, this.isWaiting ? this.intervalMs / 10 : 0)
+      while (this.isWaiting && !this.task.isStopped)
       this.nextClaim = null
       const startedAt = this.now
       if (this.unfinished !== null) await this.attemptClaim()
@@ -159,7 +161,7 @@ export class BucketOwner {
     await this.update('take-over', '', listed)
     const message = `Took over ${this.store.url} from history ${rival}. Its objects stay until "odradek tiering discard"`
     this.context.ports.log.write('warn', 'remote-store-taken-over', message)
-    this.waitsUntil = 0
+    this.isWaiting = false
     await this.claim()
     return rival
   }
@@ -203,19 +205,31 @@ export class BucketOwner {
     this.observe()
     if (this.now < this.renewAt) return Math.ceil(this.renewAt - this.now)
     this.scheduleRenewal()
-    if (view.isHeld || tieredTopics(view.image).length + remoteDeletionsOf(view.image).length === 0) return 0
+    if (view.isHeld) return 0
+    if (tieredTopics(view.image).length + remoteDeletionsOf(view.image).length === 0) {
+      this.isWaiting = false
+      return 0
+    }
     try {
-      if (this.now >= this.waitsUntil) await this.claim()
-      else {
-        this.renewAt = Math.min(this.renewAt, this.waitsUntil)
-        await this.maybeAdopt()
-        if (allNodesClaim(view.image)) await this.update('check', '', await this.list(this.ownership))
-      }
+      if (this.isWaiting) await this.checkDuringStartDelay()
+      if (!this.isWaiting) await this.claim()
     } catch (error) {
       if (!(error instanceof StoreError)) throw error
+      this.waitsUntil = null
       if (!this.task.isStopped && this.warnings.admit(this.now)) ports.log.write('warn', 'remote-storage-problem', error.message)
     }
     return 0
+  }
+
+  /** The delay counts from the store's first response after a failure, because an outage also keeps the original from claiming. */
+  private async checkDuringStartDelay(): Promise<void> {
+    const startedAt = this.now
+    await this.maybeAdopt()
+    const listed = await this.list(this.ownership)
+    if (allNodesClaim(this.context.view.image)) await this.update('check', '', listed)
+    this.waitsUntil ??= this.now + startDelay * this.intervalMs
+    if (startedAt >= this.waitsUntil) this.isWaiting = false
+    else this.renewAt = Math.min(this.renewAt, this.waitsUntil)
   }
 
   private async attemptClaim(): Promise<Stamp | null> {

@@ -45,6 +45,13 @@ for (const step of ['take-over', 'branch'] as const) {
   })
 }
 
+test('the loss of the claims keeps the history of a known rival', () => {
+  const { run, begin, first, rival } = claimed()
+  run('check', '', [rival])
+  run('branch', first.branch)
+  assert.deepEqual(run('confirm', 'a', [begin('a')]).kept, [{ branch: rival.branch }])
+})
+
 test("a broker's stored claim is ignored unless the metadata was recovered", () => {
   const { run } = claimed()
   assert.equal(run('adopt', JSON.stringify({ ...run('check'), sequence: 9 })).sequence, 1)

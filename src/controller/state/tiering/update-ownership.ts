@@ -50,7 +50,7 @@ function afterStep(state: ControllerState, own: Ownership, { step, subject, list
     case 'confirm':
       return withConfirmed({ ...own, recoveries }, subject)
     case 'branch':
-      return subject === own.branch ? withNewBranch(state, own) : own
+      return subject === own.branch ? withRivalKept(withNewBranch(state, own)) : own
     case 'take-over': {
       if (rival === undefined) return own
       const kept = [...new Set(foreignClaims(own, listed).map((it) => it.branch))].map((branch) => ({ branch }))
@@ -71,6 +71,12 @@ function withNewBranch({ entropy }: ControllerState, own: Ownership): Ownership 
   const branch = Buffer.from(entropy.uuid(), 'base64url').toString('hex', 0, 8)
   const ancestors = own.branch === '' ? [] : [...own.ancestors, { branch: own.branch, sequence: own.sequence }]
   return { ...own, branch, sequence: 0, ancestors }
+}
+
+/** A rival whose claims were deleted still needs the shared segments. */
+function withRivalKept(own: Ownership): Ownership {
+  const { rival, kept } = own
+  return rival === '' ? own : { ...own, kept: [...kept.filter((it) => it.branch !== rival), { branch: rival }] }
 }
 
 function withPending(own: Ownership, token: string): Ownership {
