@@ -3,7 +3,7 @@ import { type ObjectPage, type ObjectStore, StoreError, type StoreProblem } from
 import type { Epoch, Uuid } from '../../base/units.ts'
 import { Slots } from '../../log/descriptors/slots.ts'
 import { chainOf, type History, needsEpochs } from '../../log/remote/chain.ts'
-import { listClaims, loadLineage } from '../../log/remote/claims.ts'
+import { listClaims, loadLineage, stampOf } from '../../log/remote/claims.ts'
 import { decidingElection, type Election, electionsIn, hasWholeSegment, loadElection, newestFirst } from '../../log/remote/elections.ts'
 import { historyView } from '../../log/remote/history-view.ts'
 import { type Lineage, newestClaimFirst } from '../../log/remote/lineage.ts'
@@ -42,6 +42,24 @@ const retryBackoff: Backoff = { firstMs: 100, maxMs: 5_000 }
 const retriesMax: Partial<Record<StoreProblem, number>> = { throttled: 10, unavailable: 10, corrupt: 3 }
 /** Far above the controller's limit. It keeps a damaged count from causing endless listings. */
 const partitionsMax = 100_000
+
+/** Without claims, two branches with the same offsets may be two histories. The listing is in the order of start offsets. */
+function checkOneHistory(listed: ObjectPage['objects']): void {
+  let furthest = { branch: '', endOffset: 0 }
+  for (const { key } of listed) {
+    const object = parseObjectKey(key)
+    const branch = stampOf(key)?.branch
+    if (object?.kind !== 'manifest' || branch === undefined) continue
+    const { startOffset, endOffset } = object.segment
+    if (branch !== furthest.branch && startOffset < furthest.endOffset)
+      throw new AdminError(
+        'INVALID_REQUEST',
+        `${key} overlaps a segment of history ${furthest.branch}, and the bucket has no claims that show the owner. ` +
+          'Put the claims back, or move the segments of the unwanted history out of the bucket.',
+      )
+    if (endOffset > furthest.endOffset) furthest = { branch, endOffset }
+  }
+}
 
 /** Reads the objects of a lost cluster, with retries. It never writes. */
 export class Bucket {
@@ -170,6 +188,7 @@ export class Bucket {
 
   private async history(topicFolder: string, partition: number, lostEpoch: Epoch): Promise<PartitionHistory> {
     const listed = await this.list(partitionFolder(topicFolder, partition), false)
+    if (!this.lineages.has(topicFolder.split('/', 1)[0])) checkOneHistory(listed)
     const objects = listed.flatMap((it) => parseObjectKey(it.key) ?? [])
     const lostHistories = objects.filter((it) => it.kind === 'lost-history')
     const lost = lostHistories.find((it) => it.beforeEpoch >= lostEpoch)

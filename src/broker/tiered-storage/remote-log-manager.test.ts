@@ -569,3 +569,18 @@ test('TS-12: a cluster that starts during an outage of the store leaves its orig
   assert.equal(claims(), before)
   await until(() => claims() !== before)
 })
+
+test('TS-10: without claims, a restore accepts one history and refuses two', async () => {
+  const { bucket, addSegments, status, until, keys } = await setUp()
+  await addSegments(2)
+  await until(() => status().remoteSegments === 2)
+  const other = new ClusterWorld(1, 2, {}, { quorum: 'kraft' })
+  const { objects } = other.bucket
+  for (const [key, object] of bucket.objects) objects.set(key, object)
+  for (const key of keys(/\/claims\//)) objects.delete(key)
+  await other.startAll()
+  const plan = () => other.run(planRestore(other.admin(), other.bucket.open()))
+  assert.equal((await plan()).topics.length, 1)
+  for (const [key, object] of new Map(objects)) objects.set(key.replace(/_[\da-f]{16}_/, '_0123456789abcdef_'), object)
+  await assert.rejects(plan(), /has no claims that show the owner/)
+})
