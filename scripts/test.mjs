@@ -23,7 +23,7 @@ function parseCommandLine() {
     const options = { tier: { type: 'string' }, name: { type: 'string' }, shard: { type: 'string' }, list: { type: 'boolean' } }
     const { values, positionals } = parseArgs({ options, allowPositionals: true })
     if (!Object.hasOwn(tiers, values.tier ?? 'quick'))
-      throw new Error(`Unknown tier ${values.tier}. The tiers are ${Object.keys(tiers).join(', ')}.`)
+      throw new Error(`Unknown tier ${String(values.tier)}. The tiers are ${Object.keys(tiers).join(', ')}.`)
     const [, index, count] = (/^(\d+)\/(\d{1,3})$/.exec(values.shard ?? '1/1') ?? []).map(Number)
     if (!(index >= 1 && index <= count)) throw new Error('--shard takes I/N with 1 ≤ I ≤ N < 1000, such as 2/4.')
     const namePattern = values.name === undefined ? undefined : new RegExp(values.name, 'i')

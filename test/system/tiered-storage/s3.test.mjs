@@ -1,5 +1,6 @@
 // @tier integration, full
-// @seconds 40
+// @alone keeps both cores busy
+// @seconds 50
 // The life of one tiered topic on a real S3 server, seen through stock clients and Kafka's tools. Each test continues from the one before.
 import assert from 'node:assert/strict'
 import { rmSync, writeFileSync } from 'node:fs'
