@@ -136,6 +136,7 @@ export const logEvents = {
     'remote-transaction-incomplete': 'An unclean election lost the marker of a committed transaction, and possibly its last records.',
     'remote-group-offsets-kept': 'The cluster has lost committed offsets. The bucket keeps them for `odradek restore --offsets-only`.',
     'remote-store-degraded': 'Requests to S3 continue despite a wrong clock, a failed refresh of the credentials, or a timeout.',
+    'remote-deletions-delayed': 'After a start of the whole cluster, earlier remote segments are kept for a while, even if they expire.',
     'remote-store-taken-over': 'An operator made this cluster the owner of the remote store, in place of another history.',
     'remote-history-discarded': 'An operator discarded the remote records of a displaced or lost history.',
     'remote-orphans-deleted': 'The objects of interrupted uploads or deletions were deleted.',

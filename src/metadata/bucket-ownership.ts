@@ -1,7 +1,7 @@
 // Decides which history of a cluster may change the cluster's folder in the remote store (decision 0130). Pure.
 import { type Claim, claimFields, isInLineage, lineageFields, newestClaimFirst } from '../log/remote/lineage.ts'
 import { parseStruct } from '../protocol/json-struct.ts'
-import { int32, string, type StructOf, structs } from '../protocol/schema.ts'
+import { int32, int64, string, type StructOf, structs } from '../protocol/schema.ts'
 import type { ClusterImage } from './image.ts'
 import { timelineResource } from './timeline.ts'
 
@@ -17,11 +17,25 @@ const ownershipFields = {
   kept: structs('0+', { branch: string('0+') }),
   /** The generation of the metadata's timeline at the last confirmed claim. */
   recoveries: int32('0+'),
+  /** When the cluster last started with no broker renewing the claim, or -1; and the last claim before that start. */
+  resumedAt: int64('0+'),
+  resumedSequence: int64('0+'),
 }
 
 export type Ownership = StructOf<typeof ownershipFields>
 
-const unclaimed: Ownership = { generation: 0, branch: '', sequence: 0, ancestors: [], pending: [], rival: '', kept: [], recoveries: 0 }
+const unclaimed: Ownership = {
+  generation: 0,
+  branch: '',
+  sequence: 0,
+  ancestors: [],
+  pending: [],
+  rival: '',
+  kept: [],
+  recoveries: 0,
+  resumedAt: -1,
+  resumedSequence: 0,
+}
 const parsed = new WeakMap<ClusterImage, { readonly text: string; readonly ownership: Ownership }>()
 
 export function ownershipOf(image: ClusterImage): Ownership {

@@ -4,7 +4,7 @@ import { bool, int16, int32, int64, message, string, structs } from '../schema.t
 const firstVersion = { versions: '0', flexible: '0+' } as const
 const outcome = { throttleTimeMs: int32('0+'), errorCode: int16('0+'), errorMessage: string('0+', { nullable: '0+', default: null }) }
 
-export type OwnershipStep = 'check' | 'begin' | 'confirm' | 'branch' | 'take-over' | 'discarded' | 'adopt'
+export type OwnershipStep = 'check' | 'resume' | 'begin' | 'confirm' | 'branch' | 'take-over' | 'discarded' | 'adopt'
 
 /** From a broker to the controller. */
 export const updateBucketOwnershipRequest = message('UpdateBucketOwnershipRequest', 20_050, firstVersion, {

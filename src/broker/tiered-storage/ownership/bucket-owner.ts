@@ -4,6 +4,7 @@ import { sleep } from '../../../base/time-slices.ts'
 import type { Millis, Uuid } from '../../../base/units.ts'
 import { Slots } from '../../../log/descriptors/slots.ts'
 import { claimKey, encodeLineage, listClaims, stampOf } from '../../../log/remote/claims.ts'
+import { keyKindOf } from '../../../log/remote/history-view.ts'
 import { type Claim, isAhead, isInLineage, type Stamp } from '../../../log/remote/lineage.ts'
 import { type Ownership, ownershipOf, parseOwnership, rivalClaim } from '../../../metadata/bucket-ownership.ts'
 import { allNodesClaim, remoteDeletionsOf, tieredTopics } from '../../../metadata/tiered-topics.ts'
@@ -21,6 +22,8 @@ type Context = Pick<BrokerContext, 'ports' | 'config' | 'identity' | 'view'>
 const renewalIntervalMsMax: Millis = 10_000
 /** In renewal intervals. A running original renews its claim before a copy that has just started makes one. */
 const startDelay = 1.5
+/** In task intervals. An original that starts after its copy has this long to take the bucket back with all its segments. */
+const deletionDelay = 60
 const controllerTimeoutMs: Millis = 10_000
 const metadataPollMs: Millis = 5
 const warningIntervalMs: Millis = 60_000
@@ -84,10 +87,19 @@ export class BucketOwner {
     return !this.isWaiting && this.rival === ''
   }
 
-  /** Whether a displaced history may need the object. */
+  /** True for a while after a start of the whole cluster, which looks the same as the start of a copy whose original is stopped. */
+  get delaysDeletions(): boolean {
+    const { resumedAt } = this.ownership
+    // A clock that was set back must not extend the delay without limit.
+    return resumedAt >= 0 && Math.abs(this.context.ports.clock.wall() - resumedAt) < this.deletionDelayMs
+  }
+
+  /** Whether a displaced history, or an original that has yet to start, may need the object. */
   isShared(storedKey: string): boolean {
-    const { kept, branch } = this.ownership
-    return kept.length > 0 && stampOf(storedKey)?.branch !== branch
+    const { kept, branch, resumedSequence } = this.ownership
+    const stamp = stampOf(storedKey)
+    if (kept.length > 0 && stamp?.branch !== branch) return true
+    return this.delaysDeletions && keyKindOf(storedKey) === 'segment' && (stamp?.branch !== branch || stamp.sequence <= resumedSequence)
   }
 
   conflictProblem(): string | null {
@@ -186,13 +198,17 @@ export class BucketOwner {
     return Math.min(renewalIntervalMsMax, this.context.view.config.tieredStorage.taskIntervalMs)
   }
 
+  private get deletionDelayMs(): Millis {
+    return deletionDelay * this.context.view.config.tieredStorage.taskIntervalMs
+  }
+
   private get rival(): string {
     return this.ownership.rival || this.unrecordedRival
   }
 
   private get access(): string {
     const { ancestors, kept, recoveries } = this.ownership
-    return [this.mayWrite, ancestors.length, kept.length, recoveries].join()
+    return [this.mayWrite, this.delaysDeletions, ancestors.length, kept.length, recoveries].join()
   }
 
   /** The jitter lets one broker renew for all, and separates two histories that have claimed at the same moment. */
@@ -228,8 +244,20 @@ export class BucketOwner {
     const listed = await this.list(this.ownership)
     if (allNodesClaim(this.context.view.image)) await this.update('check', '', listed)
     this.waitsUntil ??= this.now + startDelay * this.intervalMs
-    if (startedAt >= this.waitsUntil) this.isWaiting = false
-    else this.renewAt = Math.min(this.renewAt, this.waitsUntil)
+    if (startedAt < this.waitsUntil) this.renewAt = Math.min(this.renewAt, this.waitsUntil)
+    else if (this.isWaiting) await this.resume()
+  }
+
+  /** Ends a start delay in which no other broker of this cluster has made a claim. */
+  private async resume(): Promise<void> {
+    const { view, ports } = this.context
+    if (allNodesClaim(view.image)) {
+      await this.update('resume', String(Math.floor(ports.clock.wall())))
+      const seconds = Math.ceil(this.deletionDelayMs / 1000)
+      const message = `Keeping the earlier segments in ${this.store.url} for at least ${seconds} s, in case this cluster is a copy of a stopped one`
+      ports.log.write('info', 'remote-deletions-delayed', message)
+    }
+    this.isWaiting = false
   }
 
   private async attemptClaim(): Promise<Stamp | null> {

@@ -41,6 +41,7 @@ export class FolderDeleter {
     if (now < (this.nextPassAt.get(folderId) ?? 0)) return
     const folder = topicFolder(identity.clusterId, deletion)
     await this.owner.claim()
+    if (this.owner.delaysDeletions) return
     if (!this.nextPassAt.has(folderId)) {
       await this.checkNoConflict(folder)
       await this.store.put(deletionMarkerKey(folder), Buffer.from(JSON.stringify({ deletedAt: since })))

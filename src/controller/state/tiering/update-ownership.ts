@@ -16,6 +16,7 @@ const configValueBytesMax = 32_767
  * listing. Every step can be repeated.
  *
  *   check       Records a rival.
+ *   resume      The whole cluster has started, so it may be a copy of a stopped original. Records the broker's time.
  *   begin       Without a rival, numbers a new claim. The broker then writes it, and lists again.
  *   confirm     Without a rival, makes the claim part of this history.
  *   branch      The store has lost the claims, so later numbers of this branch may be in use. Starts a new branch.
@@ -45,6 +46,8 @@ function afterStep(state: ControllerState, own: Ownership, { step, subject, list
   switch (step) {
     case 'check':
       return own
+    case 'resume':
+      return /^\d{1,15}$/.test(subject) ? { ...own, resumedAt: Number(subject), resumedSequence: own.sequence } : null
     case 'begin':
       return withPending(own.branch === '' ? withNewBranch(state, own) : own, subject)
     case 'confirm':
@@ -54,7 +57,7 @@ function afterStep(state: ControllerState, own: Ownership, { step, subject, list
     case 'take-over': {
       if (rival === undefined) return own
       const kept = [...new Set(foreignClaims(own, listed).map((it) => it.branch))].map((branch) => ({ branch }))
-      return { ...withNewBranch(state, own), generation: rival.generation + 1, rival: '', kept }
+      return { ...withNewBranch(state, own), generation: rival.generation + 1, rival: '', kept, resumedAt: -1 }
     }
     case 'discarded':
       return subject === own.branch ? { ...own, kept: [] } : own

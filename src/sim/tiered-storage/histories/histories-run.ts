@@ -90,6 +90,7 @@ export class HistoriesRun {
     await original.write()
     await this.clock.advance(original.world.prng.below(600))
     this.eventLog.record('fault', event)
+    if (event === 'copyDeletesFirst') return this.deleteInEarlyCopy(original)
     if (event === 'rollback' || event === 'copy') return this.resolve(...(await this.fork(original)))
     await (event === 'lostDisks' ? this.loseDisks(original) : this.loseMetadata(original))
     await original.write()
@@ -123,6 +124,22 @@ export class HistoriesRun {
       () => world.activeController() !== null && heldBrokers(world.image()).size === world.nodes.size,
     )
     await this.repeat(history, recoverMetadata)
+  }
+
+  /** The copy owns the bucket and deletes the shared records, before the original starts and takes the bucket back. */
+  private async deleteInEarlyCopy(original: History): Promise<void> {
+    const copy = this.addHistory('copy')
+    await original.stop()
+    original.snapshot()(copy)
+    await copy.start()
+    await copy.write()
+    await copy.untilRemote()
+    await copy.delete(this.options.deletion)
+    await this.clock.advance(settleMs)
+    await original.start()
+    await original.until('TS-11', 'report the conflict', async () => (await original.problems()).includes('odradek tiering take-over'))
+    await this.takeOver(original, copy)
+    await this.checkRestore(original)
   }
 
   /** Returns the owner of the bucket, and the other history. */

@@ -10,6 +10,8 @@ const scenarios: Record<string, Partial<HistoriesOptions>> = {
   'three rolled-back nodes serve their own records, and take the bucket over': { event: 'rollback', nodes: 3, takeOvers: 1 },
   'a copy with a short retention leaves an idle original unchanged': { event: 'copy', original: 'idle', deletion: 'retention' },
   'a copy of running nodes cannot delete the topic of its original': { event: 'copy', isHot: true, deletion: 'deleteTopic' },
+  'an original that starts after its copy loses nothing to its retention': { event: 'copyDeletesFirst', deletion: 'retention' },
+  'three nodes that start after their copy keep a topic that it deleted': { event: 'copyDeletesFirst', nodes: 3, deletion: 'deleteTopic' },
   'over ZooKeeper, the original takes the bucket back from a copy': { event: 'copy', quorum: 'zookeeper', takeOvers: 2 },
   'recovered metadata keeps the remote segments of its brokers': { event: 'olderMetadata' },
 }

@@ -1,6 +1,6 @@
 import { Prng } from '../../../base/prng.ts'
 
-const events = ['rollback', 'rollback', 'copy', 'copy', 'copy', 'lostDisks', 'olderMetadata'] as const
+const events = ['rollback', 'rollback', 'copy', 'copy', 'copy', 'copyDeletesFirst', 'lostDisks', 'olderMetadata'] as const
 const deletions = ['retention', 'deleteRecords', 'deleteTopic', 'tieringOff'] as const
 export type Deletion = (typeof deletions)[number]
 
