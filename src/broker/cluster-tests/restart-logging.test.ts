@@ -1,3 +1,5 @@
+// @tier integration
+// @needs only-cpu
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { transientFailureMsMax } from '../../base/lasting-failure.ts'

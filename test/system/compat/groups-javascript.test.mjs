@@ -1,3 +1,5 @@
+// @tier integration
+// @needs little-cpu
 // @seconds 25
 // Consumer groups with the two JavaScript clients: kafkajs (classic protocol) and @platformatic/kafka (both protocols).
 import assert from 'node:assert/strict'
