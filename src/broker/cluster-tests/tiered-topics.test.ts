@@ -94,6 +94,9 @@ test('over ZooKeeper, a deletion survives an outage of the store and a crash, an
   world.kill(1)
   world.bucket.fault = () => null
   await world.startAll(30_000)
+  // A start of the whole cluster delays deletions by 60 task intervals.
+  await world.clock.advance(12_000)
+  assert.ok(world.bucket.keys(folder).some((it) => it.endsWith('.manifest')))
   await untilDeleted(1000)
   await world.run(store.put(`${folder}late`, Buffer.from('x')))
   world.node(1).clock.wallShiftMs += uploadMaxMs
