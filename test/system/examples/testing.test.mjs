@@ -63,7 +63,7 @@ describe('odradek/testing', { concurrency: 2 }, () => {
 
   test('the reference names every option, method, event type and error code of the type declarations', () => {
     const kafkaNames = /^export type Kafka\w+Name =(\n {2}\|.*)+/gm
-    const declarations = readFileSync(join(root, 'src', 'testing', 'index.ts'), 'utf8').replace(kafkaNames, '')
+    const declarations = readFileSync(join(root, 'src', 'testing', 'types.ts'), 'utf8').replace(kafkaNames, '')
     const names = [...declarations.matchAll(/^ {2}(?:readonly |\| )?'?([\w-]+)'?(?:\??[:(<]|$)/gm)].map(([, name]) => name)
     assert.ok(names.includes('waitForIsr') && names.includes('isr-changed') && names.includes('TIMEOUT'))
     const documented = new Set(readFileSync(join(root, 'docs', 'reference', 'testing-api.md'), 'utf8').match(/[\w-]+/g))

@@ -27,7 +27,9 @@ export const tieredStorageMutants = [
     name: 'a new owner deletes the segments that it shares with the displaced history',
     history: 'The displaced history must stay restorable until an operator discards it',
     rule: 'TS-10',
-    edits: [{ file: 'broker/tiered-storage/ownership/bucket-owner.ts', find: 'return kept.length > 0 &&', replace: 'return false &&' }],
+    edits: [
+      { file: 'broker/tiered-storage/ownership/bucket-owner.ts', find: 'if (kept.length > 0 && stamp', replace: 'if (false && stamp' },
+    ],
     detectors: [histories({ event: 'rollback', takeOvers: 1, deletion: 'retention' })],
   },
   {

@@ -6,8 +6,8 @@ import { type Admin, connectAdmin, type RunningNode, startNode } from 'odradek'
 export async function mistakes(admin: Admin): Promise<void> {
   // @ts-expect-error the bootstrap servers are required
   await connectAdmin({})
-  // @ts-expect-error there is no such position
-  await admin.resetOffsets('billing', { to: 'middle' })
+  // @ts-expect-error a position is an offset, a Date or text
+  await admin.resetOffsets('billing', { to: true })
 }
 
 async function useAndDispose(): Promise<RunningNode> {
