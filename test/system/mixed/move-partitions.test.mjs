@@ -7,7 +7,6 @@ import { createHash, randomBytes } from 'node:crypto'
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { batchHeader, buildBatch } from '../../rig/build.mjs'
 import { cliFor } from '../../rig/cli.mjs'
 import { ascending, startCluster, until } from '../../rig/cluster.mjs'
@@ -193,14 +192,17 @@ describe('partitions move from Kafka to Odradek and back', { skip: without('java
 
   test("Kafka's transaction and share coordinators serve Odradek's partitions and groups", () => replicate(kafka))
 
-  /** Pauses the follower, and has the leader append records alone. Only the first can reach the follower, in its pending fetch. */
+  /**
+   * Pauses the follower, and has the leader append two records alone. The follower's pending fetch can return only the first, because
+   * together they exceed `replica.fetch.max.bytes`.
+   */
   async function diverge(leader, follower) {
     cluster.signal(cluster.node(follower), 'SIGSTOP')
-    for (const value of ['maybe copied', 'truncated']) {
+    await until('the follower is paused', () => /^State:\sT/m.test(readFileSync(`/proc/${cluster.node(follower).pid}/status`, 'utf8')))
+    for (const value of ['maybe copied', 'truncated'].map((text) => text.padEnd(0.75 * mebibyte))) {
       const topicData = [{ name: 'queue', partitionData: [{ index: 0, records: batchOf([{ value: Buffer.from(value) }]) }] }]
       const { responses } = await ask(cluster.node(leader).port, 'produce', 11, { transactionalId: null, acks: 1, timeoutMs, topicData })
       assert.equal(responses[0].partitionResponses[0].errorCode, 0)
-      await sleep(100)
     }
   }
 
