@@ -1,11 +1,18 @@
+import { defaultOf } from './defaults.ts'
 import type { Primitive, Schema, Shape } from './schema.ts'
 
 type Fields = Schema['fields']
 
-/** Parses a struct that was stored as JSON. Null unless every field is present with its type. Unknown fields are kept. */
+/**
+ * Parses a struct that was stored as JSON. Null unless every field is present with its type. Unknown fields are kept.
+ * As on the wire, a tagged field of the outer struct may be absent, so a release can add one to stored values.
+ */
 export function parseStruct(fields: Fields, text: string): object | null {
   try {
-    const value: unknown = JSON.parse(text)
+    const stored: unknown = JSON.parse(text)
+    if (typeof stored !== 'object' || stored === null) return null
+    const tagged = Object.entries(fields).filter(([, field]) => field.options.tag !== undefined)
+    const value = { ...Object.fromEntries(tagged.map(([name, field]) => [name, defaultOf(field)])), ...stored }
     return isStruct(fields, value) ? value : null
   } catch (error) {
     if (error instanceof SyntaxError) return null
