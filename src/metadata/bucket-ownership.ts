@@ -1,5 +1,5 @@
 // Decides which history of a cluster may change the cluster's folder in the remote store (decision 0130). Pure.
-import { type Claim, claimFields, isInLineage, lineageFields, newestClaimFirst } from '../log/remote/lineage.ts'
+import { type Claim, claimFields, isAhead, isInLineage, lineageFields, newestClaimFirst } from '../log/remote/lineage.ts'
 import { parseStruct } from '../protocol/json-struct.ts'
 import { int32, int64, string, type StructOf, structs } from '../protocol/schema.ts'
 import type { ClusterImage } from './image.ts'
@@ -48,6 +48,17 @@ export function ownershipOf(image: ClusterImage): Ownership {
 /** A malformed value counts as no claim, so every claim in the store is a rival's. */
 export function parseOwnership(text: string): Ownership {
   return (parseStruct(ownershipFields, text) as Ownership | null) ?? unclaimed
+}
+
+/** The number of the branch's latest claim, confirmed or not. */
+export function lastSequenceOf(ownership: Ownership): number {
+  return (ownership.pending.findLast((it) => it.branch === ownership.branch) ?? ownership).sequence
+}
+
+/** Whether `later` continues `earlier` with further claims, confirmed or not. */
+export function hasLaterClaims(later: Ownership, earlier: Ownership): boolean {
+  const hasSameLineage = later.branch === earlier.branch && later.sequence === earlier.sequence
+  return hasSameLineage ? lastSequenceOf(later) > lastSequenceOf(earlier) : isAhead(later, earlier)
 }
 
 /** The claims of other histories, newest first. The ownership must be at least as recent as the listing. */

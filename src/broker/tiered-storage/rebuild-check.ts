@@ -1,6 +1,6 @@
 import { StoreError } from '../../base/object-store.ts'
 import { DiskError } from '../../base/ports.ts'
-import type { Offset } from '../../base/units.ts'
+import type { Millis, Offset } from '../../base/units.ts'
 import { CorruptLogError } from '../../log/outcomes.ts'
 import { type ClosedSegment, SegmentGoneError } from '../../log/segment-export.ts'
 import type { LeaderLog } from '../replicas/fetchers/leader-offsets.ts'
@@ -11,10 +11,14 @@ import { isDamage } from './partition-listing.ts'
 import type { SegmentUploader } from './segment-uploader.ts'
 import { impliedLogStart } from './tiering-rules.ts'
 
+/** Records are set aside only after this time, because a download may have been corrupt, or another replica may repair the segment. */
+const repairWaitMs: Millis = 15_000
+
 /** Lets a retry continue where a failed request stopped the check. */
 interface Progress {
   readonly isUnchanged: () => boolean
   storedUntil: Offset
+  waitsUntil?: Millis
 }
 
 /**
@@ -47,7 +51,10 @@ export class RebuildCheck {
       if (error instanceof DiskError || error instanceof SegmentGoneError) return error.message
       if (!(error instanceof CorruptLogError)) throw error
     }
-    return progress.isUnchanged() ? progress.storedUntil : 'the log has changed'
+    if (!progress.isUnchanged()) return 'the log has changed'
+    const now = context.ports.clock.mono()
+    const isWaiting = progress.storedUntil < hosted.log.logEndOffset && now < (progress.waitsUntil ??= now + repairWaitMs)
+    return isWaiting ? `the store has no intact copy of offset ${progress.storedUntil}` : progress.storedUntil
   }
 
   private async checkSegments(progress: Progress): Promise<void> {

@@ -16,6 +16,7 @@ import { batchAt } from '../../sim/boundaries/requests.ts'
 import { ask, batchOf, createTopic, fetchRaw, produceRaw, textsOf } from '../../sim/cluster-requests.ts'
 import { ClusterWorld } from '../../sim/cluster-world.ts'
 import { damageKinds, MemoryBucket } from '../../sim/tiered-storage/memory-bucket.ts'
+import { OwnershipFile } from './ownership/ownership-file.ts'
 
 const properties = {
   'remote.log.storage.system.enable': 'true',
@@ -329,6 +330,33 @@ test('TS-2: a rebuild sets aside the last copy if the follower may not upload it
   world.start(follower)
   await until(isInSync)
   assert.ok(events.has('records-set-aside'))
+})
+
+test('a rebuild sets nothing aside if the damage ends within seconds', async () => {
+  const { world, bucket, configure, until, keys, follower, isInSync, events } = await setUpRebuild()
+  await configure('local.retention.ms', '-2')
+  await configure('remote.log.copy.disable', 'true')
+  const [key = ''] = keys(/\.log$/)
+  const intact = bucket.objects.get(key) ?? assert.fail()
+  bucket.damage(key, 'removed')
+  world.start(follower)
+  await world.clock.advance(5_000)
+  bucket.objects.set(key, intact)
+  await until(isInSync)
+  assert.ok(!events.has('records-set-aside'))
+})
+
+test('a claim reaches the disk before the store, so that recovered metadata recognizes it', async () => {
+  const { world, bucket, until } = await setUp()
+  const wasOnDisk: boolean[] = []
+  bucket.fault = ({ operation, key }) => {
+    if (operation !== 'put' || !key.includes('/claims/')) return null
+    const { pending } = new OwnershipFile(world.node(1).disk, '/data/1').stored
+    wasOnDisk.push(pending.some((it) => key.includes(it.token)))
+    return null
+  }
+  await until(() => wasOnDisk.length >= 5)
+  assert.ok(!wasOnDisk.includes(false))
 })
 
 test('a slow rebuild finishes under steady writes with a short local retention', async () => {

@@ -5,8 +5,8 @@ import type { Millis, Uuid } from '../../../base/units.ts'
 import { Slots } from '../../../log/descriptors/slots.ts'
 import { claimKey, encodeLineage, listClaims, stampOf } from '../../../log/remote/claims.ts'
 import { keyKindOf } from '../../../log/remote/history-view.ts'
-import { type Claim, isAhead, isInLineage, type Stamp } from '../../../log/remote/lineage.ts'
-import { type Ownership, ownershipOf, parseOwnership, rivalClaim } from '../../../metadata/bucket-ownership.ts'
+import { type Claim, isInLineage, type Stamp } from '../../../log/remote/lineage.ts'
+import { hasLaterClaims, type Ownership, ownershipOf, parseOwnership, rivalClaim } from '../../../metadata/bucket-ownership.ts'
 import { allNodesClaim, remoteDeletionsOf, tieredTopics } from '../../../metadata/tiered-topics.ts'
 import { timelineOf } from '../../../metadata/timeline.ts'
 import { apis } from '../../../protocol/apis.ts'
@@ -119,7 +119,7 @@ export class BucketOwner {
   observe(): void {
     const { ownership, seen } = this
     if (this.task.isStopped || this.context.view.isHeld) return
-    for (const file of this.files) void file.maybeWrite(ownership)
+    for (const file of this.files) file.maybeWrite(ownership)
     if (ownership.sequence !== seen.sequence && ownership.recoveries === timelineOf(this.context.view.image).generation) {
       // A broker of this cluster has made a claim.
       this.isWaiting = false
@@ -277,11 +277,13 @@ export class BucketOwner {
     const claim = begun.pending.find((it) => it.token === token)
     await this.yieldToRival(begun, listed)
     if (claim === undefined) throw this.failure('the controller did not record the claim')
-    if (claim.branch === begun.branch) await this.store.put(claimKey(identity.clusterId, claim), encodeLineage(begun))
-    else {
+    if (claim.branch !== begun.branch) {
       this.unfinished = null
       return this.attemptClaim()
     }
+    // After a loss of the metadata, a claim that no disk has would count as a rival's. A hung disk only delays the claim.
+    await Promise.race([Promise.all(this.files.map((it) => it.write(begun))), sleep(ports.clock, this.intervalMs / 10)])
+    await this.store.put(claimKey(identity.clusterId, claim), encodeLineage(begun))
     await this.confirm(claim, await this.list(begun))
     return claim
   }
@@ -323,7 +325,7 @@ export class BucketOwner {
 
   private unadoptedClaims(): Ownership[] {
     const { generation } = timelineOf(this.context.view.image)
-    return this.files.map((it) => it.stored).filter((it) => it.recoveries < generation && isAhead(it, this.ownership))
+    return this.files.map((it) => it.stored).filter((it) => it.recoveries < generation && hasLaterClaims(it, this.ownership))
   }
 
   private list({ generation, sequence }: Ownership): Promise<Claim[]> {

@@ -1,19 +1,18 @@
 import { DiskError, type Ports } from '../../../base/ports.ts'
 import { verifiedLine, withChecksum } from '../../../log/remote/claims.ts'
-import { isAhead } from '../../../log/remote/lineage.ts'
-import { type Ownership, parseOwnership } from '../../../metadata/bucket-ownership.ts'
+import { hasLaterClaims, type Ownership, parseOwnership } from '../../../metadata/bucket-ownership.ts'
 
 const fileName = '.odradek_remote_claim'
 
 /**
  * The latest claim that the logs in one directory may depend on. Metadata that has gone back in time lacks it, and would take those logs'
- * remote segments for another history's. Nothing waits for a write, because every log directory of the cluster has such a file.
+ * remote segments for another history's.
  */
 export class OwnershipFile {
   stored = parseOwnership('')
   private readonly disk: Ports['disk']
   private readonly path: string
-  private isWriting = false
+  private writing: Promise<void> | null = null
 
   constructor(disk: Ports['disk'], directory: string) {
     this.disk = disk
@@ -26,17 +25,25 @@ export class OwnershipFile {
     }
   }
 
-  /** The next call repeats a failed write. */
-  async maybeWrite(ownership: Ownership): Promise<void> {
-    if (this.isWriting || !(isAhead(ownership, this.stored) || ownership.generation > this.stored.generation)) return
-    this.isWriting = true
+  /** Starts a write unless one is in progress. The next call repeats a failed write. */
+  maybeWrite(ownership: Ownership): void {
+    if (hasLaterClaims(ownership, this.stored) || ownership.generation > this.stored.generation)
+      this.writing ??= this.replace(ownership).finally(() => (this.writing = null))
+  }
+
+  /** Resolves when the file has these claims, or the write has failed. */
+  async write(ownership: Ownership): Promise<void> {
+    await this.writing
+    this.maybeWrite(ownership)
+    await this.writing
+  }
+
+  private async replace(ownership: Ownership): Promise<void> {
     try {
       await this.disk.replaceSmall(this.path, withChecksum(JSON.stringify(ownership)))
       this.stored = ownership
     } catch (error) {
       if (!(error instanceof DiskError)) throw error
-    } finally {
-      this.isWriting = false
     }
   }
 }

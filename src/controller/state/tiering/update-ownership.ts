@@ -1,5 +1,13 @@
-import { isAhead } from '../../../log/remote/lineage.ts'
-import { foreignClaims, type Ownership, ownershipKey, ownershipOf, parseOwnership, rivalClaim } from '../../../metadata/bucket-ownership.ts'
+import {
+  foreignClaims,
+  hasLaterClaims,
+  lastSequenceOf,
+  type Ownership,
+  ownershipKey,
+  ownershipOf,
+  parseOwnership,
+  rivalClaim,
+} from '../../../metadata/bucket-ownership.ts'
 import { timelineOf, timelineResource } from '../../../metadata/timeline.ts'
 import type { ControllerRequest, ControllerResponse } from '../commands.ts'
 import { done, refused } from '../outcome.ts'
@@ -63,7 +71,7 @@ function afterStep(state: ControllerState, own: Ownership, { step, subject, list
       return subject === own.branch ? { ...own, kept: [] } : own
     case 'adopt': {
       const stored = parseOwnership(subject)
-      return stored.recoveries < recoveries && isAhead(stored, own) ? stored : own
+      return stored.recoveries < recoveries && hasLaterClaims(stored, own) ? stored : own
     }
     default:
       return null
@@ -85,7 +93,7 @@ function withRivalKept(own: Ownership): Ownership {
 function withPending(own: Ownership, token: string): Ownership {
   const { generation, branch, pending } = own
   if (pending.some((it) => it.token === token)) return own
-  const sequence = (pending.findLast((it) => it.branch === branch) ?? own).sequence + 1
+  const sequence = lastSequenceOf(own) + 1
   return { ...own, pending: [...pending, { generation, branch, sequence, token }].slice(-pendingClaimsMax) }
 }
 
