@@ -2,9 +2,9 @@
 // process exits or is signalled. Where setpriv exists, a child also dies if the test process gets SIGKILL.
 import { spawn } from 'node:child_process'
 import { randomInt } from 'node:crypto'
-import { mkdtempSync, rmSync } from 'node:fs'
+import { mkdtempSync, readFileSync, rmSync, statfsSync } from 'node:fs'
 import { createServer } from 'node:net'
-import { tmpdir } from 'node:os'
+import { freemem, tmpdir } from 'node:os'
 import { isAbsolute, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { onPath } from './peers.mjs'
@@ -29,10 +29,23 @@ process.on('exit', killAll)
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.once(signal, () => process.exit(1))
 
 /** Creates a temporary directory that is removed when this process exits. @param {string} name */
-export function temporaryDirectory(name) {
-  const directory = mkdtempSync(join(tmpdir(), `odradek-${name}-`))
+export function temporaryDirectory(name, parent = tmpdir()) {
+  const directory = mkdtempSync(join(parent, `odradek-${name}-`))
   directories.add(directory)
   return directory
+}
+
+/**
+ * A temporary directory for installs and images, whose thousands of files take minutes to copy and delete on some disks. It is in memory
+ * if that has the space and can hold programs. @param {string} name
+ */
+export function installDirectory(name) {
+  const [memory, bytesMin] = ['/dev/shm', 8 * 2 ** 30]
+  const mounts = process.platform === 'linux' ? readFileSync('/proc/mounts', 'utf8').split('\n') : []
+  const mount = mounts.findLast((line) => line.includes(` ${memory} tmpfs rw`))
+  if (mount === undefined || /noexec|nodev/.test(mount)) return temporaryDirectory(name)
+  const { bavail, bsize } = statfsSync(memory)
+  return temporaryDirectory(name, Math.min(bavail * bsize, freemem()) >= bytesMin ? memory : undefined)
 }
 
 /** Escapes the backslashes of a Windows path for a properties file. Other values are already in that file's syntax. @param {string} value */

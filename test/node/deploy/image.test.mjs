@@ -10,14 +10,14 @@ import { dirname, join } from 'node:path'
 import { before, describe, test } from 'node:test'
 import { debianRoot, onPath, root, runOrThrow, without } from '../../rig/peers.mjs'
 import { produceAndConsume, stockClient } from '../../rig/plain-server.mjs'
-import { spawnBound, temporaryDirectory, until } from '../../rig/processes.mjs'
+import { installDirectory, spawnBound, temporaryDirectory, until } from '../../rig/processes.mjs'
 import { Network, writeKeyStore } from './containers.mjs'
 import { javaModule, nodeModule, waitingCommand } from './testcontainers.mjs'
 
 const skip = without('buildah')
-const storage = temporaryDirectory('images')
+const storage = installDirectory('images')
 const flags = ['--root', join(storage, 'root'), '--runroot', join(storage, 'run'), '--storage-driver', 'vfs']
-const env = { ...process.env, BUILDAH_ISOLATION: 'chroot', BUILDAH_FORMAT: 'docker' }
+const env = { ...process.env, BUILDAH_ISOLATION: 'chroot', BUILDAH_FORMAT: 'docker', TMPDIR: installDirectory('layers') }
 const buildah = (...args) => runOrThrow('buildah', [...flags, ...args], { env, maxBuffer: 64 * 1024 * 1024 }).trim()
 
 /** Stands in for the official Node image: Debian, Node, npm and the user `node`. */
@@ -33,7 +33,7 @@ function buildBase() {
 
 /** The host's npm downloads the locked packages, so the build needs none of its settings. */
 function filledNpmCache() {
-  const cwd = temporaryDirectory('packages')
+  const cwd = installDirectory('packages')
   for (const name of ['package.json', 'package-lock.json', '.npmrc']) copyFileSync(join(root, name), join(cwd, name))
   runOrThrow('npm', ['ci', '--ignore-scripts', '--prefer-offline'], { cwd })
   return join(runOrThrow('npm', ['config', 'get', 'cache']).trim(), '_cacache')

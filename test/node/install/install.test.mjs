@@ -14,7 +14,7 @@ import { DevProcess, freeDevPort, processesOf } from '../../cli/dev-process.mjs'
 import { samplesOf } from '../../rig/doc-samples.mjs'
 import { root } from '../../rig/peers.mjs'
 import { produceAndConsume, stockClient } from '../../rig/plain-server.mjs'
-import { temporaryDirectory, until } from '../../rig/processes.mjs'
+import { installDirectory, temporaryDirectory, until } from '../../rig/processes.mjs'
 import { runsAllVariants } from '../../rig/variants.mjs'
 
 /** The npm and the test runner that run this file describe themselves in these variables. */
@@ -34,7 +34,7 @@ function run(cwd, command, ...args) {
 
 /** A copy of the working tree's sources, with nothing installed or compiled. */
 function freshClone() {
-  const directory = temporaryDirectory('clone')
+  const directory = installDirectory('clone')
   for (const name of ['src', 'console', 'scripts', 'package.json', 'package-lock.json', 'tsconfig.json', '.gitignore', '.npmrc']) {
     cpSync(join(root, name), join(directory, name), { recursive: true })
   }
@@ -43,7 +43,7 @@ function freshClone() {
 
 /** Returns a new project that has only this package installed. @param {string} source the argument of `npm install` */
 function install(source) {
-  const project = temporaryDirectory('project')
+  const project = installDirectory('project')
   writeFileSync(join(project, 'package.json'), '{ "private": true }\n')
   run(project, 'npm', 'install', source)
   assert.equal(existsSync(join(project, 'node_modules', 'typescript')), false)
