@@ -1,4 +1,5 @@
 import { LogRateLimiter } from '../../base/log-rate-limiter.ts'
+import { quoted } from '../../base/log-text.ts'
 import type { Timer } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
 import { linkOf, type MirrorLink, type MirrorState } from '../../metadata/mirrors.ts'
@@ -11,7 +12,7 @@ import { syncAcls } from './sync/acl-sync.ts'
 import { checkClusterId, readSource } from './sync/cluster-state.ts'
 import { topicsOfLink } from './sync/link-topics.ts'
 import { OffsetSync } from './sync/offset-sync.ts'
-import type { LinkProblem } from './sync/problems.ts'
+import { keyOf, type LinkProblem, listProblems } from './sync/problems.ts'
 import { liftAbandonedFences, Promotion } from './sync/promotion.ts'
 import type { Round, SourceRound } from './sync/round.ts'
 import { syncTopics } from './sync/topic-sync.ts'
@@ -22,7 +23,6 @@ const aclPauseMs: Millis = 4_000
 /** Short, because clients cannot write during a switch. */
 const switchPauseMs: Millis = 200
 const bugPauseMs: Millis = 30_000
-const problemsMax = 1_000
 const logIntervalMs: Millis = 300_000
 const logLinesMax = 20
 
@@ -67,8 +67,7 @@ export class LinkCoordinator {
 
   status(): LinkCoordinatorStatus {
     const ageOf = (at: Millis | null): Millis => (at === null ? -1 : Math.round(this.context.ports.clock.mono() - at))
-    const distinct = new Map([...this.problems.values()].flat().map((it) => [keyOf(it), it]))
-    const problems = [...distinct.values()].sort((a, b) => Number(a.topic !== '') - Number(b.topic !== '')).slice(0, problemsMax)
+    const problems = listProblems([...this.problems.values()].flat())
     return { contactAgeMs: ageOf(this.contactAt), offsetsAgeMs: ageOf(this.offsets.copiedAt), problems }
   }
 
@@ -151,7 +150,7 @@ export class LinkCoordinator {
     this.problems.set(job, problems)
     for (const it of problems) {
       if (it.problem === 'waiting' || !earlier.has(keyOf(it)) || !this.problemLog.admit(clock.mono(), keyOf(it))) continue
-      const subject = it.topic === '' ? '' : ` topic ${it.topic}`
+      const subject = it.group ? ` group ${quoted(it.group)}` : it.topic && ` topic ${it.topic}`
       const message = `Link ${this.linkName} cannot synchronize${subject} (${it.problem}): ${it.detail}`
       log.write('warn', 'mirror-sync-failed', message, { link: this.linkName, topic: it.topic, problem: it.problem })
     }
@@ -187,8 +186,4 @@ export class LinkCoordinator {
     )
     this.connection = null
   }
-}
-
-function keyOf({ topic, problem }: LinkProblem): string {
-  return `${topic} ${problem}`
 }

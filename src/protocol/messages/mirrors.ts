@@ -148,8 +148,8 @@ const replicaFields = {
 }
 export type MirrorReplicaStatus = StructOf<typeof replicaFields>
 
-/** `topic` is empty for a problem of the whole link. */
-const problemFields = { topic: string('0+'), problem: string('0+'), detail: string('0+') }
+/** `topic` and `group` are empty for a problem of the whole link. */
+const problemFields = { topic: string('0+'), problem: string('0+'), detail: string('0+'), group: string('0+', { tag: 20, default: '' }) }
 
 const coordinatorFields = {
   /** The time since the source last responded, and since group offsets were last copied; -1 if that has not happened. */
