@@ -336,6 +336,11 @@ const missing = {
   oldPython() {
     return python(oldPythonRequirements) === undefined ? `needs kafka-python 2.0.2; ${FETCH} (requires Python 3, pip and venv)` : undefined
   },
+  oldLibrdkafka() {
+    const program = python(oldPythonRequirements)
+    const isInstalled = program !== undefined && spawnSync(program, ['-c', 'import confluent_kafka']).status === 0
+    return isInstalled ? undefined : `needs confluent-kafka 2.0.2; ${FETCH} (requires Python 3.11 or earlier)`
+  },
   schemaRegistry() {
     const isInstalled = existsSync(apicurioJar) && python(schemaPythonRequirements) !== undefined
     return isInstalled ? undefined : `needs Apicurio Registry and Confluent's Python serializers; ${FETCH}`

@@ -46,6 +46,8 @@ export async function secureSetup(directory) {
     },
     formatFlags: ['--add-scram', `${scram}=[name=${user},password=${password}]`],
     clientProperties: { 'security.protocol': 'SASL_SSL', ...trust, 'sasl.mechanism': scram, 'sasl.jaas.config': scramLogin },
+    /** For SASL/PLAIN in clients that read no properties. `authority` is the path of a PEM file. */
+    login: { username: user, password, authority: truststore },
     /** Connects as the super user. @param {number} port @param {number} timeoutMs */
     dial: (port, timeoutMs) => logIn(port, authority.certificate, timeoutMs),
   }

@@ -12,6 +12,8 @@ import { startSteadyCluster, waitForMetadata } from './steady-cluster.mjs'
 
 export const linkPassword = 'password-of-the-link'
 const credentialsDirectory = temporaryDirectory('credentials')
+/** All sites share a certificate authority, so that clients can move between them. @type {ReturnType<typeof secureSetup> | undefined} */
+let security
 
 /** The rights that docs/operations/mirroring.md names for a link's user. */
 const linkRights = [
@@ -26,7 +28,7 @@ const linkRights = [
  */
 export async function startSite(name, { nodes = 3, kind = 'odradek', isSecured = true, properties, ...options } = {}) {
   const [ports, proxyPorts] = [await freePorts(nodes), await freePorts(nodes)]
-  const secured = isSecured ? await secureSetup(temporaryDirectory(name)) : undefined
+  const secured = isSecured ? await (security ??= secureSetup(temporaryDirectory('sites'))) : undefined
   const [listener, protocol] = isSecured ? ['SASL_SSL', 'SASL_SSL'] : ['SITES', 'PLAINTEXT']
   const cluster = await startSteadyCluster({
     ...options,
@@ -36,7 +38,7 @@ export async function startSite(name, { nodes = 3, kind = 'odradek', isSecured =
     security: 'plaintext',
     properties: {
       ...secured?.nodeProperties,
-      ...(isSecured && { 'super.users': 'User:ANONYMOUS' }),
+      ...(isSecured && { 'super.users': 'User:ANONYMOUS;User:admin' }),
       'listener.security.protocol.map': `PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,${listener}:${protocol}`,
       'inter.broker.listener.name': 'PLAINTEXT',
       'odradek.mirror.credentials.dir': credentialsDirectory,
@@ -55,6 +57,8 @@ export async function startSite(name, { nodes = 3, kind = 'odradek', isSecured =
     cli: cliFor(cluster.bootstrap, '--timeout', '60s'),
     /** The bootstrap servers for other sites. */
     address,
+    /** The login of a super user at `address`. */
+    login: secured?.login,
     /** The options with which `odradek mirror` names this site as a source. */
     from: `--from ${address}${isSecured ? ` --credentials ${name}` : ''}`,
     /** Writes client properties for `address`, which the brokers of all sites can use. Returns the path. */

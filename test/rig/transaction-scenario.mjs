@@ -142,3 +142,14 @@ export function transactionTests(name, context, fenced) {
     await source.close()
   })
 }
+
+/**
+ * Fences the producer of a transactional id, and waits until its last transaction has ended.
+ * @param {Parameters<typeof transactionCoordinatorOf>[0]} cluster @param {string} transactionalId
+ */
+export function fenceProducer(cluster, transactionalId) {
+  return until(`${transactionalId} is fenced`, async () => {
+    const { port } = await transactionCoordinatorOf(cluster, transactionalId)
+    return (await ask(port, 'initProducerId', 1, { transactionalId, transactionTimeoutMs: 60_000 })).errorCode === 0
+  })
+}

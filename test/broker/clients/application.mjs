@@ -16,7 +16,7 @@ import { spawnBound } from '../../rig/processes.mjs'
 /**
  * @typedef {{
  *   bootstrap: string, input: string, produced: string, copied: string, group: string, copyGroup: string, transactionalId: string,
- *   callSize: number, intervalMs: number, stateDir: string,
+ *   callSize: number, intervalMs: number, stateDir: string, roles?: string[],
  * }} Plan
  */
 
@@ -54,13 +54,19 @@ export class Progress {
   /** @type {Map<string, number>} the highest sequence of each stream */
   positions = new Map()
   errors = 0
+  lastError = ''
   isStopped = false
+  /** @type {number[]} when a stream advanced */
+  times = []
 
   /** @param {readonly string[]} values */
   record(values) {
     for (const value of values) {
       const [stream, sequence] = value.split(':')
-      if (!this.hasReached(value)) this.positions.set(stream, Number(sequence))
+      if (!this.hasReached(value)) {
+        this.positions.set(stream, Number(sequence))
+        this.times.push(performance.now())
+      }
       this.values.push(value)
     }
   }
@@ -83,7 +89,7 @@ export class Application {
     this.client = client
     this.plan = plan
     /** @type {Map<string, Progress>} */
-    this.roles = new Map((clients[client].roles ?? allRoles).map((role) => [role, new Progress()]))
+    this.roles = new Map((plan.roles ?? clients[client].roles ?? allRoles).map((role) => [role, new Progress()]))
     this.log = createWriteStream(join(logDir, `${client}.log`))
     this.child = spawnBound([...program, JSON.stringify(plan)], { stdio: ['ignore', 'pipe', 'pipe'] })
     this.child.stderr.pipe(this.log, { end: false })
@@ -101,6 +107,7 @@ export class Application {
     if (event !== 'ok') this.log.write(`${new Date().toISOString()} ${line}\n`)
     if (progress === undefined) return
     if (event === 'ok') progress.record(values)
+    else progress.lastError = values.join(' ')
     if (event === 'error') progress.errors += 1
     if (event === 'stopped') progress.isStopped = true
   }

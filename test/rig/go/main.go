@@ -9,6 +9,7 @@
 //	franz share BOOTSTRAP GROUP TOPIC COUNT
 //	franz transactions BOOTSTRAP
 //	franz failover PLAN
+//	franz site-switch PLAN
 //	franz secured
 //	franz witness
 package main
@@ -183,6 +184,8 @@ func main() {
 		share(ctx, seeds, args[2], args[3], number(4))
 	case "failover":
 		failover(args[1])
+	case "site-switch":
+		siteSwitch(args[1])
 	case "transactions":
 		transactions(seeds)
 	default:

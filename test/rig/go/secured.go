@@ -35,7 +35,7 @@ func secured() {
 }
 
 func (c securedCommand) options() []kgo.Opt {
-	options := []kgo.Opt{kgo.SeedBrokers(c.Bootstrap), kgo.RequestRetries(0)}
+	var options []kgo.Opt
 	if c.Authority != "" {
 		config := &tls.Config{RootCAs: x509.NewCertPool()}
 		config.RootCAs.AppendCertsFromPEM(must(os.ReadFile(c.Authority)))
@@ -61,7 +61,7 @@ func (c securedCommand) options() []kgo.Opt {
 func (c securedCommand) roundTrip() (string, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	client := must(kgo.NewClient(c.options()...))
+	client := must(kgo.NewClient(append(c.options(), kgo.SeedBrokers(c.Bootstrap), kgo.RequestRetries(0))...))
 	defer client.Close()
 	if err := client.Ping(ctx); err != nil {
 		return "", err

@@ -7,8 +7,7 @@ import { until } from '../../rig/cluster.mjs'
 import { CommandProcess } from '../../rig/command-process.mjs'
 import { javaProgram } from '../../rig/java.mjs'
 import { pythonProgram, root } from '../../rig/peers.mjs'
-import { transactionCoordinatorOf, TransactionSteps } from '../../rig/transaction-scenario.mjs'
-import { ask } from '../../rig/wire.mjs'
+import { TransactionSteps } from '../../rig/transaction-scenario.mjs'
 import { valuesOf } from './logs.mjs'
 
 const programs = {
@@ -84,15 +83,6 @@ export class Application {
     this.isLoading = false
     await this.load
     assert.ifError(this.loadError)
-  }
-
-  /** Aborts any transaction that a killed load has left open. @param {import('../../rig/sites.mjs').Site} site */
-  abortLoadTransaction({ cluster }) {
-    const transactionalId = `${this.name}-load`
-    return until(`${transactionalId} is fenced`, async () => {
-      const { port } = await transactionCoordinatorOf(cluster, transactionalId)
-      return (await ask(port, 'initProducerId', 1, { transactionalId, transactionTimeoutMs: 60_000 })).errorCode === 0
-    })
   }
 
   /** Lets the group process at least `count` records from its committed offsets. @param {number} count */

@@ -61,7 +61,7 @@ export async function waitForCopy(source, destination, topic) {
 }
 
 /** @param {Site} site @param {string} groupId */
-async function offsetsOf({ cluster }, groupId) {
+export async function offsetsOf({ cluster }, groupId) {
   const { nodeId } = await cluster.ask('findCoordinator', 3, { keyType: 0, key: groupId })
   const { errorCode, topics } = await ask(cluster.node(nodeId).port, 'offsetFetch', 7, { groupId, topics: null, requireStable: true })
   assert.equal(errorCode, 0)

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { startSite } from '../../rig/sites.mjs'
 import { steadyGroups } from '../../rig/steady-cluster.mjs'
-import { createTopics, quickTransactions } from '../../rig/transaction-scenario.mjs'
+import { createTopics, fenceProducer, quickTransactions } from '../../rig/transaction-scenario.mjs'
 import { Application, clientNames } from './application.mjs'
 import { valuesOf, waitForCopy, waitForEqualLogs, waitForEqualOffsets } from './logs.mjs'
 
@@ -146,7 +146,7 @@ class SiteLoss {
     await Promise.all(east.cluster.nodes.map((node) => node.restart()))
     await east.cluster.waitInSync(...topics)
     // The failback would otherwise wait a minute for the timeout of the killed producers' transactions.
-    await this.forAll((it) => it.abortLoadTransaction(east))
+    await this.forAll((it) => fenceProducer(east.cluster, `${it.name}-load`))
     await east.cli.ok(`mirror failback west ${west.from} --yes`)
     await waitForEqualLogs(west, east, ...topics)
     await this.forAll((it) => waitForEqualOffsets(west, east, it.name))

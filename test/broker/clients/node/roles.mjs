@@ -22,8 +22,8 @@ export const plan = JSON.parse(process.argv.at(-1))
 export const brokers = plan.bootstrap.split(',')
 const closeTimeoutMs = 5000
 
-const report = (...words) => void process.stdout.write(`${words.join(' ')}\n`)
-const describe = (error) => [String(error), ...new Set((error?.errors ?? []).map(describe))].join(' < ')
+export const report = (...words) => void process.stdout.write(`${words.join(' ')}\n`)
+export const describe = (error) => [String(error), ...new Set((error?.errors ?? []).map(describe))].join(' < ')
 
 /** @param {Library} library @param {string} role */
 async function produce(library, role) {

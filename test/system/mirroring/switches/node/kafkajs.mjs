@@ -1,0 +1,22 @@
+import { Kafka } from 'kafkajs'
+import { brokers, plan, runRoles, tls } from './roles.mjs'
+
+const kafka = new Kafka({ brokers, ssl: tls, sasl: plan.login && { mechanism: 'plain', ...plan.login } })
+
+runRoles({
+  async openProducer(role, id) {
+    const producer = kafka.producer({ idempotent: role !== 'plain', ...(role === 'transactional' && { transactionalId: id }) })
+    await producer.connect()
+    return producer
+  },
+  begin: (producer) => producer.transaction(),
+  send: (sender, message) => sender.send({ topic: plan.produced, messages: [message] }),
+  async consume(_role, groupId, onValue) {
+    const consumer = kafka.consumer({ groupId })
+    const crashed = new Promise((resolve) => consumer.on(consumer.events.CRASH, ({ payload }) => payload.restart || resolve(payload.error)))
+    await consumer.connect()
+    await consumer.subscribe({ topics: [plan.input] })
+    await consumer.run({ eachMessage: async ({ message }) => onValue(message.value) })
+    throw await crashed
+  },
+})
