@@ -13,12 +13,15 @@ import { impliedLogStart } from './tiering-rules.ts'
 
 /** Records are set aside only after this time, because a download may have been corrupt, or another replica may repair the segment. */
 const repairWaitMs: Millis = 15_000
+/** A store that corrupts every copy must not collect one with each retry. */
+const uploadsPerSegmentMax = 2
 
 /** Lets a retry continue where a failed request stopped the check. */
 interface Progress {
   readonly isUnchanged: () => boolean
   storedUntil: Offset
-  waitsUntil?: Millis
+  /** Applies to the first segment that is not stored. */
+  repair: { uploads: number; waitsUntil?: Millis }
 }
 
 /**
@@ -39,7 +42,8 @@ export class RebuildCheck {
   async run(leader: LeaderLog): Promise<Offset | string> {
     const { hosted, context } = this.tiered
     if (hosted.log.localLogStartOffset === hosted.log.logEndOffset || mayOutliveLeader(context.replicas.image, hosted)) return 0
-    if (this.progress?.isUnchanged() !== true) this.progress = { isUnchanged: watchHistory(this.tiered), storedUntil: 0 }
+    if (this.progress?.isUnchanged() !== true)
+      this.progress = { isUnchanged: watchHistory(this.tiered), storedUntil: 0, repair: { uploads: 0 } }
     const { progress } = this
     const logStartOffset = await leader.offset('earliest')
     if (logStartOffset === null) return 'the leader did not return its offsets'
@@ -53,7 +57,7 @@ export class RebuildCheck {
     }
     if (!progress.isUnchanged()) return 'the log has changed'
     const now = context.ports.clock.mono()
-    const isWaiting = progress.storedUntil < hosted.log.logEndOffset && now < (progress.waitsUntil ??= now + repairWaitMs)
+    const isWaiting = progress.storedUntil < hosted.log.logEndOffset && now < (progress.repair.waitsUntil ??= now + repairWaitMs)
     return isWaiting ? `the store has no intact copy of offset ${progress.storedUntil}` : progress.storedUntil
   }
 
@@ -68,7 +72,9 @@ export class RebuildCheck {
       const isSafe =
         (await this.compare(local, progress)) || ((await this.maybeUpload(local, progress)) && (await this.compare(local, progress)))
       if (!isSafe) return
-      progress.storedUntil = Math.max(progress.storedUntil, local.endOffset)
+      if (local.endOffset <= progress.storedUntil) continue
+      progress.storedUntil = local.endOffset
+      progress.repair = { uploads: 0 }
     }
   }
 
@@ -83,14 +89,17 @@ export class RebuildCheck {
     }
   }
 
-  private async maybeUpload(local: ClosedSegment, { isUnchanged }: Progress): Promise<boolean> {
+  private async maybeUpload(local: ClosedSegment, { isUnchanged, repair }: Progress): Promise<boolean> {
     const { hosted, listing, context } = this.tiered
     const { log } = hosted
     if (!isUnchanged() || log.config.remoteLogCopyDisable || listing.hasConflict || context.owner.conflictProblem() !== null) return false
+    if (repair.uploads >= uploadsPerSegmentMax) return false
     // This log lacks the outcome of an open transaction, which the segment's index needs.
     if (local.endOffset > log.lastStableOffset(log.logEndOffset)) return false
     const mayUpload = (): boolean => isUnchanged() && context.hasLease() && context.owner.mayWrite
-    if (mayUpload() && (await this.uploader.uploadIf(local, mayUpload))) return true
-    throw new StoreError('unavailable', `this broker cannot write to ${context.store.url} yet`)
+    if (!mayUpload() || !(await this.uploader.uploadIf(local, mayUpload)))
+      throw new StoreError('unavailable', `this broker cannot write to ${context.store.url} yet`)
+    repair.uploads += 1
+    return true
   }
 }

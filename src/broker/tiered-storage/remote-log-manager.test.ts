@@ -296,16 +296,19 @@ test('TS-13: a new leader reports the damage that the former leader found', asyn
   assert.match(status().problem, /^Offsets 0 to 0 are corrupt/)
 })
 
-/** A stopped follower has the only local copy of offset 0, and the other replicas start at offset 2. */
-async function setUpRebuild() {
+/** A stopped follower has the only local copy of `count` segments, and the other replicas start at offset `count + 1`. */
+async function setUpRebuild(count = 1) {
   const rig = await setUp({}, { nodes: 3 })
   const { world, addSegments, hosted, leader, until, configure } = rig
   const follower = (leader() % 3) + 1
-  await addSegments(1)
+  for (let i = 0; i < count; i++) {
+    if (i > 0) hosted(follower).log.roll(world.clock.wall())
+    await addSegments(1)
+  }
   await world.stop(follower)
   await addSegments(1)
   await configure('local.retention.ms', '1')
-  await until(() => [1, 2, 3].every((node) => node === follower || hosted(node).log.localLogStartOffset === 2))
+  await until(() => [1, 2, 3].every((node) => node === follower || hosted(node).log.localLogStartOffset === count + 1))
   return { ...rig, follower, isInSync: () => hosted().replica.isr.includes(follower) }
 }
 
@@ -346,6 +349,33 @@ test('a rebuild sets nothing aside if the damage ends within seconds', async () 
   assert.ok(!events.has('records-set-aside'))
 })
 
+test('a rebuild waits for each damaged segment separately', async () => {
+  const { world, bucket, configure, until, keys, follower, isInSync, events } = await setUpRebuild(2)
+  await configure('local.retention.ms', '-2')
+  await configure('remote.log.copy.disable', 'true')
+  const intact = keys(/\.log$/)
+    .map((key) => [key, bucket.objects.get(key) ?? assert.fail()] as const)
+    .slice(0, 2)
+  for (const [key] of intact) bucket.damage(key, 'removed')
+  world.start(follower)
+  for (const [key, object] of intact) {
+    await world.clock.advance(12_000)
+    bucket.objects.set(key, object)
+  }
+  await until(isInSync)
+  assert.ok(!events.has('records-set-aside'))
+})
+
+test('a rebuild uploads a segment only twice if every download is corrupt', async () => {
+  const { world, bucket, configure, until, keys, follower, events } = await setUpRebuild()
+  await configure('local.retention.ms', '-2')
+  const before = keys(/\.log$/).length
+  bucket.fault = ({ node, key }) => (node === follower && key.endsWith('.log') ? { wrongByteAt: 0.99 } : null)
+  world.start(follower)
+  await until(() => events.has('records-set-aside'))
+  assert.equal(keys(/\.log$/).length - before, 2)
+})
+
 test('a claim reaches the disk before the store, so that recovered metadata recognizes it', async () => {
   const { world, bucket, until } = await setUp()
   const wasOnDisk: boolean[] = []
@@ -357,6 +387,18 @@ test('a claim reaches the disk before the store, so that recovered metadata reco
   }
   await until(() => wasOnDisk.length >= 5)
   assert.ok(!wasOnDisk.includes(false))
+})
+
+test('only one claim waits for a hung disk', async (t) => {
+  const { world, tiered } = await setUp()
+  const { disk } = world.node(1)
+  const file = new OwnershipFile(disk, '/data/1')
+  const later = { ...tiered().context.owner.ownership, generation: 9 }
+  t.mock.method(disk, 'replaceSmall', () => new Promise(() => {}))
+  const finished: number[] = []
+  for (const claim of [1, 2, 3]) void file.write(later).then(() => finished.push(claim))
+  await world.clock.advance(10)
+  assert.deepEqual(finished, [2, 3])
 })
 
 test('a slow rebuild finishes under steady writes with a short local retention', async () => {

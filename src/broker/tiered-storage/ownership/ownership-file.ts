@@ -13,6 +13,7 @@ export class OwnershipFile {
   private readonly disk: Ports['disk']
   private readonly path: string
   private writing: Promise<void> | null = null
+  private hasWaiter = false
 
   constructor(disk: Ports['disk'], directory: string) {
     this.disk = disk
@@ -31,11 +32,17 @@ export class OwnershipFile {
       this.writing ??= this.replace(ownership).finally(() => (this.writing = null))
   }
 
-  /** Resolves when the file has these claims, or the write has failed. */
+  /** Resolves when the file has these claims, or the write has failed. Resolves at once while an earlier call waits for a hung disk. */
   async write(ownership: Ownership): Promise<void> {
-    await this.writing
-    this.maybeWrite(ownership)
-    await this.writing
+    if (this.hasWaiter) return
+    this.hasWaiter = true
+    try {
+      await this.writing
+      this.maybeWrite(ownership)
+      await this.writing
+    } finally {
+      this.hasWaiter = false
+    }
   }
 
   private async replace(ownership: Ownership): Promise<void> {
