@@ -118,6 +118,7 @@ export const logEvents = {
   Mirroring: {
     'mirror-log-truncated': 'A replica was truncated, so that it can follow the source of a link.',
     'mirror-transaction-aborted': 'A mirrored transaction was open at a switch, and was aborted.',
+    'mirror-promotion-cancelled': 'A promotion could not finish in time or without a loss. The link lifts the fence and keeps mirroring.',
     'mirror-seal-failed': 'A partition stays read-only after a switch, because its topic settings reject a transaction marker.',
     'mirror-fetch-failed': 'A leader cannot fetch from the source of a link. The line names the problem; retries continue.',
     'mirror-offsets-skipped': "The source deleted records before a link copied them. Raise the source's retention or the link's rate.",

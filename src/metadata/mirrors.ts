@@ -17,7 +17,7 @@ export type LinkState = 'active' | 'paused' | 'promoting' | 'stopped'
 export type MirrorState = 'mirroring' | 'paused' | 'failed' | 'promoting' | 'stopped' | 'fenced' | 'truncating'
 export type MirrorOperation =
   'create' | 'update' | 'pause' | 'resume' | 'promote' | 'failover' | 'fence' | 'unfence' | 'truncate' | 'delete' | 'restore'
-export type MirrorUpdate = 'sync' | 'raise-epochs' | 'gaps' | 'fail' | 'promoted' | 'truncated'
+export type MirrorUpdate = 'sync' | 'raise-epochs' | 'gaps' | 'fail' | 'promoted' | 'cancelled' | 'truncated'
 
 export type MirrorProblem =
   | 'source-unreachable'

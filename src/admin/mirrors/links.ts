@@ -2,13 +2,13 @@ import { matchesTopic } from '../../metadata/mirror-patterns.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
 import { apis } from '../../protocol/apis.ts'
-import type { linkFields } from '../../protocol/messages/mirrors.ts'
+import type { linkFields, promotionFields } from '../../protocol/messages/mirrors.ts'
 import type { StructOf } from '../../protocol/schema.ts'
 import { awaitPropagation } from '../propagation.ts'
 import { describeMirrors, type MirrorsView, selectLink } from './describe-mirrors.ts'
 import { alterMirror, type InspectedSource, inspectSource, named } from './requests.ts'
 
-export type Link = StructOf<typeof linkFields>
+export type Link = Omit<StructOf<typeof linkFields>, keyof typeof promotionFields>
 export type LinkSettings = Omit<Link, 'name' | 'sourceClusterId' | 'state'>
 export type LinkChanges = { readonly [Key in keyof LinkSettings]?: LinkSettings[Key] | undefined }
 

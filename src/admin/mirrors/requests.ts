@@ -8,7 +8,7 @@ import { abbreviated } from '../abbreviated.ts'
 
 export type InspectedSource = Message<typeof inspectMirrorSourceResponse>
 
-/** Rejects if any topic was refused. The other topics have changed nevertheless. */
+/** Rejects if any topic was refused. Except in a switch, the other topics have changed nevertheless. */
 export async function alterMirror(client: AdminClient, request: Draft<typeof alterMirrorRequest>): Promise<void> {
   // The controller defers the topics that do not fit into one metadata batch with a transient error.
   const { errorCode, errorMessage, topics } = await client.toController(apis.alterMirror, request, {
@@ -29,7 +29,10 @@ export async function inspectSource(
   { bootstrapServers, credentials }: SourceAddress,
   compare: readonly string[] = [],
 ): Promise<InspectedSource> {
-  const response = await client.toAny(apis.inspectMirrorSource, { bootstrapServers, credentials, compare })
+  return checkInspection(bootstrapServers, await client.toAny(apis.inspectMirrorSource, { bootstrapServers, credentials, compare }))
+}
+
+export function checkInspection(bootstrapServers: readonly string[], response: InspectedSource): InspectedSource {
   const { errorCode, errorMessage, problem } = response
   const action = `use the source ${bootstrapServers.join()}`
   if (problem !== '') throw new AdminError(errorName(errorCode), `Cannot ${action} (${problem}): ${errorMessage}`)

@@ -1,11 +1,14 @@
 // Makes mirror topics writable. The cluster completes a switch by itself, so these functions only start it and wait.
 import { type Millis, type Offset, partitionName, type TopicPartition } from '../../base/units.ts'
+import { type Finding, findingText, gapFindings, lossDigest, withSeverity } from '../../metadata/promotions.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
 import { awaitMirrors, type WaitOptions } from './await-mirrors.ts'
 import { describeMirrors, type LinkDescription, type MirrorPartition, type MirrorTopic, selectLink } from './describe-mirrors.ts'
-import { checkSameSource } from './links.ts'
-import { alterMirror, inspectSource, named } from './requests.ts'
+import { checkPromotion, type PromotionChoices, refusalOf } from './promotion-check.ts'
+import { alterMirror, named } from './requests.ts'
+
+const recheckPauseMs: Millis = 500
 
 export interface SwitchOptions extends WaitOptions {
   /** Default: the link and all its topics. */
@@ -25,44 +28,83 @@ export interface FailoverReport {
   readonly topics: readonly string[]
   readonly offsetsAgeMs: Millis | null
   readonly partitions: readonly FailedOverPartition[]
+  /** The groups, topics and records that the link was not copying. */
+  readonly skipped: LinkDescription['problems']
+}
+
+export interface PromoteOptions extends SwitchOptions, PromotionChoices {
+  /** Receives the findings of the last check, also if they forbid the promotion, and later the gaps that followed that check. */
+  readonly onFindings?: (findings: readonly Finding[]) => void
+  /** Rejects to prevent the promotion. */
+  readonly confirm?: () => Promise<void>
 }
 
 export async function promote(
   client: AdminClient,
   name: string,
-  options: SwitchOptions & { readonly isSourceStopped?: boolean | undefined } = {},
-): Promise<{ topics: string[] }> {
-  const { topics: names = [], isSourceStopped = false } = options
-  const { link, topics } = selectLink(await describeMirrors(client), name, names)
-  if (topics.length === 0) throw new AdminError('INVALID_REQUEST', `Cannot promote: link ${name} has no mirror topics yet.`)
-  // The controller would promote the other topics, and so split an application between the sites.
-  const blocked = topics.find((it) => ['paused', 'failed', 'truncating'].includes(it.state))
-  if (blocked !== undefined)
-    throw new AdminError(
-      'INVALID_REQUEST',
-      `Cannot promote: topic ${blocked.name} is in the state ${blocked.state}. Resume it first, or select other topics.`,
-    )
-  if (topics.some((it) => it.state === 'mirroring')) {
-    const source = await inspectSource(client, link)
-    checkSameSource(link, source)
-    if (!source.supportsMirroring && !isSourceStopped)
-      throw new AdminError('INVALID_ARGUMENT', 'This source cannot be made read-only. Stop its producers, and pass --source-stopped.')
-  }
-  await alterMirror(client, { operation: 'promote', link: name, isSourceStopped, topics: named(names) })
-  const versions = new Map(topics.map((it) => [it.name, it.version]))
+  options: PromoteOptions = {},
+): Promise<{ topics: string[]; findings: Finding[] }> {
+  const { topics: names = [], isSourceStopped = false, redirects = false, pauseMsMax = 0 } = options
+  await awaitEarlierPromotion(client, name, options)
+  const findings = await awaitReady(client, name, options)
+  options.onFindings?.(findings)
+  const refusal = refusalOf(findings, options)
+  if (refusal !== null) throw refusal
+  await options.confirm?.()
+  const versions = new Map(selectLink(await describeMirrors(client), name, names).topics.map((it) => [it.name, it.version]))
+  const settings = { isSourceStopped, redirects, pauseMsMax, acceptedLosses: lossDigest(findings) }
+  await alterMirror(client, { operation: 'promote', link: name, topics: named(names), ...settings })
   const switched = await awaitWritable(client, name, options, (topic) => {
     if (topic.state === 'promoting' || topic.version <= (versions.get(topic.name) ?? Infinity)) return
-    const reason = topic.state === 'failed' ? `failed (${topic.problem}): ${topic.detail}` : 'was cancelled.'
-    throw new AdminError('INVALID_REQUEST', `The promotion of topic ${topic.name} ${reason}`)
+    const reason = topic.state === 'failed' ? `Topic ${topic.name} failed (${topic.problem}): ${topic.detail}` : topic.detail
+    const sentences = [`The promotion of link ${name} was cancelled.`, reason, 'The link lifts its fence as soon as it reaches the source.']
+    throw new AdminError('INVALID_REQUEST', sentences.filter((it) => it !== '').join(' '))
   })
-  return { topics: switched.map((it) => it.name) }
+  const known = new Set(findings.map(findingText))
+  const lateGaps = switched.flatMap((it) => gapFindings(it.name, it)).filter((it) => !known.has(findingText(it)))
+  options.onFindings?.(lateGaps)
+  return { topics: switched.map((it) => it.name), findings: [...findings, ...lateGaps] }
+}
+
+/** The promotion of an interrupted command may still succeed or be cancelled. */
+async function awaitEarlierPromotion(client: AdminClient, name: string, options: PromoteOptions): Promise<void> {
+  await awaitMirrors(client, { ...options, topics: null }, (all) => {
+    const { link, topics } = selectLink(all, name, options.topics)
+    const running = topics.filter((it) => it.state === 'promoting' && it.isSourceStopped === (options.isSourceStopped ?? false))
+    return running.map((it) => pendingReason(link, it))
+  })
+}
+
+/** Repeats the check until the promotion can start or is forbidden. The source accepts writes meanwhile. */
+async function awaitReady(client: AdminClient, name: string, options: PromoteOptions): Promise<Finding[]> {
+  const { clock } = client.ports
+  const deadline = clock.mono() + (options.waitMs ?? Infinity)
+  for (;;) {
+    const findings = await checkPromotion(client, name, options)
+    const [awaited] = withSeverity(findings, 'wait')
+    if (awaited === undefined || refusalOf(findings, options) !== null) return findings
+    if (clock.mono() >= deadline) throw new AdminError('REQUEST_TIMED_OUT', `Timed out: ${findingText(awaited)} Nothing was changed.`)
+    options.onProgress?.(`Waiting to start: ${findingText(awaited)}`)
+    await client.sleep(recheckPauseMs)
+  }
 }
 
 export async function failover(client: AdminClient, name: string, options: SwitchOptions = {}): Promise<FailoverReport> {
   const { link, topics } = selectLink(await describeMirrors(client), name, options.topics)
   await alterMirror(client, { operation: 'failover', link: name, topics: named(options.topics ?? []) })
   const switched = await awaitWritable(client, name, options)
-  return { topics: switched.map((it) => it.name), offsetsAgeMs: link.offsetsAgeMs, partitions: lossesOf(topics, switched) }
+  return {
+    topics: switched.map((it) => it.name),
+    offsetsAgeMs: link.offsetsAgeMs,
+    partitions: lossesOf(topics, switched),
+    skipped: skippedBy(link, options.topics),
+  }
+}
+
+/** Omits the problems of the connection, which a failover expects. */
+function skippedBy({ problems }: LinkDescription, names: readonly string[] = []): LinkDescription['problems'] {
+  const isSelected = (topic: string): boolean => topic === '' || names.length === 0 || names.includes(topic)
+  return problems.filter((it) => isSelected(it.topic) && it.problem !== 'waiting' && it.problem !== 'source-unreachable')
 }
 
 export function lossesOf(before: readonly MirrorTopic[], after: readonly MirrorTopic[]): FailedOverPartition[] {

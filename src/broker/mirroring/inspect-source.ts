@@ -1,7 +1,9 @@
 import { grouped } from '../../base/grouped.ts'
+import type { Finding } from '../../metadata/promotions.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import type { RequestOf, ResponseDraftOf } from '../../network/server/handlers.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
+import type { PlannedPromotion } from '../../protocol/messages/mirrors.ts'
 import type { MirrorContext } from './context.ts'
 import { isExpected, problemOf, SourceError } from './source-error.ts'
 import { readSource } from './sync/cluster-state.ts'
@@ -11,6 +13,7 @@ import { compareLogs } from './sync/compare-logs.ts'
 export async function inspectSource(
   context: MirrorContext,
   request: RequestOf<'inspectMirrorSource'>,
+  check: (promotion: PlannedPromotion) => Promise<Finding[]>,
 ): Promise<ResponseDraftOf<'inspectMirrorSource'>> {
   let client: AdminClient | undefined
   try {
@@ -21,7 +24,16 @@ export async function inspectSource(
       throw new SourceError('same-cluster', `The source has this cluster's id, ${clusterId}. A cluster cannot mirror itself.`)
     const comparisons = grouped(await compareLogs(context, client, source, request.compare), (it) => it.topic)
     const topics = [...source.topics.values()].map((it) => ({ ...it, comparison: comparisons.get(it.name) ?? [] }))
-    return { errorCode: ErrorCode.NONE, problem: '', clusterId, supportsMirroring: mirrorStates !== 'unsupported', nextProducerId, topics }
+    const checked = request.promotion && { isChecked: true, findings: await check(request.promotion) }
+    return {
+      ...checked,
+      errorCode: ErrorCode.NONE,
+      problem: '',
+      clusterId,
+      supportsMirroring: mirrorStates !== 'unsupported',
+      nextProducerId,
+      topics,
+    }
   } catch (error) {
     if (!isExpected(error)) throw error
     const { problem, detail } = problemOf(error)

@@ -3,17 +3,20 @@ import { quoted } from '../../base/log-text.ts'
 import type { Timer } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
 import { linkOf, type MirrorLink, type MirrorState } from '../../metadata/mirrors.ts'
+import { type Finding, noCoordinator, promotionSettings } from '../../metadata/promotions.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { hasCode } from '../../network/client/admin-error.ts'
-import type { LinkCoordinatorStatus } from '../../protocol/messages/mirrors.ts'
+import type { LinkCoordinatorStatus, PlannedPromotion } from '../../protocol/messages/mirrors.ts'
 import type { MirrorContext } from './context.ts'
+import { type CheckDeps, checkPromotion } from './promotion/check.ts'
+import { liftAbandonedFences } from './promotion/fence.ts'
+import { Promotion } from './promotion/promotion.ts'
 import { isExpected, problemOf } from './source-error.ts'
 import { syncAcls } from './sync/acl-sync.ts'
 import { checkClusterId, readSource } from './sync/cluster-state.ts'
 import { topicsOfLink } from './sync/link-topics.ts'
 import { OffsetSync } from './sync/offset-sync.ts'
 import { keyOf, type LinkProblem, listProblems } from './sync/problems.ts'
-import { liftAbandonedFences, Promotion } from './sync/promotion.ts'
 import type { Round, SourceRound } from './sync/round.ts'
 import { syncTopics } from './sync/topic-sync.ts'
 import { completeTruncations } from './sync/truncation.ts'
@@ -22,6 +25,7 @@ const syncPauseMs: Millis = 2_000
 const aclPauseMs: Millis = 4_000
 /** Short, because clients cannot write during a switch. */
 const switchPauseMs: Millis = 200
+const promotionPauseMs: Millis = 50
 const bugPauseMs: Millis = 30_000
 const logIntervalMs: Millis = 300_000
 const logLinesMax = 20
@@ -48,21 +52,37 @@ export class LinkCoordinator {
   private readonly linkName: string
   private readonly offsets = new OffsetSync()
   private readonly problems = new Map<Job, readonly LinkProblem[]>()
+  private readonly checkDeps: CheckDeps = { offsets: this.offsets, problems: () => [...this.problems.values()].flat() }
+  /** The jobs that wait for their next round. */
   private readonly timers = new Map<Job, Timer>()
   private readonly idleJobs = new Set<Job>()
   private readonly problemLog = new LogRateLimiter(logIntervalMs, logLinesMax)
   private readonly unsubscribe: () => void
   private connection: SourceConnection | null = null
   private contactAt: Millis | null = null
+  private promotion: Promotion | null
+  private linkState: string | undefined
   private isStopped = false
 
   constructor(context: MirrorContext, linkName: string) {
     this.context = context
     this.linkName = linkName
     for (const job of this.jobs()) this.schedule(job, 0)
-    this.unsubscribe = context.view.subscribe(() => {
-      for (const job of this.idleJobs) this.schedule(job, switchPauseMs)
-    })
+    const inherited = this.roundOf({ states: ['promoting'] })
+    this.promotion = inherited && new Promotion(inherited, this.checkDeps, { isInherited: true })
+    this.linkState = linkOf(context.view.image, linkName)?.state
+    this.unsubscribe = context.view.subscribe(() => this.onMetadataChanged())
+  }
+
+  /** Checks a promotion as if it had started. */
+  async check(planned: PlannedPromotion): Promise<Finding[]> {
+    const round = this.roundOf({ states: ['mirroring', 'promoting', 'paused', 'failed', 'truncating'] })
+    if (round === null) return [noCoordinator]
+    const { topics: names, isSourceStopped } = planned
+    const link: MirrorLink = { ...round.link, ...promotionSettings(planned), state: names.length === 0 ? 'promoting' : 'active' }
+    const selected = round.topics.filter((it) => names.length === 0 || names.includes(it.name))
+    const topics = selected.map((it) => ({ ...it, mirror: { ...it.mirror, isSourceStopped } }))
+    return checkPromotion(await this.withSource({ ...round, link, topics }, null), this.checkDeps)
   }
 
   status(): LinkCoordinatorStatus {
@@ -79,7 +99,6 @@ export class LinkCoordinator {
   }
 
   private jobs(): Job[] {
-    const promotion = new Promotion(this.offsets)
     const fetching = ['mirroring', 'promoting'] as const
     return [
       {
@@ -98,12 +117,27 @@ export class LinkCoordinator {
         hasWork: ({ link, topics }) => link.syncsAcls && topics.length > 0,
         run: async (round) => syncAcls(await this.withSource(round, [])).then(() => []),
       },
-      { pauseMs: switchPauseMs, states: ['promoting'], run: async (round) => promotion.advance(await this.withSource(round, null)) },
+      { pauseMs: promotionPauseMs, states: ['promoting'], run: (round) => this.promotionOf(round).advance(this.withSource(round, null)) },
+      { pauseMs: switchPauseMs, states: ['promoting'], run: (round) => this.promotionOf(round).maybeCancel(round) },
       { pauseMs: switchPauseMs, states: ['truncating'], run: completeTruncations },
     ]
   }
 
+  private promotionOf(round: Round): Promotion {
+    if (this.promotion?.covers(round.topics) !== true) this.promotion = new Promotion(round, this.checkDeps)
+    return this.promotion
+  }
+
+  /** A new state of the link starts every job at once, because clients may be waiting for a fence to be lifted. */
+  private onMetadataChanged(): void {
+    const before = this.linkState
+    this.linkState = linkOf(this.context.view.image, this.linkName)?.state
+    for (const job of this.idleJobs) this.schedule(job, switchPauseMs)
+    if (this.linkState !== before) for (const job of this.timers.keys()) this.schedule(job, 0)
+  }
+
   private schedule(job: Job, delayMs: Millis): void {
+    this.timers.get(job)?.cancel()
     this.idleJobs.delete(job)
     if (!this.isStopped)
       this.timers.set(
@@ -113,6 +147,7 @@ export class LinkCoordinator {
   }
 
   private async runRound(job: Job): Promise<void> {
+    this.timers.delete(job)
     try {
       const round = this.roundOf(job)
       if (round === null) {
@@ -128,14 +163,16 @@ export class LinkCoordinator {
         this.report(job, [{ topic: '', problem: 'local-error', detail: "An unexpected error occurred. See the broker's log." }])
         return this.schedule(job, bugPauseMs)
       }
+      // Skipped topics and groups stay listed while the source is unreachable, so that a failover can name them.
+      const skipped = this.problems.get(job)?.filter((it) => it.problem !== 'waiting' && (it.topic !== '' || it.group)) ?? []
       // CANCELLED means that another job has closed the connection, and reports the reason.
-      if (!hasCode(error, 'CANCELLED')) this.report(job, [{ topic: '', ...problemOf(error) }])
+      if (!hasCode(error, 'CANCELLED')) this.report(job, [{ topic: '', ...problemOf(error) }, ...skipped])
     }
     this.schedule(job, job.pauseMs)
   }
 
   /** Null if the job has no work. */
-  private roundOf(job: Job): Round | null {
+  private roundOf(job: Pick<Job, 'states' | 'hasWork'>): Round | null {
     const { context, linkName } = this
     const link = linkOf(context.view.image, linkName)
     if (link === null) return null

@@ -6,6 +6,7 @@ import type { Millis, NodeId } from '../../base/units.ts'
 import { interBrokerSecurity } from '../../config/client-security.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
 import { isFetching, linksOf, type MirrorLink } from '../../metadata/mirrors.ts'
+import { noCoordinator } from '../../metadata/promotions.ts'
 import { AdminClient } from '../../network/client/admin-client.ts'
 import { apis } from '../../protocol/apis.ts'
 import type { inspectMirrorSourceRequest, LinkCoordinatorStatus } from '../../protocol/messages/mirrors.ts'
@@ -82,7 +83,7 @@ export class MirrorManager {
   }
 
   inspect(request: Message<typeof inspectMirrorSourceRequest>): ReturnType<typeof inspectSource> {
-    return inspectSource(this.context, request)
+    return inspectSource(this.context, request, (it) => this.coordinators.get(it.link)?.check(it) ?? Promise.resolve([noCoordinator]))
   }
 
   fetchStatus(partition: HostedPartition): FetchStatus | undefined {

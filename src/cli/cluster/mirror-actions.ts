@@ -2,12 +2,14 @@ import { abbreviated } from '../../admin/abbreviated.ts'
 import { describeMirrors, type MirrorsDescription, selectLink } from '../../admin/mirrors/describe-mirrors.ts'
 import * as truncation from '../../admin/mirrors/failback.ts'
 import { changeLink, createLink, type LinkChanges, type SavedLink, unfenceTopics, updateLink } from '../../admin/mirrors/links.ts'
+import { checkPromotion, type PromotionChoices, refusalOf } from '../../admin/mirrors/promotion-check.ts'
 import * as switchOver from '../../admin/mirrors/switch-over.ts'
 import type { Millis } from '../../base/units.ts'
 import { type Context, usageError } from './context.ts'
 import {
   divergenceLines,
   failoverLines,
+  findingLines,
   linkLines,
   linkTable,
   partitionTable,
@@ -28,6 +30,9 @@ export interface MirrorFlags {
   readonly topic?: readonly string[]
   readonly partitions?: boolean
   readonly sourceStopped?: boolean
+  readonly redirect?: boolean
+  readonly allowDataLoss?: boolean
+  readonly maxPause?: Millis
   readonly truncate?: boolean
   readonly discard?: boolean
   readonly dryRun?: boolean
@@ -36,6 +41,7 @@ export interface MirrorFlags {
 
 /** A source that responded this recently is probably running. */
 const recentContactMs: Millis = 10_000
+const pauseLimitMs = { min: 1_000, max: 3_600_000 }
 
 export async function create(context: Context, name: string, flags: MirrorFlags): Promise<void> {
   printSaved(context, 'Created', await createLink(context.client, name, changesOf(flags)))
@@ -71,20 +77,38 @@ export async function resume(context: Context, name: string, flags: MirrorFlags)
 }
 
 export async function promote(context: Context, name: string, flags: MirrorFlags): Promise<void> {
+  const { sourceStopped: isSourceStopped, redirect: redirects, allowDataLoss: allowsDataLoss, maxPause: pauseMsMax } = flags
+  if (pauseMsMax !== undefined && (pauseMsMax < pauseLimitMs.min || pauseMsMax > pauseLimitMs.max))
+    throw usageError('--max-pause must be between 1s and 1h.')
+  const choices = { topics: flags.topic, isSourceStopped, redirects, allowsDataLoss, pauseMsMax }
+  if (flags.dryRun === true) return previewPromotion(context, name, choices)
+  const result = await switchOver.promote(context.client, name, {
+    ...waitOptions(context, flags),
+    ...choices,
+    onFindings: (findings) => findingLines(findings).forEach((line) => context.note(line)),
+    confirm: () => confirmPromotion(context, name, flags),
+  })
+  const next = redirects === true ? 'The source redirects its clients to this cluster.' : "Restart the clients with this cluster's address."
+  context.print({ link: name, ...result }, () => [`Promoted ${counted(result.topics.length, 'topic')} of link ${name}. ${next}`])
+}
+
+async function previewPromotion(context: Context, name: string, choices: PromotionChoices): Promise<void> {
+  const findings = await checkPromotion(context.client, name, choices)
+  const refusal = refusalOf(findings, choices)
+  const isReady = refusal === null && findings.every((it) => it.severity !== 'wait')
+  const verdict = isReady ? `Link ${name} is ready for a promotion.` : `A promotion of link ${name} would wait before it starts.`
+  context.print({ link: name, isReady, findings }, () => [...findingLines(findings), ...(refusal === null ? [verdict] : [])])
+  if (refusal !== null) throw refusal
+}
+
+async function confirmPromotion(context: Context, name: string, flags: MirrorFlags): Promise<void> {
   const { topics } = selectLink(await read(context), name, flags.topic)
-  const effect = flags.sourceStopped === true ? 'Later writes to the source will not be copied.' : 'The source will refuse writes.'
+  const fenced = flags.redirect === true ? 'All clients of the source will move to this cluster.' : 'The source will refuse writes.'
+  const effect = flags.sourceStopped === true ? 'Later writes to the source will not be copied.' : fenced
   await context.confirm(`${effect} Promote ${counted(topics.length, 'topic')} of link ${name}?`, { preview: topicTable(topics) })
   context.signal.addEventListener('abort', () =>
     context.note(`A started promotion continues. To cancel it: ${context.commandLine('mirror resume', name)}`),
   )
-  const result = await switchOver.promote(context.client, name, {
-    ...waitOptions(context, flags),
-    topics: flags.topic,
-    isSourceStopped: flags.sourceStopped,
-  })
-  context.print({ link: name, ...result }, () => [
-    `Promoted ${counted(result.topics.length, 'topic')} of link ${name}. Restart the clients with this cluster's address.`,
-  ])
 }
 
 export async function failover(context: Context, name: string, flags: MirrorFlags): Promise<void> {

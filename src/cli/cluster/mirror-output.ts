@@ -2,11 +2,14 @@ import type { LinkDescription, MirrorTopic } from '../../admin/mirrors/describe-
 import type { TopicDivergence } from '../../admin/mirrors/divergence.ts'
 import { offsetHeader, type SetAsideTopic } from '../../admin/mirrors/set-aside.ts'
 import type { FailoverReport } from '../../admin/mirrors/switch-over.ts'
+import { grouped } from '../../base/grouped.ts'
 import type { Millis } from '../../base/units.ts'
+import type { Finding } from '../../metadata/promotions.ts'
 import type { Context } from './context.ts'
 import { type Cell, counted, formatBytes, table } from './output.ts'
 
 const consumeCommandsMax = 10
+const findingsPerKindMax = 10
 
 export function seconds(ms: Millis | null): string | null {
   return ms === null ? null : (ms / 1000).toFixed(1)
@@ -59,7 +62,18 @@ export function partitionTable(topics: readonly MirrorTopic[]): string[] {
   return table(['TOPIC', 'PARTITION', 'LEADER', 'END-OFFSET', 'SOURCE-END-OFFSET', 'LAG', 'LAG-SECONDS'], rows)
 }
 
-export function failoverLines(link: string, { topics, partitions, offsetsAgeMs }: FailoverReport): string[] {
+/** Lists every loss, because the operator accepts them all. */
+export function findingLines(findings: readonly Finding[]): string[] {
+  const rows = [...grouped(findings, (it) => `${it.severity} ${it.kind}`).values()].flatMap((all) =>
+    all.flatMap(({ severity, kind, subject, detail }, at) => {
+      if (severity === 'loss' || at < findingsPerKindMax) return [[severity, kind, subject || null, detail]]
+      return at === findingsPerKindMax ? [[severity, kind, `${all.length - at} more`, 'Pass --output json to list them.']] : []
+    }),
+  )
+  return rows.length === 0 ? [] : table(['SEVERITY', 'FINDING', 'SUBJECT', 'DETAIL'], rows)
+}
+
+export function failoverLines(link: string, { topics, partitions, offsetsAgeMs, skipped }: FailoverReport): string[] {
   const losses = partitions.map((it) => [it.topic, it.partition, it.switchOffset, it.missingRecords ?? 'unknown', seconds(it.lagMs)])
   const aborts = partitions.flatMap(({ topic, partition, aborted }) =>
     aborted.map((it) => [topic, partition, it.producerId, it.firstOffset]),
@@ -75,6 +89,11 @@ export function failoverLines(link: string, { topics, partitions, offsetsAgeMs }
       'Aborted these open transactions, which may be committed in other partitions:',
       ['TOPIC', 'PARTITION', 'PRODUCER-ID', 'FIRST-OFFSET'],
       aborts,
+    ),
+    ...section(
+      'The link had skipped these, or could not copy them:',
+      ['SUBJECT', 'PROBLEM', 'DETAIL'],
+      skipped.map((it) => [it.group || it.topic || null, it.problem, it.detail]),
     ),
     '',
     ...(offsetsAgeMs === null ? [] : [`The group offsets were ${seconds(offsetsAgeMs)} s old, so consumers may read records again.`]),

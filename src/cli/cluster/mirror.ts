@@ -71,9 +71,15 @@ export function addMirrorCommands(program: Command, run: Run): void {
     new Option('--truncate', 'only for failed topics: set aside the records that the source lacks, and follow it again'),
     ...truncationOptions(),
   ])
-  linkCommand('promote', 'switch to this cluster without loss; the source topics become read-only', [
+  linkCommand('promote', 'check for losses, and switch to this cluster; the source topics become read-only', [
     topicOption(),
     new Option('--source-stopped', "confirm that the source's producers are stopped; required for Apache Kafka"),
+    new Option('--redirect', 'have the source send its running clients to this cluster').conflicts(['topic', 'sourceStopped']),
+    new Option('--allow-data-loss', 'switch despite the skipped groups, skipped topics and missing records that the check names'),
+    new Option('--max-pause <duration>', 'cancel if writes stop for longer (default: 10s, plus 2ms per partition)')
+      .argParser(parseDuration)
+      .conflicts('sourceStopped'),
+    dryRunOption(),
     waitOption(),
     yesOption(),
   ])

@@ -12,6 +12,19 @@ const sourceAddressFields = {
 }
 export type SourceAddress = StructOf<typeof sourceAddressFields>
 
+/** The operator's choices for a promotion. A link keeps them while the promotion runs, and after it has succeeded. */
+export const promotionFields = {
+  /** The source sends its clients to this cluster. */
+  redirects: bool('0+', { tag: 10, default: false }),
+  /** A `lossDigest`. */
+  acceptedLosses: string('0+', { tag: 11, default: '' }),
+  /** 0 for the default. */
+  pauseMsMax: int32('0+', { tag: 12, default: 0 }),
+}
+
+/** `subject` is a topic, a partition, a group or a transactional id. It is empty for the whole link. */
+export const findingFields = { severity: string('0+'), kind: string('0+'), subject: string('0+'), detail: string('0+') }
+
 export const linkFields = {
   name: string('0+'),
   ...sourceAddressFields,
@@ -25,6 +38,7 @@ export const linkFields = {
   bytesPerSecond: int64('0+'),
   /** A `LinkState`. */
   state: string('0+'),
+  ...promotionFields,
 }
 
 /** Offsets that the source deleted before they were copied. `to` is exclusive. */
@@ -41,7 +55,7 @@ export const topicMirrorFields = {
   sourceTopicId: uuid('0+'),
   /** The first leader epoch after the latest switch to this cluster; -1 if there was none. */
   promotionEpoch: int32('0+'),
-  /** In `failed`, a `MirrorProblem` and its explanation. */
+  /** In `failed`, a `MirrorProblem` and its explanation. In `mirroring`, `detail` says why a promotion was cancelled. */
   problem: string('0+'),
   detail: string('0+'),
   /** In `promoting`: the operator has stopped the source's producers, so the source need not be fenced. */
@@ -96,6 +110,7 @@ export const alterMirrorRequest = message('AlterMirrorRequest', 20_000, firstVer
     version: int32('0+', { default: -1 }),
     source: struct('0+', followedTopicFields, { nullable: '0+', default: null }),
   }),
+  ...promotionFields,
 })
 export const alterMirrorResponse = message('AlterMirrorResponse', 20_000, firstVersion, topicOutcomes)
 
@@ -116,10 +131,12 @@ export const updateMirrorTopicsRequest = message('UpdateMirrorTopicsRequest', 20
     epochs: structs('0+', { partition: int32('0+'), leaderEpoch: int32('0+') }),
     /** For `gaps`. */
     gaps: structs('0+', gapFields),
-    /** For `fail`. */
+    /** For `fail` and `cancelled`. */
     problem: string('0+', { default: '' }),
     detail: string('0+', { default: '' }),
   }),
+  /** For `promoted`: nothing changes unless every topic of the promotion switches. */
+  isAtomic: bool('0+', { tag: 10, default: false }),
 })
 export const updateMirrorTopicsResponse = message('UpdateMirrorTopicsResponse', 20_001, firstVersion, topicOutcomes)
 
@@ -180,11 +197,17 @@ export const describeMirrorsResponse = message('DescribeMirrorsResponse', 20_002
   }),
 })
 
+/** Empty `topics` means the whole link. */
+const plannedPromotionFields = { link: string('0+'), topics: array('0+', 'string'), isSourceStopped: bool('0+'), ...promotionFields }
+export type PlannedPromotion = StructOf<typeof plannedPromotionFields>
+
 /** Asks a broker, which has the credentials, to connect to a source. */
 export const inspectMirrorSourceRequest = message('InspectMirrorSourceRequest', 20_003, firstVersion, {
   ...sourceAddressFields,
   /** Local topics whose logs are to be compared with the source's. */
   compare: array('0+', 'string'),
+  /** Asks the link's coordinator to check this promotion. */
+  promotion: struct('0+', plannedPromotionFields, { tag: 10, nullable: '0+', default: null }),
 })
 export const inspectMirrorSourceResponse = message('InspectMirrorSourceResponse', 20_003, firstVersion, {
   throttleTimeMs: int32('0+'),
@@ -209,6 +232,9 @@ export const inspectMirrorSourceResponse = message('InspectMirrorSourceResponse'
       aborted: structs('0+', { producerId: int64('0+'), firstOffset: int64('0+') }),
     }),
   }),
+  /** For `promotion`. An older release does not check. */
+  isChecked: bool('0+', { tag: 10, default: false }),
+  findings: structs('0+', findingFields, { tag: 11 }),
 })
 
 /** Appends batches from a bucket, unchanged, to a topic that is being restored. */

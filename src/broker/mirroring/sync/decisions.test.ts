@@ -1,15 +1,12 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
-import { ClusterImage } from '../../../metadata/image.ts'
-import { blankMirror } from '../../../metadata/mirrors.ts'
 import { PatternType, PermissionType } from '../../../network/security/acls/acl.ts'
 import type { AclBinding } from '../../../network/security/acls/acl-filter.ts'
 import { AclOperation, AclResource } from '../../../protocol/access-rules.ts'
+import { awaitedCondition, copiedOffset } from '../promotion/drain.ts'
 import { planAcls } from './acl-plan.ts'
 import { continueSearch, type LocalLog, searchBelow, sharedEpochLimit, type SiteTopic } from './divergence.ts'
-import { offsetsToCommit, OffsetSync } from './offset-sync.ts'
-import { afterGaps, awaitedCondition, Promotion } from './promotion.ts'
-import type { SourceRound } from './round.ts'
+import { offsetsToCommit } from './offset-sync.ts'
 
 describe('the comparison of logs', () => {
   /** One digit per record: its leader epoch. A dot is a deleted record. */
@@ -77,22 +74,10 @@ test('a promotion needs a stopped source without open transactions, and an equal
 })
 
 test('a promotion skips a trailing gap only after the records before it are committed', () => {
-  const topic = { mirror: { ...blankMirror, gaps: [{ partition: 0, from: 4, to: 9 }] } }
-  assert.deepEqual(
-    [undefined, 3, 4, 12].map((highWatermark) => afterGaps(topic, 0, highWatermark)),
-    [undefined, 3, 9, 12],
-  )
-  assert.equal(afterGaps(topic, 1, 4), 4)
-})
-
-test("a link's promotion waits for the mirror of a new source topic", async () => {
-  const round = {
-    context: { identity: { clusterId: 'west' }, view: { image: new ClusterImage() } },
-    link: { name: 'east', state: 'promoting', topics: ['.*'], excludedTopics: ['private'] },
-    source: { topics: new Map(['private', 'late'].map((name) => [name, { name, mirror: null }])) },
-  } as unknown as SourceRound
-  const [problem] = await new Promotion(new OffsetSync()).advance(round)
-  assert.match(problem?.detail ?? '', /waits until topic late is mirrored/)
+  const leader = { logEndOffset: 4, sourceLogStartOffset: 9 }
+  assert.equal(copiedOffset({ ...leader, highWatermark: 3 }), 3)
+  assert.equal(copiedOffset({ ...leader, highWatermark: 4 }), 9)
+  assert.equal(copiedOffset({ ...leader, logEndOffset: 12, highWatermark: 12 }), 12)
 })
 
 describe('ACLs', () => {

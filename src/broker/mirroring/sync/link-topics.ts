@@ -41,12 +41,12 @@ export function updateOf(
 /** Returns the refusals, except those of stale updates, which the next round replaces. */
 export async function sendUpdates(context: MirrorContext, link: string, updates: readonly TopicUpdate[]): Promise<LinkProblem[]> {
   const problems: LinkProblem[] = []
-  for (const topics of chunked(updates, updatesPerRequestMax)) {
-    const response = await context.updateTopics({ link, topics })
-    for (const { name, errorCode, errorMessage } of [{ ...response, name: '' }, ...response.topics]) {
-      if (errorCode === ErrorCode.NONE || errorCode === ErrorCode.INVALID_UPDATE_VERSION) continue
-      problems.push({ topic: name, problem: 'local-error', detail: errorMessage ?? errorName(errorCode) })
-    }
-  }
+  for (const topics of chunked(updates, updatesPerRequestMax)) problems.push(...refusalsOf(await context.updateTopics({ link, topics })))
   return problems
+}
+
+export function refusalsOf(response: Awaited<ReturnType<MirrorContext['updateTopics']>>): LinkProblem[] {
+  return [{ ...response, name: '' }, ...response.topics]
+    .filter((it) => it.errorCode !== ErrorCode.NONE && it.errorCode !== ErrorCode.INVALID_UPDATE_VERSION)
+    .map((it) => ({ topic: it.name, problem: 'local-error', detail: it.errorMessage ?? errorName(it.errorCode) }))
 }

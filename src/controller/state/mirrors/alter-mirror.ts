@@ -1,10 +1,12 @@
 import { isMirrorable } from '../../../metadata/mirror-patterns.ts'
 import { linkOf, type LinkState, type MirrorLink, mirrorOf, restoreLink, type TopicMirror } from '../../../metadata/mirrors.ts'
+import { noPromotion, promotionSettings } from '../../../metadata/promotions.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
 import type { ControllerRequest, ControllerResponse } from '../commands.ts'
 import { done, isRefused, type Outcome, refused } from '../outcome.ts'
-import type { ControllerState, RecordBatch } from '../state.ts'
+import { type ControllerState, RecordBatch } from '../state.ts'
 import { afterRestore, prepareRestore } from './bucket-restore.ts'
-import { deleteLink, dependentTopics, saveLink, stopPromotedLink, unknownLink, writeLink } from './links.ts'
+import { deleteLink, dependentTopics, promotingTopics, saveLink, stopPromotedLink, unknownLink, writeLink } from './links.ts'
 import { applyTransition, MirrorWriter } from './mirror-writer.ts'
 import { unsupportedNodeRefusal } from './node-support.ts'
 import { afterFence, afterOperation, afterTruncate, afterUnfence, type LinkOperation, type Transition } from './transitions.ts'
@@ -20,8 +22,9 @@ const linkStates: Readonly<Record<LinkOperation, LinkState>> = {
   failover: 'stopped',
 }
 const fenceIdLengthMax = 512
+const lossDigestLengthMax = 64
 
-/** AlterMirror (20000). Topics succeed or fail independently, and a repeated request writes nothing. */
+/** AlterMirror (20000). Except in a switch, topics succeed or fail independently. A repeated request writes nothing. */
 export function alterMirror(state: ControllerState, request: Request, out: RecordBatch): ControllerResponse<'alterMirror'> {
   return { topics: [], ...decide(state, request, out) }
 }
@@ -67,18 +70,48 @@ function operate(state: ControllerState, link: MirrorLink, operation: LinkOperat
   if (operation === 'promote' && link.state === 'paused')
     return refused('INVALID_REQUEST', `Link '${link.name}' is paused. Resume it first.`)
   const topics: readonly { name: string }[] = isWholeLink ? dependentTopics(image, link.name).map((name) => ({ name })) : request.topics
-  const transition = (mirror: TopicMirror | null): Transition =>
-    mirror?.link === link.name
-      ? afterOperation(operation, mirror, request.isSourceStopped)
-      : refused('INVALID_REQUEST', `The topic is not a mirror of link '${link.name}'.`)
-  const result = changeTopics(state, topics, transition, out)
-  if (isWholeLink) {
-    const isPromoted = operation === 'promote' && topics.length === 0
-    writeLink(image, link.name, { ...link, state: isPromoted ? 'stopped' : linkStates[operation] }, out)
+  const change = (step: LinkOperation, batch = new RecordBatch(image.metadataVersion)): Result => {
+    const transition = (mirror: TopicMirror | null): Transition =>
+      mirror?.link === link.name
+        ? afterOperation(step, mirror, request.isSourceStopped)
+        : refused('INVALID_REQUEST', `The topic is not a mirror of link '${link.name}'.`)
+    return changeTopics(state, [...new Map(topics.map((it) => [it.name, it])).values()], transition, batch)
+  }
+  if (operation === 'promote' || operation === 'failover') {
+    const refusals = change(operation).topics.filter((it) => isRefused(it) && !isDeferred(it))
+    if (refusals.length > 0) return { ...done, topics: refusals }
+  }
+  const refusal = operation === 'promote' ? promotionRefusal(state, link, request, change('failover')) : null
+  if (refusal !== null) return refusal
+  const result = change(operation, out)
+  if (operation === 'promote') {
+    const settings = promotionSettings(out.size === 0 ? link : request)
+    const wholeState = topics.length === 0 ? 'stopped' : 'promoting'
+    writeLink(image, link.name, { ...link, ...settings, state: isWholeLink ? wholeState : link.state }, out)
+  } else if (isWholeLink) {
+    if (link.state !== linkStates[operation]) writeLink(image, link.name, { ...link, ...noPromotion, state: linkStates[operation] }, out)
   } else if (operation === 'failover') {
-    stopPromotedLink(image, link, new Set(result.topics.filter((it) => !isRefused(it)).map((it) => it.name)), out)
+    stopPromotedLink(image, { ...link, ...noPromotion }, new Set(result.topics.filter((it) => !isRefused(it)).map((it) => it.name)), out)
   }
   return result
+}
+
+/** The topic does not fit into the request's metadata batch. */
+function isDeferred({ errorCode }: Outcome): boolean {
+  return errorCode === ErrorCode.THROTTLING_QUOTA_EXCEEDED
+}
+
+/** `trial` is the result that the switch would have now. */
+function promotionRefusal({ image }: ControllerState, link: MirrorLink, request: Request, trial: Result): Outcome | null {
+  if (request.pauseMsMax < 0 || request.acceptedLosses.length > lossDigestLengthMax)
+    return refused('INVALID_REQUEST', 'The pause limit or the digest of the accepted losses is invalid.')
+  if (request.redirects && (request.topics.length > 0 || request.isSourceStopped))
+    return refused('INVALID_REQUEST', 'A redirect needs the whole link and a source that can be fenced.')
+  if (request.redirects !== link.redirects && promotingTopics(image, link.name).length > 0)
+    return refused('INVALID_REQUEST', `A promotion ${link.redirects ? 'with' : 'without'} a redirect is running. Wait until it ends.`)
+  if (trial.topics.some(isDeferred))
+    return refused('POLICY_VIOLATION', 'The topics have too many partitions to switch together. Promote them in parts, with --topic.')
+  return trial.topics.find(isRefused) ?? null
 }
 
 function changeTopics<Topic extends { readonly name: string } & Partial<Request['topics'][number]>>(

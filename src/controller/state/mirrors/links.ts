@@ -3,6 +3,7 @@ import { compileRegex, isInvalid } from '../../../base/regex.ts'
 import { ResourceType } from '../../../metadata/configs-image.ts'
 import type { ClusterImage } from '../../../metadata/image.ts'
 import { isSwitched, linkKeyPrefix, linkOf, linksOf, linkText, type MirrorLink, mirrorOf } from '../../../metadata/mirrors.ts'
+import { noPromotion, promotionSettings } from '../../../metadata/promotions.ts'
 import { leaveProducerIdRange } from '../cluster/producer-ids.ts'
 import type { ControllerRequest } from '../commands.ts'
 import { done, type Outcome, refused } from '../outcome.ts'
@@ -27,7 +28,7 @@ export function saveLink(state: ControllerState, request: ControllerRequest<'alt
   const { operation, link: name, settings } = request
   if (settings === null) return refused('INVALID_REQUEST', "The link's settings are missing.")
   const existing = linkOf(image, name)
-  const link: MirrorLink = { ...settings, name, state: existing?.state ?? 'active' }
+  const link: MirrorLink = { ...settings, ...promotionSettings(existing ?? noPromotion), name, state: existing?.state ?? 'active' }
   const problem = sourceProblem(state, link, existing) ?? settingsProblem(link)
   if (problem !== null) return refused('INVALID_REQUEST', problem)
   if (existing === null) {
@@ -83,6 +84,10 @@ export function dependentTopics(image: ClusterImage, link: string): string[] {
     const mirror = mirrorOf(image, name)
     return mirror?.link === link && !isSwitched(mirror)
   })
+}
+
+export function promotingTopics(image: ClusterImage, link: string): string[] {
+  return dependentTopics(image, link).filter((name) => mirrorOf(image, name)?.state === 'promoting')
 }
 
 export function writeLink(image: ClusterImage, linkName: string, link: MirrorLink | null, out: RecordBatch): void {

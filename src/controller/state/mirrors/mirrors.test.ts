@@ -13,6 +13,7 @@ import {
   parseMirror,
   topicMirrorKey,
 } from '../../../metadata/mirrors.ts'
+import { noPromotion } from '../../../metadata/promotions.ts'
 import { tieringFeature } from '../../../metadata/tiered-topics.ts'
 import { restoreTopicField } from '../../../protocol/deleted-topics.ts'
 import { errorName } from '../../../protocol/errors.ts'
@@ -34,6 +35,7 @@ const settings = {
   syncsAcls: false,
   bytesPerSecond: 0,
   state: '',
+  ...noPromotion,
 }
 const only = (name: string): Alteration => ({ topics: [{ name, version: -1, source: null }] })
 
@@ -243,6 +245,28 @@ test('the log names changes of links and states', () => {
     ['mirror-link-changed', 'mirror-state-changed'],
   )
   assert.equal(lines[1]?.message, 'Changed the mirror state of topic t from none to mirroring')
+})
+
+test('the topics of a promotion switch together, or return to mirroring together', () => {
+  const site = new Destination()
+  site.update('sync', { name: 'u', partitionCount: 1 })
+  const switchTopics = (...names: string[]) => {
+    const update = { sourceTopicId: NO_UUID, update: 'promoted', configs: [], epochs: [], gaps: [] }
+    const topics = names.map((name) => ({ ...update, name, version: site.version(name) }))
+    return firstError(site.call('updateMirrorTopics', { link: 'east', topics, isAtomic: true }))
+  }
+  for (const update of ['cancelled', 'fail']) {
+    site.apply('promote', { redirects: true })
+    assert.deepEqual([switchTopics('t'), site.states()], ['INVALID_UPDATE_VERSION', 'promoting promoting'])
+    site.update(update, { name: 'u' })
+    assert.deepEqual([site.states(), linkOf(site.follower, 'east')?.redirects], ['active mirroring', false])
+  }
+  assert.deepEqual([site.alter('promote'), site.states()], ['INVALID_REQUEST', 'active mirroring'])
+  site.apply('resume')
+  site.apply('promote', { redirects: true })
+  assert.deepEqual([switchTopics('t', 'u'), site.states(), site.states('u')], ['NONE', 'stopped stopped', 'stopped stopped'])
+  for (const operation of ['promote', 'failover', 'update']) site.apply(operation, { settings })
+  assert.equal(linkOf(site.follower, 'east')?.redirects, true)
 })
 
 test("new source topics and partitions join a link's promotion", () => {

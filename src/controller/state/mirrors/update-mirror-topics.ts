@@ -1,10 +1,11 @@
 import { isFetching, linkOf, type MirrorLink, mirrorOf, type TopicMirror } from '../../../metadata/mirrors.ts'
+import { noPromotion } from '../../../metadata/promotions.ts'
 import type { TopicImage } from '../../../metadata/topics-image.ts'
 import type { ControllerRequest, ControllerResponse } from '../commands.ts'
 import { done, isRefused, type Outcome, refused } from '../outcome.ts'
-import type { ControllerState, RecordBatch } from '../state.ts'
-import { stopPromotedLink, unknownLink } from './links.ts'
-import { applyTransition, MirrorWriter, raiseEpoch, sourceEpochMax, sourceEpochRefusal } from './mirror-writer.ts'
+import { type ControllerState, RecordBatch } from '../state.ts'
+import { dependentTopics, promotingTopics, stopPromotedLink, unknownLink, writeLink } from './links.ts'
+import { applyTransition, MirrorWriter, raiseEpoch, sourceEpochMax, sourceEpochRefusal, writeMirror } from './mirror-writer.ts'
 import { createMirrorTopic, syncMirrorTopic, type TopicUpdate } from './sync-topic.ts'
 import { enter, gapsMax, staleVersion, type Transition } from './transitions.ts'
 
@@ -20,11 +21,34 @@ export function updateMirrorTopics(
 ): ControllerResponse<'updateMirrorTopics'> {
   const link = linkOf(state.image, request.link)
   if (link === null) return { ...unknownLink(request.link), topics: [] }
-  const writer = new MirrorWriter(state, out)
+  const changes = new RecordBatch(state.image.metadataVersion)
+  const writer = new MirrorWriter(state, changes)
   const topics = request.topics.map((it) => writer.change(it.name, (batch) => updateTopic(state, link, it, batch)))
-  const promoted = topics.filter((it, at) => !isRefused(it) && request.topics[at]?.update === 'promoted')
-  stopPromotedLink(state.image, link, new Set(promoted.map((it) => it.name)), out)
+  const accepted = request.topics.filter((_, at) => !isRefused(topics[at] ?? staleVersion))
+  const promoted = new Set(accepted.filter((it) => it.update === 'promoted').map((it) => it.name))
+  if (request.isAtomic) {
+    const expected = (link.state === 'promoting' ? dependentTopics : promotingTopics)(state.image, link.name)
+    if (topics.some(isRefused) || !expected.every((name) => promoted.has(name)))
+      return { ...done, topics: topics.map((it) => (isRefused(it) ? it : { ...it, ...staleVersion })) }
+  }
+  const cause = accepted.find((it) => ['fail', 'cancelled'].includes(it.update) && mirrorOf(state.image, it.name)?.state === 'promoting')
+  if (cause === undefined) stopPromotedLink(state.image, link, promoted, changes)
+  else cancelPromotion(state, link, cause, writer, changes)
+  for (const record of changes.records) out.records.push(record)
   return { ...done, topics }
+}
+
+/** Topics switch together, so one that leaves a promotion ends it for all. */
+function cancelPromotion(state: ControllerState, link: MirrorLink, cause: TopicUpdate, writer: MirrorWriter, out: RecordBatch): void {
+  const detail = cause.update === 'fail' ? 'Another topic of the link failed.' : cause.detail.slice(0, detailLengthMax)
+  for (const name of promotingTopics(state.image, link.name)) {
+    writer.change(name, (batch) => {
+      const mirror = mirrorOf(state.image, name)
+      if (mirror !== null) writeMirror(state, name, enter(mirror, 'mirroring', { detail }), batch)
+      return done
+    })
+  }
+  writeLink(state.image, link.name, { ...link, ...noPromotion, state: link.state === 'promoting' ? 'active' : link.state }, out)
 }
 
 function updateTopic(state: ControllerState, link: MirrorLink, update: TopicUpdate, out: RecordBatch): Outcome {
@@ -47,6 +71,8 @@ function afterUpdate(link: MirrorLink, mirror: TopicMirror, { update, gaps, prob
       return enter(mirror, 'failed', { problem: problem.slice(0, problemLengthMax), detail: detail.slice(0, detailLengthMax) })
     case 'promoted':
       return mirror.state === 'promoting' ? enter(mirror, 'stopped') : staleVersion
+    case 'cancelled':
+      return mirror.state === 'promoting' ? done : staleVersion
     case 'truncated':
       return enter(mirror, link.state === 'paused' ? 'paused' : 'mirroring')
     default:

@@ -1,0 +1,77 @@
+// Sets and lifts the fence that stops writes to the source's topics.
+import { grouped } from '../../../base/grouped.ts'
+import { brokerError, check } from '../../../network/client/admin-error.ts'
+import { apis } from '../../../protocol/apis.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
+import { problemOf } from '../source-error.ts'
+import type { LinkTopic } from '../sync/link-topics.ts'
+import type { LinkProblem } from '../sync/problems.ts'
+import type { Round, SourceRound } from '../sync/round.ts'
+
+export function topicsToFence({ topics }: Pick<Round, 'topics'>): LinkTopic[] {
+  return topics.filter((it) => !it.mirror.isSourceStopped)
+}
+
+/** The mirror state's version follows, so that a late request to lift the fence of a cancelled promotion cannot lift that of the next one. */
+function fencePrefix({ context, link }: Round): string {
+  return `promote:${context.identity.clusterId}:${link.name}:`
+}
+
+export function fenceIdOf(round: Round, { mirror }: LinkTopic): string {
+  return `${fencePrefix(round)}${mirror.version}`
+}
+
+function currentFenceId({ source }: SourceRound, { name }: LinkTopic): string {
+  const mirror = source.topics.get(name)?.mirror
+  return mirror?.state === 'fenced' ? mirror.fencedBy : ''
+}
+
+/** Identifies another switch that has fenced the source topic. */
+export function foreignFenceId(round: SourceRound, topic: LinkTopic): string | null {
+  const id = currentFenceId(round, topic)
+  return id === '' || id.startsWith(fencePrefix(round)) ? null : id
+}
+
+export function fence(round: SourceRound): Promise<LinkProblem[]> {
+  const unfenced = topicsToFence(round).filter((it) => currentFenceId(round, it) !== fenceIdOf(round, it))
+  return alterFences(
+    round,
+    'fence',
+    grouped(unfenced, (it) => fenceIdOf(round, it)),
+  )
+}
+
+/** Makes the source writable again after a promotion was cancelled or has failed. */
+export function liftAbandonedFences(round: SourceRound): Promise<LinkProblem[]> {
+  const prefix = fencePrefix(round)
+  const abandoned = round.topics.filter((topic) => {
+    const { state, version } = topic.mirror
+    const id = currentFenceId(round, topic)
+    return ['mirroring', 'paused', 'failed'].includes(state) && id.startsWith(prefix) && Number(id.slice(prefix.length)) < version
+  })
+  return alterFences(
+    round,
+    'unfence',
+    grouped(abandoned, (it) => currentFenceId(round, it)),
+  )
+}
+
+async function alterFences(
+  { client }: SourceRound,
+  operation: 'fence' | 'unfence',
+  byFenceId: ReadonlyMap<string, readonly LinkTopic[]>,
+): Promise<LinkProblem[]> {
+  const problems: LinkProblem[] = []
+  for (const [fencedBy, topics] of byFenceId) {
+    const response = await client.toController(apis.alterMirror, {
+      operation,
+      link: '',
+      fencedBy,
+      topics: topics.map(({ name }) => ({ name })),
+    })
+    check(response.errorCode, `${operation} the source's topics`, response.errorMessage)
+    for (const { name, errorCode, errorMessage } of response.topics.filter((it) => it.errorCode !== ErrorCode.NONE))
+      problems.push({ topic: name, ...problemOf(brokerError(errorCode, `${operation} the source topic`, errorMessage)) })
+  }
+  return problems
+}
