@@ -6,9 +6,10 @@ import { AdminError } from '../../network/client/admin-error.ts'
 import { awaitMirrors, type WaitOptions } from './await-mirrors.ts'
 import { describeMirrors, type LinkDescription, type MirrorPartition, type MirrorTopic, selectLink } from './describe-mirrors.ts'
 import { checkPromotion, type PromotionChoices, refusalOf } from './promotion-check.ts'
-import { alterMirror, named } from './requests.ts'
+import { alterMirror, inspectSource, named } from './requests.ts'
 
 const recheckPauseMs: Millis = 500
+const unfenceWaitMs: Millis = 5_000
 
 export interface SwitchOptions extends WaitOptions {
   /** Default: the link and all its topics. */
@@ -54,16 +55,33 @@ export async function promote(
   const versions = new Map(selectLink(await describeMirrors(client), name, names).topics.map((it) => [it.name, it.version]))
   const settings = { isSourceStopped, redirects, pauseMsMax, acceptedLosses: lossDigest(findings) }
   await alterMirror(client, { operation: 'promote', link: name, topics: named(names), ...settings })
-  const switched = await awaitWritable(client, name, options, (topic) => {
-    if (topic.state === 'promoting' || topic.version <= (versions.get(topic.name) ?? Infinity)) return
-    const reason = topic.state === 'failed' ? `Topic ${topic.name} failed (${topic.problem}): ${topic.detail}` : topic.detail
-    const sentences = [`The promotion of link ${name} was cancelled.`, reason, 'The link lifts its fence as soon as it reaches the source.']
-    throw new AdminError('INVALID_REQUEST', sentences.filter((it) => it !== '').join(' '))
-  })
+  const isCancelled = (it: MirrorTopic): boolean =>
+    ['mirroring', 'paused', 'failed'].includes(it.state) && it.version > (versions.get(it.name) ?? Infinity)
+  const { link, topics } = await awaitWritable(client, name, options, isCancelled)
+  if (topics.some(isCancelled)) throw await cancellationError(client, link, topics.filter(isCancelled))
+  const switched = topics.filter((it) => it.state === 'stopped')
   const known = new Set(findings.map(findingText))
   const lateGaps = switched.flatMap((it) => gapFindings(it.name, it)).filter((it) => !known.has(findingText(it)))
   options.onFindings?.(lateGaps)
   return { topics: switched.map((it) => it.name), findings: [...findings, ...lateGaps] }
+}
+
+/** Waits briefly for the fence to be lifted, because the operator must know whether any site accepts writes. */
+async function cancellationError(client: AdminClient, link: LinkDescription, topics: readonly MirrorTopic[]): Promise<AdminError> {
+  const failed = topics.find((it) => it.state === 'failed')
+  const reason = failed === undefined ? topics[0]?.detail : `Topic ${failed.name} failed (${failed.problem}): ${failed.detail}`
+  const names = new Set(topics.map((it) => it.name))
+  const isFenced = async () => (await inspectSource(client, link)).topics.some((it) => names.has(it.name) && it.mirror?.state === 'fenced')
+  const mayBeFenced = await client
+    .retrying({ timeoutMs: unfenceWaitMs }, isFenced, (it) => it)
+    .catch((error: unknown) => {
+      if (error instanceof AdminError) return true
+      throw error
+    })
+  const outcome = mayBeFenced
+    ? 'The source may refuse writes until the link reaches it, or until you run "odradek mirror unfence" there.'
+    : 'The source accepts writes.'
+  return new AdminError('INVALID_REQUEST', `The promotion of link ${link.name} was cancelled. ${outcome} ${reason ?? ''}`.trimEnd())
 }
 
 /** The promotion of an interrupted command may still succeed or be cancelled. */
@@ -92,7 +110,7 @@ async function awaitReady(client: AdminClient, name: string, options: PromoteOpt
 export async function failover(client: AdminClient, name: string, options: SwitchOptions = {}): Promise<FailoverReport> {
   const { link, topics } = selectLink(await describeMirrors(client), name, options.topics)
   await alterMirror(client, { operation: 'failover', link: name, topics: named(options.topics ?? []) })
-  const switched = await awaitWritable(client, name, options)
+  const switched = (await awaitWritable(client, name, options)).topics.filter((it) => it.state === 'stopped')
   return {
     topics: switched.map((it) => it.name),
     offsetsAgeMs: link.offsetsAgeMs,
@@ -122,19 +140,19 @@ async function awaitWritable(
   client: AdminClient,
   name: string,
   options: SwitchOptions,
-  checkPending?: (topic: MirrorTopic) => void,
-): Promise<MirrorTopic[]> {
+  isCancelled: (topic: MirrorTopic) => boolean = () => false,
+): Promise<ReturnType<typeof selectLink>> {
   const mirrors = await awaitMirrors(client, { ...options, topics: null, includeEpochs: true }, (all) => {
     const { link, topics } = selectLink(all, name, options.topics)
+    if (topics.some(isCancelled)) return []
     return topics.flatMap((topic) => {
       // A fenced topic belongs to a later switch, away from this cluster.
       if (topic.state === 'fenced') return []
       if (topic.state === 'stopped') return unwritablePartitions(topic)
-      checkPending?.(topic)
       return pendingReason(link, topic)
     })
   })
-  return selectLink(mirrors, name, options.topics).topics.filter((it) => it.state === 'stopped')
+  return selectLink(mirrors, name, options.topics)
 }
 
 function unwritablePartitions({ name, partitions }: MirrorTopic): string[] {

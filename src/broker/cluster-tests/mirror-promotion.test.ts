@@ -59,7 +59,10 @@ test('a loss needs consent, which does not cover a later loss', async () => {
   await west.run(addConflict('taken'))
   assert.deepEqual(await findings(), ['loss topic-skipped taken'])
   await assert.rejects(promoteWith(), /taken \(topic-skipped\).*--allow-data-loss/)
-  await assert.rejects(promoteWith({ allowsDataLoss: true, confirm: () => addConflict('late') }), /cancelled.*late \(topic-skipped\)/)
+  await assert.rejects(
+    promoteWith({ allowsDataLoss: true, confirm: () => addConflict('late') }),
+    /source accepts writes.*late \(topic-skipped\)/,
+  )
   assert.equal(statesOf(east), 'none,none')
   await east.run(addTopic(east, 'new'))
   assert.deepEqual((await promoteWith({ allowsDataLoss: true })).topics, ['a', 'b', 'new'])
