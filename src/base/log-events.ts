@@ -124,7 +124,7 @@ export const logEvents = {
     'mirror-offsets-skipped': "The source deleted records before a link copied them. Raise the source's retention or the link's rate.",
     'mirror-sync-failed':
       'A link cannot copy topics, group offsets or ACLs, or complete a switch. It retries. Apply the remedy in the message.',
-    'mirror-group-skipped': "A link does not change a group's offsets, because the group has members on this cluster.",
+    'mirror-group-skipped': "A link does not copy a group's offsets, usually because the group has members on this cluster.",
   },
   'Tiered storage': {
     'remote-segment-copied': 'A closed segment was uploaded.',

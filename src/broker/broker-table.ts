@@ -20,6 +20,7 @@ import type { GroupHandlersContext } from './api/groups/context.ts'
 import { describeShareGroupOffsetsHandler } from './api/groups/describe-share-group-offsets.ts'
 import { groupHandlers } from './api/groups/group-handlers.ts'
 import { memberTrackingHandlers } from './api/groups/member-tracking.ts'
+import { StaleCommits } from './api/groups/stale-commits.ts'
 import { describeClusterHandler } from './api/metadata/describe-cluster.ts'
 import { describeTopicPartitionsHandler } from './api/metadata/describe-topic-partitions.ts'
 import { metadataHandler } from './api/metadata/metadata.ts'
@@ -88,6 +89,7 @@ export function brokerTable(parts: BrokerParts, tiering: () => RemoteLogManager 
   )
   const all: HandlersOf<ApiServedBy<'broker'>> = {
     ...others,
+    ...new StaleCommits(context, endOffsets).wrap(others),
     ...transactionHandlers(context, transactions),
     ...shareStateHandlers(shareState.coordinator),
     describeLogDirs: withClientReport(

@@ -36,6 +36,7 @@ export type MirrorProblem =
   | 'unsupported-format'
   | 'topic-skipped'
   | 'group-skipped'
+  | 'group-not-selected'
   | 'acl-skipped'
   | 'setting-skipped'
   | 'offsets-skipped'

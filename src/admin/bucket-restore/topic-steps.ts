@@ -43,7 +43,7 @@ export async function commitOffsets(client: AdminClient, mirror: MirrorTopic | n
     })
   const outcome = await client.retrying({ timeoutMs: leaderWaitMs }, attempt, (it) => it instanceof Error)
   if (outcome instanceof Error) throw outcome
-  return outcome
+  return [...outcome.keys()]
 }
 
 /** Waits until the leaders have sealed the logs. */

@@ -48,6 +48,8 @@ export interface GroupCoordinatorPort {
    * exists, the count is `offsets.topic.num.partitions`.
    */
   partitionFor(groupId: string): number
+  /** Removes all members of the group if it reads one of the topics. Fails if the group still reads one afterwards. */
+  removeReaders(groupId: string, topics: readonly string[]): Promise<ErrorCode>
   /** Submits ListGroups to every partition that this broker coordinates. Each partition can fail separately. */
   submitToAll(command: ApiCommandOf<'listGroups'>): Promise<readonly GroupResponse<'listGroups'>[]>
   /**

@@ -130,7 +130,7 @@ export class GroupCoordinator implements GroupCoordinatorPort {
       coordinatorEpoch: (groupId) => options.image.topics.byName(OFFSETS_TOPIC)?.partitions[this.partitionFor(groupId)]?.leaderEpoch,
       // If the command is refused, the member's session timeout still applies
       remove: (groupId, memberId) =>
-        this.partitions.get(this.partitionFor(groupId))?.submit({ api: 'removeDisconnected', groupId, memberId }, () => {}),
+        this.partitions.get(this.partitionFor(groupId))?.submit({ api: 'endSession', groupId, memberId, reason: 'disconnected' }, () => {}),
     })
   }
 
@@ -242,6 +242,15 @@ export class GroupCoordinator implements GroupCoordinatorPort {
 
   async submitToAll(command: ApiCommandOf<'listGroups'>): Promise<readonly GroupResponse<'listGroups'>[]> {
     return Promise.all(this.partitions.all().map((coordinated) => submit(coordinated, command)))
+  }
+
+  async removeReaders(groupId: string, topics: readonly string[]): Promise<ErrorCode> {
+    const readers = (): string[] | null => {
+      const stateMachine = this.partitions.get(this.partitionFor(groupId))?.stateMachine
+      return stateMachine instanceof GroupStateMachine ? stateMachine.membersReading(groupId, topics) : null
+    }
+    await Promise.all((readers() ?? []).map((memberId) => this.submitTo(groupId, { api: 'endSession', groupId, memberId, reason: 'truncated' })))
+    return readers()?.length === 0 ? ErrorCode.NONE : ErrorCode.COORDINATOR_NOT_AVAILABLE
   }
 
   /** Stages the offsets of a deleted topic in the partitions that this broker coordinates. A partition that fails is left out. */

@@ -3,6 +3,7 @@ import { TimeSlices } from '../../base/time-slices.ts'
 import type { Epoch, Millis, NodeId, Offset, Uuid } from '../../base/units.ts'
 import { PeerError } from '../../network/client/peer.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
+import type { TopicImage } from '../../metadata/topics-image.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { BrokerRequests } from '../channels/broker-channel.ts'
@@ -76,6 +77,22 @@ export class EndOffsets {
     let read: Histories = new Map()
     await this.sample(wanted, new Map(), (histories) => (read = histories))
     return (topicId, partition) => read.get(topicId)?.get(partition)?.latest?.offset
+  }
+
+  /** The end of a leader epoch in the leader's log. Null if the leader is unavailable. */
+  async endOfEpoch(topic: TopicImage, partition: number, leaderEpoch: Epoch): Promise<Offset | null> {
+    const state = topic.partitions[partition]
+    if (state === undefined || state.leader < 0) return null
+    const partitions = [{ partition, currentLeaderEpoch: state.leaderEpoch, leaderEpoch }]
+    const request = { replicaId: this.deps.nodeId, topics: [{ topic: topic.name, partitions }] }
+    try {
+      const { topics } = await this.deps.brokers.request(state.leader, apis.offsetForLeaderEpoch, request, { timeoutMs: requestTimeoutMs })
+      const result = topics[0]?.partitions[0]
+      return result?.errorCode === ErrorCode.NONE && result.endOffset >= 0 ? result.endOffset : null
+    } catch (error) {
+      if (error instanceof PeerError) return null
+      throw error
+    }
   }
 
   private async sample(wanted: WantedPartitions, known: Histories, onListed: (histories: Histories) => void): Promise<void> {

@@ -110,7 +110,7 @@ export class LinkCoordinator {
           return [...(await liftAbandonedFences(withSource)), ...(await syncTopics(withSource))]
         },
       },
-      { pauseMs: syncPauseMs, states: fetching, run: async (round) => this.offsets.copy(await this.withSource(round)).then(() => []) },
+      { pauseMs: syncPauseMs, states: fetching, run: async (round) => this.offsets.copy(await this.withSource(round)) },
       {
         pauseMs: aclPauseMs,
         states: fetching,
@@ -186,6 +186,8 @@ export class LinkCoordinator {
     const earlier = new Set(this.problems.get(job)?.map(keyOf))
     this.problems.set(job, problems)
     for (const it of problems) {
+      // OffsetSync logs the groups that it skips.
+      if (it.problem === 'group-skipped' || it.problem === 'group-not-selected') continue
       if (it.problem === 'waiting' || !earlier.has(keyOf(it)) || !this.problemLog.admit(clock.mono(), keyOf(it))) continue
       const subject = it.group ? ` group ${quoted(it.group)}` : it.topic && ` topic ${it.topic}`
       const message = `Link ${this.linkName} cannot synchronize${subject} (${it.problem}): ${it.detail}`

@@ -108,9 +108,10 @@ export interface SkipTimeCommand {
   readonly ms: Millis
 }
 
-/** The member has had no connection for `odradek.group.disconnect.timeout.ms`. */
-export interface RemoveDisconnectedCommand {
-  readonly api: 'removeDisconnected'
+/** Removes a member that has had no connection for `odradek.group.disconnect.timeout.ms`, or whose topic a failback has truncated. */
+export interface EndSessionCommand {
+  readonly api: 'endSession'
+  readonly reason: 'disconnected' | 'truncated'
   readonly groupId: string
   readonly memberId: string
 }
@@ -131,7 +132,7 @@ export interface CompleteShareStateChangeCommand {
 }
 
 export type InternalCommand =
-  PostponeCommand | SkipTimeCommand | ActivateCommand | TopicsChangedCommand | ExpireCommand | RemoveDisconnectedCommand
+  PostponeCommand | SkipTimeCommand | ActivateCommand | TopicsChangedCommand | ExpireCommand | EndSessionCommand
 export type GroupCommand = ApiCommand | CompleteTransactionCommand | CompleteShareStateChangeCommand | StageOffsetsCommand | InternalCommand
 
 export interface ApiReplyOf<K extends GroupApi> {

@@ -20,7 +20,7 @@ import { consumerGroupDescribe } from './consumer/describe.ts'
 import { consumerGroupHeartbeat } from './consumer/heartbeat.ts'
 import { isConsumerRecord, replayConsumerGroup } from './consumer/replay.ts'
 import { onTopicsChanged } from './consumer/topics-changed.ts'
-import { removeDisconnected } from './disconnected-members.ts'
+import { endSession } from './end-session.ts'
 import type { GroupDeadline } from './group-deadline.ts'
 import { groupBytes, type Growth, growthOf, keptOffsetBytes } from './memory/estimates.ts'
 import type { VisitGroupSize } from './memory/group-budget.ts'
@@ -87,6 +87,13 @@ export class GroupStateMachine implements HostedStateMachine<GroupCommand, Group
     return Array.from(groups.values(), (group) => ({ group, offsets: offsets.topicsOf(group.groupId) }))
   }
 
+  /** The ids of all members, if the group reads one of the topics. */
+  membersReading(groupId: string, topics: readonly string[]): string[] {
+    const group = this.state.groups.get(groupId)
+    if (group === undefined || !topics.some((it) => group.isSubscribedTo(it))) return []
+    return [...(group.type === 'classic' ? group.members.all() : group.members.values())].map((it) => it.memberId)
+  }
+
   measure(visit: VisitGroupSize): void {
     for (const group of this.state.groups.values()) visit(group.groupId, groupBytes(group, this.state.offsets))
     const { kept } = this.state.offsets
@@ -150,8 +157,8 @@ export class GroupStateMachine implements HostedStateMachine<GroupCommand, Group
       case 'skipTime':
         state.deadlines.bringForward(command.ms, now)
         break
-      case 'removeDisconnected':
-        removeDisconnected(state, result, command)
+      case 'endSession':
+        endSession(state, result, command)
         break
       case 'expire':
         expireOffsets(state, result, command.wallTime)

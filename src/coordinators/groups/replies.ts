@@ -10,7 +10,7 @@ export function refusedReply(command: GroupCommand, error: ErrorName): GroupRepl
     case 'topicsChanged':
     case 'postpone':
     case 'skipTime':
-    case 'removeDisconnected':
+    case 'endSession':
     case 'expire':
       return { api: command.api, response: null }
     case 'completeTransaction':

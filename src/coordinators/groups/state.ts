@@ -39,8 +39,8 @@ export interface GroupsDeps {
   onEvent?(event: GroupEvent): void
 }
 
-/** The member left, lost its connections, or missed the named deadline. */
-export type RemovalReason = 'left' | 'disconnected' | 'session' | 'join' | 'sync' | 'revocation'
+/** The member left, lost its connections, read a truncated topic, or missed the named deadline. */
+export type RemovalReason = 'left' | 'disconnected' | 'truncated' | 'session' | 'join' | 'sync' | 'revocation'
 
 export type GroupEvent = { readonly groupId: string } & (
   | { readonly kind: 'preparingRebalance'; readonly state: string; readonly generation: number }

@@ -21,36 +21,48 @@ export interface GroupOffset extends TopicPartition {
 }
 
 /**
- * Commits without a leader epoch: the Java consumer ignores metadata below a committed epoch. Returns the groups that
- * refused because they have members. Rejects with the first other error, after it has tried every group.
+ * Commits without a leader epoch: the Java consumer ignores metadata below a committed epoch. Returns the error code of each group that
+ * refused, because it has members or is a share group. Rejects with the first other error, after it has tried every group.
  */
 export async function commitCopiedOffsets(
   client: AdminClient,
   mirrorVersions: ReadonlyMap<string, number> | null,
   offsets: readonly GroupOffset[],
   attempt: RetryOptions,
-): Promise<string[]> {
+): Promise<Map<string, number>> {
   const byGroup = grouped(offsets, (it) => it.group)
-  const activeGroups: string[] = []
-  const commit = async ({ key: group, nodeId, errorCode }: { key: string; nodeId: NodeId; errorCode: number }): Promise<void> => {
-    check(errorCode, `find the coordinator of group ${group}`)
-    for (const chunk of chunked(byGroup.get(group) ?? [], offsetsPerCommitMax)) {
-      const response = await client.toBroker(nodeId, apis.offsetCommit, commitRequest(group, chunk, mirrorVersions), {
-        ...attempt,
-        ...byName,
-      })
-      const code = response.topics.flatMap((it) => it.partitions).find((it) => it.errorCode !== ErrorCode.NONE)?.errorCode
-      if (code === ErrorCode.UNKNOWN_MEMBER_ID) return void activeGroups.push(group)
-      check(code ?? ErrorCode.NONE, `commit the offsets of group ${group}`)
-    }
+  const refused = new Map<string, number>()
+  const commit = async (group: string, coordinator: NodeId, own: readonly GroupOffset[]): Promise<void> => {
+    const request = commitRequest(group, own, mirrorVersions)
+    const { topics } = await client.toBroker(coordinator, apis.offsetCommit, request, { ...attempt, ...byName })
+    const code = topics.flatMap((it) => it.partitions).find((it) => it.errorCode !== ErrorCode.NONE)?.errorCode ?? ErrorCode.NONE
+    if (code !== ErrorCode.UNKNOWN_MEMBER_ID && code !== ErrorCode.GROUP_ID_NOT_FOUND) return check(code, `commit the offsets of group ${group}`)
+    if (request.topics.length === 1) return void refused.set(group, code)
+    // The members may read only some of the topics.
+    for (const ofTopic of grouped(own, (it) => it.topic).values()) await commit(group, coordinator, ofTopic)
   }
+  await forEachCoordinator(client, [...byGroup.keys()], async (group, coordinator) => {
+    for (const chunk of chunked(byGroup.get(group) ?? [], offsetsPerCommitMax)) await commit(group, coordinator, chunk)
+  })
+  return refused
+}
+
+/** Rejects with the first error, after it has tried every group. */
+export async function forEachCoordinator(
+  client: AdminClient,
+  groups: readonly string[],
+  visit: (group: string, coordinator: NodeId) => Promise<void>,
+): Promise<void> {
   const outcomes: PromiseSettledResult<void>[] = []
-  for (const coordinatorKeys of chunked([...byGroup.keys()], groupsInFlightMax)) {
+  for (const coordinatorKeys of chunked(groups, groupsInFlightMax)) {
     const { coordinators } = await client.toAny(apis.findCoordinator, { keyType: groupKeyType, coordinatorKeys })
-    outcomes.push(...(await Promise.allSettled(coordinators.map(commit))))
+    const visits = coordinators.map(async ({ key, nodeId, errorCode }) => {
+      check(errorCode, `find the coordinator of group ${key}`)
+      await visit(key, nodeId)
+    })
+    outcomes.push(...(await Promise.allSettled(visits)))
   }
   for (const outcome of outcomes) if (outcome.status === 'rejected') throw outcome.reason
-  return activeGroups
 }
 
 function commitRequest(groupId: string, offsets: readonly GroupOffset[], versions: ReadonlyMap<string, number> | null) {

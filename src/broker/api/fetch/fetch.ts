@@ -31,6 +31,8 @@ import type { HostedPartition } from '../../replicas/hosted-partition.ts'
 import type { HostedPartitions } from '../../replicas/hosted-partitions.ts'
 import type { LeaderThrottle } from '../../replicas/leader-throttle.ts'
 import type { PeerContacts } from '../../metadata/peer-contacts.ts'
+import { recentSwitchOffset } from '../../replicas/recent-switch.ts'
+import { expectReset } from '../partitions/position-resets.ts'
 import { LeaderHints } from '../leader-hints.ts'
 import type { Sleeper, WakeQueue } from '../../scheduling/wake-queue.ts'
 import { memoryWaitMsMax, ReadPermit } from './read-permit.ts'
@@ -377,7 +379,7 @@ class FetchOperation implements FetchWaiter, Sleeper {
     if (hosted === undefined) return found(requested, this.notHosted(requested))
     if (!this.admitted) this.highWatermarksOnArrival?.set(requested, hosted.replica.highWatermark)
     const refused = admitFetch(hosted, requested, this.fetcher, this.hints, !this.admitted)
-    if (refused !== null) return found(requested, refused)
+    if (refused !== null) return this.refuse(hosted, requested, refused)
     const preferred =
       this.location === null ? NO_NODE : preferredReadReplica(this.deps.image.brokers, hosted.replica, this.location, requested.fetchOffset)
     if (preferred !== NO_NODE)
@@ -393,6 +395,15 @@ class FetchOperation implements FetchWaiter, Sleeper {
     if (budget.isUntouched && this.permit?.acquire(firstBatchBytesMax(hosted, requested.fetchOffset)) === false)
       return found(requested, fetched(hosted, requested, this.fetcher, null), 0, true)
     return this.readRecords(hosted, requested, end, budget, bytesMax)
+  }
+
+  private refuse(hosted: HostedPartition, requested: SessionPartition, refusal: FetchedPartition): Found {
+    if (refusal.errorCode === ErrorCode.OFFSET_OUT_OF_RANGE && !isFollower(this.fetcher)) {
+      const { clock } = this.deps
+      const offset = recentSwitchOffset(hosted, clock.wall())
+      if (offset !== null && requested.fetchOffset > hosted.log.logEndOffset) expectReset(this.connection, hosted, offset, clock.mono())
+    }
+    return found(requested, refusal)
   }
 
   /** The partition's size limit. Null if the follower is throttled; the throttle touches the partition when it may be read. */

@@ -4,6 +4,7 @@ import type { AutoTopicCreator } from '../../channels/auto-topics.ts'
 import { byPartition } from './by-partition.ts'
 import { consumerGroupDescribeHandler } from './consumer-group-describe.ts'
 import type { GroupHandlersContext } from './context.ts'
+import { heartbeatForMovedMember } from './moved-members.ts'
 import { describeGroupsHandler } from './describe-groups.ts'
 import { hasConsumerProtocol } from './enabled-protocols.ts'
 import { findCoordinatorHandler } from './find-coordinator.ts'
@@ -76,7 +77,8 @@ function consumerGroupHeartbeatHandler(broker: GroupHandlersContext): Handler<'c
     if (!hasConsumerProtocol(broker)) {
       return { errorCode: ErrorCode.UNSUPPORTED_VERSION, memberEpoch: 0, heartbeatIntervalMs: 0 }
     }
-    return await broker.groups.submit(request.groupId, groupCommand('consumerGroupHeartbeat', request, context))
+    const response = await broker.groups.submit(request.groupId, groupCommand('consumerGroupHeartbeat', request, context))
+    return heartbeatForMovedMember(broker, request.memberEpoch, response)
   }
 }
 

@@ -2,9 +2,11 @@ import { mirrorOf } from '../../../metadata/mirrors.ts'
 import type { TopicImage } from '../../../metadata/topics-image.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { mirroredOffsetsField } from '../../../protocol/mirrored-offsets.ts'
+import type { Tagged } from '../../../protocol/schema.ts'
 import type { Handler, RequestOf, ResponseDraftOf } from '../../../network/server/handlers.ts'
 import { groupCommand } from './group-command.ts'
 import type { GroupHandlersContext } from './context.ts'
+import { commitForMovedMember } from './moved-members.ts'
 
 type RequestTopic = RequestOf<'offsetCommit'>['topics'][number]
 type CommitResponse = Pick<ResponseDraftOf<'offsetCommit'>, 'topics'>
@@ -22,7 +24,7 @@ const firstVersionWithTopicIds = 10
 /** OffsetCommit (8), versions 2–10. The empty group id is allowed, for clients that only store offsets. */
 export function offsetCommitHandler(broker: GroupHandlersContext): Handler<'offsetCommit'> {
   return (request, context) =>
-    commitKnownPartitions(broker, request.topics, context.apiVersion >= firstVersionWithTopicIds, (topics) =>
+    commitKnownPartitions(broker, request, context.apiVersion >= firstVersionWithTopicIds, (topics) =>
       isStaleCopy(broker, request)
         ? Promise.resolve({ topics: topics.map((it) => refusal(it, it.partitions, ErrorCode.INVALID_UPDATE_VERSION)) })
         : broker.groups.submit(request.groupId, groupCommand('offsetCommit', { ...request, topics }, context)),
@@ -30,7 +32,7 @@ export function offsetCommitHandler(broker: GroupHandlersContext): Handler<'offs
 }
 
 /** A mirror link's commit that arrives after a switch must not overwrite the progress of local consumers. */
-function isStaleCopy({ image }: GroupHandlersContext, request: RequestOf<'offsetCommit'>): boolean {
+export function isStaleCopy({ image }: GroupHandlersContext, request: Tagged & { readonly topics: readonly { name: string }[] }): boolean {
   const copied = mirroredOffsetsField.read(request)
   return copied !== null && request.topics.some((it, index) => mirrorOf(image, it.name)?.version !== copied.versions[index])
 }
@@ -41,19 +43,19 @@ function isStaleCopy({ image }: GroupHandlersContext, request: RequestOf<'offset
  */
 export async function commitKnownPartitions(
   broker: GroupHandlersContext,
-  requested: readonly RequestTopic[],
+  request: Pick<RequestOf<'offsetCommit'>, 'topics' | 'generationIdOrMemberEpoch'>,
   byId: boolean,
   commit: (topics: readonly RequestTopic[]) => Promise<CommitResponse>,
 ): Promise<CommitResponse> {
   const { topics } = broker.image
-  const validated = requested.map((topic) => validate(topic, byId ? topics.byId(topic.topicId) : topics.byName(topic.name)))
+  const validated = request.topics.map((topic) => validate(topic, byId ? topics.byId(topic.topicId) : topics.byName(topic.name)))
   const refused = validated.filter((it) => it.image === undefined || it.unknown.length > 0).map((it) => unknownRefusal(it, byId))
   const known = validated.flatMap(({ image, known: partitions }) =>
     image === undefined || partitions.length === 0 ? [] : [{ name: image.name, topicId: image.id, partitions }],
   )
   if (known.length === 0) return { topics: refused }
-  const response = await commit(known)
-  return { topics: mergedByTopic([...refused, ...response.topics], (it) => (byId ? it.topicId : it.name) ?? '') }
+  const results = commitForMovedMember(broker, request.generationIdOrMemberEpoch, (await commit(known)).topics)
+  return { topics: mergedByTopic([...refused, ...results], (it) => (byId ? it.topicId : it.name) ?? '') }
 }
 
 function validate(topic: RequestTopic, image: TopicImage | undefined): ValidatedTopic {
@@ -66,7 +68,7 @@ function unknownRefusal({ topic, image, unknown }: ValidatedTopic, byId: boolean
   return refusal(topic, unknown, errorCode)
 }
 
-function refusal({ name, topicId }: RequestTopic, partitions: RequestTopic['partitions'], errorCode: ErrorCode): ResponseTopic {
+export function refusal({ name, topicId }: RequestTopic, partitions: RequestTopic['partitions'], errorCode: ErrorCode): ResponseTopic {
   return { name, topicId, partitions: partitions.map(({ partitionIndex }) => ({ partitionIndex, errorCode })) }
 }
 

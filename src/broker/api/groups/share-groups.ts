@@ -4,7 +4,9 @@ import type { Handler } from '../../../network/server/handlers.ts'
 import type { HandlerContext } from '../context.ts'
 import { describeModernGroups, undescribedGroup } from './consumer-group-describe.ts'
 import type { GroupHandlersContext } from './context.ts'
+import { heartbeatForMovedMember } from './moved-members.ts'
 import { groupCommand } from './group-command.ts'
+import { isStaleCopy } from './offset-commit.ts'
 
 const unsupported = { errorCode: ErrorCode.UNSUPPORTED_VERSION, errorMessage: 'The version of API is not supported.' }
 
@@ -17,7 +19,8 @@ export function hasShareGroups(broker: HandlerContext): boolean {
 export function shareGroupHeartbeatHandler(broker: GroupHandlersContext): Handler<'shareGroupHeartbeat'> {
   return async (request, context) => {
     if (!hasShareGroups(broker)) return { errorCode: unsupported.errorCode, memberEpoch: 0, heartbeatIntervalMs: 0 }
-    return await broker.groups.submit(request.groupId, groupCommand('shareGroupHeartbeat', request, context))
+    const response = await broker.groups.submit(request.groupId, groupCommand('shareGroupHeartbeat', request, context))
+    return heartbeatForMovedMember(broker, request.memberEpoch, response)
   }
 }
 
@@ -36,6 +39,8 @@ export function shareGroupDescribeHandler(broker: GroupHandlersContext): Handler
 export function alterShareGroupOffsetsHandler(broker: GroupHandlersContext): Handler<'alterShareGroupOffsets'> {
   return async (request, context) => {
     if (!hasShareGroups(broker)) return { ...unsupported, responses: [] }
+    const topics = request.topics.map((it) => ({ name: it.topicName }))
+    if (isStaleCopy(broker, { ...request, topics })) return { errorCode: ErrorCode.INVALID_UPDATE_VERSION, responses: [] }
     return await broker.groups.submit(request.groupId, groupCommand('alterShareGroupOffsets', request, context))
   }
 }

@@ -33,7 +33,7 @@ const coordinatorErrors: ReadonlyMap<ErrorCode, ErrorCode> = new Map<ErrorCode, 
  */
 export function txnOffsetCommitHandler(broker: GroupHandlersContext): Handler<'txnOffsetCommit'> {
   return (request, context) =>
-    commitKnownPartitions(broker, request.topics, context.apiVersion >= firstVersionWithTopicIds, async (topics) => {
+    commitKnownPartitions(broker, request, context.apiVersion >= firstVersionWithTopicIds, async (topics) => {
       const response = await commit(broker, { ...request, topics }, context)
       return context.apiVersion < firstVersionWithLoadInProgress ? { topics: response.topics.map(withoutLoadInProgress) } : response
     })

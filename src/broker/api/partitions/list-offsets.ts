@@ -9,6 +9,7 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import type { Handler, RequestOf, ResponseDraftOf } from '../../../network/server/handlers.ts'
 import type { HandlerContext, ServedPartition } from '../context.ts'
 import { leaderPartition } from './partition-access.ts'
+import { takeResetOffset } from './position-resets.ts'
 import { followsSource } from '../../replicas/mirror-rules.ts'
 
 type TopicRequest = RequestOf<'listOffsets'>['topics'][number]
@@ -129,9 +130,12 @@ class OffsetLookup {
     const { log } = partition
     const withEpoch = (offset: Offset): Result => this.found(request, offset, offset < 0 ? -1 : log.epochForOffset(offset))
     switch (request.timestamp) {
-      case latest:
+      case latest: {
         if (this.isBehind(partition)) return failed(request, this.notAvailable())
+        const resetOffset = takeResetOffset(this.reader, partition, this.broker.clock.mono())
+        if (resetOffset !== null) return withEpoch(Math.max(resetOffset, log.logStartOffset))
         return this.found(request, this.visibleEnd(partition), this.epochAtEnd(partition))
+      }
       case earliest:
         return withEpoch(log.logStartOffset)
       case earliestLocal:

@@ -11,6 +11,7 @@ import type { Handler, RequestContext, RequestOf, ResponseDraftOf } from '../../
 import { withoutRecords } from '../../api/fetch/fetch-read.ts'
 import { clientHostOf } from '../../api/groups/group-command.ts'
 import { BrokerChannel } from '../../channels/broker-channel.ts'
+import { recentSwitchOffset } from '../../replicas/recent-switch.ts'
 import type { ClientWorkaround, WorkaroundContext } from '../client-workaround.ts'
 import { kafkajsVersions } from './kafkajs-connections.ts'
 import { type CoordinatorMove, findMovedMembers, type MovedMember } from './moved-members.ts'
@@ -43,7 +44,7 @@ export function kafkajsRejoin(context: WorkaroundContext): ClientWorkaround {
   const rejoin = new KafkajsRejoin({ ...ports, findMembers: (move) => findMovedMembers(channel, move) })
   const update = (): void => rejoin.onMetadata(view.image.topics.byName(OFFSETS_TOPIC)?.partitions ?? [])
   return {
-    wrap: ({ fetch }) => ({ fetch: rejoin.guard(fetch) }),
+    wrap: ({ fetch }) => ({ fetch: rejoin.guard(rejoinAfterSwitch(context, fetch)) }),
     start() {
       update()
       view.subscribe(update)
@@ -148,12 +149,36 @@ export class KafkajsRejoin {
     this.failedFetches += 1
     const message = `Failing one fetch of client ${JSON.stringify(clientId)} at ${connection.clientHost}, so that it finds its new group coordinator`
     this.deps.log.write('debug', 'kafkajs-rejoin', message)
-    const responses = topics.map(({ topic, partitions }) => ({
-      topic,
-      partitions: partitions.map(({ partition }) => withoutRecords(partition, ErrorCode.NOT_LEADER_OR_FOLLOWER)),
-    }))
-    return { responses }
+    return rejoinResponse(topics)
   }
+}
+
+/**
+ * After a failover, kafkajs can fetch from its old position before a heartbeat makes it rejoin. If it is still processing those records
+ * when it rejoins, it commits their offsets. A connection whose first fetch starts above a switch offset is therefore
+ * made to rejoin first (decision 0142).
+ */
+function rejoinAfterSwitch({ hosted, ports }: WorkaroundContext, fetch: Handler<'fetch'>): Handler<'fetch'> {
+  const checked = new WeakSet<object>()
+  return (request, context) => {
+    if (!resemblesKafkajs(request, context) || checked.has(context.connection)) return fetch(request, context)
+    checked.add(context.connection)
+    const isAhead = request.topics.some(({ topic, partitions }) =>
+      partitions.some(({ partition, fetchOffset }) => {
+        const replica = hosted.byName(topic, partition)
+        return replica !== undefined && fetchOffset > (recentSwitchOffset(replica, ports.clock.wall()) ?? Infinity)
+      }),
+    )
+    return isAhead ? rejoinResponse(request.topics) : fetch(request, context)
+  }
+}
+
+function rejoinResponse(topics: RequestOf<'fetch'>['topics']): ResponseDraftOf<'fetch'> {
+  const responses = topics.map(({ topic, partitions }) => ({
+    topic,
+    partitions: partitions.map(({ partition }) => withoutRecords(partition, ErrorCode.NOT_LEADER_OR_FOLLOWER)),
+  }))
+  return { responses }
 }
 
 /** kafkajs does not send its name. It uses neither fetch sessions nor leader epochs. */

@@ -1,14 +1,16 @@
 // Reads and writes the committed offsets of many groups, with few round trips per broker.
-import { chunked } from '../../../base/grouped.ts'
-import type { NodeId } from '../../../base/units.ts'
+import { chunked, grouped } from '../../../base/grouped.ts'
+import { NO_OFFSET, type NodeId, partitionName } from '../../../base/units.ts'
 import type { AdminClient } from '../../../network/client/admin-client.ts'
 import { AdminError, brokerError, check } from '../../../network/client/admin-error.ts'
-import { commitCopiedOffsets, type GroupOffset } from '../../../network/client/copied-offsets.ts'
+import { commitCopiedOffsets, type GroupOffset as CommittedOffset } from '../../../network/client/copied-offsets.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { MirrorContext } from '../context.ts'
+import { readAssignedTopics } from './assigned-topics.ts'
 import { oneAttempt } from './cluster-state.ts'
-import type { LinkTopic } from './link-topics.ts'
+import { type LinkTopic, partitionsOf } from './link-topics.ts'
+import { alterShareOffsets, fetchShareOffsets } from './share-offsets.ts'
 
 const groupsInFlightMax = 200
 const stableFetchVersion = 7
@@ -16,7 +18,13 @@ const batchedFetchVersion = 8
 /** Later versions identify topics by id. */
 const byName = { ...oneAttempt, versionMax: 9, connection: 'offsets' }
 
-export type { GroupOffset }
+export interface GroupOffset extends CommittedOffset {
+  /** The offset is the start offset of a share group. */
+  readonly isShare?: boolean
+}
+
+type ListedGroup = Awaited<ReturnType<typeof listGroups>>[number]
+type FetchedGroup = Awaited<ReturnType<typeof fetchOffsets | typeof fetchShareOffsets>>[number]
 
 export interface ReadOffsets {
   readonly offsets: readonly GroupOffset[]
@@ -28,6 +36,9 @@ export interface ReadOptions {
   readonly selects: (group: string) => boolean
   /** Reports an offset in an open transaction as an error. */
   readonly requireStable?: boolean
+  readonly includesShareGroups?: boolean
+  /** A partition of these topics that a group is reading, but has no offset for, is returned with offset -1. */
+  readonly uncommittedOf?: readonly LinkTopic[]
 }
 
 export async function listGroups(client: AdminClient, broker: NodeId) {
@@ -39,7 +50,7 @@ export async function listGroups(client: AdminClient, broker: NodeId) {
 export async function readGroupOffsets(
   client: AdminClient,
   topics: readonly Pick<LinkTopic, 'name'>[],
-  { selects, requireStable = false }: ReadOptions,
+  { selects, requireStable = false, includesShareGroups = false, uncommittedOf = [] }: ReadOptions,
 ): Promise<ReadOffsets> {
   const names = new Set(topics.map((it) => it.name))
   const offsets: GroupOffset[] = []
@@ -47,20 +58,41 @@ export async function readGroupOffsets(
   const onCode = (code: number, group: string): void => {
     if (code !== ErrorCode.NONE && code !== ErrorCode.GROUP_ID_NOT_FOUND) error ??= brokerError(code, `fetch the offsets of group ${group}`)
   }
-  const collect = ({ groupId: group, errorCode, topics: fetched }: Awaited<ReturnType<typeof fetchOffsets>>[number]): void => {
+  const partitionsByTopic = new Map(uncommittedOf.map((it) => [it.name, partitionsOf(it)]))
+  const collect = ({ groupId: group, errorCode, topics: fetched }: FetchedGroup, isShare: boolean, assigned: readonly string[]): void => {
     onCode(errorCode, group)
-    for (const { name: topic, partitions } of fetched.filter((it) => names.has(it.name))) {
+    const base = { group, metadata: '', ...(isShare && { isShare }) }
+    const committed = new Set<string>()
+    for (const { name: topic, partitions } of fetched) {
+      if (!names.has(topic)) continue
       for (const { partitionIndex: partition, committedOffset: offset, metadata, errorCode: code } of partitions) {
         onCode(code, group)
-        if (offset >= 0) offsets.push({ group, topic, partition, offset, metadata: metadata ?? '' })
+        if (offset >= 0) offsets.push({ ...base, topic, partition, offset, metadata: metadata ?? '' })
+        if (offset >= 0 || code !== ErrorCode.NONE) committed.add(partitionName(topic, partition))
       }
     }
+    if (errorCode !== ErrorCode.NONE) return
+    for (const it of [...new Set(assigned)].flatMap((topic) => partitionsByTopic.get(topic) ?? []))
+      if (!committed.has(partitionName(it.topic, it.partition))) offsets.push({ ...base, ...it, offset: NO_OFFSET })
+  }
+  const readGroups = async (broker: NodeId, type: string, groups: readonly ListedGroup[]): Promise<void> => {
+    const groupIds = groups.map((it) => it.groupId)
+    if (type === 'share') {
+      for (const it of await fetchShareOffsets(client, broker, groupIds)) collect(it, true, it.topics.map(({ name }) => name))
+      return
+    }
+    const active = uncommittedOf.length === 0 ? [] : groups.filter((it) => it.groupState !== 'Empty').map((it) => it.groupId)
+    const described = active.length === 0 ? [] : await readAssignedTopics(client, broker, type, active)
+    const assigned = new Map(described.map((it) => [it.groupId, it.topics]))
+    for (const it of await fetchOffsets(client, broker, groupIds, requireStable)) collect(it, false, assigned.get(it.groupId) ?? [])
   }
   const readBroker = async (broker: NodeId): Promise<void> => {
     try {
-      const groups = (await listGroups(client, broker)).filter((it) => it.protocolType !== 'share').map((it) => it.groupId)
-      for (const chunk of chunked(groups.filter(selects), groupsInFlightMax))
-        (await fetchOffsets(client, broker, chunk, requireStable)).forEach(collect)
+      const listed = (await listGroups(client, broker)).filter((it) => selects(it.groupId))
+      for (const [type, groups] of grouped(listed, (it) => it.groupType.toLowerCase())) {
+        if (type === 'share' && !includesShareGroups) continue
+        for (const chunk of chunked(groups, groupsInFlightMax)) await readGroups(broker, type, chunk)
+      }
     } catch (failure) {
       if (!(failure instanceof AdminError)) throw failure
       error ??= failure
@@ -84,10 +116,17 @@ async function fetchOffsets(client: AdminClient, broker: NodeId, groupIds: reado
   )
 }
 
-export function commitGroupOffsets(
+/** Returns the error code of each group that refused. */
+export async function commitGroupOffsets(
   { local }: MirrorContext,
   topics: readonly LinkTopic[],
   offsets: readonly GroupOffset[],
-): Promise<string[]> {
-  return commitCopiedOffsets(local, new Map(topics.map((it) => [it.name, it.mirror.version])), offsets, oneAttempt)
+): Promise<Map<string, number>> {
+  const versions = new Map(topics.map((it) => [it.name, it.mirror.version]))
+  const byKind = grouped(offsets, (it) => it.isShare === true)
+  const committed = commitCopiedOffsets(local, versions, byKind.get(false) ?? [], oneAttempt)
+  const altered = alterShareOffsets(local, versions, byKind.get(true) ?? [])
+  // Neither may still be writing when the next copy starts.
+  await Promise.allSettled([committed, altered])
+  return new Map([...(await committed), ...(await altered)])
 }

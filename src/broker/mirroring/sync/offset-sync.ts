@@ -1,11 +1,13 @@
 import { LogRateLimiter } from '../../../base/log-rate-limiter.ts'
 import { type Millis, type Offset, partitionName } from '../../../base/units.ts'
 import { matchesGroup } from '../../../metadata/mirror-patterns.ts'
-import { isSourceOf, readEndOffsets } from './cluster-state.ts'
+import { earliestTimestamp, listOffsets } from '../../../network/client/offsets.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
+import { isSourceOf, oneAttempt, readEndOffsets } from './cluster-state.ts'
 import { commitGroupOffsets, type GroupOffset, readGroupOffsets } from './group-offsets.ts'
 import { partitionsOf } from './link-topics.ts'
 import { SourceError } from '../source-error.ts'
-import { locally } from './problems.ts'
+import { type LinkProblem, locally } from './problems.ts'
 import type { SourceRound } from './round.ts'
 
 /** Unchanged offsets are committed again this often within `offsets.retention.minutes`, so that they do not expire. */
@@ -13,13 +15,50 @@ const refreshesPerRetention = 10
 const skipLogIntervalMs: Millis = 600_000
 const skipLinesMax = 20
 
+function keyOf(it: GroupOffset): string {
+  return `${it.topic} ${it.partition} ${it.isShare === true} ${it.group}`
+}
+
+/**
+ * A member's position in a partition without a commit is unknown, and `auto.offset.reset=latest` would skip records after a switch. The
+ * group therefore starts at the mirror's first record, unless it has a later offset here.
+ */
+function withStartOffsets(
+  source: readonly GroupOffset[],
+  local: readonly GroupOffset[],
+  startOffsets: ReadonlyMap<string, Offset | null>,
+): GroupOffset[] {
+  const committed = new Map(local.map((it) => [keyOf(it), it]))
+  return source.flatMap((it) => {
+    if (it.offset >= 0) return [it]
+    const offset = startOffsets.get(partitionName(it.topic, it.partition)) ?? null
+    const known = committed.get(keyOf(it))
+    return offset === null ? [] : [known !== undefined && known.offset >= offset ? known : { ...it, offset }]
+  })
+}
+
+function skipReason(errorCode: number): string {
+  if (errorCode === ErrorCode.UNSUPPORTED_VERSION) return 'share groups are disabled on this cluster. Enable the feature share.version'
+  if (errorCode === ErrorCode.GROUP_ID_NOT_FOUND) return 'a group of another type has its id on this cluster. Delete that group'
+  return 'it has members on this cluster. Stop them, or give them another group id'
+}
+
+/** Errors are ignored, because the link's user needs no rights on these groups. */
+async function unselectedGroups({ client, link, topics }: SourceRound): Promise<LinkProblem[]> {
+  const options = { selects: (group: string) => !matchesGroup(link, group), includesShareGroups: true, uncommittedOf: topics }
+  const { offsets } = await readGroupOffsets(client, topics, options)
+  return [...new Set(offsets.map((it) => it.group))].map((group) => {
+    const detail = `Group ${JSON.stringify(group)} reads mirrored topics, but its offsets are not copied, because --groups does not select it.`
+    return { topic: '', group, problem: 'group-not-selected', detail }
+  })
+}
+
 /** The source's offsets, limited to the mirror's high watermarks, that differ from the local ones. Rewinds are copied too. */
 export function offsetsToCommit(
   source: readonly GroupOffset[],
   local: readonly GroupOffset[],
   highWatermarks: ReadonlyMap<string, Offset>,
 ): GroupOffset[] {
-  const keyOf = (it: GroupOffset): string => `${it.topic} ${it.partition} ${it.group}`
   const committed = new Map(local.map((it) => [keyOf(it), it]))
   return source.flatMap((it) => {
     const highWatermark = highWatermarks.get(partitionName(it.topic, it.partition))
@@ -39,44 +78,64 @@ export class OffsetSync {
   private readonly skipLog = new LogRateLimiter(skipLogIntervalMs, skipLinesMax)
 
   /**
-   * Copies as much as it can, and rejects unless that was everything. The final copy of a promotion also needs the offsets of open
-   * transactions. Copies run one at a time, so that an earlier one cannot overwrite the final one.
+   * Copies as much as it can. Resolves with the groups that it skipped, and rejects if anything else may be missing. The final copy of a
+   * promotion also needs the offsets of open transactions. Copies run one at a time, so that an earlier one cannot overwrite the final one.
    */
-  copy(round: SourceRound, { isFinal = false } = {}): Promise<void> {
-    const run = (): Promise<void> => this.run(round, isFinal)
+  copy(round: SourceRound, { isFinal = false } = {}): Promise<LinkProblem[]> {
+    const run = (): Promise<LinkProblem[]> => this.run(round, isFinal)
     const copied = this.previous.then(run, run)
     this.previous = copied
     return copied
   }
 
-  private async run(round: SourceRound, isFinal: boolean): Promise<void> {
+  private async run(round: SourceRound, isFinal: boolean): Promise<LinkProblem[]> {
     const { context, link, client, source } = round
-    if (link.groups.length === 0) return
+    if (link.groups.length === 0) return unselectedGroups(round)
     const startedAt = context.ports.clock.mono()
     const isRefresh = !isFinal && startedAt - this.refreshedAt >= context.view.config.offsetsRetentionMs / refreshesPerRetention
     const topics = round.topics.filter((it) => isSourceOf(it, source.topics.get(it.name)))
-    const { offsets, error } = await readGroupOffsets(client, topics, { selects: (it) => matchesGroup(link, it), requireStable: isFinal })
+    const selects = (group: string): boolean => matchesGroup(link, group)
+    const [{ offsets, error }, unselected] = await Promise.all([
+      readGroupOffsets(client, topics, { selects, requireStable: isFinal, includesShareGroups: true, uncommittedOf: topics }),
+      unselectedGroups(round),
+    ])
     if (isRefresh) this.refreshedAt = startedAt
-    if (offsets.length > 0) await locally(this.commit(round, offsets, isRefresh))
+    const skipped = offsets.length === 0 ? [] : await locally(this.commit(round, offsets, isRefresh))
     if (error !== null) throw error
     this.copiedAt = startedAt
+    return [...skipped, ...unselected]
   }
 
-  private async commit({ context, link, topics }: SourceRound, offsets: readonly GroupOffset[], isRefresh: boolean): Promise<void> {
-    const { local, ports } = context
+  private async commit(round: SourceRound, offsets: readonly GroupOffset[], isRefresh: boolean): Promise<LinkProblem[]> {
+    const { context, topics } = round
+    const { local } = context
     const groups = new Set(offsets.map((it) => it.group))
-    const consumed = new Set(offsets.map((it) => it.topic))
-    const partitions = topics.filter((it) => consumed.has(it.name)).flatMap(partitionsOf)
-    const [known, highWatermarks] = await Promise.all([
-      isRefresh ? null : readGroupOffsets(local, topics, { selects: (it) => groups.has(it) }),
-      readEndOffsets(local, partitions),
-    ])
-    for (const group of await commitGroupOffsets(context, topics, offsetsToCommit(offsets, known?.offsets ?? [], highWatermarks))) {
-      if (!this.skipLog.admit(ports.clock.mono(), group)) continue
-      const message = `Link ${link.name} does not copy the offsets of group ${JSON.stringify(group)} while the group has members on this cluster`
-      ports.log.write('warn', 'mirror-group-skipped', message, { link: link.name, group })
+    const partitionsIn = (some: readonly GroupOffset[]) => {
+      const names = new Set(some.map((it) => it.topic))
+      return topics.filter((it) => names.has(it.name)).flatMap(partitionsOf)
     }
-    const unavailable = partitions.map((it) => partitionName(it.topic, it.partition)).find((it) => !highWatermarks.has(it))
+    const partitions = partitionsIn(offsets)
+    const [known, highWatermarks, starts] = await Promise.all([
+      readGroupOffsets(local, topics, { selects: (it) => groups.has(it), includesShareGroups: true }),
+      readEndOffsets(local, partitions),
+      listOffsets(local, partitionsIn(offsets.filter((it) => it.offset < 0)), earliestTimestamp, oneAttempt),
+    ])
+    const startOffsets = new Map(starts.map((it) => [partitionName(it.topic, it.partition), it.offset]))
+    const wanted = withStartOffsets(offsets, known.offsets, startOffsets)
+    const changed = offsetsToCommit(wanted, known.offsets, highWatermarks)
+    const refused = await commitGroupOffsets(context, topics, isRefresh ? offsetsToCommit(wanted, [], highWatermarks) : changed)
+    const unavailable = partitions
+      .map((it) => partitionName(it.topic, it.partition))
+      .find((it) => !highWatermarks.has(it) || startOffsets.get(it) === null)
     if (unavailable !== undefined) throw new SourceError('waiting', `Group offsets wait for a local leader of ${unavailable}.`)
+    const differing = new Set(changed.map((it) => it.group))
+    return [...refused].filter(([group]) => differing.has(group)).map(([group, errorCode]) => this.onSkipped(round, group, errorCode))
+  }
+
+  private onSkipped({ context: { ports }, link }: SourceRound, group: string, errorCode: number): LinkProblem {
+    const detail = `The offsets of group ${JSON.stringify(group)} are not copied, because ${skipReason(errorCode)}.`
+    if (this.skipLog.admit(ports.clock.mono(), group))
+      ports.log.write('warn', 'mirror-group-skipped', `Link ${link.name}: ${detail}`, { link: link.name, group })
+    return { topic: '', group, problem: 'group-skipped', detail }
   }
 }

@@ -1,7 +1,7 @@
 import { readReplicas } from './cluster-state.ts'
-import { commitGroupOffsets, readGroupOffsets } from './group-offsets.ts'
 import { type LinkTopic, sendUpdates, updateOf } from './link-topics.ts'
 import { locally, type LinkProblem } from './problems.ts'
+import { rewindGroups } from './rewind-groups.ts'
 import type { Round } from './round.ts'
 
 /** Starts mirroring once every replica has truncated. One that was left out could keep records whose epochs the source has used too. */
@@ -27,7 +27,7 @@ export async function completeTruncations(round: Round): Promise<LinkProblem[]> 
     else problems.push({ topic: name, problem: 'waiting', detail: `The truncation waits for broker ${[...new Set(pending)].join(', ')}.` })
   }
   if (ready.length === 0) return problems
-  await locally(lowerGroupOffsets({ ...round, topics: ready }))
+  await locally(rewindGroups({ ...round, topics: ready }))
   return [
     ...problems,
     ...(await sendUpdates(
@@ -36,19 +36,4 @@ export async function completeTruncations(round: Round): Promise<LinkProblem[]> 
       ready.map((it) => updateOf(it.name, it.mirror, 'truncated')),
     )),
   ]
-}
-
-/** An offset above the truncation would skip the source's records there. */
-async function lowerGroupOffsets({ context, link, topics }: Round): Promise<void> {
-  const { offsets, error } = await readGroupOffsets(context.local, topics, { selects: () => true })
-  if (error !== null) throw error
-  const ends = new Map(topics.map((it) => [it.name, it.mirror.truncateTo]))
-  const lowered = offsets.flatMap((it) => {
-    const offset = ends.get(it.topic)?.[it.partition] ?? Infinity
-    return offset < it.offset ? [{ ...it, offset }] : []
-  })
-  for (const group of await commitGroupOffsets(context, topics, lowered)) {
-    const message = `Group ${JSON.stringify(group)} has members, so link ${link.name} cannot lower its offsets to the truncation. Stop the members and reset the offsets, or the group may skip records`
-    context.ports.log.write('warn', 'mirror-group-skipped', message, { link: link.name, group })
-  }
 }

@@ -1,6 +1,7 @@
 import type { Decision } from '../../../base/machine.ts'
 import { NO_UUID, type Timestamp, type Uuid } from '../../../base/units.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
+import { mirroredOffsetsField } from '../../../protocol/mirrored-offsets.ts'
 import { refreshSession } from '../classic/session.ts'
 import type { GroupReply, GroupRequest, GroupResponse } from '../commands.ts'
 import type { OffsetsCaller } from '../group.ts'
@@ -32,14 +33,21 @@ const noTimestamp: Timestamp = -1
 export function offsetCommit(state: GroupsState, result: ResultBuilder, command: TicketedCommand<'offsetCommit'>): void {
   const { request, context } = command
   const caller: OffsetsCaller = { ...request, version: context.version }
-  const group = state.groups.get(request.groupId)
+  const group = validatingGroup(state, request)
   const refusal = group === undefined ? errorWithoutGroup(caller) : group.commitError(caller, null)
   if (refusal !== ErrorCode.NONE) return respond(result, command, () => refusal)
   if (group?.type === 'classic') refreshSession(state, result, group, request.memberId)
 
-  const { records, errorOf } = planCommit(state, caller, request)
+  const { records, errorOf } = planCommit(state, group, caller, request)
   for (const record of records) result.write(record)
   respond(result, command, errorOf)
+}
+
+/** A link may copy offsets into a group whose members read only other topics. */
+function validatingGroup({ groups }: GroupsState, request: GroupRequest<'offsetCommit'>): Group | undefined {
+  const group = groups.get(request.groupId)
+  if (group === undefined || group.type === 'share' || mirroredOffsetsField.read(request) === null) return group
+  return request.topics.some((it) => group.isSubscribedTo(it.name)) ? group : undefined
 }
 
 /**
@@ -54,9 +62,10 @@ export function txnOffsetCommit(
   const { ticket, request, context } = command
   const { groupId, producerId, producerEpoch, topics } = request
   const caller: OffsetsCaller = { ...request, version: context.version, isTransactional: true }
-  const refusal = state.groups.get(groupId)?.commitError(caller, null) ?? errorWithoutGroup(caller)
+  const group = state.groups.get(groupId)
+  const refusal = group?.commitError(caller, null) ?? errorWithoutGroup(caller)
   const { records, errorOf } =
-    refusal === ErrorCode.NONE ? planCommit(state, caller, { groupId, retentionTimeMs: -1, topics }) : rejected(refusal)
+    refusal === ErrorCode.NONE ? planCommit(state, group, caller, { groupId, retentionTimeMs: -1, topics }) : rejected(refusal)
   const response = txnOffsetCommitResponse(request, (partition) => {
     const error = errorOf(partition)
     return error === ErrorCode.STALE_MEMBER_EPOCH && context.version < txnVersionWithGroupErrors ? ErrorCode.ILLEGAL_GENERATION : error
@@ -81,9 +90,8 @@ function rejected(error: ErrorCode): CommitPlan {
 }
 
 /** Validates each partition for a caller that the group has accepted. */
-function planCommit(state: GroupsState, caller: OffsetsCaller, request: Commit): CommitPlan {
+function planCommit(state: GroupsState, group: Group | undefined, caller: OffsetsCaller, request: Commit): CommitPlan {
   const { offsetMetadataMaxBytes, recordBatchBytesMax } = state.deps.settings
-  const group = state.groups.get(request.groupId)
   const isTooLarge = (partition: Partition): boolean => (partition.committedMetadata?.length ?? 0) > offsetMetadataMaxBytes
   const commits = request.topics.map((topic) => ({
     name: topic.name,

@@ -1,5 +1,6 @@
 import { NO_OFFSET, NO_UUID, type Offset, type Uuid } from '../../../base/units.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
+import { mirroredOffsetsField } from '../../../protocol/mirrored-offsets.ts'
 import type { ApiReply, ApiReplyOf, GroupRequest } from '../commands.ts'
 import { isRefusal, type Refusal, refusal } from '../consumer/refusal.ts'
 import type { BatchSpace } from '../offsets/record-size.ts'
@@ -43,7 +44,8 @@ function alter(
 ): ApiReplyOf<'alterShareGroupOffsets'> | Refusal {
   const { groupId } = request
   const exists = state.groups.has(groupId)
-  const group = exists || groupId === '' ? findIdleGroup(state, result, groupId) : new ShareGroup(groupId)
+  const copied = mirroredOffsetsField.read(request) === null ? undefined : request.topics.map((it) => it.topicName)
+  const group = exists || groupId === '' ? findIdleGroup(state, result, groupId, copied) : new ShareGroup(groupId)
   if (isRefusal(group)) return group
   const startOffsets = new Map<Uuid, Map<number, Offset>>()
   const topics = new Map<Uuid, NamedPartitions>()
@@ -132,11 +134,12 @@ function allPartitions(topics: readonly GroupTopic[]): PartitionsByTopic {
   return new Map(topics.map((topic) => [topic.id, { topicName: topic.name, partitions: new Set(partitionsOf(topic)) }]))
 }
 
-function findIdleGroup(state: GroupsState, { now }: ResultBuilder, groupId: string): ShareGroup | Refusal {
+/** A link may copy offsets into a group whose members read only other topics. */
+function findIdleGroup(state: GroupsState, { now }: ResultBuilder, groupId: string, copiedTopics?: readonly string[]): ShareGroup | Refusal {
   if (groupId === '') return refusal('INVALID_GROUP_ID', 'The group id is invalid.')
   const group = findShareGroup(state, groupId)
   if (isRefusal(group)) return group
-  if (!group.isEmpty) return refusal('NON_EMPTY_GROUP', 'The group is not empty.')
+  if (copiedTopics?.some((it) => group.isSubscribedTo(it)) ?? !group.isEmpty) return refusal('NON_EMPTY_GROUP', 'The group is not empty.')
   return group.isChangingState(now)
     ? refusal('COORDINATOR_LOAD_IN_PROGRESS', `The state of share group ${groupId} is being changed.`)
     : group

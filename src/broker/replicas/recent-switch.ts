@@ -1,0 +1,25 @@
+// After a failover, a running consumer can bring a position that counts lost records. See decision 0142.
+import type { Millis, Offset, Timestamp } from '../../base/units.ts'
+import { resetProducerId } from '../../log/producers/reset-marker.ts'
+import { restoreLink, type TopicMirror } from '../../metadata/mirrors.ts'
+import type { HostedPartition } from './hosted-partition.ts'
+
+/** For this long after a switch, a position without a leader epoch may come from the other site. */
+const arrivalWindowMs: Millis = 3_600_000
+
+/** Stands in for the reset marker's timestamp in a log that was empty at the switch. */
+const firstUsedAt = new WeakMap<TopicMirror, Timestamp>()
+
+export function isSwitchedHere({ state, link }: TopicMirror): boolean {
+  return state === 'stopped' && link !== restoreLink
+}
+
+/** The end of the copied records, or null unless the partition was switched to this cluster recently. */
+export function recentSwitchOffset({ mirror, log, replica }: HostedPartition, now: Timestamp): Offset | null {
+  if (mirror === null || !isSwitchedHere(mirror) || replica.leaderEpoch < mirror.promotionEpoch) return null
+  const { endOffset } = log.endOffsetForEpoch(mirror.promotionEpoch - 1)
+  if (!firstUsedAt.has(mirror)) firstUsedAt.set(mirror, now)
+  const wasEmpty = endOffset === 0 && replica.leaderEpoch === mirror.promotionEpoch
+  const switchedAt = wasEmpty ? firstUsedAt.get(mirror) : log.producerEntry(resetProducerId)?.lastTimestamp
+  return endOffset >= 0 && switchedAt !== undefined && now - Number(switchedAt) < arrivalWindowMs ? endOffset : null
+}
