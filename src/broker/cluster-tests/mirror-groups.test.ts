@@ -143,7 +143,10 @@ test('a group whose local members read the mirror keeps its offsets, and is a pr
   await setOffsets(west, 1)
   await joinAll(west)
   await setOffsets(east, 3)
-  assert.deepEqual(await problemsAfterSync(west), types.map((it) => `${it} group-skipped`))
+  assert.deepEqual(
+    await problemsAfterSync(west),
+    types.map((it) => `${it} group-skipped`),
+  )
   await assertOffsets(west, 1)
   const removal = { groupId: 'consumer', members: [], ...truncatedTopicsField.write({ topics: ['t'] }) }
   assert.equal((await ask(west, 1, apis.leaveGroup, removal)).errorCode, ErrorCode.INVALID_UPDATE_VERSION)
@@ -193,7 +196,10 @@ test('a failback rewinds groups that it does not copy, and their stale members d
   await alter(east, 'truncate', { topics: [{ name: 't', version: mirrorOf(east.image(), 't')?.version ?? -1, source }] })
   await east.until(() => mirrorOf(east.image(), 't')?.state === 'mirroring', syncMs)
   await assertOffsets(east, 3)
-  assert.deepEqual((await ask(east, 1, apis.listGroups, {})).groups.map((it) => it.groupState), types.map(() => 'Empty'))
+  assert.deepEqual(
+    (await ask(east, 1, apis.listGroups, {})).groups.map((it) => it.groupState),
+    types.map(() => 'Empty'),
+  )
   await joinAll(east, 't', 'returned')
 })
 

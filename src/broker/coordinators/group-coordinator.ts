@@ -249,7 +249,9 @@ export class GroupCoordinator implements GroupCoordinatorPort {
       const stateMachine = this.partitions.get(this.partitionFor(groupId))?.stateMachine
       return stateMachine instanceof GroupStateMachine ? stateMachine.membersReading(groupId, topics) : null
     }
-    await Promise.all((readers() ?? []).map((memberId) => this.submitTo(groupId, { api: 'endSession', groupId, memberId, reason: 'truncated' })))
+    await Promise.all(
+      (readers() ?? []).map((memberId) => this.submitTo(groupId, { api: 'endSession', groupId, memberId, reason: 'truncated' })),
+    )
     return readers()?.length === 0 ? ErrorCode.NONE : ErrorCode.COORDINATOR_NOT_AVAILABLE
   }
 

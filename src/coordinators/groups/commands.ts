@@ -131,8 +131,7 @@ export interface CompleteShareStateChangeCommand {
   readonly failures: StateFailures
 }
 
-export type InternalCommand =
-  PostponeCommand | SkipTimeCommand | ActivateCommand | TopicsChangedCommand | ExpireCommand | EndSessionCommand
+export type InternalCommand = PostponeCommand | SkipTimeCommand | ActivateCommand | TopicsChangedCommand | ExpireCommand | EndSessionCommand
 export type GroupCommand = ApiCommand | CompleteTransactionCommand | CompleteShareStateChangeCommand | StageOffsetsCommand | InternalCommand
 
 export interface ApiReplyOf<K extends GroupApi> {

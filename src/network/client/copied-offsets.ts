@@ -36,7 +36,8 @@ export async function commitCopiedOffsets(
     const request = commitRequest(group, own, mirrorVersions)
     const { topics } = await client.toBroker(coordinator, apis.offsetCommit, request, { ...attempt, ...byName })
     const code = topics.flatMap((it) => it.partitions).find((it) => it.errorCode !== ErrorCode.NONE)?.errorCode ?? ErrorCode.NONE
-    if (code !== ErrorCode.UNKNOWN_MEMBER_ID && code !== ErrorCode.GROUP_ID_NOT_FOUND) return check(code, `commit the offsets of group ${group}`)
+    if (code !== ErrorCode.UNKNOWN_MEMBER_ID && code !== ErrorCode.GROUP_ID_NOT_FOUND)
+      return check(code, `commit the offsets of group ${group}`)
     if (request.topics.length === 1) return void refused.set(group, code)
     // The members may read only some of the topics.
     for (const ofTopic of grouped(own, (it) => it.topic).values()) await commit(group, coordinator, ofTopic)

@@ -78,7 +78,12 @@ export async function readGroupOffsets(
   const readGroups = async (broker: NodeId, type: string, groups: readonly ListedGroup[]): Promise<void> => {
     const groupIds = groups.map((it) => it.groupId)
     if (type === 'share') {
-      for (const it of await fetchShareOffsets(client, broker, groupIds)) collect(it, true, it.topics.map(({ name }) => name))
+      for (const it of await fetchShareOffsets(client, broker, groupIds))
+        collect(
+          it,
+          true,
+          it.topics.map(({ name }) => name),
+        )
       return
     }
     const active = uncommittedOf.length === 0 ? [] : groups.filter((it) => it.groupState !== 'Empty').map((it) => it.groupId)

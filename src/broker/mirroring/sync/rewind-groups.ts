@@ -41,5 +41,6 @@ async function lowerOffsets({ context, topics }: Round): Promise<void> {
     return offset < it.offset || it.isShare === true ? [{ ...it, offset }] : []
   })
   const [group] = (await commitGroupOffsets(context, topics, lowered)).keys()
-  if (group !== undefined) throw new SourceError('waiting', `The truncation waits for the members of group ${JSON.stringify(group)} to stop.`)
+  if (group !== undefined)
+    throw new SourceError('waiting', `The truncation waits for the members of group ${JSON.stringify(group)} to stop.`)
 }

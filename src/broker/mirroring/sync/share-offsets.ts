@@ -17,13 +17,15 @@ export async function fetchShareOffsets(client: AdminClient, broker: NodeId, gro
   const request = { groups: groupIds.map((groupId) => ({ groupId, topics: null })) }
   const { groups } = await client.toBroker(broker, apis.describeShareGroupOffsets, request, options)
   // The groups remain listed after the feature has been disabled.
-  return groups.filter((it) => it.errorCode !== ErrorCode.UNSUPPORTED_VERSION).map((group) => ({
-    ...group,
-    topics: group.topics.map(({ topicName, partitions }) => ({
-      name: topicName,
-      partitions: partitions.map((it) => ({ ...it, committedOffset: it.startOffset, metadata: '' })),
-    })),
-  }))
+  return groups
+    .filter((it) => it.errorCode !== ErrorCode.UNSUPPORTED_VERSION)
+    .map((group) => ({
+      ...group,
+      topics: group.topics.map(({ topicName, partitions }) => ({
+        name: topicName,
+        partitions: partitions.map((it) => ({ ...it, committedOffset: it.startOffset, metadata: '' })),
+      })),
+    }))
 }
 
 /** Also forgets the acknowledgements above the start offsets. Returns the error code of each group that refused. */

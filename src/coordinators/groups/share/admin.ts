@@ -135,7 +135,12 @@ function allPartitions(topics: readonly GroupTopic[]): PartitionsByTopic {
 }
 
 /** A link may copy offsets into a group whose members read only other topics. */
-function findIdleGroup(state: GroupsState, { now }: ResultBuilder, groupId: string, copiedTopics?: readonly string[]): ShareGroup | Refusal {
+function findIdleGroup(
+  state: GroupsState,
+  { now }: ResultBuilder,
+  groupId: string,
+  copiedTopics?: readonly string[],
+): ShareGroup | Refusal {
   if (groupId === '') return refusal('INVALID_GROUP_ID', 'The group id is invalid.')
   const group = findShareGroup(state, groupId)
   if (isRefusal(group)) return group
