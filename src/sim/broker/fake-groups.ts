@@ -26,6 +26,10 @@ export class FakeGroups implements GroupCoordinatorPort {
     return ErrorCode.NOT_LEADER_OR_FOLLOWER
   }
 
+  async removeReaders(): Promise<ErrorCode> {
+    return ErrorCode.COORDINATOR_NOT_AVAILABLE
+  }
+
   async submitToAll(): Promise<readonly GroupResponse<'listGroups'>[]> {
     return this.listed
   }

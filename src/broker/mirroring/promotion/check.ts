@@ -33,10 +33,7 @@ export async function checkPromotion(round: SourceRound, deps: CheckDeps): Promi
   if (withSeverity(findings, 'blocker').length > 0) return findings
   const checks = [
     lagFindings(round).then(async (lags) => [...lags, ...(await recordFindings(round))]),
-    deps.offsets
-      .copy(round)
-      .then(() => [])
-      .then(groupFindings),
+    deps.offsets.copy(round).then(groupFindings),
     transactionFindings(round),
   ]
   return [...findings, ...(await Promise.all(checks.map((it) => it.catch(failedCheck)))).flat(), ...problemNotes(deps)]

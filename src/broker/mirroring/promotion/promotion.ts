@@ -109,7 +109,7 @@ export class Promotion {
     if (round.link.groups.length === 0) return []
     const coordinators = async () => (await round.client.metadata([OFFSETS_TOPIC])).topics.flatMap((it) => it.partitions)
     const epochs = new Map((await coordinators()).map((it) => [it.partitionIndex, it.leaderEpoch]))
-    const skipped = await this.deps.offsets.copy(round, { isFinal: true }).then(() => [])
+    const skipped = await this.deps.offsets.copy(round, { isFinal: true })
     if ((await coordinators()).some((it) => it.leaderId < 0 || it.leaderEpoch !== epochs.get(it.partitionIndex)))
       throw new SourceError('waiting', "The promotion waits for the source's group coordinators.")
     return skipped

@@ -48,7 +48,7 @@ async function unselectedGroups({ client, link, topics }: SourceRound): Promise<
   const options = { selects: (group: string) => !matchesGroup(link, group), includesShareGroups: true, uncommittedOf: topics }
   const { offsets } = await readGroupOffsets(client, topics, options)
   return [...new Set(offsets.map((it) => it.group))].map((group) => {
-    const detail = `Group ${JSON.stringify(group)} reads mirrored topics, but its offsets are not copied, because --groups does not select it.`
+    const detail = 'The group reads mirrored topics, but its offsets are not copied, because --groups does not select it.'
     return { topic: '', group, problem: 'group-not-selected', detail }
   })
 }
@@ -133,9 +133,12 @@ export class OffsetSync {
   }
 
   private onSkipped({ context: { ports }, link }: SourceRound, group: string, errorCode: number): LinkProblem {
-    const detail = `The offsets of group ${JSON.stringify(group)} are not copied, because ${skipReason(errorCode)}.`
+    const detail = `The group's offsets are not copied, because ${skipReason(errorCode)}.`
     if (this.skipLog.admit(ports.clock.mono(), group))
-      ports.log.write('warn', 'mirror-group-skipped', `Link ${link.name}: ${detail}`, { link: link.name, group })
+      ports.log.write('warn', 'mirror-group-skipped', `Link ${link.name} skips group ${JSON.stringify(group)}. ${detail}`, {
+        link: link.name,
+        group,
+      })
     return { topic: '', group, problem: 'group-skipped', detail }
   }
 }
