@@ -4,6 +4,8 @@ import type { Timestamp } from './units.ts'
 export interface Setting<T> {
   readonly name: string
   readonly value: T
+  /** Messages must not quote the value. */
+  readonly isHidden?: boolean
 }
 
 export type TlsProtocol = 'TLSv1.2' | 'TLSv1.3'
@@ -46,6 +48,14 @@ export interface TlsSettings {
   readonly checksHostName: boolean
   /** The CA certificates in the key store are trusted too. */
   readonly trustsOwnIssuers?: boolean
+}
+
+/** For settings from a credentials file, in which any value may be a misplaced secret. */
+export function withHiddenValues(settings: TlsSettings): TlsSettings {
+  const hidden = (store: TlsSettings['keystore']) =>
+    store?.kind === 'file' ? { ...store, location: { ...store.location, isHidden: true } } : store
+  const { keystore, truststore, cipherSuites } = settings
+  return { ...settings, keystore: hidden(keystore), truststore: hidden(truststore), cipherSuites: { ...cipherSuites, isHidden: true } }
 }
 
 /** A certificate that a node presents, or one of its issuers. */

@@ -1,4 +1,4 @@
-import type { TlsSettings } from '../base/tls-settings.ts'
+import { type TlsSettings, withHiddenValues } from '../base/tls-settings.ts'
 import { brokerConfigs } from './broker-configs.ts'
 import { derivedControllerListener } from './derived-controller-listener.ts'
 import { type JaasFileSource, JaasLookup, loginModules, noJaasFile } from './jaas-lookup.ts'
@@ -79,7 +79,7 @@ export function parseClientProperties(
   checkTls(layer, { name: owner, protocol }, false, report)
   const tls = tlsSettingsOf(layer, { name: owner, protocol })
   const sasl = usesSasl(protocol) ? loginOf(layer, jaasFile, report) : null
-  return problems.length > 0 ? { problems } : { security: { owner, protocol, tls: tls && { ...tls, owner }, sasl } }
+  return problems.length > 0 ? { problems } : { security: { owner, protocol, tls: tls && withHiddenValues({ ...tls, owner }), sasl } }
 }
 
 function loginOf(layer: ConfigLayer, jaasFile: JaasFileSource, report: ReportProblem): SaslClientSettings | null {

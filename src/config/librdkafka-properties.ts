@@ -15,6 +15,7 @@ const javaNames: ReadonlyMap<string, string> = new Map([
   ['ssl.key.pem', 'ssl.keystore.key'],
 ])
 const loginKeys = ['sasl.username', 'sasl.password', 'sasl.oauthbearer.method', 'sasl.oauthbearer.client.id']
+export const librdkafkaKeys: readonly string[] = [...javaNames.keys(), ...loginKeys]
 
 /** The entries of a librdkafka file, in which a backslash is an ordinary character. Null for a Java client's file. */
 export function librdkafkaEntries(text: string): readonly PropertyEntry[] | null {
@@ -24,7 +25,7 @@ export function librdkafkaEntries(text: string): readonly PropertyEntry[] | null
     return name === undefined ? [] : [{ name, value: name.endsWith('.pem') ? value.replaceAll('\\n', '\n') : value, line: at + 1 }]
   })
   const isJava = entries.some(({ name }) => /^(?:sasl\.jaas\.|ssl\.truststore\.|ssl\.keystore\.type)/.test(name))
-  return !isJava && entries.some(({ name }) => javaNames.has(name) || loginKeys.includes(name)) ? entries : null
+  return !isJava && entries.some(({ name }) => librdkafkaKeys.includes(name)) ? entries : null
 }
 
 /** Adds the Java equivalent of each librdkafka key, on the same line. Java's keys take precedence. `readFile` reads the file that an entry names. */

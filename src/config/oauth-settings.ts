@@ -1,5 +1,5 @@
 import type { RetryBackoff } from '../base/refreshed-value.ts'
-import type { TlsSettings } from '../base/tls-settings.ts'
+import { type TlsSettings, withHiddenValues } from '../base/tls-settings.ts'
 import type { Millis } from '../base/units.ts'
 import type { JaasEntry } from './jaas.ts'
 import type { ListenerValues } from './listener-values.ts'
@@ -153,7 +153,7 @@ function endpointOf({ values, entry, systemProperties, report }: OAuthSources, u
     timeoutMs: Math.min(timeoutMsMax, timeoutOf('sasl.login.connect.timeout.ms') + timeoutOf('sasl.login.read.timeout.ms')),
     retryBackoffMs: values.number(`${backoffPrefix}.retry.backoff.ms`),
     retryBackoffMaxMs: values.number(`${backoffPrefix}.retry.backoff.max.ms`),
-    tls: tls === undefined ? undefined : { ...tls, owner: 'the identity provider' },
+    tls: tls === undefined ? undefined : withHiddenValues({ ...tls, owner: 'the identity provider' }),
   }
 }
 

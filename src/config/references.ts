@@ -22,7 +22,7 @@ export interface ProviderContext {
 }
 
 /** The syntax of Kafka's ConfigTransformer. The key may contain colons, and the path only after a Windows drive letter. */
-const referencePattern = /\$\{([^}:]*):(?:((?:[A-Za-z]:[\\/])?[^}:]*):)?([^}]*)\}/g
+export const referencePattern = /\$\{([^}:]*):(?:((?:[A-Za-z]:[\\/])?[^}:]*):)?([^}]*)\}/g
 const providersKey = 'config.providers'
 
 /**
@@ -135,7 +135,7 @@ function isInUse(name: string, config: ServerConfig | null): boolean {
 }
 
 /** A message may quote a whole value, a list item or a word of it, in another case. */
-function redacted(problem: ConfigProblem, values: ReadonlyMap<string, string> | undefined): ConfigProblem {
+export function redacted(problem: ConfigProblem, values: ReadonlyMap<string, string> | undefined): ConfigProblem {
   const references = new Map<string, string>()
   for (const [value, reference] of values ?? []) {
     for (const part of [value, ...value.split(','), ...value.split(/[,:@]/)]) references.set(part.trim().toLowerCase(), reference)

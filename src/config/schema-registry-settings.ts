@@ -1,4 +1,4 @@
-import type { TlsSettings } from '../base/tls-settings.ts'
+import { type TlsSettings, withHiddenValues } from '../base/tls-settings.ts'
 import type { Millis } from '../base/units.ts'
 import { isLoopbackUrl, type OAuthLoginSettings } from './oauth-settings.ts'
 import type { ConfigLayer, ReportProblem } from './primitives.ts'
@@ -45,8 +45,8 @@ export function registrySettings(options: ConfigLayer, report: ReportProblem): S
   return {
     urls,
     headers: headersOf(options, report),
-    oauth: oauthOf(options, tls, report),
-    tls: tls && { ...tls, owner: 'the schema registry' },
+    oauth: oauthOf(options, tls && withHiddenValues(tls), report),
+    tls: tls && withHiddenValues({ ...tls, owner: 'the schema registry' }),
   }
 }
 

@@ -1,6 +1,8 @@
+import { readFileSync } from 'node:fs'
 import type { Environment } from '../config/environment.ts'
 import type { ConfigLayer, ConfigProblem, PropertiesFile, PropertyEntry } from '../config/primitives.ts'
 import { type ClientProperties, parseClientProperties } from '../config/client-security.ts'
+import { withoutValues } from '../config/hidden-values.ts'
 import { librdkafkaEntries, librdkafkaWarnings, withJavaNames } from '../config/librdkafka-properties.ts'
 import { hideMisplacedSecrets } from '../config/misplaced-secrets.ts'
 import { resolveClientReferences } from '../config/references.ts'
@@ -25,10 +27,12 @@ const schemaRegistryKey = /^(?:schema\.registry\.|basic\.auth\.|bearer\.auth\.|c
 const quiet: Reporting = { warn: () => {}, errorOf: (message) => new Error(message) }
 const connectionKey = /^(?:ssl\.|sasl\.|config\.providers|security\.pro|bootstrap\.servers$|metadata\.broker\.list$)/
 
-/** Reads the properties of a Java or librdkafka client. */
+/** Reads the properties of a Java or librdkafka client. Errors and warnings name the line and the key, but never the value. */
 export function readClientProperties(path: string, env: Environment, { warn, errorOf } = quiet): ClientFile {
   const file = hideMisplacedSecrets(readClientFile(path))
-  const describe = ({ line, name, message }: ConfigProblem): string => {
+  const resolvedEntries: PropertyEntry[] = []
+  const describe = (problem: ConfigProblem): string => {
+    const { line, name, message } = withoutValues(problem, [...file.entries, ...resolvedEntries])
     const written = file.entries.find((it) => it.line === line)?.name ?? name
     return `${path}${line > 0 ? `:${line}` : ''}: ${written === name ? name : `${written} (read as ${name})`} ${message}.`
   }
@@ -39,6 +43,7 @@ export function readClientProperties(path: string, env: Environment, { warn, err
     file.entries.filter((it) => connectionKey.test(it.name)),
     systemProviders(env),
   )
+  resolvedEntries.push(...resolved.entries)
   for (const it of [
     ...file.warnings,
     ...misspelledKeys(file.entries),
@@ -48,7 +53,14 @@ export function readClientProperties(path: string, env: Environment, { warn, err
   ])
     warn(describe(it))
   if (/^[{<]|^---$/.test(file.entries[0]?.name ?? '')) warn(`${path} is not a properties file. Write one name=value per line.`)
-  const entries = withJavaNames(resolved.entries, ({ name, value }) => decodeText(value, readUserFile(value, `${name} of ${path}`)))
+  const entries = withJavaNames(resolved.entries, (entry) => {
+    try {
+      return decodeText(entry.name, readFileSync(entry.value))
+    } catch (error) {
+      const cause = error instanceof Error && 'code' in error ? String(error.code) : 'unsupported encoding'
+      throw refusal([{ ...entry, message: `must be the path of a readable PEM file (${cause})` }])
+    }
+  })
   const parsed = parseClientProperties(entries, jaasFileOf(env))
   if ('problems' in parsed) throw refusal(parsed.problems.map(resolved.redact))
 

@@ -62,7 +62,9 @@ export class AccessTokens {
       const code = typeof error === 'string' && /^[a-z_]{1,40}$/.test(error) ? ` (${error})` : ''
       throw this.error(`it responded with HTTP status ${status}${code}`)
     } catch (error) {
-      throw error instanceof NetworkError ? this.error(error.message) : error
+      if (!(error instanceof NetworkError)) throw error
+      // The system's messages quote the path of a file.
+      throw this.error(client === null ? `the file cannot be read (${error.code})` : error.message)
     }
   }
 

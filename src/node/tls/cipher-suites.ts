@@ -20,7 +20,8 @@ export function negotiableOf({ protocols, cipherSuites }: Pick<TlsSettings, 'pro
     .map((name) => {
       const suite = suiteOf(name)
       if (name.startsWith('TLS_') && available.has(suite.name.toLowerCase())) return suite
-      throw new TlsSettingError(cipherSuites, `${name} is not a supported cipher suite; use Java's names, such as TLS_AES_256_GCM_SHA384`)
+      const shown = cipherSuites.isHidden === true ? `item ${cipherSuites.value.indexOf(name) + 1}` : name
+      throw new TlsSettingError(cipherSuites, `${shown} is not a supported cipher suite; use Java's names, such as TLS_AES_256_GCM_SHA384`)
     })
   const isDefault = cipherSuites.value.length === 0
   const versions = protocols.filter((version) => isDefault || suites.some((it) => it.version === version)).sort()

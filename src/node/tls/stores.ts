@@ -68,7 +68,11 @@ export function loadTruststore(store: Store): readonly X509Certificate[] {
 }
 
 function sourceOf(store: Store): string {
-  return store.kind === 'file' ? store.location.value : 'this setting'
+  return store.kind === 'file' ? shownPath(store.location) : 'this setting'
+}
+
+function shownPath({ name, value, isHidden = false }: Setting<string>): string {
+  return isHidden ? `the file of ${name}` : value
 }
 
 function contentsOf(store: Store): StoreContents {
@@ -79,7 +83,7 @@ function contentsOf(store: Store): StoreContents {
 
 /** Like Java, it reads JKS and PKCS12 files under either type (`keystore.type.compat`). */
 function contentsOfFile({ type, location, password }: StoreFile): StoreContents {
-  const path = location.value
+  const path = shownPath(location)
   const bytes = readFile(location)
   const actual = isJks(bytes) ? 'JKS' : isPkcs12(bytes) ? 'PKCS12' : isPem(bytes) ? 'PEM' : null
   if (actual === null) {
@@ -98,16 +102,17 @@ function contentsOfFile({ type, location, password }: StoreFile): StoreContents 
 
 /** PEM text may be UTF-16. No binary store starts like UTF-16, so those are unchanged. */
 function readFile(location: Setting<string>): Buffer {
+  if (location.value.includes('-----BEGIN')) throw new TlsSettingError(location, 'is PEM text, but must be the path of a file')
   let problem
   try {
     const stats = statSync(location.value)
-    if (stats.isFile() && stats.size <= storeBytesMax) return toByteEncoding(location.value, readFileSync(location.value))
+    if (stats.isFile() && stats.size <= storeBytesMax) return toByteEncoding(shownPath(location), readFileSync(location.value))
     problem = stats.isFile() ? `it is larger than ${storeBytesMax} bytes` : 'it is not a regular file'
   } catch (error) {
     if (error instanceof StartProblem) throw new TlsSettingError(location, error.message.replace(/\.$/, ''))
     problem = error instanceof Error && 'code' in error ? String(error.code) : String(error)
   }
-  throw new TlsSettingError(location, `${location.value} cannot be read (${problem}); correct the path or the file's permissions`)
+  throw new TlsSettingError(location, `${shownPath(location)} cannot be read (${problem}); correct the path or the file's permissions`)
 }
 
 /** Attributes a failure to the password or to the content. Messages of libraries are dropped, because they may quote the content. */
