@@ -75,6 +75,7 @@ function LinkCard({ link }: { readonly link: Mirrors['links'][number] }) {
           ['Excluded', <Text value={link.excludedTopics.join(', ') || 'None'} />],
           ['Groups', <Text value={link.groups.join(', ') || 'None'} />],
           ['ACLs', link.syncsAcls ? 'Copied' : 'Not copied'],
+          ['Start offsets', link.keepsDeletedRecords ? 'Moved by local retention only' : 'Follow the source'],
           ['Throttle', link.bytesPerSecond === 0 ? 'None' : `${bytes(link.bytesPerSecond)}/s per broker`],
         ]}
       />

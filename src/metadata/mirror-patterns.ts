@@ -15,7 +15,16 @@ export function isMirrorable(topic: string): boolean {
 }
 
 export function matchesTopic(link: Pick<MirrorLink, 'topics' | 'excludedTopics'>, name: string): boolean {
-  return isMirrorable(name) && matchesAny(link.topics, name) && !matchesAny(link.excludedTopics, name)
+  return isMirrorable(name) && matchesPatterns(link, name)
+}
+
+/** Whether only the prefix `__` keeps a topic from being mirrored. */
+export function matchesReservedTopic(link: Pick<MirrorLink, 'topics' | 'excludedTopics'>, name: string): boolean {
+  return name.startsWith('__') && matchesPatterns(link, name)
+}
+
+function matchesPatterns(link: Pick<MirrorLink, 'topics' | 'excludedTopics'>, name: string): boolean {
+  return matchesAny(link.topics, name) && !matchesAny(link.excludedTopics, name)
 }
 
 export function matchesGroup(link: Pick<MirrorLink, 'groups'>, groupId: string): boolean {

@@ -64,6 +64,7 @@ export const blankMirror: TopicMirror = {
   isSourceStopped: false,
   fencedBy: '',
   truncateTo: [],
+  intactAt: -1,
   gaps: [],
 }
 
@@ -73,6 +74,11 @@ type Configs = ReadonlyMap<string, string>
 const offsetsPerValue = 1000
 const storedFields = [...Object.keys(topicMirrorFields), 'partition', 'from', 'to']
 const parsed = new WeakMap<Configs, Map<string, { readonly text: string; readonly value: unknown }>>()
+
+/** Whether the problem is a lasting difference between the sites, which neither stops the link nor ends by waiting. */
+export function isNotice(problem: string): boolean {
+  return ['topic-skipped', 'group-not-selected', 'acl-skipped', 'setting-skipped', 'offsets-skipped'].includes(problem)
+}
 
 export function isMirrorKey(name: string): boolean {
   return name.startsWith(topicMirrorKey) || name.startsWith(linkKeyPrefix)

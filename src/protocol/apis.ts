@@ -412,8 +412,9 @@ export const apis = {
   describeMirrors: api(describeMirrorsRequest, describeMirrorsResponse, 'broker', {
     cluster: onCluster('DESCRIBE'),
     topic: conditional('DESCRIBE', 'Topic', 'For each topic. The response omits the others, and their problems.'),
-    operator: conditional('ALTER', 'Cluster', 'Instead, to see all topics.'),
-    node: conditional('CLUSTER_ACTION', 'Cluster', 'Instead, to see all topics.'),
+    group: conditional('DESCRIBE', 'Group', 'For each group. The response omits the problems of the others.'),
+    operator: conditional('ALTER', 'Cluster', 'Instead, to see all topics and groups.'),
+    node: conditional('CLUSTER_ACTION', 'Cluster', 'Instead, to see all topics and groups.'),
   }),
   inspectMirrorSource: api(inspectMirrorSourceRequest, inspectMirrorSourceResponse, 'broker', altersCluster),
   appendRestored: api(appendRestoredRequest, appendRestoredResponse, 'broker', altersCluster),

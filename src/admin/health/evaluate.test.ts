@@ -124,19 +124,25 @@ test('a stop is safe exactly if every partition of the broker stays writable', (
 })
 
 test('mirroring gives one warning for each cause, and leaves the cluster healthy', () => {
-  const none = { problem: '', detail: '' }
-  const denied = { problem: 'not-authorized', detail: 'No Read.' }
-  const topic = { ...none, link: 'east', state: 'mirroring', lagMs: 60_000, partitions: [none] }
+  const denied = { group: '', problem: 'not-authorized', detail: 'No Read.' }
+  const topic = { problem: '', link: 'east', state: 'mirroring', lagMs: 60_000 }
+  const problems = [
+    { topic: 'a', group: '', problem: 'source-topic-deleted', detail: 'Gone.' },
+    { topic: 'b', ...denied },
+    { topic: 'c', ...denied },
+    { topic: '', group: 'g', problem: 'group-skipped', detail: 'Has members.' },
+    { topic: '', group: 'h', problem: 'group-not-selected', detail: 'Not selected.' },
+  ]
   const links = [
-    { name: 'east', state: 'active', problems: [] },
-    { name: 'north', state: 'active', problems: [{ topic: '', problem: 'source-unreachable', detail: 'Refused.' }] },
+    { name: 'east', state: 'active', problems },
+    { name: 'north', state: 'active', problems: [{ topic: '', group: '', problem: 'source-unreachable', detail: 'Refused.' }] },
   ]
   const topics = [
     { ...topic, name: 'current' },
-    { ...topic, name: 'switched', state: 'stopped', lagMs: 900_000, partitions: [denied] },
-    { ...topic, name: 'a', state: 'failed', problem: 'source-topic-deleted', detail: 'Gone.' },
-    { ...topic, name: 'b', partitions: [denied, denied], lagMs: null },
-    { ...topic, name: 'c', partitions: [none, denied], lagMs: 90_000 },
+    { ...topic, name: 'switched', state: 'stopped', lagMs: 900_000 },
+    { ...topic, name: 'a', state: 'failed', problem: 'source-topic-deleted' },
+    { ...topic, name: 'b', lagMs: null },
+    { ...topic, name: 'c', lagMs: 90_000 },
     { ...topic, name: 'd', state: 'paused', lagMs: 900_000 },
     { ...topic, name: 'e', state: 'fenced', link: '' },
   ]
@@ -147,6 +153,7 @@ test('mirroring gives one warning for each cause, and leaves the cluster healthy
     [
       'Link east has failed with source-topic-deleted for a: Gone.',
       'Link east reports not-authorized for b, c: No Read.',
+      'Link east reports group-skipped for group g: Has members.',
       'Link east is paused for d. Continue with "odradek mirror resume east".',
       'Link east is up to 90 s behind for c.',
       'Link north reports source-unreachable: Refused.',

@@ -3,29 +3,25 @@ import { grouped } from '../../base/grouped.ts'
 import type { Millis } from '../../base/units.ts'
 import { isRestoring } from '../../metadata/mirrors.ts'
 import { abbreviated } from '../abbreviated.ts'
+import type { ListedProblem } from '../mirrors/link-problems.ts'
 import type { Problem, ProblemKind } from './evaluate.ts'
 
 /** The threshold of the alert KafkaMirrorLag. */
 const lagWarningMs: Millis = 60_000
 
-/** `problem` is empty if there is none. */
-interface Cause {
-  readonly problem: string
-  readonly detail: string
-}
-
 interface LinkHealth {
   readonly name: string
   readonly state: string
-  readonly problems: readonly (Cause & { readonly topic: string })[]
+  readonly problems: readonly ListedProblem[]
 }
 
-interface MirrorTopicHealth extends Cause {
+interface MirrorTopicHealth {
   readonly name: string
   readonly link: string
   readonly state: string
   readonly lagMs: Millis | null
-  readonly partitions: readonly Cause[]
+  /** The cause of a failure. */
+  readonly problem: string
 }
 
 export interface MirrorHealth {
@@ -52,34 +48,36 @@ function restoreWarnings(topics: readonly string[]): Problem[] {
 function linkWarnings(link: LinkHealth, topics: readonly MirrorTopicHealth[]): Problem[] {
   const inState = (...states: string[]) => topics.filter((it) => states.includes(it.state))
   const fetching = inState('mirroring', 'promoting')
-  const failures = inState('failed').map((it) => ({ ...it, topic: it.name }))
-  const retried = [...link.problems, ...fetching.flatMap(({ name, partitions }) => partitions.map((it) => ({ ...it, topic: name })))]
+  const failed = new Map(inState('failed').map((it) => [it.name, it.problem]))
+  const failures = link.problems.filter((it) => failed.get(it.topic) === it.problem)
+  // The operator has chosen which groups to leave out.
+  const others = link.problems.filter((it) => failed.get(it.topic) !== it.problem && it.problem !== 'group-not-selected')
   const warnings = [
     ...causeTexts(failures).map((it) => warning('mirror-failed', `Link ${link.name} has failed with ${it}`)),
-    ...causeTexts(retried).map((it) => warning('mirror-problem', `Link ${link.name} reports ${it}`)),
+    ...causeTexts(others).map((it) => warning('mirror-problem', `Link ${link.name} reports ${it}`)),
   ]
   const paused = inState('paused').map((it) => it.name)
   if (link.state === 'paused' || paused.length > 0) {
     const remedy = `Continue with "odradek mirror resume ${link.name}".`
-    warnings.push(warning('mirror-paused', `Link ${link.name} is paused${forTopics(paused)}. ${remedy}`))
+    warnings.push(warning('mirror-paused', `Link ${link.name} is paused${forNames(paused)}. ${remedy}`))
   }
   const behind = fetching.filter((it) => (it.lagMs ?? 0) > lagWarningMs)
   if (behind.length > 0) {
     const seconds = Math.round(behind.reduce((max, it) => Math.max(max, it.lagMs ?? 0), 0) / 1000)
-    warnings.push(warning('mirror-lag', `Link ${link.name} is up to ${seconds} s behind${forTopics(behind.map((it) => it.name))}.`))
+    warnings.push(warning('mirror-lag', `Link ${link.name} is up to ${seconds} s behind${forNames(behind.map((it) => it.name))}.`))
   }
   return warnings
 }
 
 /** One text for each kind of problem, with the detail of its first occurrence. */
 function causeTexts(causes: LinkHealth['problems']): string[] {
-  return [...grouped(causes, (it) => it.problem)]
-    .filter(([problem]) => problem !== '')
-    .map(([problem, same]) => `${problem}${forTopics(same.map((it) => it.topic))}: ${same[0]?.detail}`)
+  return [...grouped(causes, (it) => it.problem)].map(
+    ([problem, same]) => `${problem}${forNames(same.map((it) => (it.group === '' ? it.topic : `group ${it.group}`)))}: ${same[0]?.detail}`,
+  )
 }
 
 /** An empty name stands for the whole link. */
-function forTopics(names: readonly string[]): string {
+function forNames(names: readonly string[]): string {
   return names.length === 0 || names.includes('') ? '' : ` for ${abbreviated([...new Set(names)])}`
 }
 

@@ -4,9 +4,10 @@ import type { Millis, NodeId, Offset } from '../../base/units.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError, check } from '../../network/client/admin-error.ts'
 import { apis } from '../../protocol/apis.ts'
-import type { describeMirrorsResponse, LinkCoordinatorStatus, MirrorReplicaStatus } from '../../protocol/messages/mirrors.ts'
+import type { describeMirrorsResponse, MirrorReplicaStatus } from '../../protocol/messages/mirrors.ts'
 import type { Message } from '../../protocol/schema.ts'
 import { briefWait, isUnavailable } from '../brief-wait.ts'
+import { linkProblems, type ListedProblem } from './link-problems.ts'
 
 export type MirrorsView = Pick<Message<typeof describeMirrorsResponse>, 'links' | 'topics'>
 type BrokerView = MirrorsView & { readonly broker: NodeId }
@@ -39,7 +40,8 @@ export interface LinkDescription extends Lag, Omit<MirrorsView['links'][number],
   readonly coordinator: NodeId | null
   readonly contactAgeMs: Millis | null
   readonly offsetsAgeMs: Millis | null
-  readonly problems: LinkCoordinatorStatus['problems']
+  /** Everything that the link skips or cannot copy. */
+  readonly problems: readonly ListedProblem[]
 }
 
 /** Links and topics are ordered by name. */
@@ -99,13 +101,14 @@ export function mergeViews(views: readonly BrokerView[]): Omit<MirrorsDescriptio
   const topics = byName(views.flatMap((view) => view.topics.map((it) => ({ ...it, broker: view.broker })))).map(mergeTopic)
   const links = byName(views.flatMap((view) => view.links.map((it) => ({ ...it, broker: view.broker })))).map((copies) => {
     const { broker, coordinator, ...link } = copies.reduce((a, b) => (a.coordinator === null ? b : a))
+    const own = topics.filter((it) => it.link === link.name)
     return {
       ...link,
       coordinator: coordinator === null ? null : broker,
       contactAgeMs: known(coordinator?.contactAgeMs),
       offsetsAgeMs: known(coordinator?.offsetsAgeMs),
-      problems: coordinator?.problems ?? [],
-      ...totalLag(topics.filter((it) => it.link === link.name)),
+      problems: linkProblems(coordinator?.problems ?? [], own),
+      ...totalLag(own),
     }
   })
   return { links, topics }

@@ -28,6 +28,7 @@ export function linkSettings(changes: LinkChanges, base: LinkChanges = {}): Link
     excludedTopics: changes.excludedTopics ?? base.excludedTopics ?? [],
     groups: changes.groups ?? base.groups ?? ['.*'],
     syncsAcls: changes.syncsAcls ?? base.syncsAcls ?? false,
+    keepsDeletedRecords: changes.keepsDeletedRecords ?? base.keepsDeletedRecords ?? false,
     bytesPerSecond: changes.bytesPerSecond ?? base.bytesPerSecond ?? 0,
   }
 }
@@ -43,7 +44,11 @@ export function updateLink(client: AdminClient, name: string, changes: LinkChang
 async function saveLink(client: AdminClient, operation: 'create' | 'update', name: string, changes: LinkChanges): Promise<SavedLink> {
   const mirrors = await describeMirrors(client)
   const existing = operation === 'update' ? selectLink(mirrors, name).link : undefined
-  const settings = linkSettings(changes, existing)
+  // Repeating `create` must succeed for a link of an older release, whose default was to keep deleted records.
+  const settings = linkSettings(
+    changes,
+    existing ?? { keepsDeletedRecords: mirrors.links.find((it) => it.name === name)?.keepsDeletedRecords },
+  )
   const source = await inspectSource(client, settings)
   if (existing !== undefined) checkSameSource(existing, source)
   const link = { name, ...settings, sourceClusterId: source.clusterId, state: existing?.state ?? 'active' }

@@ -10,9 +10,17 @@ import { lossesOf } from './switch-over.ts'
 
 const offsets = { partition: 0, logStartOffset: 2, logEndOffset: 10, highWatermark: 10, lastStableOffset: 10 }
 const noProblem = { problem: '', detail: '' }
-const fetched = { sourceLogStartOffset: 0, sourceHighWatermark: 15, lagMs: 700, ...noProblem }
+const fetched = { sourceLogStartOffset: 0, sourceHighWatermark: 15, lagMs: 700, intactAt: -1, ...noProblem }
 const leader = { ...offsets, ...fetched, isLeader: true, leaderEpoch: 1, isReady: false, aborted: [], epochs: [] }
-const orders = { name: 'orders', topicId: NO_UUID, partitionCount: 1, link: 'east', sourceClusterId: 'e', sourceTopicId: NO_UUID }
+const orders = {
+  intactAt: -1,
+  name: 'orders',
+  topicId: NO_UUID,
+  partitionCount: 1,
+  link: 'east',
+  sourceClusterId: 'e',
+  sourceTopicId: NO_UUID,
+}
 const mirror = { ...orders, ...noProblem, promotionEpoch: 100, isSourceStopped: false, fencedBy: '', truncateTo: [], gaps: [] }
 
 function merged(state: string, ...replicas: (Partial<MirrorReplicaStatus> & { version?: number })[]) {

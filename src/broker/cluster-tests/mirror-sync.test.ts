@@ -241,7 +241,8 @@ test('ACLs follow, and a topic that the link may no longer see does not count as
   const names = () => [...west.image().security.accessControlEntries()].map((it) => it.resourceName)
   await create(west, allow('READ', 'Topic', 'local'))
   await create(east, allow('ALL', 'Topic', '*'))
-  assert.deepEqual(await problemsAfterSync(west), [])
+  await create(east, allow('WRITE', 'TransactionalId', 'x'))
+  assert.deepEqual(await problemsAfterSync(west), [' acl-skipped'])
   assert.deepEqual(names(), ['local', 't'])
   const codes = { resourceTypeFilter: ANY, patternTypeFilter: ANY, operation: ANY, permissionType: ANY }
   await ask(east, 1, apis.deleteAcls, { filters: [{ ...codes, resourceNameFilter: null, principalFilter: null, hostFilter: null }] })

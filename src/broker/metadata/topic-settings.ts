@@ -6,6 +6,7 @@ import type { LogConfig } from '../../log/log-config.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
 import { ResourceType } from '../../metadata/configs-image.ts'
 import type { Uuid } from '../../base/units.ts'
+import { followsSourceStart } from '../../metadata/mirror-settings.ts'
 import { recoveryOffsetOf } from '../../metadata/quorum-recovery.ts'
 import { type AutomaticMove, repairStateOf } from '../../metadata/repair-state.ts'
 
@@ -42,7 +43,7 @@ export class TopicSettingsCache {
       const effective = topicConfigOf(this.currentImage().configs.ofTopic(topic), this.ofBroker())
       settings = {
         topic: effective,
-        log: recoveryOffsetOf(this.currentImage()) === null ? logSettings(effective) : withoutCleanup(logSettings(effective)),
+        log: withAllowedCleanup(this.currentImage(), topic, logSettings(effective)),
         compressionLevel: compressionLevelOf(effective),
         isLeaderThrottled: listedPartitions(effective.leaderThrottledReplicas, this.config.nodeId),
         isFollowerThrottled: listedPartitions(effective.followerThrottledReplicas, this.config.nodeId),
@@ -93,6 +94,11 @@ export class TopicSettingsCache {
     this.incomingMoves = moves.filter((it) => it.adding.includes(this.config.nodeId))
     for (const listener of this.listeners) listener()
   }
+}
+
+function withAllowedCleanup(image: ClusterImage, topic: string, config: LogConfig): LogConfig {
+  if (recoveryOffsetOf(image) !== null) return withoutCleanup(config)
+  return followsSourceStart(image, topic) ? { ...config, retentionMs: -1, retentionBytes: -1 } : config
 }
 
 /** During a recovery, a topic's settings may have reverted to ones that would delete records which the operator had chosen to keep. */

@@ -10,7 +10,7 @@ import type { HostedPartition } from '../replicas/hosted-partition.ts'
 import type { HostedPartitions } from '../replicas/hosted-partitions.ts'
 import type { MirrorManager } from './mirror-manager.ts'
 
-const notFetched = { sourceLogStartOffset: -1, sourceHighWatermark: -1, lagMs: -1, problem: '', detail: '' }
+const notFetched = { sourceLogStartOffset: -1, sourceHighWatermark: -1, lagMs: -1, intactAt: -1, problem: '', detail: '' }
 export type FetchStatus = Readonly<typeof notFetched>
 
 /** An ordinary topic is described only if the request names it. */
@@ -35,11 +35,13 @@ export function describeMirrors(
     const replicas = own.map((it) => describeReplica(it, manager?.fetchStatus(it) ?? notFetched, request.includeEpochs))
     return [{ ...(mirror ?? ordinaryTopic), name, topicId: topic.id, partitionCount: topic.partitions.length, replicas }]
   })
+  const isShown = ({ topic, group }: { readonly topic: string; readonly group: string }): boolean =>
+    (topic === '' || isVisible(topic)) && (group === '' || seesAll || access.has(rules.group, group))
   const links = linksOf(image).map((link) => {
     const status = manager?.coordinatorStatus(link.name) ?? null
     return {
       ...link,
-      coordinator: status && { ...status, problems: status.problems.filter((it) => it.topic === '' || isVisible(it.topic)) },
+      coordinator: status && { ...status, problems: status.problems.filter(isShown) },
     }
   })
   return { errorCode: ErrorCode.NONE, nextProducerId: image.nextProducerId, links, topics }

@@ -2,7 +2,7 @@ import { LogRateLimiter } from '../../base/log-rate-limiter.ts'
 import { quoted } from '../../base/log-text.ts'
 import type { Timer } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
-import { linkOf, type MirrorLink, type MirrorState } from '../../metadata/mirrors.ts'
+import { isNotice, linkOf, type MirrorLink, type MirrorState } from '../../metadata/mirrors.ts'
 import { type Finding, noCoordinator, promotionSettings } from '../../metadata/promotions.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { hasCode } from '../../network/client/admin-error.ts'
@@ -14,7 +14,9 @@ import { Promotion } from './promotion/promotion.ts'
 import { isExpected, problemOf } from './source-error.ts'
 import { syncAcls } from './sync/acl-sync.ts'
 import { checkClusterId, readSource } from './sync/cluster-state.ts'
+import { checkpointIntactTimes } from './sync/intact-checkpoints.ts'
 import { topicsOfLink } from './sync/link-topics.ts'
+import { findMissingRecords } from './sync/missing-records.ts'
 import { OffsetSync } from './sync/offset-sync.ts'
 import { keyOf, type LinkProblem, listProblems } from './sync/problems.ts'
 import type { Round, SourceRound } from './sync/round.ts'
@@ -22,6 +24,7 @@ import { syncTopics } from './sync/topic-sync.ts'
 import { completeTruncations } from './sync/truncation.ts'
 
 const syncPauseMs: Millis = 2_000
+const comparePauseMs: Millis = 4_000
 const aclPauseMs: Millis = 4_000
 /** Short, because clients cannot write during a switch. */
 const switchPauseMs: Millis = 200
@@ -115,8 +118,10 @@ export class LinkCoordinator {
         pauseMs: aclPauseMs,
         states: fetching,
         hasWork: ({ link, topics }) => link.syncsAcls && topics.length > 0,
-        run: async (round) => syncAcls(await this.withSource(round, [])).then(() => []),
+        run: async (round) => syncAcls(await this.withSource(round, [])),
       },
+      { pauseMs: syncPauseMs, states: fetching, run: checkpointIntactTimes },
+      { pauseMs: comparePauseMs, states: [...fetching, 'paused'], run: async (round) => findMissingRecords(await this.withSource(round)) },
       { pauseMs: promotionPauseMs, states: ['promoting'], run: (round) => this.promotionOf(round).advance(this.withSource(round, null)) },
       { pauseMs: switchPauseMs, states: ['promoting'], run: (round) => this.promotionOf(round).maybeCancel(round) },
       { pauseMs: switchPauseMs, states: ['truncating'], run: completeTruncations },
@@ -187,7 +192,7 @@ export class LinkCoordinator {
     this.problems.set(job, problems)
     for (const it of problems) {
       // OffsetSync logs the groups that it skips.
-      if (it.problem === 'group-skipped' || it.problem === 'group-not-selected') continue
+      if (it.problem === 'group-skipped' || isNotice(it.problem)) continue
       if (it.problem === 'waiting' || !earlier.has(keyOf(it)) || !this.problemLog.admit(clock.mono(), keyOf(it))) continue
       const subject = it.group ? ` group ${quoted(it.group)}` : it.topic && ` topic ${it.topic}`
       const message = `Link ${this.linkName} cannot synchronize${subject} (${it.problem}): ${it.detail}`

@@ -117,7 +117,9 @@ export class MirrorManager {
     for (const link of links) {
       const fetcher = this.fetchers.get(link.name) ?? new LinkFetcher(this.context, link)
       this.fetchers.set(link.name, fetcher)
-      fetcher.assign(byLink.get(link.name) ?? [])
+      const partitions = byLink.get(link.name) ?? []
+      for (const it of partitions) it.followsStart = !link.keepsDeletedRecords
+      fetcher.assign(partitions)
     }
   }
 

@@ -25,6 +25,7 @@ export interface MirrorFlags {
   readonly excludeTopics?: readonly string[]
   readonly groups?: readonly string[]
   readonly acls?: boolean
+  readonly keepDeletedRecords?: boolean
   readonly throttle?: number
   readonly credentials?: string
   readonly topic?: readonly string[]
@@ -208,6 +209,7 @@ function changesOf(flags: MirrorFlags): LinkChanges {
     excludedTopics: patterns(flags.excludeTopics),
     groups: patterns(flags.groups),
     syncsAcls: flags.acls,
+    keepsDeletedRecords: flags.keepDeletedRecords,
     bytesPerSecond: flags.throttle,
   }
 }

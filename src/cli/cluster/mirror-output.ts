@@ -18,7 +18,7 @@ export function seconds(ms: Millis | null): string | null {
 export function linkTable(links: readonly LinkDescription[], allTopics: readonly MirrorTopic[]): string[] {
   const rows = links.map((link) => {
     const topics = allTopics.filter((it) => it.link === link.name)
-    const problems = new Set(problemsOf(link, topics).map((it) => it.problem))
+    const problems = new Set(link.problems.map((it) => it.problem))
     return [link.name, link.bootstrapServers, link.state, topics.length, link.lagRecords, seconds(link.lagMs), [...problems]]
   })
   return table(['LINK', 'SOURCE', 'STATE', 'TOPICS', 'LAG', 'LAG-SECONDS', 'PROBLEMS'], rows)
@@ -35,17 +35,18 @@ export function linkLines(link: LinkDescription, topics: readonly MirrorTopic[])
     ['Excluded topics', link.excludedTopics],
     ['Groups', link.groups],
     ['ACLs', link.syncsAcls ? 'copied' : 'not copied'],
+    ['Start offsets', link.keepsDeletedRecords ? 'moved by local retention only' : 'follow the source'],
     ['Throttle', link.bytesPerSecond === 0 ? null : `${formatBytes(link.bytesPerSecond)}/s per broker`],
     ['Last contact', ago(link.contactAgeMs)],
     ['Group offsets copied', ago(link.offsetsAgeMs)],
   ]
-  const problems = problemsOf(link, topics).map((it) => [it.topic || null, it.problem, it.detail])
+  const problems = link.problems.map((it) => [it.topic || null, it.problem, it.group || null, it.detail])
   const gaps = topics.flatMap((topic) => topic.gaps.map((it) => [topic.name, it.partition, it.from, it.to - 1]))
   return [
     ...table([], settings),
     '',
     ...topicTable(topics),
-    ...section('Problems:', ['TOPIC', 'PROBLEM', 'DETAIL'], problems),
+    ...section('Problems:', ['TOPIC', 'PROBLEM', 'GROUP', 'DETAIL'], problems),
     ...section('The source deleted these offsets before they were mirrored:', ['TOPIC', 'PARTITION', 'FIRST', 'LAST'], gaps),
   ]
 }
@@ -129,13 +130,6 @@ export function setAsideLines(link: string, topics: readonly SetAsideTopic[]): s
       rows,
     ),
   ]
-}
-
-/** One entry per topic and problem. */
-function problemsOf(link: LinkDescription, topics: readonly MirrorTopic[]): LinkDescription['problems'] {
-  const own = topics.flatMap((it) => [it, ...it.partitions].map(({ problem, detail }) => ({ topic: it.name, problem, detail })))
-  const all = [...link.problems, ...own].filter((it) => it.problem !== '')
-  return [...new Map(all.map((it) => [`${it.topic} ${it.problem}`, it])).values()]
 }
 
 function section(title: string, header: readonly string[], rows: readonly (readonly Cell[])[]): string[] {

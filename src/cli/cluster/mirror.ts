@@ -24,6 +24,7 @@ function settingOptions(): Option[] {
     listOption('--exclude-topics <regex>', "skip the matching topics; repeatable; '' for none"),
     listOption('--groups <regex>', "copy the offsets of only the matching groups; repeatable; '' for none"),
     new Option('--acls', 'copy the ACLs of the topics and groups'),
+    new Option('--keep-deleted-records', "ignore the source's start offsets, and delete records only by retention"),
     new Option('--throttle <rate>', 'limit each broker to this many bytes per second, such as 10MB; 0 for no limit').argParser((text) =>
       text === '0' ? 0 : parseRate(text),
     ),
@@ -57,6 +58,7 @@ export function addMirrorCommands(program: Command, run: Run): void {
     topicsOption(),
     ...settingOptions(),
     new Option('--no-acls', 'stop copying ACLs'),
+    new Option('--no-keep-deleted-records', 'delete the records that the source has deleted, now and in future'),
   ])
   clusterCommand(mirror, 'list', 'show each link with its state and lag').action((_flags: unknown, command: Command) =>
     run(command, async (context) => (await actions()).list(context)),

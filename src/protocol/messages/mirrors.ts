@@ -34,6 +34,8 @@ export const linkFields = {
   excludedTopics: array('0+', 'string'),
   groups: array('0+', 'string'),
   syncsAcls: bool('0+'),
+  /** The mirror applies retention itself, and ignores the source's log start offset. Links of releases without this field did so. */
+  keepsDeletedRecords: bool('0+', { tag: 20, default: true }),
   /** For each broker; 0 means no limit. */
   bytesPerSecond: int64('0+'),
   /** A `LinkState`. */
@@ -64,6 +66,8 @@ export const topicMirrorFields = {
   fencedBy: string('0+'),
   /** In `truncating`: the new log end offsets, by partition. */
   truncateTo: array('0+', 'int64'),
+  /** A time at which each partition was empty or had all of the source's records; -1 if unknown. Only compacted mirrors renew it. */
+  intactAt: int64('0+', { tag: 20, default: -1 }),
   /** The latest gaps. */
   gaps: structs('0+', gapFields),
 }
@@ -127,6 +131,8 @@ export const updateMirrorTopicsRequest = message('UpdateMirrorTopicsRequest', 20
     /** For `sync`, which creates or updates the mirror topic. */
     partitionCount: int32('0+', { default: 0 }),
     configs: structs('0+', { name: string('0+'), value: string('0+') }),
+    /** For `sync`; and for `truncated`, where it applies if every log is empty. */
+    intactAt: int64('0+', { tag: 20, default: -1 }),
     /** For `raise-epochs`: the source's epochs. */
     epochs: structs('0+', { partition: int32('0+'), leaderEpoch: int32('0+') }),
     /** For `gaps`. */
@@ -159,6 +165,8 @@ const replicaFields = {
   sourceHighWatermark: int64('0+'),
   /** The age of the oldest record that may be missing; -1 if unknown. It grows while the source is unreachable. */
   lagMs: int64('0+'),
+  /** Like the topic's `intactAt`, for the committed records of this leader. */
+  intactAt: int64('0+', { tag: 20, default: -1 }),
   /** A `MirrorProblem` that is being retried, or empty. */
   problem: string('0+'),
   detail: string('0+'),

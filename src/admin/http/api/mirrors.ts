@@ -1,5 +1,7 @@
 // Links and mirror topics, with their lag.
 import * as v from 'valibot'
+import { grouped } from '../../../base/grouped.ts'
+import { isNotice } from '../../../metadata/mirrors.ts'
 import { problemKinds } from '../../health/evaluate.ts'
 import { type MirrorHealth, mirrorWarnings } from '../../health/mirror-findings.ts'
 import { describeMirrors } from '../../mirrors/describe-mirrors.ts'
@@ -22,6 +24,11 @@ const link = v.object({
   excludedTopics: strings,
   groups: strings,
   syncsAcls: v.boolean(),
+  keepsDeletedRecords: described(v.boolean(), "The mirrors do not follow the source's log start offsets."),
+  problems: described(
+    v.array(v.object({ topic: v.string(), group: v.string(), problem: v.string(), detail: v.string() })),
+    'Everything that the link skips or cannot copy. The topic and the group are empty for a problem of the whole link.',
+  ),
   bytesPerSecond: described(v.number(), 'The throttle of each broker; 0 means no limit.'),
   contactAgeMs: described(v.nullable(v.number()), 'The time since the source last responded.'),
   offsetsAgeMs: described(v.nullable(v.number()), 'The time since group offsets were last copied.'),
@@ -57,6 +64,10 @@ export const mirrorsRoute = route({
   async handle(context) {
     const visible = visibleMirrors(await describeMirrors(context.admin), context.caller)
     const command = (verb: string, name: string): string => commandLine(context, ['mirror', verb, ...withOperand(name)])
+    const problems = grouped(
+      visible.links.flatMap((it) => it.problems).sort((a, b) => Number(isNotice(a.problem)) - Number(isNotice(b.problem))),
+      (it) => it.topic,
+    )
     // Parsing drops the fields that the schema does not name.
     return v.parse(mirrors, {
       exampleCommand: commandLine(context, ['mirror', 'create', 'east', '--from', 'east1:9092', '--topics', 'orders.*']),
@@ -66,7 +77,7 @@ export const mirrorsRoute = route({
       })),
       topics: visible.topics.map((it) => ({
         ...it,
-        problem: [it, ...it.partitions].find(({ problem }) => problem !== '')?.problem ?? null,
+        problem: it.problem || (problems.get(it.name)?.[0]?.problem ?? null),
         partitions: it.partitions.length,
         missedOffsets: it.gaps.reduce((sum, { from, to }) => sum + to - from, 0),
       })),
@@ -76,12 +87,15 @@ export const mirrorsRoute = route({
   },
 })
 
-/** Omits the topics that the caller may not describe, and their problems. */
+/** Omits the topics and groups that the caller may not describe, and their problems. */
 export function visibleMirrors<T extends MirrorHealth>(all: T, caller: Pick<Caller, 'may'>): T {
-  const isVisible = (name: string): boolean => name === '' || caller.may('DESCRIBE', 'Topic', name)
+  const isVisible = (name: string, type: 'Topic' | 'Group' = 'Topic'): boolean => name === '' || caller.may('DESCRIBE', type, name)
   return {
     ...all,
-    links: all.links.map((it) => ({ ...it, problems: it.problems.filter((problem) => isVisible(problem.topic)) })),
+    links: all.links.map((it) => ({
+      ...it,
+      problems: it.problems.filter((problem) => isVisible(problem.topic) && isVisible(problem.group, 'Group')),
+    })),
     topics: all.topics.filter((it) => isVisible(it.name)),
   }
 }

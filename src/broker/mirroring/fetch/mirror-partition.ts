@@ -9,6 +9,7 @@ import type { HostedPartition, OnDiskError } from '../../replicas/hosted-partiti
 import type { LogPosition } from '../../replication/replica-fetcher.ts'
 import type { FetchStatus } from '../describe-mirrors.ts'
 import { type Problem, SourceError } from '../source-error.ts'
+import { tombstoneWindowMs } from '../tombstone-window.ts'
 
 /** `to` is exclusive. */
 export interface Gap {
@@ -18,8 +19,6 @@ export interface Gap {
 
 /** A leader runs at most two such windows ahead of its high watermark, so that catching up does not shrink the ISR. */
 const windowBytes = 2 * 1024 * 1024
-/** Without this minimum, a topic with a very short `delete.retention.ms` could never be copied. */
-const tombstoneLagMsMin: Millis = 60_000
 
 /** The position and lag of one mirror partition, and the rules for the data that the source returns. */
 export class MirrorPartition {
@@ -35,6 +34,8 @@ export class MirrorPartition {
   sourceEpoch: Epoch = NO_EPOCH
   /** The controller must record this gap before it is skipped. */
   unrecordedGap: Gap | null = null
+  /** Whether the log starts where the source's does. */
+  followsStart = false
   private readonly clock: Clock
   private readonly onDiskError: OnDiskError
   private readonly promotionEpoch: Epoch
@@ -43,8 +44,10 @@ export class MirrorPartition {
   private source = { logStartOffset: -1, highWatermark: -1 }
   /** The log has every record that the source committed before this time; -1 if unknown. */
   private copiedUpTo: Timestamp = -1
-  /** When the log was last seen empty. Tombstones that expired earlier cannot affect it. */
-  private emptyAt: Timestamp = -1
+  /** When this leader last found the log intact (see tombstone-window.ts). An empty follower proves nothing: it copies an older log. */
+  private intactAt: Timestamp = -1
+  /** The same for the committed records, which the next leader has too; and the time that waits for `offset` to be committed. */
+  private committed = { intactAt: -1, next: { intactAt: -1, offset: 0 } }
   private window = { previousStart: 0, start: 0, bytes: 0 }
   private leaderSince: Timestamp | null = null
 
@@ -55,7 +58,6 @@ export class MirrorPartition {
     this.promotionEpoch = mirror.promotionEpoch
     this.clock = clock
     this.onDiskError = onDiskError
-    if (this.isEmpty) this.emptyAt = clock.wall()
   }
 
   /** False once the topic follows another source or is being truncated, which invalidates the position and the lag. */
@@ -115,6 +117,10 @@ export class MirrorPartition {
     return Math.max(0, Math.round(now - (this.copiedUpTo < 0 ? (this.leaderSince ?? now) : this.copiedUpTo)))
   }
 
+  private get checkpoint(): Timestamp {
+    return this.hosted.mirror?.intactAt ?? -1
+  }
+
   private get isEmpty(): boolean {
     return this.hosted.log.logStartOffset === this.hosted.log.logEndOffset
   }
@@ -122,7 +128,15 @@ export class MirrorPartition {
   status(): FetchStatus {
     const { problem = '', detail = '' } = (this.isActive ? (this.failure ?? this.problem) : null) ?? {}
     const lagMs = this.copiedUpTo < 0 ? -1 : this.lagMsAtLeast
-    return { sourceLogStartOffset: this.source.logStartOffset, sourceHighWatermark: this.source.highWatermark, lagMs, problem, detail }
+    const intactAt = Math.floor(this.isEmpty ? this.clock.wall() : this.committed.intactAt)
+    return {
+      intactAt,
+      sourceLogStartOffset: this.source.logStartOffset,
+      sourceHighWatermark: this.source.highWatermark,
+      lagMs,
+      problem,
+      detail,
+    }
   }
 
   /** A follower forgets the source's offsets, because they would understate the lag after its next election. */
@@ -131,30 +145,33 @@ export class MirrorPartition {
     if (this.hosted.isLeader) return
     this.source = { logStartOffset: -1, highWatermark: -1 }
     this.copiedUpTo = -1
+    this.intactAt = this.committed.intactAt
+    this.committed.next = { intactAt: -1, offset: 0 }
     this.unrecordedGap = null
     this.problem = null
   }
 
-  /** A new leader of a compacted topic estimates its lag from the newest record, to detect missed tombstones. Rejects with SourceError. */
+  /** Without a checkpoint, a new leader of a compacted topic dates its log by the newest record. Rejects with SourceError. */
   async estimateLag(): Promise<void> {
     const { log } = this.hosted
-    if (this.copiedUpTo >= 0 || !log.config.cleanupCompact) return
+    if (this.copiedUpTo >= 0 || this.checkpoint >= 0 || !log.config.cleanupCompact) return
     const newest = await log.offsetOfMaxTimestamp().catch((error: unknown) => this.rethrow(error))
     this.onCopied(Number(newest?.timestamp ?? -1))
   }
 
-  /** A fetch has succeeded. An incremental response omits offsets that have not changed. */
+  /** A fetch has succeeded. An incremental response omits offsets that have not changed. @throws SourceError */
   onFetched({ logStartOffset, highWatermark } = this.source): void {
     this.source = { logStartOffset, highWatermark }
     this.problem = null
     this.retries = 0
-    if (highWatermark >= 0 && this.lagRecords === 0) this.copiedUpTo = this.clock.wall()
+    if (highWatermark >= 0 && this.lagRecords === 0) this.onCopied(this.clock.wall())
+    if (this.followsStart && logStartOffset > this.hosted.log.logStartOffset) this.maybeFollowStart(logStartOffset)
   }
 
   /** Appends the records that the source returned for `fetchOffset`. @throws SourceError if the fetch is to be retried */
   append(records: Buffer): void {
     try {
-      if (this.isEmpty) this.emptyAt = this.clock.wall()
+      if (this.isEmpty) this.onIntact(this.clock.wall())
       if (this.mayMissTombstones() && hasMissingOffsets(records, this.fetchOffset))
         return this.fail(
           'missed-tombstones',
@@ -218,12 +235,45 @@ export class MirrorPartition {
 
   /** Producers choose timestamps, so one in the future says nothing about the lag. */
   private onCopied(timestamp: Timestamp): void {
-    if (timestamp <= this.clock.wall()) this.copiedUpTo = Math.max(this.copiedUpTo, timestamp)
+    if (timestamp > this.clock.wall()) return
+    this.copiedUpTo = Math.max(this.copiedUpTo, timestamp)
+    this.onIntact(timestamp)
+  }
+
+  private onIntact(timestamp: Timestamp): void {
+    const { committed, hosted } = this
+    this.intactAt = Math.max(this.intactAt, timestamp)
+    if (hosted.replica.highWatermark < committed.next.offset) return
+    committed.intactAt = Math.max(committed.intactAt, committed.next.intactAt)
+    committed.next = { intactAt: this.intactAt, offset: hosted.log.logEndOffset }
   }
 
   private mayMissTombstones(): boolean {
     const { cleanupCompact, deleteRetentionMs } = this.hosted.log.config
-    return cleanupCompact && this.clock.wall() - Math.max(this.copiedUpTo, this.emptyAt) > Math.max(deleteRetentionMs, tombstoneLagMsMin)
+    return cleanupCompact && this.clock.wall() - Math.max(this.intactAt, this.checkpoint) > tombstoneWindowMs(deleteRetentionMs)
+  }
+
+  /** Runs after a successful fetch, so a source whose log has diverged deletes nothing here. An open transaction keeps its records. */
+  private maybeFollowStart(sourceStart: Offset): void {
+    const { hosted } = this
+    if (this.failure !== null || this.mayBeDataLoss(sourceStart)) return
+    try {
+      hosted.moveLogStart(Math.min(sourceStart, hosted.log.lastStableOffset(hosted.replica.highWatermark)))
+      if (this.isEmpty) hosted.startMirrorAt(Math.min(sourceStart, this.fetchOffset))
+    } catch (error) {
+      this.rethrow(error)
+    }
+  }
+
+  /**
+   * A gap hides whether the source still continues the mirrored log. If its leader has also changed, it may have lost that log, and the
+   * mirror has the only copy. The source's next deletion shows that older records are no longer wanted.
+   */
+  private mayBeDataLoss(sourceStart: Offset): boolean {
+    const { log, mirror, partition } = this.hosted
+    const gap =
+      this.skipped?.to === sourceStart ? this.skipped : mirror?.gaps.find((it) => it.partition === partition && it.to === sourceStart)
+    return gap !== undefined && gap.from > log.logStartOffset && log.epochForOffset(gap.from - 1) !== this.sourceEpoch
   }
 
   private rethrow(error: unknown): never {

@@ -26,7 +26,12 @@ export function planAcls(scope: AclScope, source: readonly AclBinding[], local: 
   return { create: difference(wanted, present), remove: difference(present, wanted) }
 }
 
-function coveredNames({ resourceType, mirrored }: AclScope, acl: AclBinding): string[] {
+/** The ACLs of the source that this cluster lacks. Both lists have one resource type. */
+export function missingAcls(source: readonly AclBinding[], local: readonly AclBinding[]): AclBinding[] {
+  return difference(byKey(source), byKey(local))
+}
+
+export function coveredNames({ resourceType, mirrored }: AclScope, acl: AclBinding): string[] {
   if (acl.resourceType !== resourceType) return []
   if (acl.patternType === PatternType.PREFIXED) return [...mirrored].filter((it) => it.startsWith(acl.resourceName))
   if (acl.resourceName === WILDCARD) return [...mirrored]

@@ -7,19 +7,19 @@ import { PermissionType, WILDCARD } from '../../../network/security/acls/acl.ts'
 import { type AclBinding, ANY, exactFilterOf } from '../../../network/security/acls/acl-filter.ts'
 import { AclResource } from '../../../protocol/access-rules.ts'
 import { apis } from '../../../protocol/apis.ts'
-import { type AclPlan, planAcls } from './acl-plan.ts'
+import { type AclPlan, coveredNames, missingAcls, planAcls } from './acl-plan.ts'
 import { listGroups } from './group-offsets.ts'
-import { locally } from './problems.ts'
+import { type LinkProblem, locally } from './problems.ts'
 import type { SourceRound } from './round.ts'
 
 const aclsPerRequestMax = 500
 
 /** Copies the ACLs of the mirror topics and of the link's groups. It changes nothing if a listing fails. */
-export async function syncAcls({ context, link, client, topics }: SourceRound): Promise<void> {
+export async function syncAcls({ context, link, client, topics }: SourceRound): Promise<LinkProblem[]> {
   const [sourceAcls, sourceGroups, localGroups] = await Promise.all([listAcls(client), groupIds(client), locally(groupIds(context.local))])
   const { image } = context.view
   // A switch during the listings ends the source's authority.
-  if (!topics.every((it) => isFetching(mirrorOf(image, it.name)))) return
+  if (!topics.every((it) => isFetching(mirrorOf(image, it.name)))) return []
   const localAcls = [...image.security.accessControlEntries()]
   const plan = (resourceType: number, names: readonly string[], localNames: readonly string[]): AclPlan => {
     const mirrored = new Set(names)
@@ -38,6 +38,22 @@ export async function syncAcls({ context, link, client, topics }: SourceRound): 
     ),
   ]
   for (const it of plans) await locally(apply(context.local, it))
+  const missing = (type: number): AclBinding[] => {
+    const hasType = (acl: AclBinding): boolean => acl.resourceType === type
+    return missingAcls(sourceAcls.filter(hasType), localAcls.filter(hasType))
+  }
+  const existing = { resourceType: AclResource.Group, mirrored: new Set(sourceGroups), others: [] }
+  const ofUnusedGroups = missing(AclResource.Group).filter(
+    (it) => matchesGroup(link, it.resourceName) && coveredNames(existing, it).length === 0,
+  )
+  return skippedAcls({ 'transactional ids': missing(AclResource.TransactionalId), 'groups that do not exist yet': ofUnusedGroups })
+}
+
+/** Gives only counts, because a user of this cluster may have no right to list the source's ACLs. */
+function skippedAcls(byResources: Readonly<Record<string, readonly AclBinding[]>>): LinkProblem[] {
+  const counts = Object.entries(byResources).flatMap(([resources, { length }]) => (length === 0 ? [] : [`${length} on ${resources}`]))
+  const detail = `The source has ACLs that are not copied: ${counts.join(', ')}. Create them on this cluster before a switch.`
+  return counts.length === 0 ? [] : [{ topic: '', problem: 'acl-skipped', detail }]
 }
 
 /** In this order, no step allows an operation that is denied both before and afterwards. */

@@ -7,6 +7,8 @@ import { awaitedCondition, copiedOffset } from '../promotion/drain.ts'
 import { planAcls } from './acl-plan.ts'
 import { continueSearch, type LocalLog, searchBelow, sharedEpochLimit, type SiteTopic } from './divergence.ts'
 import { offsetsToCommit } from './offset-sync.ts'
+import { listProblems } from './problems.ts'
+import { planSettings } from './settings-plan.ts'
 
 describe('the comparison of logs', () => {
   /** One digit per record: its leader epoch. A dot is a deleted record. */
@@ -107,4 +109,34 @@ describe('ACLs', () => {
     const kept = [literal('*'), prefixed('o'), literal('office'), { ...literal('orders.eu'), resourceType: AclResource.Group }]
     assert.deepEqual(planAcls(scope, [], [...owned, ...kept]), { create: [], remove: owned })
   })
+})
+
+test('a retention that the source hides is unlimited, and every other difference is named', () => {
+  const given = {
+    'cleanup.policy': 'delete',
+    'retention.bytes': '5',
+    'segment.bytes': '100',
+    'remote.storage.enable': 'true',
+    'vendor.key': '1',
+    'leader.replication.throttled.replicas': '*',
+  }
+  const { configs, skipped } = planSettings(
+    Object.entries(given).map(([name, value]) => ({ name, value, configSource: 1 })),
+    new Map(),
+    new Map(),
+  )
+  assert.equal(
+    configs.map((it) => `${it.name}=${it.value}`).join(),
+    'cleanup.policy=delete,retention.bytes=5,segment.bytes=1048576,retention.ms=-1',
+  )
+  assert.deepEqual(
+    skipped.map((it) => it.split(' ')[0]),
+    ['remote.storage.enable', 'vendor.key', 'segment.bytes', 'retention.ms'],
+  )
+})
+
+test('many problems of one kind are counted, and hide no other kind', () => {
+  const groups = Array.from({ length: 1_005 }, (_, at) => ({ topic: '', group: `g${at}`, problem: 'group-skipped' as const, detail: '' }))
+  const [rest, last] = listProblems([...groups, { topic: 't', problem: 'topic-exists', detail: '' }]).slice(-2)
+  assert.deepEqual([rest?.detail, last?.topic], ['5 more topics or groups have this problem.', 't'])
 })

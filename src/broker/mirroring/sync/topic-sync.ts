@@ -1,6 +1,7 @@
 // Creates mirror topics, copies partition counts and settings, and fails the mirrors whose source topic is gone.
 import { chunked, grouped } from '../../../base/grouped.ts'
 import { ResourceType } from '../../../metadata/configs-image.ts'
+import { matchesReservedTopic } from '../../../metadata/mirror-patterns.ts'
 import { isFetching, mirrorOf } from '../../../metadata/mirrors.ts'
 import { brokerError } from '../../../network/client/admin-error.ts'
 import { apis } from '../../../protocol/apis.ts'
@@ -10,28 +11,11 @@ import { checkClusterId, isSourceOf, oneAttempt, type SourceTopic } from './clus
 import { sendUpdates, type TopicUpdate, updateOf } from './link-topics.ts'
 import type { LinkProblem } from './problems.ts'
 import type { SourceRound } from './round.ts'
+import { planSettings } from './settings-plan.ts'
 import { planTopic } from './topic-plan.ts'
 
-/** Their effective values are copied, because the defaults of two clusters differ. Durability, throttles and tiering stay local. */
-const copiedKeys = [
-  'cleanup.policy',
-  'compression.type',
-  'delete.retention.ms',
-  'max.compaction.lag.ms',
-  'max.message.bytes',
-  'message.timestamp.after.max.ms',
-  'message.timestamp.before.max.ms',
-  'message.timestamp.type',
-  'min.cleanable.dirty.ratio',
-  'min.compaction.lag.ms',
-  'retention.bytes',
-  'retention.ms',
-  'segment.bytes',
-  'segment.ms',
-]
-/** Kafka before 4.0 allows smaller segments. */
-const segmentBytesMin = 1024 * 1024
-const topicsPerRequestMax = 500
+const topicsPerRequestMax = 200
+const reservedName = 'A topic whose name starts with __ is not mirrored. Exclude it from the link.'
 
 export async function syncTopics(round: SourceRound): Promise<LinkProblem[]> {
   const { context, link, source } = round
@@ -43,6 +27,7 @@ export async function syncTopics(round: SourceRound): Promise<LinkProblem[]> {
     const plan = planTopic(link, topic, { clusterId: context.identity.clusterId, exists, mirror: mirrorOf(image, name) })
     if (plan === 'sync') selected.push(topic)
     else if (plan !== 'ignore') problems.push({ topic: name, ...plan })
+    else if (matchesReservedTopic(link, name)) problems.push({ topic: name, problem: 'topic-skipped', detail: reservedName })
   }
   for (const topics of chunked(selected, topicsPerRequestMax)) problems.push(...(await copySettings(round, topics)))
   return [...problems, ...(await failOrphans(round))]
@@ -50,8 +35,9 @@ export async function syncTopics(round: SourceRound): Promise<LinkProblem[]> {
 
 /** No mirror is created without its settings, because the local retention could delete records that the source keeps. */
 async function copySettings({ context, link, client, topics }: SourceRound, sources: readonly SourceTopic[]): Promise<LinkProblem[]> {
-  const resources = sources.map((it) => ({ resourceType: ResourceType.TOPIC, resourceName: it.name, configurationKeys: copiedKeys }))
+  const resources = sources.map((it) => ({ resourceType: ResourceType.TOPIC, resourceName: it.name, configurationKeys: null }))
   const results = new Map((await client.toAny(apis.describeConfigs, { resources })).results.map((it) => [it.resourceName, it]))
+  const defaults = new Map([...context.view.config.staticConfig, ...context.view.image.configs.clusterDefaults()])
   const mirrors = new Map(topics.map((it) => [it.name, it]))
   const problems: LinkProblem[] = []
   const updates: TopicUpdate[] = []
@@ -66,18 +52,16 @@ async function copySettings({ context, link, client, topics }: SourceRound, sour
       })
       continue
     }
-    const configs = result.configs.flatMap(copiedConfig)
     const stored = context.view.image.configs.ofTopic(name)
+    const { configs, skipped } = planSettings(result.configs, stored, defaults)
+    if (skipped.length > 0)
+      problems.push({ topic: name, problem: 'setting-skipped', detail: `These settings are not copied: ${skipped.join(', ')}.` })
     if (local !== undefined && local.partitionCount >= partitionCount && configs.every((it) => stored.get(it.name) === it.value)) continue
     const update = updateOf(name, local?.mirror ?? { sourceTopicId: topicId, version: -1 }, 'sync')
-    updates.push({ ...update, partitionCount: Math.max(partitionCount, local?.partitionCount ?? 0), configs })
+    const intactAt = local === undefined ? Math.floor(context.ports.clock.wall()) : -1
+    updates.push({ ...update, intactAt, partitionCount: Math.max(partitionCount, local?.partitionCount ?? 0), configs })
   }
   return [...problems, ...(await sendUpdates(context, link.name, updates))]
-}
-
-function copiedConfig({ name, value }: { readonly name: string; readonly value: string | null }): { name: string; value: string }[] {
-  if (value === null || !copiedKeys.includes(name)) return []
-  return [{ name, value: name === 'segment.bytes' && Number(value) < segmentBytesMin ? String(segmentBytesMin) : value }]
 }
 
 /** A listing also omits a topic that the user may not see, or that one broker has yet to learn of, so every broker is asked by name. */

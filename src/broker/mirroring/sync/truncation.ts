@@ -33,7 +33,7 @@ export async function completeTruncations(round: Round): Promise<LinkProblem[]> 
     ...(await sendUpdates(
       context,
       link.name,
-      ready.map((it) => updateOf(it.name, it.mirror, 'truncated')),
+      ready.map((it) => ({ ...updateOf(it.name, it.mirror, 'truncated'), intactAt: Math.floor(context.ports.clock.wall()) })),
     )),
   ]
 }

@@ -4,6 +4,7 @@ import { maintenanceKey } from '../../../config/tables/maintenance.ts'
 import { type ConfigResource, ResourceType } from '../../../metadata/configs-image.ts'
 import { hasCordonedDirectories } from '../../../metadata/metadata-version.ts'
 import { isControllerKey, withoutControllerKeys } from '../../../metadata/controller-keys.ts'
+import { linkOwnedKeys, owningLink } from '../../../metadata/mirror-settings.ts'
 import type { ControllerRequest, ControllerResponse, RequestContext } from '../commands.ts'
 import { done, isRefused, type Outcome, refused } from '../outcome.ts'
 import { configValueBytesMax, recordsPerRequestMax } from '../settings.ts'
@@ -77,7 +78,7 @@ export function alterResource(
   resource: ConfigResource,
   next: (before: Values) => Values | Outcome,
   validateOnly: boolean,
-  context: RequestContext,
+  context: RequestContext & { readonly isFromLink?: boolean },
   out: RecordBatch,
 ): Outcome {
   const missing = checkExists(state, resource)
@@ -100,6 +101,7 @@ export function alterResource(
   for (const name of changed) {
     const value = after.get(name) ?? null
     const refusal = [
+      isTopic && context.isFromLink !== true ? linkRefusal(state, resource.name, name) : done,
       minIsrRefusal(state, resource, name, value),
       cordonRefusal(state, resource, name, value, context),
       deadLetterRefusal(state, resource, name, value),
@@ -116,6 +118,16 @@ export function alterResource(
   }
   if (changed.includes(MIN_ISR)) clearElr(state, resource, out)
   return done
+}
+
+/** The link would revert the change, but retention or compaction could have deleted records by then. */
+function linkRefusal({ image }: ControllerState, topic: string, config: string): Outcome {
+  const link = linkOwnedKeys.includes(config) ? owningLink(image, topic) : null
+  if (link === null) return done
+  return refused(
+    'POLICY_VIOLATION',
+    `Topic ${topic} is a mirror, and link ${link.name} sets its ${config}. Change it on the source cluster.`,
+  )
 }
 
 /** Checks that the resource exists. Groups and client metrics subscriptions only need a name. */

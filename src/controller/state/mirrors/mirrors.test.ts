@@ -33,6 +33,7 @@ const settings = {
   excludedTopics: ['private'],
   groups: [],
   syncsAcls: false,
+  keepsDeletedRecords: false,
   bytesPerSecond: 0,
   state: '',
   ...noPromotion,

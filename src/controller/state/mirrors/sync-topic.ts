@@ -3,7 +3,7 @@ import { ResourceType } from '../../../metadata/configs-image.ts'
 import { matchesTopic } from '../../../metadata/mirror-patterns.ts'
 import { addsTopics, blankMirror, type MirrorLink, mirrorOf, type TopicMirror } from '../../../metadata/mirrors.ts'
 import type { TopicImage } from '../../../metadata/topics-image.ts'
-import type { ControllerRequest, RequestContext } from '../commands.ts'
+import type { ControllerRequest } from '../commands.ts'
 import { alterResource } from '../configs/alter-configs.ts'
 import { done, isRefused, type Outcome, refused } from '../outcome.ts'
 import { partitionsPerRequestMax } from '../settings.ts'
@@ -18,15 +18,15 @@ import { enter, staleVersion } from './transitions.ts'
 export type TopicUpdate = ControllerRequest<'updateMirrorTopics'>['topics'][number]
 type TopicShape = Pick<TopicUpdate, 'name' | 'partitionCount' | 'configs'> & { readonly replicationFactor?: number }
 
-const context: RequestContext = { version: 0 }
+const context = { version: 0, isFromLink: true }
 const safeReplicationFactor = 3
 
 export function createMirrorTopic(state: ControllerState, link: MirrorLink, update: TopicUpdate, out: RecordBatch): Outcome {
-  const { name, sourceTopicId } = update
+  const { name, sourceTopicId, intactAt } = update
   if (!addsTopics(link) || !matchesTopic(link, name)) return staleVersion
   const isPromoting = link.state === 'promoting'
   const isSourceStopped = isPromoting && dependentTopics(state.image, link.name).some((it) => mirrorOf(state.image, it)?.isSourceStopped)
-  const fields = { link: link.name, sourceClusterId: link.sourceClusterId, sourceTopicId, isSourceStopped }
+  const fields = { link: link.name, sourceClusterId: link.sourceClusterId, sourceTopicId, intactAt, isSourceStopped }
   return createWithState(state, update, enter(blankMirror, isPromoting ? 'promoting' : 'mirroring', fields), out)
 }
 

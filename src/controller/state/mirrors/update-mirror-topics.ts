@@ -52,18 +52,22 @@ function cancelPromotion(state: ControllerState, link: MirrorLink, cause: TopicU
 }
 
 function updateTopic(state: ControllerState, link: MirrorLink, update: TopicUpdate, out: RecordBatch): Outcome {
+  if (!Number.isSafeInteger(update.intactAt)) return refused('INVALID_REQUEST', `Invalid time ${update.intactAt}.`)
   const topic = state.image.topics.byName(update.name)
   const mirror = mirrorOf(state.image, update.name)
   if (update.update === 'sync' && update.version === -1 && mirror?.link !== link.name) return createMirrorTopic(state, link, update, out)
   if (topic === undefined || mirror?.link !== link.name) return staleVersion
   if (mirror.version !== update.version || mirror.sourceTopicId !== update.sourceTopicId) return staleVersion
   if (update.update === 'truncated' ? mirror.state !== 'truncating' : !isFetching(mirror)) return staleVersion
-  if (update.update === 'sync') return syncMirrorTopic(state, topic, update, out)
+  if (update.update === 'sync') {
+    if (update.intactAt > mirror.intactAt) writeMirror(state, topic.name, { ...mirror, intactAt: update.intactAt }, out)
+    return syncMirrorTopic(state, topic, update, out)
+  }
   if (update.update === 'raise-epochs') return raiseEpochs(state, topic, update, out)
   return applyTransition(state, topic, afterUpdate(link, mirror, update), out)
 }
 
-function afterUpdate(link: MirrorLink, mirror: TopicMirror, { update, gaps, problem, detail }: TopicUpdate): Transition {
+function afterUpdate(link: MirrorLink, mirror: TopicMirror, { update, gaps, problem, detail, intactAt }: TopicUpdate): Transition {
   switch (update) {
     case 'gaps':
       return withGaps(mirror, gaps)
@@ -74,7 +78,9 @@ function afterUpdate(link: MirrorLink, mirror: TopicMirror, { update, gaps, prob
     case 'cancelled':
       return mirror.state === 'promoting' ? done : staleVersion
     case 'truncated':
-      return enter(mirror, link.state === 'paused' ? 'paused' : 'mirroring')
+      return enter(mirror, link.state === 'paused' ? 'paused' : 'mirroring', {
+        intactAt: mirror.truncateTo.every((it) => it === 0) ? intactAt : -1,
+      })
     default:
       return refused('INVALID_REQUEST', `Unknown mirror update '${update}'.`)
   }
