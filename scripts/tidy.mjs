@@ -73,6 +73,7 @@ const BROKER_ORDER = [
   'metrics',
   'api',
   'client-workarounds',
+  'redirect',
 ]
 /** The most files that may import each other, directly or indirectly. Type imports and dynamic imports count. */
 const CYCLE_FILES_MAX = 8

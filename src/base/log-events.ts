@@ -315,6 +315,7 @@ export const logEvents = {
     'partitions-created': 'A topic got more partitions.',
     'config-changed': 'A dynamic config was set or removed. The values of passwords and unknown keys are hidden.',
     'mirror-link-changed': 'A link was created, updated, paused, resumed, switched or deleted.',
+    'mirror-redirect-changed': "The redirect of this cluster's clients to another site began, changed its phase or addresses, or ended.",
     'mirror-state-changed': 'A topic entered another mirror state.',
     'reassignment-started': 'A partition started moving to other replicas.',
     'reassignment-completed': 'A partition has its new replicas.',

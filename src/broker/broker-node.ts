@@ -92,6 +92,7 @@ export class BrokerNode {
     const { parts } = this
     await parts.metadata.beginShutdown()
     parts.mirrors.stop()
+    parts.redirect.stop()
     this.tiering?.stop()
     parts.fitness.stop()
     parts.isolation.stop()

@@ -32,6 +32,7 @@ import { HistoryRecorder } from './metadata/history-recorder.ts'
 import { MetadataView } from './metadata/metadata-view.ts'
 import { TopicSettingsCache } from './metadata/topic-settings.ts'
 import { MirrorService, type MirroringModule } from './mirroring/mirror-service.ts'
+import { RedirectStage } from './redirect/redirect-stage.ts'
 import { busyPartitions } from './replicas/busy-partitions.ts'
 import type { OnDiskError } from './replicas/hosted-partition.ts'
 import { logEnds } from './replicas/log-ends.ts'
@@ -169,6 +170,7 @@ export function createParts(nodePorts: Ports, config: ServerConfig, options: Bro
   const createTiering = () => loadTiering(context, { replicas, metadata, onDiskError, timing: options.tiering?.timing }, options.tiering)
   const exporterMetrics = new ExporterMetrics(context, hosted, groups, persister)
   const workarounds = new ClientWorkarounds({ ...context, hosted, hasSession: () => metadata.hasSession })
+  const redirect = new RedirectStage(context, listeners, hosted)
 
   return {
     context,
@@ -191,6 +193,7 @@ export function createParts(nodePorts: Ports, config: ServerConfig, options: Bro
     createTiering,
     exporterMetrics,
     workarounds,
+    redirect,
   }
 }
 

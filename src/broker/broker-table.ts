@@ -104,6 +104,7 @@ export function brokerTable(parts: BrokerParts, tiering: () => RemoteLogManager 
     describeMirrors: (request, sender) => parts.mirrors.describe(request, sender),
     inspectMirrorSource: (request) => parts.mirrors.inspect(request),
     appendRestored: (request) => parts.mirrors.appendRestored(request),
+    syncRedirect: (request) => parts.redirect.sync(request),
     checkRemoteStorage: checkRemoteStorageHandler(ports, identity.clusterId, view.config.remoteStorage),
     resolveRemoteHistory: (request) =>
       tiering()?.resolveHistory(request) ?? {
@@ -119,10 +120,10 @@ export function brokerTable(parts: BrokerParts, tiering: () => RemoteLogManager 
     ...tracked,
     ...readyHandlers(context, readinessRules({ view, hosted, groups, transactions }), tracked),
   })
-  // Produce is decoded in place, except while it has to wait at the gate or if a wrapper may keep it.
-  const copiesProduce = (): boolean => !gate.isOpen || wrapHandlers !== undefined
+  // Produce is decoded in place, except while it has to wait at the gate or for a switch of sites, or if a wrapper may keep it.
+  const copiesProduce = (): boolean => !gate.isOpen || parts.redirect.isSwitching || wrapHandlers !== undefined
   const node = { kind: 'broker', ports, authorizer: view.acls?.authorizer ?? null, image: () => view.image } as const
-  const authorized = authorizedHandlers(wrapHandlers?.(handlers) ?? handlers, node)
+  const authorized = authorizedHandlers(parts.redirect.wrap(wrapHandlers?.(handlers) ?? handlers), node)
   const served = isolatedHandlers(authorized, { clock: ports.clock, nodeId: view.config.nodeId, isolation: parts.isolation })
   const table: HandlerTable = handlerTable(gate.guard(served), copiesProduce)
   return table

@@ -16,7 +16,21 @@ export const promotionEpochGap = 1_000_000
 export type LinkState = 'active' | 'paused' | 'promoting' | 'stopped'
 export type MirrorState = 'mirroring' | 'paused' | 'failed' | 'promoting' | 'stopped' | 'fenced' | 'truncating'
 export type MirrorOperation =
-  'create' | 'update' | 'pause' | 'resume' | 'promote' | 'failover' | 'fence' | 'unfence' | 'truncate' | 'delete' | 'restore'
+  | 'create'
+  | 'update'
+  | 'pause'
+  | 'resume'
+  | 'promote'
+  | 'failover'
+  | 'fence'
+  | 'unfence'
+  | 'truncate'
+  | 'delete'
+  | 'restore'
+  | 'redirect'
+  | 'end-redirect'
+  | 'fence-source'
+  | 'release-source'
 export type MirrorUpdate = 'sync' | 'raise-epochs' | 'gaps' | 'fail' | 'promoted' | 'cancelled' | 'truncated'
 
 export type MirrorProblem =
@@ -99,7 +113,7 @@ export function mirrorOf(image: ClusterImage, topic: string): TopicMirror | null
   return readCached(image.configs.ofTopic(topic), topicMirrorKey, parseMirror)
 }
 
-function readCached<T>(configs: Configs, key: string, parse: (text: string, configs: Configs) => T): T | null {
+export function readCached<T>(configs: Configs, key: string, parse: (text: string, configs: Configs) => T): T | null {
   const text = configs.get(key)
   if (text === undefined) return null
   let entries = parsed.get(configs)

@@ -73,6 +73,7 @@ import {
   updateMirrorTopicsRequest,
   updateMirrorTopicsResponse,
 } from './messages/mirrors.ts'
+import { syncRedirectRequest, syncRedirectResponse } from './messages/redirects.ts'
 import {
   resolveRemoteHistoryRequest,
   resolveRemoteHistoryResponse,
@@ -423,6 +424,7 @@ export const apis = {
   recoverMetadata: api(recoverMetadataRequest, recoverMetadataResponse, 'forwarded', altersCluster),
   updateBucketOwnership: api(updateBucketOwnershipRequest, updateBucketOwnershipResponse, 'controller', betweenNodes),
   resolveRemoteHistory: api(resolveRemoteHistoryRequest, resolveRemoteHistoryResponse, 'broker', altersCluster),
+  syncRedirect: api(syncRedirectRequest, syncRedirectResponse, 'broker', altersCluster),
 } as const
 
 /** False for Odradek's own APIs, whose keys are far above Kafka's. */

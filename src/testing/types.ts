@@ -419,6 +419,7 @@ export type KafkaApiName =
   | 'CheckRemoteStorage'
   | 'RecoverMetadata'
   | 'ResolveRemoteHistory'
+  | 'SyncRedirect'
 
 /** The errors of Kafka's protocol. */
 export type KafkaErrorName =

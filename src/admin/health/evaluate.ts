@@ -44,6 +44,7 @@ export const problemKinds = [
   'mirror-paused',
   'mirror-lag',
   'mirror-fenced',
+  'mirror-redirect',
   'remote-storage-unsafe',
   'remote-storage-failing',
   'remote-upload-lag',

@@ -2,6 +2,8 @@
 import { grouped } from '../../base/grouped.ts'
 import type { Millis } from '../../base/units.ts'
 import { isRestoring } from '../../metadata/mirrors.ts'
+import { addressesOf } from '../../metadata/redirect.ts'
+import type { Redirect } from '../../protocol/messages/redirects.ts'
 import { abbreviated } from '../abbreviated.ts'
 import type { ListedProblem } from '../mirrors/link-problems.ts'
 import type { Problem, ProblemKind } from './evaluate.ts'
@@ -27,17 +29,26 @@ interface MirrorTopicHealth {
 export interface MirrorHealth {
   readonly links: readonly LinkHealth[]
   readonly topics: readonly MirrorTopicHealth[]
+  readonly redirect?: Redirect
 }
 
-export function mirrorWarnings({ links, topics }: MirrorHealth): Problem[] {
+export function mirrorWarnings({ links, topics, redirect }: MirrorHealth): Problem[] {
   const byLink = grouped(topics, (it) => it.link)
   const fenced = topics.filter((it) => it.state === 'fenced').map((it) => it.name)
   const remedy = 'Follow the other site with "odradek mirror failback".'
   return [
     ...links.flatMap((link) => linkWarnings(link, byLink.get(link.name) ?? [])),
+    ...(redirect === undefined ? [] : [warning('mirror-redirect', redirectText(redirect))]),
     ...restoreWarnings(topics.filter(isRestoring).map((it) => it.name)),
     ...(fenced.length === 0 ? [] : [warning('mirror-fenced', `A switch of sites has stopped writes to ${abbreviated(fenced)}. ${remedy}`)]),
   ]
+}
+
+export function redirectText(redirect: Redirect): string {
+  const destination = `cluster ${redirect.clusterId} (${abbreviated(addressesOf(redirect))})`
+  return redirect.phase === 'steering'
+    ? `This cluster redirects its clients to ${destination}, until a switch back or "odradek mirror unfence".`
+    : `Writes and commits wait for a switch to ${destination}. If that cluster is lost, run "odradek mirror unfence".`
 }
 
 function restoreWarnings(topics: readonly string[]): Problem[] {

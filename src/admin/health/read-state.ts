@@ -68,7 +68,7 @@ export async function readHealthState(client: AdminClient, { sizes = false } = {
 }
 
 /** Empty if the cluster does not support mirroring, if the user may not describe it, or after a failure that the broker probes report. */
-export async function readMirrors(client: AdminClient): Promise<Pick<MirrorsDescription, 'links' | 'topics'>> {
+export async function readMirrors(client: AdminClient): Promise<Omit<MirrorsDescription, 'unavailableBrokers'>> {
   try {
     if (await usesMirroring(client)) return await describeMirrors(client)
   } catch (error) {
@@ -80,8 +80,8 @@ export async function readMirrors(client: AdminClient): Promise<Pick<MirrorsDesc
 /** Asks one broker, so that a hung one does not delay a cluster without mirrors. A refusal lists nothing. */
 async function usesMirroring(client: AdminClient): Promise<boolean> {
   if ((await client.version(apis.describeMirrors)) === undefined) return false
-  const { links, topics } = await client.toAny(apis.describeMirrors, { topics: null }, { timeoutMs: probeTimeoutMs(client) })
-  return links.length > 0 || topics.length > 0
+  const { links, topics, redirect } = await client.toAny(apis.describeMirrors, { topics: null }, { timeoutMs: probeTimeoutMs(client) })
+  return links.length > 0 || topics.length > 0 || redirect !== null
 }
 
 /** `min.insync.replicas` by topic. */

@@ -8,8 +8,9 @@ import type { describeMirrorsResponse, MirrorReplicaStatus } from '../../protoco
 import type { Message } from '../../protocol/schema.ts'
 import { briefWait, isUnavailable } from '../brief-wait.ts'
 import { linkProblems, type ListedProblem } from './link-problems.ts'
+import type { Redirect } from '../../protocol/messages/redirects.ts'
 
-export type MirrorsView = Pick<Message<typeof describeMirrorsResponse>, 'links' | 'topics'>
+export type MirrorsView = Pick<Message<typeof describeMirrorsResponse>, 'links' | 'topics'> & { readonly redirect?: Redirect | null }
 type BrokerView = MirrorsView & { readonly broker: NodeId }
 type TopicView = MirrorsView['topics'][number] & { readonly broker: NodeId }
 
@@ -48,6 +49,8 @@ export interface LinkDescription extends Lag, Omit<MirrorsView['links'][number],
 export interface MirrorsDescription {
   readonly links: readonly LinkDescription[]
   readonly topics: readonly MirrorTopic[]
+  /** Present while this cluster redirects its clients. */
+  readonly redirect?: Redirect
   readonly unavailableBrokers: readonly NodeId[]
 }
 
@@ -111,7 +114,8 @@ export function mergeViews(views: readonly BrokerView[]): Omit<MirrorsDescriptio
       ...totalLag(own),
     }
   })
-  return { links, topics }
+  const redirect = views.find((it) => it.redirect)?.redirect
+  return { links, topics, ...(redirect && { redirect }) }
 }
 
 function byName<T extends { readonly name: string }>(items: readonly T[]): (readonly T[])[] {

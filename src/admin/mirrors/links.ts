@@ -8,7 +8,7 @@ import { awaitPropagation } from '../propagation.ts'
 import { describeMirrors, type MirrorsView, selectLink } from './describe-mirrors.ts'
 import { alterMirror, type InspectedSource, inspectSource, named } from './requests.ts'
 
-export type Link = Omit<StructOf<typeof linkFields>, keyof typeof promotionFields>
+export type Link = Omit<StructOf<typeof linkFields>, keyof typeof promotionFields | 'fencesSource'>
 export type LinkSettings = Omit<Link, 'name' | 'sourceClusterId' | 'state'>
 export type LinkChanges = { readonly [Key in keyof LinkSettings]?: LinkSettings[Key] | undefined }
 
@@ -99,6 +99,6 @@ export async function unfenceTopics(client: AdminClient, topics: readonly string
   await awaitViews(client, (view) => !view.topics.some((it) => it.state === 'fenced' && topics.includes(it.name)))
 }
 
-function awaitViews(client: AdminClient, isApplied: (view: MirrorsView) => boolean): Promise<void> {
+export function awaitViews(client: AdminClient, isApplied: (view: MirrorsView) => boolean): Promise<void> {
   return awaitPropagation(client, async (broker, attempt) => isApplied(await client.toBroker(broker, apis.describeMirrors, {}, attempt)))
 }

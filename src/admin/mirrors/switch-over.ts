@@ -6,6 +6,7 @@ import { AdminError } from '../../network/client/admin-error.ts'
 import { awaitMirrors, type WaitOptions } from './await-mirrors.ts'
 import { describeMirrors, type LinkDescription, type MirrorPartition, type MirrorTopic, selectLink } from './describe-mirrors.ts'
 import { checkPromotion, type PromotionChoices, refusalOf } from './promotion-check.ts'
+import { awaitSteering } from './redirects.ts'
 import { alterMirror, inspectSource, named } from './requests.ts'
 
 const recheckPauseMs: Millis = 500
@@ -63,6 +64,7 @@ export async function promote(
   const known = new Set(findings.map(findingText))
   const lateGaps = switched.flatMap((it) => gapFindings(it.name, it)).filter((it) => !known.has(findingText(it)))
   options.onFindings?.(lateGaps)
+  if (redirects) await awaitSteering(client, link)
   return { topics: switched.map((it) => it.name), findings: [...findings, ...lateGaps] }
 }
 

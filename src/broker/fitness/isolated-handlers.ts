@@ -20,7 +20,7 @@ export interface IsolatedHandlersDeps {
 export const toolClientId = /^odradek-(admin|console|doctor|dev-status|testing)$/
 /** Metadata has tagged fields from this version on. */
 const taggedMetadataVersion = 9
-const handshakeApis: ReadonlySet<ApiName> = new Set(['apiVersions', 'saslHandshake', 'saslAuthenticate'])
+export const handshakeApis: ReadonlySet<ApiName> = new Set(['apiVersions', 'saslHandshake', 'saslAuthenticate'])
 
 /** The errors that make a client look for another broker. For other APIs, the closed connection does that. */
 const errors: Readonly<Partial<Record<ApiName, ErrorCode>>> = {

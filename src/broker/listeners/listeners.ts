@@ -3,6 +3,7 @@ import { requestFamilies } from '../../base/metrics/families/requests.ts'
 import type { MetricWriter } from '../../base/metrics/writer.ts'
 import { mayActAsNode, type Requester } from '../../network/security/acls/authorizer.ts'
 import { collectConnections, collectRequests } from '../../network/server/collect-metrics.ts'
+import type { ServerConnection } from '../../network/server/connection.ts'
 import type { HandlerTable } from '../../network/server/handlers.ts'
 import type { ConnectionLimits } from '../../network/server/limits.ts'
 import { followerOfTlsSettings, listenerTlsOf, tlsListenersOf } from '../../network/server/listener-tls.ts'
@@ -100,9 +101,13 @@ export class Listeners {
     view.subscribe(() => follow(view.image))
   }
 
+  connections(): ServerConnection[] {
+    return this.servers.flatMap((it) => [...it.connections])
+  }
+
   /** Closes every connection except those of followers. */
   disconnectClients(): void {
-    for (const { connections } of this.servers) for (const connection of connections) if (connection.isClient) connection.disconnect()
+    for (const connection of this.connections()) if (connection.isClient) connection.disconnect()
   }
 
   collectMetrics(writer: MetricWriter): void {

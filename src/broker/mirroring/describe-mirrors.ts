@@ -9,6 +9,7 @@ import type { Draft, Message } from '../../protocol/schema.ts'
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
 import type { HostedPartitions } from '../replicas/hosted-partitions.ts'
 import type { MirrorManager } from './mirror-manager.ts'
+import { redirectOf } from '../../metadata/redirect.ts'
 
 const notFetched = { sourceLogStartOffset: -1, sourceHighWatermark: -1, lagMs: -1, intactAt: -1, problem: '', detail: '' }
 export type FetchStatus = Readonly<typeof notFetched>
@@ -44,7 +45,7 @@ export function describeMirrors(
       coordinator: status && { ...status, problems: status.problems.filter(isShown) },
     }
   })
-  return { errorCode: ErrorCode.NONE, nextProducerId: image.nextProducerId, links, topics }
+  return { errorCode: ErrorCode.NONE, nextProducerId: image.nextProducerId, links, topics, redirect: redirectOf(image) }
 }
 
 function describeReplica(hosted: HostedPartition, fetched: FetchStatus, includeEpochs: boolean): MirrorReplicaStatus {

@@ -30,6 +30,7 @@ export async function inspectSource(
       errorCode: ErrorCode.NONE,
       problem: '',
       clusterId,
+      redirectPhase: source.redirect?.clusterId === context.identity.clusterId ? source.redirect.phase : '',
       supportsMirroring: mirrorStates !== 'unsupported',
       nextProducerId,
       topics,

@@ -11,6 +11,9 @@ import type { MirrorContext } from './context.ts'
 import { type CheckDeps, checkPromotion } from './promotion/check.ts'
 import { liftAbandonedFences } from './promotion/fence.ts'
 import { Promotion } from './promotion/promotion.ts'
+import { fenceSource } from './redirect/fence-source.ts'
+import { releaseAbandonedHold } from './redirect/hold-clients.ts'
+import { SteerClients } from './redirect/steer-clients.ts'
 import { isExpected, problemOf } from './source-error.ts'
 import { syncAcls } from './sync/acl-sync.ts'
 import { checkClusterId, readSource } from './sync/cluster-state.ts'
@@ -29,6 +32,7 @@ const aclPauseMs: Millis = 4_000
 /** Short, because clients cannot write during a switch. */
 const switchPauseMs: Millis = 200
 const promotionPauseMs: Millis = 50
+const oldSourcePauseMs: Millis = 1_000
 const bugPauseMs: Millis = 30_000
 const logIntervalMs: Millis = 300_000
 const logLinesMax = 20
@@ -102,6 +106,7 @@ export class LinkCoordinator {
   }
 
   private jobs(): Job[] {
+    const steering = new SteerClients()
     const fetching = ['mirroring', 'promoting'] as const
     return [
       {
@@ -110,7 +115,9 @@ export class LinkCoordinator {
         hasWork: ({ link, topics }) => link.state === 'active' || topics.length > 0,
         run: async (round) => {
           const withSource = await this.withSource(round, null)
-          return [...(await liftAbandonedFences(withSource)), ...(await syncTopics(withSource))]
+          const stillFenced = await liftAbandonedFences(withSource)
+          if (stillFenced.length === 0) await releaseAbandonedHold(withSource)
+          return [...stillFenced, ...(await syncTopics(withSource))]
         },
       },
       { pauseMs: syncPauseMs, states: fetching, run: async (round) => this.offsets.copy(await this.withSource(round)) },
@@ -125,6 +132,13 @@ export class LinkCoordinator {
       { pauseMs: promotionPauseMs, states: ['promoting'], run: (round) => this.promotionOf(round).advance(this.withSource(round, null)) },
       { pauseMs: switchPauseMs, states: ['promoting'], run: (round) => this.promotionOf(round).maybeCancel(round) },
       { pauseMs: switchPauseMs, states: ['truncating'], run: completeTruncations },
+      {
+        pauseMs: oldSourcePauseMs,
+        states: ['stopped'],
+        hasWork: ({ link }) => link.state === 'stopped' && (link.redirects || link.fencesSource),
+        run: async (round) =>
+          round.link.redirects ? steering.run(await this.withSource(round, [])) : fenceSource(await this.withSource(round)),
+      },
     ]
   }
 

@@ -1,8 +1,10 @@
 import { abbreviated } from '../../admin/abbreviated.ts'
+import { redirectText } from '../../admin/health/mirror-findings.ts'
 import { describeMirrors, type MirrorsDescription, selectLink } from '../../admin/mirrors/describe-mirrors.ts'
 import * as truncation from '../../admin/mirrors/failback.ts'
 import { changeLink, createLink, type LinkChanges, type SavedLink, unfenceTopics, updateLink } from '../../admin/mirrors/links.ts'
 import { checkPromotion, type PromotionChoices, refusalOf } from '../../admin/mirrors/promotion-check.ts'
+import { endRedirect, fenceOldSource } from '../../admin/mirrors/redirects.ts'
 import * as switchOver from '../../admin/mirrors/switch-over.ts'
 import type { Millis } from '../../base/units.ts'
 import { type Context, usageError } from './context.ts'
@@ -34,6 +36,7 @@ export interface MirrorFlags {
   readonly redirect?: boolean
   readonly allowDataLoss?: boolean
   readonly maxPause?: Millis
+  readonly fenceSource?: boolean
   readonly truncate?: boolean
   readonly discard?: boolean
   readonly dryRun?: boolean
@@ -62,8 +65,12 @@ export async function list(context: Context): Promise<void> {
 }
 
 export async function describe(context: Context, name: string, flags: MirrorFlags): Promise<void> {
-  const { link, topics } = selectLink(await read(context), name, flags.topic)
-  context.print({ link, topics }, () => [...linkLines(link, topics), ...(flags.partitions === true ? ['', ...partitionTable(topics)] : [])])
+  const mirrors = await read(context)
+  const { link, topics } = selectLink(mirrors, name, flags.topic)
+  context.print({ link, topics, redirect: mirrors.redirect }, () => [
+    ...linkLines(link, topics),
+    ...(flags.partitions === true ? ['', ...partitionTable(topics)] : []),
+  ])
 }
 
 export function pause(context: Context, name: string, flags: MirrorFlags): Promise<void> {
@@ -114,13 +121,16 @@ async function confirmPromotion(context: Context, name: string, flags: MirrorFla
 
 export async function failover(context: Context, name: string, flags: MirrorFlags): Promise<void> {
   const { link, topics } = selectLink(await read(context), name, flags.topic)
-  if (link.state !== 'stopped' && (link.contactAgeMs ?? Infinity) < recentContactMs)
+  if (flags.fenceSource !== true && link.state !== 'stopped' && (link.contactAgeMs ?? Infinity) < recentContactMs)
     context.note(`The source responded ${seconds(link.contactAgeMs)} s ago. A failover does not stop its writes; "mirror promote" does.`)
   await context.confirm(
     `Records that are not mirrored yet will be missing. Fail over ${counted(topics.length, 'topic')} of link ${name}?`,
     { preview: topicTable(topics) },
   )
   const report = await switchOver.failover(context.client, name, { ...waitOptions(context, flags), topics: flags.topic })
+  if (flags.fenceSource === true) await fenceOldSource(context.client, name)
+  else if (flags.topic === undefined)
+    context.note('Unless this is a drill, repeat the command with --fence-source, so that the old source refuses writes when it returns.')
   context.print({ link: name, ...report }, () => failoverLines(name, report))
 }
 
@@ -132,13 +142,20 @@ export async function failback(context: Context, name: string, flags: MirrorFlag
 }
 
 export async function unfence(context: Context, names: readonly string[]): Promise<void> {
-  const fenced = (await read(context)).topics.filter((it) => it.state === 'fenced').map((it) => it.name)
+  const mirrors = await read(context)
+  const endsRedirect = mirrors.redirect !== undefined && names.length === 0
+  const fenced = mirrors.topics.filter((it) => it.state === 'fenced').map((it) => it.name)
   const topics = names.length > 0 ? names : fenced
   if (topics.length > 0)
     await context.confirm(`If the other site accepts writes too, the sites will diverge. Unfence ${abbreviated(topics)}?`)
+  else if (endsRedirect) await context.confirm('New clients will stay on this cluster. End the redirect?')
   await unfenceTopics(context.client, topics)
+  if (endsRedirect) await endRedirect(context.client)
   const unfenced = topics.filter((it) => fenced.includes(it))
-  context.print({ topics: unfenced }, () => [`Unfenced ${counted(unfenced.length, 'topic')}.`])
+  context.print({ topics: unfenced, ...(endsRedirect && { endedRedirect: true }) }, () => [
+    `Unfenced ${counted(unfenced.length, 'topic')}.`,
+    ...(endsRedirect ? ['Ended the redirect of clients.'] : []),
+  ])
 }
 
 export async function remove(context: Context, name: string): Promise<void> {
@@ -185,6 +202,7 @@ async function read(context: Context): Promise<MirrorsDescription> {
   const mirrors = await describeMirrors(context.client, { includeEpochs: true })
   if (mirrors.unavailableBrokers.length > 0)
     context.note(`Unavailable brokers, whose lag is not included: ${mirrors.unavailableBrokers.join(', ')}.`)
+  if (mirrors.redirect !== undefined) context.note(redirectText(mirrors.redirect))
   return mirrors
 }
 

@@ -30,6 +30,8 @@ export function linkLines(link: LinkDescription, topics: readonly MirrorTopic[])
     ['Link', link.name],
     ['State', link.state],
     ['Source', `${link.bootstrapServers.join()} (cluster ${link.sourceClusterId})`],
+    ...(link.redirects ? [['Redirect', 'the source sends its clients to this cluster']] : []),
+    ...(link.fencesSource ? [['Fence', 'pending until the source is reachable']] : []),
     ['Credentials', link.credentials || null],
     ['Topics', link.topics],
     ['Excluded topics', link.excludedTopics],

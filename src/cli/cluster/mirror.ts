@@ -87,6 +87,7 @@ export function addMirrorCommands(program: Command, run: Run): void {
   ])
   linkCommand('failover', 'switch to this cluster without the source, and report the possible loss', [
     topicOption(),
+    new Option('--fence-source', "make the source's topics read-only as soon as it is reachable; not for a drill").conflicts('topic'),
     waitOption(),
     yesOption(),
   ])
@@ -97,7 +98,7 @@ export function addMirrorCommands(program: Command, run: Run): void {
     ...truncationOptions(),
   ])
   clusterCommand(mirror, 'unfence', 'on a source: accept writes again after an abandoned promotion or failback')
-    .argument('[topic...]', 'default: all fenced topics')
+    .argument('[topic...]', 'default: all fenced topics, and the end of a redirect of clients')
     .addOption(yesOption())
     .action((topics: string[], _flags: unknown, command: Command) =>
       run(command, async (context) => (await actions()).unfence(context, topics)),

@@ -1,5 +1,6 @@
 // Odradek's own APIs for mirroring. See docs/internals/mirroring.md.
 import { array, bool, bytes, int16, int32, int64, message, string, struct, type StructOf, structs, uuid } from '../schema.ts'
+import { redirectFields } from './redirects.ts'
 
 const firstVersion = { versions: '0', flexible: '0+' } as const
 const outcome = { errorCode: int16('0+'), errorMessage: string('0+', { nullable: '0+', default: null }) }
@@ -41,6 +42,8 @@ export const linkFields = {
   /** A `LinkState`. */
   state: string('0+'),
   ...promotionFields,
+  /** After a failover: the link has yet to fence its source. */
+  fencesSource: bool('0+', { tag: 50, default: false }),
 }
 
 /** Offsets that the source deleted before they were copied. `to` is exclusive. */
@@ -115,6 +118,8 @@ export const alterMirrorRequest = message('AlterMirrorRequest', 20_000, firstVer
     source: struct('0+', followedTopicFields, { nullable: '0+', default: null }),
   }),
   ...promotionFields,
+  /** For `redirect` and `end-redirect`. */
+  redirect: struct('0+', redirectFields, { tag: 50, nullable: '0+', default: null }),
 })
 export const alterMirrorResponse = message('AlterMirrorResponse', 20_000, firstVersion, topicOutcomes)
 
@@ -203,6 +208,8 @@ export const describeMirrorsResponse = message('DescribeMirrorsResponse', 20_002
     ...topicMirrorFields,
     replicas: structs('0+', replicaFields),
   }),
+  /** Of this cluster's clients. */
+  redirect: struct('0+', redirectFields, { tag: 50, nullable: '0+', default: null }),
 })
 
 /** Empty `topics` means the whole link. */
@@ -243,6 +250,8 @@ export const inspectMirrorSourceResponse = message('InspectMirrorSourceResponse'
   /** For `promotion`. An older release does not check. */
   isChecked: bool('0+', { tag: 10, default: false }),
   findings: structs('0+', findingFields, { tag: 11 }),
+  /** Empty unless the source redirects its clients to this cluster. */
+  redirectPhase: string('0+', { tag: 50, default: '' }),
 })
 
 /** Appends batches from a bucket, unchanged, to a topic that is being restored. */

@@ -4,6 +4,7 @@ import { type Millis, type Offset, partitionName } from '../../../base/units.ts'
 import { matchesTopic } from '../../../metadata/mirror-patterns.ts'
 import { isFetching, isSwitched, mirrorOf } from '../../../metadata/mirrors.ts'
 import { type Finding, finding, gapFindings, pauseLimitMs, withSeverity } from '../../../metadata/promotions.ts'
+import { redirectFindings } from '../redirect/hold-clients.ts'
 import { isExpected, problemOf } from '../source-error.ts'
 import { isSourceOf, readEndOffsets, type ReplicaView } from '../sync/cluster-state.ts'
 import { type LinkTopic, partitionsOf, topicsOfLink } from '../sync/link-topics.ts'
@@ -32,6 +33,7 @@ export async function checkPromotion(round: SourceRound, deps: CheckDeps): Promi
   const findings = topicFindings(round, deps)
   if (withSeverity(findings, 'blocker').length > 0) return findings
   const checks = [
+    redirectFindings(round),
     lagFindings(round).then(async (lags) => [...lags, ...(await recordFindings(round))]),
     deps.offsets.copy(round).then(groupFindings),
     transactionFindings(round),

@@ -5,6 +5,7 @@ import { type Finding, findingText, lossDigest, pauseLimitMs, withSeverity } fro
 import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { OFFSETS_TOPIC } from '../../../protocol/internal-topics.ts'
+import { holdClients, redirectFindings } from '../redirect/hold-clients.ts'
 import { isExpected, problemOf, SourceError } from '../source-error.ts'
 import { type LinkTopic, refusalsOf, updateOf } from '../sync/link-topics.ts'
 import { type LinkProblem, locally } from '../sync/problems.ts'
@@ -52,6 +53,7 @@ export class Promotion {
   private steps(): Step[] {
     return [
       (round) => this.check(round),
+      holdClients,
       fence,
       (round) => endTransactions(round, this.elapsedMs(round)),
       (round) => this.drain.pending(round),
@@ -101,7 +103,12 @@ export class Promotion {
 
   private async copyOffsetsAndRecheck(round: SourceRound): Promise<LinkProblem[]> {
     const [skipped, records] = await Promise.all([this.copyFinalOffsets(round), recordFindings(round)])
-    return this.evaluate(round, [...topicFindings(round, this.deps), ...records, ...groupFindings(skipped)])
+    return this.evaluate(round, [
+      ...topicFindings(round, this.deps),
+      ...records,
+      ...(await redirectFindings(round)),
+      ...groupFindings(skipped),
+    ])
   }
 
   /** No broker lists a group whose coordinator is offline or moves during the listing. */

@@ -11,6 +11,7 @@ import type { describeMirrorsResponse, MirrorReplicaStatus } from '../../../prot
 import type { Message } from '../../../protocol/schema.ts'
 import { SourceError } from '../source-error.ts'
 import type { LinkTopic } from './link-topics.ts'
+import type { Redirect } from '../../../protocol/messages/redirects.ts'
 
 const attemptMs: Millis = 4_000
 /** The next round is the retry, so that one dead broker does not hold up the work on the others. */
@@ -31,6 +32,7 @@ export interface SourceState {
   /** Whether the source reveals its mirror states. Apache Kafka has none. */
   readonly mirrorStates: 'known' | 'denied' | 'unsupported'
   readonly nextProducerId: number
+  readonly redirect: Redirect | null
   /** Without internal topics. */
   readonly topics: ReadonlyMap<string, SourceTopic>
 }
@@ -53,6 +55,7 @@ export async function readSource(client: AdminClient, names: readonly string[] |
     brokers: metadata.brokers.map((it) => it.nodeId),
     mirrorStates: !isSupported ? 'unsupported' : isDenied ? 'denied' : 'known',
     nextProducerId: described?.nextProducerId ?? 0,
+    redirect: described?.redirect ?? null,
     topics,
   }
 }

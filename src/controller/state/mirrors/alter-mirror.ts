@@ -11,6 +11,7 @@ import { applyTransition, MirrorWriter } from './mirror-writer.ts'
 import { unsupportedNodeRefusal } from './node-support.ts'
 import { afterFence, afterOperation, afterTruncate, afterUnfence, type LinkOperation, type Transition } from './transitions.ts'
 import { remoteFolderOf } from '../../../metadata/tiered-topics.ts'
+import { advanceRedirect, endRedirect } from './redirect.ts'
 
 type Request = ControllerRequest<'alterMirror'>
 type Result = Outcome & { readonly topics: readonly (Outcome & { readonly name: string })[] }
@@ -49,6 +50,18 @@ function decide(state: ControllerState, request: Request, out: RecordBatch): Out
     case 'truncate':
       if (link === null) return unknownLink(request.link)
       return changeTopics(state, topics, (mirror, topic, partitionCount) => afterTruncate(mirror, link, topic, partitionCount), out)
+    case 'redirect':
+      return advanceRedirect(state, request.redirect, out)
+    case 'end-redirect':
+      return endRedirect(state.image, request.redirect, out)
+    case 'fence-source':
+    case 'release-source':
+      if (link === null) return unknownLink(request.link)
+      if (link.state !== 'stopped') return refused('INVALID_REQUEST', `Link '${link.name}' has not switched to this cluster.`)
+      // A redirect has fenced the source already.
+      if (operation === 'fence-source' && link.redirects) return done
+      writeLink(state.image, link.name, { ...link, redirects: false, fencesSource: operation === 'fence-source' }, out)
+      return done
     case 'restore':
       return prepareRestore(state, request, out)
     case 'pause':

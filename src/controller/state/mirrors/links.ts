@@ -9,6 +9,7 @@ import type { ControllerRequest } from '../commands.ts'
 import { done, type Outcome, refused } from '../outcome.ts'
 import type { ControllerState, RecordBatch } from '../state.ts'
 import { unsupportedNodeRefusal } from './node-support.ts'
+import { maybeEndRedirect } from './redirect.ts'
 
 /** Together these keep the cluster defaults within one znode. */
 const linksMax = 32
@@ -28,7 +29,13 @@ export function saveLink(state: ControllerState, request: ControllerRequest<'alt
   const { operation, link: name, settings } = request
   if (settings === null) return refused('INVALID_REQUEST', "The link's settings are missing.")
   const existing = linkOf(image, name)
-  const link: MirrorLink = { ...settings, ...promotionSettings(existing ?? noPromotion), name, state: existing?.state ?? 'active' }
+  const link: MirrorLink = {
+    ...settings,
+    ...promotionSettings(existing ?? noPromotion),
+    name,
+    state: existing?.state ?? 'active',
+    fencesSource: existing?.fencesSource ?? false,
+  }
   const problem = sourceProblem(state, link, existing) ?? settingsProblem(link)
   if (problem !== null) return refused('INVALID_REQUEST', problem)
   if (existing === null) {
@@ -92,7 +99,8 @@ export function promotingTopics(image: ClusterImage, link: string): string[] {
 
 export function writeLink(image: ClusterImage, linkName: string, link: MirrorLink | null, out: RecordBatch): void {
   const name = linkKeyPrefix + linkName
-  const value = link === null ? null : linkText(link)
+  if (link !== null) maybeEndRedirect(image, link, out)
+  const value = link === null ? null : linkText({ ...link, fencesSource: link.fencesSource && link.state === 'stopped' })
   if (value !== (image.configs.clusterDefaults().get(name) ?? null))
     out.add('config', { resourceType: ResourceType.BROKER, resourceName: '', name, value })
 }

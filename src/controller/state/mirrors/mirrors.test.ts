@@ -37,6 +37,7 @@ const settings = {
   bytesPerSecond: 0,
   state: '',
   ...noPromotion,
+  fencesSource: false,
 }
 const only = (name: string): Alteration => ({ topics: [{ name, version: -1, source: null }] })
 

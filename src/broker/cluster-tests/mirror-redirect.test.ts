@@ -1,0 +1,195 @@
+// @tier integration
+// @needs only-cpu
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { mirrorWarnings } from '../../admin/health/mirror-findings.ts'
+import { readMirrors } from '../../admin/health/read-state.ts'
+import { failback, planFailback } from '../../admin/mirrors/failback.ts'
+import { changeLink, createLink, unfenceTopics } from '../../admin/mirrors/links.ts'
+import { endRedirect, fenceOldSource } from '../../admin/mirrors/redirects.ts'
+import { alterMirror } from '../../admin/mirrors/requests.ts'
+import { failover, promote } from '../../admin/mirrors/switch-over.ts'
+import { createTopic } from '../../admin/topic-changes.ts'
+import { linkOf, mirrorOf } from '../../metadata/mirrors.ts'
+import { redirectOf } from '../../metadata/redirect.ts'
+import { apis } from '../../protocol/apis.ts'
+import { ErrorCode } from '../../protocol/errors.ts'
+import type { ClusterWorld } from '../../sim/cluster-world.ts'
+import { bootstrapServersOf, type SiteOptions, startSites } from '../../sim/mirroring/sites.ts'
+
+const patient = { timeoutMs: 20_000 }
+
+async function mirroredSites(options: SiteOptions = {}) {
+  const { east, west } = await startSites({ east: options, west: options })
+  await east.run(createTopic(east.admin(), { name: 'orders', partitions: 1, replicationFactor: options.nodes ?? 1 }))
+  await west.run(createLink(west.admin(), 'east', { bootstrapServers: bootstrapServersOf(east), topics: ['orders.*'] }))
+  await west.until(() => west.partition('orders', 0) !== undefined, 10_000)
+  await pass(west, 500)
+  return { east, west }
+}
+
+const pass = (site: ClusterWorld, ms: number) => site.run(site.admin().sleep(ms))
+const redirectTo = (site: ClusterWorld, link: string) => site.run(promote(site.admin(), link, { redirects: true }))
+const follow = async (site: ClusterWorld, link: string, source: ClusterWorld) =>
+  site.run(failback(site.admin(), await site.run(planFailback(site.admin(), link, { bootstrapServers: bootstrapServersOf(source) }))))
+
+function metadataAt(site: ClusterWorld, names: string[] | null = ['orders'], { clientId = 'app', version = 12 } = {}) {
+  const request = { topics: names?.map((name) => ({ name })) ?? null, allowAutoTopicCreation: false }
+  return site.run(site.peer(1, clientId).request(apis.metadata, version, request, patient))
+}
+
+async function namedSite(site: ClusterWorld, clientId = 'app'): Promise<string | undefined> {
+  return (await metadataAt(site, [], { clientId })).brokers[0]?.host
+}
+
+/** Produces until the returned function is called, which checks that `site` has each record once. */
+function startProducer(bootstrap: ClusterWorld): (site: ClusterWorld) => Promise<void> {
+  const [client, timers] = [bootstrap.client('app'), bootstrap.admin()]
+  const sent: string[] = []
+  const stopped = new AbortController()
+  const running = (async () => {
+    while (!stopped.signal.aborted) {
+      const value = String(sent.length)
+      await client.produce({ topic: 'orders', partition: 0 }, [{ key: null, value: Buffer.from(value) }], { timeoutMs: 5_000 })
+      sent.push(value)
+      await timers.sleep(40)
+    }
+  })()
+  return async (site) => {
+    await pass(site, 500)
+    stopped.abort()
+    await site.run(running)
+    const stored = site.recordsOf(site.leaderOf('orders', 0), 'orders', 0).filter((it) => it.key === null)
+    assert.deepEqual(
+      stored.map((it) => String(it.value)),
+      sent,
+    )
+  }
+}
+
+for (const [name, options] of [
+  ['KRaft', { nodes: 3 }],
+  ['ZooKeeper', { quorum: 'zookeeper' }],
+] as const) {
+  test(`a producer follows a redirect and the switch back, over ${name}`, async () => {
+    const { east, west } = await mirroredSites(options)
+    const finish = startProducer(east)
+    await redirectTo(west, 'east')
+    await follow(east, 'west', west)
+    await pass(east, 2_000)
+    assert.deepEqual([await namedSite(east), await namedSite(east, 'odradek-admin'), await namedSite(west)], ['west', 'east', 'west'])
+    assert.deepEqual(
+      mirrorWarnings(await east.run(readMirrors(east.admin()))).map((it) => it.kind),
+      ['mirror-redirect'],
+    )
+    await redirectTo(east, 'west')
+    await finish(east)
+    assert.deepEqual([await namedSite(east), await namedSite(west)], ['east', 'east'])
+  })
+}
+
+test("steering follows the destination's leaders, and outlasts a restart and the link", async () => {
+  const { east, west } = await mirroredSites({ nodes: 3 })
+  await redirectTo(west, 'east')
+  await west.stop(west.leaderOf('orders', 0))
+  await pass(west, 1_500)
+  const { brokers, topics } = await metadataAt(east)
+  assert.deepEqual([brokers.length, topics[0]?.partitions[0]?.leaderId], [2, west.leaderOf('orders', 0)])
+
+  await west.run(changeLink(west.admin(), 'delete', 'east'))
+  await east.stop(1)
+  east.start(1)
+  await east.untilAllServe()
+  assert.equal((await metadataAt(east)).topics[0]?.partitions[0]?.errorCode, ErrorCode.LEADER_NOT_AVAILABLE)
+  assert.deepEqual((await metadataAt(east, ['orders'], { version: 6 })).topics, [], 'kafkajs discards a response with an error')
+  assert.equal(await namedSite(east), 'west')
+})
+
+test('the hold delays commits, and a cancelled promotion lets all clients continue', async () => {
+  const { east, west } = await mirroredSites()
+  const finish = startProducer(east)
+  await east.run(east.admin().toAny(apis.findCoordinator, { keyType: 0, coordinatorKeys: ['readers'] }))
+  const cancelled = assert.rejects(promote(west.admin(), 'east', { redirects: true }), /cancelled/)
+  await east.until(() => redirectOf(east.image())?.phase === 'holding', 10_000)
+  west.kill(1)
+  await pass(east, 100)
+  const topics = [{ name: 'orders', partitions: [{ partitionIndex: 0, committedOffset: 1, committedMetadata: '' }] }]
+  const request = { groupId: 'readers', generationIdOrMemberEpoch: -1, memberId: '', topics }
+  const commit = east.peer(1, 'app').request(apis.offsetCommit, 8, request, patient)
+  assert.equal(await east.run(Promise.race([commit, east.admin().sleep(200)])), undefined)
+  west.start(1)
+  assert.equal((await east.run(commit)).topics[0]?.partitions[0]?.errorCode, ErrorCode.NONE)
+  await west.run(cancelled)
+  await finish(east)
+  assert.equal(redirectOf(east.image()), null)
+})
+
+test('a topic that is not mirrored prevents a redirect', async () => {
+  const { east, west } = await mirroredSites()
+  await east.run(createTopic(east.admin(), { name: 'local', partitions: 1 }))
+  await assert.rejects(redirectTo(west, 'east'), /local.*a redirect moves all clients/)
+  assert.deepEqual([redirectOf(east.image()), mirrorOf(east.image(), 'orders')], [null, null])
+})
+
+test('a copy of the destination cannot take a redirect, and the destination cannot undo its end', async () => {
+  const { east, west } = await mirroredSites()
+  await redirectTo(west, 'east')
+  const stored = redirectOf(east.image())
+  assert.ok(stored)
+  const listeners = stored.listeners.map((it) => ({ ...it, brokers: it.brokers.map((broker) => ({ ...broker, host: 'copy' })) }))
+  const send = (redirect: typeof stored) => east.run(alterMirror(east.admin(), { operation: 'redirect', link: '', topics: [], redirect }))
+  await assert.rejects(send({ ...stored, listeners }), /other brokers with this cluster id/)
+  await east.run(endRedirect(east.admin()))
+  await assert.rejects(send(stored), /has ended/)
+  await west.until(() => linkOf(west.image(), 'east')?.redirects === false, 5_000)
+  assert.equal(await namedSite(east), 'east')
+})
+
+test('a failover back ends the redirect', async () => {
+  const { east, west } = await mirroredSites()
+  await redirectTo(west, 'east')
+  await follow(east, 'west', west)
+  west.kill(1)
+  await east.run(failover(east.admin(), 'west'))
+  assert.equal(await namedSite(east), 'east')
+})
+
+test('steering shows no topic that the ACLs of either site hide', async () => {
+  const authorizer = 'org.apache.kafka.metadata.authorizer.StandardAuthorizer'
+  const { east, west } = await mirroredSites({
+    properties: { 'authorizer.class.name': authorizer, 'allow.everyone.if.no.acl.found': 'true' },
+  })
+  await west.run(createTopic(west.admin(), { name: 'private', partitions: 1 }))
+  await redirectTo(west, 'east')
+  const listed = async () => (await metadataAt(east, null)).topics.filter((it) => !it.isInternal).map((it) => it.name)
+  assert.deepEqual(await listed(), ['orders'])
+  const onlyOwner = {
+    resourceType: 2,
+    resourceName: 'orders',
+    resourcePatternType: 3,
+    principal: 'User:owner',
+    host: '*',
+    operation: 2,
+    permissionType: 3,
+  }
+  await east.run(east.admin().toController(apis.createAcls, { creations: [onlyOwner] }))
+  await pass(east, 100)
+  assert.deepEqual(await listed(), [])
+  assert.equal((await metadataAt(east)).topics[0]?.errorCode, ErrorCode.TOPIC_AUTHORIZATION_FAILED)
+})
+
+test('a failover fences the old source only on request, and only once', async () => {
+  const { east, west } = await mirroredSites()
+  await west.run(failover(west.admin(), 'east'))
+  await pass(west, 3_000)
+  assert.equal(mirrorOf(east.image(), 'orders'), null)
+  east.kill(1)
+  await west.run(fenceOldSource(west.admin(), 'east'))
+  await pass(west, 5_000)
+  await east.startAll()
+  await west.until(() => linkOf(west.image(), 'east')?.fencesSource === false, 3_000)
+  assert.equal(mirrorOf(east.image(), 'orders')?.state, 'fenced')
+  await east.run(unfenceTopics(east.admin(), ['orders']))
+  await pass(west, 3_000)
+  assert.equal(mirrorOf(east.image(), 'orders'), null)
+})

@@ -1,0 +1,104 @@
+// A redirect's part in a promotion: its check, the hold, and the release after a cancellation.
+import type { Millis } from '../../../base/units.ts'
+import { isMirrorable, matchesTopic } from '../../../metadata/mirror-patterns.ts'
+import { mirrorOf } from '../../../metadata/mirrors.ts'
+import { type Finding, finding } from '../../../metadata/promotions.ts'
+import type { RedirectPhase } from '../../../metadata/redirect.ts'
+import { hasCode } from '../../../network/client/admin-error.ts'
+import type { Redirect } from '../../../protocol/messages/redirects.ts'
+import type { LinkTopic } from '../sync/link-topics.ts'
+import type { LinkProblem } from '../sync/problems.ts'
+import type { SourceRound } from '../sync/round.ts'
+import { compareListeners, listenersOf, matchingListener } from './compare-sites.ts'
+import { profileOf } from './profile.ts'
+import { alterRedirect, isOwn, pollMs, readProfiles, syncBroker } from './requests.ts'
+import { withBrokers } from './routes.ts'
+
+/** A busy kafkajs producer starts a call within this time. */
+const drainMsMin: Millis = 200
+const phaseMsMax: Millis = 1_500
+
+/** The reasons why the source's clients could not follow. */
+export async function redirectFindings(round: SourceRound): Promise<Finding[]> {
+  const { context, link, source } = round
+  if (!link.redirects) return []
+  const blocker = (detail: string, topic = '') => finding('blocker', 'cannot-redirect', topic, detail)
+  const profiles = await readProfiles(round).catch((error: unknown) => {
+    if (hasCode(error, 'UNSUPPORTED_VERSION')) return null
+    throw error
+  })
+  if (profiles === null)
+    return [blocker('The source cannot redirect clients, because it runs Kafka or an earlier release. Promote without --redirect.')]
+  if (source.redirect !== null && (source.redirect.phase === 'steering' || !isOwn(round, source.redirect)))
+    return [
+      blocker(
+        `The source already redirects its clients to cluster ${source.redirect.clusterId}. End that there with "odradek mirror unfence".`,
+      ),
+    ]
+  const { image } = context.view
+  // The promotion waits for such a topic.
+  const isNew = (name: string): boolean => source.topics.has(name) && matchesTopic(link, name) && image.topics.byName(name) === undefined
+  const left = [...new Set(profiles.flatMap((it) => it.topics))].filter(
+    (it) => isMirrorable(it) && mirrorOf(image, it)?.link !== link.name && !isNew(it),
+  )
+  return [
+    ...left.map((it) =>
+      blocker('The link does not mirror the topic, but a redirect moves all clients. Mirror it, or delete it on the source.', it),
+    ),
+    ...compareListeners(listenersOf(profiles), profileOf(context.view, []).listeners).map((it) =>
+      finding(it.severity, 'listener-differs', '', it.detail),
+    ),
+  ]
+}
+
+/**
+ * Returns no problem once every broker of the source holds its clients' writes and commits, and has completed the earlier ones (M-18).
+ * It precedes the fence, whose new leader epoch would fail appended records, so that their producers would send them again.
+ */
+export async function holdClients(round: SourceRound): Promise<LinkProblem[]> {
+  const { context, link, source, client } = round
+  if (!link.redirects) return []
+  const own = profileOf(context.view, []).listeners
+  const pairs = listenersOf(await readProfiles(round)).flatMap((it) => {
+    const target = matchingListener(it, own)?.name
+    return target === undefined ? [] : [{ name: it.name, target }]
+  })
+  const listeners = withBrokers(pairs, context.view.image.brokers.all())
+  const attempt = attemptOf(round.topics)
+  const inPhase = (phase: RedirectPhase): Redirect => ({
+    clusterId: context.identity.clusterId,
+    link: link.name,
+    attempt,
+    phase,
+    listeners,
+  })
+  if (source.redirect?.phase !== 'holding') {
+    await enter(round, inPhase('draining'))
+    await client.sleep(drainMsMin)
+  }
+  if (await enter(round, inPhase('holding'))) return []
+  return [{ topic: '', problem: 'waiting', detail: "The promotion waits for the source's brokers to complete their clients' writes." }]
+}
+
+/** Lets the clients of a cancelled promotion continue. Call it after the fences are lifted, because clients do not retry their error. */
+export async function releaseAbandonedHold(round: SourceRound): Promise<void> {
+  const { redirect } = round.source
+  if (redirect === null || redirect.phase === 'steering' || !isOwn(round, redirect) || round.link.redirects) return
+  if (attemptOf(round.topics) > redirect.attempt) await alterRedirect(round, 'end-redirect', redirect)
+}
+
+/** The start and the end of a promotion raise the version of each topic. */
+function attemptOf(topics: readonly LinkTopic[]): number {
+  return topics.reduce((max, it) => Math.max(max, it.mirror.version), 0)
+}
+
+/** Returns whether all brokers have completed the phase in time. */
+async function enter(round: SourceRound, redirect: Redirect): Promise<boolean> {
+  const { clock } = round.context.ports
+  await alterRedirect(round, 'redirect', redirect)
+  for (const deadline = clock.mono() + phaseMsMax; clock.mono() < deadline; await round.client.sleep(pollMs)) {
+    const brokers = await Promise.all(round.source.brokers.map((it) => syncBroker(round, it)))
+    if (brokers.every((it) => it.redirect?.phase === redirect.phase && it.redirect.attempt >= redirect.attempt && !it.isBusy)) return true
+  }
+  return false
+}

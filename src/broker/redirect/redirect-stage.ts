@@ -1,0 +1,134 @@
+import { redirectOf } from '../../metadata/redirect.ts'
+import { isNodeClientId } from '../../network/server/admission.ts'
+import type { Handler, HandlerRequest, Handlers, RequestContext, RequestOf, ResponseDraftOf } from '../../network/server/handlers.ts'
+import { type ApiName, apis, isKafkaApi } from '../../protocol/apis.ts'
+import { ErrorCode } from '../../protocol/errors.ts'
+import type { BrokerContext } from '../context/broker-context.ts'
+import { handshakeApis, toolClientId } from '../fitness/isolated-handlers.ts'
+import type { Listeners } from '../listeners/listeners.ts'
+import { profileOf } from '../mirroring/redirect/profile.ts'
+import type { HostedPartitions } from '../replicas/hosted-partitions.ts'
+import { endsUnitOfWork, Hold, writeKeys } from './hold.ts'
+import { refuse } from './refusals.ts'
+import { Steering } from './steering.ts'
+
+type Context = Pick<BrokerContext, 'ports' | 'view'>
+type Result = ReturnType<Handler<ApiName>>
+
+const internalClientId = /^(broker-\d+-[a-z-]+|odradek-mirror-\d+|health-check-\d+)$/
+const rebalanceKeys: ReadonlySet<number> = new Set([apis.joinGroup.key, apis.syncGroup.key])
+
+/**
+ * The stage of the request pipeline that moves clients to another site (decision 0144). Without a redirect it tests one field.
+ *
+ * Brokers, links and commands get this cluster's own responses on any listener. Their client ids grant no rights: the request has passed
+ * authorization, and the topics' fences refuse their writes too.
+ */
+export class RedirectStage {
+  private readonly context: Context
+  private readonly listeners: Listeners
+  private readonly hosted: HostedPartitions
+  private readonly hold: Hold
+  /** Exists in every phase, because the routes arrive before the last one. */
+  private steering: Steering | null = null
+
+  constructor(context: Context, listeners: Listeners, hosted: HostedPartitions) {
+    this.context = context
+    this.listeners = listeners
+    this.hosted = hosted
+    this.hold = new Hold(context.ports.clock)
+    context.view.subscribe(() => this.onMetadataChanged())
+  }
+
+  /** While this is true, a request may outlive its handler's call. */
+  get isSwitching(): boolean {
+    return this.steering !== null && this.steering.redirect.phase !== 'steering'
+  }
+
+  stop(): void {
+    this.hold.end(false)
+  }
+
+  wrap(handlers: Handlers): Handlers {
+    const entries = Object.entries(handlers) as [ApiName, Handler<ApiName>][]
+    const staged = entries.filter(([name]) => isKafkaApi(apis[name].key) && !handshakeApis.has(name))
+    return { ...handlers, ...Object.fromEntries(staged.map(([name, handler]) => [name, this.guard(name, handler)])) }
+  }
+
+  /** SyncRedirect (20064). */
+  sync({ clusterId, routesId, routes, includeProfile }: RequestOf<'syncRedirect'>): ResponseDraftOf<'syncRedirect'> {
+    const { steering } = this
+    if (steering?.redirect.clusterId === clusterId) steering.onRoutes(routesId, routes)
+    return {
+      errorCode: ErrorCode.NONE,
+      redirect: steering?.redirect ?? null,
+      isBusy: this.isBusy(),
+      routesId: steering?.routesId ?? '',
+      profile: includeProfile ? profileOf(this.context.view, this.listeners.connections()) : null,
+    }
+  }
+
+  private guard(name: ApiName, handler: Handler<ApiName>): Handler<ApiName> {
+    const guarded: Handler<ApiName> = (request, context) => {
+      const { steering } = this
+      if (steering === null || isInternal(context)) return handler(request, context)
+      const { phase, listeners } = steering.redirect
+      if (phase === 'draining' && endsUnitOfWork(name, request, context)) return this.delayResponse(handler, request, context)
+      if (phase === 'holding' && writeKeys.has(context.apiKey)) return this.delayRequest(name, guarded, request, context)
+      const isSteered =
+        phase === 'steering' && !toolClientId.test(context.clientId) && listeners.some((it) => it.name === context.connection.listenerName)
+      if (!isSteered) return handler(request, context)
+      const steer: Handler<ApiName> | undefined = steering.handlers[name]
+      if (steer !== undefined) return steer(request, context)
+      steering.disconnectSoon(context)
+      return refuse(name, request, context)
+    }
+    return guarded
+  }
+
+  private async delayResponse(
+    handler: Handler<ApiName>,
+    request: HandlerRequest<ApiName>,
+    context: RequestContext,
+  ): Promise<Awaited<Result>> {
+    const response = await handler(request, context)
+    if (this.isSwitching) await this.hold.wait(request, context)
+    return response
+  }
+
+  private delayRequest(name: ApiName, retry: Handler<ApiName>, request: HandlerRequest<ApiName>, context: RequestContext): Result {
+    const releaseRequests = context.connection.holdRequests()
+    return this.hold.wait(request, context).then((isReleased) => {
+      try {
+        return isReleased && context.connection.isOpen ? retry(request, context) : refuse(name, request, context)
+      } finally {
+        releaseRequests()
+      }
+    })
+  }
+
+  private isBusy(): boolean {
+    if (!this.isSwitching) return false
+    if (this.steering?.redirect.phase === 'holding') return this.listeners.connections().some((it) => this.hold.isWriting(it))
+    const leaders = [...this.hosted.all()].filter((it) => it.isLeader)
+    return leaders.some(({ log, replica }) => log.lastStableOffset(replica.highWatermark) < replica.highWatermark)
+  }
+
+  private onMetadataChanged(): void {
+    const { ports, view } = this.context
+    const redirect = redirectOf(view.image)
+    const before = this.steering?.redirect ?? null
+    if (redirect === before) return
+    if (this.steering !== null && redirect?.clusterId === this.steering.redirect.clusterId) this.steering.redirect = redirect
+    else this.steering = redirect && new Steering(ports, view, redirect)
+    if (!this.isSwitching) this.hold.end(true)
+    if (redirect?.phase !== 'steering' || before?.phase === 'steering') return
+    // A rebalance would wait for the members that have left.
+    for (const it of this.listeners.connections()) if (it.waitingApiKeys().some((key) => rebalanceKeys.has(key))) it.disconnect()
+  }
+}
+
+/** An application may call itself `broker-1` too. A node sends either Odradek's software name or none. */
+function isInternal({ clientId, connection: { softwareName } }: RequestContext): boolean {
+  return (softwareName === '' || softwareName.startsWith('odradek')) && (isNodeClientId(clientId) || internalClientId.test(clientId))
+}

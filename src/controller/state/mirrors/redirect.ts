@@ -1,0 +1,60 @@
+// The transitions of this cluster's redirect, which metadata/redirect.ts lists.
+import { ResourceType } from '../../../metadata/configs-image.ts'
+import type { ClusterImage } from '../../../metadata/image.ts'
+import { linkOf, type MirrorLink } from '../../../metadata/mirrors.ts'
+import { addressesOf, isSameLink, redirectKey, redirectOf, redirectPhases, sharesAddress } from '../../../metadata/redirect.ts'
+import type { Redirect } from '../../../protocol/messages/redirects.ts'
+import { done, type Outcome, refused } from '../outcome.ts'
+import type { ControllerState, RecordBatch } from '../state.ts'
+import { unsupportedNodeRefusal } from './node-support.ts'
+
+/** Within one config value. */
+const redirectBytesMax = 32_000
+
+/** Starts the redirect, moves it to a later phase, or updates its addresses. */
+export function advanceRedirect({ image, settings }: ControllerState, next: Redirect | null, out: RecordBatch): Outcome {
+  if (next === null || rankOf(next) < 0 || addressesOf(next).length === 0)
+    return refused('INVALID_REQUEST', "A redirect needs a phase and the destination's brokers.")
+  if (next.clusterId === settings.clusterId) return refused('INVALID_REQUEST', 'A cluster cannot redirect its clients to itself.')
+  if (Buffer.byteLength(JSON.stringify(next)) > redirectBytesMax)
+    return refused('INVALID_REQUEST', `The destination's addresses exceed ${redirectBytesMax} bytes.`)
+  const current = redirectOf(image)
+  const isOwn = current !== null && isSameLink(current, next)
+  // The destination keeps asking for this phase, and must not undo the end of its redirect.
+  if (!isOwn && next.phase === 'steering') return refused('RESOURCE_NOT_FOUND', 'The redirect has ended.')
+  if (current === null) return unsupportedNodeRefusal(image) ?? writeRedirect(image, next, out)
+  if (!isOwn || (current.phase === 'steering' && next.phase !== 'steering'))
+    return refused('INVALID_REQUEST', `The clients are already redirected by link ${current.link} of cluster ${current.clusterId}.`)
+  if (!sharesAddress(current, next))
+    return refused(
+      'INVALID_REQUEST',
+      `The clients are redirected to other brokers with this cluster id, such as ${addressesOf(current)[0]}.`,
+    )
+  const isLate = (next.attempt - current.attempt || rankOf(next) - rankOf(current)) < 0
+  return isLate ? done : writeRedirect(image, next, out)
+}
+
+/** Ends the redirect if it is still as `expected`. Null ends any. */
+export function endRedirect(image: ClusterImage, expected: Redirect | null, out: RecordBatch): Outcome {
+  const current = redirectOf(image)
+  const isExpected =
+    expected === null || (current?.attempt === expected.attempt && current.phase === expected.phase && isSameLink(current, expected))
+  return isExpected ? writeRedirect(image, null, out) : done
+}
+
+/** The batch that switches the clients' topics back ends the redirect, so two sites never send clients to each other (M-19). */
+export function maybeEndRedirect(image: ClusterImage, link: MirrorLink, out: RecordBatch): void {
+  const isSwitch = link.state === 'stopped' && linkOf(image, link.name)?.state !== 'stopped'
+  if (isSwitch && (link.redirects || link.sourceClusterId === redirectOf(image)?.clusterId)) writeRedirect(image, null, out)
+}
+
+function writeRedirect(image: ClusterImage, redirect: Redirect | null, out: RecordBatch): Outcome {
+  const value = redirect && JSON.stringify(redirect)
+  if (value !== (image.configs.clusterDefaults().get(redirectKey) ?? null))
+    out.add('config', { resourceType: ResourceType.BROKER, resourceName: '', name: redirectKey, value })
+  return done
+}
+
+function rankOf({ phase }: Redirect): number {
+  return redirectPhases.findIndex((it) => it === phase)
+}
