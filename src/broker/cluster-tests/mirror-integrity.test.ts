@@ -6,7 +6,7 @@ import { test } from 'node:test'
 import { mirrorWarnings } from '../../admin/health/mirror-findings.ts'
 import { describeMirrors } from '../../admin/mirrors/describe-mirrors.ts'
 import { changeLink, createLink, type LinkChanges, updateLink } from '../../admin/mirrors/links.ts'
-import { failover } from '../../admin/mirrors/switch-over.ts'
+import { failover, promote } from '../../admin/mirrors/switch-over.ts'
 import { divergedTopicName } from '../../metadata/mirror-patterns.ts'
 import { linkOwnedKeys } from '../../metadata/mirror-settings.ts'
 import { linkOf, mirrorOf, parseLink } from '../../metadata/mirrors.ts'
@@ -150,6 +150,8 @@ for (const keepsDeletedRecords of [false, true]) {
     const { east, west } = await mirrored({ 'retention.ms': String(hourMs + 4_000) }, { keepsDeletedRecords })
     await whilePaused(west, () => set(east, 'retention.ms', String(2 * hourMs)).then(() => west.clock.advance(syncMs)))
     assert.deepEqual(await status(west), keepsDeletedRecords ? [3, 3, 't records-missing'] : [0, 3])
+    const promoted = west.run(promote(west.admin(), 'east', {}))
+    await (keepsDeletedRecords ? assert.rejects(promoted, /without a loss: t \(records-missing\)/) : promoted)
   })
 }
 

@@ -128,7 +128,12 @@ export class LinkCoordinator {
         run: async (round) => syncAcls(await this.withSource(round, [])),
       },
       { pauseMs: syncPauseMs, states: fetching, run: checkpointIntactTimes },
-      { pauseMs: comparePauseMs, states: [...fetching, 'paused'], run: async (round) => findMissingRecords(await this.withSource(round)) },
+      {
+        pauseMs: comparePauseMs,
+        states: [...fetching, 'paused'],
+        // The leaders report unavailable partitions.
+        run: async (round) => (await findMissingRecords(await this.withSource(round))).filter((it) => it.problem !== 'waiting'),
+      },
       { pauseMs: promotionPauseMs, states: ['promoting'], run: (round) => this.promotionOf(round).advance(this.withSource(round, null)) },
       { pauseMs: switchPauseMs, states: ['promoting'], run: (round) => this.promotionOf(round).maybeCancel(round) },
       { pauseMs: switchPauseMs, states: ['truncating'], run: completeTruncations },

@@ -8,6 +8,7 @@ import { redirectFindings } from '../redirect/hold-clients.ts'
 import { isExpected, problemOf } from '../source-error.ts'
 import { isSourceOf, readEndOffsets, type ReplicaView } from '../sync/cluster-state.ts'
 import { type LinkTopic, partitionsOf, topicsOfLink } from '../sync/link-topics.ts'
+import { findMissingRecords } from '../sync/missing-records.ts'
 import type { OffsetSync } from '../sync/offset-sync.ts'
 import type { LinkProblem } from '../sync/problems.ts'
 import type { SourceRound } from '../sync/round.ts'
@@ -117,17 +118,18 @@ export function groupFindings(skipped: readonly LinkProblem[]): Finding[] {
 }
 
 export async function recordFindings(round: SourceRound): Promise<Finding[]> {
-  const leaders = await readLocalLeaders(round)
-  const missing = round.topics.flatMap(partitionsOf).flatMap(({ topic, partition }) => {
+  const [leaders, compared] = await Promise.all([readLocalLeaders(round), findMissingRecords(round)])
+  const missing = compared.map((it) => finding(it.problem === 'waiting' ? 'wait' : 'loss', it.problem, it.topic, it.detail))
+  const unknown = round.topics.flatMap(partitionsOf).flatMap(({ topic, partition }) => {
     const name = partitionName(topic, partition)
     const leader = leaders.get(name)
     if (leader === undefined) return finding('wait', 'no-leader', name, 'The partition has no leader on this cluster.')
     if (leader.sourceHighWatermark < 0)
       return finding('wait', 'not-fetched', name, leader.detail || 'The leader has yet to reach the source.')
-    return leader.problem === 'records-missing' ? finding('loss', leader.problem, name, leader.detail) : []
+    return []
   })
   const gaps = round.topics.flatMap(({ name, mirror }) => gapFindings(name, mirrorOf(round.context.view.image, name) ?? mirror))
-  return [...missing, ...gaps]
+  return [...unknown, ...missing, ...gaps]
 }
 
 /** Measures the time to catch up, which neither a count of records nor their timestamps can predict. */
