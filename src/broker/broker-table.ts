@@ -62,6 +62,7 @@ export function brokerTable(parts: BrokerParts, tiering: () => RemoteLogManager 
     clock: ports.clock,
     log: ports.log,
     wakeQueue,
+    view,
     hosted,
     sessions,
     leaderThrottle,

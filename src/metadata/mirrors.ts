@@ -73,6 +73,8 @@ export const blankMirror: TopicMirror = {
   sourceClusterId: '',
   sourceTopicId: NO_UUID,
   promotionEpoch: -1,
+  switchNumber: 0,
+  wasPromoted: false,
   problem: '',
   detail: '',
   isSourceStopped: false,

@@ -73,6 +73,7 @@ import {
   updateMirrorTopicsRequest,
   updateMirrorTopicsResponse,
 } from './messages/mirrors.ts'
+import { moveTransactionsRequest, moveTransactionsResponse } from './messages/move-transactions.ts'
 import { syncRedirectRequest, syncRedirectResponse } from './messages/redirects.ts'
 import {
   resolveRemoteHistoryRequest,
@@ -424,6 +425,7 @@ export const apis = {
   recoverMetadata: api(recoverMetadataRequest, recoverMetadataResponse, 'forwarded', altersCluster),
   updateBucketOwnership: api(updateBucketOwnershipRequest, updateBucketOwnershipResponse, 'controller', betweenNodes),
   resolveRemoteHistory: api(resolveRemoteHistoryRequest, resolveRemoteHistoryResponse, 'broker', altersCluster),
+  moveTransactions: api(moveTransactionsRequest, moveTransactionsResponse, 'broker', altersCluster),
   syncRedirect: api(syncRedirectRequest, syncRedirectResponse, 'broker', altersCluster),
 } as const
 

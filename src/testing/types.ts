@@ -419,6 +419,7 @@ export type KafkaApiName =
   | 'CheckRemoteStorage'
   | 'RecoverMetadata'
   | 'ResolveRemoteHistory'
+  | 'MoveTransactions'
   | 'SyncRedirect'
 
 /** The errors of Kafka's protocol. */

@@ -9,6 +9,7 @@ import type {
   TransactionResponses,
 } from '../../coordinators/transactions/commands.ts'
 import type { ErrorCode } from '../../protocol/errors.ts'
+import type { OwnerFilters, OwnerListing } from '../../protocol/messages/move-transactions.ts'
 import type { MemberConnections } from './member-connections.ts'
 import type { ProducerIds } from './producer-ids.ts'
 import type { Client } from '../client-state/clients.ts'
@@ -33,6 +34,8 @@ export interface TransactionCoordinatorPort {
   submit<Command extends KeyedCommand>(command: Command): Promise<ResponseTo<Command>>
   /** Submits ListTransactions to every partition that this broker coordinates. Each partition can fail separately. */
   submitToAll(command: ListTransactionsCommand): Promise<readonly TransactionListing[]>
+  /** Lists the partitions that this broker coordinates and has loaded. */
+  listOwners(filters: OwnerFilters): Promise<OwnerListing>
 }
 
 /** The group handlers' interface to the coordinator. `GroupCoordinator` implements it. */

@@ -2,6 +2,12 @@ import { assert } from '../../base/assert.ts'
 import { replyTo } from '../../base/reply-to.ts'
 import { type Epoch, type Millis, NEVER, type NodeId } from '../../base/units.ts'
 import { printable } from '../../config/look-alikes.ts'
+import { sleep } from '../../base/time-slices.ts'
+import { mirrorOf } from '../../metadata/mirrors.ts'
+import { producerIdRangeStart } from '../../metadata/producer-id-ranges.ts'
+import { redirectOf } from '../../metadata/redirect.ts'
+import { PeerError } from '../../network/client/peer.ts'
+import { allOwners, type OwnerFilters, type OwnerListing } from '../../protocol/messages/move-transactions.ts'
 import { TRANSACTION_VERSION } from '../../metadata/supported-features.ts'
 import { transactionFamilies } from '../../base/metrics/families/broker.ts'
 import { labels, type MetricWriter } from '../../base/metrics/writer.ts'
@@ -11,6 +17,7 @@ import type { WriteTxnMarkersRequest, WriteTxnMarkersResponseDraft } from '../..
 import { buildBatch } from '../../protocol/records/batch-builder.ts'
 import { decodeRecords } from '../../protocol/records/records.ts'
 import type {
+  EndTxnCommand,
   KeyedCommand,
   ListTransactionsCommand,
   PreparedTransaction,
@@ -21,7 +28,7 @@ import type {
 import type { TransactionsDeps } from '../../coordinators/transactions/deps.ts'
 import { listTransactions } from '../../coordinators/transactions/describe.ts'
 import { decodeTransactionRecord, encodeTransactionRecord, type TransactionRecord } from '../../coordinators/transactions/records.ts'
-import { errorReply } from '../../coordinators/transactions/replies.ts'
+import { errorReply, mustAbort } from '../../coordinators/transactions/replies.ts'
 import { invalidRequestReply, TransactionStateMachine } from '../../coordinators/transactions/transaction-state-machine.ts'
 import type { ProducerIds } from './producer-ids.ts'
 import type { CoordinatorOptions, ResponseTo, TransactionCoordinatorPort } from './coordinator-ports.ts'
@@ -52,6 +59,8 @@ const commitTimeoutMs: Millis = 5_000
 const completeRetryMs: Millis = 100
 /** The longest wait for a block of producer ids. A known transactional id needs none, so the request is decided afterwards. */
 const producerIdWaitMs: Millis = 1_000
+/** The wait for all coordinators, which may be loading a new `__transaction_state`. kafkajs does not retry an abort. */
+const idCheck = { timeoutMs: 3_000, pauseMs: 100 } as const
 
 /**
  * The transaction coordinator: one state machine for each partition of `__transaction_state` that this broker leads, and one sender for
@@ -121,9 +130,45 @@ export class TransactionCoordinator implements TransactionCoordinatorPort {
   async submit<Command extends KeyedCommand>(command: Command): Promise<ResponseTo<Command>> {
     const invalid = invalidRequestReply(this.deps, command)
     if (invalid !== null) return responseOf(command, invalid)
-    if (command.api === 'initProducerId' && this.coordinatorOf(command.transactionalId) !== undefined)
+    const { api, transactionalId } = command
+    if ((api === 'initProducerId' || api === 'copyOwner') && this.coordinatorOf(transactionalId) !== undefined)
       await this.producerIds.reserve(producerIdWaitMs)
-    return submit(this.coordinatorOf(command.transactionalId), command)
+    if (command.api !== 'endTxn' || command.committed) return submit(this.coordinatorOf(transactionalId), command)
+    return responseOf(command, { api: 'endTxn', response: await this.abort(command) })
+  }
+
+  private async abort(command: EndTxnCommand): Promise<ResponseTo<EndTxnCommand>> {
+    const response = await submit(this.coordinatorOf(command.transactionalId), command)
+    if (response.errorCode !== mustAbort) return response
+    const isProducerIdFree = await this.isProducerIdFree(command)
+    return submit(this.coordinatorOf(command.transactionalId), { ...command, isProducerIdFree })
+  }
+
+  /** Whether a moved producer can keep its id. Two transactional ids with one producer id would end each other's transactions. */
+  private async isProducerIdFree({ transactionalId, producerId }: EndTxnCommand): Promise<boolean> {
+    const { ports, view, config } = this.context
+    if (producerId >= producerIdRangeStart(view.image.nextProducerId)) return false
+    const request = { openOnly: false, topics: null, changedWithinMs: -1, usedProducerId: producerId, copies: [] }
+    const list = (broker: NodeId): Promise<OwnerListing> =>
+      broker === config.nodeId ? this.listOwners(request) : this.channel.request(broker, apis.moveTransactions, request, idCheck)
+    for (const until = ports.clock.mono() + idCheck.timeoutMs; ports.clock.mono() < until; await sleep(ports.clock, idCheck.pauseMs)) {
+      const leaders = view.image.topics.byName(TRANSACTIONS_TOPIC)?.partitions.flatMap((it) => it?.leader ?? [])
+      try {
+        const owners = allOwners(await Promise.all([...new Set(leaders).add(config.nodeId)].map(list)))
+        if (owners !== null) return owners.every((it) => it.transactionalId === transactionalId)
+      } catch (error) {
+        if (!(error instanceof PeerError)) throw error
+      }
+    }
+    return false
+  }
+
+  async listOwners(filters: OwnerFilters): Promise<OwnerListing> {
+    const command = { ...filters, api: 'listOwners', topics: filters.topics && new Set(filters.topics) } as const
+    const partitionCount = this.context.view.image.topics.byName(TRANSACTIONS_TOPIC)?.partitions.length ?? 0
+    const responses = await Promise.all(Array.from({ length: partitionCount }, (_, index) => submit(this.partitions.get(index), command)))
+    const partitions = responses.flatMap(({ errorCode }, index) => (errorCode === ErrorCode.NONE ? [index] : []))
+    return { partitionCount, partitions, owners: responses.flatMap((it) => it.owners) }
   }
 
   admitId(transactionalId: string, client: Client): boolean {
@@ -217,7 +262,7 @@ export class TransactionCoordinator implements TransactionCoordinatorPort {
       refuse: (command, error) => errorReply(command, ErrorCode[error]),
       isRead,
       // As in Kafka, verification needs no lease, so transactions continue while the controllers are down.
-      needsLease: ({ api }) => api === 'describeTransaction' || api === 'listTransactions',
+      needsLease: ({ api }) => api === 'describeTransaction' || api === 'listTransactions' || api === 'listOwners',
       activate: { api: 'activate' },
     }
   }
@@ -272,7 +317,12 @@ type Kind = CoordinatorKind<TransactionCommand, TransactionRecord, TransactionRe
 /** These commands are served from memory even below min ISR. */
 function isRead(command: TransactionCommand): boolean {
   if (command.api === 'addPartitionsToTxn') return command.verifyOnly
-  return command.api === 'describeTransaction' || command.api === 'listTransactions' || command.api === 'skipTime'
+  return (
+    command.api === 'describeTransaction' ||
+    command.api === 'listTransactions' ||
+    command.api === 'listOwners' ||
+    command.api === 'skipTime'
+  )
 }
 
 function stateMachineDeps(
@@ -292,6 +342,11 @@ function stateMachineDeps(
     wallTime: () => ports.clock.wall(),
     nextProducerId: () => producerIds.take(),
     hasPartition: (topic, partition) => view.image.topics.byName(topic)?.partitions[partition] !== undefined,
+    get site() {
+      return view.site
+    },
+    isFenced: (topic) => mirrorOf(view.image, topic)?.state === 'fenced',
+    isRedirecting: () => redirectOf(view.image) !== null,
     onTimeout: (transactionalId) => {
       counts.timedOut += 1
       ports.log.write(

@@ -11,6 +11,7 @@ import type { MetadataRecord } from '../../metadata/record-types.ts'
 import type { MetadataSnapshot } from '../../metadata/quorum/metadata-quorum.ts'
 import { type AclLoader, aclLoaderFor } from '../../network/server/authorization/acl-loader.ts'
 import { recoveryOffsetOf } from '../../metadata/quorum-recovery.ts'
+import { type Site, siteOf } from '../../metadata/site.ts'
 import { timelineResource } from '../../metadata/timeline.ts'
 import type { TopicImage } from '../../metadata/topics-image.ts'
 import { purgeTopicField } from '../../protocol/deleted-topics.ts'
@@ -59,6 +60,7 @@ export class MetadataView {
   private readonly staticConfig: ServerConfig
   private readonly waiters = new Set<OffsetWaiter>()
   private readonly listeners = new Set<ChangeListener>()
+  private cachedSite: Site | null = null
 
   constructor(staticConfig: ServerConfig) {
     this.staticConfig = staticConfig
@@ -67,12 +69,17 @@ export class MetadataView {
     this.cordonedLogDirs = cordonedLogDirsOf(staticConfig.staticConfig, staticConfig.logDirs)
   }
 
+  get site(): Site {
+    return (this.cachedSite ??= siteOf(this.image))
+  }
+
   /** Applies one whole committed batch, which ends at `lastOffset`. */
   apply(lastOffset: Offset, records: readonly MetadataRecord[]): ClusterChanges {
     for (const record of records) {
       if (record.type === 'removeTopic')
         this.onRemoved(record.message.topicId, { isFinal: true, isPurged: purgeTopicField.read(record.message) !== null })
       this.image.apply(record)
+      if (record.type === 'config' || record.type === 'producerIds' || record.type === 'removeTopic') this.cachedSite = null
     }
     this.acls?.apply(records)
     this.appliedOffset = lastOffset
@@ -91,6 +98,7 @@ export class MetadataView {
         if (image.topics.byId(id) === undefined) this.onRemoved(id, { isFinal: false, isPurged: false })
     }
     this.image = image
+    this.cachedSite = null
     this.acls?.loadSnapshot(snapshot.batches())
     this.deletedTopics.onSnapshot(image.nextProducerId)
     this.appliedOffset = snapshot.endOffset - 1

@@ -23,6 +23,7 @@ import { findMissingRecords } from './sync/missing-records.ts'
 import { OffsetSync } from './sync/offset-sync.ts'
 import { keyOf, type LinkProblem, listProblems } from './sync/problems.ts'
 import type { Round, SourceRound } from './sync/round.ts'
+import { copyTransactionalIds } from './sync/source-transactions.ts'
 import { syncTopics } from './sync/topic-sync.ts'
 import { completeTruncations } from './sync/truncation.ts'
 
@@ -121,6 +122,11 @@ export class LinkCoordinator {
         },
       },
       { pauseMs: syncPauseMs, states: fetching, run: async (round) => this.offsets.copy(await this.withSource(round)) },
+      {
+        pauseMs: syncPauseMs,
+        states: ['mirroring'],
+        run: async (round) => copyTransactionalIds(await this.withSource(round, [])).then(() => []),
+      },
       {
         pauseMs: aclPauseMs,
         states: fetching,

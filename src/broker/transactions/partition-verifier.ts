@@ -6,6 +6,8 @@ import { type Millis, NO_NODE, type NodeId } from '../../base/units.ts'
 import { PeerError } from '../../network/client/peer.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
+import type { Site } from '../../metadata/site.ts'
+import { mustAbort } from '../../coordinators/transactions/replies.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { AddPartitionsToTxnRequest, AddPartitionsToTxnResponseDraft } from '../../protocol/messages/add-partitions-to-txn.ts'
 import { partitionOfKey } from '../metadata/partition-of-key.ts'
@@ -32,11 +34,13 @@ export interface VerificationRequest {
 
 export interface VerifierDeps {
   readonly clock: Clock
-  readonly view: { readonly image: ClusterImage; readonly config: ServerConfig }
+  readonly view: { readonly image: ClusterImage; readonly config: ServerConfig; readonly site: Site }
   readonly hosted: Pick<HostedPartitions, 'byName'>
   /** Sends AddPartitionsToTxn to a broker, which may be this one. Rejects with PeerError. */
   send(coordinator: NodeId, request: AddPartitionsToTxnRequest): Promise<AddPartitionsToTxnResponseDraft>
 }
+
+const confirmedIdsMax = 10_000
 
 /** One partition that waits for the coordinator. */
 interface Pending {
@@ -65,13 +69,18 @@ export class PartitionVerifier {
   private readonly unsent = new TurnoverMap<string, Pending[]>()
   /** The ids to send at the end of this iteration. */
   private ready: string[] = []
+  /** For producer ids that the sites may share: the transactional id that a coordinator last confirmed. */
+  private readonly confirmed = new Map<number, string>()
 
   constructor(deps: VerifierDeps) {
     this.deps = deps
   }
 
   /** Whether the producer's next batch in this partition needs the coordinator. Later batches of a transaction do not. */
-  isRequired(partition: HostedPartition, { producerId, producerEpoch, operation }: VerificationRequest): boolean {
+  isRequired(partition: HostedPartition, { transactionalId, producerId, producerEpoch, operation }: VerificationRequest): boolean {
+    // The partition's open transaction can be that of another producer with this id.
+    if (this.deps.view.site.mayBeShared(producerId))
+      return this.confirmed.get(producerId) !== transactionalId || !partition.log.hasOngoingTransaction(producerId, producerEpoch)
     return this.isEnabled(operation) && !partition.log.hasOngoingTransaction(producerId, producerEpoch)
   }
 
@@ -79,12 +88,19 @@ export class PartitionVerifier {
   async verify(partition: HostedPartition, request: VerificationRequest): Promise<VerificationGuard | ErrorCode> {
     const { producerId, producerEpoch, operation } = request
     const guard = partition.guards.start({ producerId, producerEpoch, addsPartition: operation === 'add' })
+    const mayBeShared = this.deps.view.site.mayBeShared(producerId)
     let error = guard.error()
+    // The partition's epoch can be that of another producer too.
+    if (mayBeShared && error === ErrorCode.INVALID_PRODUCER_EPOCH) error = ErrorCode.NONE
     try {
       if (error === ErrorCode.NONE && this.isRequired(partition, request)) error = await this.askWithRetries(partition, request)
     } catch (bug) {
       guard.release()
       throw bug
+    }
+    if (error === ErrorCode.NONE && mayBeShared) {
+      if (this.confirmed.size >= confirmedIdsMax) this.confirmed.clear()
+      this.confirmed.set(producerId, request.transactionalId)
     }
     if (error === ErrorCode.NONE) return guard
     guard.release()
@@ -103,6 +119,8 @@ export class PartitionVerifier {
   /** The previous transaction may still be completing. Waiting here is cheaper than a producer that backs off and sends its batch again. */
   private async askWithRetries(partition: HostedPartition, request: VerificationRequest): Promise<ErrorCode> {
     const { clock, view } = this.deps
+    // A moved producer would retry for ever. Its abort creates the topic.
+    if (view.site.mayBeShared(request.producerId) && view.image.topics.byName(TRANSACTIONS_TOPIC) === undefined) return mustAbort
     const retryUntil: Millis = clock.mono() + Math.min(view.config.addPartitionsToTxnRetryBackoffMaxMs, view.config.requestTimeoutMs)
     for (;;) {
       const error = await new Promise<ErrorCode>((resolve, reject) => this.enqueue({ partition, request, resolve, reject }))

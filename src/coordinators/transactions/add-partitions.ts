@@ -16,7 +16,15 @@ export function addPartitionsToTxn(
 ): Outcome {
   const isFromBroker = command.version >= brokerVersionMin
   if (command.verifyOnly) return verify(current, command)
+  if (command.topics.some(({ topic }) => deps.isFenced(topic))) return fencedTopicOutcome(deps, command)
   return add(deps, current, command, { topics: command.topics, clientTransactionVersion: isFromBroker ? epochBumpVersion : 0 })
+}
+
+/** A fenced topic cannot join a transaction, because the marker would be missing on the other site. */
+function fencedTopicOutcome(deps: TransactionsDeps, command: AddPartitionsCommand): Outcome {
+  if (deps.isRedirecting()) return rejected(command, ErrorCode.COORDINATOR_NOT_AVAILABLE)
+  const errorOf = (topic: string): ErrorCode => (deps.isFenced(topic) ? ErrorCode.POLICY_VIOLATION : ErrorCode.OPERATION_NOT_ATTEMPTED)
+  return { metadata: null, reply: partitionsReply(command, errorOf) }
 }
 
 /** The response if a partition does not exist, or if a client names an internal topic. Null otherwise. */

@@ -1,5 +1,6 @@
 import type { Millis, Timestamp } from '../../base/units.ts'
 import type { ErrorCode } from '../../protocol/errors.ts'
+import type { ListedOwner, Owner, OwnerFilters } from '../../protocol/messages/move-transactions.ts'
 
 export interface TopicPartitions {
   readonly topic: string
@@ -39,6 +40,27 @@ export interface AddOffsetsCommand extends ProducerRequest {
 export interface EndTxnCommand extends ProducerRequest {
   readonly api: 'endTxn'
   readonly committed: boolean
+  /** Whether no other transactional id has this producer id. The broker finds out after an abort has failed with `mustAbort`. */
+  readonly isProducerIdFree?: boolean
+}
+
+export interface ListOwnersCommand extends Omit<OwnerFilters, 'topics'> {
+  readonly api: 'listOwners'
+  readonly topics: ReadonlySet<string> | null
+}
+
+/** Aborts the transaction with this start time, for a promotion. */
+export interface InterruptCommand {
+  readonly api: 'interrupt'
+  readonly transactionalId: string
+  readonly startTimestamp: Timestamp
+}
+
+export interface CopyOwnerCommand {
+  readonly api: 'copyOwner'
+  readonly transactionalId: string
+  readonly owner: Owner
+  readonly isFinal: boolean
 }
 
 export interface DescribeTransactionCommand {
@@ -93,9 +115,9 @@ export interface SkipTimeCommand {
 
 export type ProducerCommand = InitProducerIdCommand | AddPartitionsCommand | AddOffsetsCommand | EndTxnCommand
 /** A command for one transactional id. */
-export type KeyedCommand = ProducerCommand | DescribeTransactionCommand
+export type KeyedCommand = ProducerCommand | DescribeTransactionCommand | InterruptCommand | CopyOwnerCommand
 export type InternalCommand = MarkersWrittenCommand | ActivateCommand | ExpireCommand | SkipTimeCommand
-export type TransactionCommand = KeyedCommand | ListTransactionsCommand | InternalCommand
+export type TransactionCommand = KeyedCommand | ListTransactionsCommand | ListOwnersCommand | InternalCommand
 
 /** The producer id and epoch are -1 after an error. */
 export interface ProducerResponse {
@@ -142,6 +164,9 @@ export interface TransactionResponses {
   readonly endTxn: ProducerResponse
   readonly describeTransaction: TransactionDescription
   readonly listTransactions: TransactionListing
+  readonly listOwners: ErrorResponse & { readonly owners: readonly ListedOwner[] }
+  readonly interrupt: ErrorResponse
+  readonly copyOwner: ErrorResponse
   readonly markersWritten: ErrorResponse
   readonly activate: ErrorResponse
   readonly expire: ErrorResponse

@@ -1,4 +1,5 @@
 import type { Millis, Timestamp } from '../../base/units.ts'
+import type { Site } from '../../metadata/site.ts'
 
 /** The transaction coordinator's settings, named after Kafka's configuration keys in camel case. */
 export interface TransactionSettings {
@@ -18,6 +19,11 @@ export interface TransactionsDeps {
   /** Takes an unused producer id. Returns null while the broker has none. */
   nextProducerId(): number | null
   hasPartition(topic: string, partition: number): boolean
+  readonly site: Site
+  /** Whether the topic is fenced for a switch to another cluster. */
+  isFenced(topic: string): boolean
+  /** Whether clients are being sent to another cluster, or are about to be. */
+  isRedirecting(): boolean
   /** Called when the coordinator decides to abort a transaction that has exceeded its timeout. */
   onTimeout(transactionalId: string): void
 }

@@ -88,7 +88,7 @@ function nextEpoch({ producerEpoch }: TransactionMetadata): number {
 }
 
 /** The changes that prepare a transaction under transaction versions 0 and 1. */
-function decision(committed: boolean): Partial<TransactionMetadata> {
+export function decision(committed: boolean): Partial<TransactionMetadata> {
   return { state: committed ? 'PrepareCommit' : 'PrepareAbort', nextProducerId: NO_PRODUCER_ID, clientTransactionVersion: 0 }
 }
 

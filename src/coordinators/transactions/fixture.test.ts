@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import type { Millis, Offset, Timestamp } from '../../base/units.ts'
+import { unlinkedSite } from '../../metadata/site.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { buildBatch } from '../../protocol/records/batch-builder.ts'
 import { StateMachineHost } from '../../base/state-machine/state-machine-host.ts'
@@ -91,6 +92,9 @@ export class Coordinator {
         settings: this.settings,
         wallTime: () => this.wallTime,
         nextProducerId: () => (this.nextProducerId === null ? null : this.nextProducerId++),
+        site: unlinkedSite,
+        isFenced: () => false,
+        isRedirecting: () => false,
         hasPartition: (topic, partition) => !this.deletedTopics.has(topic) && partition >= 0,
         onTimeout: (transactionalId) => this.timedOut.push(transactionalId),
       })

@@ -5,6 +5,7 @@ import { fenceProducer } from './end-txn.ts'
 import {
   isEpochExhausted,
   isPrepared,
+  newMetadata,
   NO_PRODUCER_EPOCH,
   NO_PRODUCER_ID,
   NO_START_TIMESTAMP,
@@ -50,19 +51,7 @@ function mayBumpEpoch(current: TransactionMetadata, { producerEpoch }: InitProdu
 function create(deps: TransactionsDeps, command: InitProducerIdCommand): Outcome {
   const producerId = deps.nextProducerId()
   if (producerId === null) return rejected(command, ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
-  const metadata: TransactionMetadata = {
-    state: 'Empty',
-    producerId,
-    producerEpoch: 0,
-    previousProducerId: producerId,
-    nextProducerId: NO_PRODUCER_ID,
-    lastProducerEpoch: NO_PRODUCER_EPOCH,
-    timeoutMs: command.transactionTimeoutMs,
-    topics: [],
-    startTimestamp: NO_START_TIMESTAMP,
-    lastUpdateTimestamp: deps.wallTime(),
-    clientTransactionVersion: 0,
-  }
+  const metadata = newMetadata(producerId, command.transactionTimeoutMs, deps.wallTime())
   return { metadata, reply: producerReply(command.api, metadata) }
 }
 

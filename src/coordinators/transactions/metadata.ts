@@ -1,5 +1,6 @@
 import { assert } from '../../base/assert.ts'
 import type { Millis, Timestamp } from '../../base/units.ts'
+import type { Owner } from '../../protocol/messages/move-transactions.ts'
 import type { TopicPartitions } from './commands.ts'
 
 export const NO_PRODUCER_ID = -1
@@ -40,6 +41,38 @@ export interface TransactionMetadata {
   readonly startTimestamp: Timestamp
   readonly lastUpdateTimestamp: Timestamp
   readonly clientTransactionVersion: number
+  /** Only in clusters that take part in mirroring. */
+  readonly move?: MoveState
+}
+
+/** The state for a producer that moves between sites (`moved-producers.ts`). */
+export interface MoveState {
+  /** The site's switch number when a producer last claimed the transactional id here; -1 if none has. */
+  readonly switchNumber: number
+  /** A promotion has aborted the transaction, and the producer has yet to abort it too. */
+  readonly isInterrupted: boolean
+  /** An earlier id that the sites may share. Partitions can still have its epochs, so no other transactional id may take it. */
+  readonly retiredProducerId: number
+  /** The producer on the other site, as a link last copied it. */
+  readonly remote: Owner | null
+}
+
+export const noMove: MoveState = { switchNumber: 0, isInterrupted: false, retiredProducerId: NO_PRODUCER_ID, remote: null }
+
+export function newMetadata(producerId: number, timeoutMs: Millis, wallTime: Timestamp): TransactionMetadata {
+  return {
+    state: 'Empty',
+    producerId,
+    producerEpoch: 0,
+    previousProducerId: producerId,
+    nextProducerId: NO_PRODUCER_ID,
+    lastProducerEpoch: NO_PRODUCER_EPOCH,
+    timeoutMs,
+    topics: [],
+    startTimestamp: NO_START_TIMESTAMP,
+    lastUpdateTimestamp: wallTime,
+    clientTransactionVersion: 0,
+  }
 }
 
 /** The highest epoch is reserved for markers, so that the coordinator can always fence a producer. */
@@ -62,7 +95,7 @@ const nextStates: Readonly<Record<TransactionState, readonly TransactionState[]>
 }
 
 /**
- * Every change of a transactional id passes through here before its record is written. The assertions constrain only the change, so no
+ * Every change of a transaction passes through here before its record is written. The assertions constrain only the change, so no
  * stored record can fail them. A failure unloads one coordinator partition.
  */
 export function transition(from: TransactionMetadata, wallTime: Timestamp, changes: Partial<TransactionMetadata>): TransactionMetadata {

@@ -1,6 +1,21 @@
 import { codec } from '../../protocol/codec.ts'
 import { MalformedError, Reader } from '../../protocol/reader.ts'
-import { array, int16, int32, int64, int8, message, type Message, string, structs, type UnknownTag, within } from '../../protocol/schema.ts'
+import { ownerFields } from '../../protocol/messages/move-transactions.ts'
+import {
+  array,
+  bool,
+  int16,
+  int32,
+  int64,
+  int8,
+  message,
+  type Message,
+  string,
+  struct,
+  structs,
+  type UnknownTag,
+  within,
+} from '../../protocol/schema.ts'
 import { Writer } from '../../protocol/writer.ts'
 import { NO_PRODUCER_EPOCH, NO_PRODUCER_ID, stateNames, type TransactionMetadata } from './metadata.ts'
 
@@ -33,6 +48,19 @@ export const transactionLogValue = message(
  * (KAFKA-20357). Kafka 4.4 has no such field and skips it. The tag is far above Kafka's, and stays out of the schema, which mirrors Kafka's.
  */
 const lastProducerEpochTag = 20_292
+/** Another such field holds the `MoveState`. */
+const moveTag = 23_300
+const moveValue = message(
+  'MoveState',
+  0,
+  { versions: '0', flexible: '0+' },
+  {
+    switchNumber: int64('0+'),
+    isInterrupted: bool('0+'),
+    retiredProducerId: int64('0+'),
+    remote: struct('0+', ownerFields, { nullable: '0+', default: null }),
+  },
+)
 
 export interface TransactionRecord {
   readonly type: 'transaction'
@@ -54,7 +82,7 @@ export interface UnknownRecord {
  * version 2. Kafka fails such a write, which blocks the transactional id after a downgrade; this function selects version 1 instead.
  */
 export function transactionRecord(transactionalId: string, metadata: TransactionMetadata, transactionVersion: number): TransactionRecord {
-  const valueVersion = transactionVersion >= 1 || metadata.clientTransactionVersion !== 0 ? 1 : 0
+  const valueVersion = transactionVersion >= 1 || metadata.clientTransactionVersion !== 0 || metadata.move !== undefined ? 1 : 0
   return { type: 'transaction', transactionalId, metadata, valueVersion }
 }
 
@@ -85,7 +113,7 @@ function encodeValue(metadata: TransactionMetadata, version: number): Buffer {
     transactionLastUpdateTimestampMs: metadata.lastUpdateTimestamp,
     transactionStartTimestampMs: metadata.startTimestamp,
     clientTransactionVersion: metadata.clientTransactionVersion,
-    unknownTags: version >= 1 ? lastProducerEpochFields(metadata) : [],
+    unknownTags: version >= 1 ? [...lastProducerEpochFields(metadata), ...moveFields(metadata)] : [],
   })
   return writer.toBuffer()
 }
@@ -100,6 +128,18 @@ function lastProducerEpochFields({ lastProducerEpoch }: TransactionMetadata): Un
 function lastProducerEpochOf({ unknownTags }: Message<typeof transactionLogValue>): number {
   const field = unknownTags?.find((it) => it.tag === lastProducerEpochTag)
   return field === undefined ? NO_PRODUCER_EPOCH : new Reader(field.bytes).int16()
+}
+
+function moveFields({ move }: TransactionMetadata): UnknownTag[] {
+  if (move === undefined) return []
+  const writer = new Writer()
+  codec(moveValue, 0).write(writer, move)
+  return [{ tag: moveTag, bytes: writer.toBuffer() }]
+}
+
+function moveOf({ unknownTags }: Message<typeof transactionLogValue>): Pick<TransactionMetadata, 'move'> {
+  const field = unknownTags?.find((it) => it.tag === moveTag)
+  return field === undefined ? {} : { move: codec(moveValue, 0).read(new Reader(field.bytes)) }
 }
 
 /** @throws MalformedError if the bytes are not a valid record. */
@@ -134,6 +174,7 @@ function metadataOf(value: Message<typeof transactionLogValue>): TransactionMeta
     startTimestamp: value.transactionStartTimestampMs,
     lastUpdateTimestamp: value.transactionLastUpdateTimestampMs,
     clientTransactionVersion: value.clientTransactionVersion,
+    ...moveOf(value),
   }
 }
 
@@ -142,6 +183,7 @@ const framingBytesMax = 24
 const valueFixedBytesMax = 70
 const topicFixedBytesMax = 8
 const partitionBytes = 4
+const moveBytesMax = 60
 
 /**
  * An upper bound on the record's size in a batch. It depends only on the id and the partitions, so a transaction whose Ongoing record is
@@ -150,7 +192,7 @@ const partitionBytes = 4
 export function recordBytesMax({ transactionalId, metadata }: TransactionRecord): number {
   let bytes = framingBytesMax + Buffer.byteLength(transactionalId)
   if (metadata === null) return bytes
-  bytes += valueFixedBytesMax
+  bytes += valueFixedBytesMax + (metadata.move === undefined ? 0 : moveBytesMax)
   for (const { topic, partitions } of metadata.topics)
     bytes += topicFixedBytesMax + Buffer.byteLength(topic) + partitionBytes * partitions.length
   return bytes

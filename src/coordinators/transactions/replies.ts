@@ -12,6 +12,9 @@ export interface Outcome {
 
 export const waitForMarkers: Outcome = { metadata: null, reply: null }
 
+/** After this error of a coordinator, Java and librdkafka abort and ask for a new epoch (KIP-360). Kafka's coordinator never returns it. */
+export const mustAbort = ErrorCode.UNKNOWN_PRODUCER_ID
+
 export function rejected(command: ProducerCommand, errorCode: ErrorCode): Outcome {
   return { metadata: null, reply: errorReply(command, errorCode) }
 }
@@ -52,6 +55,8 @@ export function errorReply(command: TransactionCommand, errorCode: ErrorCode): T
       }
     case 'listTransactions':
       return { api: command.api, response: { errorCode, unknownStateFilters: [], transactionStates: [] } }
+    case 'listOwners':
+      return { api: command.api, response: { errorCode, owners: [] } }
     default:
       return { api: command.api, response: { errorCode } }
   }

@@ -20,6 +20,8 @@ import { describeTransaction, listTransactions } from './describe.ts'
 import { bumpsEpoch, endTxn, fenceProducer } from './end-txn.ts'
 import { initProducerId, initProducerIdError } from './init-producer-id.ts'
 import { completed, isPrepared, type TransactionMetadata } from './metadata.ts'
+import { copyOwner, interrupt, listOwners } from './link-commands.ts'
+import { movedProducerOutcome, withClaim } from './moved-producers.ts'
 import { recordBytesMax, tombstone, type TransactionRecord, transactionRecord } from './records.ts'
 import { errorReply, type Outcome } from './replies.ts'
 
@@ -67,7 +69,8 @@ const nonePrepared: readonly PreparedTransaction[] = []
  *   none, idle     -> Empty           InitProducerId
  *   idle, Ongoing  -> Ongoing         AddPartitionsToTxn, AddOffsetsToTxn
  *   Ongoing        -> PrepareCommit   EndTxn
- *   Ongoing        -> PrepareAbort    EndTxn; InitProducerId or the timeout, which fence the producer
+ *   Ongoing        -> PrepareAbort    EndTxn; InitProducerId or the timeout, which fence the producer; a promotion
+ *   none, idle     -> idle            a link copies the id, or a producer from another site is adopted
  *   idle           -> PrepareAbort    EndTxn under transaction version 2
  *   PrepareCommit  -> CompleteCommit  all markers are written
  *   PrepareAbort   -> CompleteAbort   all markers are written
@@ -179,6 +182,17 @@ export class TransactionStateMachine implements HostedStateMachine<TransactionCo
       case 'listTransactions':
         result.replies.push({ to: ticket, reply: listTransactions(this.transactions, command, this.deps.wallTime()) })
         break
+      case 'listOwners':
+        result.replies.push({ to: ticket, reply: listOwners(this.deps, this.transactions, command) })
+        break
+      case 'interrupt':
+      case 'copyOwner': {
+        const current = this.metadataOf(command.transactionalId)
+        const next = command.api === 'interrupt' ? interrupt(this.deps, current, command) : copyOwner(this.deps, current, command)
+        if (typeof next !== 'number') result.records.push(this.recordOf(command.transactionalId, next))
+        result.replies.push({ to: ticket, reply: errorReply(command, typeof next === 'number' ? next : ErrorCode.NONE) })
+        break
+      }
       default:
         this.decideInternal(result, command)
         result.replies.push({ to: ticket, reply: errorReply(command, ErrorCode.NONE) })
@@ -346,9 +360,11 @@ export function invalidRequestReply(deps: TransactionsDeps, command: KeyedComman
 function outcomeOf(deps: TransactionsDeps, current: TransactionMetadata | undefined, command: ProducerCommand): Outcome {
   const invalid = invalidRequestReply(deps, command)
   if (invalid !== null) return { metadata: null, reply: invalid }
+  const moved = movedProducerOutcome(deps, current, command)
+  if (moved !== null) return moved
   switch (command.api) {
     case 'initProducerId':
-      return initProducerId(deps, current, command)
+      return withClaim(deps, command, initProducerId(deps, current, command))
     case 'addPartitionsToTxn':
       return addPartitionsToTxn(deps, current, command)
     case 'addOffsetsToTxn':

@@ -6,7 +6,7 @@ import { type CompletedTransaction, OpenTransactions } from '../transactions/ope
 import type { ProducerAppend } from './producer-append.ts'
 import type { ProducerBudget } from './producer-budget.ts'
 import { UnreplicatedChanges } from './unreplicated-changes.ts'
-import { isResetMarker, resetProducerId } from './reset-marker.ts'
+import { copiedIdOf, isResetMarker, resetProducerId } from './reset-marker.ts'
 
 /** The number of recent batches per producer that are retained to detect duplicates (ProducerStateEntry.NUM_BATCHES_TO_RETAIN). */
 export const producerBatchesMax = 5
@@ -50,6 +50,8 @@ export type AppendOrigin =
        */
       readonly copyEndsAt?: Offset | null
     }
+  /** A client whose id another producer may have too. The caller has checked the order, and `copy` is the same batch in the log. */
+  | { readonly kind: 'shared-id'; readonly copy: ProducerBatch | null }
   | { readonly kind: 'coordinator'; readonly transactionVersion: number }
 
 export const fromClient: AppendOrigin = { kind: 'client' }
@@ -152,10 +154,11 @@ export class ProducerState {
   check(append: ProducerAppend, before: ProducerEntry | undefined, origin = fromClient): ProducerVerdict {
     if (append.producerId === resetProducerId)
       return isResetMarker(append) ? accept : refuse(ErrorCode.INVALID_RECORD, `producer id ${resetProducerId} is reserved`)
+    if (origin.kind === 'shared-id') return origin.copy === null ? accept : { kind: 'duplicate', batch: origin.copy }
     if (before === undefined) return accept
     const { control } = append
     const hasSequence = control === null && origin.kind === 'client'
-    const duplicate = hasSequence ? findDuplicate(before, append) : undefined
+    const duplicate = hasSequence ? findDuplicates(before, append).at(-1) : undefined
     const reusesSequences = hasSequence && origin.copyEndsAt !== undefined
     if (duplicate !== undefined && (!reusesSequences || origin.copyEndsAt === duplicate.lastOffset))
       return { kind: 'duplicate', batch: duplicate }
@@ -180,7 +183,7 @@ export class ProducerState {
     const after = nextEntry(before, append, this.budget?.now())
     if (after === undefined) return null
     if (isResetMarker(append)) {
-      this.load([after], append.baseOffset + 1, Number(append.maxTimestamp))
+      this.load([...this.copiedEntries(), after], append.baseOffset + 1, Number(append.maxTimestamp))
       return null
     }
     this.entries.set(producerId, after)
@@ -241,18 +244,27 @@ export class ProducerState {
   }
 
   describe(): readonly ProducerDescription[] {
-    return this.listProducers().map((entry) => ({
-      producerId: entry.producerId,
-      producerEpoch: entry.epoch,
-      lastSequence: lastEntrySequence(entry),
-      lastTimestamp: entry.lastTimestamp,
-      coordinatorEpoch: entry.coordinatorEpoch,
-      currentTxnStartOffset: entry.currentTxnFirstOffset,
-    }))
+    return this.listProducers()
+      .filter((entry) => entry.producerId >= 0)
+      .map((entry) => ({
+        producerId: entry.producerId,
+        producerEpoch: entry.epoch,
+        lastSequence: lastEntrySequence(entry),
+        lastTimestamp: entry.lastTimestamp,
+        coordinatorEpoch: entry.coordinatorEpoch,
+        currentTxnStartOffset: entry.currentTxnFirstOffset,
+      }))
   }
 
   private listProducers(): readonly ProducerEntry[] {
     return this.list().filter((entry) => entry.producerId !== resetProducerId)
+  }
+
+  /** The entries that outlast a reset marker. */
+  private copiedEntries(): readonly ProducerEntry[] {
+    return this.list()
+      .filter((entry) => !isTransactional(entry) && (entry.producerId >= 0 || !this.entries.has(copiedIdOf(entry.producerId))))
+      .map((entry) => (entry.producerId < 0 ? entry : { ...entry, producerId: copiedIdOf(entry.producerId) }))
   }
 
   private undoTransactionsFrom(offset: Offset): boolean {
@@ -324,14 +336,14 @@ function afterMarker(before: ProducerEntry | undefined, append: ProducerAppend, 
   }
 }
 
-/** The latest retained batch with the same epoch and sequence numbers. */
-export function findDuplicate(
-  entry: ProducerEntry,
+/** The retained batches with the same epoch and sequence numbers, oldest first. */
+export function findDuplicates(
+  entry: ProducerEntry | undefined,
   append: Pick<ProducerAppend, 'producerEpoch' | 'baseSequence' | 'lastOffsetDelta'>,
-): ProducerBatch | undefined {
-  if (append.producerEpoch !== entry.epoch) return undefined
+): readonly ProducerBatch[] {
+  if (append.producerEpoch !== entry?.epoch) return []
   const lastSequence = addToSequence(append.baseSequence, append.lastOffsetDelta)
-  return entry.batches.findLast((batch) => batch.lastSequence === lastSequence && firstSequence(batch) === append.baseSequence)
+  return entry.batches.filter((batch) => batch.lastSequence === lastSequence && firstSequence(batch) === append.baseSequence)
 }
 
 function leavesNoGap({ producerEpoch, baseSequence }: ProducerAppend, before: ProducerEntry): boolean {

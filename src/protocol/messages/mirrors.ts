@@ -60,6 +60,10 @@ export const topicMirrorFields = {
   sourceTopicId: uuid('0+'),
   /** The first leader epoch after the latest switch to this cluster; -1 if there was none. */
   promotionEpoch: int32('0+'),
+  /** Orders the switches to this cluster across topics; 0 if there was none. */
+  switchNumber: int64('0+', { tag: 40, default: 0 }),
+  /** The latest switch was a promotion, not a failover. */
+  wasPromoted: bool('0+', { tag: 41, default: false }),
   /** In `failed`, a `MirrorProblem` and its explanation. In `mirroring`, `detail` says why a promotion was cancelled. */
   problem: string('0+'),
   detail: string('0+'),

@@ -2,6 +2,7 @@ import { txnOffsetCommitResponse } from '../../../coordinators/groups/offsets/of
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { Handler, RequestContext, RequestOf, ResponseDraftOf } from '../../../network/server/handlers.ts'
 import { OFFSETS_TOPIC } from '../../../protocol/internal-topics.ts'
+import { forClient } from '../../transactions/abort-errors.ts'
 import type { VerificationOperation } from '../../transactions/partition-verifier.ts'
 import type { GroupHandlersContext } from './context.ts'
 import { groupCommand, isGroupId } from './group-command.ts'
@@ -45,7 +46,8 @@ async function commit(broker: GroupHandlersContext, request: Request, context: R
   if (!isGroupId(groupId)) return refuse(ErrorCode.INVALID_GROUP_ID)
   const producer = { transactionalId, producerId, producerEpoch, operation: operationOf(context.apiVersion) }
   const guard = await broker.verifier.verifyByName(OFFSETS_TOPIC, broker.groups.partitionFor(groupId), producer)
-  if (typeof guard === 'number') return refuse(guard)
+  const abortable = producer.operation === 'verify' ? ErrorCode.UNKNOWN_MEMBER_ID : ErrorCode.TRANSACTION_ABORTABLE
+  if (typeof guard === 'number') return refuse(forClient(guard, context, abortable))
   const error = guard.error()
   guard.release()
   // Such a producer gets here only if verification is disabled. A transactional batch cannot be written without an id and an epoch.

@@ -25,8 +25,8 @@ const transientErrors: ReadonlySet<number> = new Set([
  * Keeps the first batches of an idempotent producer in order (KAFKA-15591). A log accepts any sequence number from a producer that it has no state
  * for. If the first batch is rejected and the second, already in flight, is stored, the first is out of order for ever and its records are lost.
  *
- * 1. A partition that never held a record requires sequence 0, as in Kafka 4.5. Producers that may have written to a deleted topic of the same name are
- *    exempt, because librdkafka and kafkajs do not recover from OUT_OF_ORDER_SEQUENCE_NUMBER.
+ * 1. A partition that never held a record requires sequence 0, as in Kafka 4.5. Producers that may have written to a deleted topic of the same name,
+ *    or on another site, are exempt, because librdkafka and kafkajs do not recover from OUT_OF_ORDER_SEQUENCE_NUMBER.
  * 2. After a transient error, the producer's later batches get a retriable error until it goes back to a batch that was rejected. Producers retry in
  *    order, so that batch is the oldest one outstanding. This covers re-created topics, and leader changes of partitions that hold records.
  */
@@ -58,10 +58,15 @@ export class FirstBatchOrder {
   }
 
   /** Null if the batch may go to the log, which checks the sequence numbers of the producers that it knows. `topic` is as for `onRejected`. */
-  check(topic: string, partition: HostedPartition, header: BatchHeader): BatchRefused | null {
+  check(topic: string, partition: HostedPartition, header: BatchHeader, mayHaveMoved: boolean): BatchRefused | null {
     const { producerId, baseSequence } = header
     if (producerId < 0) return null
-    if (baseSequence !== 0 && partition.log.logEndOffset === 0 && !this.deletedTopics.mayHaveWrittenTo(partition.topic, producerId)) {
+    if (
+      baseSequence !== 0 &&
+      partition.log.logEndOffset === 0 &&
+      !mayHaveMoved &&
+      !this.deletedTopics.mayHaveWrittenTo(partition.topic, producerId)
+    ) {
       const message = `Invalid sequence number ${baseSequence} of producer ${producerId}: the first batch in a new partition must have sequence 0`
       return { error: ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER, message }
     }

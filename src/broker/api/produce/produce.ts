@@ -2,10 +2,10 @@ import { type Borrowed, type BorrowedBytes, viewBytes } from '../../../base/borr
 import type { Clock, Log } from '../../../base/ports.ts'
 import { DiskError } from '../../../base/ports.ts'
 import { TimeSlices } from '../../../base/time-slices.ts'
-import type { AppendOrigin } from '../../../log/append-plan.ts'
 import { runInSlices } from '../../../log/run-in-slices.ts'
 import { type Millis, NO_UUID, type Timestamp } from '../../../base/units.ts'
 import type { ClusterImage } from '../../../metadata/image.ts'
+import type { Site } from '../../../metadata/site.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { abandon, WorkBudget } from '../../../protocol/compression/work-budget.ts'
 import { ErrorCode, errorName } from '../../../protocol/errors.ts'
@@ -25,6 +25,8 @@ import type { PartitionVerifier } from '../../transactions/partition-verifier.ts
 import { FirstBatchOrder } from './first-batch-order.ts'
 import { type AppendQueues, appendSliceMs, discardWriteAhead, writeAhead } from '../../replicas/long-appends.ts'
 import { produceRulesOf } from '../../replicas/produce-rules.ts'
+import { SharedProducerIds } from './shared-producer-ids.ts'
+import { clientOrigin, comparingDuplicates, type ProduceContext } from './stored-copies.ts'
 import { type AppendCheck, type BatchSource, type ProducedBatch, TransactionalAppends } from './transactional-appends.ts'
 import { type RequestRefusal, transactionalRefusal } from './transactional-request.ts'
 import type { ClientStateLimits } from '../../client-state/client-state-limits.ts'
@@ -33,6 +35,7 @@ export interface ProduceDeps {
   readonly clock: Clock
   readonly log: Log
   readonly image: ClusterImage
+  readonly view: { readonly site: Site }
   readonly deletedTopics: DeletedTopics
   readonly hosted: HostedPartitions
   readonly settings: TopicSettingsCache
@@ -43,11 +46,6 @@ export interface ProduceDeps {
   readonly clientState: ClientStateLimits
   /** Reports a failed write. The directory may be full or faulty. */
   readonly onDiskError: OnDiskError
-}
-
-export interface ProduceContext extends RequestContext {
-  /** A client workaround sets this to change how a partition checks the sequence numbers. */
-  readonly originOf?: (partition: HostedPartition) => AppendOrigin
 }
 
 type PartitionResult = NonNullable<NonNullable<ResponseDraftOf<'produce'>['responses']>[number]['partitionResponses']>[number]
@@ -83,6 +81,7 @@ interface Slot {
 /** State that all requests share. */
 interface Shared {
   readonly firstBatches: FirstBatchOrder
+  readonly sharedIds: SharedProducerIds
   readonly transactions: TransactionalAppends
 }
 
@@ -116,18 +115,19 @@ export function produceHandler(deps: ProduceDeps): Handler<'produce'> {
   const long = deps.longAppends
   const shared = {
     firstBatches: new FirstBatchOrder(deps.clock, deps.deletedTopics),
+    sharedIds: new SharedProducerIds(),
     transactions: new TransactionalAppends(deps.clock, deps.verifier),
   }
   // Shared by all requests, so that many small requests that decompress to a lot cannot block the event loop either.
   const budget = new WorkBudget(long.fromBytes)
-  return (request, context) => {
+  return comparingDuplicates(deps, (request, context) => {
     const work = new ProduceOperation(deps, shared, request, context)
     const bytes = recordBytesOf(request)
     const waits = !queues.isEmpty && partitionsOf(deps, request).some((it) => queues.has(it))
     if (waits || bytes >= long.fromBytes || !work.appendWithin(budget)) return produceInSlices(work, request, context)
     budget.refund(bytes * ordinaryWorkRatio)
     return work.finish()
-  }
+  })
 }
 
 /** Yields to other connections between slices. Later requests on this connection wait, and so do appends to the partition being written. */
@@ -185,6 +185,7 @@ class ProduceOperation implements BatchSource {
   private firstError: ErrorCode | null = null
   private readonly deps: ProduceDeps
   private readonly firstBatches: FirstBatchOrder
+  private readonly sharedIds: SharedProducerIds
   private readonly request: BorrowedRequest
   private readonly transactions: TransactionalAppends
   private readonly requestRefusal: RequestRefusal | null
@@ -200,6 +201,7 @@ class ProduceOperation implements BatchSource {
   constructor(deps: ProduceDeps, shared: Shared, request: BorrowedRequest, context: RequestContext) {
     this.deps = deps
     this.firstBatches = shared.firstBatches
+    this.sharedIds = shared.sharedIds
     this.transactions = shared.transactions
     this.transactionalId = request.transactionalId
     this.requestRefusal = transactionalRefusal(request, accessOf(context))
@@ -387,7 +389,8 @@ class ProduceOperation implements BatchSource {
    * fetches need not read it from disk.
    */
   private write({ partition, topicKey, header, records, now }: Admitted, setResult: SetResult, isLong = false): PartitionResult {
-    const outOfOrder = this.firstBatches.check(topicKey, partition, header)
+    const mayBeShared = this.deps.view.site.mayBeShared(header.producerId)
+    const outOfOrder = this.firstBatches.check(topicKey, partition, header, mayBeShared)
     if (outOfOrder !== null) return refusedBatch(partition, outOfOrder)
     const { producerId } = header
     if (producerId >= 0 && !partition.log.hasProducer(producerId)) {
@@ -395,10 +398,13 @@ class ProduceOperation implements BatchSource {
       // Java, librdkafka and kafkajs all retry this error, and know that the batch was not stored.
       if (refusal !== null) return refused(partition.partition, ErrorCode.NOT_ENOUGH_REPLICAS, refusal)
     }
+    const origin = mayBeShared ? this.sharedIds.admit(partition, header, this.context) : clientOrigin(partition, this.context)
+    if (origin !== undefined && 'error' in origin) return refusedBatch(partition, origin)
     const isLent = isLong && this.request.acks === acksAll
     try {
-      const outcome = partition.appendAsLeader(viewBytes(records), now, isLent, this.context.originOf?.(partition))
+      const outcome = partition.appendAsLeader(viewBytes(records), now, isLent, origin)
       if (outcome.kind === 'refused') return refusedBatch(partition, outcome)
+      if (mayBeShared) this.sharedIds.onStored(partition, header, this.context)
       const result: PartitionResult = {
         index: partition.partition,
         errorCode: ErrorCode.NONE,

@@ -1,10 +1,12 @@
 import type { Clock } from '../../../base/ports.ts'
 import { TurnoverMap } from '../../../base/turnover-map.ts'
+import { mustAbort } from '../../../coordinators/transactions/replies.ts'
 import { ErrorCode, errorName } from '../../../protocol/errors.ts'
 import type { BatchHeader } from '../../../protocol/records/batch-header.ts'
 import type { RequestContext } from '../../../network/server/handlers.ts'
 import type { HostedPartition } from '../../replicas/hosted-partition.ts'
 import type { VerificationGuard } from '../../replicas/verification-guard.ts'
+import { forClient } from '../../transactions/abort-errors.ts'
 import type { PartitionVerifier, VerificationOperation, VerificationRequest } from '../../transactions/partition-verifier.ts'
 import { AppendQueues } from '../../replicas/long-appends.ts'
 import { TentativeSequences } from './tentative-sequences.ts'
@@ -77,23 +79,23 @@ export class TransactionalAppends {
     const queues = this.waiting.get(id) ?? new AppendQueues()
     this.waiting.set(id, queues)
     try {
-      await queues.enqueue(batch.partition, () => this.verifyAndAppend(batch, verificationOf(batch.header, source), append))
+      await queues.enqueue(batch.partition, () => this.verifyAndAppend(batch, source, append))
     } finally {
       if (queues.isEmpty && this.waiting.get(id) === queues) this.waiting.delete(id)
     }
   }
 
-  private async verifyAndAppend(
-    batch: ProducedBatch,
-    request: VerificationRequest | null,
-    append: (check: AppendCheck) => Promise<void>,
-  ): Promise<void> {
+  private async verifyAndAppend(batch: ProducedBatch, source: BatchSource, append: (check: AppendCheck) => Promise<void>): Promise<void> {
+    const request = verificationOf(batch.header, source)
     if (request === null) return append(noCheck)
     const { partition, header } = batch
     const isVerified = this.verifier.isRequired(partition, request)
     if (isVerified && !partition.log.hasProducer(header.producerId)) this.sequences.lowestWith(partition, header)
     const guard = await this.verifier.verify(partition, request)
-    if (typeof guard === 'number') return append(() => verificationRefusal(guard, request.operation))
+    // The producer does not retry this batch.
+    if (guard === mustAbort) this.sequences.forget(partition, header)
+    const abortable = request.operation === 'verify' ? ErrorCode.INVALID_TXN_STATE : ErrorCode.TRANSACTION_ABORTABLE
+    if (typeof guard === 'number') return append(() => verificationRefusal(forClient(guard, source.context, abortable), request.operation))
     try {
       await append(() => guardRefusal(guard, header) ?? (isVerified ? this.sequenceRefusal(batch, request.operation) : null))
     } finally {

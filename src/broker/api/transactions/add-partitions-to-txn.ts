@@ -2,6 +2,7 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import type { AddPartitionsToTxnRequest, AddPartitionsToTxnResponseDraft } from '../../../protocol/messages/add-partitions-to-txn.ts'
 import type { Handler } from '../../../network/server/handlers.ts'
 import type { TransactionCoordinatorPort } from '../../coordinators/coordinator-ports.ts'
+import { forClient } from '../../transactions/abort-errors.ts'
 
 type Transactions = AddPartitionsToTxnRequest['transactions']
 
@@ -12,7 +13,8 @@ const firstBatchedVersion = 4
  * several transactions (KIP-890).
  */
 export function addPartitionsToTxnHandler(coordinator: TransactionCoordinatorPort): Handler<'addPartitionsToTxn'> {
-  return async (request, { apiVersion }) => {
+  return async (request, context) => {
+    const { apiVersion } = context
     if (apiVersion >= firstBatchedVersion) return addPartitionsToTxn(coordinator, request.transactions, apiVersion)
     const { topicResults } = await addPartitions(coordinator, apiVersion, {
       transactionalId: request.v3AndBelowTransactionalId,
@@ -21,7 +23,11 @@ export function addPartitionsToTxnHandler(coordinator: TransactionCoordinatorPor
       verifyOnly: false,
       topics: request.v3AndBelowTopics,
     })
-    return { resultsByTopicV3AndBelow: topicResults }
+    const resultsByTopicV3AndBelow = topicResults.map(({ name, resultsByPartition }) => ({
+      name,
+      resultsByPartition: resultsByPartition.map((it) => ({ ...it, partitionErrorCode: forClient(it.partitionErrorCode, context) })),
+    }))
+    return { resultsByTopicV3AndBelow }
   }
 }
 

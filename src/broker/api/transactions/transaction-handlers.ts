@@ -4,15 +4,26 @@ import type { GroupHandlersContext } from '../groups/context.ts'
 import { addPartitionsToTxnHandler } from './add-partitions-to-txn.ts'
 import type { TransactionCoordinatorPort } from '../../coordinators/coordinator-ports.ts'
 import { initProducerIdHandler } from './init-producer-id.ts'
+import { moveTransactionsHandler } from './move-transactions.ts'
+import { forClient } from '../../transactions/abort-errors.ts'
 
 /** The handlers of the transaction coordinator. */
 export function transactionHandlers(broker: GroupHandlersContext, coordinator: TransactionCoordinatorPort) {
   return {
     initProducerId: initProducerIdHandler(broker, coordinator),
     addPartitionsToTxn: addPartitionsToTxnHandler(coordinator),
-    addOffsetsToTxn: ({ groupId, ...producer }, { apiVersion: version }) =>
-      coordinator.submit({ ...producer, api: 'addOffsetsToTxn', version, offsetsPartition: broker.groups.partitionFor(groupId) }),
-    endTxn: (request, { apiVersion: version }) => coordinator.submit({ ...request, api: 'endTxn', version }),
+    addOffsetsToTxn: async ({ groupId, ...producer }, context) => {
+      const offsetsPartition = broker.groups.partitionFor(groupId)
+      const { errorCode } = await coordinator.submit({ ...producer, api: 'addOffsetsToTxn', version: context.apiVersion, offsetsPartition })
+      return { errorCode: forClient(errorCode, context) }
+    },
+    endTxn: async (request, context) => {
+      // The abort of a moved producer creates its transactional id. Any other producer with an unknown id gets this error anyway.
+      if (!coordinator.admitId(request.transactionalId, context)) return { errorCode: ErrorCode.INVALID_PRODUCER_ID_MAPPING }
+      const response = await coordinator.submit({ ...request, api: 'endTxn', version: context.apiVersion })
+      return { ...response, errorCode: forClient(response.errorCode, context) }
+    },
+    moveTransactions: moveTransactionsHandler(coordinator),
     describeTransactions: async ({ transactionalIds }) => ({
       transactionStates: await Promise.all(
         transactionalIds.map((transactionalId) => coordinator.submit({ api: 'describeTransaction', transactionalId })),

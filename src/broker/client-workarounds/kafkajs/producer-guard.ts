@@ -27,7 +27,7 @@ import {
 } from './kafkajs-connections.ts'
 import { type AliasOptions, withLeaderAliases } from './leader-aliases.ts'
 import { LeaderChanges } from './leader-changes.ts'
-import { comparingDuplicates } from './reused-sequences.ts'
+import type { ProduceContext } from '../../api/produce/stored-copies.ts'
 
 /** kafkajs's default `metadataMaxAge`. After this time, every producer knows of a leader change. */
 const metadataAgeMsMax: Millis = 300_000
@@ -109,7 +109,6 @@ export class KafkajsProducerGuard implements ClientWorkaround {
   }
 
   private guardProduce(produce: Handler<'produce'>): Handler<'produce'> {
-    const append = comparingDuplicates(produce, this.context.hosted)
     return (request, context) => {
       const connection = this.connections.observeProduce(request, context)
       if (connection !== null && request.topicData.length === 0) this.onEmptyProduce(connection, context)
@@ -117,7 +116,8 @@ export class KafkajsProducerGuard implements ClientWorkaround {
       connection.client.unusedAliases = null
       connection.role = isSafeProducerTimeout(request.timeoutMs) ? 'unaffected' : 'producer'
       if (connection.role === 'unaffected') return produce(request, context)
-      if (!this.maybeRefuse(connection, request, context)) return append(request, context)
+      const reusing: ProduceContext = { ...context, reusesSequences: true }
+      if (!this.maybeRefuse(connection, request, context)) return produce(request, reusing)
       this.refusals += 1
       const refusal = { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER, errorMessage: null }
       return deniedResponse('produce', context.apiVersion, request, refusal) as ResponseDraftOf<'produce'>

@@ -10,6 +10,7 @@ import { isExpected, problemOf, SourceError } from '../source-error.ts'
 import { type LinkTopic, refusalsOf, updateOf } from '../sync/link-topics.ts'
 import { type LinkProblem, locally } from '../sync/problems.ts'
 import type { Round, SourceRound } from '../sync/round.ts'
+import { copyTransactionalIds } from '../sync/source-transactions.ts'
 import { type CheckDeps, checkPromotion, groupFindings, recordFindings, topicFindings } from './check.ts'
 import { Drain } from './drain.ts'
 import { fence, topicsToFence } from './fence.ts'
@@ -102,7 +103,11 @@ export class Promotion {
   }
 
   private async copyOffsetsAndRecheck(round: SourceRound): Promise<LinkProblem[]> {
-    const [skipped, records] = await Promise.all([this.copyFinalOffsets(round), recordFindings(round)])
+    const [skipped, records] = await Promise.all([
+      this.copyFinalOffsets(round),
+      recordFindings(round),
+      copyTransactionalIds(round, { isFinal: true }),
+    ])
     return this.evaluate(round, [
       ...topicFindings(round, this.deps),
       ...records,

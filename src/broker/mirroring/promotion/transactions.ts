@@ -6,30 +6,36 @@ import { apis } from '../../../protocol/apis.ts'
 import { oneAttempt } from '../sync/cluster-state.ts'
 import type { LinkProblem } from '../sync/problems.ts'
 import type { SourceRound } from '../sync/round.ts'
+import { openTransactions } from '../sync/source-transactions.ts'
+import { topicsToFence } from './fence.ts'
 
 /** The time for producers to commit the transactions whose records precede the fence. */
 const graceMs: Millis = 1_000
 
 export async function transactionFindings(round: SourceRound): Promise<Finding[]> {
-  return (await listedTransactions(round)).map(({ transactionalId, ageMs }) =>
-    finding(
-      'note',
-      'open-transaction',
-      transactionalId,
-      `Open for ${(ageMs / 1000).toFixed(1)} s. The promotion cannot abort it, and waits for it.`,
-    ),
+  const abortable = await abortableTransactions(round, { abort: false })
+  const outlook = abortable === null ? 'cannot abort it, and waits for it' : 'aborts it unless it ends first'
+  return (abortable ?? (await listedTransactions(round))).map(({ transactionalId, ageMs }) =>
+    finding('note', 'open-transaction', transactionalId, `Open for ${(ageMs / 1000).toFixed(1)} s. The promotion ${outlook}.`),
   )
 }
 
 /** Returns the transactions that have yet to end. `pausedMs` is the time since writes began to stop. */
 export async function endTransactions(round: SourceRound, pausedMs: Millis): Promise<LinkProblem[]> {
+  const abortable = await abortableTransactions(round, { abort: round.link.redirects || pausedMs >= graceMs })
   // On an older source, refused producers keep starting empty transactions, which must not hold up the promotion.
-  const open = (await listedTransactions(round)).filter((it) => it.ageMs > Math.max(pausedMs, graceMs))
+  const open = abortable ?? (await listedTransactions(round)).filter((it) => it.ageMs > Math.max(pausedMs, graceMs))
   return open.map(({ transactionalId, topics }) => ({
-    topic: topics[0] ?? '',
+    topic: round.topics.find((it) => topics.includes(it.name))?.name ?? '',
     problem: 'waiting',
     detail: `The transaction of ${quoted(transactionalId)} is still open on the source.`,
   }))
+}
+
+/** Null if the source is not fenced, or cannot abort. A redirect moves every producer, so it includes every transaction. */
+async function abortableTransactions(round: SourceRound, options: { readonly abort: boolean }) {
+  if (topicsToFence(round).length < round.topics.length) return null
+  return openTransactions(round.client, round.link.redirects ? null : round.topics.map((it) => it.name), options)
 }
 
 /** Uses Kafka's APIs, which omit the transactional ids that the link's user may not describe. */

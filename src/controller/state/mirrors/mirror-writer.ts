@@ -66,7 +66,8 @@ export function applyTransition(
   if (next?.state === 'stopped' && before !== null && !isSwitched(before)) {
     const promotionEpoch = partitions.reduce((max, it) => Math.max(max, it.leaderEpoch), 0) + promotionEpochGap
     if (promotionEpoch > promotionEpochMax) return refused('POLICY_VIOLATION', "The topic's leader epochs are too high for another switch.")
-    writeMirror(state, topic.name, { ...next, promotionEpoch }, out)
+    const switchNumber = Math.max(state.nextOffset, before.switchNumber + 1)
+    writeMirror(state, topic.name, { ...next, promotionEpoch, switchNumber }, out)
     for (const partition of partitions) raiseEpoch(state, partition, promotionEpoch, out)
     return done
   }

@@ -43,7 +43,7 @@ export function afterOperation(operation: LinkOperation, mirror: TopicMirror, is
   const { from, to } = rules[operation]
   const next = enter(mirror, to, { isSourceStopped: operation === 'promote' && isSourceStopped })
   if (mirror.state === to && mirror.isSourceStopped === next.isSourceStopped) return done
-  if (from.includes(mirror.state)) return next
+  if (from.includes(mirror.state)) return operation === 'failover' ? { ...next, wasPromoted: false } : next
   const isSatisfied =
     (operation === 'promote' && mirror.state === 'stopped') ||
     (operation === 'pause' && mirror.state === 'failed') ||

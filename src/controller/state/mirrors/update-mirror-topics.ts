@@ -74,7 +74,7 @@ function afterUpdate(link: MirrorLink, mirror: TopicMirror, { update, gaps, prob
     case 'fail':
       return enter(mirror, 'failed', { problem: problem.slice(0, problemLengthMax), detail: detail.slice(0, detailLengthMax) })
     case 'promoted':
-      return mirror.state === 'promoting' ? enter(mirror, 'stopped') : staleVersion
+      return mirror.state === 'promoting' ? enter(mirror, 'stopped', { wasPromoted: true }) : staleVersion
     case 'cancelled':
       return mirror.state === 'promoting' ? done : staleVersion
     case 'truncated':

@@ -1,0 +1,89 @@
+import type { Epoch } from '../../../base/units.ts'
+import { addToSequence, type AppendOrigin, type ProducerEntry } from '../../../log/producers/producer-state.ts'
+import { copiedIdOf } from '../../../log/producers/reset-marker.ts'
+import type { RequestContext } from '../../../network/server/handlers.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
+import type { BatchHeader } from '../../../protocol/records/batch-header.ts'
+import type { BatchRefused } from '../../../protocol/records/leader-checks.ts'
+import type { HostedPartition } from '../../replicas/hosted-partition.ts'
+import { possibleCopies, type ProduceContext } from './stored-copies.ts'
+
+/** A connection's last batch for a partition. */
+interface LastBatch {
+  readonly header: BatchHeader
+  readonly leaderEpoch: Epoch
+  /** `admitted`: the log has yet to take it, or has refused it. */
+  state: 'deferred' | 'admitted' | 'stored'
+}
+
+/** A proxy can send the batches of several producers over one connection. */
+const producersPerPartitionMax = 16
+
+/**
+ * Orders the batches of producer ids that another site may have issued too (decision 0143). The log's sequence numbers cannot: they may be
+ * those of another producer, or lack the batches that this one wrote on the other site.
+ *
+ *  1. A batch is a duplicate only if the log has the same records.
+ *  2. A batch is stored if it continues the log's last batch, or the previous batch of its connection.
+ *  3. Any other batch is deferred with a retriable error, and so are the batches behind it. Producers retry in order, so the batch that
+ *     the producer goes back to is its oldest outstanding one, and is stored.
+ */
+export class SharedProducerIds {
+  private readonly connections = new WeakMap<RequestContext['connection'], WeakMap<HostedPartition, Map<number, LastBatch>>>()
+
+  admit(partition: HostedPartition, header: BatchHeader, context: ProduceContext): AppendOrigin | BatchRefused {
+    const candidates = possibleCopies(partition, header)
+    const compared = context.compared?.get(partition)
+    const copy = candidates.find((it) => compared?.get(it.lastOffset) === true) ?? null
+    // Another connection can have appended a candidate since the comparison.
+    const isNew = candidates.every((it) => compared?.get(it.lastOffset) === false)
+    const batches = this.batchesOf(partition, context)
+    const known = batches.get(header.producerId)
+    const last = known?.header.producerEpoch === header.producerEpoch ? known : undefined
+    const isInTransaction = (partition.log.producerEntry(header.producerId)?.currentTxnFirstOffset ?? -1) >= 0
+    // kafkajs has one batch in flight, and a retry can duplicate the records of its other partitions.
+    const isNext = context.reusesSequences === true || isInOrder(partition, header, last, candidates.length > 0)
+    const isAdmitted = copy !== null || (isNew && (isInTransaction ? header.isTransactional : isNext))
+    if (known === undefined && batches.size >= producersPerPartitionMax) batches.clear()
+    batches.set(header.producerId, { header, leaderEpoch: partition.replica.leaderEpoch, state: isAdmitted ? 'admitted' : 'deferred' })
+    if (!isAdmitted) {
+      const message = `Producer ${header.producerId} may have moved from another cluster. Retry its batches in order.`
+      return { error: ErrorCode.NOT_ENOUGH_REPLICAS, message }
+    }
+    if (!isInTransaction || copy !== null) return { kind: 'shared-id', copy }
+    // A transaction has one producer, and must have no gap.
+    return candidates.length > 0 || context.reusesSequences === true ? { kind: 'client', copyEndsAt: null } : { kind: 'client' }
+  }
+
+  /** Call this if the log has the batch that `admit` has just admitted. */
+  onStored(partition: HostedPartition, { producerId }: BatchHeader, context: RequestContext): void {
+    const last = this.batchesOf(partition, context).get(producerId)
+    if (last !== undefined) last.state = 'stored'
+  }
+
+  private batchesOf(partition: HostedPartition, { connection }: RequestContext): Map<number, LastBatch> {
+    let partitions = this.connections.get(connection)
+    if (partitions === undefined) this.connections.set(connection, (partitions = new WeakMap<HostedPartition, never>()))
+    let batches = partitions.get(partition)
+    if (batches === undefined) partitions.set(partition, (batches = new Map<number, never>()))
+    return batches
+  }
+}
+
+/** `collides`: the log has other records with the batch's sequence numbers. */
+function isInOrder(partition: HostedPartition, header: BatchHeader, last: LastBatch | undefined, collides: boolean): boolean {
+  const { producerId, producerEpoch, baseSequence } = header
+  if (last?.state === 'deferred') return baseSequence <= last.header.baseSequence
+  const isLastInLog = last?.state === 'stored' && last.leaderEpoch === partition.replica.leaderEpoch
+  if (isLastInLog && baseSequence === addToSequence(last.header.baseSequence, last.header.lastOffsetDelta + 1)) return true
+  const entry = partition.log.producerEntry(producerId)
+  // Otherwise, sequence 0 can be a late request of a closed connection.
+  if (baseSequence === 0 && (entry === undefined || collides || producerEpoch > entry.epoch)) return true
+  if (entry !== undefined) return continues(header, entry)
+  // After a promotion, an earlier batch can still be on its way to the source. After a failover, a gap is the lost tail.
+  return partition.mirror?.wasPromoted !== true || continues(header, partition.log.producerEntry(copiedIdOf(producerId)))
+}
+
+function continues({ producerEpoch, baseSequence }: BatchHeader, entry: ProducerEntry | undefined): boolean {
+  return entry?.epoch === producerEpoch && baseSequence === addToSequence(entry.batches.at(-1)?.lastSequence ?? -1, 1)
+}

@@ -1,0 +1,34 @@
+import type { ClusterImage } from './image.ts'
+import { isSwitched, linksOf, mirrorOf, restoreLink } from './mirrors.ts'
+import { producerIdRangeStart } from './producer-id-ranges.ts'
+
+/** Tells whether producers can arrive from another cluster. */
+export interface Site {
+  /** This cluster has a link, or topics that a link created. */
+  readonly isLinked: boolean
+  /** Some topics have yet to be switched to this cluster. */
+  readonly hasMirrors: boolean
+  /** Rises with each switch to this cluster; 0 before the first. */
+  readonly switchNumber: number
+  /** False for the ids that this cluster has issued since its latest link, which no other producer can have. */
+  mayBeShared(producerId: number): boolean
+}
+
+export const unlinkedSite: Site = { isLinked: false, hasMirrors: false, switchNumber: 0, mayBeShared: () => false }
+
+/** Reads every topic of a linked cluster. */
+export function siteOf(image: ClusterImage): Site {
+  const range = producerIdRangeStart(image.nextProducerId)
+  // Creating a link leaves the first range.
+  if (range === 0) return unlinkedSite
+  const states = [...image.topics.names()].flatMap((name) => mirrorOf(image, name) ?? [])
+  const mirrors = states.filter(({ link }) => link !== '' && link !== restoreLink)
+  if (mirrors.length === 0 && linksOf(image).length === 0) return unlinkedSite
+  return {
+    isLinked: true,
+    hasMirrors: !mirrors.every(isSwitched),
+    // The controller of an earlier release sets only the promotion epoch.
+    switchNumber: mirrors.reduce((max, it) => Math.max(max, it.switchNumber, it.promotionEpoch < 0 ? 0 : 1), 0),
+    mayBeShared: (producerId) => producerId >= 0 && producerIdRangeStart(producerId) !== range,
+  }
+}
