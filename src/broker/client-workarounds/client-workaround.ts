@@ -2,10 +2,12 @@ import type { MetricWriter } from '../../base/metrics/writer.ts'
 import type { HandlersOf } from '../../network/server/handlers.ts'
 import type { ApiServedBy } from '../../protocol/apis.ts'
 import type { BrokerContext } from '../context/broker-context.ts'
+import type { HostedPartitions } from '../replicas/hosted-partitions.ts'
 
 export type BrokerHandlers = HandlersOf<ApiServedBy<'broker'>>
 
 export interface WorkaroundContext extends Pick<BrokerContext, 'ports' | 'config' | 'view' | 'links' | 'history'> {
+  readonly hosted: HostedPartitions
   /** Whether a controller has confirmed this broker's session recently. Otherwise its metadata may be stale. */
   readonly hasSession: () => boolean
 }
