@@ -17,7 +17,6 @@ import { bootstrapServersOf, startSites } from '../../sim/mirroring/sites.ts'
 /** Several rounds of every job, and less than a session. */
 const syncMs = 7_000
 const properties = {
-  'group.initial.rebalance.delay.ms': '0',
   'share.coordinator.state.topic.num.partitions': '1',
   'share.coordinator.state.topic.replication.factor': '1',
   'share.coordinator.state.topic.min.isr': '1',
@@ -182,6 +181,19 @@ test('a member from another site is asked to rejoin, but only by a cluster that 
   await alter(west, 'failover')
   await alter(west, 'delete')
   await assertErrors(west, 'UNKNOWN_MEMBER_ID')
+})
+
+test('the initial rebalance delay is shortened once for a group that has moved', async () => {
+  const { east, west } = await mirrored()
+  await commit(east, 'classic', 1)
+  await west.clock.advance(syncMs)
+  await alter(west, 'failover')
+  for (const expectedSeconds of [0, 3]) {
+    const startedAt = west.clock.mono()
+    await join(west, 'classic', 't', 'm')
+    assert.equal(Math.floor((west.clock.mono() - startedAt) / 1_000), expectedSeconds)
+    await ask(west, 1, apis.leaveGroup, { groupId: 'classic', members: [{ memberId: '', groupInstanceId: 'm' }] })
+  }
 })
 
 test('a failback rewinds groups that it does not copy, and their stale members do not delay a return', async () => {

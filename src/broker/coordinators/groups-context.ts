@@ -5,9 +5,11 @@ import type { ConsumerGroupConfig, GroupSettings, ShareGroupConfig, StreamsGroup
 import type { GroupEvent, GroupsDeps, GroupTopic, GroupTopics } from '../../coordinators/groups/state.ts'
 import { ResourceType } from '../../metadata/configs-image.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
+import { mirrorOf } from '../../metadata/mirrors.ts'
 import type { TopicImage } from '../../metadata/topics-image.ts'
 import { OFFSETS_TOPIC } from '../../protocol/internal-topics.ts'
 import type { TopicSettingsCache } from '../metadata/topic-settings.ts'
+import { isSwitchedHere } from '../replicas/recent-switch.ts'
 import { consumerGroupConfigOf, groupSettingsOf, shareGroupConfigOf, streamsGroupConfigOf } from './group-settings.ts'
 
 export interface BrokerView {
@@ -41,6 +43,11 @@ export class BrokerGroupsContext implements GroupsDeps {
 
   get entropy(): Entropy {
     return this.broker.entropy
+  }
+
+  isSwitchedTopic(name: string): boolean {
+    const mirror = mirrorOf(this.broker.image, name)
+    return mirror !== null && isSwitchedHere(mirror)
   }
 
   wallTime(): Timestamp {

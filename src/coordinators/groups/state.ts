@@ -32,6 +32,8 @@ export interface GroupsDeps {
   shareConfig(groupId: string): ShareGroupConfig
   streamsConfig(groupId: string): StreamsGroupConfig
   readonly topics: GroupTopics
+  /** Whether a promotion or failover has switched the topic to this cluster. */
+  isSwitchedTopic?(name: string): boolean
   readonly entropy: Entropy
   /** Wall-clock time, for timestamps in records. Sessions use the monotonic `ResultBuilder.now`. */
   wallTime(): Timestamp

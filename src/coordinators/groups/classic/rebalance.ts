@@ -1,6 +1,7 @@
 import { assert } from '../../../base/assert.ts'
 import type { Millis } from '../../../base/units.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
+import { initialDelayMs } from '../initial-delay.ts'
 import type { ResultBuilder } from '../result-builder.ts'
 import { type GroupsState, reportRemoval } from '../state.ts'
 import type { ClassicGroup } from './classic-group.ts'
@@ -37,14 +38,13 @@ export function prepareRebalance(state: GroupsState, result: ResultBuilder, grou
   deadlines.cancel(syncKey(groupId))
   // This rebalance satisfies a scheduled one, whose deadline would otherwise end the join phase early
   deadlines.cancel(scheduledRebalanceKey(groupId))
-  const isInitial = group.isEmpty
+  const delayMs = group.isEmpty ? initialDelayMs(state, group, deps.settings.groupInitialRebalanceDelayMs) : null
   group.becomePreparing()
-  if (!isInitial) {
+  if (delayMs === null) {
     if (members.allJoined) completeJoin(state, result, group)
     else awaitJoins(state, result, group)
     return
   }
-  const delayMs = deps.settings.groupInitialRebalanceDelayMs
   group.initialJoin = { delayMs, remainingMs: Math.max(members.rebalanceTimeoutMs() - delayMs, 0) }
   deadlines.set(joinKey(groupId), result.now + delayMs, { kind: 'classicInitialJoin', groupId })
 }
@@ -79,7 +79,7 @@ export function endInitialDelay(state: GroupsState, result: ResultBuilder, group
   assert(initialJoin !== null, `${groupId}: no initial rebalance delay is running`)
   if (!group.newMemberAdded || initialJoin.remainingMs === 0) return completeJoin(state, result, group)
   group.newMemberAdded = false
-  const delayMs = Math.min(state.deps.settings.groupInitialRebalanceDelayMs, initialJoin.remainingMs)
+  const delayMs = Math.min(initialJoin.delayMs, initialJoin.remainingMs)
   group.initialJoin = { delayMs, remainingMs: Math.max(initialJoin.remainingMs - initialJoin.delayMs, 0) }
   state.deadlines.set(joinKey(groupId), result.now + delayMs, { kind: 'classicInitialJoin', groupId })
 }

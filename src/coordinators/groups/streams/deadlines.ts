@@ -1,5 +1,6 @@
 import { deadlineKey, type StreamsDeadline } from '../group-deadline.ts'
 import { fitInOneBatch } from '../offsets/record-size.ts'
+import { initialDelayMs } from '../initial-delay.ts'
 import type { ResultBuilder } from '../result-builder.ts'
 import { type GroupsState, type RemovalReason, reportRemoval } from '../state.ts'
 import { configurationOf } from './configuration.ts'
@@ -32,12 +33,11 @@ export function isInitialRebalanceDelayed({ deadlines }: GroupsState, groupId: s
 }
 
 /** Starts `streams.initial.rebalance.delay.ms` for an empty group. A running delay is shortened if the setting has been lowered. */
-export function maybeDelayInitialRebalance(
-  { deps, deadlines }: GroupsState,
-  { now }: ResultBuilder,
-  { groupId, isEmpty }: StreamsGroup,
-): void {
-  const delayMs = deps.streamsConfig(groupId).initialRebalanceDelayMs
+export function maybeDelayInitialRebalance(state: GroupsState, { now }: ResultBuilder, group: StreamsGroup): void {
+  const { deps, deadlines } = state
+  const { groupId, isEmpty } = group
+  const configuredMs = deps.streamsConfig(groupId).initialRebalanceDelayMs
+  const delayMs = isEmpty ? initialDelayMs(state, group, configuredMs) : configuredMs
   const kind = 'streamsInitialRebalance'
   const endsAt = deadlines.at(deadlineKey(kind, groupId))
   if (endsAt === null ? isEmpty && delayMs > 0 : now + delayMs < endsAt)
