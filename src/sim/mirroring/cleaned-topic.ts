@@ -8,6 +8,7 @@ import { checkRule } from '../violation.ts'
 import type { LoggedRecord } from './committed-log.ts'
 import type { ObservedSite } from './observed-site.ts'
 import { checkSameRecords } from './rules.ts'
+import { residentClientId } from './sites.ts'
 
 export const cleanedTopic = 'cleaned'
 export const cleanupProperties = {
@@ -45,7 +46,7 @@ export class CleanedTopic {
   async finish(source: ObservedSite, destination: ObservedSite): Promise<void> {
     this.isStopped = true
     await this.running
-    const client = source.world.client()
+    const client = source.world.client(residentClientId)
     const replicas = () => [source, destination].flatMap((site) => site.replicas(cleanedTopic).map((it) => ({ site, ...it })))
     for (let isCopied = false; !isCopied;) {
       const offset = await this.write(source, client)
@@ -64,7 +65,7 @@ export class CleanedTopic {
   }
 
   private async run(site: ObservedSite): Promise<void> {
-    const client = site.world.client()
+    const client = site.world.client(residentClientId)
     while (!this.isStopped) {
       if (site.role === 'primary' || site.role === 'replaced') await this.write(site, client)
       else if (this.policy === 'delete') checkGapsAreReported(site)

@@ -9,6 +9,7 @@ import { Router, type Target } from '../campaign/transactions/router.ts'
 import { checkRule } from '../violation.ts'
 import type { ObservedSite } from './observed-site.ts'
 import { checkSameRecords } from './rules.ts'
+import { residentClientId } from './sites.ts'
 
 const groupId = 'readers'
 const coordinator: Target = { keyType: 0, key: groupId }
@@ -37,7 +38,7 @@ export class Consumer {
   constructor(site: ObservedSite, seed: number) {
     this.site = site
     this.prng = prngFor(seed, `${site.name} consumer`)
-    this.router = new Router(site.world, 'consumer', 0)
+    this.router = new Router(site.world, residentClientId, 0)
   }
 
   start(): void {

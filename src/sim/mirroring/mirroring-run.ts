@@ -4,6 +4,7 @@ import { alterMirror } from '../../admin/mirrors/requests.ts'
 import { failover, promote } from '../../admin/mirrors/switch-over.ts'
 import type { Prng } from '../../base/prng.ts'
 import type { Millis } from '../../base/units.ts'
+import { linkOf } from '../../metadata/mirrors.ts'
 import type { RunReport } from '../campaign/campaign-run.ts'
 import { prngFor, sleep } from '../campaign/clients/client.ts'
 import type { EventLog } from '../campaign/event-log.ts'
@@ -11,21 +12,23 @@ import { allPartitions, transactionalTopic } from '../campaign/transactions/cont
 import type { ProducerIdentity } from '../campaign/transactions/journal.ts'
 import { createTopic } from '../cluster-requests.ts'
 import { checkRule } from '../violation.ts'
-import { CleanedTopic } from './cleaned-topic.ts'
+import { CleanedTopic, cleanedTopic } from './cleaned-topic.ts'
 import type { LoggedRecord } from './committed-log.ts'
 import { Consumer } from './consumer.ts'
+import { MovingClients } from './moving/moving-clients.ts'
 import type { ObservedSite } from './observed-site.ts'
-import type { MirroringOptions, SwitchKind } from './options.ts'
+import { isPromotion, type MirroringOptions, type SwitchKind } from './options.ts'
 import { Pair } from './pair.ts'
 import { Producers } from './producers.ts'
-import { checkAgreement, checkSameRecords, checkSwitch, checkWrites, divergingRecords } from './rules.ts'
-import { bootstrapServersOf } from './sites.ts'
+import { acceptsWrites, checkAgreement, checkPromotion, checkSameRecords, checkSwitch, checkWrites, divergingRecords } from './rules.ts'
+import { bootstrapServersOf, residentClientId } from './sites.ts'
 
 const pauseProbability = 0.2
 /** Long enough for the source's retention to overtake a paused mirror. */
 const overtakingPauseMs: Millis = 2_000
 /** The probability that a failover ends an unfinished promotion. */
 const abandonProbability = 0.25
+const unattendedPauseMsMax: Millis = 2_000
 const offsetPollMs: Millis = 200
 const wait = { waitMs: 30_000 }
 
@@ -44,6 +47,8 @@ export class MirroringRun {
   private readonly pair: Pair
   private readonly prng: Prng
   private readonly cleaned: CleanedTopic | null
+  private readonly moving: MovingClients | null
+  private readonly topics: readonly string[]
 
   constructor(options: MirroringOptions) {
     this.options = options
@@ -51,6 +56,8 @@ export class MirroringRun {
     this.eventLog = this.pair.eventLog
     this.prng = prngFor(options.seed, 'scenario')
     this.cleaned = options.cleanupPolicy === null ? null : new CleanedTopic(options.cleanupPolicy, options.seed)
+    this.moving = options.hasMovingClients ? new MovingClients(this.pair, options.seed) : null
+    this.topics = this.cleaned === null ? [transactionalTopic] : [transactionalTopic, cleanedTopic]
   }
 
   onUncaught(error: unknown): void {
@@ -67,7 +74,9 @@ export class MirroringRun {
       await this.mirror(source.site, destination.site)
       const restoreSource = await this.switchOver(kind, source, destination)
       if (round === 0) await pair.run('M-6', 'the first writes', this.startWriting(destination.producers, earlyProducer))
+      await this.moving?.follow(source.site, destination.site)
       await this.runPhase()
+      pair.invariant = null
       restoreSource()
       await this.failBack(source, destination.site, kind)
       ;[source, destination] = [destination, source]
@@ -92,7 +101,12 @@ export class MirroringRun {
 
   private sideOf(site: ObservedSite): Side {
     const { seed } = this.options
-    return { site, producers: new Producers(site, this.eventLog, seed), consumer: new Consumer(site, seed), diverged: new Map() }
+    return {
+      site,
+      producers: new Producers(site, this.eventLog, seed, residentClientId),
+      consumer: new Consumer(site, seed),
+      diverged: new Map(),
+    }
   }
 
   /** Returns a producer that has its id before the link exists, and first writes to west after the switch. */
@@ -102,6 +116,7 @@ export class MirroringRun {
     await pair.heal()
     await createTopic(east.site.world, transactionalTopic, options.east.nodes, {}, allPartitions.length)
     east.site.becomePrimary()
+    await this.moving?.start()
     let early = await pair.run('REP-15', 'a producer id', east.producers.newIdentity())
     if (options.isWestUsed) {
       await pair.run('REP-15', 'the first write', east.producers.send(early, 0, 0))
@@ -143,13 +158,17 @@ export class MirroringRun {
     const { name: link, highestEpoch } = source.site
     const { lastCommit } = source.consumer
     site.role = 'switching'
-    if (kind !== 'promote' && this.prng.chance(abandonProbability)) {
+    if (kind !== 'redirect') this.moving?.expectRefusals()
+    if (!isPromotion(kind) && this.prng.chance(abandonProbability)) {
       await pair.command(site, 'begin a promotion', (client) => alterMirror(client, { operation: 'promote', link, topics: [] }))
       await this.runPhase()
     }
     const restoreSource = this.beginOutage(kind, source.site)
-    if (kind === 'promote') {
-      await pair.command(site, 'promote', (client) => promote(client, link, wait))
+    if (isPromotion(kind)) {
+      const redirects = kind === 'redirect'
+      pair.invariant = () => checkPromotion(source.site, site, this.topics)
+      if (this.prng.chance(this.options.unattendedProbability)) await this.promoteUnattended(source.site, site, redirects)
+      await pair.command(site, kind, (client) => promote(client, link, { ...wait, redirects }))
       const commit = lastCommit !== null && lastCommit.sentAt >= source.site.primarySince ? lastCommit : null
       const isCopied = await pair.run('M-5', 'the group offset', consumer.resumesAt(commit, source.site))
       checkRule(isCopied, 'M-5', () => `the promotion lost the commit ${JSON.stringify(commit)}`)
@@ -161,6 +180,22 @@ export class MirroringRun {
     checkRule(promotionEpoch > highestEpoch, 'M-3', () => `${site.name} leads in epoch ${promotionEpoch}, after ${link} in ${highestEpoch}`)
     await pair.until('M-7', `the last stable offsets of ${site.name} to pass the mirrored records`, () => isSealed(site))
     return restoreSource
+  }
+
+  /** M-11: the sites lose contact during a promotion. Afterwards one of them accepts writes, without an operator. */
+  private async promoteUnattended(source: ObservedSite, site: ObservedSite, redirects: boolean): Promise<void> {
+    const { pair, prng } = this
+    const request = { operation: 'promote', link: source.name, topics: [], redirects, pauseMsMax: unattendedPauseMsMax } as const
+    await pair.command(site, 'begin a promotion', (client) => alterMirror(client, request))
+    const isPromoting = () => site.image !== null && linkOf(site.image, source.name)?.state === 'promoting'
+    if (prng.chance(0.5)) await pair.advance(prng.below(unattendedPauseMsMax))
+    else await pair.until('M-11', 'the fence', () => !isPromoting() || !acceptsWrites(source, transactionalTopic))
+    const reconnect = this.beginOutage('partitioned', source)
+    await pair.advance(prng.below(2 * unattendedPauseMsMax))
+    reconnect()
+    const hasPrimary = () => [source, site].some((it) => this.topics.every((topic) => acceptsWrites(it, topic)))
+    await pair.until('M-11', 'the promotion to end or to be undone', () => !isPromoting() && hasPrimary())
+    if (acceptsWrites(source, transactionalTopic)) await this.moving?.continueOn(source)
   }
 
   private beginOutage(kind: SwitchKind, source: ObservedSite): () => void {
@@ -176,8 +211,9 @@ export class MirroringRun {
     await this.pair.command(site, 'failback', async (client) => failback(client, await planFailback(client, primary.name, address), wait))
     // Otherwise the next promotion epoch could be one that the primary has used.
     checkRule(site.highestEpoch >= primary.promotionEpoch, 'M-3', () => `the failback left ${site.name} in epoch ${site.highestEpoch}`)
-    checkWrites(site)
-    checkSwitch(site, primary, kind === 'promote')
+    checkWrites(site, this.moving?.repeatable)
+    this.moving?.checkTransactions(site)
+    checkSwitch(site, primary, isPromotion(kind))
     for (const it of allPartitions) diverged.set(it, [...(diverged.get(it) ?? []), ...divergingRecords(site, primary, it)])
     site.becomeMirrorOf(primary)
   }
@@ -185,13 +221,14 @@ export class MirroringRun {
   private async finish(source: Side, destination: Side): Promise<void> {
     const { pair } = this
     const sides = [source, destination]
-    const stopped = Promise.all(sides.flatMap((it) => [it.producers.stop(), it.consumer.stop()]))
+    const stopped = Promise.all([this.moving?.stopProducers(), ...sides.flatMap((it) => [it.producers.stop(), it.consumer.stop()])])
     await pair.heal()
     if (this.cleaned !== null) await pair.run('M-9', 'the cleaned topic to agree', this.cleaned.finish(source.site, destination.site))
     await pair.run('REP-15', 'the clients to stop', stopped)
     await pair.run('M-9', 'the group offsets to agree', this.untilOffsetIsCopied(source, destination))
     await pair.until('M-9', 'the sites to agree', () => sides.every(({ site }) => isIdleAtEndOf(site, source.site)))
-    checkWrites(source.site)
+    checkWrites(source.site, this.moving?.repeatable)
+    await this.moving?.finish(source.site)
     checkAgreement(source.site, destination.site)
     for (const { site, consumer, diverged } of sides) {
       for (const partition of allPartitions) {

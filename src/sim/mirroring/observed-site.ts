@@ -1,6 +1,7 @@
 import { assert } from '../../base/assert.ts'
-import type { Millis, NodeId } from '../../base/units.ts'
+import type { Millis, NodeId, Offset } from '../../base/units.ts'
 import type { HostedPartition } from '../../broker/replicas/hosted-partition.ts'
+import type { ClusterImage } from '../../metadata/image.ts'
 import { isWritable } from '../../metadata/mirrors.ts'
 import { CorruptionTracker } from '../campaign/corruption-tracker.ts'
 import type { EventLog } from '../campaign/event-log.ts'
@@ -35,6 +36,9 @@ export class ObservedSite {
   highestEpoch = -1
   /** Of the latest switch to this site. */
   promotionEpoch = -1
+  /** The newest metadata that a broker has applied. */
+  image: ClusterImage | null = null
+  private imageOffset: Offset = -1
   private readonly logs: readonly CommittedLog[]
   private replicaChecker: ReplicaChecker | null = null
 
@@ -70,6 +74,10 @@ export class ObservedSite {
 
   /** Copies the newly committed batches. During a failback, the copies keep the logs from before the truncation. @throws Violation */
   observe(): void {
+    for (const { incarnation } of this.world.nodes.values()) {
+      const view = incarnation?.started === true ? incarnation.broker.metadata : null
+      if (view !== null && view.offset >= this.imageOffset) [this.image, this.imageOffset] = [view.image, view.offset]
+    }
     for (const { node, hosted } of this.replicas()) {
       if (!hosted.isLeader) continue
       const { mirror, partition } = hosted

@@ -5,9 +5,13 @@ import type { CleanupPolicy } from './cleaned-topic.ts'
 const faultKinds = ['kill', 'powerCut', 'freeze', 'stop', 'isolate', 'partitionSites', 'delaySites', 'resetSites'] as const
 export type MirroringFaultKind = (typeof faultKinds)[number]
 
-/** All but `promote` are failovers, named after the condition of the source. */
-const switchKinds = ['promote', 'killed', 'partitioned', 'reachable'] as const
+/** `redirect` is a promotion that redirects the clients. The last three are failovers, named after the condition of the source. */
+const switchKinds = ['promote', 'redirect', 'killed', 'partitioned', 'reachable'] as const
 export type SwitchKind = (typeof switchKinds)[number]
+
+export function isPromotion(kind: SwitchKind): boolean {
+  return kind === 'promote' || kind === 'redirect'
+}
 
 type Quorum = 'kraft' | 'zookeeper'
 
@@ -25,6 +29,10 @@ export interface MirroringOptions {
   readonly switches: readonly SwitchKind[]
   /** West issues producer ids before the link exists. Otherwise producers bring their ids from east. */
   readonly isWestUsed: boolean
+  /** Clients run through every switch. The failback waits for them, so the other seeds cover a failback right after a switch. */
+  readonly hasMovingClients: boolean
+  /** The probability that a promotion is first begun without a command that waits for it, and disturbed. */
+  readonly unattendedProbability: number
   readonly faults: readonly MirroringFaultKind[]
   /** The longest time between two faults. */
   readonly pauseMsMax: Millis
@@ -52,7 +60,7 @@ export function drawOptions(seed: number, { quorum = 'kraft', ...overrides }: Mi
     seed,
     east: cluster('east'),
     west: cluster('west'),
-    switches: Array.from({ length: prng.pick([1, 2, 2, 3]) }, () => prng.pick(switchKinds)),
+    switches: Array.from({ length: prng.pick([1, 2, 2, 3]) }, () => prng.pick([...switchKinds, 'redirect'])),
     isWestUsed: prng.chance(0.5),
     faults: faultKinds.filter(() => prng.chance(0.5)),
     pauseMsMax: prng.pick([800, 2_000, 4_000]),
@@ -61,6 +69,8 @@ export function drawOptions(seed: number, { quorum = 'kraft', ...overrides }: Mi
     interruptProbability: prng.pick([0, 0.3, 0.7]),
     replicaFetchBytes: prng.pick([10_485_760, 10_485_760, 100]),
     cleanupPolicy: prng.pick([null, null, 'compact', 'delete']),
+    hasMovingClients: prng.chance(0.7),
+    unattendedProbability: 0.3,
     phasesMsMax: [20, 1_000, 3_000],
     ...overrides,
   }

@@ -13,7 +13,7 @@ import { checkRule } from '../violation.ts'
 import { cleanedTopic, cleanupProperties } from './cleaned-topic.ts'
 import { PairFaults } from './faults.ts'
 import { ObservedSite } from './observed-site.ts'
-import type { MirroringOptions } from './options.ts'
+import { isPromotion, type MirroringOptions } from './options.ts'
 import { Sites } from './sites.ts'
 
 const stepMs: Millis = 10
@@ -35,6 +35,8 @@ export class Pair {
   readonly eventLog = new EventLog(() => this.sites.clock.mono())
   /** The attempts of commands. */
   commands = 0
+  /** Checked after every step. */
+  invariant: (() => void) | null = null
   private readonly options: MirroringOptions
   private readonly sites: Sites
   private readonly prng: Prng
@@ -124,6 +126,7 @@ export class Pair {
       site.observe()
       if (this.steps % stepsPerReplicaCheck === 0) site.checkReplicas()
     }
+    this.invariant?.()
   }
 
   private addSite(name: 'east' | 'west', networkFaults: NetworkFaults): ObservedSite {
@@ -132,10 +135,12 @@ export class Pair {
       'min.insync.replicas': String(Math.min(cluster.nodes, 2)),
       'replica.fetch.response.max.bytes': String(this.options.replicaFetchBytes),
       'odradek.broker.stall.exclusion.max.ms': '5000',
+      'group.initial.rebalance.delay.ms': '100',
+      'group.min.session.timeout.ms': '1000',
       ...(this.options.cleanupPolicy === null ? {} : cleanupProperties),
     }
     // After a forced switch, the old primary may hold committed records that the new one lacks.
-    const hasEndangeredRecords = this.options.switches.some((it) => it !== 'promote')
+    const hasEndangeredRecords = !this.options.switches.every(isPromotion)
     const onLine = (line: LogLine) => {
       this.eventLog.onLine({ ...line, message: `(${name}) ${line.message}` })
       this.uncaught ??= falseAlarmIn(line, { hasOlderMetadata: false, hasEndangeredRecords })

@@ -24,15 +24,17 @@ export class Producers {
   private readonly eventLog: EventLog
   private readonly prng: Prng
   private readonly router: Router
+  private readonly clientId: string | undefined
   private running: Promise<unknown> | null = null
   private isStopped = false
   private values = 0
 
-  constructor(site: ObservedSite, eventLog: EventLog, seed: number) {
+  constructor(site: ObservedSite, eventLog: EventLog, seed: number, clientId?: string) {
+    this.clientId = clientId
     this.site = site
     this.eventLog = eventLog
     this.prng = prngFor(seed, `${site.name} producers`)
-    this.router = new Router(site.world, 'producer', 0)
+    this.router = new Router(site.world, clientId ?? 'producer', 0)
   }
 
   start(): void {
@@ -91,7 +93,7 @@ export class Producers {
     const id = isVersion2 ? 'new-protocol' : 'old-protocol'
     const lateRequests: Promise<void>[] = []
     const context = { world: site.world, eventLog, journal, options: transactionOptions, lateRequests }
-    const producer = new TransactionalProducer(context, new Router(site.world, id, 0), prng, id, `${site.name} ${id}`)
+    const producer = new TransactionalProducer(context, new Router(site.world, this.clientId ?? id, 0), prng, id, `${site.name} ${id}`)
     while (!this.isStopped) {
       if (site.role === 'mirror') await sleep(site.world, prng.between(1, 4 * pauseMsMax))
       if (!producer.isReady(isVersion2) && !(await producer.initialize(isVersion2, false))) continue

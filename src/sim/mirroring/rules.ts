@@ -1,8 +1,21 @@
 // The rules that compare the committed logs of two sites with each other, and with the clients' acknowledgements. All throw Violation.
+import { isWritable, mirrorOf } from '../../metadata/mirrors.ts'
 import { allPartitions, transactionalTopic } from '../campaign/transactions/context.ts'
 import { checkRule } from '../violation.ts'
 import type { LoggedRecord } from './committed-log.ts'
 import type { ObservedSite } from './observed-site.ts'
+
+/** Whether the site's newest metadata lets clients write to the topic. */
+export function acceptsWrites({ image }: ObservedSite, topic: string): boolean {
+  return image?.topics.byName(topic) !== undefined && isWritable(mirrorOf(image, topic))
+}
+
+/** M-11. Holds at every moment from the start of a promotion until the failback. */
+export function checkPromotion(source: ObservedSite, destination: ObservedSite, topics: readonly string[]): void {
+  const switched = topics.filter((it) => acceptsWrites(destination, it))
+  checkRule(switched.length === 0 || switched.length === topics.length, 'M-11', () => `only ${switched.join()} has switched`)
+  for (const topic of switched) checkRule(!acceptsWrites(source, topic), 'M-11', () => `both sites accept writes to ${topic}`)
+}
 
 /** M-1, M-4, M-5. Call when the old source's logs are final. */
 export function checkSwitch(source: ObservedSite, destination: ObservedSite, isPromotion: boolean): void {
@@ -12,7 +25,7 @@ export function checkSwitch(source: ObservedSite, destination: ObservedSite, isP
     for (const { header, records } of log.batches.slice(shared)) {
       const batch = `the batch at offset ${header.baseOffset} of ${log.name}`
       checkRule(header.leaderEpoch >= destination.promotionEpoch, 'M-1', () => `${batch} differs from the source's`)
-      const isLocal = records.every((it) => it.value.startsWith(destination.name))
+      const isLocal = !records.some((it) => it.value.startsWith(source.name))
       checkRule(isLocal, 'M-4', () => `${batch} was mirrored after the switch`)
     }
     if (isPromotion)
@@ -20,13 +33,14 @@ export function checkSwitch(source: ObservedSite, destination: ObservedSite, isP
   }
 }
 
-/** M-6, M-7. Call when the site has no open transaction. */
-export function checkWrites(site: ObservedSite): void {
+/** M-6, M-7. Call when the site has no open transaction. Only the `repeatable` values may be stored twice. */
+export function checkWrites(site: ObservedSite, repeatable: ReadonlySet<string> = new Set()): void {
   for (const partition of allPartitions) {
     const log = site.log(partition)
     const records = log.batches.flatMap((it) => it.records)
     const stored = new Map(records.map((it) => [it.value, it.offset]))
-    checkRule(stored.size === records.length, 'M-6', () => `${log.name} has duplicate records`)
+    const duplicate = records.find((it) => stored.get(it.value) !== it.offset && !repeatable.has(it.value))
+    checkRule(duplicate === undefined, 'M-6', () => `${log.name} has ${duplicate?.value} twice`)
     const visible = new Set(log.visibleRecords().map((it) => it.value))
     for (const { value, offset, transaction } of site.writes.filter((it) => it.partition === partition)) {
       const write = `${value}, acknowledged at offset ${offset} of ${log.name},`
@@ -54,8 +68,11 @@ export function checkAgreement(source: ObservedSite, destination: ObservedSite):
 /** The records that `read_committed` consumers see only on the old source. */
 export function divergingRecords(source: ObservedSite, destination: ObservedSite, partition: number): LoggedRecord[] {
   const [own, other] = [source.log(partition).visibleRecords(), destination.log(partition).visibleRecords()]
-  const kept = new Set(other.map((it) => it.value))
-  return own.filter((it) => !kept.has(it.value))
+  const log = source.log(partition)
+  // A moving producer can have sent a diverging record to both sites.
+  const sharedEnd = log.batches[log.sharedWith(destination.log(partition))]?.header.baseOffset ?? log.end
+  const kept = new Set(other.filter((it) => it.offset < sharedEnd).map((it) => it.offset))
+  return own.filter((it) => !kept.has(it.offset))
 }
 
 export function checkSameRecords(rule: string, subject: string, actual: readonly LoggedRecord[], expected: readonly LoggedRecord[]): void {

@@ -13,11 +13,12 @@ async function reportOf(overrides: MirroringOverrides) {
   return report
 }
 
-test('two sites keep the invariants through a failover and a promotion, one over ZooKeeper', async () => {
+test('clients follow a failover and a redirect between two sites, one over ZooKeeper', async () => {
   await reportOf({
     east: { nodes: 3, quorum: 'kraft' },
     west: { nodes: 3, quorum: 'zookeeper' },
-    switches: ['killed', 'promote'],
+    switches: ['killed', 'redirect'],
+    hasMovingClients: true,
     cleanupPolicy: 'compact',
     latencyMs: 60,
   })
@@ -25,6 +26,6 @@ test('two sites keep the invariants through a failover and a promotion, one over
 
 test('a seed determines every byte that the two sites send', async () => {
   const cluster = { nodes: 1, quorum: 'kraft' } as const
-  const overrides = { east: cluster, west: cluster, switches: ['partitioned'], cleanupPolicy: 'delete' } as const
+  const overrides = { east: cluster, west: cluster, switches: ['partitioned'], cleanupPolicy: 'delete', hasMovingClients: true } as const
   assert.equal((await reportOf(overrides)).digest, (await reportOf(overrides)).digest)
 })

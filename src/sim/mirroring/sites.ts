@@ -3,6 +3,9 @@ import { ManualClock } from '../manual-clock.ts'
 import { MemoryNetwork } from '../memory-network.ts'
 import type { Place } from '../network-links.ts'
 
+/** A redirect does not move a client with this id, so the client keeps testing its own site. */
+export const residentClientId = 'odradek-admin'
+
 export interface SiteOptions extends Omit<ClusterWorldOptions, 'site' | 'network'> {
   /** Default: 1. */
   readonly nodes?: number

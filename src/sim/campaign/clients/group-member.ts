@@ -46,7 +46,7 @@ export interface Membership {
 
 /** The services that a `Membership` needs from its member. */
 export interface MembershipHost {
-  readonly link: GroupLink
+  readonly link: Pick<GroupLink, 'call' | 'forget'>
   readonly groupId: string
   readonly topic: string
   readonly prng: Prng

@@ -1,0 +1,28 @@
+import type { Millis } from '../../../base/units.ts'
+import type { EventLog } from '../../campaign/event-log.ts'
+import type { Place } from '../../network-links.ts'
+import type { ObservedSite } from '../observed-site.ts'
+
+export const applicationPlace: Place = 'application'
+export const pauseMsMax: Millis = 500
+
+/** The state that the moving clients share with the scenario. */
+export interface MovingContext {
+  readonly seed: number
+  readonly sites: readonly ObservedSite[]
+  readonly eventLog: EventLog
+  /** The site that the bootstrap name points to. */
+  bootstrap: ObservedSite
+  /** From the start of a switch without a redirect until every client has followed it. Only then may a send fail or be stored twice. */
+  isUnguided: boolean
+  /** The values that were sent to both sites in such a switch. */
+  readonly repeatable: Set<string>
+}
+
+export interface MovingClient {
+  readonly name: string
+  /** The site of the last acknowledged record or commit. */
+  site: ObservedSite | null
+  /** Performs one operation. @throws Violation */
+  step(): Promise<void>
+}
