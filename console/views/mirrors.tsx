@@ -31,7 +31,7 @@ export function MirrorsView() {
               </Notice>
             )}
             {warnings.map(({ kind, message }) => (
-              <Notice tone={kind === 'mirror-failed' ? 'bad' : 'warn'}>
+              <Notice tone={kind === 'mirror-failed' ? 'bad' : kind === 'mirror-redirect' ? 'info' : 'warn'}>
                 <Text value={message} />
               </Notice>
             ))}
@@ -50,6 +50,25 @@ export function MirrorsView() {
         )}
       </Loaded>
     </Page>
+  )
+}
+
+function LinkProblems({ link }: { readonly link: Mirrors['links'][number] }) {
+  const rows = link.problems.map(({ topic, group, ...problem }) => ({
+    ...problem,
+    subject: group !== '' ? `Group ${group}` : topic !== '' ? `Topic ${topic}` : 'The link',
+  }))
+  return (
+    <Table
+      label={`Problems of link ${link.name}`}
+      rows={rows}
+      rowKey={(it) => `${it.problem} ${it.subject} ${it.detail}`}
+      columns={[
+        { header: 'Problem', sort: (it) => it.problem, cell: (it) => <span class="nowrap">{it.problem}</span> },
+        { header: 'Affects', sort: (it) => it.subject, cell: (it) => <Text value={it.subject} /> },
+        { header: 'Detail', wide: true, cell: (it) => <Text value={it.detail} /> },
+      ]}
+    />
   )
 }
 
@@ -79,12 +98,15 @@ function LinkCard({ link }: { readonly link: Mirrors['links'][number] }) {
           ['Throttle', link.bytesPerSecond === 0 ? 'None' : `${bytes(link.bytesPerSecond)}/s per broker`],
         ]}
       />
+      {link.problems.length > 0 && <LinkProblems link={link} />}
       {!isStopped && (
         <details>
           <summary>Switch to this cluster</summary>
           <div class="stack">
             <p class="muted">While the source is running, promote the link. No record is lost.</p>
             <Command command={link.commands.promote} />
+            <p class="muted">To move its running clients too, let the source redirect them.</p>
+            <Command command={link.commands.redirect} />
             <p class="muted">If the source is lost, fail over. Records that were not copied will be missing.</p>
             <Command command={link.commands.failover} />
           </div>

@@ -1,12 +1,12 @@
 import { useState } from 'preact/hooks'
-import type { Timeline } from '../../src/admin/http/api/timeline.ts'
+import type { Incident, Timeline } from '../../src/admin/http/api/timeline.ts'
 import { apiUrl } from '../lib/api.ts'
 import { useData } from '../lib/data.ts'
 import { count, dateTime } from '../lib/format.ts'
-import { Card, Empty, Loaded, Page } from '../ui/index.ts'
+import { Card, Empty, Loaded, Page, Text } from '../ui/index.ts'
 import { DevControls } from './dev-controls.tsx'
 import { Events } from './timeline/events.tsx'
-import { Figures, INCIDENT_REFRESH, type IncidentProps, IncidentStatus, PhaseBar } from './timeline/figures.tsx'
+import { Figures, INCIDENT_REFRESH, type IncidentProps, IncidentStatus, isSwitch, PhaseBar } from './timeline/figures.tsx'
 
 export function TimelineView() {
   const timeline = useData<Timeline>('/incidents', INCIDENT_REFRESH)
@@ -19,7 +19,7 @@ export function TimelineView() {
   return (
     <Page
       title="Timeline"
-      subtitle={`Failovers, elections, ISR changes and degraded brokers${since === null ? '' : `, since ${dateTime(since)}`}`}
+      subtitle={`Failovers, elections, ISR changes, degraded brokers and site switches${since === null ? '' : `, since ${dateTime(since)}`}`}
       actions={exportLink}
     >
       <DevControls />
@@ -33,19 +33,19 @@ export function TimelineView() {
               </Empty>
             </Card>
           ) : (
-            data.incidents.map((it, index) => (
-              <IncidentCard
-                key={it.kind === 'brokerDegraded' ? `${it.id} ${it.startedAt}` : it.id}
-                incident={it}
-                timeline={data}
-                isLatest={index === 0}
-              />
-            ))
+            data.incidents.map((it, index) => <IncidentCard key={keyOf(it)} incident={it} timeline={data} isLatest={index === 0} />)
           )
         }
       </Loaded>
     </Page>
   )
+}
+
+/** A degradation or a switch can share its metadata offset with another incident. */
+function keyOf(incident: Incident): string {
+  const { id, kind, title, startedAt } = incident
+  if (isSwitch(incident)) return `${id} ${title}`
+  return kind === 'brokerDegraded' ? `${id} ${startedAt}` : String(id)
 }
 
 function IncidentCard({ incident, timeline, isLatest }: IncidentProps & { isLatest: boolean }) {
@@ -60,7 +60,9 @@ function IncidentCard({ incident, timeline, isLatest }: IncidentProps & { isLate
           <IncidentStatus incident={incident} />
           <time class="incident-time small muted">{dateTime(incident.startedAt, { millis: true })}</time>
         </div>
-        <p class="muted">{incident.summary}</p>
+        <p class="muted">
+          <Text value={incident.summary} />
+        </p>
       </div>
       {hasFigures && <Figures incident={incident} timeline={timeline} />}
       <PhaseBar incident={incident} timeline={timeline} />

@@ -706,11 +706,13 @@ tests:
               summary: Link east is 2m 0s behind its source
               runbook: docs/operations/alerts.md#kafkamirrorlag
 
-  - name: KafkaMirrorProblem names the problem
+  - name: KafkaMirrorProblem names the problem, and ignores the groups that the operator left out
     interval: 1m
     input_series:
       - series: 'odradek_mirror_problems{job="odradek",instance="n1",link="east",problem="topic-exists"}'
         values: _x5 1x20
+      - series: 'odradek_mirror_problems{job="odradek",instance="n1",link="east",problem="group-not-selected"}'
+        values: 1x25
     alert_rule_test:
       - { eval_time: 8m, alertname: KafkaMirrorProblem, exp_alerts: [] }
       - eval_time: 12m
@@ -735,6 +737,61 @@ tests:
             exp_annotations:
               summary: The source of link east deleted records before they were copied
               runbook: docs/operations/alerts.md#kafkamirrormissedrecords
+
+  - name: KafkaMirrorOffsetsStale ignores a link that is stopped or behind
+    interval: 1m
+    input_series:
+      - series: 'odradek_mirror_group_offsets_age_seconds{job="odradek",instance="n1",link="east"}'
+        values: 1x5 90+60x20
+      - series: 'odradek_mirror_lag_seconds{job="odradek",instance="n1",link="east",topic="a"}'
+        values: 0x25
+      - series: 'odradek_mirror_group_offsets_age_seconds{job="odradek",instance="n1",link="stopped"}'
+        values: 900x25
+      - series: 'odradek_mirror_group_offsets_age_seconds{job="odradek",instance="n1",link="behind"}'
+        values: 900x25
+      - series: 'odradek_mirror_lag_seconds{job="odradek",instance="n1",link="behind",topic="b"}'
+        values: 900x25
+    alert_rule_test:
+      - { eval_time: 8m, alertname: KafkaMirrorOffsetsStale, exp_alerts: [] }
+      - eval_time: 12m
+        alertname: KafkaMirrorOffsetsStale
+        exp_alerts:
+          - exp_labels: { severity: warning, job: odradek, link: east }
+            exp_annotations:
+              summary: Link east copies records, but no group offsets
+              runbook: docs/operations/alerts.md#kafkamirroroffsetsstale
+
+  - name: KafkaMirrorSwitchStuck ignores a finished switch
+    interval: 1m
+    input_series:
+      - series: 'odradek_mirror_partitions{job="odradek",instance="n1",link="east",state="truncating"}'
+        values: _x5 3x20
+      - series: 'odradek_mirror_partitions{job="odradek",instance="n1",link="east",state="stopped"}'
+        values: 2x25
+    alert_rule_test:
+      - { eval_time: 8m, alertname: KafkaMirrorSwitchStuck, exp_alerts: [] }
+      - eval_time: 12m
+        alertname: KafkaMirrorSwitchStuck
+        exp_alerts:
+          - exp_labels: { severity: warning, job: odradek, link: east, state: truncating }
+            exp_annotations:
+              summary: Link east has 3 partitions that are still truncating
+              runbook: docs/operations/alerts.md#kafkamirrorswitchstuck
+
+  - name: KafkaMirrorFenced leaves time for a failback
+    interval: 1m
+    input_series:
+      - series: 'odradek_mirror_fenced_partitions{job="odradek",instance="n1"}'
+        values: _x5 4x20
+    alert_rule_test:
+      - { eval_time: 18m, alertname: KafkaMirrorFenced, exp_alerts: [] }
+      - eval_time: 22m
+        alertname: KafkaMirrorFenced
+        exp_alerts:
+          - exp_labels: { severity: warning, job: odradek }
+            exp_annotations:
+              summary: 4 partitions refuse writes and follow no other site
+              runbook: docs/operations/alerts.md#kafkamirrorfenced
 
   - name: KafkaRemoteUploadLag reports the slowest topic
     interval: 1m

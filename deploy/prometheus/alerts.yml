@@ -331,7 +331,7 @@ groups:
           summary: 'Link {{ $labels.link }} is {{ $value | humanizeDuration }} behind its source'
           runbook: docs/operations/alerts.md#kafkamirrorlag
       - alert: KafkaMirrorProblem
-        expr: sum by (job, namespace, kafka_cluster, link, problem) (odradek_mirror_problems) > 0
+        expr: sum by (job, namespace, kafka_cluster, link, problem) (odradek_mirror_problems{problem!="group-not-selected"}) > 0
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -343,6 +343,30 @@ groups:
         annotations:
           summary: 'The source of link {{ $labels.link }} deleted records before they were copied'
           runbook: docs/operations/alerts.md#kafkamirrormissedrecords
+      - alert: KafkaMirrorOffsetsStale
+        # A link has a lag only while it has mirror topics.
+        expr: >-
+          max by (job, namespace, kafka_cluster, link) (odradek_mirror_group_offsets_age_seconds) > 60
+          and max by (job, namespace, kafka_cluster, link) (odradek_mirror_lag_seconds) <= 60
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'Link {{ $labels.link }} copies records, but no group offsets'
+          runbook: docs/operations/alerts.md#kafkamirroroffsetsstale
+      - alert: KafkaMirrorSwitchStuck
+        expr: sum by (job, namespace, kafka_cluster, link, state) (odradek_mirror_partitions{state=~"promoting|truncating"}) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'Link {{ $labels.link }} has {{ $value }} partitions that are still {{ $labels.state }}'
+          runbook: docs/operations/alerts.md#kafkamirrorswitchstuck
+      - alert: KafkaMirrorFenced
+        expr: sum by (job, namespace, kafka_cluster) (odradek_mirror_fenced_partitions) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $value }} partitions refuse writes and follow no other site'
+          runbook: docs/operations/alerts.md#kafkamirrorfenced
 
   - name: kafka-tiered-storage
     rules:

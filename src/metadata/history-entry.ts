@@ -6,6 +6,7 @@ import { changedPartitions, ChangeLog, type ClusterChanges } from './changes.ts'
 import type { ClusterImage } from './image.ts'
 import { isInIsrOrElr, RECOVERING } from './partition-image.ts'
 import { isOngoing, type MoveKind, repairStateOf } from './repair-state.ts'
+import type { SwitchStep } from './switch-steps.ts'
 
 /** This node's last evidence about a broker before it was fenced. The metadata log does not hold the moment of a failure. */
 export interface Contact {
@@ -61,6 +62,7 @@ export interface HistoryEntry {
   readonly partitions: readonly PartitionTransition[]
   readonly deletedTopics: readonly string[]
   readonly moves?: readonly MoveStart[]
+  readonly switchSteps?: readonly SwitchStep[]
   /** The previous leaders of these partitions that this broker could not reach. */
   readonly brokenLinks?: { readonly from: NodeId; readonly to: readonly NodeId[] }
   /** Set if the batch fences a broker while the sessions are extended for overload. */

@@ -28,6 +28,19 @@ const TONES: Readonly<Record<IncidentEvent['type'], Tone>> = {
   timeoutsExtended: 'warn',
   unfenced: 'ok',
   isrExpanded: 'ok',
+  promotionStarted: 'info',
+  promotionCancelled: 'warn',
+  promoted: 'ok',
+  failedOver: 'warn',
+  topicsFenced: 'warn',
+  topicsUnfenced: 'ok',
+  failbackStarted: 'info',
+  truncationStarted: 'info',
+  mirroringStarted: 'ok',
+  redirectPrepared: 'info',
+  redirectCancelled: 'warn',
+  redirectStarted: 'info',
+  redirectEnded: 'ok',
 }
 
 function Partitions({ event: { text, partitions, partitionCount } }: { event: IncidentEvent }) {
@@ -61,7 +74,7 @@ export function Events({ incident: { events, omittedEvents }, nodeId }: { incide
           <span class="event-dot" />
           <div class="event-text">
             {omittedEvents > 0 && index === events.length - 1 && <div class="muted">After {plural(omittedEvents, 'omitted event')}:</div>}
-            {event.partitionCount > 0 ? <Partitions event={event} /> : event.text}
+            {event.partitionCount > 0 ? <Partitions event={event} /> : <Text value={event.text} />}
           </div>
           <span class="event-source small muted">
             {event.metadataOffset === null ? `seen by node ${nodeId}` : `offset ${event.metadataOffset}`}

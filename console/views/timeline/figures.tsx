@@ -35,7 +35,13 @@ function useElapsed({ incident, timeline }: IncidentProps): number {
   return performance.now() - receivedAt
 }
 
-export function IncidentStatus({ incident: { endedAt, phases } }: { incident: Incident }) {
+export function isSwitch({ kind }: Incident): boolean {
+  return kind === 'siteSwitch' || kind === 'cancelledSwitch'
+}
+
+export function IncidentStatus({ incident: { kind, endedAt, phases } }: { incident: Incident }) {
+  if (endedAt !== null && kind === 'siteSwitch') return <Badge tone="info">Site switch</Badge>
+  if (endedAt !== null && kind === 'cancelledSwitch') return <Badge tone="warn">Cancelled</Badge>
   if (endedAt !== null) return phases.length > 0 ? <Badge tone="ok">Recovered</Badge> : <Badge>No outage</Badge>
   return phases.at(-1)?.type === 'offline' ? <Badge tone="bad">Partitions offline</Badge> : <Badge tone="warn">Ongoing</Badge>
 }

@@ -2,8 +2,8 @@ import type { Timeline } from '../../../src/admin/http/api/timeline.ts'
 import { useData } from '../../lib/data.ts'
 import { dateTime } from '../../lib/format.ts'
 import { href } from '../../lib/router.ts'
-import { Card } from '../../ui/index.ts'
-import { Figures, INCIDENT_REFRESH, IncidentStatus, PhaseBar } from './figures.tsx'
+import { Card, Text } from '../../ui/index.ts'
+import { Figures, INCIDENT_REFRESH, IncidentStatus, isSwitch, PhaseBar } from './figures.tsx'
 
 /** Renders nothing if there is no incident, or if the user may not see the timeline. */
 export function LatestIncident() {
@@ -17,7 +17,13 @@ export function LatestIncident() {
         <IncidentStatus incident={incident} />
         <span class="small muted">{dateTime(incident.startedAt)}</span>
       </div>
-      <Figures compact incident={incident} timeline={timeline} />
+      {isSwitch(incident) ? (
+        <p class="muted">
+          <Text value={incident.summary} />
+        </p>
+      ) : (
+        <Figures compact incident={incident} timeline={timeline} />
+      )}
       <PhaseBar incident={incident} timeline={timeline} />
     </Card>
   )

@@ -1,7 +1,7 @@
 import type { Millis, NodeId, Offset, Timestamp } from '../../base/units.ts'
 import type { Contact, ControllerTransition } from '../../metadata/history-entry.ts'
 import type { Degradation } from '../../protocol/degradations.ts'
-import type { IncidentEvent, IncidentKind, PhaseType } from './incident.ts'
+import type { ClusterIncidentKind, IncidentEvent, PhaseType } from './incident.ts'
 
 export const eventsPerIncidentMax = 100
 
@@ -59,7 +59,7 @@ export class IncidentState {
     this.lastAt = at
   }
 
-  get kind(): IncidentKind {
+  get kind(): ClusterIncidentKind {
     if (this.outages.size > 0) return [...this.outages.values()].every((it) => it.isControlled) ? 'controlledShutdown' : 'brokerLost'
     if (this.degradations.size > 0) return 'brokerDegraded'
     if (this.shrunkBrokers.size + this.wentOffline.size > 0) return 'isrShrink'

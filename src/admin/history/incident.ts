@@ -1,7 +1,8 @@
 import type { Millis, NodeId, Offset, Timestamp } from '../../base/units.ts'
 import type { PartitionTransition } from '../../metadata/history-entry.ts'
+import { switchStepTypes } from '../../metadata/switch-steps.ts'
 
-export const incidentKinds = [
+const clusterIncidentKinds = [
   'brokerLost',
   'controlledShutdown',
   'brokerDegraded',
@@ -9,7 +10,9 @@ export const incidentKinds = [
   'isrShrink',
   'leaderChange',
 ] as const
-export type IncidentKind = (typeof incidentKinds)[number]
+export type ClusterIncidentKind = (typeof clusterIncidentKinds)[number]
+export const incidentKinds = [...clusterIncidentKinds, 'siteSwitch', 'cancelledSwitch'] as const
+type IncidentKind = (typeof incidentKinds)[number]
 
 export const eventTypes = [
   'connectionLost',
@@ -33,6 +36,7 @@ export const eventTypes = [
   'isrExpanded',
   'replicasMoving',
   'snapshot',
+  ...switchStepTypes,
 ] as const
 export type EventType = (typeof eventTypes)[number]
 

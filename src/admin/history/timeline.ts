@@ -2,8 +2,9 @@ import type { Clock } from '../../base/ports.ts'
 import { TimeSlices, yieldToEventLoop } from '../../base/time-slices.ts'
 import type { Timestamp } from '../../base/units.ts'
 import type { ClusterHistory } from '../../metadata/history-entry.ts'
-import { IncidentFold } from './fold.ts'
+import { IncidentFold, incidentsMax } from './fold.ts'
 import type { Incident } from './incident.ts'
+import { SwitchFold } from './switch-fold.ts'
 
 export interface Timeline {
   readonly now: Timestamp
@@ -13,28 +14,38 @@ export interface Timeline {
   readonly incidents: readonly Incident[]
 }
 
-/** Folds a broker's history in time slices, for a user who may see the topics that `isVisible` accepts. Rejects once `signal` aborts. */
+export interface Viewer {
+  readonly mayDescribe: (topic: string) => boolean
+  /** May read why a promotion was cancelled. The reason can name any topic or group. */
+  readonly isOperator: boolean
+}
+
+/** Folds a broker's history in time slices. Rejects once `signal` aborts. */
 export async function readTimeline(
   history: ClusterHistory,
   clock: Clock,
-  isVisible: (topic: string) => boolean = () => true,
+  viewer: Viewer = { mayDescribe: () => true, isOperator: true },
   signal?: AbortSignal,
 ): Promise<Timeline> {
   const decisions = new Map<string, boolean>()
-  const fold = new IncidentFold((topic) => {
+  const isVisible = (topic: string): boolean => {
     let decision = decisions.get(topic)
-    if (decision === undefined) decisions.set(topic, (decision = isVisible(topic)))
+    if (decision === undefined) decisions.set(topic, (decision = viewer.mayDescribe(topic)))
     return decision
-  })
+  }
+  const fold = new IncidentFold(isVisible)
+  const switches = new SwitchFold(isVisible, viewer.isOperator)
   const { since } = history
   let slices = new TimeSlices(clock)
   for (const entry of history.entries()) {
     fold.apply(entry)
+    switches.apply(entry)
     if (!slices.isOver) continue
     await yieldToEventLoop(clock)
     signal?.throwIfAborted()
     slices = new TimeSlices(clock)
   }
   const now = Math.round(clock.wall())
-  return { now, since, incidents: fold.incidents(now) }
+  const incidents = [...switches.incidents().slice(0, incidentsMax), ...fold.incidents(now)]
+  return { now, since, incidents: incidents.sort((a, b) => b.id - a.id) }
 }

@@ -19,7 +19,6 @@ import { hasRegistration } from '../metadata/registration.ts'
 import { recoveryOffsetKey } from '../../metadata/quorum-recovery.ts'
 import { isControllerKey } from '../../metadata/controller-keys.ts'
 import { heldBrokers, locate, positionOf, timelineOf } from '../../metadata/timeline.ts'
-import { moveStarts } from '../../metadata/history-entry.ts'
 
 /** The parts that act on the metadata. */
 export interface MetadataSubscribers {
@@ -152,7 +151,7 @@ export class MetadataPublisher {
     const purgedIds = new Set([...changes.topicsDeleted.keys()].filter((id) => view.removedTopics.get(id)?.isPurged === true))
     // Kafka's controller writes a NoOpRecord twice a second.
     if (!view.isHeld && records.some((it) => it.type !== 'noOp')) this.check.store()
-    this.history.onBatch(batch, changes, moveStarts(changes, view.image))
+    this.history.onBatch(batch, changes, view.image)
     if (startsFailover(changes)) lifecycle.onFailoverStarted()
     if (lifecycle.state === 'shutting-down' && advancesFailover(changes, view.image)) lifecycle.onShutdownProgress()
     if (this.replicasState !== 'waiting') {

@@ -26,7 +26,11 @@ describe('HistoryRecorder', () => {
   test('keeps only batches that change availability, and drops the oldest at its limit', () => {
     const history = new HistoryRecorder(new ManualClock(), 1, 20)
     for (let offset = 1; offset <= 20; offset += 1)
-      history.onBatch({ lastOffset: offset, epoch: 1, appendTime: offset }, offset % 2 === 0 ? fencing() : new ChangeLog())
+      history.onBatch(
+        { lastOffset: offset, epoch: 1, appendTime: offset },
+        offset % 2 === 0 ? fencing() : new ChangeLog(),
+        new ClusterImage(),
+      )
     assert.deepEqual([history.since, history.entries().map((it) => it.offset)], [14, [16, 18, 20]])
   })
 
@@ -34,7 +38,7 @@ describe('HistoryRecorder', () => {
     const clock = new ManualClock()
     const history = new HistoryRecorder(clock, 2)
     const slow = { broker: 1, cause: 'slow-disk', subject: '/d', figureMs: 60, peersMs: 2, outcome: 'demoted' } as const
-    history.onBatch({ lastOffset: 7, epoch: 1, appendTime: 5_000 }, new ChangeLog())
+    history.onBatch({ lastOffset: 7, epoch: 1, appendTime: 5_000 }, new ChangeLog(), new ClusterImage())
     for (const list of [[], [{ ...slow, outcome: 'needed' }], [slow], [{ ...slow, figureMs: 70 }], [], []] as const) {
       await clock.advance(100)
       history.onDegradations(list)
@@ -61,8 +65,8 @@ describe('HistoryRecorder', () => {
     const history = new HistoryRecorder(clock, 1)
     history.contacts.onLeaderResponse(2)
     history.contacts.onLeaderFailure(2, true)
-    history.onBatch({ lastOffset: 1, epoch: 1, appendTime: clock.wall() - 60_000 }, fencing())
-    history.onBatch({ lastOffset: 2, epoch: 1, appendTime: clock.wall() }, fencing())
+    history.onBatch({ lastOffset: 1, epoch: 1, appendTime: clock.wall() - 60_000 }, fencing(), new ClusterImage())
+    history.onBatch({ lastOffset: 2, epoch: 1, appendTime: clock.wall() }, fencing(), new ClusterImage())
     assert.deepEqual(
       history.entries().map((it) => it.brokers[0]?.contact),
       [null, { kind: 'connectionLost', agoMs: 0 }],

@@ -8,11 +8,12 @@ import {
   type ClusterHistory,
   type ControllerTransition,
   type HistoryEntry,
-  type MoveStart,
+  moveStarts,
   partitionTransitions,
 } from '../../metadata/history-entry.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
 import type { CommittedBatch, MetadataSnapshot, QuorumLeader } from '../../metadata/quorum/metadata-quorum.ts'
+import { SwitchTracker } from '../../metadata/switch-steps.ts'
 import type { Degradation } from '../../protocol/degradations.ts'
 import { PeerContacts } from './peer-contacts.ts'
 
@@ -40,6 +41,7 @@ export class HistoryRecorder implements ClusterHistory {
   sessionExtensionMs: Millis = 0
   /** The brokers that have become unreachable, and that no entry names yet. */
   private readonly unreachable = new Map<NodeId, Millis>()
+  private readonly switches = new SwitchTracker()
   private readonly clock: Clock
   private readonly nodeId: NodeId
   private readonly changesMax: number
@@ -85,14 +87,16 @@ export class HistoryRecorder implements ClusterHistory {
   }
 
   /** Call it before the replicas react to the changes, which closes the connections to a fenced leader. */
-  onBatch(batch: Position, changes: ClusterChanges, moves: readonly MoveStart[] = []): void {
-    this.record(batch, changes, false, moves)
+  onBatch(batch: Position, changes: ClusterChanges, image: ClusterImage): void {
+    this.record(batch, changes, image, false)
   }
 
   onSnapshot({ endOffset, epoch, lastContainedTimestamp }: MetadataSnapshot, before: ClusterImage, after: ClusterImage): void {
     if (lastContainedTimestamp <= 0) return
     const position = { lastOffset: endOffset - 1, epoch, appendTime: lastContainedTimestamp }
-    if (this.since !== null) return this.record(position, changesBetween(before, after), true)
+    if (this.since !== null) return this.record(position, changesBetween(before, after), after, true)
+    // The first snapshot holds the results of earlier switches, not their steps.
+    this.switches.stepsOf(after, null)
     this.since = lastContainedTimestamp
     this.controllerChange(position)
   }
@@ -131,7 +135,7 @@ export class HistoryRecorder implements ClusterHistory {
     if (latest !== undefined) this.keep({ ...noChanges, offset: latest.offset, at: latest.at, extendedTimeoutMs: timeoutMs })
   }
 
-  private record(position: Position, changes: ClusterChanges, isFromSnapshot: boolean, moves: readonly MoveStart[] = []): void {
+  private record(position: Position, changes: ClusterChanges, image: ClusterImage, isFromSnapshot: boolean): void {
     const { lastOffset: offset, appendTime: at } = position
     this.since ??= at
     this.lastBatch = { offset, at, appliedAt: this.clock.mono() }
@@ -147,7 +151,9 @@ export class HistoryRecorder implements ClusterHistory {
       brokers.push({ id, type, contact: hasFailed ? this.contacts.contactWith(id, isFollower) : null })
     }
     const deletedTopics = Array.from(changes.topicsDeleted.values(), (it) => it.name)
-    if (controller === null && brokers.length + partitions.length + deletedTopics.length === 0) return
+    const switchSteps = this.switches.stepsOf(image, isFromSnapshot ? null : changes)
+    if (controller === null && brokers.length + partitions.length + deletedTopics.length + switchSteps.length === 0) return
+    const moves = moveStarts(changes, image)
     const { sessionExtensionMs } = this
     const isolation = controller !== null || brokers.some((it) => it.id === this.nodeId) ? this.takeIsolation() : {}
     this.keep({
@@ -159,6 +165,7 @@ export class HistoryRecorder implements ClusterHistory {
       partitions,
       deletedTopics,
       ...(moves.length > 0 && { moves }),
+      ...(switchSteps.length > 0 && { switchSteps }),
       ...(isLive && sessionExtensionMs > 0 && brokers.some((it) => it.type === 'fenced') && { sessionExtensionMs }),
       ...isolation,
       ...this.takeBrokenLinks(partitions),
@@ -203,6 +210,7 @@ export class HistoryRecorder implements ClusterHistory {
   }
 }
 
-function weightOf({ brokers, partitions, deletedTopics }: HistoryEntry): number {
-  return entryWeight + brokers.length + partitions.length + deletedTopics.length
+function weightOf({ brokers, partitions, deletedTopics, switchSteps = [] }: HistoryEntry): number {
+  const switched = switchSteps.reduce((sum, it) => sum + it.topics.length, 0)
+  return entryWeight + switched + brokers.length + partitions.length + deletedTopics.length
 }

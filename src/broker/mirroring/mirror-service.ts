@@ -1,3 +1,4 @@
+import { mirrorFamilies } from '../../base/metrics/families/mirrors.ts'
 import type { MetricWriter } from '../../base/metrics/writer.ts'
 import { linksOf } from '../../metadata/mirrors.ts'
 import { accessOf } from '../../network/server/authorization/access.ts'
@@ -58,6 +59,9 @@ export class MirrorService {
   }
 
   collectMetrics(writer: MetricWriter): void {
+    let fenced = 0
+    for (const it of this.deps.hosted.all()) if (it.mirror?.state === 'fenced' && it.isLeader) fenced += 1
+    if (fenced > 0) writer.add(mirrorFamilies.fencedPartitions, fenced)
     this.manager?.collectMetrics(writer)
   }
 

@@ -24,7 +24,9 @@ async function startSite(t, clusterId) {
   return { address, httpUrl, cli: cliFor(address) }
 }
 
-test('a link shows its lag, a failed topic and a failover', { skip: withoutChromium }, async (t) => {
+const metricsOf = async ({ httpUrl }) => (await fetch(`${httpUrl}/metrics`)).text()
+
+test('a link shows its lag, its problems and each switch', { skip: withoutChromium }, async (t) => {
   browser = await startBrowser()
   const [east, west] = await Promise.all([startSite(t), startSite(t, 'd2VzdHdlc3R3ZXN0d2VzdA')])
   const page = await browser.open(t, `${west.httpUrl}/mirrors`)
@@ -40,6 +42,7 @@ test('a link shows its lag, a failed topic and a failover', { skip: withoutChrom
 
   await east.cli.ok('topic delete returns --yes')
   await untilRow(/^returns east failed source-topic-deleted/)
+  await untilRow(/^source-topic-deleted Topic returns /)
   await page.getByText('Switch to this cluster').click()
   await page.getByText(/^odradek mirror failover east -b /).waitFor()
   await assertNoSidewaysScroll(page)
@@ -50,11 +53,28 @@ test('a link shows its lag, a failed topic and a failover', { skip: withoutChrom
     (await apiOf(west.httpUrl).get('/cluster')).warnings.some((it) => it.kind === 'mirror-failed'),
   )
 
-  const metrics = await (await fetch(`${west.httpUrl}/metrics`)).text()
-  const rules = readFileSync(join(root, 'deploy', 'prometheus', 'alerts.yml'), 'utf8')
-  for (const name of rules.match(/odradek_mirror_\w+/g)) assert.ok(metrics.includes(`\n${name}{link="east"`), name)
+  const linkMetrics = await metricsOf(west)
 
   await west.cli.ok('mirror failover east --yes')
   await untilRow(/^orders east stopped/)
   assert.doesNotMatch(await west.cli.ok('health'), /Warning: Link/)
+
+  await west.cli.ok('topic delete returns --yes')
+  await east.cli.ok(`mirror failback west --from ${west.address} --topics orders --yes`)
+  await east.cli.ok('mirror promote west --redirect')
+  await page.getByText(/^This cluster redirects its clients/).waitFor()
+
+  const metrics = linkMetrics + (await metricsOf(west))
+  for (const file of ['prometheus/alerts.yml', 'grafana/odradek.json'])
+    for (const name of readFileSync(join(root, 'deploy', file), 'utf8').match(/odradek_mirror_\w+/g))
+      assert.match(metrics, new RegExp(`^${name}[{ ]`, 'm'))
+
+  const untilSwitch = (name, text) => page.getByRole('article', { name }).getByText(text).first().waitFor()
+  await page.goto(`${west.httpUrl}/timeline`)
+  await untilSwitch('Failover of link east', /made orders, returns writable without waiting/)
+  await untilSwitch(/^Switch to cluster /, /began to redirect its clients/)
+  await assertNoSidewaysScroll(page)
+  await page.goto(`${east.httpUrl}/timeline`)
+  await untilSwitch('Failback through link west', /began to mirror orders/)
+  await untilSwitch('Promotion of link west', /caught up, and made orders writable/)
 })

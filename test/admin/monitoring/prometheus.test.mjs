@@ -204,7 +204,7 @@ describe('Prometheus', { skip: without('prometheus') }, () => {
       ),
     ))
       await hasData(name)
-    for (const expression of panelQueries) await hasData(expression)
+    for (const expression of panelQueries) await (expression.includes('odradek_mirror_') ? query : hasData)(expression)
   })
 
   test('killing the active controller makes the expected alerts pending, and its return ends them', async () => {

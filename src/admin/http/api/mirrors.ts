@@ -33,7 +33,7 @@ const link = v.object({
   contactAgeMs: described(v.nullable(v.number()), 'The time since the source last responded.'),
   offsetsAgeMs: described(v.nullable(v.number()), 'The time since group offsets were last copied.'),
   ...lag,
-  commands: v.object({ promote: v.string(), failover: v.string() }),
+  commands: v.object({ promote: v.string(), redirect: v.string(), failover: v.string() }),
 })
 
 const topic = v.object({
@@ -63,7 +63,8 @@ export const mirrorsRoute = route({
   response: mirrors,
   async handle(context) {
     const visible = visibleMirrors(await describeMirrors(context.admin), context.caller)
-    const command = (verb: string, name: string): string => commandLine(context, ['mirror', verb, ...withOperand(name)])
+    const command = (verb: string, name: string, ...flags: string[]): string =>
+      commandLine(context, ['mirror', verb, ...flags, ...withOperand(name)])
     const problems = grouped(
       visible.links.flatMap((it) => it.problems).sort((a, b) => Number(isNotice(a.problem)) - Number(isNotice(b.problem))),
       (it) => it.topic,
@@ -73,7 +74,11 @@ export const mirrorsRoute = route({
       exampleCommand: commandLine(context, ['mirror', 'create', 'east', '--from', 'east1:9092', '--topics', 'orders.*']),
       links: visible.links.map((it) => ({
         ...it,
-        commands: { promote: command('promote', it.name), failover: command('failover', it.name) },
+        commands: {
+          promote: command('promote', it.name),
+          redirect: command('promote', it.name, '--redirect'),
+          failover: command('failover', it.name),
+        },
       })),
       topics: visible.topics.map((it) => ({
         ...it,

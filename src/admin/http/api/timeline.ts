@@ -1,5 +1,6 @@
 // The incidents in this node's history of the cluster.
 import * as v from 'valibot'
+import { CLUSTER_NAME } from '../../../network/security/acls/acl.ts'
 import { incidentsMax } from '../../history/fold.ts'
 import { eventTypes, figureStates, incidentKinds, phaseTypes } from '../../history/incident.ts'
 import { readTimeline } from '../../history/timeline.ts'
@@ -70,8 +71,11 @@ export const incidentsRoute = route({
   async handle({ node, broker, caller, signal }, { query }) {
     if (!caller.mayDescribeCluster())
       throw new ApiError(403, 'CLUSTER_AUTHORIZATION_FAILED', 'The timeline requires the Describe permission on the cluster.')
-    const isVisible = (topic: string): boolean => caller.may('DESCRIBE', 'Topic', topic)
-    const { now, since, incidents } = await readTimeline(broker.history, node.ports.clock, isVisible, signal)
+    const viewer = {
+      mayDescribe: (topic: string) => caller.may('DESCRIBE', 'Topic', topic),
+      isOperator: caller.may('ALTER', 'Cluster', CLUSTER_NAME),
+    }
+    const { now, since, incidents } = await readTimeline(broker.history, node.ports.clock, viewer, signal)
     return { nodeId: node.config.nodeId, now, since, incidents: incidents.slice(0, query.limit) }
   },
 })

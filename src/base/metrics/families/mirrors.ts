@@ -16,6 +16,10 @@ export const mirrorFamilies = {
     'link',
     'state',
   ]),
+  fencedPartitions: gauge(
+    'odradek_mirror_fenced_partitions',
+    'On a source, the leader partitions that a switch has fenced. Absent if there are none.',
+  ),
   problems: gauge('odradek_mirror_problems', 'Leader partitions and tasks of the link coordinator that have the problem.', [
     'link',
     'problem',
