@@ -3,7 +3,7 @@ const oneNode = { nodes: 1, quorum: 'kraft' }
 const pair = (overrides) => ({
   simulation: 'mirroring',
   seeds: 20,
-  overrides: { east: oneNode, west: oneNode, switches: ['killed'], ...overrides },
+  overrides: { east: oneNode, west: oneNode, switches: ['killed'], hasMovingClients: false, ...overrides },
 })
 
 /** @type {readonly import('../mutants.mjs').Mutant[]} */
@@ -58,5 +58,33 @@ export const mirroringMutants = [
       { file: 'broker/api/partitions/offset-for-leader-epoch.ts', find: '!followsSource(mirror)', replace: 'true' },
     ],
     detectors: [pair({ faults: ['kill'], pauseMsMax: 800, faultMsMax: 300 })],
+  },
+  {
+    name: 'a cancelled promotion keeps its fence',
+    history: 'Both sites then refuse writes until an operator notices',
+    rule: 'M-11',
+    edits: [{ file: 'broker/mirroring/promotion/fence.ts', find: 'Number(id.slice(prefix.length)) < version', replace: 'false' }],
+    detectors: [pair({ switches: ['promote'], unattendedProbability: 1 })],
+  },
+  {
+    name: 'a redirect fences the topics without holding the writes',
+    history: 'A fenced topic refuses a write with an error that producers do not retry',
+    rule: 'M-20',
+    edits: [{ file: 'broker/redirect/redirect-stage.ts', find: "phase === 'holding' && writeKeys.has(context.apiKey)", replace: 'false' }],
+    detectors: [pair({ switches: ['redirect'], hasMovingClients: true, latencyMs: 60 })],
+  },
+  {
+    name: 'a coordinator confirms every commit of a moved producer',
+    history: 'The switch has aborted the records that the producer wrote on the source',
+    rule: 'M-21',
+    edits: [{ file: 'coordinators/transactions/moved-producers.ts', find: 'command.committed && !hasCommitted', replace: 'false' }],
+    detectors: [pair({ hasMovingClients: true })],
+  },
+  {
+    name: 'a batch with a shared producer id is a duplicate if its sequence numbers match',
+    history: "Two sites issued producer id 0, and the destination acknowledged a moved producer's records without storing them",
+    rule: 'M-6',
+    edits: [{ file: 'broker/api/produce/shared-producer-ids.ts', find: 'compared?.get(it.lastOffset) === true', replace: 'true' }],
+    detectors: [pair({ hasMovingClients: true, isWestUsed: true })],
   },
 ]
