@@ -69,6 +69,20 @@ test('a loss needs consent, which does not cover a later loss', async () => {
   assert.deepEqual((await promoteWith()).topics, ['a', 'b', 'new'])
 })
 
+test('a group that is skipped only after the fence cancels the promotion', async () => {
+  const { east, west, untilFenced, findings } = await mirrored()
+  const groupId = 'billing'
+  for (const site of [east, west]) await ask(site, 1, apis.findCoordinator, { coordinatorKeys: [groupId] })
+  const member = { groupId, memberId: 'm', memberEpoch: 0, rebalanceTimeoutMs: 60_000, subscribedTopicNames: ['a'], topicPartitions: [] }
+  await ask(west, 1, apis.consumerGroupHeartbeat, member)
+  await untilFenced()
+  const topics = [{ name: 'a', partitions: [{ partitionIndex: 0, committedOffset: 1, committedMetadata: '' }] }]
+  await ask(east, 1, apis.offsetCommit, { groupId, memberId: '', topics }, 9)
+  await east.until(() => statesOf(east) === 'none,none', syncMs)
+  assert.match(mirrorOf(west.image(), 'a')?.detail ?? '', /billing \(group-skipped\)/)
+  assert.deepEqual(await findings(), ['loss group-skipped billing'])
+})
+
 test('a failover names the skipped topics, although the source is gone', async () => {
   const { east, west, addConflict } = await mirrored()
   await west.run(addConflict('taken'))

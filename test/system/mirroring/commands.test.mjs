@@ -83,6 +83,11 @@ test('a link copies topics, and leaves an existing local topic alone', async () 
   assert.deepEqual(await valuesOf(west, 'existing'), [['local']])
 })
 
+test('a dry run of a promotion refuses to leave a topic behind, and changes nothing', async () => {
+  await assertRefused(west.cli, 'mirror promote east --dry-run', /topic-skipped.*--allow-data-loss/)
+  assert.match(await mirror(west, 'promote east --dry-run --allow-data-loss'), /loss +topic-skipped/)
+})
+
 test('a mirror topic refuses writes and new partitions, and says why', async () => {
   await assertRefused(west.cli, 'produce orders', /mirror/)
   await assertRefused(west.cli, 'topic alter orders -p 2', /mirror/)

@@ -2,7 +2,7 @@
 import { sleep } from '../../../base/time-slices.ts'
 import { type Millis, type Offset, partitionName } from '../../../base/units.ts'
 import { matchesTopic } from '../../../metadata/mirror-patterns.ts'
-import { isFetching, isSwitched, mirrorOf } from '../../../metadata/mirrors.ts'
+import { isFetching, isNotice, isSwitched, mirrorOf } from '../../../metadata/mirrors.ts'
 import { type Finding, finding, gapFindings, pauseLimitMs, withSeverity } from '../../../metadata/promotions.ts'
 import { redirectFindings } from '../redirect/hold-clients.ts'
 import { isExpected, problemOf } from '../source-error.ts'
@@ -95,7 +95,7 @@ function topicsLeftBehind({ context, link, source }: SourceRound, deps: CheckDep
   const problems = new Map(
     deps
       .problems()
-      .filter((it) => it.problem !== 'waiting')
+      .filter((it) => it.problem !== 'waiting' && !isNotice(it.problem))
       .map((it) => [it.topic, it]),
   )
   return [...source.topics].flatMap(([name, topic]) => {
