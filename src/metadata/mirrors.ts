@@ -12,6 +12,8 @@ export const topicMirrorKey = 'odradek.mirror.state'
 export const restoreLink = '(restore)'
 /** More than the elections that a source can have had since its last mirrored batch. */
 export const promotionEpochGap = 1_000_000
+/** Keeps a state within one config value. */
+export const gapsMax = 150
 
 export type LinkState = 'active' | 'paused' | 'promoting' | 'stopped'
 export type MirrorState = 'mirroring' | 'paused' | 'failed' | 'promoting' | 'stopped' | 'fenced' | 'truncating'

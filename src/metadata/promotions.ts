@@ -3,7 +3,7 @@ import { javaHashCode } from '../base/java-hash.ts'
 import { type Millis, partitionName } from '../base/units.ts'
 import type { findingFields, promotionFields } from '../protocol/messages/mirrors.ts'
 import type { StructOf } from '../protocol/schema.ts'
-import type { TopicMirror } from './mirrors.ts'
+import { gapsMax, type TopicMirror } from './mirrors.ts'
 
 /** A `blocker` prevents the promotion, a `loss` needs the operator's consent, and a `wait` should end by itself. */
 export const severities = ['blocker', 'loss', 'wait', 'note'] as const
@@ -31,9 +31,11 @@ export function finding(severity: (typeof severities)[number], kind: string, sub
 
 /** A gap is not a loss of the promotion, because the source no longer has those records either. */
 export function gapFindings(topic: string, { gaps }: Pick<TopicMirror, 'gaps'>): Finding[] {
-  return gaps.map(({ partition, from, to }) =>
+  const listed = gaps.map(({ partition, from, to }) =>
     finding('note', 'gap', partitionName(topic, partition), `The source deleted offsets ${from} to ${to - 1} before they were copied.`),
   )
+  const detail = `Only the latest ${gapsMax} gaps are stored. The brokers logged earlier ones as mirror-offsets-skipped.`
+  return gaps.length < gapsMax ? listed : [...listed, finding('note', 'earlier-gaps', topic, detail)]
 }
 
 export function withSeverity(findings: readonly Finding[], severity: (typeof severities)[number]): Finding[] {

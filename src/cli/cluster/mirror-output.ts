@@ -82,7 +82,7 @@ export function failoverLines(link: string, { topics, partitions, offsetsAgeMs, 
     aborted.map((it) => [topic, partition, it.producerId, it.firstOffset]),
   )
   return [
-    `Failed over ${counted(topics.length, 'topic')} of link ${link}. Restart the clients with this cluster's address.`,
+    `Failed over ${counted(topics.length, 'topic')} of link ${link}. Point the clients' bootstrap name to this cluster, or restart them with its address.`,
     ...section(
       'Any records that the source has from these offsets on are missing here:',
       ['TOPIC', 'PARTITION', 'OFFSET', 'MISSING-AT-LEAST', 'LAG-SECONDS'],

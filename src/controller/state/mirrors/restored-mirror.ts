@@ -2,6 +2,7 @@ import type { Epoch } from '../../../base/units.ts'
 import type { ClusterImage } from '../../../metadata/image.ts'
 import { isMirrorable, matchesTopic } from '../../../metadata/mirror-patterns.ts'
 import {
+  gapsMax,
   isRestoring,
   isSwitched,
   linkOf,
@@ -16,7 +17,7 @@ import type { ControllerRequest } from '../commands.ts'
 import type { ControllerState } from '../state.ts'
 import { tieredMirrorProblem } from '../tiering/tiering-rules.ts'
 import { firstVersion, sourceEpochMax } from './mirror-writer.ts'
-import { enter, gapsMax } from './transitions.ts'
+import { enter } from './transitions.ts'
 
 /** Leaves room in the config value for the gaps. */
 const storedBytesMax = 4000

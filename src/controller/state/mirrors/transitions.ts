@@ -24,9 +24,6 @@ const explanations: Readonly<Record<MirrorState, string>> = {
   truncating: 'The topic is being truncated. Repeat the command when all its replicas have finished.',
 }
 
-/** Keeps a state within one config value. */
-export const gapsMax = 150
-
 export const staleVersion = refused('INVALID_UPDATE_VERSION', "The topic's mirror state has changed.")
 
 function refusedIn({ state }: TopicMirror): Outcome {

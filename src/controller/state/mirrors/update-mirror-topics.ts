@@ -1,4 +1,4 @@
-import { isFetching, linkOf, type MirrorLink, mirrorOf, type TopicMirror } from '../../../metadata/mirrors.ts'
+import { gapsMax, isFetching, linkOf, type MirrorLink, mirrorOf, type TopicMirror } from '../../../metadata/mirrors.ts'
 import { noPromotion } from '../../../metadata/promotions.ts'
 import type { TopicImage } from '../../../metadata/topics-image.ts'
 import type { ControllerRequest, ControllerResponse } from '../commands.ts'
@@ -7,7 +7,7 @@ import { type ControllerState, RecordBatch } from '../state.ts'
 import { dependentTopics, promotingTopics, stopPromotedLink, unknownLink, writeLink } from './links.ts'
 import { applyTransition, MirrorWriter, raiseEpoch, sourceEpochMax, sourceEpochRefusal, writeMirror } from './mirror-writer.ts'
 import { createMirrorTopic, syncMirrorTopic, type TopicUpdate } from './sync-topic.ts'
-import { enter, gapsMax, staleVersion, type Transition } from './transitions.ts'
+import { enter, staleVersion, type Transition } from './transitions.ts'
 
 /** These keep a state within one config value. */
 const problemLengthMax = 64
