@@ -131,6 +131,12 @@ test('a topic that is not mirrored prevents a redirect', async () => {
   assert.deepEqual([redirectOf(east.image()), mirrorOf(east.image(), 'orders')], [null, null])
 })
 
+test('a source with an earlier release is refused before the fence', async () => {
+  const { east, west } = await mirroredSites({ wrapHandlers: ({ syncRedirect: _missing, ...others }) => others })
+  await assert.rejects(redirectTo(west, 'east'), /Kafka or an earlier release/)
+  assert.equal(mirrorOf(east.image(), 'orders'), null)
+})
+
 test('a copy of the destination cannot take a redirect, and the destination cannot undo its end', async () => {
   const { east, west } = await mirroredSites()
   await redirectTo(west, 'east')
@@ -145,10 +151,11 @@ test('a copy of the destination cannot take a redirect, and the destination cann
   assert.equal(await namedSite(east), 'east')
 })
 
-test('a failover back ends the redirect', async () => {
+test('single topics cannot be promoted back, and a failover back ends the redirect', async () => {
   const { east, west } = await mirroredSites()
   await redirectTo(west, 'east')
   await follow(east, 'west', west)
+  await assert.rejects(east.run(promote(east.admin(), 'west', { topics: ['orders'] })), /Promote the whole link/)
   west.kill(1)
   await east.run(failover(east.admin(), 'west'))
   assert.equal(await namedSite(east), 'east')

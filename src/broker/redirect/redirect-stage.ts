@@ -1,3 +1,4 @@
+import type { Millis } from '../../base/units.ts'
 import { redirectOf } from '../../metadata/redirect.ts'
 import { isNodeClientId } from '../../network/server/admission.ts'
 import type { Handler, HandlerRequest, Handlers, RequestContext, RequestOf, ResponseDraftOf } from '../../network/server/handlers.ts'
@@ -16,6 +17,8 @@ type Context = Pick<BrokerContext, 'ports' | 'view'>
 type Result = ReturnType<Handler<ApiName>>
 
 const internalClientId = /^(broker-\d+-[a-z-]+|odradek-mirror-\d+|health-check-\d+)$/
+/** During a switch. A consumer learns of the redirect only with its next fetch. */
+const fetchWaitMsMax: Millis = 250
 const rebalanceKeys: ReadonlySet<number> = new Set([apis.joinGroup.key, apis.syncGroup.key])
 
 /**
@@ -75,6 +78,8 @@ export class RedirectStage {
       const { phase, listeners } = steering.redirect
       if (phase === 'draining' && endsUnitOfWork(name, request, context)) return this.delayResponse(handler, request, context)
       if (phase === 'holding' && writeKeys.has(context.apiKey)) return this.delayRequest(name, guarded, request, context)
+      if (phase !== 'steering' && 'maxWaitMs' in request && request.maxWaitMs > fetchWaitMsMax)
+        return handler({ ...request, maxWaitMs: fetchWaitMsMax }, context)
       const isSteered =
         phase === 'steering' && !toolClientId.test(context.clientId) && listeners.some((it) => it.name === context.connection.listenerName)
       if (!isSteered) return handler(request, context)

@@ -1,8 +1,9 @@
 import { brokerFamilies } from '../../../base/metrics/families/broker.ts'
 import type { MetricWriter } from '../../../base/metrics/writer.ts'
 import type { Clock } from '../../../base/ports.ts'
-import type { Millis, NodeId } from '../../../base/units.ts'
-import type { ClusterImage } from '../../../metadata/image.ts'
+import type { Millis, NodeId, Offset, Uuid } from '../../../base/units.ts'
+import { mirrorOf } from '../../../metadata/mirrors.ts'
+import type { TopicImage } from '../../../metadata/topics-image.ts'
 import { accessOf } from '../../../network/server/authorization/access.ts'
 import {
   type ConnectionContext,
@@ -40,10 +41,11 @@ interface LastFetch {
 class PlatformaticFailover implements ClientWorkaround {
   private readonly nodeId: NodeId
   private readonly clock: Clock
-  private readonly view: { readonly image: ClusterImage }
+  private readonly view: WorkaroundContext['view']
   private readonly recognition = new PlatformaticRecognition()
   private readonly lastFetches = new WeakMap<ConnectionContext, LastFetch>()
   private readonly aliases = new Map<NodeId, { readonly brokerEpoch: number; readonly expiresAt: Millis }>()
+  private sourceTopics: { readonly appliedOffset: Offset; readonly byId: ReadonlyMap<Uuid | undefined, TopicImage> } | null = null
   private redirects = 0
 
   constructor({ config, ports, view }: WorkaroundContext) {
@@ -113,16 +115,28 @@ class PlatformaticFailover implements ClientWorkaround {
   /** The Fetch handler must report unknown and denied topics. */
   private mayReadAll({ topics }: RequestOf<'fetch'>, context: RequestContext): boolean {
     return topics.every(({ topicId }) => {
-      const topic = this.view.image.topics.byId(topicId)
+      const topic = this.view.image.topics.byId(topicId) ?? this.mirrorOfSourceTopic(topicId)
       return topic !== undefined && accessOf(context).has(apis.fetch.rules.topic, topic.name)
     })
+  }
+
+  /** After a switch of sites, the retry still has the other site's topic id. One request scans the topics at most once. */
+  private mirrorOfSourceTopic(id: Uuid): TopicImage | undefined {
+    const { image, appliedOffset } = this.view
+    if (this.sourceTopics?.appliedOffset !== appliedOffset)
+      this.sourceTopics = {
+        appliedOffset,
+        byId: new Map(Array.from(image.topics.all(), (it) => [mirrorOf(image, it.name)?.sourceTopicId, it])),
+      }
+    return this.sourceTopics.byId.get(id)
   }
 
   private isMisdirected({ topics, rackId }: RequestOf<'fetch'>): boolean {
     return topics.some(({ topicId, partitions }) =>
       partitions.some(({ partition }) => {
         const state = this.view.image.topics.byId(topicId)?.partitions[partition]
-        if (state === undefined || state.leader === this.nodeId) return false
+        if (state === undefined) return this.mirrorOfSourceTopic(topicId) !== undefined
+        if (state.leader === this.nodeId) return false
         // A consumer with a rack may read from a follower.
         return rackId === '' || !state.replicas.includes(this.nodeId)
       }),

@@ -3,8 +3,9 @@ import type { Millis } from '../../../base/units.ts'
 import { isMirrorable, matchesTopic } from '../../../metadata/mirror-patterns.ts'
 import { mirrorOf } from '../../../metadata/mirrors.ts'
 import { type Finding, finding } from '../../../metadata/promotions.ts'
-import type { RedirectPhase } from '../../../metadata/redirect.ts'
+import { redirectOf, type RedirectPhase } from '../../../metadata/redirect.ts'
 import { hasCode } from '../../../network/client/admin-error.ts'
+import { isInternalTopic } from '../../../protocol/internal-topics.ts'
 import type { Redirect } from '../../../protocol/messages/redirects.ts'
 import type { LinkTopic } from '../sync/link-topics.ts'
 import type { LinkProblem } from '../sync/problems.ts'
@@ -21,8 +22,10 @@ const phaseMsMax: Millis = 1_500
 /** The reasons why the source's clients could not follow. */
 export async function redirectFindings(round: SourceRound): Promise<Finding[]> {
   const { context, link, source } = round
-  if (!link.redirects) return []
   const blocker = (detail: string, topic = '') => finding('blocker', 'cannot-redirect', topic, detail)
+  if (link.state !== 'promoting' && redirectOf(context.view.image)?.clusterId === link.sourceClusterId)
+    return [blocker('This cluster sends all its clients to the source. Promote the whole link, or end that with "odradek mirror unfence".')]
+  if (!link.redirects) return []
   const profiles = await readProfiles(round).catch((error: unknown) => {
     if (hasCode(error, 'UNSUPPORTED_VERSION')) return null
     throw error
@@ -38,12 +41,15 @@ export async function redirectFindings(round: SourceRound): Promise<Finding[]> {
   const { image } = context.view
   // The promotion waits for such a topic.
   const isNew = (name: string): boolean => source.topics.has(name) && matchesTopic(link, name) && image.topics.byName(name) === undefined
-  const left = [...new Set(profiles.flatMap((it) => it.topics))].filter(
-    (it) => isMirrorable(it) && mirrorOf(image, it)?.link !== link.name && !isNew(it),
-  )
+  const names = [...new Set(profiles.flatMap((it) => it.topics))]
+  const reserved = names.filter((it) => it.startsWith('__') && !isInternalTopic(it))
+  const left = names.filter((it) => isMirrorable(it) && mirrorOf(image, it)?.link !== link.name && !isNew(it))
   return [
     ...left.map((it) =>
       blocker('The link does not mirror the topic, but a redirect moves all clients. Mirror it, or delete it on the source.', it),
+    ),
+    ...reserved.map((it) =>
+      finding('loss', 'topic-left-behind', it, 'A link cannot mirror a topic with this name, but its clients will move.'),
     ),
     ...compareListeners(listenersOf(profiles), profileOf(context.view, []).listeners).map((it) =>
       finding(it.severity, 'listener-differs', '', it.detail),
