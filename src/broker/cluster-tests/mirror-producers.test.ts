@@ -180,7 +180,7 @@ test('a transaction that spans a failover cannot commit, and its producer contin
     await site.run(failover(site.admin(), name))
     for (const producer of [zombie, one, two, old, replaced]) producer.moveTo(site)
     await expect(zombie.init(), 'PRODUCER_FENCED')
-    await start(site, 'replaced')
+    if (site === west) await start(site, 'replaced')
     await expect(replaced.init(), 'PRODUCER_FENCED')
 
     await expect(one.write(5, 'part'), 'UNKNOWN_PRODUCER_ID')
@@ -213,6 +213,26 @@ test('a moved producer cannot join or end the transaction of a local producer wi
   await expect(moved.write(0, 'moved'))
   await expect(local.end('commit'))
   assert.equal(valuesOf(west), 'local moved')
+})
+
+test('an idempotent producer with a higher epoch does not fence a transactional one with its id', async () => {
+  const { east, west, link } = await twoSites()
+  const [moved, local] = [await start(east), await start(west, 'local')]
+  assert.deepEqual(moved.identity, local.identity)
+  await link()
+  await west.run(failover(west.admin(), 'east'))
+  moved.moveTo(west)
+  moved.identity.producerEpoch = 3
+  await expect(local.add())
+  await expect(moved.send(0, 'a'))
+  await expect(local.end('abort'))
+  await expect(local.write(0, 'b'), deferred)
+  await expect(local.send(0, 'b'))
+  await expect(moved.send(1, 'c'), deferred)
+  await expect(local.end('commit'))
+  await expect(local.add())
+  await expect(moved.send(1, 'c'))
+  assert.equal(valuesOf(west), 'a b c')
 })
 
 test('a producer follows to a site that has no __transaction_state', async () => {

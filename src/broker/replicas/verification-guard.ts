@@ -14,6 +14,8 @@ export interface GuardedProducer {
   readonly producerEpoch: number
   /** The request adds the partition to the transaction, and the producer's epoch changes with each transaction (transaction version 2). */
   readonly addsPartition: boolean
+  /** The partition's epoch can be that of another site's producer with this id, so only the coordinator checks the epoch. */
+  readonly mayBeShared?: boolean
 }
 
 /** Permission to append a producer's transactional batch to one partition (Kafka's VerificationGuard). */
@@ -86,9 +88,10 @@ class Guard implements VerificationGuard {
 
   error(): ErrorCode {
     const { log, replica, isLeader } = this.partition
-    const { producerId, producerEpoch, addsPartition } = this.producer
+    const { producerId, producerEpoch, addsPartition, mayBeShared = false } = this.producer
     if (!isLeader || replica.leaderEpoch !== this.leaderEpoch) return ErrorCode.NOT_LEADER_OR_FOLLOWER
-    if (producerEpoch < (log.producerEntry(producerId)?.epoch ?? producerEpoch)) return ErrorCode.INVALID_PRODUCER_EPOCH
+    const checksEpoch = !mayBeShared || this.isRevoked
+    if (checksEpoch && producerEpoch < (log.producerEntry(producerId)?.epoch ?? producerEpoch)) return ErrorCode.INVALID_PRODUCER_EPOCH
     if (!this.isRevoked || log.hasOngoingTransaction(producerId, producerEpoch)) return ErrorCode.NONE
     // WriteTxnMarkers version 1 does not show whether the marker ended an earlier transaction. A retry adds the partition again.
     return addsPartition ? ErrorCode.CONCURRENT_TRANSACTIONS : ErrorCode.INVALID_TXN_STATE

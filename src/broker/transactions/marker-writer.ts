@@ -2,17 +2,19 @@ import type { Clock } from '../../base/ports.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import { refused } from '../../log/append-plan.ts'
 import { resetProducerId } from '../../log/producers/reset-marker.ts'
+import type { Site } from '../../metadata/site.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { WriteTxnMarkersRequest, WriteTxnMarkersResponse } from '../../protocol/messages/write-txn-markers.ts'
 import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../../protocol/internal-topics.ts'
 import { appendAndCommit, type AppendDeps } from '../replicas/append-and-commit.ts'
+import type { HostedPartition } from '../replicas/hosted-partition.ts'
 import type { HostedPartitions } from '../replicas/hosted-partitions.ts'
 import type { TransactionMarker } from '../replicas/verification-guard.ts'
 import { followsSource } from '../replicas/mirror-rules.ts'
 
 export interface MarkerWriterDeps extends AppendDeps {
   readonly clock: Clock
-  readonly view: { readonly config: ServerConfig }
+  readonly view: { readonly config: ServerConfig; readonly site: Site }
   readonly hosted: Pick<HostedPartitions, 'byName'>
   /** The group coordinator writes the markers of `__consumer_offsets`, because they make pending offsets visible or discard them. */
   completeOffsets(partition: number, marker: TransactionMarker): Promise<ErrorCode>
@@ -58,7 +60,19 @@ export class MarkerWriter {
     return appendAndCommit(this.deps, partition, deadline, () => {
       // Before the seal, the marker could end a mirrored transaction that has the same producer id.
       const isUnsealed = partition.mirror !== null && !partition.mirrorStatus().isReady
-      return isUnsealed ? refused(ErrorCode.NOT_LEADER_OR_FOLLOWER, 'the log is not sealed') : partition.appendMarker(marker, clock.wall())
+      return isUnsealed
+        ? refused(ErrorCode.NOT_LEADER_OR_FOLLOWER, 'the log is not sealed')
+        : partition.appendMarker(this.forLog(partition, marker), clock.wall())
     })
+  }
+
+  /**
+   * An idempotent producer of another site can have the same id with a higher epoch. The marker then ends nothing in this partition, but a
+   * refusal would keep its transaction from completing.
+   */
+  private forLog({ log }: HostedPartition, marker: TransactionMarker): TransactionMarker {
+    const entry = this.deps.view.site.mayBeShared(marker.producerId) ? log.producerEntry(marker.producerId) : undefined
+    const isOthers = entry !== undefined && entry.currentTxnFirstOffset < 0 && entry.epoch > marker.producerEpoch
+    return isOthers ? { ...marker, producerEpoch: entry.epoch } : marker
   }
 }

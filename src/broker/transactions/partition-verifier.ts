@@ -87,11 +87,9 @@ export class PartitionVerifier {
   /** Resolves with a guard, which the caller must check before the append and then release, or with an error. */
   async verify(partition: HostedPartition, request: VerificationRequest): Promise<VerificationGuard | ErrorCode> {
     const { producerId, producerEpoch, operation } = request
-    const guard = partition.guards.start({ producerId, producerEpoch, addsPartition: operation === 'add' })
     const mayBeShared = this.deps.view.site.mayBeShared(producerId)
+    const guard = partition.guards.start({ producerId, producerEpoch, addsPartition: operation === 'add', mayBeShared })
     let error = guard.error()
-    // The partition's epoch can be that of another producer too.
-    if (mayBeShared && error === ErrorCode.INVALID_PRODUCER_EPOCH) error = ErrorCode.NONE
     try {
       if (error === ErrorCode.NONE && this.isRequired(partition, request)) error = await this.askWithRetries(partition, request)
     } catch (bug) {

@@ -31,11 +31,20 @@ export function listOwners(
 /** A producer that was idle during its stay on this site still has the id of the other one. */
 function ownerOf(deps: TransactionsDeps, metadata: TransactionMetadata): Owner {
   const { state, producerId, producerEpoch, previousProducerId, lastProducerEpoch, timeoutMs, lastUpdateTimestamp } = metadata
-  const { remote } = metadata.move ?? noMove
+  const { remote, replacedProducerId } = metadata.move ?? noMove
   const isIdle = metadata.topics.length === 0 && lastUpdateTimestamp === remote?.lastUpdateTimestamp
   if (isIdle && awaitsProducer(deps, metadata)) return remote
   const isCommitted = state === 'PrepareCommit' || state === 'CompleteCommit'
-  return { producerId, producerEpoch, previousProducerId, lastProducerEpoch, timeoutMs, isCommitted, lastUpdateTimestamp }
+  return {
+    producerId,
+    producerEpoch,
+    previousProducerId,
+    lastProducerEpoch,
+    replacedProducerId,
+    timeoutMs,
+    isCommitted,
+    lastUpdateTimestamp,
+  }
 }
 
 /** Returns the state to write, or the response of a command that changes nothing. The epoch stays, so that the producer survives. */

@@ -53,11 +53,19 @@ export interface MoveState {
   readonly isInterrupted: boolean
   /** An earlier id that the sites may share. Partitions can still have its epochs, so no other transactional id may take it. */
   readonly retiredProducerId: number
+  /** The other site's id that the local producer has replaced. That site fences it when the producers return. */
+  readonly replacedProducerId: number
   /** The producer on the other site, as a link last copied it. */
   readonly remote: Owner | null
 }
 
-export const noMove: MoveState = { switchNumber: 0, isInterrupted: false, retiredProducerId: NO_PRODUCER_ID, remote: null }
+export const noMove: MoveState = {
+  switchNumber: 0,
+  isInterrupted: false,
+  retiredProducerId: NO_PRODUCER_ID,
+  replacedProducerId: NO_PRODUCER_ID,
+  remote: null,
+}
 
 export function newMetadata(producerId: number, timeoutMs: Millis, wallTime: Timestamp): TransactionMetadata {
   return {

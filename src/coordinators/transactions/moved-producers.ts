@@ -62,6 +62,7 @@ function standingOf(
   const { remote, isInterrupted } = current.move ?? noMove
   const isAwaited = awaitsProducer(deps, current)
   const isReplaced = remote !== null && precedes(request, remote)
+  if (isAwaited && producerId === remote?.replacedProducerId) return isReplaced ? 'zombie' : 'moved'
   if (producerId === current.producerId) {
     if (isInterrupted && producerEpoch === current.producerEpoch) return isAwaited && isReplaced ? 'zombie' : 'moved'
     // Both sites can have given the transactional id the same producer id.
@@ -79,7 +80,7 @@ function standingOf(
 function precedes(request: ProducerRequest, owner: Owner): boolean {
   if (missedBump(request, owner)) return false
   if (request.producerId === owner.producerId) return request.producerEpoch < owner.producerEpoch
-  return request.producerId < producerIdRangeStart(owner.producerId)
+  return request.producerId === owner.replacedProducerId || request.producerId < producerIdRangeStart(owner.producerId)
 }
 
 function missedBump(request: ProducerRequest, owner: Pick<Owner, 'previousProducerId' | 'lastProducerEpoch'>): boolean {
@@ -135,7 +136,12 @@ function adopt(deps: TransactionsDeps, current: Current, command: EndCommand, ke
     producerEpoch: keepsId ? command.producerEpoch : 0,
     previousProducerId: command.producerId,
     lastProducerEpoch: keepsId ? NO_PRODUCER_EPOCH : command.producerEpoch,
-    move: { ...noMove, switchNumber: deps.site.switchNumber, retiredProducerId: retiredIdOf(deps, current) },
+    move: {
+      ...noMove,
+      switchNumber: deps.site.switchNumber,
+      retiredProducerId: retiredIdOf(deps, current),
+      replacedProducerId: command.producerId,
+    },
   }
   return { metadata, reply: keepsId ? errorReply(command, ErrorCode.NONE) : producerReply(command.api, metadata) }
 }
@@ -153,7 +159,12 @@ export function withClaim(deps: TransactionsDeps, command: InitProducerIdCommand
   const initialized = outcome.metadata
   if (initialized?.state !== 'Empty' || (initialized.move === undefined && site.switchNumber === 0)) return outcome
   const before = initialized.move ?? noMove
-  const claim = { switchNumber: site.switchNumber, isInterrupted: false, remote: awaitsProducer(deps, initialized) ? null : before.remote }
+  const replaced = awaitsProducer(deps, initialized) ? before.remote : null
+  const claim = {
+    switchNumber: site.switchNumber,
+    isInterrupted: false,
+    ...(replaced && { remote: null, replacedProducerId: replaced.producerId }),
+  }
   const move = command.producerId === NO_PRODUCER_ID ? { ...before, ...claim } : before
   const producerId = site.mayBeShared(initialized.producerId) ? deps.nextProducerId() : null
   if (producerId === null) return { ...outcome, metadata: { ...initialized, move } }

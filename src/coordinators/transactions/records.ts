@@ -58,6 +58,7 @@ const moveValue = message(
     switchNumber: int64('0+'),
     isInterrupted: bool('0+'),
     retiredProducerId: int64('0+'),
+    replacedProducerId: int64('0+'),
     remote: struct('0+', ownerFields, { nullable: '0+', default: null }),
   },
 )
@@ -183,7 +184,7 @@ const framingBytesMax = 24
 const valueFixedBytesMax = 70
 const topicFixedBytesMax = 8
 const partitionBytes = 4
-const moveBytesMax = 60
+const moveBytesMax = 80
 
 /**
  * An upper bound on the record's size in a batch. It depends only on the id and the partitions, so a transaction whose Ongoing record is

@@ -9,6 +9,8 @@ export const ownerFields = {
   /** The id and epoch of that producer if it has missed the response to its last epoch bump. */
   previousProducerId: int64('0+'),
   lastProducerEpoch: int16('0+'),
+  /** The id of the other site's producer that it replaced, or -1. */
+  replacedProducerId: int64('0+'),
   timeoutMs: int32('0+'),
   /** Its last transaction committed. */
   isCommitted: bool('0+'),
