@@ -331,7 +331,10 @@ groups:
           summary: 'Link {{ $labels.link }} is {{ $value | humanizeDuration }} behind its source'
           runbook: docs/operations/alerts.md#kafkamirrorlag
       - alert: KafkaMirrorProblem
-        expr: sum by (job, namespace, kafka_cluster, link, problem) (odradek_mirror_problems{problem!="group-not-selected"}) > 0
+        # Omits the lasting differences between the sites, which do not stop the link.
+        expr: >-
+          sum by (job, namespace, kafka_cluster, link, problem)
+          (odradek_mirror_problems{problem!~"group-not-selected|(topic|acl|setting|offsets)-skipped"}) > 0
         for: 5m
         labels: { severity: warning }
         annotations:
