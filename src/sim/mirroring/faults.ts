@@ -3,7 +3,6 @@ import type { Millis, NodeId } from '../../base/units.ts'
 import { prngFor } from '../campaign/clients/client.ts'
 import type { EventLog } from '../campaign/event-log.ts'
 import { between, type NetworkFaults } from '../campaign/network-faults.ts'
-import type { Place } from '../network-links.ts'
 import type { ObservedSite } from './observed-site.ts'
 import type { MirroringFaultKind, MirroringOptions } from './options.ts'
 
@@ -72,13 +71,6 @@ export class PairFaults {
   /** Returns a function that connects the sites again. */
   partitionSites(): () => void {
     return this.network.begin(between(this.east.nodes.places, this.west.nodes.places, { blocked: true }))
-  }
-
-  /** Closes and blocks a client's connections to a site. Returns a function that admits it again. */
-  disconnect(client: Place, { name, nodes, world }: ObservedSite): () => void {
-    this.eventLog.record('fault', `${client} is disconnected from ${name}`)
-    for (const place of nodes.places) world.network.reset(client, place, () => true)
-    return this.network.begin(between([client], nodes.places, { blocked: true }))
   }
 
   private get now(): Millis {

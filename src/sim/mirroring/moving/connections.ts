@@ -10,7 +10,7 @@ import { sleep } from '../../campaign/clients/client.ts'
 import { transactionalTopic } from '../../campaign/transactions/context.ts'
 import { attemptTimeoutMs, type Call, type Target } from '../../campaign/transactions/router.ts'
 import type { ObservedSite } from '../observed-site.ts'
-import { applicationPlace, type MovingContext } from './context.ts'
+import type { MovingContext } from './context.ts'
 
 const retryBackoff: Backoff = { firstMs: 100, maxMs: 500 }
 const groupKeyType = 0
@@ -148,7 +148,7 @@ export class Connections {
     const known = this.peers.get(nodeId)
     if (known?.connected === true) return known
     known?.close()
-    const peer = new Peer(this.context.bootstrap.world.clientPorts(applicationPlace), {
+    const peer = new Peer(this.context.bootstrap.world.clientPorts(this.name), {
       host,
       port,
       clientId: this.name,
@@ -165,6 +165,7 @@ export class Connections {
     body: Draft<Req>,
     timeoutMs: Millis,
   ): Promise<Message<Res> | null> {
+    if (peer.host === this.context.forbidden?.name) peer.close()
     try {
       return await peer.request(api, version, body, { timeoutMs })
     } catch (error) {

@@ -1,9 +1,7 @@
 import type { Millis } from '../../../base/units.ts'
 import type { EventLog } from '../../campaign/event-log.ts'
-import type { Place } from '../../network-links.ts'
 import type { ObservedSite } from '../observed-site.ts'
 
-export const applicationPlace: Place = 'application'
 export const pauseMsMax: Millis = 500
 
 /** The state that the moving clients share with the scenario. */
@@ -13,6 +11,8 @@ export interface MovingContext {
   readonly eventLog: EventLog
   /** The site that the bootstrap name points to. */
   bootstrap: ObservedSite
+  /** An old source that does not redirect. With equal node ids, a client can keep its address long after it has moved. */
+  forbidden: ObservedSite | null
   /** From the start of a switch without a redirect until every client has followed it. Only then may a send fail or be stored twice. */
   isUnguided: boolean
   /** The values that were sent to both sites in such a switch. */

@@ -1,7 +1,7 @@
 import { prngFor, sleep } from '../../campaign/clients/client.ts'
 import type { ObservedSite } from '../observed-site.ts'
 import type { Pair } from '../pair.ts'
-import { applicationPlace, type MovingClient, type MovingContext, pauseMsMax } from './context.ts'
+import { type MovingClient, type MovingContext, pauseMsMax } from './context.ts'
 import { GroupMember } from './group-member.ts'
 import { IdempotentProducer } from './idempotent-producer.ts'
 import { TransactionalProducer } from './transactional-producer.ts'
@@ -19,7 +19,7 @@ export class MovingClients {
     const { east, west, eventLog } = pair
     const prng = prngFor(seed, 'moving clients')
     this.pair = pair
-    this.context = { seed, sites: [east, west], eventLog, bootstrap: east, isUnguided: false, repeatable: new Set() }
+    this.context = { seed, sites: [east, west], eventLog, bootstrap: east, forbidden: null, isUnguided: false, repeatable: new Set() }
     this.idempotent = new IdempotentProducer(this.context)
     this.transactional = new TransactionalProducer(this.context, prng.chance(0.5))
     this.member = new GroupMember(this.context, prng.pick(['classic', 'consumer']))
@@ -40,13 +40,12 @@ export class MovingClients {
     this.context.isUnguided = true
   }
 
-  /** Unless the source redirects, the operator moves the bootstrap name, and keeps the clients away from the source until they have followed. */
+  /** Unless the source redirects, the operator moves the bootstrap name, and keeps the clients away from the source. */
   async follow(source: ObservedSite, destination: ObservedSite): Promise<void> {
-    const { context, pair } = this
-    const reconnect = context.isUnguided ? pair.faults.disconnect(applicationPlace, source) : null
+    const { context } = this
+    context.forbidden = context.isUnguided ? source : null
     if (context.isUnguided) context.bootstrap = destination
     await this.continueOn(destination)
-    reconnect?.()
     context.isUnguided = false
   }
 
