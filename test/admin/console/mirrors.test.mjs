@@ -61,7 +61,7 @@ test('a link shows its lag, its problems and each switch', { skip: withoutChromi
 
   await west.cli.ok('topic delete returns --yes')
   await east.cli.ok(`mirror failback west --from ${west.address} --topics orders --yes`)
-  await east.cli.ok('mirror promote west --redirect')
+  await east.cli.ok('mirror promote west --redirect --yes')
   await page.getByText(/^This cluster redirects its clients/).waitFor()
 
   const metrics = linkMetrics + (await metricsOf(west))
