@@ -1,5 +1,5 @@
 // npm run demo               kills a partition leader under load, and accounts for every record
-// npm run demo -- --sites    kills a whole cluster under load, fails over to its mirror, and accounts for every record
+// npm run demo -- --sites    redirects running clients to a mirror and back, kills a whole cluster, and accounts for every record
 //
 // The exit status is 0 if the demo's checks pass.
 import { optionsOf } from './options.mjs'

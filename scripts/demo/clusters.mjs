@@ -87,7 +87,7 @@ export async function startCluster(name, { printsEvents = true } = {}) {
     onEvent: (node, event) => printsEvents && !isEnding && printer.event(node.place.id, event),
     onExit: (node, { wanted, how }) => wanted || isEnding || fail(new Error(`node ${node.place.id} exited unexpectedly: ${how}`)),
   }
-  const cluster = { layout, nodes: layout.nodes.map((place) => new NodeProcess(place, program, listeners)) }
+  const cluster = { name, layout, nodes: layout.nodes.map((place) => new NodeProcess(place, program, listeners)) }
   clusters.push(cluster)
   await startNodes(cluster)
   return cluster

@@ -1,6 +1,8 @@
-// Shows the loss of a site. West mirrors east, which is killed under load. The clients move to west, and east returns as its mirror.
+// Shows two sites. West mirrors east, and running clients are redirected to west and back. East is then killed under load, west takes
+// over, and east returns as its mirror.
 //
-// The exit status is 0 if every acknowledged record is either at its offset or set aside, the group skipped nothing, and both sites agree.
+// The exit status is 0 if no redirected send failed, every acknowledged record is at its offset or set aside, the group skipped nothing,
+// and both sites agree.
 import { execFile } from 'node:child_process'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isDeepStrictEqual, promisify } from 'node:util'
@@ -9,7 +11,7 @@ import { printer, program, since, startCluster, startNodes, stopClusters, until 
 import { partitions, topic, Writer } from './writer.mjs'
 
 const groupId = 'billing'
-const loadMs = 2000
+const loadMs = 1000
 const lagMs = 200
 const outputBytesMax = 256 * 1024 * 1024
 /** Few enough that the producer gives up before east returns. */
@@ -68,6 +70,19 @@ function locate(writer, records, diverged) {
   return { inPlace: writer.count() - absent.length, setAside, lost: absent.length - setAside }
 }
 
+/** Moves the running clients, and reverses the link. Returns the longest time that a partition acknowledged nothing. */
+async function redirect(from, to, writer, group) {
+  const start = performance.now()
+  await show(to, `mirror promote ${from.name} --redirect --yes`)
+  const promoted = performance.now()
+  const hasMoved = (acks) => acks.some(({ at, key }) => at > promoted && group.keys.has(key))
+  await until(`the clients use ${to.name}`, () => writer.acks.every(hasMoved))
+  const pause = `${Math.round(Math.max(...partitions.map((it) => writer.gapMs(it, start, performance.now()))))} ms`
+  printer.note(`The same producer and consumer now use ${to.name}. Writes paused for ${pause}`, 'green')
+  await show(from, `mirror failback ${to.name} --from ${brokersOf(to)[0]} --yes`)
+  return pause
+}
+
 // --- Mirroring ---
 
 const begin = performance.now()
@@ -80,16 +95,25 @@ await show(west, `mirror create east --from ${brokersOf(east)[0]} --topics ${top
 
 printer.note(`Producing to east with kafkajs (idempotent, acks=all), and consuming in group ${groupId}`)
 const eastGroup = await joinGroup(east)
-const eastWriter = new Writer(brokersOf(east), { name: 'east', retries: eastRetries })
-await eastWriter.start()
+const movingWriter = new Writer(brokersOf(east), { name: 'moving' })
+await movingWriter.start()
 await sleep(loadMs)
-const westAdmin = clientOf(west).admin()
-await westAdmin.connect()
-await until("west has the group's offsets", async () => (await committedOffsets(westAdmin)).every((it) => it > 0))
 await show(west, 'mirror describe east')
+
+// --- Planned switches ---
+
+const pauseThere = await redirect(east, west, movingWriter, eastGroup)
+const pauseBack = await redirect(west, east, movingWriter, eastGroup)
+await movingWriter.stop()
 
 // --- Failover ---
 
+const eastWriter = new Writer(brokersOf(east), { name: 'east', retries: eastRetries })
+await eastWriter.start()
+await until('west mirrors the new records', async () => {
+  const mirrored = new Set((await recordsOf(west, topic)).map((it) => it.key))
+  return eastWriter.acks.every((it) => mirrored.has(it[0]?.key))
+})
 printer.note('Letting west fall behind, as it would over a failing network')
 await show(west, 'mirror pause east')
 await sleep(lagMs)
@@ -99,6 +123,8 @@ for (const node of east.nodes) node.kill()
 const eastClientsStopped = Promise.allSettled([eastWriter.stop(), eastGroup.leave()])
 
 await show(west, 'mirror failover east --yes')
+const westAdmin = clientOf(west).admin()
+await westAdmin.connect()
 const copiedOffsets = await committedOffsets(westAdmin)
 const westWriter = new Writer(brokersOf(west), { name: 'west' })
 await westWriter.start()
@@ -125,24 +151,27 @@ await stopClusters()
 
 // --- Verification ---
 
+const moved = locate(movingWriter, records, [])
 const before = locate(eastWriter, records, diverged)
 const after = locate(westWriter, records, [])
 const duplicated = records.length + diverged.length - new Set([...records, ...diverged].map((it) => it.key)).size
-const unacknowledged = records.length + diverged.length - before.inPlace - before.setAside - after.inPlace
+const unacknowledged = records.length + diverged.length - moved.inPlace - before.inPlace - before.setAside - after.inPlace
 const skipped = records.filter(({ key }) => !eastGroup.keys.has(key) && !westGroup.keys.has(key)).length
 const repeated = [...westGroup.keys].filter((key) => eastGroup.keys.has(key)).length
-const passed = before.lost + after.lost + duplicated + skipped === 0 && isDeepStrictEqual(westGroup.firstOffsets, copiedOffsets)
+const faults = movingWriter.errors + moved.lost + before.lost + after.lost + duplicated + skipped
+const passed = faults === 0 && isDeepStrictEqual(westGroup.firstOffsets, copiedOffsets)
 const verdict = passed
   ? printer.paint('green', 'PASSED: every acknowledged record is at its offset on both sites, or set aside.')
-  : printer.paint('red', `FAILED: records were lost, duplicated or skipped, or the group did not resume at ${copiedOffsets.join(', ')}.`)
+  : printer.paint('red', `FAILED: records were refused, lost, duplicated or skipped, or the group did not resume at ${copiedOffsets.join(', ')}.`)
 
 printer.line(`
+  To west and back       ${movingWriter.count()} records: ${movingWriter.errors} failed sends, ${moved.lost} lost; pauses of ${pauseThere} and ${pauseBack}
   Acknowledged by east   ${eastWriter.count()} records: ${before.inPlace} mirrored, ${before.setAside} set aside by failback, ${before.lost} lost
   Acknowledged by west   ${westWriter.count()} records: ${after.lost} lost
   In flight at the kill  ${unacknowledged} records were stored but not acknowledged
   Both sites now hold    ${records.length} records at the same offsets: ${duplicated} duplicated
   Consumer group         resumed at offsets ${westGroup.firstOffsets.join(', ')}: ${skipped} skipped, ${repeated} read again
-  Write outage           ${outage}, including the failover command
+  Outage after the kill  ${outage}, including the failover command
 
   ${verdict}  (${since(begin)})`)
 process.exit(passed ? 0 : 1)
