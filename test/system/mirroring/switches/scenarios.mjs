@@ -1,6 +1,7 @@
 // The two switches that running clients can follow. Both sites have the node ids 1 to 3.
 import { copyFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { freePorts, until } from '../../../rig/processes.mjs'
 import { startSite } from '../../../rig/sites.mjs'
 import { createTopics, fenceProducer } from '../../../rig/transaction-scenario.mjs'
@@ -32,7 +33,7 @@ async function redirect({ east, west, load, mirror }) {
 }
 
 /** Kills east after every client has processed records that west lacks. A forwarder stands for the bootstrap name. */
-async function failover({ east, west, load, mirror }) {
+async function failover({ east, west, load, mirror, outageMs = 0 }) {
   const [port] = await freePorts(1)
   const name = new FaultyProxy({ name: 'bootstrap', port, targetPort: east.cluster.node(1).port })
   try {
@@ -42,9 +43,11 @@ async function failover({ east, west, load, mirror }) {
     await waitForMirror(west, load)
     east.shape({ isBlocked: true })
     // Consumers will arrive beyond the end of partition 2, and in the middle of new records in partition 0.
+    await load.writeBurst(0, 20)
     await load.writeBurst(2, 200)
     await load.waitForProgress('before the failover')
     for (const node of east.cluster.nodes) node.kill('SIGKILL')
+    await sleep(outageMs)
     await mirror(west, 'failover east --yes')
     load.site = west
     await load.writeBurst(0, 200)
@@ -81,7 +84,7 @@ export const switches = { redirect, failover }
 /**
  * Starts two sites, and returns the result of each role.
  * @param {keyof typeof switches} name @param {import('./load.mjs').Selected[]} selection
- * @param {{ logDir: string, waitMs: number, log: (line: string) => void }} options
+ * @param {{ logDir: string, waitMs: number, outageMs?: number, log: (line: string) => void }} options
  */
 export async function runSwitch(name, selection, options) {
   const sites = {}
@@ -96,7 +99,7 @@ export async function runSwitch(name, selection, options) {
     load = new Load(sites.east, selection, options)
     await createTopics(sites.east.cluster, ...load.topics)
     await mirror(sites.west, `create east ${sites.east.from} --topics .*`)
-    return await switches[name]({ ...sites, load, mirror })
+    return await switches[name]({ ...sites, load, mirror, outageMs: options.outageMs })
   } finally {
     await load?.stop()
     for (const [site, { cluster }] of Object.entries(sites))
