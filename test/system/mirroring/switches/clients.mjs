@@ -11,6 +11,7 @@ import { franzBinary, nodeClientProgram, oldPythonRequirements, python, pythonPr
 
 export const producerRoles = ['plain', 'idempotent', 'transactional']
 export const streamsRoles = ['streams', 'streams-eos']
+export const groupRoles = ['classic', 'kip848', 'share', ...streamsRoles]
 const common = [...producerRoles, 'classic']
 const script = (name) => join(import.meta.dirname, 'node', `${name}.mjs`)
 

@@ -5,7 +5,7 @@ import { Application } from '../../../broker/clients/application.mjs'
 import { temporaryDirectory, until } from '../../../rig/processes.mjs'
 import { ask } from '../../../rig/wire.mjs'
 import { valuesOf } from '../logs.mjs'
-import { clients, producerRoles, streamsRoles } from './clients.mjs'
+import { clients, groupRoles, producerRoles, streamsRoles } from './clients.mjs'
 
 /** @typedef {import('../../../rig/sites.mjs').Site} Site */
 /** @typedef {{ client: string, role: string }} Selected */
@@ -81,12 +81,27 @@ export class Load {
       producerRoles.includes(role) ? [progress.ahead(id, plan.partitions + plan.transactionSize)] : nextInput
     const targets = new Map(this.live.map((it) => [it, targetsOf(it)]))
     const behind = () => this.live.filter((it) => !targets.get(it).every((value) => it.progress.hasReached(value)))
-    for (const deadline = performance.now() + waitMs; behind().length > 0 && performance.now() < deadline; await sleep(plan.intervalMs)) {
-      // Kafka Streams does not report its commits.
-      for (const { id, progress } of this.live.filter((it) => streamsRoles.includes(it.role)))
-        progress.record((await valuesOf(this.site, id)).flat().filter((value) => !progress.hasReached(value)))
-    }
+    const deadline = performance.now() + waitMs
+    while (behind().length > 0 && performance.now() < deadline) await this.poll()
     for (const runner of behind()) runner.stalledAt = when
+  }
+
+  /** A consumer can fetch from the new site before it rejoins its group and rewinds, so progress counts only after the join. */
+  async waitForMove(when) {
+    let stable = []
+    const outside = () => this.live.filter(({ id, role }) => groupRoles.includes(role) && !stable.includes(id))
+    const list = ({ port }) => ask(port, 'listGroups', 4, { statesFilter: ['Stable'] }, requestTimeoutMs)
+    for (const deadline = performance.now() + this.options.waitMs; outside().length > 0 && performance.now() < deadline; await this.poll())
+      stable = (await Promise.all(this.site.cluster.nodes.map(list))).flatMap(({ groups }) => groups.map((it) => it.groupId))
+    for (const runner of outside()) runner.stalledAt = `outside its group ${when}`
+    await this.waitForProgress(when)
+  }
+
+  /** Kafka Streams does not report its commits, so this reads its output. */
+  async poll() {
+    await sleep(plan.intervalMs)
+    for (const { id, progress } of this.live.filter((it) => streamsRoles.includes(it.role)))
+      progress.record((await valuesOf(this.site, id)).flat().filter((value) => !progress.hasReached(value)))
   }
 
   async stop() {

@@ -20,14 +20,13 @@ const properties = {
 /** Moves the clients to west and back, over TLS and SASL. */
 async function redirect({ east, west, load, mirror }) {
   await load.start(({ lacksTls }) => (lacksTls ? { bootstrap: east.cluster.bootstrap } : { bootstrap: east.address, login: east.login }))
-  await waitForMirror(west, load)
   await mirror(west, 'promote east --redirect --yes')
   load.site = west
-  await load.waitForProgress('after the redirect')
+  await load.waitForMove('after the redirect')
   await mirror(east, `failback west ${west.from} --topics .* --yes`)
   await mirror(east, 'promote west --redirect --yes')
   load.site = east
-  await load.waitForProgress('after the redirect back')
+  await load.waitForMove('after the redirect back')
   await stop(load)
   return account(load, (role) => (role === 'streams-eos' ? {} : { aborted: 2, repeated: Infinity, miscounted: Infinity }))
 }
@@ -55,7 +54,7 @@ async function failover({ east, west, load, mirror, outageMs = 0 }) {
     for (const value of (await valuesOf(west, plan.produced)).flat()) tail.delete(value)
     name.targetPort = west.cluster.node(1).port
     name.probeTarget()
-    await load.waitForProgress('after the failover')
+    await load.waitForMove('after the failover')
     await stop(load)
     // Sends may time out while neither site is reachable.
     const limits = { failed: Infinity, aborted: Infinity, inLostTail: Infinity, repeated: Infinity, miscounted: Infinity }
@@ -65,7 +64,7 @@ async function failover({ east, west, load, mirror, outageMs = 0 }) {
   }
 }
 
-/** A group without committed offsets would start at the end of the log, as it does after any rebalance. */
+/** Groups must resume at copied commits. Without them they would start at the first record, and could not skip any. */
 async function waitForMirror(site, load) {
   for (const { id } of load.live.filter(({ role }) => ['classic', 'kip848', 'streams-eos'].includes(role))) {
     const isCopied = async () => [...(await offsetsOf(site, id))].filter((it) => it.startsWith(plan.input)).length === plan.partitions
