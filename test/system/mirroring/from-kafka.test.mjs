@@ -5,14 +5,13 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { without } from '../../rig/peers.mjs'
 import { createTopics } from '../../rig/transaction-scenario.mjs'
-import { runsAllVariants } from '../../rig/variants.mjs'
-import { Application, clientNames } from './application.mjs'
+import { Application } from './application.mjs'
 import { startSites, testSiteLoss } from './site-loss.mjs'
 
 test('a Kafka cluster as the source', { skip: without('java', 'python') }, async (t) => {
   const sites = await startSites(t, { source: 'kafka' })
   await t.test('a planned move keeps every record and group offset', (step) => testPlannedMove(step, sites))
-  await testSiteLoss(t, sites, runsAllVariants ? clientNames : ['java'])
+  await testSiteLoss(t, sites)
 })
 
 /** @param {import('node:test').TestContext} t @param {import('../../rig/sites.mjs').Site[]} sites */

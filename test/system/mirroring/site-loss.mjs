@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { startSite } from '../../rig/sites.mjs'
 import { steadyGroups } from '../../rig/steady-cluster.mjs'
 import { createTopics, fenceProducer, quickTransactions } from '../../rig/transaction-scenario.mjs'
+import { runsAllVariants } from '../../rig/variants.mjs'
 import { Application, clientNames } from './application.mjs'
 import { valuesOf, waitForCopy, waitForEqualLogs, waitForEqualOffsets } from './logs.mjs'
 
@@ -27,9 +28,11 @@ export async function startSites(t, { source = 'odradek', destinationQuorum = 'k
 
 /**
  * Runs the steps as subtests, until one fails.
- * @param {import('node:test').TestContext} t @param {import('../../rig/sites.mjs').Site[]} sites @param {string[]} [clients]
+ * @param {import('node:test').TestContext} t @param {import('../../rig/sites.mjs').Site[]} sites
  */
-export async function testSiteLoss(t, sites, clients = clientNames) {
+export async function testSiteLoss(t, sites) {
+  // ./switches runs the other clients through a failover in every tier.
+  const clients = runsAllVariants ? clientNames : ['java']
   const [east, west] = sites
   const applications = clients.map((name) => new Application(name))
   const scenario = new SiteLoss(east, west, applications)

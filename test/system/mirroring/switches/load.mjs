@@ -11,7 +11,7 @@ import { clients, groupRoles, producerRoles, streamsRoles } from './clients.mjs'
 /** @typedef {{ client: string, role: string }} Selected */
 /** @typedef {Selected & { id: string, progress: import('../../../broker/clients/application.mjs').Progress, stalledAt?: string }} Runner */
 
-export const plan = { input: 'input', produced: 'produced', partitions: 3, transactionSize: 2, intervalMs: 400 }
+export const plan = { input: 'input', produced: 'produced', partitions: 3, transactionSize: 2, intervalMs: 700 }
 const partitions = Array.from({ length: plan.partitions }, (_, at) => at)
 const requestTimeoutMs = 10_000
 

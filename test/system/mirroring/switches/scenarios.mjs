@@ -14,17 +14,23 @@ const properties = {
   'offsets.topic.num.partitions': 3,
   'transaction.state.log.num.partitions': 3,
   'share.coordinator.state.topic.num.partitions': 3,
+  // No single broker fails here, and replicating the coordinators' logs would take CPU time from the switch.
+  'offsets.topic.replication.factor': 1,
+  'transaction.state.log.replication.factor': 1,
+  'transaction.state.log.min.isr': 1,
+  'share.coordinator.state.topic.replication.factor': 1,
+  'share.coordinator.state.topic.min.isr': 1,
   'group.initial.rebalance.delay.ms': 100,
 }
 
 /** Moves the clients to west and back, over TLS and SASL. */
 async function redirect({ east, west, load, mirror }) {
   await load.start(({ lacksTls }) => (lacksTls ? { bootstrap: east.cluster.bootstrap } : { bootstrap: east.address, login: east.login }))
-  await mirror(west, 'promote east --redirect --yes')
+  await mirror(west, 'promote east --redirect --max-pause 60s --yes')
   load.site = west
   await load.waitForMove('after the redirect')
   await mirror(east, `failback west ${west.from} --topics .* --yes`)
-  await mirror(east, 'promote west --redirect --yes')
+  await mirror(east, 'promote west --redirect --max-pause 60s --yes')
   load.site = east
   await load.waitForMove('after the redirect back')
   await stop(load)

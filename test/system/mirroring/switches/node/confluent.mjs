@@ -3,13 +3,23 @@ import { plan, runRoles } from './roles.mjs'
 
 const kafka = new confluent.KafkaJS.Kafka({ 'bootstrap.servers': plan.bootstrap })
 
+/** commit() and abort() time out after 5 s, and the client then accepts only the same call again. */
+const resuming = (call) => call().catch((error) => (error.name === 'KafkaJSTimeout' ? resuming(call) : Promise.reject(error)))
+
 runRoles({
   async openProducer(role, id) {
     const producer = kafka.producer(role === 'transactional' ? { 'transactional.id': id } : { 'enable.idempotence': role === 'idempotent' })
     await producer.connect()
     return producer
   },
-  begin: (producer) => producer.transaction(),
+  async begin(producer) {
+    const transaction = await producer.transaction()
+    return {
+      send: (batch) => transaction.send(batch),
+      commit: () => resuming(() => transaction.commit()),
+      abort: () => resuming(() => transaction.abort()),
+    }
+  },
   send: (sender, message) => sender.send({ topic: plan.produced, messages: [message] }),
   async consume(role, id, onValue) {
     const consumer = kafka.consumer({ 'group.id': id, ...(role === 'kip848' && { 'group.protocol': 'consumer' }) })
