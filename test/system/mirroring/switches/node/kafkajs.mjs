@@ -1,7 +1,8 @@
 import { Kafka } from 'kafkajs'
 import { brokers, plan, runRoles, tls } from './roles.mjs'
 
-const kafka = new Kafka({ brokers, ssl: tls, sasl: plan.login && { mechanism: 'plain', ...plan.login } })
+// On a busy machine, even the first TLS handshake can outlast the default timeout of 1 s.
+const kafka = new Kafka({ brokers, connectionTimeout: 10_000, ssl: tls, sasl: plan.login && { mechanism: 'plain', ...plan.login } })
 
 runRoles({
   async openProducer(role, id) {
