@@ -2,7 +2,7 @@ import type { MetricWriter } from '../../base/metrics/writer.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import type { BrokerHandlers, ClientWorkaround, WorkaroundContext } from './client-workaround.ts'
 import { kafkajsRejoin } from './kafkajs/kafkajs-rejoin.ts'
-import { kafkajsLateCommits } from './kafkajs/late-commits.ts'
+import { kafkajsSingleMember } from './kafkajs/single-member.ts'
 import { librdkafkaReconnect } from './librdkafka/librdkafka-reconnect.ts'
 import { KafkajsProducerGuard } from './kafkajs/producer-guard.ts'
 import { platformaticFailover } from './platformatic/platformatic-failover.ts'
@@ -15,7 +15,7 @@ interface WorkaroundEntry {
 const workarounds: readonly WorkaroundEntry[] = [
   // Each entry has a row in docs/reference/client-workarounds.md. Later entries see a request first.
   { create: librdkafkaReconnect, isEnabled: (config) => config.librdkafkaReconnectEnable },
-  { create: kafkajsLateCommits, isEnabled: (config) => config.kafkajsRejoinEnable },
+  { create: kafkajsSingleMember, isEnabled: (config) => config.kafkajsRejoinEnable },
   { create: kafkajsRejoin, isEnabled: (config) => config.kafkajsRejoinEnable },
   { create: (context) => new KafkajsProducerGuard(context), isEnabled: (config) => config.kafkajsProducerGuardEnable },
   { create: platformaticFailover, isEnabled: (config) => config.platformaticFailoverEnable },

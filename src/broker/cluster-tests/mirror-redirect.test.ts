@@ -201,17 +201,20 @@ test('a failover fences the old source only on request, and only once', async ()
   assert.equal(mirrorOf(east.image(), 'orders'), null)
 })
 
-test('a late commit does not make a moved kafkajs consumer drop its new member id', async () => {
+test('a moved kafkajs consumer that rejoins several times at once becomes one member', async () => {
   const { west } = await mirroredSites()
   await redirectTo(west, 'east')
   await west.run(west.admin().toAny(apis.findCoordinator, { keyType: 0, coordinatorKeys: ['readers'] }))
   const peer = west.peer(1, 'kafkajs')
-  const member = { groupId: 'readers', memberId: 'from-east' }
   const protocols = [{ name: 'range', metadata: Buffer.alloc(0) }]
-  const join = { ...member, sessionTimeoutMs: 30_000, rebalanceTimeoutMs: 30_000, protocolType: 'consumer', protocols }
-  assert.equal((await west.run(peer.request(apis.joinGroup, 5, join, patient))).errorCode, ErrorCode.UNKNOWN_MEMBER_ID)
-  await west.run(peer.request(apis.joinGroup, 5, { ...join, memberId: '' }, patient))
-  const topics = [{ name: 'orders', partitions: [{ partitionIndex: 0, committedOffset: 1, committedMetadata: '' }] }]
-  const response = await west.run(peer.request(apis.offsetCommit, 5, { ...member, generationIdOrMemberEpoch: 1, topics }, patient))
-  assert.equal(response.topics[0]?.partitions[0]?.errorCode, ErrorCode.REBALANCE_IN_PROGRESS)
+  const join = { groupId: 'readers', sessionTimeoutMs: 30_000, rebalanceTimeoutMs: 30_000, protocolType: 'consumer', protocols }
+  const joinAs = (memberId: string) => peer.request(apis.joinGroup, 5, { ...join, memberId }, patient)
+  assert.equal((await west.run(joinAs('from-east'))).errorCode, ErrorCode.UNKNOWN_MEMBER_ID)
+  const [{ memberId }, , second] = await west.run(Promise.all([joinAs(''), joinAs('from-east'), joinAs('')]))
+  assert.equal(second.memberId, memberId)
+  assert.equal((await west.run(joinAs(memberId))).members.length, 1)
+
+  await west.run(peer.request(apis.leaveGroup, 2, { groupId: 'readers', memberId }, patient))
+  assert.equal((await west.run(joinAs(memberId))).errorCode, ErrorCode.UNKNOWN_MEMBER_ID)
+  assert.notEqual((await west.run(joinAs(''))).memberId, memberId)
 })
