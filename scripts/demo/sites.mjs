@@ -162,7 +162,10 @@ const faults = movingWriter.errors + moved.lost + before.lost + after.lost + dup
 const passed = faults === 0 && isDeepStrictEqual(westGroup.firstOffsets, copiedOffsets)
 const verdict = passed
   ? printer.paint('green', 'PASSED: every acknowledged record is at its offset on both sites, or set aside.')
-  : printer.paint('red', `FAILED: records were refused, lost, duplicated or skipped, or the group did not resume at ${copiedOffsets.join(', ')}.`)
+  : printer.paint(
+      'red',
+      `FAILED: records were refused, lost, duplicated or skipped, or the group did not resume at ${copiedOffsets.join(', ')}.`,
+    )
 
 printer.line(`
   To west and back       ${movingWriter.count()} records: ${movingWriter.errors} failed sends, ${moved.lost} lost; pauses of ${pauseThere} and ${pauseBack}

@@ -12,7 +12,10 @@ import { parseArgs } from 'node:util'
 import { clients } from './clients.mjs'
 import { runSwitch, switches } from './scenarios.mjs'
 
-const { values, positionals } = parseArgs({ allowPositionals: true, options: { wait: { type: 'string', default: '25' }, outage: { type: 'string', default: '0' } } })
+const { values, positionals } = parseArgs({
+  allowPositionals: true,
+  options: { wait: { type: 'string', default: '25' }, outage: { type: 'string', default: '0' } },
+})
 const [name, pattern = ''] = positionals
 const selection = Object.entries(clients)
   .flatMap(([client, { roles }]) => roles.map((role) => ({ client, role })))
@@ -21,7 +24,12 @@ if (!(name in switches) || selection.length === 0) throw new Error('usage: run.m
 
 const logDir = mkdtempSync(join(tmpdir(), `odradek-${name}-logs-`))
 console.log(`Logs: ${logDir}`)
-const results = await runSwitch(name, selection, { logDir, waitMs: Number(values.wait) * 1000, outageMs: Number(values.outage) * 1000, log: console.log })
+const results = await runSwitch(name, selection, {
+  logDir,
+  waitMs: Number(values.wait) * 1000,
+  outageMs: Number(values.outage) * 1000,
+  log: console.log,
+})
 for (const { id, faults, summary, lastError } of results)
   console.log(`${id.padEnd(30)}${summary}${faults.length === 0 ? '' : `  FAILED: ${faults.join(', ')}. ${lastError.slice(0, 400)}`}`)
 process.exitCode = results.some((it) => it.faults.length > 0) ? 1 : 0

@@ -34,19 +34,27 @@ function readTable() {
   })
 }
 
+/** A Java client returns to its bootstrap name after a random delay, at most metadata.recovery.rebootstrap.trigger.ms. */
+const waitMs = 330_000
 const table = readTable()
 const skip = without(...Object.values(clients).flatMap((it) => it.needs))
 
 test('the table has every role of every client', () => {
   const expected = Object.entries(clients).flatMap(([client, { roles }]) => roles.map((role) => `${client}.${role}`))
-  assert.deepEqual(table.map(({ client, role }) => `${client}.${role}`), expected)
+  assert.deepEqual(
+    table.map(({ client, role }) => `${client}.${role}`),
+    expected,
+  )
 })
 
 for (const name of Object.keys(switches)) {
   test(`running clients follow a ${name}`, { skip }, async (t) => {
     const selection = table.filter((it) => it.follows.includes(name))
-    const results = await runSwitch(name, selection, { logDir: temporaryDirectory(name), waitMs: 120_000, log: (it) => t.diagnostic(it) })
+    const results = await runSwitch(name, selection, { logDir: temporaryDirectory(name), waitMs, log: (it) => t.diagnostic(it) })
     for (const { id, summary } of results) t.diagnostic(`${id}: ${summary}`)
-    assert.deepEqual(results.filter((it) => it.faults.length > 0), [])
+    assert.deepEqual(
+      results.filter((it) => it.faults.length > 0),
+      [],
+    )
   })
 }

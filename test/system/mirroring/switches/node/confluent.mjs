@@ -4,7 +4,11 @@ import { plan, runRoles } from './roles.mjs'
 const kafka = new confluent.KafkaJS.Kafka({ 'bootstrap.servers': plan.bootstrap })
 
 /** commit() and abort() time out after 5 s, and the client then accepts only the same call again. */
-const resuming = (call) => call().catch((error) => (error.name === 'KafkaJSTimeout' ? resuming(call) : Promise.reject(error)))
+const resuming = (call) =>
+  call().catch((error) => {
+    if (error.name !== 'KafkaJSTimeout') throw error
+    return resuming(call)
+  })
 
 runRoles({
   async openProducer(role, id) {
