@@ -498,7 +498,7 @@ export class ClusterWorld {
     return [...batchHeaders(bytes)].flatMap(({ at }) => decodeRecords(bytes, at))
   }
 
-  private wholeLog(id: NodeId, topic: string, partition: number): Buffer {
+  wholeLog(id: NodeId, topic: string, partition: number): Buffer {
     const { disk, config } = this.node(id)
     const directory = config.logDirs.map((it) => `${it}/${topic}-${partition}`).find((it) => disk.exists(it))
     return directory === undefined ? Buffer.alloc(0) : readSegmentFiles(disk, directory)

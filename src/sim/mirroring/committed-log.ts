@@ -30,9 +30,10 @@ export class CommittedLog {
   }
 
   /** Copies the new batches of a leader's whole log. @throws Violation */
-  extend(log: Buffer, highWatermark: Offset): void {
+  extend(wholeLog: Buffer, highWatermark: Offset): void {
+    const log = wholeLog.subarray(this.batches.reduce((sum, it) => sum + it.bytes.length, 0))
     for (const { at, header } of batchHeaders(log)) {
-      if (header.lastOffset < this.end || header.lastOffset >= highWatermark) continue
+      if (header.lastOffset >= highWatermark) return
       checkRule(header.baseOffset === this.end, 'M-2', () => `${this.name} continues at offset ${header.baseOffset}, not at ${this.end}`)
       this.batches.push(copyBatch(log, at, header))
     }

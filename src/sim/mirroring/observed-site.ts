@@ -88,7 +88,7 @@ export class ObservedSite {
       this.highestEpoch = Math.max(this.highestEpoch, leaderEpoch)
       if (mirror?.state === 'stopped') this.promotionEpoch = Math.max(this.promotionEpoch, mirror.promotionEpoch)
       const isTruncated = this.role === 'failing-back' && !isWritable(mirror) && mirror?.state !== 'fenced'
-      if (!isTruncated && highWatermark > log.end) log.extend(this.world.bytesOf(node, transactionalTopic, partition), highWatermark)
+      if (!isTruncated && highWatermark > log.end) log.extend(this.world.wholeLog(node, transactionalTopic, partition), highWatermark)
     }
   }
 

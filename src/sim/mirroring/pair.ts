@@ -12,6 +12,7 @@ import { hasSettled } from '../manual-clock.ts'
 import { checkRule } from '../violation.ts'
 import { cleanedTopic, cleanupProperties } from './cleaned-topic.ts'
 import { PairFaults } from './faults.ts'
+import { transactionTimeoutMs } from './moving/context.ts'
 import { ObservedSite } from './observed-site.ts'
 import { isPromotion, type MirroringOptions } from './options.ts'
 import { Sites } from './sites.ts'
@@ -137,6 +138,8 @@ export class Pair {
       'odradek.broker.stall.exclusion.max.ms': '5000',
       'group.initial.rebalance.delay.ms': '100',
       'group.min.session.timeout.ms': '1000',
+      // A moved producer whose timeout was not yet copied would get 60 s, and a failback waits for its transaction.
+      'transaction.max.timeout.ms': String(transactionTimeoutMs),
       ...(this.options.cleanupPolicy === null ? {} : cleanupProperties),
     }
     // After a forced switch, the old primary may hold committed records that the new one lacks.

@@ -3,6 +3,7 @@ import type { EventLog } from '../../campaign/event-log.ts'
 import type { ObservedSite } from '../observed-site.ts'
 
 export const pauseMsMax: Millis = 500
+export const transactionTimeoutMs: Millis = 4_000
 
 /** The state that the moving clients share with the scenario. */
 export interface MovingContext {

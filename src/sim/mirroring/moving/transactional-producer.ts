@@ -9,10 +9,9 @@ import type { Target } from '../../campaign/transactions/router.ts'
 import { checkRule } from '../../violation.ts'
 import type { ObservedSite } from '../observed-site.ts'
 import { Connections } from './connections.ts'
-import { type MovingClient, type MovingContext, pauseMsMax } from './context.ts'
+import { type MovingClient, type MovingContext, pauseMsMax, transactionTimeoutMs } from './context.ts'
 import { type Outcome, Sender } from './sender.ts'
 
-const transactionTimeoutMs: Millis = 4_000
 /** Java's producer cannot continue after these errors of a Produce request. Any other makes it abort. */
 const fatalSendErrors: ReadonlySet<number> = new Set([ErrorCode.PRODUCER_FENCED, ErrorCode.INVALID_PRODUCER_ID_MAPPING])
 /** It can abort after these errors of its coordinator. */
