@@ -13,7 +13,8 @@ export const mirroringMutants = [
     history: 'Both clusters allocate producer ids from 0, so a local record can look like a duplicate of a mirrored one',
     rule: 'M-6',
     edits: [{ file: 'log/producers/producer-state.ts', find: 'if (isResetMarker(append)) {', replace: 'if (false) {' }],
-    detectors: [pair({ isWestUsed: true })],
+    // In the simulation, the comparison of shared producer ids' records hides this bug.
+    detectors: [{ test: 'log/seal.test.ts' }],
   },
   {
     name: "a destination allocates producer ids in its source's range",
