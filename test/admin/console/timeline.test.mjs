@@ -21,7 +21,7 @@ test('a killed leader appears on the timeline, and its restart ends the incident
   const witness = cluster.nodes.find((it) => it !== leader)
   assert.ok(witness)
   const page = await browser.open(t, `${witness.httpUrl}/timeline`)
-  await page.getByText('Failovers, elections, ISR changes and degraded brokers, since').waitFor()
+  await page.getByText('degraded brokers and site switches, since').waitFor()
 
   const killedAt = performance.now()
   cluster.signal(leader, 'SIGKILL')
