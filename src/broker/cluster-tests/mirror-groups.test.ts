@@ -33,7 +33,7 @@ async function alter(world: ClusterWorld, operation: MirrorOperation, fields: Pa
 
 function link(world: ClusterWorld, source: ClusterWorld, groups = ['.*']) {
   const address = { bootstrapServers: bootstrapServersOf(source), credentials: '', sourceClusterId: source.clusterId }
-  const selection = { topics: ['t'], excludedTopics: [], groups, syncsAcls: false }
+  const selection = { topics: ['t'], excludedTopics: [], groups, syncsAcls: false, keepsDeletedRecords: false }
   return alter(world, 'create', { settings: { name: 'link', ...address, ...selection, bytesPerSecond: 0, state: 'active' } })
 }
 
@@ -213,6 +213,33 @@ test('a failback rewinds groups that it does not copy, and their stale members d
     types.map(() => 'Empty'),
   )
   await joinAll(east, 't', 'returned')
+})
+
+test('a group whose copied offset the source has purged resets to the first remaining record', async () => {
+  const { east, west } = await mirrored()
+  await commit(east, 'g', 1)
+  await ask(east, 1, apis.deleteRecords, { topics: [{ name: 't', partitions: [{ partitionIndex: 0, offset: 2 }] }], timeoutMs: 1_000 })
+  await west.clock.advance(syncMs)
+  await alter(west, 'failover')
+  assert.equal(await offsetOf(west, 'g'), 1)
+  const consumer = consumerOf(west, 10)
+  assert.deepEqual([await consumer.fetch(1), await consumer.latest()], ['OFFSET_OUT_OF_RANGE', 2])
+})
+
+test('a group that always commits epoch 0 advances after an hour, and a restart does not rewind it', async (t) => {
+  const { west } = await mirrored()
+  await alter(west, 'failover')
+  await write(west, 'x', 'y', 'z')
+  const stored = (offset: number) => commit(west, 'g', offset, 0).then(() => offsetOf(west, 'g'))
+  assert.equal(await stored(5), 3)
+  const wall = west.clock.wall.bind(west.clock)
+  const later = t.mock.method(west.clock, 'wall', () => wall() + 3_600_000)
+  assert.equal(await stored(5), 5)
+  later.mock.restore()
+  west.kill(1)
+  await west.startAll()
+  await west.clock.advance(syncMs)
+  assert.equal(await stored(6), 6)
 })
 
 for (const copied of [['a', 'b', 'c'], []]) {

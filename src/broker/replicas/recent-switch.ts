@@ -4,8 +4,8 @@ import { resetProducerId } from '../../log/producers/reset-marker.ts'
 import { restoreLink, type TopicMirror } from '../../metadata/mirrors.ts'
 import type { HostedPartition } from './hosted-partition.ts'
 
-/** For this long after a switch, a position without a leader epoch may come from the other site. */
-const arrivalWindowMs: Millis = 3_600_000
+/** For this long after a switch, a consumer's position may come from the other site. */
+export const arrivalWindowMs: Millis = 3_600_000
 
 /** Stands in for the reset marker's timestamp in a log that was empty at the switch. */
 const firstUsedAt = new WeakMap<TopicMirror, Timestamp>()

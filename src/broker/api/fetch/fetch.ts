@@ -401,7 +401,9 @@ class FetchOperation implements FetchWaiter, Sleeper {
     if (refusal.errorCode === ErrorCode.OFFSET_OUT_OF_RANGE && !isFollower(this.fetcher)) {
       const { clock } = this.deps
       const offset = recentSwitchOffset(hosted, clock.wall())
-      if (offset !== null && requested.fetchOffset > hosted.log.logEndOffset) expectReset(this.connection, hosted, offset, clock.mono())
+      const { fetchOffset } = requested
+      if (offset !== null && (fetchOffset > hosted.log.logEndOffset || (fetchOffset >= 0 && fetchOffset < offset)))
+        expectReset(this.connection, hosted, Math.min(fetchOffset, offset), clock.mono())
     }
     return found(requested, refusal)
   }

@@ -1,10 +1,10 @@
-import { NO_EPOCH, NO_OFFSET, type Offset } from '../../../base/units.ts'
+import { NO_EPOCH, NO_OFFSET, type Offset, type Timestamp } from '../../../base/units.ts'
 import { mirrorOf, type TopicMirror } from '../../../metadata/mirrors.ts'
 import type { TopicImage } from '../../../metadata/topics-image.ts'
 import type { Handler, RequestContext, RequestOf } from '../../../network/server/handlers.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { EndOffsets } from '../../lag/end-offsets.ts'
-import { isSwitchedHere } from '../../replicas/recent-switch.ts'
+import { arrivalWindowMs, isSwitchedHere } from '../../replicas/recent-switch.ts'
 import type { GroupHandlersContext } from './context.ts'
 import { groupCommand } from './group-command.ts'
 import { refusal } from './offset-commit.ts'
@@ -31,6 +31,7 @@ export class StaleCommits {
   private readonly broker: GroupHandlersContext
   private readonly endOffsets: Pick<EndOffsets, 'endOfEpoch'>
   private readonly switchOffsets = new WeakMap<TopicMirror, Map<number, Offset>>()
+  private readonly firstOldEpochAt = new WeakMap<TopicMirror, Timestamp>()
   /** The latest unfinished check of each group. Later commits wait for it, so that they stay in order. */
   private readonly checks = new Map<string, Promise<unknown>>()
 
@@ -84,14 +85,27 @@ export class StaleCommits {
     const switchOffset = await this.switchOffsetOf(topic, partitionIndex)
     if (switchOffset === null) return null
     if (committedOffset <= switchOffset) return commit
+    const stored = await this.storedCommit(request.groupId, topic.image, partitionIndex, context)
     if (committedLeaderEpoch < 0) {
       // Without an epoch, the only evidence is a first commit above the switch offset that also exceeds the log.
-      if ((await this.storedOffset(request.groupId, topic.image, partitionIndex, context)) > switchOffset) return commit
+      if (stored.offset > switchOffset) return commit
       const logEndOffset = await this.endOffsets.endOfEpoch(topic.image, partitionIndex, state.leaderEpoch)
       if (logEndOffset === null) return null
       if (committedOffset <= logEndOffset) return commit
+    } else {
+      // A client that always sends the same epoch must make progress too. Its stored commit identifies it after a restart or an upgrade.
+      const hasFixedEpoch = stored.offset > switchOffset && stored.epoch === committedLeaderEpoch
+      if (hasFixedEpoch || !this.expectsArrivals(topic.mirror)) return commit
     }
     return { ...commit, committedOffset: switchOffset, committedLeaderEpoch: NO_EPOCH }
+  }
+
+  /** The coordinator does not know the time of the switch, so the first call starts the window. */
+  private expectsArrivals(mirror: TopicMirror): boolean {
+    const now = this.broker.clock.wall()
+    const since = this.firstOldEpochAt.get(mirror) ?? now
+    this.firstOldEpochAt.set(mirror, since)
+    return now - since < arrivalWindowMs
   }
 
   private async switchOffsetOf({ image, mirror }: SwitchedTopic, partition: number): Promise<Offset | null> {
@@ -104,11 +118,12 @@ export class StaleCommits {
     return offset
   }
 
-  private async storedOffset(groupId: string, { name, id }: TopicImage, partition: number, context: RequestContext): Promise<Offset> {
+  private async storedCommit(groupId: string, { name, id }: TopicImage, partition: number, context: RequestContext) {
     const group = { groupId, memberId: null, memberEpoch: NO_EPOCH, topics: [{ name, topicId: id, partitionIndexes: [partition] }] }
     const request = { groupId, topics: null, groups: [group], requireStable: false }
     const { groups } = await this.broker.groups.submit(groupId, groupCommand('offsetFetch', request, context))
-    return groups?.[0]?.topics?.[0]?.partitions?.[0]?.committedOffset ?? NO_OFFSET
+    const stored = groups?.[0]?.topics?.[0]?.partitions?.[0]
+    return { offset: stored?.committedOffset ?? NO_OFFSET, epoch: stored?.committedLeaderEpoch ?? NO_EPOCH }
   }
 }
 

@@ -1,5 +1,6 @@
 // A consumer that validates no leader epochs gets OFFSET_OUT_OF_RANGE if it was ahead of the mirror at a failover. With
 // `auto.offset.reset=latest` it would then skip every record since the switch, so that one lookup returns the switch offset (decision 0142).
+// A mirror follows a deletion sooner than a commit, so a copied offset can also be below the log. The lookup then returns the log's start.
 import type { Millis, Offset } from '../../../base/units.ts'
 
 /** A later lookup is not a reaction to the error. */
