@@ -21,6 +21,7 @@ import { describeShareGroupOffsetsHandler } from './api/groups/describe-share-gr
 import { groupHandlers } from './api/groups/group-handlers.ts'
 import { memberTrackingHandlers } from './api/groups/member-tracking.ts'
 import { StaleCommits } from './api/groups/stale-commits.ts'
+import { abortingMovedCommits } from './api/groups/txn-offset-commit.ts'
 import { describeClusterHandler } from './api/metadata/describe-cluster.ts'
 import { describeTopicPartitionsHandler } from './api/metadata/describe-topic-partitions.ts'
 import { metadataHandler } from './api/metadata/metadata.ts'
@@ -125,7 +126,11 @@ export function brokerTable(parts: BrokerParts, tiering: () => RemoteLogManager 
   const copiesProduce = (): boolean => !gate.isOpen || parts.redirect.isSwitching || wrapHandlers !== undefined
   const node = { kind: 'broker', ports, authorizer: view.acls?.authorizer ?? null, image: () => view.image } as const
   const authorized = authorizedHandlers(parts.redirect.wrap(wrapHandlers?.(handlers) ?? handlers), node)
-  const served = isolatedHandlers(authorized, { clock: ports.clock, nodeId: view.config.nodeId, isolation: parts.isolation })
+  const moved = authorized.txnOffsetCommit && { txnOffsetCommit: abortingMovedCommits(view, authorized.txnOffsetCommit) }
+  const served = isolatedHandlers(
+    { ...authorized, ...moved },
+    { clock: ports.clock, nodeId: view.config.nodeId, isolation: parts.isolation },
+  )
   const table: HandlerTable = handlerTable(gate.guard(served), copiesProduce)
   return table
 }

@@ -1,3 +1,4 @@
+import type { Uuid } from '../base/units.ts'
 import type { ClusterImage } from './image.ts'
 import { isSwitched, linksOf, mirrorOf, restoreLink } from './mirrors.ts'
 import { producerIdRangeStart } from './producer-id-ranges.ts'
@@ -10,11 +11,19 @@ export interface Site {
   readonly hasMirrors: boolean
   /** Rises with each switch to this cluster; 0 before the first. */
   readonly switchNumber: number
+  /** The ids that the linked topics have on the other cluster. */
+  readonly sourceTopicIds: ReadonlySet<Uuid>
   /** False for the ids that this cluster has issued since its latest link, which no other producer can have. */
   mayBeShared(producerId: number): boolean
 }
 
-export const unlinkedSite: Site = { isLinked: false, hasMirrors: false, switchNumber: 0, mayBeShared: () => false }
+export const unlinkedSite: Site = {
+  isLinked: false,
+  hasMirrors: false,
+  switchNumber: 0,
+  sourceTopicIds: new Set(),
+  mayBeShared: () => false,
+}
 
 /** Reads every topic of a linked cluster. */
 export function siteOf(image: ClusterImage): Site {
@@ -29,6 +38,7 @@ export function siteOf(image: ClusterImage): Site {
     hasMirrors: !mirrors.every(isSwitched),
     // The controller of an earlier release sets only the promotion epoch.
     switchNumber: mirrors.reduce((max, it) => Math.max(max, it.switchNumber, it.promotionEpoch < 0 ? 0 : 1), 0),
+    sourceTopicIds: new Set(mirrors.map((it) => it.sourceTopicId)),
     mayBeShared: (producerId) => producerId >= 0 && producerIdRangeStart(producerId) !== range,
   }
 }

@@ -4,6 +4,7 @@ import type { BrokerHandlers, ClientWorkaround, WorkaroundContext } from './clie
 import { kafkajsRejoin } from './kafkajs/kafkajs-rejoin.ts'
 import { kafkajsSingleMember } from './kafkajs/single-member.ts'
 import { librdkafkaReconnect } from './librdkafka/librdkafka-reconnect.ts'
+import { librdkafkaMovedCoordinator } from './librdkafka/moved-coordinator.ts'
 import { KafkajsProducerGuard } from './kafkajs/producer-guard.ts'
 import { platformaticFailover } from './platformatic/platformatic-failover.ts'
 
@@ -15,6 +16,7 @@ interface WorkaroundEntry {
 const workarounds: readonly WorkaroundEntry[] = [
   // Each entry has a row in docs/reference/client-workarounds.md. Later entries see a request first.
   { create: librdkafkaReconnect, isEnabled: (config) => config.librdkafkaReconnectEnable },
+  { create: librdkafkaMovedCoordinator, isEnabled: (config) => config.librdkafkaReconnectEnable },
   { create: kafkajsSingleMember, isEnabled: (config) => config.kafkajsRejoinEnable },
   { create: kafkajsRejoin, isEnabled: (config) => config.kafkajsRejoinEnable },
   { create: (context) => new KafkajsProducerGuard(context), isEnabled: (config) => config.kafkajsProducerGuardEnable },

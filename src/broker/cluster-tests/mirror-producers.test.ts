@@ -121,6 +121,36 @@ function valuesOf(site: ClusterWorld, topic = 't'): string {
     .join(' ')
 }
 
+test("a moved producer that commits offsets with the source's topic id must abort", async () => {
+  const { east, west, link } = await twoSites()
+  const { identity } = await start(east, 'app', version2)
+  await link()
+  await west.run(failover(west.admin(), 'east'))
+  const commit = async (topicId = '') => {
+    const topics = [{ topicId, partitions: [{ partitionIndex: 0, committedOffset: 0, committedMetadata: '' }] }]
+    const response = await ask(west, 1, apis.txnOffsetCommit, { transactionalId: 'app', groupId: 'g', ...identity, topics }, 6)
+    return errorName(response.topics[0]?.partitions[0]?.errorCode ?? -1)
+  }
+  await expect(commit(east.image().topics.byName('t')?.id), 'TRANSACTION_ABORTABLE')
+  await expect(commit(east.prng.uuid()), 'UNKNOWN_TOPIC_ID')
+})
+
+test('after a switch, only an older librdkafka sees its first coordinator lookup fail', async () => {
+  const { west, link } = await twoSites()
+  const lookUpTwice = async (clientSoftwareVersion: string) => {
+    const [peer, options] = [west.peer(1), { timeoutMs: requestMs }]
+    await west.run(peer.request(apis.apiVersions, 3, { clientSoftwareName: 'librdkafka', clientSoftwareVersion }, options))
+    const lookUp = async () => errorName((await west.run(peer.request(apis.findCoordinator, 2, { key: 'g' }, options))).errorCode)
+    return [await lookUp(), await lookUp()]
+  }
+  await ask(west, 1, apis.findCoordinator, { coordinatorKeys: ['g'] })
+  await link()
+  assert.deepEqual(await lookUpTwice('2.0.2'), ['NONE', 'NONE'])
+  await west.run(failover(west.admin(), 'east'))
+  assert.deepEqual(await lookUpTwice('2.0.2'), ['COORDINATOR_NOT_AVAILABLE', 'NONE'])
+  assert.deepEqual(await lookUpTwice('2.16.0'), ['NONE', 'NONE'])
+})
+
 test('two producers with one id store each record once, in mirrored and in local topics', async () => {
   const { east, west, link } = await twoSites()
   await createTopic(west, 'local', 1)

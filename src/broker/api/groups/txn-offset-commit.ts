@@ -1,6 +1,8 @@
 import { txnOffsetCommitResponse } from '../../../coordinators/groups/offsets/offset-commit.ts'
+import { mustAbort } from '../../../coordinators/transactions/replies.ts'
+import type { Site } from '../../../metadata/site.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
-import type { Handler, RequestContext, RequestOf, ResponseDraftOf } from '../../../network/server/handlers.ts'
+import { type Handler, mapResponse, type RequestContext, type RequestOf, type ResponseDraftOf } from '../../../network/server/handlers.ts'
 import { OFFSETS_TOPIC } from '../../../protocol/internal-topics.ts'
 import { forClient } from '../../transactions/abort-errors.ts'
 import type { VerificationOperation } from '../../transactions/partition-verifier.ts'
@@ -36,8 +38,21 @@ export function txnOffsetCommitHandler(broker: GroupHandlersContext): Handler<'t
   return (request, context) =>
     commitKnownPartitions(broker, request, context.apiVersion >= firstVersionWithTopicIds, async (topics) => {
       const response = await commit(broker, { ...request, topics }, context)
-      return context.apiVersion < firstVersionWithLoadInProgress ? { topics: response.topics.map(withoutLoadInProgress) } : response
+      if (context.apiVersion >= firstVersionWithLoadInProgress) return response
+      return withErrorReplaced(response, ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, ErrorCode.COORDINATOR_NOT_AVAILABLE)
     })
+}
+
+/**
+ * A Java producer that moves here during this request would repeat it for ever with the other site's topic ids, so it is made to abort.
+ * This wraps authorization, which also refuses unknown ids.
+ */
+export function abortingMovedCommits(view: { readonly site: Site }, handler: Handler<'txnOffsetCommit'>): Handler<'txnOffsetCommit'> {
+  return (request, context) => {
+    if (!request.topics.some((it) => view.site.sourceTopicIds.has(it.topicId))) return handler(request, context)
+    const abort = forClient(mustAbort, context, ErrorCode.TRANSACTION_ABORTABLE)
+    return mapResponse(handler(request, context), (it: Response) => withErrorReplaced(it, ErrorCode.UNKNOWN_TOPIC_ID, abort))
+  }
 }
 
 async function commit(broker: GroupHandlersContext, request: Request, context: RequestContext): Promise<Response> {
@@ -61,7 +76,7 @@ function operationOf(version: number): VerificationOperation {
   return version >= firstVersionWithAbortableError ? 'verify-abortable' : 'verify'
 }
 
-function withoutLoadInProgress(topic: TopicResult): TopicResult {
-  const { COORDINATOR_LOAD_IN_PROGRESS: loading, COORDINATOR_NOT_AVAILABLE: errorCode } = ErrorCode
-  return { ...topic, partitions: topic.partitions.map((it) => (it.errorCode === loading ? { ...it, errorCode } : it)) }
+function withErrorReplaced({ topics }: Response, replaced: ErrorCode, errorCode: ErrorCode): Response {
+  const partitionsOf = (topic: TopicResult) => topic.partitions.map((it) => (it.errorCode === replaced ? { ...it, errorCode } : it))
+  return { topics: topics.map((it) => ({ ...it, partitions: partitionsOf(it) })) }
 }

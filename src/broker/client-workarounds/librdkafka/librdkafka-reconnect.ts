@@ -8,6 +8,7 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { OFFSETS_TOPIC } from '../../../protocol/internal-topics.ts'
 import { partitionOfKey } from '../../metadata/partition-of-key.ts'
 import type { BrokerHandlers, ClientWorkaround, WorkaroundContext } from '../client-workaround.ts'
+import { librdkafkaVersion } from './librdkafka-version.ts'
 
 type TransactionHandlers = Pick<BrokerHandlers, 'addOffsetsToTxn' | 'endTxn'>
 type Registration = Pick<BrokerImage, 'id' | 'epoch' | 'fenced'>
@@ -109,7 +110,7 @@ export class LibrdkafkaReconnect {
   /** Undefined for other clients. */
   private producerOf(connection: ConnectionContext): Producer | undefined {
     const known = this.producers.get(connection)
-    if (known !== undefined || !isAffected(connection)) return known
+    if (known !== undefined || librdkafkaVersion(connection) !== 'since-2.10') return known
     const producer: Producer = { connection, wait: null }
     this.producers.set(connection, producer)
     connection.onClose(() => {
@@ -144,13 +145,4 @@ export class LibrdkafkaReconnect {
 function endWait(producer: Producer): void {
   producer.wait?.timer.cancel()
   producer.wait = null
-}
-
-/** A binding may report its own name, and a version such as `1.11.1-librdkafka-2.16.0`. The last version is that of librdkafka. */
-function isAffected({ softwareName, softwareVersion }: ConnectionContext): boolean {
-  if (!/^confluent-kafka-|rdkafka/.test(softwareName) && !softwareVersion.includes('rdkafka')) return false
-  const version = /^(?:.*rdkafka-)?v?(\d+)\.(\d+)/.exec(softwareVersion)
-  if (version === null) return true
-  const major = Number(version[1])
-  return major > 2 || (major === 2 && Number(version[2]) >= 10)
 }
