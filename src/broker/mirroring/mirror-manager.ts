@@ -6,6 +6,7 @@ import type { Millis, NodeId } from '../../base/units.ts'
 import { interBrokerSecurity } from '../../config/client-security.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
 import { isFetching, linksOf, type MirrorLink } from '../../metadata/mirrors.ts'
+import { recoveryOffsetOf } from '../../metadata/quorum-recovery.ts'
 import { noCoordinator } from '../../metadata/promotions.ts'
 import { AdminClient } from '../../network/client/admin-client.ts'
 import { apis } from '../../protocol/apis.ts'
@@ -118,7 +119,9 @@ export class MirrorManager {
       const fetcher = this.fetchers.get(link.name) ?? new LinkFetcher(this.context, link)
       this.fetchers.set(link.name, fetcher)
       const partitions = byLink.get(link.name) ?? []
-      for (const it of partitions) it.followsStart = !link.keepsDeletedRecords
+      // Recovered metadata may lack the operator's choice to keep deleted records.
+      const followsStart = !link.keepsDeletedRecords && recoveryOffsetOf(this.context.view.image) === null
+      for (const it of partitions) it.followsStart = followsStart
       fetcher.assign(partitions)
     }
   }
