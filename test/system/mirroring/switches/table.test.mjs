@@ -34,8 +34,7 @@ function readTable() {
   })
 }
 
-/** A Java client returns to its bootstrap name after a random delay, at most metadata.recovery.rebootstrap.trigger.ms. */
-const waitMs = 330_000
+const waitMs = 120_000
 const table = readTable()
 const skip = without(...Object.values(clients).flatMap((it) => it.needs))
 

@@ -69,6 +69,8 @@ public record SiteSwitch(JsonNode plan, String role) implements Runnable {
   private Map<String, Object> settings(Map<String, Object> own) {
     var settings = new HashMap<>(own);
     settings.put("bootstrap.servers", plan.get("bootstrap").asText());
+    // With the default, a client can take five minutes to return to its bootstrap name, and its calls time out meanwhile.
+    settings.put("metadata.recovery.rebootstrap.trigger.ms", 10_000);
     var login = plan.get("login");
     if (login != null) {
       settings.putAll(Map.of("security.protocol", "SASL_SSL", "sasl.mechanism", "PLAIN", "ssl.truststore.type", "PEM",
