@@ -37,6 +37,8 @@ export async function startSite(name, { nodes = 3, kind = 'odradek', isSecured =
     clusterId: Buffer.alloc(16, name).toString('base64url'),
     security: 'plaintext',
     properties: {
+      // Two sites share the CPUs, and a demoted broker would stay out of the ISR.
+      'odradek.broker.demotion.enable': 'false',
       ...secured?.nodeProperties,
       ...(isSecured && { 'super.users': 'User:ANONYMOUS;User:admin' }),
       'listener.security.protocol.map': `PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,${listener}:${protocol}`,
