@@ -124,6 +124,23 @@ test('the hold delays commits, and a cancelled promotion lets all clients contin
   assert.equal(redirectOf(east.image()), null)
 })
 
+test('operations on single topics and a pause cannot strand the clients of a redirect', async () => {
+  const { east, west } = await mirroredSites()
+  const finish = startProducer(east)
+  const alter = (operation: 'failover' | 'resume') =>
+    west.run(alterMirror(west.admin(), { operation, link: 'east', topics: [{ name: 'orders' }] }))
+  const cancelled = assert.rejects(promote(west.admin(), 'east', { redirects: true }), /cancelled/)
+  await east.until(() => redirectOf(east.image()) !== null, 10_000)
+  await assert.rejects(alter('failover'), /promoted with a redirect/)
+  await alter('resume')
+  await west.run(cancelled)
+  await pass(east, 3_000)
+  assert.deepEqual([redirectOf(east.image()), linkOf(west.image(), 'east')?.state], [null, 'active'])
+  await redirectTo(west, 'east')
+  await assert.rejects(west.run(changeLink(west.admin(), 'pause', 'east')), /serves a redirect/)
+  await finish(west)
+})
+
 test('a topic that is not mirrored prevents a redirect', async () => {
   const { east, west } = await mirroredSites()
   await east.run(createTopic(east.admin(), { name: 'local', partitions: 1 }))

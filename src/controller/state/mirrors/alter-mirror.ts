@@ -82,13 +82,19 @@ function operate(state: ControllerState, link: MirrorLink, operation: LinkOperat
     return refused('INVALID_REQUEST', `Link '${link.name}' is being promoted. Resume it to cancel the promotion.`)
   if (operation === 'promote' && link.state === 'paused')
     return refused('INVALID_REQUEST', `Link '${link.name}' is paused. Resume it first.`)
-  const topics: readonly { name: string }[] = isWholeLink ? dependentTopics(image, link.name).map((name) => ({ name })) : request.topics
+  if (!isWholeLink && operation === 'failover' && link.state === 'promoting' && link.redirects)
+    return refused('INVALID_REQUEST', `Link '${link.name}' is being promoted with a redirect. Resume it first, or fail over all of it.`)
+  if (isWholeLink && operation === 'pause' && link.redirects)
+    return refused('INVALID_REQUEST', `Link '${link.name}' serves a redirect. End that first, with "odradek mirror unfence" on the source.`)
+  const cancelled = operation === 'resume' ? cancelledTopics(state, link, request) : []
+  const names = isWholeLink ? dependentTopics(image, link.name) : [...request.topics.map((it) => it.name), ...cancelled]
+  const topics = [...new Set(names)].map((name) => ({ name }))
   const change = (step: LinkOperation, batch = new RecordBatch(image.metadataVersion)): Result => {
     const transition = (mirror: TopicMirror | null): Transition =>
       mirror?.link === link.name
         ? afterOperation(step, mirror, request.isSourceStopped)
         : refused('INVALID_REQUEST', `The topic is not a mirror of link '${link.name}'.`)
-    return changeTopics(state, [...new Map(topics.map((it) => [it.name, it])).values()], transition, batch)
+    return changeTopics(state, topics, transition, batch)
   }
   if (operation === 'promote' || operation === 'failover') {
     const refusals = change(operation).topics.filter((it) => isRefused(it) && !isDeferred(it))
@@ -101,12 +107,18 @@ function operate(state: ControllerState, link: MirrorLink, operation: LinkOperat
     const settings = promotionSettings(out.size === 0 ? link : request)
     const wholeState = topics.length === 0 ? 'stopped' : 'promoting'
     writeLink(image, link.name, { ...link, ...settings, state: isWholeLink ? wholeState : link.state }, out)
-  } else if (isWholeLink) {
+  } else if (isWholeLink || cancelled.length > 0) {
     if (link.state !== linkStates[operation]) writeLink(image, link.name, { ...link, ...noPromotion, state: linkStates[operation] }, out)
   } else if (operation === 'failover') {
     stopPromotedLink(image, { ...link, ...noPromotion }, new Set(result.topics.filter((it) => !isRefused(it)).map((it) => it.name)), out)
   }
   return result
+}
+
+/** Resuming one topic cancels the promotion of a whole link. A link that stayed `promoting` would never release the source's clients. */
+function cancelledTopics({ image }: ControllerState, link: MirrorLink, { topics }: Request): readonly string[] {
+  const promoting = new Set(link.state === 'promoting' ? promotingTopics(image, link.name) : [])
+  return topics.some((it) => promoting.has(it.name)) ? [...promoting] : []
 }
 
 /** The topic does not fit into the request's metadata batch. */
