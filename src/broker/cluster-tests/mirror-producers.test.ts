@@ -197,6 +197,33 @@ test('retries across a promotion are stored once and in order, also after a rest
   await expect(producer.send(9, 'y', 'local'))
 })
 
+test('a late request of an abandoned connection is not stored again', async () => {
+  const { west, link } = await twoSites()
+  await createTopic(west, 'local', 1)
+  const [abandoned, reconnected] = [await start(west), new RawProducer(west)]
+  reconnected.identity = abandoned.identity
+  await link()
+  await expect(abandoned.send(0, '0', 'local'))
+  for (let sequence = 0; sequence < 8; sequence++) await expect(reconnected.send(sequence, `${sequence}`, 'local'))
+  for (const sequence of [1, 2]) await expect(abandoned.send(sequence, `${sequence}`, 'local'), deferred)
+  assert.equal(valuesOf(west, 'local'), '0 1 2 3 4 5 6 7')
+})
+
+test('a deferred batch does not pass an earlier batch that is rejected again', async () => {
+  const { west, link } = await twoSites()
+  await createTopic(west, 'local', 1)
+  const producer = await start(west)
+  await link()
+  await expect(producer.send(0, 'a', 'local'))
+  for (let attempt = 0; attempt < 2; attempt++) {
+    await expect(producer.send(1, 'b'.repeat(1_100_000), 'local'), 'MESSAGE_TOO_LARGE')
+    await expect(producer.send(2, 'c', 'local'), deferred)
+  }
+  await expect(producer.send(1, 'b', 'local'))
+  await expect(producer.send(2, 'c', 'local'))
+  assert.equal(valuesOf(west, 'local'), 'a b c')
+})
+
 test('a transaction that spans a failover cannot commit, and its producer continues after one abort, in both directions', async () => {
   const { east, west, link, linkBack } = await twoSites()
   const zombie = await start(east, 'one')

@@ -302,6 +302,8 @@ class ProduceOperation implements BatchSource {
     this.firstError ??= errorOf(results[at])
     const { hosted } = this.deps
     const partition = hosted.get(topicKey, index) ?? hosted.byName(topicKey, index)
+    if (first.errorCode !== ErrorCode.NONE && partition !== undefined)
+      this.sharedIds.onRejected(partition, viewBytes(records ?? noRecords), this.context)
     partition?.traffic.onProduce(first.errorCode ?? ErrorCode.NONE, records?.length ?? 0)
   }
 

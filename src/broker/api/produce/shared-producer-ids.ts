@@ -1,6 +1,7 @@
-import type { Epoch } from '../../../base/units.ts'
+import type { Epoch, Offset } from '../../../base/units.ts'
 import { addToSequence, type AppendOrigin, type ProducerEntry } from '../../../log/producers/producer-state.ts'
 import { copiedIdOf } from '../../../log/producers/reset-marker.ts'
+import { headerOrProblem } from '../../../log/segments/batch.ts'
 import type { RequestContext } from '../../../network/server/handlers.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { BatchHeader } from '../../../protocol/records/batch-header.ts'
@@ -12,6 +13,8 @@ import { possibleCopies, type ProduceContext } from './stored-copies.ts'
 interface LastBatch {
   readonly header: BatchHeader
   readonly leaderEpoch: Epoch
+  /** Valid once the batch is stored. */
+  readonly lastOffset: Offset
   /** `admitted`: the log has yet to take it, or has refused it. */
   state: 'deferred' | 'admitted' | 'stored'
 }
@@ -24,7 +27,7 @@ const producersPerPartitionMax = 16
  * those of another producer, or lack the batches that this one wrote on the other site.
  *
  *  1. A batch is a duplicate only if the log has the same records.
- *  2. A batch is stored if it continues the log's last batch, or the previous batch of its connection.
+ *  2. A batch is stored if it continues the log's last batch, or the previous batch of a connection that is not overtaken.
  *  3. Any other batch is deferred with a retriable error, and so are the batches behind it. Producers retry in order, so the batch that
  *     the producer goes back to is its oldest outstanding one, and is stored.
  */
@@ -45,7 +48,9 @@ export class SharedProducerIds {
     const isNext = context.reusesSequences === true || isInOrder(partition, header, last, candidates.length > 0)
     const isAdmitted = copy !== null || (isNew && (isInTransaction ? header.isTransactional : isNext))
     if (known === undefined && batches.size >= producersPerPartitionMax) batches.clear()
-    batches.set(header.producerId, { header, leaderEpoch: partition.replica.leaderEpoch, state: isAdmitted ? 'admitted' : 'deferred' })
+    const lastOffset = copy?.lastOffset ?? partition.log.logEndOffset + header.lastOffsetDelta
+    const state = isAdmitted ? 'admitted' : 'deferred'
+    batches.set(header.producerId, { header, leaderEpoch: partition.replica.leaderEpoch, lastOffset, state })
     if (!isAdmitted) {
       const message = `Producer ${header.producerId} may have moved from another cluster. Retry its batches in order.`
       return { error: ErrorCode.NOT_ENOUGH_REPLICAS, message }
@@ -59,6 +64,17 @@ export class SharedProducerIds {
   onStored(partition: HostedPartition, { producerId }: BatchHeader, context: RequestContext): void {
     const last = this.batchesOf(partition, context).get(producerId)
     if (last !== undefined) last.state = 'stored'
+  }
+
+  /** Call this for every rejected batch. The retry of a deferred batch must not pass an earlier one that failed before `admit`. */
+  onRejected(partition: HostedPartition, records: Buffer, { connection }: RequestContext): void {
+    const batches = this.connections.get(connection)?.get(partition)
+    if (batches === undefined) return
+    const header = headerOrProblem(records, 0)
+    if (typeof header === 'string') return
+    const last = batches.get(header.producerId)
+    if (last?.state === 'deferred' && header.producerEpoch === last.header.producerEpoch && header.baseSequence < last.header.baseSequence)
+      batches.set(header.producerId, { ...last, header })
   }
 
   private batchesOf(partition: HostedPartition, { connection }: RequestContext): Map<number, LastBatch> {
@@ -75,13 +91,24 @@ function isInOrder(partition: HostedPartition, header: BatchHeader, last: LastBa
   const { producerId, producerEpoch, baseSequence } = header
   if (last?.state === 'deferred') return baseSequence <= last.header.baseSequence
   const isLastInLog = last?.state === 'stored' && last.leaderEpoch === partition.replica.leaderEpoch
-  if (isLastInLog && baseSequence === addToSequence(last.header.baseSequence, last.header.lastOffsetDelta + 1)) return true
   const entry = partition.log.producerEntry(producerId)
+  if (isLastInLog && baseSequence === addToSequence(last.header.baseSequence, last.header.lastOffsetDelta + 1))
+    return collides || !isOvertaken(header, last, entry)
   // Otherwise, sequence 0 can be a late request of a closed connection.
   if (baseSequence === 0 && (entry === undefined || collides || producerEpoch > entry.epoch)) return true
   if (entry !== undefined) return continues(header, entry)
   // After a promotion, an earlier batch can still be on its way to the source. After a failover, a gap is the lost tail.
   return partition.mirror?.wasPromoted !== true || continues(header, partition.log.producerEntry(copiedIdOf(producerId)))
+}
+
+/**
+ * Whether the producer may have stored this batch over a newer connection, so long ago that the log has forgotten it. All records from
+ * this batch to the producer's latest one would then follow `last` in the log.
+ */
+function isOvertaken({ producerEpoch, baseSequence }: BatchHeader, last: LastBatch, entry: ProducerEntry | undefined): boolean {
+  const latest = entry?.epoch === producerEpoch ? entry.batches.at(-1) : undefined
+  if (latest === undefined || latest.lastSequence < baseSequence) return false
+  return latest.lastSequence - baseSequence < latest.lastOffset - last.lastOffset
 }
 
 function continues({ producerEpoch, baseSequence }: BatchHeader, entry: ProducerEntry | undefined): boolean {
