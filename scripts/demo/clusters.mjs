@@ -8,7 +8,7 @@ import { pathToFileURL } from 'node:url'
 import { root } from '../prepare.mjs'
 
 /** Time limit for the whole demo. */
-const demoMaxMs = 120_000
+const demoMaxMs = 240_000
 const waitMaxMs = 20_000
 
 const dist = resolve(process.env.ODRADEK_DIST ?? join(root, 'dist'))

@@ -105,8 +105,8 @@ def produce(role):
             if is_transactional:
                 producer.begin_transaction()
             for sequence, value in values.items():
-                client.send(producer, sequence % PARTITIONS, value)
                 time.sleep(plan["intervalMs"] / 1000)
+                client.send(producer, sequence % PARTITIONS, value)
             if is_transactional:
                 producer.commit_transaction()
             report(role, "ok", *values.values())

@@ -52,7 +52,8 @@ async function failover({ east, west, load, mirror, outageMs = 0 }) {
     await load.writeBurst(2, 200)
     await load.waitForProgress('before the failover')
     for (const node of east.cluster.nodes) node.kill('SIGKILL')
-    await sleep(outageMs)
+    // The clients must have reported east's last acknowledgements before the lost tail is computed.
+    await sleep(Math.max(outageMs, 2 * plan.intervalMs))
     await mirror(west, 'failover east --yes')
     load.site = west
     await load.writeBurst(0, 200)
