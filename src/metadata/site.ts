@@ -11,6 +11,8 @@ export interface Site {
   readonly hasMirrors: boolean
   /** Rises with each switch to this cluster; 0 before the first. */
   readonly switchNumber: number
+  /** The latest switch was a promotion, not a failover. */
+  readonly wasPromoted: boolean
   /** The ids that the linked topics have on the other cluster. */
   readonly sourceTopicIds: ReadonlySet<Uuid>
   /** False for the ids that this cluster has issued since its latest link, which no other producer can have. */
@@ -21,6 +23,7 @@ export const unlinkedSite: Site = {
   isLinked: false,
   hasMirrors: false,
   switchNumber: 0,
+  wasPromoted: false,
   sourceTopicIds: new Set(),
   mayBeShared: () => false,
 }
@@ -33,11 +36,13 @@ export function siteOf(image: ClusterImage): Site {
   const states = [...image.topics.names()].flatMap((name) => mirrorOf(image, name) ?? [])
   const mirrors = states.filter(({ link }) => link !== '' && link !== restoreLink)
   if (mirrors.length === 0 && linksOf(image).length === 0) return unlinkedSite
+  // The controller of an earlier release sets only the promotion epoch.
+  const switchNumber = mirrors.reduce((max, it) => Math.max(max, it.switchNumber, it.promotionEpoch < 0 ? 0 : 1), 0)
   return {
     isLinked: true,
     hasMirrors: !mirrors.every(isSwitched),
-    // The controller of an earlier release sets only the promotion epoch.
-    switchNumber: mirrors.reduce((max, it) => Math.max(max, it.switchNumber, it.promotionEpoch < 0 ? 0 : 1), 0),
+    switchNumber,
+    wasPromoted: mirrors.some((it) => it.switchNumber === switchNumber && it.wasPromoted),
     sourceTopicIds: new Set(mirrors.map((it) => it.sourceTopicId)),
     mayBeShared: (producerId) => producerId >= 0 && producerIdRangeStart(producerId) !== range,
   }

@@ -303,6 +303,21 @@ test('a producer follows to a site that has no __transaction_state', async () =>
   await expect(producer.write(0, 'whole'))
 })
 
+test('the result that a cancelled promotion copied does not commit a later transaction after a failover', async () => {
+  const { east, west, link } = await twoSites()
+  const producer = await start(east, 'app')
+  await expect(producer.write(0, 'whole'))
+  await expect(producer.end('commit'))
+  await link()
+  const { owners } = await ask(east, 1, apis.moveTransactions, { copies: [] })
+  assert.equal(owners[0]?.isCommitted, true)
+  assert.equal((await ask(west, 1, apis.moveTransactions, { copies: owners, isFinal: true })).errorCode, 0)
+  await west.run(failover(west.admin(), 'east'))
+  await expect(producer.write(1, 'lost'))
+  producer.moveTo(west)
+  await expect(producer.end('commit'), 'UNKNOWN_PRODUCER_ID')
+})
+
 test('an interrupted producer survives, and a retried commit gets its true result after a promotion', async () => {
   const { east, west, link } = await twoSites()
   const [stays, moves] = [await start(east, 'stays', kafkajs), await start(east, 'moves')]

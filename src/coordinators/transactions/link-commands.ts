@@ -33,7 +33,7 @@ function ownerOf(deps: TransactionsDeps, metadata: TransactionMetadata): Owner {
   const { state, producerId, producerEpoch, previousProducerId, lastProducerEpoch, timeoutMs, lastUpdateTimestamp } = metadata
   const { remote, replacedProducerId } = metadata.move ?? noMove
   const isIdle = metadata.topics.length === 0 && lastUpdateTimestamp === remote?.lastUpdateTimestamp
-  if (isIdle && awaitsProducer(deps, metadata)) return remote
+  if (isIdle && awaitsProducer(deps, metadata)) return { ...remote, isCommitted: remote.isCommitted && deps.site.wasPromoted }
   const isCommitted = state === 'PrepareCommit' || state === 'CompleteCommit'
   return {
     producerId,

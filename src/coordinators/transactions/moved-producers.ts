@@ -97,7 +97,9 @@ function stateAfter(command: EndCommand): TransactionMetadata['state'] {
 }
 
 function endMovedTransaction(deps: TransactionsDeps, current: Current, command: EndTxnCommand): Outcome {
-  const hasCommitted = current !== undefined && awaitsProducer(deps, current) && endsCommitted(current.move?.remote ?? null, command)
+  // Before a failover, only a cancelled promotion can have copied a result, and the producer may have continued since.
+  const hasFinalCopy = deps.site.wasPromoted && current !== undefined && awaitsProducer(deps, current)
+  const hasCommitted = hasFinalCopy && endsCommitted(current.move?.remote ?? null, command)
   if (command.committed && !hasCommitted) return rejected(command, mustAbort)
   if (bumpsEpoch(command))
     return hasCommitted && !command.committed
