@@ -28,11 +28,11 @@ async function testPlannedMove(t, [east, west]) {
 
   await createTopics(east.cluster, ...Object.values(application.topics))
   await west.cli.ok(`mirror create east ${east.from} --topics moved-.*`)
-  await assert.rejects(west.cli.ok('mirror promote east --redirect --yes'), /Kafka.*redirect|redirect.*Kafka/)
   const before = await writeTo(east)
   await application.consume(before.transactional.length * 3)
   await application.kill()
 
+  await assert.rejects(west.cli.ok('mirror promote east --redirect --yes'), /Kafka.*redirect|redirect.*Kafka/)
   await assert.rejects(west.cli.ok('mirror promote east --yes'), /--source-stopped/)
   await west.cli.ok('mirror promote east --source-stopped --yes')
   await west.cli.ok('mirror delete east --yes')
