@@ -1,5 +1,6 @@
 import { hasAuthorizer } from '../config/authorizer-configs.ts'
 import { finalizedFeatures, supportedFeatures } from '../metadata/supported-features.ts'
+import { hasSwitchWith } from '../metadata/site.ts'
 import { apiVersionsHandler, type FeatureVersions } from '../network/server/api-versions.ts'
 import { authorizedHandlers } from '../network/server/authorization/authorized-handlers.ts'
 import { delegationTokenHandlers } from '../network/server/delegation-tokens.ts'
@@ -197,6 +198,7 @@ export function brokerHandlers(broker: GroupHandlersContext, table: () => Handle
   return {
     apiVersions: apiVersionsHandler('broker', table, () => featureVersions(broker, kraftVersion()), {
       identity: broker,
+      isOtherSite: (clusterId) => hasSwitchWith(broker.image, clusterId),
       narrow: (ranges) => forwardableVersions(ranges, forwarded, broker.controllerVersions?.() ?? null),
     }),
     ...saslHandlers,

@@ -2,6 +2,7 @@ import type { Uuid } from '../base/units.ts'
 import type { ClusterImage } from './image.ts'
 import { isSwitched, linksOf, mirrorOf, restoreLink } from './mirrors.ts'
 import { producerIdRangeStart } from './producer-id-ranges.ts'
+import { redirectOf } from './redirect.ts'
 
 /** Tells whether producers can arrive from another cluster. */
 export interface Site {
@@ -46,4 +47,10 @@ export function siteOf(image: ClusterImage): Site {
     sourceTopicIds: new Set(mirrors.map((it) => it.sourceTopicId)),
     mayBeShared: (producerId) => producerId >= 0 && producerIdRangeStart(producerId) !== range,
   }
+}
+
+/** Whether clients move between this cluster and the given one, in either direction. */
+export function hasSwitchWith(image: ClusterImage, clusterId: string): boolean {
+  const isSwitchedFrom = linksOf(image).some((it) => it.sourceClusterId === clusterId && ['promoting', 'stopped'].includes(it.state))
+  return isSwitchedFrom || redirectOf(image)?.clusterId === clusterId
 }

@@ -135,6 +135,22 @@ test("a moved producer that commits offsets with the source's topic id must abor
   await expect(commit(east.prng.uuid()), 'UNKNOWN_TOPIC_ID')
 })
 
+test("after a redirect, both sites accept a client that expects the other's cluster id", async () => {
+  const { east, west, link } = await twoSites()
+  const idOf = async (site: ClusterWorld) => (await ask(site, 1, apis.metadata, { topics: [] })).clusterId
+  const [eastId, westId] = [await idOf(east), await idOf(west)]
+  const greet = async (site: ClusterWorld, clusterId: string | null) => {
+    const body = { clientSoftwareName: 'java', clientSoftwareVersion: '4.4', clusterId, nodeId: 1 }
+    return errorName((await ask(site, 1, apis.apiVersions, body, 5)).errorCode)
+  }
+  await link()
+  await expect(greet(west, eastId), 'REBOOTSTRAP_REQUIRED')
+  await west.run(promote(west.admin(), 'east', { redirects: true }))
+  await expect(greet(west, eastId))
+  await expect(greet(east, westId))
+  await expect(greet(west, 'another'), 'REBOOTSTRAP_REQUIRED')
+})
+
 test('after a switch, only an older librdkafka sees its first coordinator lookup fail', async () => {
   const { west, link } = await twoSites()
   const lookUpTwice = async (clientSoftwareVersion: string) => {

@@ -38,6 +38,8 @@ interface BrokerIdentity {
 interface ApiVersionsOptions {
   /** Compared with the cluster and node that the client expects (KIP-1242). As in Kafka, controllers do not compare. */
   readonly identity?: BrokerIdentity
+  /** Exempts clients that expect this other cluster. A Java client can crash if REBOOTSTRAP_REQUIRED arrives with other responses. */
+  readonly isOtherSite?: (clusterId: string) => boolean
   /** May lower the versions of each response. */
   readonly narrow?: (ranges: readonly ApiVersionRange[]) => readonly ApiVersionRange[]
 }
@@ -47,12 +49,13 @@ export function apiVersionsHandler(
   kind: ListenerKind,
   table: () => HandlerTable,
   features: () => FeatureVersions,
-  { identity, narrow = (ranges) => ranges }: ApiVersionsOptions = {},
+  { identity, isOtherSite = () => false, narrow = (ranges) => ranges }: ApiVersionsOptions = {},
 ): Handler<'apiVersions'> {
   let apiKeys: readonly ApiVersionRange[] | undefined
   return (request, context) => {
     const errorCode = requestError(request, context.apiVersion, identity)
-    if (errorCode !== ErrorCode.NONE) return { errorCode, apiKeys: [] }
+    const isMoving = errorCode === ErrorCode.REBOOTSTRAP_REQUIRED && isOtherSite(request.clusterId ?? '')
+    if (errorCode !== ErrorCode.NONE && !isMoving) return { errorCode, apiKeys: [] }
     if (context.apiVersion >= 3) context.connection.setClientSoftware(request.clientSoftwareName, request.clientSoftwareVersion)
     apiKeys ??= apiVersionsFor(kind, table())
     const known = features()
