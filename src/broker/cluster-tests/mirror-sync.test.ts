@@ -78,8 +78,8 @@ async function committed(world: ClusterWorld, groupId: string) {
   return (await ask(world, 1, apis.offsetFetch, { groups: [{ groupId, topics: null }] }, 9)).groups[0]?.topics[0]?.partitions[0]
 }
 
-async function problemsAfterSync(world: ClusterWorld) {
-  await world.clock.advance(syncMs)
+async function problemsAfterSync(world: ClusterWorld, waitMs = syncMs) {
+  await world.clock.advance(waitMs)
   const { links } = await ask(world, 1, apis.describeMirrors, { topics: null })
   return links[0]?.coordinator?.problems.map((it) => `${it.topic} ${it.problem}`)
 }
@@ -158,8 +158,9 @@ test('a promotion waits for an open transaction, can be cancelled, and copies th
   const { east, west } = await mirrored()
   const transaction = await beginTransaction(east)
   await alter(west, 'promote')
-  assert.deepEqual(await problemsAfterSync(west), ['t waiting'])
   await untilState(east, 'fenced')
+  // After a second, the promotion would abort the transaction.
+  assert.deepEqual(await problemsAfterSync(west, 300), ['t waiting'])
   await alter(west, 'resume')
   await untilState(east, undefined)
   await write(east, 'd')
