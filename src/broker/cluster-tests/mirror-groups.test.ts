@@ -165,6 +165,39 @@ test('a partition that members read without a commit starts at its first record'
   await assertOffsets(west, 0)
 })
 
+test('a later local offset does not stand for a member that has not committed', async () => {
+  const { east, west } = await mirrored()
+  await setOffsets(west, 2)
+  await joinAll(east)
+  assert.deepEqual(await problemsAfterSync(west), [])
+  await assertOffsets(west, 0)
+})
+
+for (const [name, operation, hasMoved, expected] of [
+  ['a group that is newer than the last copy starts at the first record', 'failover', true, 0],
+  ['a group that is created after a failover has no offsets', 'failover', false, -1],
+  ['an unknown group has no offsets after a promotion', 'promote', true, -1],
+] as const) {
+  test(name, async () => {
+    const { west } = await mirrored()
+    await alter(west, operation)
+    await west.until(() => mirrorOf(west.image(), 't')?.state === 'stopped', syncMs)
+    if (hasMoved) {
+      const member = { memberId: 'm', memberEpoch: 5, generationId: 5, endpointInformationEpoch: 0 }
+      await ask(west, 1, apis.heartbeat, { ...member, groupId: 'classic' })
+      await ask(west, 1, apis.consumerGroupHeartbeat, { ...member, groupId: 'consumer' })
+      await ask(west, 1, apis.shareGroupHeartbeat, { ...member, groupId: 'share' })
+      await ask(west, 1, apis.streamsGroupHeartbeat, { ...member, groupId: 'streams' })
+    }
+    await joinAll(west)
+    await west.clock.advance(syncMs)
+    const groups = ['classic', 'consumer', 'streams'].map((groupId) => ({ groupId, topics: [{ name: 't', partitionIndexes: [0] }] }))
+    for (const it of (await ask(west, 1, apis.offsetFetch, { groups }, 9)).groups)
+      assert.equal(it.topics[0]?.partitions[0]?.committedOffset, expected, it.groupId)
+    assert.equal(await offsetOf(west, 'share'), expected)
+  })
+}
+
 test('a member from another site is asked to rejoin, but only by a cluster that has had a link', async () => {
   const { east, west } = await mirrored()
   const member = { groupId: 'g', memberId: 'm', memberEpoch: 5, endpointInformationEpoch: 0 }

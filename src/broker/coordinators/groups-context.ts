@@ -2,15 +2,14 @@ import type { Clock, Entropy } from '../../base/ports.ts'
 import type { Timestamp, Uuid } from '../../base/units.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import type { ConsumerGroupConfig, GroupSettings, ShareGroupConfig, StreamsGroupConfig } from '../../coordinators/groups/settings.ts'
-import type { GroupEvent, GroupsDeps, GroupTopic, GroupTopics } from '../../coordinators/groups/state.ts'
+import type { GroupEvent, GroupsDeps, GroupTopic, GroupTopics, MovedGroups } from '../../coordinators/groups/state.ts'
 import { ResourceType } from '../../metadata/configs-image.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
-import { mirrorOf } from '../../metadata/mirrors.ts'
 import type { TopicImage } from '../../metadata/topics-image.ts'
 import { OFFSETS_TOPIC } from '../../protocol/internal-topics.ts'
 import type { TopicSettingsCache } from '../metadata/topic-settings.ts'
-import { isSwitchedHere } from '../replicas/recent-switch.ts'
 import { consumerGroupConfigOf, groupSettingsOf, shareGroupConfigOf, streamsGroupConfigOf } from './group-settings.ts'
+import { movedGroups } from './moved-groups.ts'
 
 export interface BrokerView {
   readonly image: ClusterImage
@@ -26,6 +25,7 @@ const GROUP_VERSION = 'group.version'
 /** Gives the group state machines access to the broker's metadata, configuration, clock and randomness. */
 export class BrokerGroupsContext implements GroupsDeps {
   readonly topics: GroupTopics
+  readonly movedGroups: MovedGroups
   readonly onEvent: (event: GroupEvent) => void
   private readonly broker: BrokerView
   private known: {
@@ -38,16 +38,12 @@ export class BrokerGroupsContext implements GroupsDeps {
   constructor(broker: BrokerView, onEvent: (event: GroupEvent) => void = () => {}) {
     this.onEvent = onEvent
     this.broker = broker
+    this.movedGroups = movedGroups(broker)
     this.topics = new ImageTopics(() => broker.image)
   }
 
   get entropy(): Entropy {
     return this.broker.entropy
-  }
-
-  isSwitchedTopic(name: string): boolean {
-    const mirror = mirrorOf(this.broker.image, name)
-    return mirror !== null && isSwitchedHere(mirror)
   }
 
   wallTime(): Timestamp {

@@ -100,6 +100,7 @@ export function failoverLines(link: string, { topics, partitions, offsetsAgeMs, 
     ),
     '',
     ...(offsetsAgeMs === null ? [] : [`The group offsets were ${seconds(offsetsAgeMs)} s old, so consumers may read records again.`]),
+    'A group that is newer than the copied offsets can start at its auto.offset.reset. Set its offsets before you move its clients.',
     'When an Odradek source returns, run "odradek mirror failback" on it to recover the missing records.',
   ]
 }

@@ -24,6 +24,7 @@ import { endSession } from './end-session.ts'
 import type { GroupDeadline } from './group-deadline.ts'
 import { groupBytes, type Growth, growthOf, keptOffsetBytes } from './memory/estimates.ts'
 import type { VisitGroupSize } from './memory/group-budget.ts'
+import { maybeReportArrival } from './moved-groups.ts'
 import { onOffsetsDeadline } from './offsets/deadlines.ts'
 import { deleteGroups } from './offsets/delete-groups.ts'
 import { activateOffsets, deleteOffsetsOfTopics, expireKeptOffsets } from './offsets/deleted-topics.ts'
@@ -177,6 +178,7 @@ export class GroupStateMachine implements HostedStateMachine<GroupCommand, Group
         return { records: [{ ...command.marker, type: 'endTransaction' }], replies: [{ to: ticket, reply }] }
       }
       default:
+        maybeReportArrival(state, command)
         this.handleRequest(result, ticket, command)
         return result
     }

@@ -25,6 +25,15 @@ export interface GroupTopics {
   names(): Iterable<string>
 }
 
+/** The broker's knowledge of groups that move here from another site. */
+export interface MovedGroups {
+  /** Whether a promotion or failover has switched the topic to this cluster. */
+  isSwitchedTopic(name: string): boolean
+  onArrival(groupId: string): void
+  /** The group may have begun to read the topic after the last copy of offsets. Without an offset, it then starts at the first record. */
+  mayHaveLostOffsets(groupId: string, topic: string): boolean
+}
+
 /** The coordinator's dependencies. Values are read on every use, because configuration and topics change. */
 export interface GroupsDeps {
   readonly settings: GroupSettings
@@ -32,8 +41,7 @@ export interface GroupsDeps {
   shareConfig(groupId: string): ShareGroupConfig
   streamsConfig(groupId: string): StreamsGroupConfig
   readonly topics: GroupTopics
-  /** Whether a promotion or failover has switched the topic to this cluster. */
-  isSwitchedTopic?(name: string): boolean
+  readonly movedGroups?: MovedGroups
   readonly entropy: Entropy
   /** Wall-clock time, for timestamps in records. Sessions use the monotonic `ResultBuilder.now`. */
   wallTime(): Timestamp

@@ -21,19 +21,13 @@ function keyOf(it: GroupOffset): string {
 
 /**
  * A member's position in a partition without a commit is unknown, and `auto.offset.reset=latest` would skip records after a switch. The
- * group therefore starts at the mirror's first record, unless it has a later offset here.
+ * group therefore starts at the mirror's first record. A later local offset says nothing about that member.
  */
-function withStartOffsets(
-  source: readonly GroupOffset[],
-  local: readonly GroupOffset[],
-  startOffsets: ReadonlyMap<string, Offset | null>,
-): GroupOffset[] {
-  const committed = new Map(local.map((it) => [keyOf(it), it]))
+function withStartOffsets(source: readonly GroupOffset[], startOffsets: ReadonlyMap<string, Offset | null>): GroupOffset[] {
   return source.flatMap((it) => {
     if (it.offset >= 0) return [it]
     const offset = startOffsets.get(partitionName(it.topic, it.partition)) ?? null
-    const known = committed.get(keyOf(it))
-    return offset === null ? [] : [known !== undefined && known.offset >= offset ? known : { ...it, offset }]
+    return offset === null ? [] : [{ ...it, offset }]
   })
 }
 
@@ -121,7 +115,7 @@ export class OffsetSync {
       listOffsets(local, partitionsIn(offsets.filter((it) => it.offset < 0)), earliestTimestamp, oneAttempt),
     ])
     const startOffsets = new Map(starts.map((it) => [partitionName(it.topic, it.partition), it.offset]))
-    const wanted = withStartOffsets(offsets, known.offsets, startOffsets)
+    const wanted = withStartOffsets(offsets, startOffsets)
     const changed = offsetsToCommit(wanted, known.offsets, highWatermarks)
     const refused = await commitGroupOffsets(context, topics, isRefresh ? offsetsToCommit(wanted, [], highWatermarks) : changed)
     const unavailable = partitions

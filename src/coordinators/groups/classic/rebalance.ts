@@ -1,7 +1,7 @@
 import { assert } from '../../../base/assert.ts'
 import type { Millis } from '../../../base/units.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { initialDelayMs } from '../initial-delay.ts'
+import { initialDelayMs } from '../moved-groups.ts'
 import type { ResultBuilder } from '../result-builder.ts'
 import { type GroupsState, reportRemoval } from '../state.ts'
 import type { ClassicGroup } from './classic-group.ts'

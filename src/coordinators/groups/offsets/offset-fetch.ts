@@ -99,7 +99,10 @@ function partitionResult(
   committed: CommittedOffset | null,
 ): PartitionResult {
   if (requireStable && state.offsets.isPending(groupId, topic, partition)) return none(partition, ErrorCode.UNSTABLE_OFFSET_COMMIT)
-  if (committed === null) return none(partition, ErrorCode.NONE)
+  if (committed === null) {
+    const committedOffset = state.deps.movedGroups?.mayHaveLostOffsets(groupId, topic) === true ? 0 : NO_OFFSET
+    return { ...none(partition, ErrorCode.NONE), committedOffset }
+  }
   const { offset: committedOffset, leaderEpoch: committedLeaderEpoch, metadata } = committed
   return { partitionIndex: partition, committedOffset, committedLeaderEpoch, metadata, errorCode: ErrorCode.NONE }
 }

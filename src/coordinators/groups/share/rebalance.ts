@@ -57,18 +57,22 @@ export function rebalance(deps: GroupsDeps, now: Millis, group: ShareGroup, send
       groupId,
       topics: missing,
       stateEpoch: groupEpoch,
-      startOffsets: startOffsetsOf(missing, listed.initializing),
+      startOffsets: startOffsetsOf(deps, groupId, missing, listed.initializing),
     }
   }
   return { records, assignmentEpoch, targets, change, isComplete: assignmentEpoch >= groupEpoch && missing.size === 0 }
 }
 
-/** An added partition starts at offset 0, because `share.auto.offset.reset` could skip its first records (KAFKA-20742). */
-function startOffsetsOf(missing: PartitionsByTopic, initializing: PartitionsByTopic): Map<Uuid, Map<number, Offset>> {
+/**
+ * An added partition starts at offset 0, because `share.auto.offset.reset` could skip its first records (KAFKA-20742). So does a partition
+ * whose start offset may have been lost in a failover.
+ */
+function startOffsetsOf(deps: GroupsDeps, groupId: string, missing: PartitionsByTopic, initializing: PartitionsByTopic) {
   const offsets = new Map<Uuid, Map<number, Offset>>()
-  for (const [topicId, { partitions }] of missing) {
-    const added = [...partitions].filter((partition) => !hasPartition(initializing, topicId, partition))
-    if (added.length > 0) offsets.set(topicId, new Map(added.map((partition) => [partition, 0])))
+  for (const [topicId, { topicName, partitions }] of missing) {
+    const isLost = deps.movedGroups?.mayHaveLostOffsets(groupId, topicName) === true
+    const fromStart = [...partitions].filter((partition) => isLost || !hasPartition(initializing, topicId, partition))
+    if (fromStart.length > 0) offsets.set(topicId, new Map(fromStart.map((partition) => [partition, 0])))
   }
   return offsets
 }

@@ -1,6 +1,6 @@
 import { deadlineKey, type StreamsDeadline } from '../group-deadline.ts'
 import { fitInOneBatch } from '../offsets/record-size.ts'
-import { initialDelayMs } from '../initial-delay.ts'
+import { initialDelayMs } from '../moved-groups.ts'
 import type { ResultBuilder } from '../result-builder.ts'
 import { type GroupsState, type RemovalReason, reportRemoval } from '../state.ts'
 import { configurationOf } from './configuration.ts'

@@ -1,0 +1,33 @@
+import { BoundedCache } from '../../base/bounded-cache.ts'
+import type { Clock } from '../../base/ports.ts'
+import type { Millis } from '../../base/units.ts'
+import type { MovedGroups } from '../../coordinators/groups/state.ts'
+import type { ClusterImage } from '../../metadata/image.ts'
+import { matchesGroup } from '../../metadata/mirror-patterns.ts'
+import { linkOf, linksOf, mirrorOf } from '../../metadata/mirrors.ts'
+import { arrivalWindowMs, isSwitchedHere } from '../replicas/recent-switch.ts'
+
+const bytesMax = 16 * 1024 * 1024
+const entryBytes = 128
+
+/** Remembers the groups whose members have arrived from another site (decision 0142). */
+export function movedGroups(broker: { readonly image: ClusterImage; readonly clock: Clock }): MovedGroups {
+  const arrivedAt = new BoundedCache<string, Millis>(bytesMax)
+  const switched = (topic: string) => {
+    const mirror = mirrorOf(broker.image, topic)
+    return mirror !== null && isSwitchedHere(mirror) ? mirror : null
+  }
+  return {
+    isSwitchedTopic: (topic) => switched(topic) !== null,
+    onArrival(groupId) {
+      if (linksOf(broker.image).length > 0) arrivedAt.set(groupId, broker.clock.mono(), entryBytes + groupId.length)
+    },
+    mayHaveLostOffsets(groupId, topic) {
+      if (broker.clock.mono() - (arrivedAt.get(groupId) ?? -Infinity) >= arrivalWindowMs) return false
+      const mirror = switched(topic)
+      // A promotion copies the final offsets.
+      const link = mirror === null || mirror.wasPromoted ? null : linkOf(broker.image, mirror.link)
+      return link !== null && matchesGroup(link, groupId)
+    },
+  }
+}
