@@ -1,5 +1,5 @@
 import { DiskError, isOutOfFiles } from '../base/ports.ts'
-import { NO_EPOCH, type Offset, type Timestamp } from '../base/units.ts'
+import { type Epoch, NO_EPOCH, type Offset, type Timestamp } from '../base/units.ts'
 import { formatEpochs, parseEpochs } from './checkpoints.ts'
 import { CheckpointError } from './checkpoints.ts'
 import type { BatchHeader } from '../protocol/records/batch-header.ts'
@@ -380,7 +380,10 @@ async function recoverSegment(recovery: Recovery, segment: Segment, nextBase: Of
     if (header.leaderEpoch < epochs.latestEpoch)
       return { problem: `leader epoch ${header.leaderEpoch} is out of order after ${epochs.latestEpoch}` }
     const isAfterGap = header.baseOffset > recovery.logEndOffset
-    if (isAfterGap) recovery.gaps += 1
+    if (isAfterGap) {
+      recovery.gaps += 1
+      keepEpochs(recovery, recovery.logEndOffset, header.baseOffset, header.leaderEpoch)
+    }
     afterGap = isAfterGap ? position : null
     const isNewEpoch = epochs.assign(header.leaderEpoch, header.baseOffset)
     unknownEpochAt = isNewEpoch && recovery.checkpointedEpochs.every((it) => it.epoch !== header.leaderEpoch) ? position : null
@@ -461,12 +464,20 @@ function endOfCorruptTail({ options, logEndOffset }: Recovery, header: BatchHead
 function keepRange(recovery: Recovery, error: CorruptLogError, endOffset: Offset): void {
   markCorrupt(recovery.ports.disk, error.path)
   recovery.corruptRanges.push({ error, endOffset })
-  // A follower with an intact copy of the range must not find its epochs missing, and truncate.
-  for (const { epoch, startOffset } of recovery.checkpointedEpochs) {
-    const isInRange = startOffset >= error.validUntil && startOffset < endOffset
-    if (isInRange && epoch > recovery.epochs.latestEpoch) recovery.epochs.assign(epoch, startOffset)
-  }
+  keepEpochs(recovery, error.validUntil, endOffset)
   recovery.logEndOffset = endOffset
+}
+
+/**
+ * Keeps the checkpointed epochs that start in a compacted or corrupt range. Without them, a follower, mirror or consumer that has read the
+ * range would seem to have diverged.
+ */
+function keepEpochs({ checkpointedEpochs, epochs }: Recovery, from: Offset, until: Offset, epochMax: Epoch = Infinity): void {
+  if (epochMax === epochs.latestEpoch) return
+  for (const { epoch, startOffset } of checkpointedEpochs) {
+    const isInRange = startOffset >= from && startOffset < until
+    if (isInRange && epoch > epochs.latestEpoch && epoch <= epochMax) epochs.assign(epoch, startOffset)
+  }
 }
 
 /** Removes the markers of segments that were restored, and keeps new records out of a corrupt segment. */

@@ -7,7 +7,7 @@ import { Prng } from '../../base/prng.ts'
 import { batchHeaders } from '../../protocol/records/batch-header.ts'
 import { type LogWorld, readAll } from '../../sim/log-world.ts'
 import type { PartitionLog } from '../partition-log.ts'
-import { compactedWorld, start, tryToClean } from './fixture.test.ts'
+import { append, clean, compactedWorld, recordsOf, start, tryToClean } from './fixture.test.ts'
 import { latestIn, RandomWriter } from './model-fixture.test.ts'
 
 interface Scenario {
@@ -134,4 +134,20 @@ test('a crash between two cleaning passes does not restore deleted values', asyn
     assert.equal(outcome.kind, 'cleaned')
     assert.deepEqual(await latestIn(log), writer.model.latest, `seed ${seed}`)
   }
+})
+
+test('recovery keeps the leader epochs whose batches were compacted', async () => {
+  const world = compactedWorld()
+  const log = await world.open()
+  append(log, ['a=1'])
+  for (const epoch of [2, 2, 4, 4]) append(log, ['b=1'], { epoch })
+  log.roll(start)
+  await clean(world, log)
+  world.disk.kill()
+  const recovered = await world.open()
+  assert.deepEqual(await recordsOf(recovered), ['0 a=1', '4 b=1'])
+  assert.deepEqual(
+    [0, 1, 2, 3, 4].map((it) => recovered.epochForOffset(it)),
+    [0, 2, 2, 4, 4],
+  )
 })
