@@ -10,6 +10,7 @@ import { failover, promote } from '../../admin/mirrors/switch-over.ts'
 import { divergedTopicName } from '../../metadata/mirror-patterns.ts'
 import { linkOwnedKeys } from '../../metadata/mirror-settings.ts'
 import { linkOf, mirrorOf, parseLink } from '../../metadata/mirrors.ts'
+import { recoveryOffsetKey } from '../../metadata/quorum-recovery.ts'
 import { alterConfigs } from '../../network/client/configs.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
@@ -129,6 +130,19 @@ test('a link that opts out, or was stored without the choice, keeps deleted reco
   assert.deepEqual(await status(west), [0, 3])
   await west.run(updateLink(west.admin(), 'east', { keepsDeletedRecords: false }))
   assert.deepEqual(await status(west), [2, 3])
+})
+
+test('a mirror keeps deleted records until a quorum recovery ends', async () => {
+  const { east, west } = await mirrored()
+  await set(west, recoveryOffsetKey, '0', 'broker')
+  await west.clock.advance(1_000)
+  await purge(east, 2)
+  await write(east, 1)
+  assert.deepEqual(await status(west), [0, 4])
+  await restart(west)
+  assert.deepEqual(await status(west), [0, 4])
+  await west.run(alterConfigs(west.admin(), [{ type: 'broker', name: '', changes: [{ name: recoveryOffsetKey, operation: 'delete' }] }]))
+  assert.deepEqual(await status(west), [2, 4])
 })
 
 test('a source that returns without the mirrored records does not empty the mirror', async () => {

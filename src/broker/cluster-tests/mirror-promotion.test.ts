@@ -13,7 +13,8 @@ import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { ask, batchOf, produceRaw } from '../../sim/cluster-requests.ts'
 import type { ClusterWorld } from '../../sim/cluster-world.ts'
-import { bootstrapServersOf, type SiteOptions, startSites } from '../../sim/mirroring/sites.ts'
+import { bootstrapServersOf, placesOf, type SiteOptions, startSites } from '../../sim/mirroring/sites.ts'
+import { between, NetworkFaults } from '../../sim/campaign/network-faults.ts'
 
 const syncMs = 3_000
 
@@ -136,4 +137,17 @@ test("the next link coordinator lifts its predecessor's fence", async () => {
   assert.equal(statesOf(west), 'mirroring,mirroring')
   await promoteWith()
   assert.deepEqual([statesOf(east), statesOf(west)], ['fenced,fenced', 'stopped,stopped'])
+})
+
+test('a promotion outlasts a connection attempt that the link coordinator began during a network partition', async () => {
+  const { east, west, promoteWith } = await mirrored()
+  west.kill(1)
+  const heal = new NetworkFaults(west.network).begin(between(placesOf(east), placesOf(west), { refusesNew: true }))
+  await west.startAll()
+  // After the attempt's last SYN at 3 s, and before its timeout at 4 s.
+  await west.clock.advance(3_500)
+  heal()
+  const progress: string[] = []
+  assert.deepEqual((await promoteWith({ onProgress: (it) => progress.push(it) })).topics, ['a', 'b'])
+  assert.match(progress.join(), /Waiting to start: Cannot reach the cluster/)
 })

@@ -8,7 +8,7 @@ import type { AdminClient } from '../../network/client/admin-client.ts'
 import { hasCode } from '../../network/client/admin-error.ts'
 import type { LinkCoordinatorStatus, PlannedPromotion } from '../../protocol/messages/mirrors.ts'
 import type { MirrorContext } from './context.ts'
-import { type CheckDeps, checkPromotion } from './promotion/check.ts'
+import { type CheckDeps, checkPromotion, failedCheck } from './promotion/check.ts'
 import { liftAbandonedFences } from './promotion/fence.ts'
 import { Promotion } from './promotion/promotion.ts'
 import { fenceSource } from './redirect/fence-source.ts'
@@ -82,7 +82,7 @@ export class LinkCoordinator {
     this.unsubscribe = context.view.subscribe(() => this.onMetadataChanged())
   }
 
-  /** Checks a promotion as if it had started. */
+  /** Checks a promotion as if it had started. The caller has just reached the source over a new connection. */
   async check(planned: PlannedPromotion): Promise<Finding[]> {
     const round = this.roundOf({ states: ['mirroring', 'promoting', 'paused', 'failed', 'truncating'] })
     if (round === null) return [noCoordinator]
@@ -90,7 +90,13 @@ export class LinkCoordinator {
     const link: MirrorLink = { ...round.link, ...promotionSettings(planned), state: names.length === 0 ? 'promoting' : 'active' }
     const selected = round.topics.filter((it) => names.length === 0 || names.includes(it.name))
     const topics = selected.map((it) => ({ ...it, mirror: { ...it.mirror, isSourceStopped } }))
-    return checkPromotion(await this.withSource({ ...round, link, topics }, null), this.checkDeps)
+    try {
+      return await checkPromotion(await this.withSource({ ...round, link, topics }, null), this.checkDeps)
+    } catch (error) {
+      // The shared client can still fail on a connection from an outage that has ended. The promotion needs that client, so it waits.
+      if (problemOf(error).problem === 'source-unreachable' || hasCode(error, 'CANCELLED')) return failedCheck(error)
+      throw error
+    }
   }
 
   status(): LinkCoordinatorStatus {

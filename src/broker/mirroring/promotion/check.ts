@@ -42,7 +42,7 @@ export async function checkPromotion(round: SourceRound, deps: CheckDeps): Promi
   return [...findings, ...(await Promise.all(checks.map((it) => it.catch(failedCheck)))).flat(), ...problemNotes(deps)]
 }
 
-function failedCheck(error: unknown): Finding[] {
+export function failedCheck(error: unknown): Finding[] {
   if (!isExpected(error)) throw error
   const { problem, detail } = problemOf(error)
   return [finding(problem === 'not-authorized' ? 'blocker' : 'wait', problem, '', detail)]
