@@ -86,6 +86,9 @@ export async function failback(client: AdminClient, plan: TruncationPlan, option
   const { links, topics } = await describeMirrors(client, { topics: plan.topics.map((it) => it.name) })
   // The link comes first, so that refused settings leave no topic fenced.
   const { state } = await (links.some((it) => it.name === link.name) ? updateLink : createLink)(client, link.name, link)
+  // The link may not have noticed yet that the switch back has ended its redirect.
+  if (state === 'stopped' && plan.topics.length > 0 && links.some((it) => it.name === link.name && it.redirects))
+    await alterMirror(client, { operation: 'release-source', link: link.name, topics: [] })
   if (state === 'stopped') await changeLink(client, 'resume', link.name)
   const unfenced = topics.filter((it) => it.state !== 'fenced').map((it) => it.name)
   if (unfenced.length > 0)

@@ -68,12 +68,15 @@ export async function promote(
   return { topics: switched.map((it) => it.name), findings: [...findings, ...lateGaps] }
 }
 
-/** Waits briefly for the fence to be lifted, because the operator must know whether any site accepts writes. */
+/** Waits briefly for the end of the fence and the hold, because the operator must know whether any site accepts writes. */
 async function cancellationError(client: AdminClient, link: LinkDescription, topics: readonly MirrorTopic[]): Promise<AdminError> {
   const failed = topics.find((it) => it.state === 'failed')
   const reason = failed === undefined ? topics[0]?.detail : `Topic ${failed.name} failed (${failed.problem}): ${failed.detail}`
   const names = new Set(topics.map((it) => it.name))
-  const isFenced = async () => (await inspectSource(client, link)).topics.some((it) => names.has(it.name) && it.mirror?.state === 'fenced')
+  const isFenced = async () => {
+    const source = await inspectSource(client, link)
+    return source.redirectPhase !== '' || source.topics.some((it) => names.has(it.name) && it.mirror?.state === 'fenced')
+  }
   const mayBeFenced = await client
     .retrying({ timeoutMs: unfenceWaitMs }, isFenced, (it) => it)
     .catch((error: unknown) => {

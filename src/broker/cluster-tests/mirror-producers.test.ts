@@ -42,9 +42,9 @@ class RawProducer {
   }
 
   /** Builds the batch again at each attempt, with a new timestamp. */
-  async send(baseSequence: number, value: string, name = 't'): Promise<string> {
+  async send(baseSequence: number, value: string, name = 't', timestamp = this.site.clock.wall()): Promise<string> {
     const transactionalId = this.transactionalId || null
-    const header = { ...this.identity, baseSequence, isTransactional: transactionalId !== null, timestamp: this.site.clock.wall() }
+    const header = { ...this.identity, baseSequence, isTransactional: transactionalId !== null, timestamp }
     const topicData = [{ name, partitionData: [{ index: 0, records: buildBatch(header, [{ value: Buffer.from(value) }]) }] }]
     const body = { transactionalId, acks: -1, timeoutMs: 1000, topicData }
     const { responses } = await this.site.run(this.peer.request(apis.produce, this.versions.produce, body, { timeoutMs: requestMs }))
@@ -223,6 +223,21 @@ test('a late request of an abandoned connection is not stored again', async () =
   for (let sequence = 0; sequence < 8; sequence++) await expect(reconnected.send(sequence, `${sequence}`, 'local'))
   for (const sequence of [1, 2]) await expect(abandoned.send(sequence, `${sequence}`, 'local'), deferred)
   assert.equal(valuesOf(west, 'local'), '0 1 2 3 4 5 6 7')
+})
+
+test("a late request from before a moved producer's epoch bump is not stored again", async () => {
+  const { east, west, link } = await twoSites()
+  const [abandoned, bumped] = [await start(east), new RawProducer(west)]
+  bumped.identity = { ...abandoned.identity, producerEpoch: 1 }
+  await link()
+  await west.run(promote(west.admin(), 'east', { redirects: true }))
+  abandoned.moveTo(west)
+  await expect(abandoned.send(0, 'a'))
+  const createdAt = west.clock.wall()
+  await expect(bumped.send(0, 'b', 't', createdAt))
+  await expect(abandoned.send(1, 'b', 't', createdAt), deferred)
+  await expect(bumped.send(1, 'c'))
+  assert.equal(valuesOf(west), 'a b c')
 })
 
 test('a deferred batch does not pass an earlier batch that is rejected again', async () => {

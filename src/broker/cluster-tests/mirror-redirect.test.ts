@@ -9,7 +9,7 @@ import { changeLink, createLink, unfenceTopics } from '../../admin/mirrors/links
 import { endRedirect, fenceOldSource } from '../../admin/mirrors/redirects.ts'
 import { alterMirror } from '../../admin/mirrors/requests.ts'
 import { failover, promote } from '../../admin/mirrors/switch-over.ts'
-import { createTopic } from '../../admin/topic-changes.ts'
+import { createTopic, deleteTopic } from '../../admin/topic-changes.ts'
 import { linkOf, mirrorOf } from '../../metadata/mirrors.ts'
 import { redirectOf } from '../../metadata/redirect.ts'
 import { apis } from '../../protocol/apis.ts'
@@ -19,8 +19,8 @@ import { bootstrapServersOf, type SiteOptions, startSites } from '../../sim/mirr
 
 const patient = { timeoutMs: 20_000 }
 
-async function mirroredSites(options: SiteOptions = {}) {
-  const { east, west } = await startSites({ east: options, west: options })
+async function mirroredSites(options: SiteOptions = {}, westOptions = options) {
+  const { east, west } = await startSites({ east: options, west: westOptions })
   await east.run(createTopic(east.admin(), { name: 'orders', partitions: 1, replicationFactor: options.nodes ?? 1 }))
   await west.run(createLink(west.admin(), 'east', { bootstrapServers: bootstrapServersOf(east), topics: ['orders.*'] }))
   await west.until(() => west.partition('orders', 0) !== undefined, 10_000)
@@ -32,6 +32,16 @@ const pass = (site: ClusterWorld, ms: number) => site.run(site.admin().sleep(ms)
 const redirectTo = (site: ClusterWorld, link: string) => site.run(promote(site.admin(), link, { redirects: true }))
 const follow = async (site: ClusterWorld, link: string, source: ClusterWorld) =>
   site.run(failback(site.admin(), await site.run(planFailback(site.admin(), link, { bootstrapServers: bootstrapServersOf(source) }))))
+
+const deleteAt = (site: ClusterWorld, name: string) =>
+  site.run(deleteTopic(site.admin(), { name, id: site.image().topics.byName(name)?.id ?? '' }))
+const startRedirect = (west: ClusterWorld) =>
+  west.run(alterMirror(west.admin(), { operation: 'promote', link: 'east', topics: [], redirects: true }))
+
+async function addMirror(east: ClusterWorld, west: ClusterWorld, name: string): Promise<void> {
+  await east.run(createTopic(east.admin(), { name, partitions: 1 }))
+  await pass(west, 3_000)
+}
 
 function metadataAt(site: ClusterWorld, names: string[] | null = ['orders'], { clientId = 'app', version = 12 } = {}) {
   const request = { topics: names?.map((name) => ({ name })) ?? null, allowAutoTopicCreation: false }
@@ -85,6 +95,7 @@ for (const [name, options] of [
     await redirectTo(east, 'west')
     await finish(east)
     assert.deepEqual([await namedSite(east), await namedSite(west)], ['east', 'east'])
+    await follow(west, 'east', east)
   })
 }
 
@@ -138,7 +149,101 @@ test('operations on single topics and a pause cannot strand the clients of a red
   assert.deepEqual([redirectOf(east.image()), linkOf(west.image(), 'east')?.state], [null, 'active'])
   await redirectTo(west, 'east')
   await assert.rejects(west.run(changeLink(west.admin(), 'pause', 'east')), /serves a redirect/)
+  await assert.rejects(west.run(changeLink(west.admin(), 'resume', 'east')), /serves a redirect/)
   await finish(west)
+})
+
+test('a producer follows a redirect between sites with different node ids, and back', async () => {
+  const { east, west } = await mirroredSites({}, { quorum: 'kraft', nodes: 4, controllers: 1, hasSeparateRoles: true })
+  const finish = startProducer(east)
+  await redirectTo(west, 'east')
+  assert.deepEqual(
+    (await metadataAt(east)).brokers.map((it) => it.nodeId),
+    [2, 3, 4],
+  )
+  await follow(east, 'west', west)
+  await redirectTo(east, 'west')
+  await finish(east)
+})
+
+for (const quorum of ['kraft', 'zookeeper'] as const) {
+  test(`deleting a mirror does not strand the hold, over ${quorum}`, async () => {
+    const { east, west } = await mirroredSites({ quorum })
+    // These metadata records give the next mirror a much higher version than the first.
+    await west.run(createTopic(west.admin(), { name: 'local', partitions: 10 }))
+    await addMirror(east, west, 'orders-new')
+    await startRedirect(west)
+    await east.until(() => redirectOf(east.image())?.phase === 'holding', 10_000)
+    east.kill(1)
+    await west.run(changeLink(west.admin(), 'resume', 'east'))
+    await west.run(changeLink(west.admin(), 'pause', 'east'))
+    await deleteAt(west, 'orders-new')
+    await pass(west, 10_000)
+    await east.startAll()
+    await east.until(() => redirectOf(east.image()) === null, 10_000)
+  })
+}
+
+test('a mirror cannot be deleted while the source holds its clients', async () => {
+  const { east, west } = await mirroredSites()
+  await startRedirect(west)
+  await east.until(() => redirectOf(east.image()) !== null, 10_000)
+  await assert.rejects(deleteAt(west, 'orders'), /promoted with a redirect/)
+  await east.until(() => redirectOf(east.image())?.phase === 'steering', 10_000)
+  await deleteAt(west, 'orders')
+})
+
+/** Cancels a promotion whose fence has timed out. The fence arrives 300 ms later, or just before the operation `before`. */
+async function cancelWithLateFence(before = '') {
+  let late: (() => unknown) | undefined
+  let isDelivered = false
+  const deliver = async () => {
+    if (!isDelivered) await late?.()
+    isDelivered = true
+  }
+  const wrapHandlers: SiteOptions['wrapHandlers'] = (handlers) => ({
+    ...handlers,
+    alterMirror: async (request, context) => {
+      const handle = () => (handlers.alterMirror ?? assert.fail())(request, context)
+      if (request.operation === before) await deliver()
+      if (request.operation !== 'fence' || isDelivered) return handle()
+      late = handle
+      return { errorCode: ErrorCode.REQUEST_TIMED_OUT, topics: [] }
+    },
+  })
+  const { east, west } = await mirroredSites({ wrapHandlers }, {})
+  const finish = startProducer(east)
+  await startRedirect(west)
+  await east.until(() => late !== undefined, 10_000)
+  await west.run(changeLink(west.admin(), 'resume', 'east'))
+  await pass(east, 300)
+  await east.run(deliver())
+  await pass(east, 3_000)
+  assert.deepEqual([mirrorOf(east.image(), 'orders'), redirectOf(east.image())], [null, null])
+  await finish(east)
+}
+
+test('a fence that arrives after the end of its hold fails no send', () => cancelWithLateFence())
+test('a fence that arrives just before the end of its hold fails no send', () => cancelWithLateFence('end-redirect'))
+
+test('a promotion that is cancelled during a step does not fence, and releases its hold at once', async () => {
+  const { east, west } = await mirroredSites()
+  await startRedirect(west)
+  await east.until(() => redirectOf(east.image()) !== null, 10_000)
+  await west.run(changeLink(west.admin(), 'resume', 'east'))
+  await pass(east, 700)
+  assert.deepEqual([redirectOf(east.image()), east.partition('orders', 0)?.leaderEpoch], [null, 0])
+})
+
+test('a failover back by topic names needs all topics, and ends the redirect', async () => {
+  const { east, west } = await mirroredSites()
+  await addMirror(east, west, 'orders-new')
+  await redirectTo(west, 'east')
+  await follow(east, 'west', west)
+  await assert.rejects(east.run(failover(east.admin(), 'west', { topics: ['orders'] })), /Fail over the whole link/)
+  await east.run(failover(east.admin(), 'west', { topics: ['orders', 'orders-new'] }))
+  assert.equal(await namedSite(east), 'east')
+  await follow(west, 'east', east)
 })
 
 test('a topic that is not mirrored prevents a redirect', async () => {

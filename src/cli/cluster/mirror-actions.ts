@@ -97,7 +97,8 @@ export async function promote(context: Context, name: string, flags: MirrorFlags
     confirm: () => confirmPromotion(context, name, flags),
   })
   const next = redirects === true ? 'The source redirects its clients to this cluster.' : "Restart the clients with this cluster's address."
-  context.print({ link: name, ...result }, () => [`Promoted ${counted(result.topics.length, 'topic')} of link ${name}. ${next}`])
+  const outlook = result.topics.length > 0 ? next : 'Its topics are fenced for a later switch away from this cluster.'
+  context.print({ link: name, ...result }, () => [`Promoted ${counted(result.topics.length, 'topic')} of link ${name}. ${outlook}`])
 }
 
 async function previewPromotion(context: Context, name: string, choices: PromotionChoices): Promise<void> {

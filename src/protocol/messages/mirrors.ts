@@ -112,7 +112,7 @@ export const alterMirrorRequest = message('AlterMirrorRequest', 20_000, firstVer
   /** For `create` and `update`, from InspectMirrorSource; and for `restore`. */
   sourceNextProducerId: int64('0+', { default: 0 }),
   isSourceStopped: bool('0+', { default: false }),
-  /** For `fence` and `unfence`. If it is empty, `unfence` lifts any fence. */
+  /** For `fence` and `unfence`. If it is empty, `unfence` lifts any fence. For `end-redirect`, the prefix of the link's fences. */
   fencedBy: string('0+', { default: '' }),
   /** Empty means the link and all its topics. */
   topics: structs('0+', {
@@ -122,7 +122,7 @@ export const alterMirrorRequest = message('AlterMirrorRequest', 20_000, firstVer
     source: struct('0+', followedTopicFields, { nullable: '0+', default: null }),
   }),
   ...promotionFields,
-  /** For `redirect` and `end-redirect`. */
+  /** For `redirect` and `end-redirect`; and for a `fence` that is valid only during this hold. */
   redirect: struct('0+', redirectFields, { tag: 50, nullable: '0+', default: null }),
 })
 export const alterMirrorResponse = message('AlterMirrorResponse', 20_000, firstVersion, topicOutcomes)

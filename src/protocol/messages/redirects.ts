@@ -1,5 +1,5 @@
 // Odradek's own messages for redirecting clients to another site. See docs/decisions/0144-redirects.md.
-import { array, bool, int16, int32, message, string, struct, type StructOf, structs, uuid } from '../schema.ts'
+import { array, bool, int16, int32, int64, message, string, struct, type StructOf, structs, uuid } from '../schema.ts'
 
 const firstVersion = { versions: '0', flexible: '0+' } as const
 
@@ -7,8 +7,8 @@ export const redirectFields = {
   /** The destination, and its link. */
   clusterId: string('0+'),
   link: string('0+'),
-  /** Rises with each promotion of the link, so that a late request of a cancelled one changes nothing. */
-  attempt: int32('0+'),
+  /** The destination's metadata offset at the start of the promotion, so that a late request of a cancelled one changes nothing. */
+  attempt: int64('0+'),
   /** A `RedirectPhase`. */
   phase: string('0+'),
   /** For each listener of the source, the destination's brokers on the matching listener. `rack` is empty if there is none. */

@@ -104,8 +104,16 @@ function isInOrder(partition: HostedPartition, header: BatchHeader, last: LastBa
 /**
  * Whether the producer may have stored this batch over a newer connection, so long ago that the log has forgotten it. All records from
  * this batch to the producer's latest one would then follow `last` in the log.
+ *
+ * After an epoch bump, the producer sends its records again with new sequence numbers and their original timestamps. A batch that is newer
+ * than those of the higher epoch belongs to another producer.
  */
-function isOvertaken({ producerEpoch, baseSequence }: BatchHeader, last: LastBatch, entry: ProducerEntry | undefined): boolean {
+function isOvertaken(
+  { producerEpoch, baseSequence, exactMaxTimestamp }: BatchHeader,
+  last: LastBatch,
+  entry: ProducerEntry | undefined,
+): boolean {
+  if (entry !== undefined && entry.epoch > producerEpoch) return entry.batches.some((it) => it.timestamp >= exactMaxTimestamp)
   const latest = entry?.epoch === producerEpoch ? entry.batches.at(-1) : undefined
   if (latest === undefined || latest.lastSequence < baseSequence) return false
   return latest.lastSequence - baseSequence < latest.lastOffset - last.lastOffset

@@ -1,8 +1,10 @@
 // Sets and lifts the fence that stops writes to the source's topics.
 import { grouped } from '../../../base/grouped.ts'
+import type { Offset } from '../../../base/units.ts'
 import { brokerError, check } from '../../../network/client/admin-error.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
+import type { Redirect } from '../../../protocol/messages/redirects.ts'
 import { problemOf } from '../source-error.ts'
 import type { LinkTopic } from '../sync/link-topics.ts'
 import type { LinkProblem } from '../sync/problems.ts'
@@ -13,7 +15,7 @@ export function topicsToFence({ topics }: Pick<Round, 'topics'>): LinkTopic[] {
 }
 
 /** The mirror state's version follows, so that a late request to lift the fence of a cancelled promotion cannot lift that of the next one. */
-function fencePrefix({ context, link }: Round): string {
+export function fencePrefix({ context, link }: Round): string {
   return `promote:${context.identity.clusterId}:${link.name}:`
 }
 
@@ -32,22 +34,30 @@ export function foreignFenceId(round: SourceRound, topic: LinkTopic): string | n
   return id === '' || id.startsWith(fencePrefix(round)) ? null : id
 }
 
-export function fence(round: SourceRound): Promise<LinkProblem[]> {
+/** In a redirect, the source accepts the fence only while it holds its clients for this `attempt`. */
+export function fence(round: SourceRound, attempt: Offset): Promise<LinkProblem[]> {
+  const { context, link } = round
+  const hold = { clusterId: context.identity.clusterId, link: link.name, attempt, phase: 'holding', listeners: [] }
   const unfenced = topicsToFence(round).filter((it) => currentFenceId(round, it) !== fenceIdOf(round, it))
   return alterFences(
     round,
     'fence',
     grouped(unfenced, (it) => fenceIdOf(round, it)),
+    link.redirects ? hold : null,
   )
+}
+
+export function needsWritableSource({ mirror }: LinkTopic): boolean {
+  return ['mirroring', 'paused', 'failed'].includes(mirror.state)
 }
 
 /** Makes the source writable again after a promotion was cancelled or has failed. */
 export function liftAbandonedFences(round: SourceRound): Promise<LinkProblem[]> {
   const prefix = fencePrefix(round)
   const abandoned = round.topics.filter((topic) => {
-    const { state, version } = topic.mirror
+    const { version } = topic.mirror
     const id = currentFenceId(round, topic)
-    return ['mirroring', 'paused', 'failed'].includes(state) && id.startsWith(prefix) && Number(id.slice(prefix.length)) < version
+    return needsWritableSource(topic) && id.startsWith(prefix) && Number(id.slice(prefix.length)) < version
   })
   return alterFences(
     round,
@@ -60,6 +70,7 @@ async function alterFences(
   { client }: SourceRound,
   operation: 'fence' | 'unfence',
   byFenceId: ReadonlyMap<string, readonly LinkTopic[]>,
+  redirect: Redirect | null = null,
 ): Promise<LinkProblem[]> {
   const problems: LinkProblem[] = []
   for (const [fencedBy, topics] of byFenceId) {
@@ -67,6 +78,7 @@ async function alterFences(
       operation,
       link: '',
       fencedBy,
+      redirect,
       topics: topics.map(({ name }) => ({ name })),
     })
     check(response.errorCode, `${operation} the source's topics`, response.errorMessage)

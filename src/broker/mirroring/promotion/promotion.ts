@@ -1,19 +1,21 @@
 // Completes or cancels planned switches. See "Promotion" in docs/internals/mirroring.md.
 import { quoted } from '../../../base/log-text.ts'
-import type { Millis } from '../../../base/units.ts'
+import type { Millis, Offset } from '../../../base/units.ts'
+import { linkOf } from '../../../metadata/mirrors.ts'
 import { type Finding, findingText, lossDigest, pauseLimitMs, withSeverity } from '../../../metadata/promotions.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { OFFSETS_TOPIC } from '../../../protocol/internal-topics.ts'
-import { holdClients, redirectFindings } from '../redirect/hold-clients.ts'
+import { holdClients, redirectFindings, releaseAbandonedHold } from '../redirect/hold-clients.ts'
 import { isExpected, problemOf, SourceError } from '../source-error.ts'
-import { type LinkTopic, refusalsOf, updateOf } from '../sync/link-topics.ts'
+import { checkClusterId, readSource } from '../sync/cluster-state.ts'
+import { type LinkTopic, refusalsOf, topicsOfLink, updateOf } from '../sync/link-topics.ts'
 import { type LinkProblem, locally } from '../sync/problems.ts'
 import type { Round, SourceRound } from '../sync/round.ts'
 import { copyTransactionalIds } from '../sync/source-transactions.ts'
 import { type CheckDeps, checkPromotion, groupFindings, recordFindings, topicFindings } from './check.ts'
 import { Drain } from './drain.ts'
-import { fence, topicsToFence } from './fence.ts'
+import { fence, liftAbandonedFences, needsWritableSource, topicsToFence } from './fence.ts'
 import { endTransactions } from './transactions.ts'
 
 /** The command starts a promotion only after a successful check, so the coordinator's own check should pass at once. */
@@ -32,6 +34,7 @@ export class Promotion {
   private readonly versions: ReadonlyMap<string, number>
   private readonly drain = new Drain()
   private readonly startedAt: Millis
+  private readonly attempt: Offset
   /** When the check passed, and writes began to stop. */
   private pausedAt: Millis | null = null
   private obstacle = 'A request to one of the clusters got no response.'
@@ -41,6 +44,7 @@ export class Promotion {
     this.deps = deps
     this.versions = new Map(round.topics.map((it) => [it.name, it.mirror.version]))
     this.startedAt = round.context.ports.clock.mono()
+    this.attempt = round.context.view.appliedOffset
     // The age of the fence is unknown, and an operator may have lifted it while this cluster was down.
     if (isInherited && topicsToFence(round).length > 0) this.cancelReason = 'The link coordinator restarted or moved to another broker.'
   }
@@ -54,8 +58,8 @@ export class Promotion {
   private steps(): Step[] {
     return [
       (round) => this.check(round),
-      holdClients,
-      fence,
+      (round) => holdClients(round, this.attempt),
+      (round) => fence(round, this.attempt),
       (round) => endTransactions(round, this.elapsedMs(round)),
       (round) => this.drain.pending(round),
       (round) => this.copyOffsetsAndRecheck(round),
@@ -70,6 +74,7 @@ export class Promotion {
       for (const step of this.steps()) {
         if (this.cancelReason !== null) break
         const problems = await step(round)
+        if (!this.covers(topicsOfLink(round.context.view.image, round.link.name))) return await undoLateStep(round)
         if (problems[0] === undefined) continue
         this.obstacle = problems[0].detail
         return problems
@@ -141,6 +146,19 @@ export class Promotion {
     if (blocker !== undefined) this.cancelReason ??= findingText(blocker)
     return withSeverity(findings, 'wait').map(waitingFor)
   }
+}
+
+/** A step can hold or fence the source after the cleanup of its cancelled promotion. The next periodic cleanup would be seconds later. */
+async function undoLateStep(late: SourceRound): Promise<LinkProblem[]> {
+  const { image } = late.context.view
+  const link = linkOf(image, late.link.name)
+  const topics = topicsOfLink(image, late.link.name).filter(needsWritableSource)
+  if (link === null || topics.length === 0) return []
+  const round = { ...late, link, topics, source: await readSource(late.client, null) }
+  checkClusterId(link, round.source)
+  const stillFenced = await liftAbandonedFences(round)
+  await releaseAbandonedHold(round)
+  return stillFenced
 }
 
 async function switchTopics({ context, link, topics }: Round): Promise<LinkProblem[]> {

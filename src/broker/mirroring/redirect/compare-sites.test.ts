@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { compareListeners, matchingListener } from './compare-sites.ts'
+import { compareListeners, listenersOf, matchingListener } from './compare-sites.ts'
 
 type Listener = Parameters<typeof matchingListener>[0]
 
@@ -24,6 +24,18 @@ test('an unmatched listener blocks unless only brokers use it', () => {
   assert.deepEqual(severities([internal, tls], [tls]), ['note'])
   assert.deepEqual(severities([{ ...internal, connectedUsers: ['ANONYMOUS'] }, tls], [tls]), ['blocker'])
   assert.deepEqual(severities([internal, tls], [internal]), ['blocker'])
+})
+
+test('logins are compared for every broker and mechanism, and do not block on a listener for brokers', () => {
+  const sasl = (users: Record<string, string[]>, more: Partial<Listener> = { connectedUsers: ['app'] }) =>
+    listener('A', 'SASL_SSL', { mechanisms: Object.entries(users).map(([name, it]) => ({ name, users: it })), ...more })
+  const brokers = [sasl({ PLAIN: [] }), sasl({ PLAIN: ['app'] })].map((it) => ({ topics: [], listeners: [it] }))
+  assert.deepEqual(severities(listenersOf(brokers), [sasl({ PLAIN: [] })]), ['blocker'])
+  assert.deepEqual(severities([sasl({ PLAIN: ['app'], 'SCRAM-SHA-256': ['app'] })], [sasl({ PLAIN: ['app'], 'SCRAM-SHA-256': [] })]), [
+    'note',
+  ])
+  const tls = listener('B', 'SSL')
+  assert.deepEqual(severities([sasl({ PLAIN: [] }, { isInterBroker: true }), tls], [sasl({ OAUTHBEARER: [] }), tls]), ['note'])
 })
 
 test('a missing user blocks while it is connected', () => {

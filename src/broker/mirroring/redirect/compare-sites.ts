@@ -24,14 +24,21 @@ export function listenersOf(profiles: readonly BrokerProfile[]): Listener[] {
     profiles.flatMap((it) => it.listeners),
     (it) => it.name,
   )
-  return [...byName.values()].map((same) => same.reduce((a, b) => ({ ...a, connectedUsers: [...a.connectedUsers, ...b.connectedUsers] })))
+  return [...byName.values()].map((same) => same.reduce((a, b) => merged(a, b)))
+}
+
+/** Each broker has its own configuration of mechanisms and PLAIN users. */
+function merged(a: Listener, b: Listener): Listener {
+  const byName = grouped([...a.mechanisms, ...b.mechanisms], (it) => it.name)
+  const mechanisms = [...byName].map(([name, same]) => ({ name, users: [...new Set(same.flatMap((it) => it.users))] }))
+  return { ...a, mechanisms, connectedUsers: [...a.connectedUsers, ...b.connectedUsers] }
 }
 
 export function compareListeners(source: readonly Listener[], destination: readonly Listener[]): Mismatch[] {
   return source.flatMap((listener): Mismatch[] => {
     const match = matchingListener(listener, destination)
-    if (match !== undefined) return compareLogins(listener, match)
     const isForBrokers = listener.isInterBroker && source.length > 1 && listener.connectedUsers.length === 0
+    if (match !== undefined) return compareLogins(listener, match).map((it) => (isForBrokers ? { ...it, severity: 'note' } : it))
     const detail = `No listener of this cluster matches the source's ${listener.name} (${listener.protocol}). To redirect its clients, add one with that name and protocol.`
     return [{ severity: isForBrokers ? 'note' : 'blocker', detail }]
   })
@@ -50,10 +57,18 @@ function compareLogins(source: Listener, destination: Listener): Mismatch[] {
   const accepted = new Set(shared.flatMap(({ name, users }) => users.filter((it) => offered.get(name)?.has(it))))
   const missing = [...new Set(source.mechanisms.flatMap((it) => it.users))].filter((it) => !accepted.has(it))
   for (const [isConnected, users] of grouped(missing, (it) => source.connectedUsers.includes(it))) {
-    const names =
-      users.slice(0, namedUsersMax).join(', ') + (users.length > namedUsersMax ? ` and ${users.length - namedUsersMax} more` : '')
-    const detail = `Listener ${destination.name} lacks these ${isConnected ? 'connected ' : ''}users of the source: ${names}. Create them, or their clients cannot follow.`
+    const detail = `Listener ${destination.name} lacks these ${isConnected ? 'connected ' : ''}users of the source: ${namesOf(users)}. Create them, or their clients cannot follow.`
     mismatches.push({ severity: isConnected ? 'blocker' : 'note', detail })
   }
+  // A profile does not say which of a user's mechanisms its clients use.
+  for (const { name, users } of shared) {
+    const partial = users.filter((it) => accepted.has(it) && offered.get(name)?.has(it) !== true)
+    const detail = `Listener ${destination.name} lacks the ${name} credentials of these users: ${namesOf(partial)}. Create them if clients use them.`
+    if (partial.length > 0) mismatches.push({ severity: 'note', detail })
+  }
   return mismatches
+}
+
+function namesOf(users: readonly string[]): string {
+  return users.slice(0, namedUsersMax).join(', ') + (users.length > namedUsersMax ? ` and ${users.length - namedUsersMax} more` : '')
 }

@@ -1,13 +1,13 @@
 // A redirect's part in a promotion: its check, the hold, and the release after a cancellation.
-import type { Millis } from '../../../base/units.ts'
+import type { Millis, Offset } from '../../../base/units.ts'
 import { isMirrorable, matchesTopic } from '../../../metadata/mirror-patterns.ts'
-import { mirrorOf } from '../../../metadata/mirrors.ts'
+import { linkOf, mirrorOf } from '../../../metadata/mirrors.ts'
 import { type Finding, finding } from '../../../metadata/promotions.ts'
 import { redirectOf, type RedirectPhase } from '../../../metadata/redirect.ts'
 import { hasCode } from '../../../network/client/admin-error.ts'
 import { isInternalTopic } from '../../../protocol/internal-topics.ts'
 import type { Redirect } from '../../../protocol/messages/redirects.ts'
-import type { LinkTopic } from '../sync/link-topics.ts'
+import { fencePrefix, needsWritableSource } from '../promotion/fence.ts'
 import type { LinkProblem } from '../sync/problems.ts'
 import type { SourceRound } from '../sync/round.ts'
 import { compareListeners, listenersOf, matchingListener } from './compare-sites.ts'
@@ -61,7 +61,7 @@ export async function redirectFindings(round: SourceRound): Promise<Finding[]> {
  * Returns no problem once every broker of the source holds its clients' writes and commits, and has completed the earlier ones (M-18).
  * It precedes the fence, whose new leader epoch would fail appended records, so that their producers would send them again.
  */
-export async function holdClients(round: SourceRound): Promise<LinkProblem[]> {
+export async function holdClients(round: SourceRound, attempt: Offset): Promise<LinkProblem[]> {
   const { context, link, source, client } = round
   if (!link.redirects) return []
   const own = profileOf(context.view, []).listeners
@@ -70,7 +70,6 @@ export async function holdClients(round: SourceRound): Promise<LinkProblem[]> {
     return target === undefined ? [] : [{ name: it.name, target }]
   })
   const listeners = withBrokers(pairs, context.view.image.brokers.all())
-  const attempt = attemptOf(round.topics)
   const inPhase = (phase: RedirectPhase): Redirect => ({
     clusterId: context.identity.clusterId,
     link: link.name,
@@ -86,16 +85,15 @@ export async function holdClients(round: SourceRound): Promise<LinkProblem[]> {
   return [{ topic: '', problem: 'waiting', detail: "The promotion waits for the source's brokers to complete their clients' writes." }]
 }
 
-/** Lets the clients of a cancelled promotion continue. Call it after the fences are lifted, because clients do not retry their error. */
+/** Lets the clients of a cancelled promotion continue. The source keeps the hold until the fences are lifted, because their error is final. */
 export async function releaseAbandonedHold(round: SourceRound): Promise<void> {
   const { redirect } = round.source
   if (redirect === null || redirect.phase === 'steering' || !isOwn(round, redirect) || round.link.redirects) return
-  if (attemptOf(round.topics) > redirect.attempt) await alterRedirect(round, 'end-redirect', redirect)
-}
-
-/** The start and the end of a promotion raise the version of each topic. */
-function attemptOf(topics: readonly LinkTopic[]): number {
-  return topics.reduce((max, it) => Math.max(max, it.mirror.version), 0)
+  // Only metadata from after the start of the promotion proves that it has ended.
+  const { image, appliedOffset } = round.context.view
+  if (appliedOffset <= redirect.attempt || linkOf(image, round.link.name)?.redirects === true) return
+  const topics = round.topics.filter(needsWritableSource).map(({ name }) => ({ name }))
+  await alterRedirect(round, 'end-redirect', redirect, { fencedBy: fencePrefix(round), topics })
 }
 
 /** Returns whether all brokers have completed the phase in time. */

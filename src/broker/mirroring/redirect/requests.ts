@@ -28,8 +28,13 @@ export async function readProfiles(round: SourceRound): Promise<BrokerProfile[]>
   return responses.flatMap((it) => it.profile ?? [])
 }
 
-export async function alterRedirect({ client }: SourceRound, operation: 'redirect' | 'end-redirect', redirect: Redirect): Promise<void> {
-  const response = await client.toController(apis.alterMirror, { operation, link: '', topics: [], redirect })
+export async function alterRedirect(
+  { client }: SourceRound,
+  operation: 'redirect' | 'end-redirect',
+  redirect: Redirect,
+  fences: { readonly fencedBy?: string; readonly topics?: readonly { name: string }[] } = {},
+): Promise<void> {
+  const response = await client.toController(apis.alterMirror, { operation, link: '', topics: [], redirect, ...fences })
   check(response.errorCode, "change the source's redirect", response.errorMessage)
 }
 

@@ -1,6 +1,7 @@
 import { isMirrorable } from '../../../metadata/mirror-patterns.ts'
 import { linkOf, type LinkState, type MirrorLink, mirrorOf, restoreLink, type TopicMirror } from '../../../metadata/mirrors.ts'
 import { noPromotion, promotionSettings } from '../../../metadata/promotions.ts'
+import { redirectOf } from '../../../metadata/redirect.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { ControllerRequest, ControllerResponse } from '../commands.ts'
 import { done, isRefused, type Outcome, refused } from '../outcome.ts'
@@ -11,7 +12,7 @@ import { applyTransition, MirrorWriter } from './mirror-writer.ts'
 import { unsupportedNodeRefusal } from './node-support.ts'
 import { afterFence, afterOperation, afterTruncate, afterUnfence, type LinkOperation, type Transition } from './transitions.ts'
 import { remoteFolderOf } from '../../../metadata/tiered-topics.ts'
-import { advanceRedirect, endRedirect } from './redirect.ts'
+import { advanceRedirect, endRedirect, isCurrentRedirect } from './redirect.ts'
 
 type Request = ControllerRequest<'alterMirror'>
 type Result = Outcome & { readonly topics: readonly (Outcome & { readonly name: string })[] }
@@ -44,6 +45,8 @@ function decide(state: ControllerState, request: Request, out: RecordBatch): Out
     case 'fence':
       if (fencedBy === '' || fencedBy.length > fenceIdLengthMax)
         return refused('INVALID_REQUEST', `A fence needs an id of 1 to ${fenceIdLengthMax} characters.`)
+      if (request.redirect !== null && !isCurrentRedirect(state.image, request.redirect))
+        return refused('INVALID_REQUEST', 'This cluster no longer holds its clients for the promotion.')
       return unsupportedNodeRefusal(state.image) ?? changeTopics(state, topics, (mirror) => afterFence(mirror, fencedBy), out)
     case 'unfence':
       return changeTopics(state, topics, (mirror) => afterUnfence(mirror, fencedBy), out)
@@ -53,7 +56,7 @@ function decide(state: ControllerState, request: Request, out: RecordBatch): Out
     case 'redirect':
       return advanceRedirect(state, request.redirect, out)
     case 'end-redirect':
-      return endRedirect(state.image, request.redirect, out)
+      return endRedirect(state.image, request, out)
     case 'fence-source':
     case 'release-source':
       if (link === null) return unknownLink(request.link)
@@ -69,23 +72,40 @@ function decide(state: ControllerState, request: Request, out: RecordBatch): Out
     case 'promote':
     case 'failover':
       if (operation === 'failover' && request.link === restoreLink) return changeTopics(state, topics, afterRestore, out)
-      return link === null ? unknownLink(request.link) : operate(state, link, operation, request, out)
+      if (link === null) return unknownLink(request.link)
+      return linkRefusal(state, link, operation, request) ?? operate(state, link, operation, request, out)
     default:
       return refused('INVALID_REQUEST', `Unknown mirror operation '${operation}'.`)
   }
 }
 
-function operate(state: ControllerState, link: MirrorLink, operation: LinkOperation, request: Request, out: RecordBatch): Outcome | Result {
-  const { image } = state
-  const isWholeLink = request.topics.length === 0
+function linkRefusal(state: ControllerState, link: MirrorLink, operation: LinkOperation, { topics }: Request): Outcome | null {
+  const isWholeLink = topics.length === 0
   if (isWholeLink && operation === 'pause' && link.state === 'promoting')
     return refused('INVALID_REQUEST', `Link '${link.name}' is being promoted. Resume it to cancel the promotion.`)
   if (operation === 'promote' && link.state === 'paused')
     return refused('INVALID_REQUEST', `Link '${link.name}' is paused. Resume it first.`)
   if (!isWholeLink && operation === 'failover' && link.state === 'promoting' && link.redirects)
     return refused('INVALID_REQUEST', `Link '${link.name}' is being promoted with a redirect. Resume it first, or fail over all of it.`)
-  if (isWholeLink && operation === 'pause' && link.redirects)
+  if (isWholeLink && (operation === 'pause' || operation === 'resume') && link.state === 'stopped' && link.redirects)
     return refused('INVALID_REQUEST', `Link '${link.name}' serves a redirect. End that first, with "odradek mirror unfence" on the source.`)
+  if (isWholeLink || !isFailoverBack(state, link, operation)) return null
+  const named = new Set(topics.map((it) => it.name))
+  if (dependentTopics(state.image, link.name).every((it) => named.has(it))) return null
+  return refused(
+    'INVALID_REQUEST',
+    'This cluster sends all its clients to the source. Fail over the whole link, or end that with "odradek mirror unfence".',
+  )
+}
+
+/** Such a failover must stop the link, which ends this cluster's redirect. Otherwise no client could reach the topics. */
+function isFailoverBack({ image }: ControllerState, link: MirrorLink, operation: LinkOperation): boolean {
+  return operation === 'failover' && redirectOf(image)?.clusterId === link.sourceClusterId
+}
+
+function operate(state: ControllerState, link: MirrorLink, operation: LinkOperation, request: Request, out: RecordBatch): Outcome | Result {
+  const { image } = state
+  const isWholeLink = request.topics.length === 0
   const cancelled = operation === 'resume' ? cancelledTopics(state, link, request) : []
   const names = isWholeLink ? dependentTopics(image, link.name) : [...request.topics.map((it) => it.name), ...cancelled]
   const topics = [...new Set(names)].map((name) => ({ name }))
@@ -107,7 +127,7 @@ function operate(state: ControllerState, link: MirrorLink, operation: LinkOperat
     const settings = promotionSettings(out.size === 0 ? link : request)
     const wholeState = topics.length === 0 ? 'stopped' : 'promoting'
     writeLink(image, link.name, { ...link, ...settings, state: isWholeLink ? wholeState : link.state }, out)
-  } else if (isWholeLink || cancelled.length > 0) {
+  } else if (isWholeLink || cancelled.length > 0 || isFailoverBack(state, link, operation)) {
     if (link.state !== linkStates[operation]) writeLink(image, link.name, { ...link, ...noPromotion, state: linkStates[operation] }, out)
   } else if (operation === 'failover') {
     stopPromotedLink(image, { ...link, ...noPromotion }, new Set(result.topics.filter((it) => !isRefused(it)).map((it) => it.name)), out)

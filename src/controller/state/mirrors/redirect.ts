@@ -1,9 +1,10 @@
 // The transitions of this cluster's redirect, which metadata/redirect.ts lists.
 import { ResourceType } from '../../../metadata/configs-image.ts'
 import type { ClusterImage } from '../../../metadata/image.ts'
-import { linkOf, type MirrorLink } from '../../../metadata/mirrors.ts'
+import { linkOf, type MirrorLink, mirrorOf } from '../../../metadata/mirrors.ts'
 import { addressesOf, isSameLink, redirectKey, redirectOf, redirectPhases, sharesAddress } from '../../../metadata/redirect.ts'
 import type { Redirect } from '../../../protocol/messages/redirects.ts'
+import type { ControllerRequest } from '../commands.ts'
 import { done, type Outcome, refused } from '../outcome.ts'
 import type { ControllerState, RecordBatch } from '../state.ts'
 import { unsupportedNodeRefusal } from './node-support.ts'
@@ -34,12 +35,26 @@ export function advanceRedirect({ image, settings }: ControllerState, next: Redi
   return isLate ? done : writeRedirect(image, next, out)
 }
 
-/** Ends the redirect if it is still as `expected`. Null ends any. */
-export function endRedirect(image: ClusterImage, expected: Redirect | null, out: RecordBatch): Outcome {
+/** Ends the request's redirect, or any if it names none. A hold stays while a late fence would fail the writes of the released clients. */
+export function endRedirect(
+  image: ClusterImage,
+  { redirect, topics, fencedBy }: ControllerRequest<'alterMirror'>,
+  out: RecordBatch,
+): Outcome {
+  const isFenced = topics.some(({ name }) => mirrorOf(image, name)?.fencedBy.startsWith(fencedBy))
+  return redirect === null || (isCurrentRedirect(image, redirect) && !isFenced) ? writeRedirect(image, null, out) : done
+}
+
+export function isCurrentRedirect(image: ClusterImage, expected: Redirect): boolean {
   const current = redirectOf(image)
-  const isExpected =
-    expected === null || (current?.attempt === expected.attempt && current.phase === expected.phase && isSameLink(current, expected))
-  return isExpected ? writeRedirect(image, null, out) : done
+  return current?.attempt === expected.attempt && current.phase === expected.phase && isSameLink(current, expected)
+}
+
+/** A promotion acts through its mirror topics. Without one, it could neither lift that topic's fence nor release the source's clients. */
+export function mirrorDeletionRefusal(image: ClusterImage, topic: string): Outcome | null {
+  const mirror = mirrorOf(image, topic)
+  if (mirror?.state !== 'promoting' || linkOf(image, mirror.link)?.redirects !== true) return null
+  return refused('POLICY_VIOLATION', `The topic is being promoted with a redirect. Wait, or resume link '${mirror.link}' first.`)
 }
 
 /** The batch that switches the clients' topics back ends the redirect, so two sites never send clients to each other (M-19). */

@@ -1,6 +1,7 @@
 import { NO_UUID, type Uuid } from '../../../base/units.ts'
 import type { TopicImage } from '../../../metadata/topics-image.ts'
 import type { ControllerRequest, ControllerResponse, RequestContext } from '../commands.ts'
+import { mirrorDeletionRefusal } from '../mirrors/redirect.ts'
 import { done, type Outcome, refused } from '../outcome.ts'
 import type { ControllerState, RecordBatch } from '../state.ts'
 import { purgeTopicField } from '../../../protocol/deleted-topics.ts'
@@ -69,5 +70,5 @@ function admitDeletion(
       : refused('UNKNOWN_TOPIC_OR_PARTITION', 'This server does not host this topic-partition.')
   }
   if (twice.has(topic.id)) return refused('INVALID_REQUEST', name === null ? 'Duplicate topic id.' : 'Duplicate topic name.')
-  return chargeMutations(context, topic.partitions.length) ?? done
+  return mirrorDeletionRefusal(state.image, topic.name) ?? chargeMutations(context, topic.partitions.length) ?? done
 }
