@@ -26,7 +26,7 @@ export class BoundedCache<Key, Value> {
     }
   }
 
-  private delete(key: Key): void {
+  delete(key: Key): void {
     this.weight -= this.entries.get(key)?.weight ?? 0
     this.entries.delete(key)
   }

@@ -129,6 +129,9 @@ export function createParts(nodePorts: Ports, config: ServerConfig, options: Bro
     ...ports,
     clientState,
     persister,
+    get site() {
+      return view.site
+    },
     get image() {
       return view.image
     },

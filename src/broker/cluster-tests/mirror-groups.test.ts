@@ -17,6 +17,7 @@ import { bootstrapServersOf, startSites } from '../../sim/mirroring/sites.ts'
 /** Several rounds of every job, and less than a session. */
 const syncMs = 7_000
 const properties = {
+  'offsets.retention.check.interval.ms': '10000',
   'share.coordinator.state.topic.num.partitions': '1',
   'share.coordinator.state.topic.replication.factor': '1',
   'share.coordinator.state.topic.min.isr': '1',
@@ -197,6 +198,46 @@ for (const [name, operation, hasMoved, expected] of [
     assert.equal(await offsetOf(west, 'share'), expected)
   })
 }
+
+const movedMember = { groupId: 'classic', memberId: 'old', generationId: 5, protocolType: 'consumer', protocolName: 'range' }
+const arrive = (world: ClusterWorld) => ask(world, 1, apis.heartbeat, movedMember)
+
+/** The offset in topic t that group `classic` gets if it subscribes to `topic` after a failover and `prepare`. */
+async function offsetAfter(prepare: (west: ClusterWorld) => Promise<unknown>, topic = 't') {
+  const { west } = await mirrored()
+  await alter(west, 'failover')
+  await prepare(west)
+  await join(west, 'classic', topic, 'm')
+  const groups = [{ groupId: 'classic', topics: [{ name: 't', partitionIndexes: [0] }] }]
+  return (await ask(west, 1, apis.offsetFetch, { groups }, 9)).groups[0]?.topics[0]?.partitions[0]?.committedOffset
+}
+
+test('a member that moves during a rebalance starts at the first record', async () => {
+  assert.equal(await offsetAfter((west) => ask(west, 1, apis.syncGroup, { ...movedMember, assignments: [] })), 0)
+})
+
+test('a moved group has no offsets in a topic that it does not read', async () => {
+  assert.equal(await offsetAfter(arrive, 'other'), -1)
+})
+
+test('a deleted group does not count as moved, even if a former member returns', async () => {
+  const offset = await offsetAfter(async (west) => {
+    await arrive(west)
+    await commit(west, 'classic', 1)
+    await ask(west, 1, apis.deleteGroups, { groupsNames: ['classic'] })
+    await arrive(west)
+  })
+  assert.equal(offset, -1)
+})
+
+test('a local member that outlives its expired group does not count as moved', async () => {
+  const offset = await offsetAfter(async (west) => {
+    await join(west, 'classic', 't', 'old')
+    await west.clock.advance(60_000)
+    await arrive(west)
+  })
+  assert.equal(offset, -1)
+})
 
 test('a member from another site is asked to rejoin, but only by a cluster that has had a link', async () => {
   const { east, west } = await mirrored()

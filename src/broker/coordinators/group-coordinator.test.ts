@@ -5,6 +5,7 @@ import { type Millis, NEVER } from '../../base/units.ts'
 import { newRecord } from '../../metadata/new-record.ts'
 import { apis } from '../../protocol/apis.ts'
 import { decode, encode } from '../../protocol/codec.ts'
+import { unlinkedSite } from '../../metadata/site.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { Draft } from '../../protocol/schema.ts'
 import { addTopic, FakeBroker, fakeConfig, topicId } from '../../sim/broker/fake-broker.ts'
@@ -44,6 +45,7 @@ class Groups {
       clientState: new ClientStateLimits({ clock, log }, { config, image: { nextProducerId: 0 } }),
       persister: { initialize: () => assert.fail('no share groups'), delete: () => assert.fail('no share groups') },
       image,
+      site: unlinkedSite,
       config,
       settings: new TopicSettingsCache(() => image, config),
       clock,

@@ -5,6 +5,7 @@ import type { ConsumerGroupConfig, GroupSettings, ShareGroupConfig, StreamsGroup
 import type { GroupEvent, GroupsDeps, GroupTopic, GroupTopics, MovedGroups } from '../../coordinators/groups/state.ts'
 import { ResourceType } from '../../metadata/configs-image.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
+import type { Site } from '../../metadata/site.ts'
 import type { TopicImage } from '../../metadata/topics-image.ts'
 import { OFFSETS_TOPIC } from '../../protocol/internal-topics.ts'
 import type { TopicSettingsCache } from '../metadata/topic-settings.ts'
@@ -13,6 +14,7 @@ import { movedGroups } from './moved-groups.ts'
 
 export interface BrokerView {
   readonly image: ClusterImage
+  readonly site: Site
   /** The effective configuration, including dynamic updates. */
   readonly config: ServerConfig
   readonly settings: TopicSettingsCache

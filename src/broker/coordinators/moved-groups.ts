@@ -4,15 +4,18 @@ import type { Millis } from '../../base/units.ts'
 import type { MovedGroups } from '../../coordinators/groups/state.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
 import { matchesGroup } from '../../metadata/mirror-patterns.ts'
-import { linkOf, linksOf, mirrorOf } from '../../metadata/mirrors.ts'
+import { linkOf, mirrorOf } from '../../metadata/mirrors.ts'
+import type { Site } from '../../metadata/site.ts'
 import { arrivalWindowMs, isSwitchedHere } from '../replicas/recent-switch.ts'
 
 const bytesMax = 16 * 1024 * 1024
 const entryBytes = 128
 
 /** Remembers the groups whose members have arrived from another site (decision 0142). */
-export function movedGroups(broker: { readonly image: ClusterImage; readonly clock: Clock }): MovedGroups {
+export function movedGroups(broker: { readonly image: ClusterImage; readonly site: Site; readonly clock: Clock }): MovedGroups {
   const arrivedAt = new BoundedCache<string, Millis>(bytesMax)
+  /** The switch number at each group's deletion. Until the next switch, a member of such a group is a local one whose session expired. */
+  const deletedIn = new BoundedCache<string, number>(bytesMax)
   const switched = (topic: string) => {
     const mirror = mirrorOf(broker.image, topic)
     return mirror !== null && isSwitchedHere(mirror) ? mirror : null
@@ -20,7 +23,13 @@ export function movedGroups(broker: { readonly image: ClusterImage; readonly clo
   return {
     isSwitchedTopic: (topic) => switched(topic) !== null,
     onArrival(groupId) {
-      if (linksOf(broker.image).length > 0) arrivedAt.set(groupId, broker.clock.mono(), entryBytes + groupId.length)
+      const { isLinked, switchNumber } = broker.site
+      if (isLinked && deletedIn.get(groupId) !== switchNumber) arrivedAt.set(groupId, broker.clock.mono(), entryBytes + groupId.length)
+    },
+    onDeletion(groupId) {
+      const { switchNumber } = broker.site
+      arrivedAt.delete(groupId)
+      if (switchNumber > 0) deletedIn.set(groupId, switchNumber, entryBytes + groupId.length)
     },
     mayHaveLostOffsets(groupId, topic) {
       if (broker.clock.mono() - (arrivedAt.get(groupId) ?? -Infinity) >= arrivalWindowMs) return false

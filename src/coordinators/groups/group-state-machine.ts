@@ -169,6 +169,7 @@ export class GroupStateMachine implements HostedStateMachine<GroupCommand, Group
         result.respond(ticket, { api: command.api, response: stageOffsets(state, result, command.restore) })
         return result
       case 'txnOffsetCommit':
+        maybeReportArrival(state, command)
         return txnOffsetCommit(state, { ...command, ticket })
       case 'completeShareStateChange':
         result.respond(ticket, { api: command.api, response: completeStateChange(state, result, command) })

@@ -22,7 +22,8 @@ export function maybeReportArrival({ deps, groups }: GroupsState, command: Group
   const groupId = claimedGroupOf(command)
   if (groupId === null) return
   const group = groups.get(groupId)
-  if (group === undefined || (group.type === 'classic' && group.generationId === 0 && group.isEmpty && command.api !== 'joinGroup'))
+  // A restarted member can already be waiting for the first generation.
+  if (group === undefined || (group.type === 'classic' && group.generationId === 0 && command.api !== 'joinGroup'))
     deps.movedGroups?.onArrival(groupId)
 }
 
@@ -30,9 +31,13 @@ export function maybeReportArrival({ deps, groups }: GroupsState, command: Group
 function claimedGroupOf(command: GroupCommand): string | null {
   switch (command.api) {
     case 'joinGroup':
-    case 'heartbeat':
-    case 'offsetCommit':
       return command.request.memberId === '' ? null : command.request.groupId
+    case 'syncGroup':
+    case 'heartbeat':
+      return command.request.generationId > 0 ? command.request.groupId : null
+    case 'offsetCommit':
+    case 'txnOffsetCommit':
+      return command.request.generationIdOrMemberEpoch > 0 ? command.request.groupId : null
     case 'consumerGroupHeartbeat':
     case 'shareGroupHeartbeat':
     case 'streamsGroupHeartbeat':

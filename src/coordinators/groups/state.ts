@@ -30,6 +30,8 @@ export interface MovedGroups {
   /** Whether a promotion or failover has switched the topic to this cluster. */
   isSwitchedTopic(name: string): boolean
   onArrival(groupId: string): void
+  /** The group has expired, or an operator deletes it. */
+  onDeletion(groupId: string): void
   /** The group may have begun to read the topic after the last copy of offsets. Without an offset, it then starts at the first record. */
   mayHaveLostOffsets(groupId: string, topic: string): boolean
 }

@@ -31,6 +31,7 @@ function deleteGroup(state: GroupsState, result: ResultBuilder, space: BatchSpac
   const group = state.groups.get(groupId)
   const error = group?.deleteError() ?? ErrorCode.GROUP_ID_NOT_FOUND
   if (group === undefined || error !== ErrorCode.NONE) return error
+  state.deps.movedGroups?.onDeletion(groupId)
   if (group.type === 'share') return startGroupDeletion(state, result, space, group)
   const records = [...offsetTombstonesOf(state.offsets, groupId), ...group.tombstones()]
   if (!space.take(records)) return ErrorCode.UNKNOWN_SERVER_ERROR

@@ -49,7 +49,9 @@ function expireGroup(state: GroupsState, result: ResultBuilder, space: BatchSpac
   }
   // Deleting the group between the two JoinGroup requests of a new member would invalidate its id, every time if the check interval is short.
   const hasPendingMembers = group instanceof ClassicGroup && group.members.pendingJoin.size > 0
-  return left || !group.isEmpty || hasPendingMembers || write(result, space, group.tombstones())
+  if (left || !group.isEmpty || hasPendingMembers) return true
+  state.deps.movedGroups?.onDeletion(groupId)
+  return write(result, space, group.tombstones())
 }
 
 interface OffsetVerdict {

@@ -100,8 +100,10 @@ function partitionResult(
 ): PartitionResult {
   if (requireStable && state.offsets.isPending(groupId, topic, partition)) return none(partition, ErrorCode.UNSTABLE_OFFSET_COMMIT)
   if (committed === null) {
-    const committedOffset = state.deps.movedGroups?.mayHaveLostOffsets(groupId, topic) === true ? 0 : NO_OFFSET
-    return { ...none(partition, ErrorCode.NONE), committedOffset }
+    // A lag monitor can ask for every topic, and must not see offsets in those that the group does not read.
+    const isLost =
+      state.deps.movedGroups?.mayHaveLostOffsets(groupId, topic) === true && state.groups.get(groupId)?.isSubscribedTo(topic) === true
+    return { ...none(partition, ErrorCode.NONE), committedOffset: isLost ? 0 : NO_OFFSET }
   }
   const { offset: committedOffset, leaderEpoch: committedLeaderEpoch, metadata } = committed
   return { partitionIndex: partition, committedOffset, committedLeaderEpoch, metadata, errorCode: ErrorCode.NONE }
