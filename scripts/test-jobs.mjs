@@ -12,6 +12,7 @@ import { root } from './prepare.mjs'
  * @typedef {object} Job one Node process
  * @property {string} name
  * @property {string[]} args a script and its arguments
+ * @property {string} [node] the Node binary; by default the runner's
  * @property {string[]} [nodeFlags]
  * @property {number} seconds the estimated duration
  * @property {number} load the share of the machine that the job reserves, at most 1
@@ -63,8 +64,7 @@ async function runJob(job, isLive) {
   const reporter = (name, destination) => [`--test-reporter=${name}`, `--test-reporter-destination=${destination}`]
   const flags = [...reporter('spec', 'stdout'), ...reporter(import.meta.url, outcomesFile), ...(job.nodeFlags ?? [])]
   if (isLive) flags.push('--enable-source-maps')
-  const node = (job.isBackground && process.env.ODRADEK_SIMULATION_NODE) || process.execPath
-  const child = spawn(node, [...flags, ...job.args], {
+  const child = spawn(job.node ?? process.execPath, [...flags, ...job.args], {
     cwd: root,
     env: { ...process.env, ...job.env },
     stdio: isLive ? ['ignore', 'inherit', 'inherit'] : ['ignore', output, output],

@@ -8,8 +8,17 @@ const batchScript = 'scripts/test-batch.mjs'
 /** @param {Job} job */
 export const isBatch = (job) => job.args[0] === batchScript
 
+/** @param {TestFile[]} files @param {string} [newestNode] a binary; without it, each file runs once @returns {Job[]} */
+export function jobsFor(files, newestNode) {
+  if (newestNode === undefined) return groupIntoJobs(files)
+  const tagOf = (file) => file.node ?? (file.needs.includes('only-cpu') ? 'newest' : undefined)
+  const onOwnNode = groupIntoJobs(files.filter((file) => tagOf(file) !== 'newest'))
+  const onNewestNode = groupIntoJobs(files.filter((file) => tagOf(file) !== undefined))
+  return [...onOwnNode, ...onNewestNode.map((job) => ({ ...job, name: `${job.name} on the newest Node`, node: newestNode }))]
+}
+
 /** The unit tests of each directory of src/ share a process. @param {TestFile[]} files @returns {Job[]} */
-export function jobsFor(files) {
+function groupIntoJobs(files) {
   const jobs = new Map()
   for (const { path, needs, runsAlone, seconds } of files) {
     const isBackground = needs.includes('only-cpu')
@@ -31,9 +40,9 @@ export function jobsFor(files) {
   return [...jobs.values()]
 }
 
-/** An ensemble is three more JVMs, so these jobs run alone. @param {TestFile[]} files @returns {Job[]} */
-export function zooKeeperJobsFor(files) {
-  return jobsFor(files).map((job) => ({
+/** An ensemble is three more JVMs, so these jobs run alone. @param {TestFile[]} files @param {string} [newestNode] @returns {Job[]} */
+export function zooKeeperJobsFor(files, newestNode) {
+  return jobsFor(files, newestNode).map((job) => ({
     ...job,
     name: `${job.name} over ZooKeeper`,
     load: 1,

@@ -18,6 +18,7 @@ const knownNeeds = ['little-cpu', 'only-cpu', 'own-process', 'npm-registry']
  * @property {string[]} tiers
  * @property {string[]} zooKeeperTiers the tiers that run the file over a ZooKeeper ensemble
  * @property {string[]} needs
+ * @property {'both' | 'newest'} [node] whether the file runs on the newest Node too, or only there
  * @property {boolean} runsAlone
  * @property {number} seconds an estimate, for the order of the files and the size of shards
  */
@@ -27,15 +28,16 @@ export function parseTestFile(path, text) {
   const refuse = (problem) => {
     throw new Error(`${path}: ${problem}. See "Tiers and scheduling" in test/README.md.`)
   }
-  const listOf = (value, known) =>
-    value.split(/, */).map((name) => (known.includes(name) ? name : refuse(`"${name}" is not one of ${known.join(', ')}`)))
+  const oneOf = (name, known) => (known.includes(name) ? name : refuse(`"${name}" is not one of ${known.join(', ')}`))
+  const listOf = (value, known) => value.split(/, */).map((name) => oneOf(name, known))
 
   const [header] = /^(?:\/\/ @.*\r?\n)*/.exec(text)
-  if (/^\/\/ @(tier|zookeeper|needs|alone|seconds)\b/m.test(text.slice(header.length))) refuse('tags must be the first lines')
+  if (/^\/\/ @(tier|zookeeper|node|needs|alone|seconds)\b/m.test(text.slice(header.length))) refuse('tags must be the first lines')
   const file = { path, tiers: ['quick'], zooKeeperTiers: [], needs: [], runsAlone: false, seconds: path.startsWith('src/') ? 0.5 : 5 }
   for (const [, tag, value] of header.matchAll(/^\/\/ @(\S*) *(.*)/gm)) {
     if (tag === 'tier') file.tiers = listOf(value, Object.keys(tiers))
     else if (tag === 'zookeeper') file.zooKeeperTiers = listOf(value, ['integration', 'full'])
+    else if (tag === 'node') file.node = oneOf(value, ['both', 'newest'])
     else if (tag === 'needs') file.needs = listOf(value, knownNeeds)
     else if (tag === 'alone') file.runsAlone = value !== '' || refuse('@alone needs a reason')
     else if (tag === 'seconds') file.seconds = Number(value) > 0 ? Number(value) : refuse('@seconds needs a positive number')

@@ -38,6 +38,7 @@ const { words, namedTier, namePattern, shard, listsOnly } = parseCommandLine()
 const tier = namedTier ?? 'quick'
 const isWholeTier = words.length === 0 && namePattern === undefined
 const skipsFail = process.env.ODRADEK_REQUIRE_PEERS === '1'
+const newestNode = [process.execPath, ''].includes(process.env.ODRADEK_NEWEST_NODE) ? undefined : process.env.ODRADEK_NEWEST_NODE
 const fetchRetryDelaysMs = [5_000, 20_000]
 const slowestFilesListed = 20
 
@@ -48,11 +49,26 @@ const outcomes = []
 function selectJobs(files) {
   const staysInTier = words.length === 0 || (namedTier !== undefined && files.some((file) => file.tiers.includes(tier)))
   const isSelected = (name) => !staysInTier || name === tier
-  const jobs = jobsFor(files.filter((file) => file.tiers.some(isSelected)))
+  const jobs = jobsFor(
+    files.filter((file) => file.tiers.some(isSelected)),
+    newestNode,
+  )
   if (process.env.ODRADEK_QUORUM !== 'zookeeper')
-    jobs.push(...zooKeeperJobsFor(files.filter((file) => file.zooKeeperTiers.some(isSelected))))
+    jobs.push(
+      ...zooKeeperJobsFor(
+        files.filter((file) => file.zooKeeperTiers.some(isSelected)),
+        newestNode,
+      ),
+    )
   if (isWholeTier && tier === 'integration')
-    jobs.push({ name: 'npm run check', args: ['scripts/check.mjs', '--prepared'], load: 1, seconds: 90, isBackground: true })
+    jobs.push({
+      name: 'npm run check',
+      args: ['scripts/check.mjs', '--prepared'],
+      load: 1,
+      seconds: 90,
+      isBackground: true,
+      node: newestNode,
+    })
   return shardsOf(jobs, shard.count)[shard.index - 1]
 }
 

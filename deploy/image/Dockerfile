@@ -1,5 +1,5 @@
 # Build from the repository's root:  docker build -f deploy/image/Dockerfile -t odradek .
-ARG BASE=docker.io/library/node:24-bookworm-slim
+ARG BASE=docker.io/library/node:26-bookworm-slim
 
 FROM ${BASE} AS build
 WORKDIR /build
