@@ -9,8 +9,9 @@
  * @property {Tool} tool
  * @property {string} unit rates are better when higher, and all other units when lower
  * @property {boolean} needsJava
- * @property {Readonly<Record<string, number | boolean>>} settings with `megabytes`, all windows read one topic of that size
+ * @property {Readonly<Record<string, number | boolean | string>>} settings with `megabytes`, all windows read one topic of that size
  * @property {boolean} warmsUp false for the cases that start processes, which are always cold
+ * @property {number} warmUpWeight the case's share of the spare time; higher if it runs much code that no earlier case has run
  * @property {number} leadInSeconds unmeasured load at the start of each window
  * @property {number} seconds the length of a measured window
  * @property {{ odradek: number, kafka: number }} setUpSeconds the expected time for everything else in a window, such as creating a topic
@@ -22,16 +23,17 @@
 const defineCase = (given) => ({
   needsJava: true,
   warmsUp: true,
+  warmUpWeight: 1,
   leadInSeconds: 1,
-  seconds: 20,
-  setUpSeconds: { odradek: 1, kafka: 2 },
+  seconds: 6,
+  setUpSeconds: { odradek: 2, kafka: 3 },
   figures: [],
   ...given,
 })
 
 const cpuPerMB = (/** @type {string} */ what) => ({ title: `Broker CPU, ${what}`, unit: 'ms/MB', path: ['brokers', 'cpuMsPerMB'] })
 const kibRecords = { partitions: 6, recordSize: 1024 }
-const producing = { odradek: 5, kafka: 7 }
+const producing = { odradek: 4, kafka: 5 }
 
 /** Odradek's defaults for failure detection. */
 const odradekTimeouts = {
@@ -51,17 +53,21 @@ const failover = defineCase({
   settings: { intervalMs: 5 },
   warmsUp: false,
   leadInSeconds: 3,
-  setUpSeconds: { odradek: 3, kafka: 18 },
+  seconds: 10,
+  setUpSeconds: { odradek: 3, kafka: 22 },
 })
 
 /**
- * In execution order. The idle cluster costs more once it has the internal topics of transactions and groups, so those cases come late.
+ * In execution order. Each case adds little code to what the earlier ones have warmed up. TLS follows the plaintext cases, because a second
+ * transport makes a JVM compile its network code again.
+ * The idle cluster costs more once it has the internal topics of transactions and groups, so those cases come late.
  * The failover cases come last, because a restarted JVM has lost its warm-up.
  * @type {readonly Case[]}
  */
 export const cases = [
   defineCase({
     name: 'raw-16k',
+    warmUpWeight: 2,
     title: 'Produce 16 KB batches',
     tool: 'raw-produce',
     unit: 'MB/s',
@@ -80,12 +86,32 @@ export const cases = [
     setUpSeconds: producing,
     figures: [cpuPerMB('producing 128 KB batches')],
   }),
+  ...['lz4', 'zstd'].map((codec) =>
+    defineCase({
+      name: codec,
+      title: `Produce JSON in ${codec} batches, uncompressed size`,
+      tool: 'raw-produce',
+      unit: 'MB/s',
+      needsJava: false,
+      settings: { ...kibRecords, batchBytes: 64_000, codec, json: true },
+      setUpSeconds: producing,
+    }),
+  ),
   defineCase({
     name: 'java-1k',
+    warmUpWeight: 3,
     title: 'Produce 1 KiB records, Java defaults',
     tool: 'java-produce',
     unit: 'MB/s',
     settings: kibRecords,
+    setUpSeconds: producing,
+  }),
+  defineCase({
+    name: 'java-100',
+    title: 'Produce 100 B records, Java defaults',
+    tool: 'java-produce',
+    unit: 'records/s',
+    settings: { partitions: 6, recordSize: 100 },
     setUpSeconds: producing,
   }),
   defineCase({
@@ -121,6 +147,7 @@ export const cases = [
   }),
   defineCase({
     name: 'end-to-end-p99',
+    warmUpWeight: 2,
     title: 'End-to-end latency of single records, p99, Java',
     tool: 'java-end-to-end',
     unit: 'ms',
@@ -135,6 +162,7 @@ export const cases = [
   }),
   defineCase({
     name: 'tls-produce',
+    warmUpWeight: 4,
     title: 'Produce 1 KiB records over TLS, Java',
     tool: 'java-produce',
     unit: 'MB/s',
@@ -149,6 +177,15 @@ export const cases = [
     settings: { ...kibRecords, megabytes: 300, tls: true },
   }),
   defineCase({
+    name: 'three-groups',
+    warmUpWeight: 2,
+    title: 'Produce with three groups reading at the log end, Java',
+    tool: 'java-groups-produce',
+    unit: 'MB/s',
+    settings: { ...kibRecords, groups: 3 },
+    setUpSeconds: { odradek: 5, kafka: 6 },
+  }),
+  defineCase({
     name: 'partitions',
     title: 'Produce 16 KB batches to 1,000 partitions',
     tool: 'many-partitions',
@@ -156,6 +193,7 @@ export const cases = [
     needsJava: false,
     settings: { partitions: 1000, recordSize: 1024, batchBytes: 16_000 },
     leadInSeconds: 12,
+    seconds: 20,
     setUpSeconds: { odradek: 19, kafka: 60 },
     figures: [
       cpuPerMB('producing 16 KB batches to 1,000 partitions'),
@@ -201,6 +239,7 @@ export const cases = [
     unit: 'ms',
     settings: { partitions: 1, recordSize: 100, batchBytes: 2_000, consumers: 1, maxPollRecords: 10, pollPauseMs: 5 },
     warmsUp: false,
+    seconds: 20,
     setUpSeconds: { odradek: 10, kafka: 36 },
   }),
   defineCase({
@@ -210,6 +249,7 @@ export const cases = [
     unit: 'ms',
     settings: { partitions: 3, recordSize: 1024, producers: 1 },
     warmsUp: false,
+    seconds: 20,
     setUpSeconds: { odradek: 6, kafka: 28 },
   }),
   {
@@ -222,7 +262,23 @@ export const cases = [
 
 const caseSets = {
   quick: ['raw-16k', 'raw-128k', 'java-1k', 'raw-fetch', 'ack-p99'],
-  default: ['raw-16k', 'java-1k', 'raw-fetch', 'five-readers', 'consume-1k', 'end-to-end-p99', 'start-up', 'failover', 'failover-tuned'],
+  default: [
+    'raw-16k',
+    'raw-128k',
+    'lz4',
+    'zstd',
+    'java-1k',
+    'java-100',
+    'raw-fetch',
+    'consume-1k',
+    'consume-100',
+    'end-to-end-p99',
+    'tls-produce',
+    'tls-consume',
+    'three-groups',
+    'start-up',
+    'failover',
+  ],
   all: cases.map(({ name }) => name),
 }
 

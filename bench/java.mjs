@@ -16,12 +16,12 @@ export const startPeer = () =>
 
 /** @param {string} command @param {string} topic @param {Job} job */
 async function timed(command, topic, { subject, settings, peer, warmUpSeconds, seconds }) {
-  const { recordSize, ratePerSecond, tls } = settings
+  const { recordSize, ratePerSecond, groups, tls } = settings
   const { bootstrap, clientSettings } = tls ? subject.tls : { bootstrap: subject.bootstrap, clientSettings: {} }
   const meter = new Meter(subject.pids)
   peer.on('measuring', () => meter.begin())
   peer.on('measured', () => meter.end())
-  const options = { bootstrap, clientSettings, topic, recordSize, ratePerSecond, warmUpSeconds, seconds }
+  const options = { bootstrap, clientSettings, topic, recordSize, ratePerSecond, groups, warmUpSeconds, seconds }
   const { records, latencies } = await peer.run(command, options)
   if (records === 0) throw new Error('no record arrived during the measurement')
   return { records, latencies, brokers: cost(meter, records * recordSize) }
@@ -47,6 +47,10 @@ export const javaEndToEnd = latencyWorkload('timedEndToEnd')
 
 /** @type {(job: Job) => Promise<Outcome>} */
 export const javaProduce = (job) => withTopic(job.subject, job.settings.partitions, (topic) => throughput('timedProduce', topic, job))
+
+/** @type {(job: Job) => Promise<Outcome>} */
+export const javaProduceToGroups = (job) =>
+  withTopic(job.subject, job.settings.partitions, (topic) => throughput('timedProduceToGroups', topic, job))
 
 /** @type {(job: Job) => Promise<Outcome>} */
 export const javaConsume = (job) => throughput('timedConsume', job.filledTopic, job)

@@ -127,10 +127,22 @@ function conditions(results) {
     const cores = measured.flatMap((it) => (it.system === system && it.idleCores ? [it.idleCores] : []))
     return cores.length === 0 ? [] : [`${Math.round(100 * median(cores))} % of a core while ${nameOf(results, system)} was measured`]
   })
+  const secondsOf = (/** @type {typeof measured} */ some, /** @type {'windowSeconds' | 'sharedWarmUpSeconds'} */ key) =>
+    distinct(some.map((it) => (it[key] >= 0.1 ? `${figureText(it[key])} s` : undefined)))
+  const windows = secondsOf(measured, 'windowSeconds')
+  const warmUps = systemsOf(results).flatMap((system) => {
+    const seconds = secondsOf(
+      measured.filter((it) => it.system === system),
+      'sharedWarmUpSeconds',
+    )
+    return seconds === '' ? [] : [`${nameOf(results, system)} warmed up for ${seconds}`]
+  })
   return [
     `- ${machine.processors} × ${machine.processor}, ${machine.memoryGiB} GiB, ${machine.system}, data on ${distinct(measured.map((it) => it.fileSystem)) || 'an unknown file system'}; load average ${loadBefore} at the start (${began.slice(0, 10)}).`,
     `- Odradek ${builds} on Node ${versions.node}; Apache Kafka ${versions.kafka} on Java ${versions.java}, with a heap of ${kafkaHeap} for each broker.`,
     `- Three nodes share the machine with their clients. Replication factor ${replicas}, \`min.insync.replicas=${minInsync}\`, \`acks=all\`. ${rounds === 1 ? 'One round.' : `Medians and ranges of up to ${rounds} rounds, or of their kills.`}`,
+    ...(windows === '' ? [] : [`- Throughput and latency are measured in windows of ${windows}.`]),
+    ...(warmUps.length === 0 ? [] : [`- Before the warm-ups of the cases, ${warmUps.join(', and ')}.`]),
     ...(idle.length === 0 ? [] : [`- The idle cluster used a median of ${idle.join(', and ')}.`]),
   ]
 }

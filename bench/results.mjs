@@ -1,4 +1,4 @@
-// The results file. It is JSON and is rewritten after every round, so that an interrupted run can resume. It is the only input of the
+// The results file. It is JSON and is rewritten for every recorded round, so that an interrupted run can resume. It is the only input of the
 // report.
 import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 
@@ -15,6 +15,8 @@ import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
  * @property {number} [idleCores] the cores that the clusters of the other systems used
  * @property {number} [compilerCores] the cores that the JIT compilers of the measured JVMs used
  * @property {import('./warm-up.mjs').WarmUp} [warmUp] the warm-up before this round and its neighbours
+ * @property {number} [windowSeconds] the measured time, in a case that warms up
+ * @property {number} [sharedWarmUpSeconds] the warm-up of the cluster before its first case
  * @property {number} [scale] the factor applied to the case's durations
  * @property {number} [elections] controller and leader elections during the case (`Subject.epochs`); omitted if unknown
  * @property {string} [fileSystem] the file system of the brokers' data

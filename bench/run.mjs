@@ -13,7 +13,7 @@ import { chartName, figureText, report } from './report.mjs'
 import { isMeasured, readResults, resume, backgroundCpuMax, withMeasured, writeResults } from './results.mjs'
 import * as schedule from './schedule.mjs'
 import { hasTls, isBuild, Subject } from './subject.mjs'
-import { warmUntilSteady, warmUpWindowShare } from './warm-up.mjs'
+import { compilerCoresMax, repeatUntilSteady } from './warm-up.mjs'
 import { fill, million } from './workload-helpers.mjs'
 import { warmUp, workloads } from './workloads.mjs'
 
@@ -26,9 +26,10 @@ import { warmUp, workloads } from './workloads.mjs'
 
 const outputDirectory = join(root, '.build', 'bench')
 const GiB = 2 ** 30
-const bytesNeeded = 24 * GiB
+const bytesNeeded = 12 * GiB
 const freeBytesMin = 2 * GiB
 const firstLoadSeconds = 8
+const sharedWarmUpWindowSeconds = 20
 const fillSeconds = 30
 const quickScale = 0.15
 /** Kafka is busy for many seconds after the deletion of 1,000 partitions. */
@@ -62,6 +63,7 @@ function options(argv) {
       rounds: { type: 'string' },
       again: { type: 'string', default: '0' },
       scale: { type: 'string' },
+      minutes: { type: 'string' },
       systems: { type: 'string', default: 'odradek,kafka' },
       json: { type: 'string' },
       report: { type: 'string' },
@@ -76,7 +78,8 @@ function options(argv) {
   const systems = [...new Set(words(values.systems).map(systemOf))]
   if (systems.length === 0) throw new Error('--systems needs at least one system')
   const [rounds, again] = [wholeNumber('--rounds', values.rounds ?? (values.quick ? '1' : '3'), 1), wholeNumber('--again', values.again, 0)]
-  return { ...values, rounds, again, scale, only: words(values.only), systems }
+  const secondsMax = values.minutes === undefined ? undefined : 60 * wholeNumber('--minutes', values.minutes, 1)
+  return { ...values, secondsMax, rounds, again, scale, only: words(values.only), systems }
 }
 
 /** @param {Case} it @param {System} system */
@@ -96,7 +99,9 @@ class Run {
     this.results = results
     this.steps = steps
     this.startedAt = nowSeconds()
-    this.deadline = this.startedAt + schedule.runSecondsMax(steps, given.scale)
+    this.secondsMax = given.secondsMax ?? schedule.runSecondsMax(steps, given.scale)
+    /** The seconds of each cluster's shared warm-up. @type {WeakMap<Measurable, number>} */
+    this.sharedWarmUps = new WeakMap()
     /** The running clusters. @type {Map<System, Measurable>} */
     this.subjects = new Map()
     /** @type {ReturnType<typeof startPeer> | undefined} */
@@ -120,10 +125,9 @@ class Run {
       // All clusters start first, so that each system is measured beside the idle others
       const stepBySystem = new Map(this.steps.filter((step) => !hasOwnCluster(step)).map((step) => [step.system, step]))
       for (const [system, step] of stepBySystem) await this.subjectFor(step).catch((error) => this.discard(system, error))
-      for (const [at, step] of this.steps.entries()) {
-        const limit = schedule.warmUpLimit(this.steps.slice(at), this.given.scale, this.deadline - nowSeconds())
+      for (const step of this.steps) {
         if (hasOwnCluster(step)) await this.stop(step.system)
-        await this.runStep(step, this.given.quick ? 0 : limit)
+        await this.runStep(step)
         if (hasOwnCluster(step)) await this.stop(step.system)
       }
     } finally {
@@ -165,19 +169,46 @@ class Run {
     await this.stop(system)
   }
 
-  /** Warms up and measures one case on one system. A failure is recorded, and ends only this step. @param {Step} step @param {number} warmUpSecondsMax */
-  async runStep(step, warmUpSecondsMax) {
+  /** Applies a time limit of the schedule to the rest of the run. @param {typeof schedule.stepLimit} limit @param {Step} step */
+  secondsFor(limit, step) {
+    const secondsLeft = this.startedAt + this.secondsMax - nowSeconds()
+    return this.given.quick ? 0 : limit(this.steps.slice(this.steps.indexOf(step)), this.given.scale, secondsLeft)
+  }
+
+  /** Warms up the request and replication code that all cases share, with fewer pauses than their short windows have. @param {Measurable} subject @param {Step} step */
+  async warmUpCluster(subject, step) {
+    const since = nowSeconds()
+    const secondsMax = this.secondsFor(schedule.sharedWarmUpLimit, step)
+    const seconds = this.given.scale * sharedWarmUpWindowSeconds
+    while (nowSeconds() - since < secondsMax) {
+      const before = compilerSeconds(subject.pids)
+      await schedule.withinLimit(seconds, () => warmUp(subject, seconds))
+      const cores = (compilerSeconds(subject.pids) - before) / seconds
+      print(`    shared warm-up; cores: JVM compilers ${cores.toFixed(2)}`)
+      if (cores <= compilerCoresMax) break
+    }
+    this.sharedWarmUps.set(subject, nowSeconds() - since)
+  }
+
+  /** Warms up and measures one case on one system. A failure is recorded, and ends only this step. @param {Step} step */
+  async runStep(step) {
     const { case: it, system } = step
     this.progress(`${it.name}, ${system}`)
     const since = nowSeconds()
     let [round] = step.rounds
     try {
       const subject = await this.subjectFor(step)
+      if (it.warmsUp && !hasOwnCluster(step) && !this.sharedWarmUps.has(subject)) await this.warmUpCluster(subject, step)
       const job = await schedule.withinLimit(fillSeconds, () => this.prepareJob(subject, it))
-      const warmUpWindow = () => this.runWindow(step, { ...job, seconds: warmUpWindowShare * job.seconds }, 'warm-up')
-      const warmedUp = it.warmsUp ? await warmUntilSteady(warmUpWindow, it.unit, warmUpSecondsMax) : undefined
-      if (warmedUp?.isCapped) print('    the time limit ended the warm-up')
-      for (round of step.rounds) this.record(step, { ...(await this.runRound(step, job, round)), round, warmUp: warmedUp })
+      const runWindow = () => this.runWindow(step, job, 'window')
+      const rule = { unit: it.unit, roundCount: step.rounds.length, secondsMax: this.secondsFor(schedule.stepLimit, step) }
+      const steady = it.warmsUp ? await repeatUntilSteady(runWindow, rule) : undefined
+      if (steady?.warmUp.isCapped) print('    the time limit ended the warm-up')
+      const method = steady && { warmUp: steady.warmUp, windowSeconds: job.seconds, sharedWarmUpSeconds: this.sharedWarmUps.get(subject) }
+      for (round of step.rounds) {
+        const window = steady?.rounds.shift() ?? (await runWindow())
+        this.record(step, { ...(await this.leastDisturbed(step, job, window)), round, ...method })
+      }
       if (job.filledTopic !== undefined) await subject.remove(job.filledTopic)
     } catch (error) {
       this.failures += 1
@@ -204,11 +235,11 @@ class Run {
     writeResults(this.file, this.results)
   }
 
-  /** With --again, repeats a window that other processes disturbed, and keeps the least disturbed one. @param {Step} step @param {Job} job @param {number} round */
-  async runRound(step, job, round) {
-    let kept = await this.runWindow(step, job, `round ${round}`)
+  /** With --again, repeats a window that other processes disturbed, and keeps the least disturbed one. @param {Step} step @param {Job} job @param {Awaited<ReturnType<Run['runWindow']>>} first */
+  async leastDisturbed(step, job, first) {
+    let kept = first
     for (let left = this.given.again; left > 0 && kept.strangers > backgroundCpuMax; left -= 1) {
-      const next = await this.runWindow(step, job, `round ${round} again`)
+      const next = await this.runWindow(step, job, 'again')
       if (next.strangers < kept.strangers) kept = next
     }
     return kept
@@ -270,7 +301,7 @@ async function chooseDataDirectory(scale) {
     process.env.TMPDIR = join(outputDirectory, 'data')
     mkdirSync(tmpdir(), { recursive: true })
   }
-  const needed = bytesNeeded * Math.min(1, Math.max(0.25, scale))
+  const needed = bytesNeeded * Math.min(2, Math.max(0.5, scale))
   const free = await freeBytes(tmpdir())
   if (free >= needed) return
   const sizes = `${(free / GiB).toFixed(1)} GiB free, ${(needed / GiB).toFixed(1)} GiB needed`
@@ -312,8 +343,8 @@ export async function bench(argv) {
   const isWanted = (/** @type {Case} */ it, /** @type {System} */ system, /** @type {number} */ round) =>
     (hasJava || !it.needsJava) && supports(it, system) && !isMeasured(results, it.name, system, round)
   const run = new Run(given, file, results, schedule.planSteps(cases, systems, rounds, isWanted))
-  const [least, most] = [schedule.stepsSeconds(run.steps, scale), schedule.runSecondsMax(run.steps, scale)].map((it) => Math.ceil(it / 60))
-  print(`About ${least} to ${most} minutes. Results go to ${file}; pass that file to --json to resume an interrupted run.`)
+  const [least, most] = [schedule.stepsSeconds(run.steps, scale), run.secondsMax].map((it) => Math.ceil(it / 60))
+  print(`About ${least} to ${Math.max(least, most)} minutes. Results go to ${file}; pass that file to --json to resume an interrupted run.`)
   await run.all()
   writePage(run.results, given.out)
   return run.failures === 0 ? 0 : 1

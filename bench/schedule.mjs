@@ -1,6 +1,5 @@
 // The order and the time limits of a run. Each case runs on every system before the next case starts.
 // A late run shortens its warm-ups, and never its measured windows.
-import { warmUpWindowShare, warmUpWindowsMin } from './warm-up.mjs'
 
 /** @typedef {import('./cases.mjs').Case} Case */
 /** @typedef {import('./subject.mjs').System} System */
@@ -9,21 +8,21 @@ import { warmUpWindowShare, warmUpWindowsMin } from './warm-up.mjs'
 /** The expected time to start a cluster and give it its first load. */
 export const startSeconds = 45
 const warmUpSecondsMax = 360
+const sharedWarmUpSecondsMax = 240
+/** A JVM needs several times as long as Node to compile a new code path. */
+const kafkaWarmUpWeight = 4
 /** The least time that a run allows for all warm-ups that need more than the minimum. */
 const spareSecondsMin = 780
 /** A window fails after twice its expected time plus this margin. */
 const marginSeconds = 90
 
-/** The expected seconds of one window, with its set-up. @param {Step} step @param {number} scale @param {number} [share] of the case's window */
-export const windowSeconds = ({ case: it, system }, scale, share = 1) =>
-  it.setUpSeconds[system === 'kafka' ? 'kafka' : 'odradek'] + scale * (it.leadInSeconds + share * it.seconds)
+/** The expected seconds of one window, with its set-up. @param {Step} step @param {number} scale */
+export const windowSeconds = ({ case: it, system }, scale) =>
+  it.setUpSeconds[system === 'kafka' ? 'kafka' : 'odradek'] + scale * (it.leadInSeconds + it.seconds)
 
-/** @param {Step} step @param {number} scale */
-const warmUpSecondsMin = (step, scale) => (step.case.warmsUp ? warmUpWindowsMin * windowSeconds(step, scale, warmUpWindowShare) : 0)
-
-/** The expected seconds with the shortest warm-ups. @param {readonly Step[]} steps @param {number} scale */
+/** The expected seconds with warm-ups of one window. @param {readonly Step[]} steps @param {number} scale */
 export const stepsSeconds = (steps, scale) =>
-  steps.reduce((sum, step) => sum + warmUpSecondsMin(step, scale) + step.rounds.length * windowSeconds(step, scale), 0)
+  steps.reduce((sum, step) => sum + (step.rounds.length + Number(step.case.warmsUp)) * windowSeconds(step, scale), 0)
 
 /** The time within which a run aims to end. @param {readonly Step[]} steps @param {number} scale */
 export function runSecondsMax(steps, scale) {
@@ -31,11 +30,18 @@ export function runSecondsMax(steps, scale) {
   return seconds + Math.max(scale * spareSecondsMin, seconds / 3)
 }
 
-/** The time limit of the first step's warm-up. It leaves half of the spare time to later steps. @param {readonly Step[]} steps @param {number} scale @param {number} secondsLeft */
-export function warmUpLimit(steps, scale, secondsLeft) {
-  const spare = secondsLeft - stepsSeconds(steps, scale)
-  const least = warmUpSecondsMin(steps[0], scale)
-  return Math.max(least, Math.min(scale * warmUpSecondsMax, least + spare / 2))
+/** The time limit of a new cluster's warm-up. It leaves half of the spare time to the steps. @param {readonly Step[]} steps @param {number} scale @param {number} secondsLeft */
+export const sharedWarmUpLimit = (steps, scale, secondsLeft) =>
+  Math.min(scale * sharedWarmUpSecondsMax, (secondsLeft - stepsSeconds(steps, scale)) / 2)
+
+/** @param {Step} step */
+const weightOf = ({ case: it, system }) => (it.warmsUp ? it.warmUpWeight * (system === 'kafka' ? kafkaWarmUpWeight : 1) : 0)
+
+/** The time limit of the first step's warm-up and rounds. Unused time goes to later steps. @param {readonly Step[]} steps @param {number} scale @param {number} secondsLeft */
+export function stepLimit(steps, scale, secondsLeft) {
+  const spare = Math.max(0, secondsLeft - stepsSeconds(steps, scale))
+  const share = steps[0].case.warmsUp ? weightOf(steps[0]) / steps.reduce((sum, step) => sum + weightOf(step), 0) : 0
+  return stepsSeconds(steps.slice(0, 1), scale) + Math.min(scale * warmUpSecondsMax, share * spare)
 }
 
 /**

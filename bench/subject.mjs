@@ -15,12 +15,13 @@ import { tlsListener } from './tls.mjs'
  */
 /** @typedef {import('./generator/plan.mjs').PartitionLeader} PartitionLeader */
 
-/** The same for both systems. A deleted topic frees its disk space quickly, and the cleaner finds work quickly. */
+/** The same for both systems. A deleted topic frees its disk space quickly, the cleaner finds work quickly, and a group starts at once. */
 export const properties = {
   'num.partitions': 6,
   'log.segment.delete.delay.ms': 500,
   'odradek.deleted.topic.retention.ms': 0,
   'log.cleaner.backoff.ms': 1000,
+  'group.initial.rebalance.delay.ms': 0,
 }
 export const replicas = 3
 export const minInsync = 2

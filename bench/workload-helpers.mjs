@@ -56,7 +56,7 @@ export async function producePlan(subject, topic, settings, seconds) {
     leaders: await subject.leaders(topic),
     connections,
     window,
-    content: { batchBytes, recordSize, codec, ...(keys === undefined ? {} : { keys }) },
+    content: { batchBytes, recordSize, codec, json: settings.json, ...(keys === undefined ? {} : { keys }) },
     idempotent,
     ratePerSecond,
     warmUpSeconds: Math.min(warmUpSeconds, seconds),

@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { produceFailover } from './failover.mjs'
 import { generate } from './generator/generator.mjs'
-import { javaConsume, javaEndToEnd, javaLatency, javaProduce } from './java.mjs'
+import { javaConsume, javaEndToEnd, javaLatency, javaProduce, javaProduceToGroups } from './java.mjs'
 import { Meter, waitUntilQuiet } from './meter.mjs'
 import { shareFailover, shareRate } from './share-groups.mjs'
 import { replicas, Subject } from './subject.mjs'
@@ -86,6 +86,7 @@ export const workloads = {
   'raw-produce': rawProduce,
   'raw-fetch': rawFetch,
   'java-produce': javaProduce,
+  'java-groups-produce': javaProduceToGroups,
   'java-consume': javaConsume,
   'java-latency': javaLatency,
   'java-end-to-end': javaEndToEnd,

@@ -11,7 +11,7 @@ import { ProcessGroup } from './process-group.mjs'
 const supportedTools = new Set(['raw-produce', 'many-partitions', 'java-produce', 'java-consume', 'java-latency', 'java-end-to-end'])
 
 /** @param {Case} given */
-export const baselineSupports = ({ tool, settings }) => supportedTools.has(tool) && !settings.tls
+export const baselineSupports = ({ tool, settings }) => supportedTools.has(tool) && !settings.tls && !settings.codec
 
 /** @param {Case} given @returns {Promise<import('../subject.mjs').Measurable>} */
 export async function startBaseline({ tool, needsJava, settings }) {

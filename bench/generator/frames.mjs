@@ -2,9 +2,12 @@
 // Produce v3 and Fetch v4 are the oldest versions that Kafka 4 serves, and their fields have predictable positions. Response frames exclude
 // the size prefix.
 import { apis, batchHeader, buildBatch, writeRequest } from '../../test/rig/build.mjs'
+import { jsonBytes } from './json-values.mjs'
 
 const clientId = 'odradek-bench'
 const produceVersion = 3
+/** Brokers refuse zstd in older versions (KIP-110). The error code has the same position. */
+const zstdProduceVersion = 7
 const fetchVersion = 4
 const produceTimeoutMs = 60_000
 const letters = 26
@@ -34,8 +37,8 @@ export function recordsPerBatch(batchBytes, recordSize) {
 }
 
 /**
- * @typedef {{ batchBytes: number, recordSize: number, codec: string, keys?: number }} Content `keys`: the number of distinct keys; records
- *   have no key if omitted
+ * @typedef {{ batchBytes: number, recordSize: number, codec: string, keys?: number, json?: boolean }} Content `keys`: the number of distinct
+ *   keys; records have no key if omitted. `json`: the values are JSON events instead of letters
  */
 
 /**
@@ -43,22 +46,23 @@ export function recordsPerBatch(batchBytes, recordSize) {
  * @param {object} [producer] producerId, producerEpoch and baseSequence of an idempotent producer
  * @returns {Buffer}
  */
-export function preparedBatch({ batchBytes, recordSize, codec, keys }, producer = {}) {
+export function preparedBatch({ batchBytes, recordSize, codec, keys, json }, producer = {}) {
   const count = recordsPerBatch(batchBytes, recordSize)
   const keyOf = (/** @type {number} */ index) => (keys === undefined ? {} : { key: Buffer.from(String(index % keys)) })
-  const records = Array.from({ length: count }, (_, index) => ({ ...keyOf(index), value: letterBytes(recordSize, index + 1) }))
+  const valueOf = json ? jsonBytes : letterBytes
+  const records = Array.from({ length: count }, (_, index) => ({ ...keyOf(index), value: valueOf(recordSize, index + 1) }))
   return buildBatch({ timestamp: Date.now(), codec, ...producer }, records)
 }
 
 /** A size-prefixed Produce request with one batch and acks=all. @param {string} topic @param {number} partition @param {Buffer} batch */
-export function produceFrame(topic, partition, batch) {
+export function produceFrame(topic, partition, batch, version = produceVersion) {
   const body = {
     transactionalId: null,
     acks: -1,
     timeoutMs: produceTimeoutMs,
     topicData: [{ name: topic, partitionData: [{ index: partition, records: batch }] }],
   }
-  return Buffer.concat(writeRequest(apis.produce, produceVersion, 1, clientId, body))
+  return Buffer.concat(writeRequest(apis.produce, version, 1, clientId, body))
 }
 
 /** The cheapest request that a broker serves. */
@@ -79,7 +83,7 @@ export class PreparedPartition {
   constructor(topic, partition, content, producer) {
     this.producer = producer
     this.batch = preparedBatch(content, producer === undefined ? {} : { ...producer, baseSequence: 0 })
-    this.frame = produceFrame(topic, partition, this.batch)
+    this.frame = produceFrame(topic, partition, this.batch, content.codec === 'zstd' ? zstdProduceVersion : produceVersion)
     this.recordCount = recordsPerBatch(content.batchBytes, content.recordSize)
     /** @type {Buffer[]} */
     this.idle = []

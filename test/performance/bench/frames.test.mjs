@@ -43,6 +43,14 @@ test('compressed batches are smaller and have the same records', () => {
   )
 })
 
+test('JSON values compress by a factor between 2 and 8', () => {
+  const sizeWith = (/** @type {string} */ codec) => preparedBatch({ batchBytes: 64_000, recordSize: 1024, codec, json: true }).length
+  for (const codec of ['lz4', 'zstd']) {
+    const factor = sizeWith('none') / sizeWith(codec)
+    assert.ok(factor > 2 && factor < 8, `${codec}: ${factor}`)
+  }
+})
+
 test('without a producer id the same frame is sent again', () => {
   const partition = new PreparedPartition('t', 3, content)
   assert.equal(partition.next(), partition.next())

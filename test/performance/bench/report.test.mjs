@@ -66,6 +66,11 @@ test('the warm-up windows are listed, and a capped warm-up is marked beside its 
   assert.equal(rows(page).at(-1), '| Produce 16 KB batches | Kafka 2 | 25 s | 5; 7 MB/s | 18 MB/s |')
 })
 
+test('the report states the length of the windows and of the shared warm-up', () => {
+  const { page } = report(resultsOf(measurement('lz4', 'kafka', 18, { windowSeconds: 6, sharedWarmUpSeconds: 210.4 })))
+  assert.match(page, /in windows of 6 s\.\n.*Kafka 2 warmed up for 210 s\./)
+})
+
 test('only a disturbed or quick run has warnings', () => {
   const pageWith = (/** @type {object} */ rest) => report(resultsOf(measurement('raw-16k', 'odradek', 1, rest))).page
   assert.doesNotMatch(pageWith({ elections: 0, scale: 1, fileSystem: 'ext4' }), /^>/m)

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { test } from 'node:test'
 import { cases, selectCases } from '../../../bench/cases.mjs'
 import { whileSpaceLasts } from '../../../bench/machine.mjs'
-import { planSteps, runSecondsMax, stepsSeconds, warmUpLimit, withinLimit } from '../../../bench/schedule.mjs'
+import { planSteps, sharedWarmUpLimit, stepLimit, stepsSeconds, withinLimit } from '../../../bench/schedule.mjs'
 
 const systems = ['odradek', 'kafka']
 const steps = planSteps(selectCases([]), systems, 3, (it, system) => it.kafkaVariant === undefined || system === 'kafka')
@@ -33,18 +33,15 @@ test('the missing rounds of a case follow each other on one system, and the syst
   )
 })
 
-test('the default run has windows of 20 s, and fits into 45 minutes even if every warm-up reaches its limit', () => {
-  assert.ok(steps.every((step) => !step.case.warmsUp || step.case.seconds >= 20))
-  let elapsed = 0
-  for (const [at, step] of steps.entries()) {
-    if (step.case.warmsUp) elapsed += warmUpLimit(steps.slice(at), 1, runSecondsMax(steps, 1) - elapsed)
-    elapsed += stepsSeconds([{ ...step, case: { ...step.case, warmsUp: false } }], 1)
-  }
-  assert.ok(elapsed <= 45 * 60, `${elapsed} s`)
+test('the default cases fit into 35 minutes even if every warm-up reaches its limit', () => {
+  let left = 35 * 60
+  left -= sharedWarmUpLimit(steps, 1, left)
+  for (const [at, step] of steps.entries()) left -= step.case.warmsUp ? stepLimit(steps.slice(at), 1, left) : stepsSeconds([step], 1)
+  assert.ok(Math.round(left) >= 0, `${left} s`)
 })
 
-test('a late run still has time for three warm-up windows', () => {
-  assert.ok(warmUpLimit(steps, 1, -100) >= 30)
+test('a late run still has time for one warm-up window and the rounds', () => {
+  assert.equal(stepLimit(steps, 1, -100), stepsSeconds([steps[0]], 1))
 })
 
 test("the tuned failover case gives Kafka Odradek's defaults", () => {

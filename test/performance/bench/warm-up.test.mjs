@@ -1,7 +1,7 @@
 // @tier integration
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { warmUntilSteady } from '../../../bench/warm-up.mjs'
+import { repeatUntilSteady } from '../../../bench/warm-up.mjs'
 
 /** Windows of 10 s with the given values; the last value repeats. @param {number[]} values */
 async function warm(values, { unit = 'MB/s', secondsMax = 1000, compilingWindows = 0 } = {}) {
@@ -10,8 +10,8 @@ async function warm(values, { unit = 'MB/s', secondsMax = 1000, compilingWindows
     count += 1
     return { value: values[count - 1] ?? values.at(-1), seconds: 10, compilerCores: count <= compilingWindows ? 0.5 : 0 }
   }
-  const { windows, isCapped } = await warmUntilSteady(runWindow, unit, secondsMax)
-  return { windows: windows.length, isCapped }
+  const { warmUp } = await repeatUntilSteady(runWindow, { unit, secondsMax, roundCount: 1 })
+  return { windows: count, isCapped: warmUp.isCapped }
 }
 
 test('a warm-up ends after two windows without improvement', async () => {
@@ -34,5 +34,16 @@ test('a flat rate does not end a warm-up while the JVMs compile', async () => {
 test('a warm-up is capped only if the system was not warm at the time limit', async () => {
   assert.deepEqual(await warm([5, 7, 18, 30], { secondsMax: 30 }), { windows: 3, isCapped: true })
   assert.deepEqual(await warm([30], { secondsMax: 30 }), { windows: 3, isCapped: false })
-  assert.deepEqual(await warm([30], { secondsMax: 0 }), { windows: 1, isCapped: true })
+  assert.deepEqual(await warm([30], { secondsMax: 0 }), { windows: 2, isCapped: true })
+})
+
+test('the rounds are the last windows, and never include the first', async () => {
+  const split = async (/** @type {number} */ secondsMax) => {
+    const values = [5, 7, 18, 30, 31, 29]
+    const runWindow = async () => ({ value: values.shift(), seconds: 10, compilerCores: 0 })
+    const { warmUp, rounds } = await repeatUntilSteady(runWindow, { unit: 'MB/s', roundCount: 3, secondsMax })
+    return [warmUp.windows, rounds].map((windows) => windows.map(({ value }) => value).join())
+  }
+  assert.deepEqual(await split(1000), ['5,7,18', '30,31,29'])
+  assert.deepEqual(await split(0), ['5', '7,18,30'])
 })

@@ -94,6 +94,7 @@ public final class Peer {
       case "transactionLoadStop" -> TransactionLoad.stop();
       case "timedProduce" -> TimedLoad.produce(c);
       case "timedProduceAtRate" -> TimedLoad.produceAtRate(c);
+      case "timedProduceToGroups" -> TimedLoad.produceToGroups(c);
       case "timedConsume" -> TimedLoad.consume(c);
       case "timedEndToEnd" -> TimedLoad.endToEnd(c);
       case "pipeline" -> Pipeline.run(c);

@@ -26,6 +26,9 @@ final class TimedLoad {
   private static final Duration POLL = Duration.ofMillis(100);
   /** A consumer rewinds before the log end, where its next fetch would wait for new records. */
   private static final double REWIND_SHARE = 0.9;
+  /** The producer's greatest lead over a group, including its own buffer. It keeps the groups at the log end. */
+  private static final long LEAD_BYTES_MAX = 8 << 20;
+  private static final long PAUSE_NANOS = 2_000_000;
 
   private TimedLoad() {}
 
@@ -100,6 +103,76 @@ final class TimedLoad {
     } finally {
       // Sending the 32 MiB that are still buffered could take seconds.
       producer.close(Duration.ZERO);
+    }
+  }
+
+  /** The only member of a consumer group. */
+  private static final class GroupReader extends Thread {
+    final AtomicLong records = new AtomicLong();
+    volatile boolean isStopped;
+    private volatile RuntimeException failure;
+    private final Map<String, Object> settings;
+    private final String topic;
+
+    GroupReader(JsonNode c, int index) {
+      topic = c.get("topic").asText();
+      settings = settings(c);
+      settings.put("group.id", topic + "-" + index);
+      settings.put("auto.offset.reset", "earliest");
+    }
+
+    @Override
+    public void run() {
+      try (var consumer = new KafkaConsumer<>(settings, new ByteArrayDeserializer(), new ByteArrayDeserializer())) {
+        consumer.subscribe(List.of(topic));
+        while (!isStopped) records.addAndGet(consumer.poll(POLL).count());
+      } catch (RuntimeException e) {
+        failure = e;
+      }
+    }
+  }
+
+  private static long readByAll(List<GroupReader> readers) {
+    long least = Long.MAX_VALUE;
+    for (var reader : readers) {
+      if (reader.failure != null) throw reader.failure;
+      least = Math.min(least, reader.records.get());
+    }
+    return least;
+  }
+
+  /** Sends as fast as all groups read, and counts the records that reach the slowest group within the window. */
+  static Object produceToGroups(JsonNode c) throws Exception {
+    var record = record(c);
+    long leadMax = LEAD_BYTES_MAX / record.value().length;
+    var failure = new AtomicReference<Exception>();
+    List<GroupReader> readers = new ArrayList<>();
+    for (int index = 0; index < c.get("groups").asInt(); index++) readers.add(new GroupReader(c, index));
+    var producer = producer(settings(c));
+    try {
+      readers.forEach(Thread::start);
+      producer.send(record).get();
+      while (readByAll(readers) == 0) LockSupport.parkNanos(PAUSE_NANOS);
+      long sent = 1;
+      long readBefore = 0;
+      for (var window = new Window(c); window.isRunning();) {
+        long read = readByAll(readers);
+        if (!window.isOpen) readBefore = read;
+        if (sent - read >= leadMax) {
+          LockSupport.parkNanos(PAUSE_NANOS);
+          continue;
+        }
+        producer.send(record, (metadata, error) -> {
+          if (error != null) failure.set(error);
+        });
+        sent++;
+      }
+      if (failure.get() != null) throw failure.get();
+      return Map.of("records", readByAll(readers) - readBefore);
+    } finally {
+      for (var reader : readers) reader.isStopped = true;
+      producer.close(Duration.ZERO);
+      for (var reader : readers) reader.join();
     }
   }
 
