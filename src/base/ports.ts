@@ -1,4 +1,5 @@
 import type { BorrowedBytes } from './borrowed.ts'
+import type { FileRange, Piece, RangeVerification } from './file-range.ts'
 import type { LogEvent } from './log-events.ts'
 import type { LogLevels } from './log-levels.ts'
 import type { ObjectStore, ObjectStoreSettings } from './object-store.ts'
@@ -19,6 +20,8 @@ export interface Ports {
   readonly thread?: Thread
   /** Absent in simulation. */
   readonly http?: Http
+  /** Absent where connections cannot send file ranges. */
+  readonly pageCache?: PageCache | undefined
   /** Absent where descriptors are unlimited. */
   readonly connectionBudget?: ConnectionBudget
   /** Absent where the network has no TLS. */
@@ -220,6 +223,20 @@ export interface File {
   close(): void
 }
 
+export interface PageCache {
+  /** The total that connections have sent without a copy. */
+  readonly sentBytes: number
+  /** The first call starts to load the system calls, which may prove unavailable. */
+  isReady(): boolean
+  /** Whether a read of these bytes needs no disk. False also once after another program has written to the file. Throws DiskError. */
+  holds(file: File, position: number, length: number): boolean
+  /**
+   * The range outlasts the file's deletion, and may be dropped unsent. Truncating it resets its connection. Null if too many files have
+   * unsent ranges. Throws DiskError.
+   */
+  lend(file: File, position: number, length: number, verification: RangeVerification): FileRange | null
+}
+
 export interface DialOptions {
   /** Includes the TLS handshake, unless `handshakeTimeoutMs` is set. The first lookup of a host name may take as long again. */
   readonly timeoutMs: Millis
@@ -306,13 +323,15 @@ export interface Connection {
   readonly remoteHost: string
   readonly remotePort: number
   readonly localPort: number
+  /** Only then may `write` get file ranges. */
+  readonly sendsFileRanges?: boolean
   /** Must be called once, in the event-loop iteration in which the connection was created. */
   start(events: ConnectionEvents): void
   /**
    * Sends the buffers without copying, so they must not change until they are sent. It takes ownership of buffers from `Disk.bufferToSend`.
    * Returns false if the caller must stop writing until `onDrain`.
    */
-  write(buffers: readonly Buffer[]): boolean
+  write(pieces: readonly Piece[]): boolean
   /** Bytes passed to `write` that the kernel has not accepted yet. */
   pendingBytes(): number
   /** A TLS connection still delivers the records that it has already read from the socket. */

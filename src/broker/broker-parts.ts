@@ -7,6 +7,7 @@ import type { ServerConfig } from '../config/server-config.ts'
 import { OpenFiles } from '../log/open-files.ts'
 import { limitSlicedRuns } from '../log/run-in-slices.ts'
 import { TailBudget } from '../log/tail.ts'
+import { VerifiedRanges } from '../log/verified-ranges.ts'
 import { withDialer } from '../network/client/dialer.ts'
 import { apis } from '../protocol/apis.ts'
 import type { RequestedLogs } from '../protocol/log-end-fields.ts'
@@ -219,6 +220,7 @@ function createContext(
     files,
     producers: clientState.producers,
     tail: new TailBudget({ tailBytesMax: tailBytes, tailBytesPerLogMax: Math.min(tailBytesPerLogMax, tailBytes / 2) }, ports.disk),
+    verified: verifiedRanges(ports, config.fetchVerificationWindowMs),
     onFlushed,
   }
   const { directories, identity } = openDirectories(ports, config, shared, events)
@@ -243,4 +245,8 @@ function createContext(
     flushTimes,
     clientState,
   }
+}
+
+function verifiedRanges({ pageCache, clock }: Ports, windowMs: Millis): VerifiedRanges | undefined {
+  return pageCache === undefined || windowMs === 0 ? undefined : new VerifiedRanges(pageCache, clock, windowMs)
 }

@@ -110,6 +110,7 @@ export function buildServerConfig(
     logCleanerIoMaxBytesPerSecond: values.number('log.cleaner.io.max.bytes.per.second'),
     logCleanerBackoffMs: values.number('log.cleaner.backoff.ms'),
     logRetentionCheckIntervalMs: values.number('log.retention.check.interval.ms'),
+    fetchVerificationWindowMs: values.number('odradek.fetch.verification.window.ms'),
     logScrubBytesPerSecond: values.number('odradek.log.scrub.bytes.per.second'),
     logScrubIntervalMs: values.number('odradek.log.scrub.interval.ms'),
     logDirFailureTimeoutMs: values.number('log.dir.failure.timeout.ms'),

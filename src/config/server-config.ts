@@ -163,6 +163,8 @@ export interface ServerConfig extends TopicDefaults, GroupConfigs, ShareCoordina
   readonly kafkajsRejoinEnable: boolean
   readonly platformaticFailoverEnable: boolean
   readonly console: ConsoleConfig
+  /** 0 verifies every read. */
+  readonly fetchVerificationWindowMs: Millis
   /** 0 disables scrubbing. */
   readonly logScrubBytesPerSecond: number
   readonly logScrubIntervalMs: Millis

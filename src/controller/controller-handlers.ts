@@ -1,3 +1,4 @@
+import { asBuffers } from '../base/file-range.ts'
 import type { Log, TlsStores } from '../base/ports.ts'
 import { replyTo } from '../base/reply-to.ts'
 import type { Epoch, NodeId } from '../base/units.ts'
@@ -198,7 +199,7 @@ function envelopeHandler(deps: ControllerHandlerDeps, table: () => HandlerTable)
     // A leader that removes itself resigns as soon as the removal is committed. A retry would fail with VOTER_NOT_FOUND.
     const isFinal = header.requestApiKey === apis.removeRaftVoter.key
     if (deps.activeEpoch() !== epoch && !isFinal) return { responseData: null, errorCode: ErrorCode.NOT_CONTROLLER }
-    const responseFrame = frame === null ? null : Buffer.concat(frame)
+    const responseFrame = frame === null ? null : Buffer.concat(asBuffers(frame))
     // The response was held until its records were committed, so the high watermark is past them.
     const unknownTags = [committedOffsetField(deps.quorum.highWatermark - 1)]
     return { responseData: responseFrame === null ? null : responseFrame.subarray(frameSizeBytes), errorCode: ErrorCode.NONE, unknownTags }

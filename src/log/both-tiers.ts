@@ -6,6 +6,7 @@ import { type AbortedLookup, type ReadOutcome, RemoteTimeoutError, type Timestam
 import type { PartitionLog } from './partition-log.ts'
 import type { Reader, RemoteWaiter } from './remote/download-cache.ts'
 import type { RemoteLog, RemoteRead, RemoteSearch } from './remote/remote-log.ts'
+import type { RangeBounds } from './verified-ranges.ts'
 
 type LogStarts = Pick<PartitionLog, 'logStartOffset' | 'localLogStartOffset'>
 
@@ -25,6 +26,7 @@ const internalReader: Reader = { onClose: () => {} }
 export interface ConsumedLog {
   read(offset: Offset, ...bounds: Bounds): Reading
   readToSend(offset: Offset, ...bounds: Bounds): Reading
+  readAsRange?(bounds: RangeBounds): ReadOutcome | null
   abortedTransactions(read: RemoteRead): AbortedLookup | Promise<AbortedLookup>
 }
 
@@ -56,6 +58,10 @@ export class TieredRead implements ConsumedLog {
 
   readToSend(offset: Offset, ...bounds: Bounds): Reading {
     return this.readWith('readToSend', offset, bounds)
+  }
+
+  readAsRange(bounds: RangeBounds): ReadOutcome | null {
+    return this.tiers.log.readAsRange(bounds)
   }
 
   abortedTransactions(read: RemoteRead): AbortedLookup | Promise<AbortedLookup> {

@@ -263,6 +263,7 @@ export class LocalLog {
       const startedAt = this.ports.clock.mono()
       this.active.append(records, plan.batches, this.config, written)
       this.options.onAppended?.(records.length, this.ports.clock.mono() - startedAt)
+      this.options.shared.verified?.add(this, this.active, this.active.size - records.length, plan.batches)
       this.active.modifiedAt = now
       this.end = last.lastOffset + 1
       this.updateEpochsAndProducers(records, plan)
@@ -1060,6 +1061,7 @@ export class LocalLog {
   }
 
   private onCorruption(error: CorruptLogError): void {
+    for (const segment of this.segments) this.options.shared.verified?.forget(segment)
     if (this.options.onCorruption === 'keep' && this.failedWith === null) this.corruptRanges.add(this.ports.disk, error, this.start)
     this.options.onCorruptionDetected?.(error)
   }

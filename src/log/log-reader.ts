@@ -3,7 +3,7 @@ import { type BorrowedBytes, viewBytes } from '../base/borrowed.ts'
 import type { Clock } from '../base/ports.ts'
 import { yieldToEventLoop } from '../base/time-slices.ts'
 import type { Epoch, Offset } from '../base/units.ts'
-import { batchHeaderBytes, type BatchHeader } from '../protocol/records/batch-header.ts'
+import { batchHeaderBytes, type BatchHeader, batchHeaders } from '../protocol/records/batch-header.ts'
 import { IncrementalCrcCheck } from '../protocol/records/incremental-crc.ts'
 import { headerOrProblem } from './segments/batch.ts'
 import type { OpenFiles } from './open-files.ts'
@@ -14,6 +14,7 @@ import { lookupOffset } from './segments/lookup.ts'
 import type { Segment } from './segments/segment.ts'
 import { type TailLocation, retainForSend } from './tail-memory.ts'
 import type { TailRange } from './tail.ts'
+import type { RangeBounds } from './verified-ranges.ts'
 
 /** Extra bytes to read, because the sparse index points to a position before the requested batch. */
 const searchBytes = 8 * 1024
@@ -73,6 +74,17 @@ export class LogReader {
     })
   }
 
+  readAsRange(bounds: RangeBounds): Read | null {
+    const { log } = this
+    const { verified } = log.options.shared
+    const { offset, untilOffset } = bounds
+    if (verified === undefined || this.successor !== null || offset < log.localLogStartOffset) return null
+    if (offset >= Math.min(log.tail.startOffset, untilOffset)) return null
+    log.checkOpen()
+    const segment = log.segments[log.segmentIndexFor(offset)]
+    return segment === undefined ? null : verified.read(log, segment, bounds)
+  }
+
   /** Reads from the batch at `position`, even below the log start offset. The result is invalid if the log's generation changes. */
   async readSegment(segment: Segment, position: number, offset: Offset, maxBytes: number): Promise<Read> {
     const { log } = this
@@ -107,7 +119,7 @@ export class LogReader {
       // The bytes may have been truncated or deleted during the read, so start over.
       if (found === null || log.generation !== generation) return this.read(bounds)
       if (found.exhausted) continue
-      if (found.read.sizeBytes > 0) this.addHint({ offset: found.read.endOffset, segment, position: found.nextPosition })
+      if (found.read.sizeBytes > 0) this.onVerified(segment, found)
       return found.read
     }
   }
@@ -163,6 +175,13 @@ export class LogReader {
     this.log.ports.log.write('warn', 'index-rotten', `Found a corrupt offset index (${segment.index.file.path}). Dropping its entries.`)
     segment.resetOffsetIndex()
     void this.indexRebuilder.rebuild(segment, () => Promise.resolve())
+  }
+
+  private onVerified(segment: Segment, { read, nextPosition }: SegmentRead): void {
+    const { log } = this
+    const headersOf = (bytes: Buffer) => Array.from(batchHeaders(bytes), (it) => it.header)
+    this.addHint({ offset: read.endOffset, segment, position: nextPosition })
+    log.options.shared.verified?.add(log, segment, nextPosition - read.sizeBytes, read.records.flatMap(headersOf))
   }
 
   private validHints(): readonly ReadHint[] {

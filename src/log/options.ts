@@ -5,6 +5,7 @@ import type { OpenFiles } from './open-files.ts'
 import type { CorruptLogError } from './outcomes.ts'
 import type { ProducerBudget } from './producers/producer-budget.ts'
 import type { TailBudget } from './tail.ts'
+import type { VerifiedRanges } from './verified-ranges.ts'
 
 export const partitionMetadataName = 'partition.metadata'
 
@@ -23,6 +24,8 @@ export interface LogShared {
   readonly files: OpenFiles
   /** The memory budget for recent batches. */
   readonly tail: TailBudget
+  /** Without it, every read from a file is verified. */
+  readonly verified?: VerifiedRanges | undefined
   /** Without it, producer state is unbounded. */
   readonly producers?: ProducerBudget
   /** Called after each asynchronous flush that succeeds. */

@@ -1,3 +1,4 @@
+import type { FileRange } from '../base/file-range.ts'
 import type { Int64 } from '../base/int64.ts'
 import type { Epoch, Offset, Timestamp } from '../base/units.ts'
 import type { ErrorCode } from '../protocol/errors.ts'
@@ -59,6 +60,8 @@ export interface Read {
   readonly kind: 'read'
   /** Whole batches in order. The first holds or follows the requested offset. The bytes must not be modified. */
   readonly records: readonly Buffer[]
+  /** Only `readAsRange` sets it, in place of `records`. */
+  readonly range?: FileRange
   readonly sizeBytes: number
   /** The base offset of the first batch, or the requested offset if there is none. */
   readonly startOffset: Offset

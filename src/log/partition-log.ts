@@ -36,6 +36,7 @@ import type {
   TombstoneRemovals,
 } from './outcomes.ts'
 import { LogReader } from './log-reader.ts'
+import type { RangeBounds } from './verified-ranges.ts'
 import { loadLog } from './log-loader.ts'
 import type { ProducerEntry } from './producers/producer-state.ts'
 import { IndexRebuilder } from './scrubbing/index-rebuilder.ts'
@@ -323,6 +324,11 @@ export class PartitionLog {
     isToReplica = false,
   ): ReadOutcome | Promise<ReadOutcome> {
     return this.reader.read({ offset, maxBytes, untilOffset, minOneMessage, isToSend: true, isToReplica })
+  }
+
+  /** Committed batches as a file range, or null if `readToSend` must serve them. No batch in it is compacted. Throws DiskError. */
+  readAsRange(bounds: RangeBounds): Read | null {
+    return this.reader.readAsRange(bounds)
   }
 
   /** The end of a `read_committed` read: the high watermark, or the first offset of a transaction that has no marker below it. */

@@ -1,3 +1,4 @@
+import { asBuffers, isBuffer, type Piece } from '../base/file-range.ts'
 import { type Borrowed, type BorrowedBytes, viewBytes } from '../base/borrowed.ts'
 import { apis, type Api } from './apis.ts'
 import { codec } from './codec.ts'
@@ -40,6 +41,16 @@ export function readRequestHeader(frame: Buffer, apiOf: (key: number) => Api | u
 
 /** Encodes a response frame, including its size prefix, as a list of buffers for one vectored write. */
 export function writeResponse<S extends Schema>(api: Api<Schema, S>, version: number, correlationId: number, body: Draft<S>): Buffer[] {
+  return asBuffers(writeResponsePieces(api, version, correlationId, body))
+}
+
+/** Like `writeResponse`, for a body that may have file ranges. */
+export function writeResponsePieces<S extends Schema>(
+  api: Api<Schema, S>,
+  version: number,
+  correlationId: number,
+  body: Draft<S>,
+): Piece[] {
   const writer = new Writer()
   writer.int32(0)
   codec(responseHeader, responseHeaderVersion(api, version)).write(writer, { correlationId })
@@ -63,13 +74,13 @@ export function writeRequest<S extends Schema>(
     clientId,
   })
   codec(api.request, version).write(writer, body)
-  return finishFrame(writer)
+  return asBuffers(finishFrame(writer))
 }
 
-function finishFrame(writer: Writer): Buffer[] {
+function finishFrame(writer: Writer): Piece[] {
   const size = writer.size - frameSizeBytes
-  const parts = writer.finish()
-  parts[0]?.writeInt32BE(size, 0)
+  const parts = writer.finishPieces()
+  if (parts[0] !== undefined && isBuffer(parts[0])) parts[0].writeInt32BE(size, 0)
   return parts
 }
 

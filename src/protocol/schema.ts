@@ -1,3 +1,4 @@
+import type { Piece } from '../base/file-range.ts'
 import type { Int64 } from '../base/int64.ts'
 import type { Uuid } from '../base/units.ts'
 
@@ -84,7 +85,7 @@ type IsOptional<V, O> = O extends { readonly default: unknown }
     : V extends '0+'
       ? false
       : true
-type InOf<P extends Primitive> = P extends 'records' ? Buffer | readonly Buffer[] : Primitives[P]
+type InOf<P extends Primitive> = P extends 'records' ? Buffer | readonly Piece[] : Primitives[P]
 
 /** A tagged field that the schema does not know. Decoding keeps it, and encoding writes it back. */
 export interface UnknownTag {

@@ -1,3 +1,4 @@
+import { asBuffers, isBuffer, type Piece } from '../base/file-range.ts'
 import type { Int64 } from '../base/int64.ts'
 import type { Uuid } from '../base/units.ts'
 import { assert, AssertionError } from '../base/assert.ts'
@@ -25,7 +26,7 @@ export class Writer {
   private chunk: Buffer
   private at = 0
   private chunkStart = 0
-  private readonly parts: Buffer[] = []
+  private readonly parts: Piece[] = []
   private doneBytes = 0
 
   constructor(sizeHint = firstChunkBytes) {
@@ -162,8 +163,8 @@ export class Writer {
   }
 
   /** Large buffers are kept by reference, and must not change until the result has been sent. */
-  raw(bytes: Buffer): void {
-    if (bytes.length >= referenceBytesMin) {
+  raw(bytes: Piece): void {
+    if (!isBuffer(bytes) || bytes.length >= referenceBytesMin) {
       this.closeChunk()
       this.parts.push(bytes)
       this.doneBytes += bytes.length
@@ -184,7 +185,7 @@ export class Writer {
     }
   }
 
-  byteString(value: Buffer | readonly Buffer[] | null, flexible: boolean): void {
+  byteString(value: Buffer | readonly Piece[] | null, flexible: boolean): void {
     const length = value === null ? -1 : Buffer.isBuffer(value) ? value.length : value.reduce((sum, part) => sum + part.length, 0)
     if (flexible) this.unsignedVarint(length + 1)
     else this.int32(length)
@@ -220,6 +221,10 @@ export class Writer {
   }
 
   finish(): Buffer[] {
+    return asBuffers(this.finishPieces())
+  }
+
+  finishPieces(): Piece[] {
     this.closeChunk()
     return this.parts
   }

@@ -33,6 +33,8 @@ export interface ConsumerFetch {
   readonly minOneMessage: boolean
   readonly apiVersion: number
   readonly clock: Clock
+  /** The result may have a `range` instead of `records`. */
+  readonly acceptsRange?: boolean
 }
 
 interface Batch {
@@ -45,6 +47,8 @@ interface Batch {
  * still sent, because it moves the consumer's position to the end of the log.
  */
 export function readForConsumer(log: ConsumedLog, fetch: ConsumerFetch): ReadOutcome | Promise<ReadOutcome> {
+  const range = fetch.acceptsRange === true ? (log.readAsRange?.(fetch) ?? null) : null
+  if (range !== null) return range
   const outcome = log.readToSend(fetch.offset, fetch.maxBytes, fetch.untilOffset, fetch.minOneMessage)
   return outcome instanceof Promise ? outcome.then((read) => filtered(log, fetch, read)) : filtered(log, fetch, outcome)
 }

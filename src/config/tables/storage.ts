@@ -70,6 +70,10 @@ export const storageRows: readonly ConfigKey[] = [
     does: "Maximum size of a segment's offset index. A full index rolls the segment.",
   }),
   long('log.initial.task.delay.ms', 30000, 'low', { valid: atLeast(0), internal: true }),
+  long('odradek.fetch.verification.window.ms', 60000, 'low', {
+    valid: between(0, 600000),
+    does: 'Longest time for which consumers get cached batches with sendfile after the broker has written or verified them. 0 verifies every read.',
+  }),
   long('odradek.log.scrub.bytes.per.second', 4194304, 'low', {
     valid: atLeast(0),
     does: 'Rate at which the scrubber reads logs in the background to detect corruption. 0 disables scrubbing.',

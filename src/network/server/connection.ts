@@ -1,3 +1,4 @@
+import type { Piece } from '../../base/file-range.ts'
 import type { BorrowedBytes } from '../../base/borrowed.ts'
 import type { LogEvent } from '../../base/log-events.ts'
 import { assert } from '../../base/assert.ts'
@@ -54,11 +55,11 @@ interface Slot extends InFlightRequest, RequestTimes {
   handledAt: Millis
   respondedAt: Millis
   /** Undefined while the request is pending, and empty if it has no response. */
-  response: readonly Buffer[] | undefined
+  response: readonly Piece[] | undefined
   responseBytes: number
 }
 
-const emptyResponse: readonly Buffer[] = []
+const emptyResponse: readonly Piece[] = []
 /** A silent client keeps the memory for its partial request this long while others wait. It is well below their request timeouts. */
 const silentReservationMsMax: Millis = 10_000
 const disconnectGraceMs: Millis = 100
@@ -85,6 +86,7 @@ export class ServerConnection implements ConnectionContext {
   readonly localPort: number
   readonly listenerName: string
   readonly listenerKind: ListenerKind
+  readonly sendsFileRanges: boolean
   principal: Principal = anonymous
   softwareName = ''
   softwareVersion = ''
@@ -99,7 +101,7 @@ export class ServerConnection implements ConnectionContext {
   private state: 'open' | 'draining' | 'ending' | 'closed' = 'open'
   private readonly slots: Slot[] = []
   private readonly pipeline: Pipeline
-  private outgoing: Buffer[] = []
+  private outgoing: Piece[] = []
   /** The requests whose responses are in `outgoing`. */
   private outgoingSlots: Slot[] = []
   /** The last write, until the socket has taken it. */
@@ -140,6 +142,7 @@ export class ServerConnection implements ConnectionContext {
     this.localPort = connection.localPort
     this.listenerName = host.listenerName
     this.listenerKind = host.listenerKind
+    this.sendsFileRanges = connection.sendsFileRanges === true
     const { sasl } = host.security
     this.sasl = sasl === undefined ? null : this.createSaslSession(sasl)
     this.isLoggingIn = sasl !== undefined
@@ -445,7 +448,7 @@ export class ServerConnection implements ConnectionContext {
     this.host.report('warn', 'unsupported-request', `Refused a SASL login from ${from}: this listener does not use SASL. ${remedy}`)
   }
 
-  private onResponse(slot: Slot, response: readonly Buffer[] | null, now: Millis): void {
+  private onResponse(slot: Slot, response: readonly Piece[] | null, now: Millis): void {
     if (this.state === 'closed' || this.state === 'ending') return
     assert(slot.response === undefined, 'a request gets only one response')
     slot.response = response ?? emptyResponse

@@ -1,3 +1,4 @@
+import type { Piece } from '../../base/file-range.ts'
 import { type BorrowedBytes, copyBytes, viewBytes } from '../../base/borrowed.ts'
 import type { Millis } from '../../base/units.ts'
 import { apis } from '../../protocol/apis.ts'
@@ -20,7 +21,7 @@ export function dispatch(
   connection: ConnectionContext,
   received: BorrowedBytes,
   receivedAt: Millis,
-): Buffer[] | null | Promise<Buffer[] | null> {
+): Piece[] | null | Promise<Piece[] | null> {
   const keepsBytes = received.length < 2 || table.get(received.readInt16BE(0))?.keepsBytes() !== false
   const { header, body } = readRequestHeader(keepsBytes ? copyBytes(received) : viewBytes(received), (key) => table.get(key)?.api)
   const { requestApiKey: apiKey, requestApiVersion: apiVersion, correlationId } = header
@@ -43,7 +44,7 @@ export function dispatch(
 }
 
 /** For an ApiVersions request of a newer version, skips the body and responds in version 0 with the supported range (KIP-511). */
-function unsupportedVersion({ api }: ServedApi, { requestApiVersion, correlationId }: RequestHeader): Buffer[] {
+function unsupportedVersion({ api }: ServedApi, { requestApiVersion, correlationId }: RequestHeader): Piece[] {
   if (api.key === apis.apiVersions.key && requestApiVersion > api.versionMax) {
     const apiKeys = [{ apiKey: api.key, minVersion: api.versionMin, maxVersion: api.versionMax }]
     return writeResponse(apis.apiVersions, 0, correlationId, { errorCode: ErrorCode.UNSUPPORTED_VERSION, apiKeys })

@@ -1,7 +1,8 @@
+import type { Piece } from '../../base/file-range.ts'
 import type { Borrowed } from '../../base/borrowed.ts'
 import { type Api, type ApiName, apiNames, apis, type ListenerKind } from '../../protocol/apis.ts'
 import { codec } from '../../protocol/codec.ts'
-import { writeResponse } from '../../protocol/frames.ts'
+import { writeResponsePieces } from '../../protocol/frames.ts'
 import type { Reader } from '../../protocol/reader.ts'
 import type { Draft, Message, Schema } from '../../protocol/schema.ts'
 import type { Principal } from '../security/principal.ts'
@@ -40,6 +41,7 @@ export interface ConnectionContext {
   readonly softwareName: string
   readonly softwareVersion: string
   readonly responseMemory: ResponseMemory
+  readonly sendsFileRanges?: boolean
   readonly quotas?: NodeQuotas | undefined
   /** Whether the peer can still receive a response. */
   readonly isOpen: boolean
@@ -131,7 +133,7 @@ export interface ServedApi {
    * Decodes the body and returns the response frame, or null for no response. Like Kafka, it ignores trailing bytes: librdkafka 2.16
    * requests all topics with a four-byte null array, of which Metadata 9 and later read only one byte. @throws MalformedError
    */
-  serve(body: Reader, context: RequestContext): Buffer[] | null | Promise<Buffer[] | null>
+  serve(body: Reader, context: RequestContext): Piece[] | null | Promise<Piece[] | null>
 }
 
 /** By API key. */
@@ -163,17 +165,17 @@ function bind<Request extends Schema, Response extends Schema>(
   handler: AnyHandler<Request, Response>,
   keepsBytes: () => boolean,
 ): ServedApi {
-  const frame = (response: HandlerResult<Draft<Response>>, context: RequestContext): Buffer[] | null => {
+  const frame = (response: HandlerResult<Draft<Response>>, context: RequestContext): Piece[] | null => {
     if (response === noResponse) return null
     context.connection.countResponse?.(api.key, response)
-    return writeResponse(api, context.apiVersion, context.correlationId, response)
+    return writeResponsePieces(api, context.apiVersion, context.correlationId, response)
   }
   const serveThrottled = (body: Reader, context: RequestContext, throttle: RequestThrottle): ReturnType<ServedApi['serve']> => {
     const request = codec(api.request, context.apiVersion).read(body)
     throttle.onDecoded(request, body.position + body.remaining)
     const response = handler(request, { ...context, throttle })
     throttle.onPaused()
-    const finish = (result: HandlerResult<Draft<Response>>): Buffer[] | null => {
+    const finish = (result: HandlerResult<Draft<Response>>): Piece[] | null => {
       const encoded = result === noResponse ? null : frame(throttle.complete(result), context)
       if (encoded !== null) throttle.onEncoded(encoded)
       return encoded

@@ -1,3 +1,4 @@
+import { asBuffers, type Piece } from '../../base/file-range.ts'
 import { type BorrowedBytes, copyBytes } from '../../base/borrowed.ts'
 import type { LogEvent } from '../../base/log-events.ts'
 import { sleep } from '../../base/time-slices.ts'
@@ -18,7 +19,7 @@ export interface SaslConnection {
   /** The client's address and the listener, for the log. */
   readonly peer: string
   /** Passes a request to its handler. */
-  dispatch(frame: Buffer): Buffer[] | null | Promise<Buffer[] | null>
+  dispatch(frame: Buffer): Piece[] | null | Promise<Piece[] | null>
   holdRequests(): () => void
   /** Called once, after the first login. */
   onAuthenticated(principal: Principal): void
@@ -55,7 +56,7 @@ export class SaslSession {
    * Returns null for an ordinary request, which the caller dispatches. Otherwise handles the frame and returns its response, if any.
    * The promise rejects with MalformedError or UnsupportedRequestError.
    */
-  intercept(frame: BorrowedBytes, now: Millis): Promise<Buffer[] | null> | null {
+  intercept(frame: BorrowedBytes, now: Millis): Promise<Piece[] | null> | null {
     const role = this.authenticator.roleOf(requestKind(frame), now)
     if (role === 'request') return null
     this.hasSentFrame = true
@@ -77,7 +78,7 @@ export class SaslSession {
     return true
   }
 
-  private async handle(role: Exclude<FrameRole, 'request'>, frame: Buffer): Promise<Buffer[] | null> {
+  private async handle(role: Exclude<FrameRole, 'request'>, frame: Buffer): Promise<Piece[] | null> {
     switch (role) {
       case 'api-versions':
         return this.onApiVersions(frame)
@@ -102,15 +103,15 @@ export class SaslSession {
     }
   }
 
-  private async onApiVersions(frame: Buffer): Promise<Buffer[] | null> {
+  private async onApiVersions(frame: Buffer): Promise<Piece[] | null> {
     const response = await this.connection.dispatch(frame)
     // In every version, the error code follows the size and the correlation id.
-    if (Buffer.concat(response ?? [], frameSizeBytes + 6).readInt16BE(frameSizeBytes + 4) === ErrorCode.NONE)
+    if (Buffer.concat(asBuffers(response ?? []), frameSizeBytes + 6).readInt16BE(frameSizeBytes + 4) === ErrorCode.NONE)
       this.authenticator.onVersionsNegotiated()
     return response
   }
 
-  private async onHandshake(frame: Buffer): Promise<Buffer[] | null> {
+  private async onHandshake(frame: Buffer): Promise<Piece[] | null> {
     const { request, version, respond } = decode(apis.saslHandshake, frame)
     await this.listener.loading()
     const enabled = this.listener.mechanisms()
@@ -125,7 +126,7 @@ export class SaslSession {
     return respond({ errorCode: ErrorCode.NONE, mechanisms })
   }
 
-  private async onAuthenticate(frame: Buffer): Promise<Buffer[] | null> {
+  private async onAuthenticate(frame: Buffer): Promise<Piece[] | null> {
     const { request, respond } = decode(apis.saslAuthenticate, frame)
     const outcome = await this.step(request.authBytes)
     if (outcome.kind === 'failure') {
@@ -137,7 +138,7 @@ export class SaslSession {
   }
 
   /** Without SaslAuthenticate, only the closed connection reports a failure. */
-  private async onRawToken(token: Buffer): Promise<Buffer[] | null> {
+  private async onRawToken(token: Buffer): Promise<Piece[] | null> {
     const outcome = await this.step(token)
     if (outcome.kind === 'failure') return this.closeAfterDelay(null)
     const size = Buffer.alloc(frameSizeBytes)
@@ -188,7 +189,7 @@ export class SaslSession {
   }
 
   /** The delay slows down password guessing and clients that reconnect in a loop. */
-  private async closeAfterDelay(response: Buffer[] | null): Promise<Buffer[] | null> {
+  private async closeAfterDelay(response: Piece[] | null): Promise<Piece[] | null> {
     const { clock, failureDelayMs } = this.listener
     if (failureDelayMs > 0) await sleep(clock, failureDelayMs)
     return this.close(response)
@@ -226,7 +227,7 @@ function quoted(text: string): string {
 interface Decoded<Request extends Schema, Response extends Schema> {
   readonly request: Message<Request>
   readonly version: number
-  readonly respond: (response: Draft<Response>) => Buffer[]
+  readonly respond: (response: Draft<Response>) => Piece[]
 }
 
 /** @throws MalformedError, UnsupportedRequestError */
@@ -240,7 +241,7 @@ function decode<Request extends Schema, Response extends Schema>(api: Api<Reques
 }
 
 /** Other requests get no response, so that no further schema is exposed to an unauthenticated client. */
-function illegalStateResponse(frame: Buffer): Buffer[] | null {
+function illegalStateResponse(frame: Buffer): Piece[] | null {
   const errorCode = ErrorCode.ILLEGAL_SASL_STATE
   const kind = requestKind(frame)
   if (kind === 'handshake') return decode(apis.saslHandshake, frame).respond({ errorCode, mechanisms: [] })

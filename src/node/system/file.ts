@@ -9,10 +9,17 @@ import { syncSlots } from './slots.ts'
 /** A new file dirties about four blocks: its inode, a bitmap, its directory and its data. */
 const creationBytes = 16 * 1024
 
+/** Called before this thread truncates any file. */
+export const truncationWatchers = new Set<(file: SystemFile, size: number) => void>()
+
 /** A file descriptor. Closing waits for pending calls, so that they never see the number reused for another file. */
 export class SystemFile implements File {
   readonly path: string
+  /** Called when the descriptor is closed. */
+  onClosed: (() => void) | null = null
   private readonly fd: number
+  /** The file's modification time is below this, unless another program has written to it. */
+  private unchangedSince = Date.now() + 1
   private pendingCalls = 0
   private closed = false
   private syncFailure: Error | null = null
@@ -21,6 +28,38 @@ export class SystemFile implements File {
     this.path = path
     this.fd = runBlocking('open', path, () => openSync(path, constants.O_RDWR | (create ? constants.O_CREAT : 0)))
     if (create) diskActivity.bytesWritten += creationBytes
+  }
+
+  /** Valid until the next `await`, or during a `hold`. Null once it is closed. */
+  get descriptor(): number | null {
+    return this.closed && this.pendingCalls === 0 ? null : this.fd
+  }
+
+  /** Delays the closing of an open descriptor until the returned function is called. */
+  hold(): () => void {
+    this.pendingCalls += 1
+    return () => {
+      try {
+        this.endCall()
+      } catch (error) {
+        // The owner has already closed the file, and the holder has only read it.
+        if (!(error instanceof DiskError)) throw error
+      }
+    }
+  }
+
+  /** The same for all descriptors of one file. */
+  identity(): string {
+    const { dev, ino } = runBlocking('stat', this.path, () => fstatSync(this.open(), { bigint: true }))
+    return `${ino}@${dev}`
+  }
+
+  /** Whether another program has written to the file since the last `write` and the last call. */
+  takeForeignWrite(): boolean {
+    const { mtimeMs } = runBlocking('stat', this.path, () => fstatSync(this.open()))
+    if (mtimeMs <= this.unchangedSince) return false
+    this.unchangedSince = mtimeMs
+    return true
   }
 
   size(): number {
@@ -37,6 +76,7 @@ export class SystemFile implements File {
         rest = this.remainder(rest, written)
       }
     })
+    this.unchangedSince = Date.now() + 1
   }
 
   async writeAsync(position: number, buffers: readonly Buffer[]): Promise<void> {
@@ -74,6 +114,7 @@ export class SystemFile implements File {
   truncate(size: number): void {
     // After a truncation to zero, even of a new file, ext4 flushes the file during close (auto_da_alloc).
     if (size === 0 && this.size() === 0) return
+    for (const watcher of truncationWatchers) watcher(this, size)
     runBlocking('truncate', this.path, () => ftruncateSync(this.open(), size))
   }
 
@@ -125,6 +166,7 @@ export class SystemFile implements File {
   }
 
   private closeNow(): void {
+    this.onClosed?.()
     runBlocking('close', this.path, () => closeDeferringFree(this.fd))
     diskActivity.syncsAndCloses += 1
   }

@@ -12,6 +12,8 @@ import { systemHttp } from './http.ts'
 import { limitDeletedFiles } from './deferred-deletion.ts'
 import { SystemNetwork } from './network.ts'
 import { SendBuffers } from './send-buffers.ts'
+import { mayHaveKernelCalls } from './sendfile/kernel-calls.ts'
+import { SystemPageCache } from './sendfile/page-cache.ts'
 import { systemThread } from './thread.ts'
 
 export interface SystemPorts extends Ports {
@@ -52,7 +54,9 @@ export function nodePorts(
   const addresses = sharedAddressCache(clock, log)
   const buffers = new SendBuffers(memory.poolBytes)
   const descriptors = systemDescriptors({ log, budget })
-  limitDeletedFiles(budget.shares.deletedFiles)
+  // Unsent file ranges can keep deleted files open too.
+  const loansMax = mayHaveKernelCalls() ? Math.floor(budget.shares.deletedFiles / 2) : 0
+  limitDeletedFiles(budget.shares.deletedFiles - loansMax)
   const network = new SystemNetwork(log, { addresses, listeners, buffers, backlog, budget, descriptors, socketBytes: memory.socketBytes })
   return {
     addresses,
@@ -66,5 +70,6 @@ export function nodePorts(
     tlsStores: network.tlsStores,
     log,
     connectionBudget: budget,
+    pageCache: loansMax > 0 ? new SystemPageCache(loansMax) : undefined,
   }
 }

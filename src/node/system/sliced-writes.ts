@@ -1,4 +1,7 @@
 import type { Socket } from 'node:net'
+import { assert } from '../../base/assert.ts'
+import { isBuffer, type Piece } from '../../base/file-range.ts'
+import { CachedRange } from './sendfile/cached-range.ts'
 
 /** Writes of this size or more are sliced. */
 export const longWriteBytes = 16 * 1024 * 1024
@@ -17,13 +20,14 @@ interface Slice {
  *
  * Invariants:
  *  1. Bytes are sent in the order of `add`. While `isBusy`, short writes must be added here too.
- *  2. `onSent` is called when the kernel has accepted the whole write.
+ *  2. `onSent` is called when the kernel has accepted all buffers of the write.
  *  3. If the socket fails or the peer closes it, the remainder is not sent.
+ *  4. A file range bypasses the stream, so it advances only while the stream has nothing pending.
  */
 export class SlicedWrites {
   private readonly socket: Socket
   private readonly onIdle: () => void
-  private readonly slices: Slice[] = []
+  private readonly slices: (Slice | CachedRange)[] = []
   private readonly sliceBytes: number
   private bytesSinceYield = 0
   private bytes = 0
@@ -33,6 +37,9 @@ export class SlicedWrites {
     this.sliceBytes = sliceBytes
     this.socket = socket
     this.onIdle = onIdle
+    socket.once('close', () => {
+      for (const it of this.slices.splice(0)) if (it instanceof CachedRange) it.release()
+    })
   }
 
   /** Bytes that have yet to be passed to the socket. */
@@ -40,24 +47,31 @@ export class SlicedWrites {
     return this.socket.writable ? this.bytes : 0
   }
 
-  add(pieces: readonly Buffer[], onSent?: () => void): void {
-    let slice: Slice = { pieces: [], bytes: 0 }
+  add(pieces: readonly Piece[], onSent?: () => void): void {
+    for (const piece of pieces) this.bytes += piece.length
+    for (const slice of this.slicesOf(pieces, onSent)) this.slices.push(slice)
+    if (!this.isBusy) this.writeNext()
+  }
+
+  private slicesOf(pieces: readonly Piece[], onSent?: () => void): (Slice | CachedRange)[] {
+    const slices: (Slice | CachedRange)[] = []
+    let slice: Slice | null = null
     for (const piece of pieces) {
+      if (!isBuffer(piece)) {
+        assert(piece instanceof CachedRange && slices.length > 0, 'a file range comes from the page cache, and follows a header')
+        slices.push(piece)
+        continue
+      }
       for (let at = 0; at < piece.length;) {
-        if (slice.bytes === this.sliceBytes) {
-          this.slices.push(slice)
-          slice = { pieces: [], bytes: 0 }
-        }
+        if (slice === null || slice !== slices.at(-1) || slice.bytes === this.sliceBytes) slices.push((slice = { pieces: [], bytes: 0 }))
         const part = piece.subarray(at, at + this.sliceBytes - slice.bytes)
         slice.pieces.push(part)
         slice.bytes += part.length
         at += part.length
       }
-      this.bytes += piece.length
     }
-    slice.onSent = onSent
-    if (slice.bytes > 0) this.slices.push(slice)
-    if (!this.isBusy) this.writeNext()
+    if (slice !== null) slice.onSent = onSent
+    return slices
   }
 
   private readonly writeNext = (): void => {
@@ -65,15 +79,42 @@ export class SlicedWrites {
     const slice = this.slices.shift()
     this.isBusy = slice !== undefined
     if (slice === undefined) return this.onIdle()
+    if (slice instanceof CachedRange) return this.advance(slice)
     this.bytes -= slice.bytes
     writeTogether(this.socket, slice.pieces, () => {
       slice.onSent?.()
-      this.bytesSinceYield += this.sliceBytes
-      if (this.bytesSinceYield < iterationWriteBytes) return this.writeNext()
-      this.bytesSinceYield = 0
-      setImmediate(this.writeNext)
+      this.continueAfter(slice.bytes)
     })
   }
+
+  private advance(range: CachedRange): void {
+    const { remaining } = range
+    const outcome = range.advance(this.socket)
+    if (range.remaining > 0) this.slices.unshift(range)
+    else range.release()
+    const proceed = (next: Buffer | null): void => {
+      if (next === null) return resetSocket(this.socket)
+      const sent = remaining - range.remaining - next.length
+      this.bytes -= sent
+      this.slices.unshift(...this.slicesOf([next]))
+      this.continueAfter(sent)
+    }
+    if (outcome instanceof Promise) void outcome.then(proceed)
+    else proceed(outcome)
+  }
+
+  private continueAfter(bytes: number): void {
+    this.bytesSinceYield += bytes
+    if (this.bytesSinceYield < iterationWriteBytes) return this.writeNext()
+    this.bytesSinceYield = 0
+    setImmediate(this.writeNext)
+  }
+}
+
+/** Closes with a TCP reset. libuv refuses to reset a socket that is shutting down, so that one is only closed. */
+export function resetSocket(socket: Socket): void {
+  if (socket.writable) socket.resetAndDestroy()
+  else socket.destroy()
 }
 
 /** Writes the pieces in one system call. `onSent` is called only if the kernel accepts all of them. */

@@ -1,7 +1,8 @@
 import type { Socket } from 'node:net'
+import { isBuffer, type Piece } from '../../base/file-range.ts'
 import { assert } from '../../base/assert.ts'
 import type { Connection, ConnectionEvents } from '../../base/ports.ts'
-import { iterationWriteBytes, longWriteBytes, SlicedWrites, writeTogether } from './sliced-writes.ts'
+import { iterationWriteBytes, longWriteBytes, resetSocket, SlicedWrites, writeTogether } from './sliced-writes.ts'
 
 /** The part of ConnectionEvents that receives data. */
 export type Receiver = Pick<ConnectionEvents, 'onData' | 'nextReadBuffer'>
@@ -46,7 +47,7 @@ export abstract class SocketConnection implements Connection {
     this.startReading(events)
   }
 
-  write(buffers: readonly Buffer[]): boolean {
+  write(buffers: readonly Piece[]): boolean {
     // Drop writes to a socket that is closing or closed. Its close event will follow.
     if (this.isEnding || !this.socket.writable) return true
     this.writeOut(buffers)
@@ -56,10 +57,11 @@ export abstract class SocketConnection implements Connection {
   }
 
   /** For `writeOut`. `onSent` is called only if the kernel accepts all pieces. */
-  protected send(pieces: readonly Buffer[], onSent?: () => void): void {
+  protected send(pieces: readonly Piece[], onSent?: () => void): void {
     let bytes = 0
     for (const piece of pieces) bytes += piece.length
-    if (bytes < this.longWriteBytes && this.sliced?.isBusy !== true) return writeTogether(this.socket, pieces, onSent)
+    if (bytes < this.longWriteBytes && this.sliced?.isBusy !== true && pieces.every(isBuffer))
+      return writeTogether(this.socket, pieces, onSent)
     this.sliced ??= new SlicedWrites(this.socket, () => (this.isEnding ? this.socket.end() : this.maybeReportDrain()), this.sliceBytes)
     this.sliced.add(pieces, onSent)
   }
@@ -76,7 +78,7 @@ export abstract class SocketConnection implements Connection {
 
   protected abstract startReading(events: Receiver): void
 
-  protected abstract writeOut(buffers: readonly Buffer[]): void
+  protected abstract writeOut(buffers: readonly Piece[]): void
 
   pendingBytes(): number {
     return this.heldBytes + this.pendingInSocket()
@@ -113,9 +115,8 @@ export abstract class SocketConnection implements Connection {
     this.socket.destroy()
   }
 
-  /** Closes with a TCP reset. libuv refuses to reset a socket that is shutting down, so that one is only closed. */
+  /** Closes with a TCP reset. */
   reset(): void {
-    if (this.socket.writable) this.socket.resetAndDestroy()
-    else this.socket.destroy()
+    resetSocket(this.socket)
   }
 }

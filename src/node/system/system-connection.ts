@@ -1,5 +1,7 @@
 import type { Socket } from 'node:net'
+import { isBuffer, type Piece } from '../../base/file-range.ts'
 import type { SendBuffers } from './send-buffers.ts'
+import { descriptorOf } from './sendfile/cached-range.ts'
 import { type Receiver, type RemoteAddress, SocketConnection } from './socket-connection.ts'
 import type { SocketReader } from './socket-reader.ts'
 
@@ -22,31 +24,35 @@ export class SystemConnection extends SocketConnection {
     this.shared = shared
   }
 
+  get sendsFileRanges(): boolean {
+    return !('encrypted' in this.socket) && descriptorOf(this.socket) !== null
+  }
+
   protected startReading(receiver: Receiver): void {
     this.shared.reader.start(this.socket, receiver)
   }
 
   /** A buffer that was not sent completely is left to the garbage collector. */
-  protected writeOut(buffers: readonly Buffer[]): void {
+  protected writeOut(buffers: readonly Piece[]): void {
     const pool = this.shared.buffers
     const pieces = withSmallJoined(buffers)
-    const pooled = pieces.filter((piece) => pool.isTracked(piece))
+    const pooled = pieces.filter((piece): piece is Buffer => isBuffer(piece) && pool.isTracked(piece))
     if (pooled.length === 0) this.send(pieces)
     else this.send(pieces, () => pooled.forEach((piece) => pool.release(piece)))
   }
 }
 
 /** Concatenates runs of small buffers, which is cheaper than passing each through the stream. */
-function withSmallJoined(buffers: readonly Buffer[]): Buffer[] {
-  const pieces: Buffer[] = []
+function withSmallJoined(buffers: readonly Piece[]): Piece[] {
+  const pieces: Piece[] = []
   for (let at = 0; at < buffers.length;) {
     let bytes = 0
     let end = at
-    for (let next = buffers[end]; next !== undefined && next.length <= smallBytesMax; next = buffers[end]) {
+    for (let next = buffers[end]; next !== undefined && isBuffer(next) && next.length <= smallBytesMax; next = buffers[end]) {
       bytes += next.length
       end += 1
     }
-    if (end - at > 1) pieces.push(Buffer.concat(buffers.slice(at, end), bytes))
+    if (end - at > 1) pieces.push(Buffer.concat(buffers.slice(at, end).filter(isBuffer), bytes))
     else pieces.push(...buffers.slice(at, at + 1))
     at = Math.max(end, at + 1)
   }

@@ -8,6 +8,7 @@ export const logFamilies = {
   endOffset: gauge('kafka_log_log_logendoffset', 'The log end offset.', partition),
   segments: gauge('kafka_log_log_numlogsegments', 'The number of segments.', partition),
   flushTime: quantiles('kafka_log_logflushstats_logflushrateandtimems', 'Milliseconds to flush a log to disk.'),
+  sendfileBytes: counter('odradek_sendfile_bytes_total', 'Bytes sent to consumers from the page cache, without a copy.'),
   offlineDirectories: gauge(
     'kafka_log_logmanager_offlinelogdirectorycount',
     'Entries of log.dirs that have failed or could not be opened.',

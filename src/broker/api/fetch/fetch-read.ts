@@ -172,7 +172,7 @@ export function fetched(
     lastStableOffset: hosted.log.lastStableOffset(highWatermark),
     logStartOffset: isFollower(fetcher) ? logStartForFollower(hosted, requested) : hosted.log.logStartOffset,
     abortedTransactions: fetcher.readCommitted ? (read?.aborted ?? noTransactions) : null,
-    records: read === null ? [] : read.records,
+    records: read?.range === undefined ? (read?.records ?? []) : [read.range],
   }
 }
 

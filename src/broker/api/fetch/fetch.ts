@@ -511,7 +511,8 @@ class FetchOperation implements FetchWaiter, Sleeper {
     untilOffset: Offset,
     minOneMessage: boolean,
   ): ReadOutcome | Promise<ReadOutcome> {
-    const fetch = { offset, maxBytes, untilOffset, minOneMessage, apiVersion: this.apiVersion, clock: this.deps.clock }
+    const acceptsRange = this.connection.sendsFileRanges === true
+    const fetch = { offset, maxBytes, untilOffset, minOneMessage, acceptsRange, apiVersion: this.apiVersion, clock: this.deps.clock }
     return this.fetcher.readCommitted ? readCommitted(source, fetch) : readForConsumer(source.log, fetch)
   }
 

@@ -157,7 +157,7 @@ export class RequestThrottle {
   }
 
   /** Charges the rest of a fetch response, besides its records. */
-  onEncoded(frame: readonly Buffer[]): void {
+  onEncoded(frame: readonly { readonly length: number }[]): void {
     if (this.fetched === null) return
     const frameBytes = frame.reduce((sum, part) => sum + part.length, 0)
     this.fetched.meter.record(Math.max(0, frameBytes - this.fetched.bytes), this.now())
