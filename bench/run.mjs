@@ -30,6 +30,8 @@ const bytesNeeded = 12 * GiB
 const freeBytesMin = 2 * GiB
 const firstLoadSeconds = 8
 const sharedWarmUpWindowSeconds = 20
+/** A window of this length gets the full amount of `prefaultMemory`. */
+const prefaultedSeconds = 12
 const fillSeconds = 30
 const quickScale = 0.15
 /** Kafka is busy for many seconds after the deletion of 1,000 partitions. */
@@ -265,7 +267,7 @@ class Run {
     const ownPids = () => [...pidsOf([...this.subjects.values()]), ...peerPids]
     await waitUntilQuiet(ownPids(), this.wasManyPartitions ? quietWaitSeconds.afterManyPartitions : quietWaitSeconds.usual)
     this.wasManyPartitions = it.tool === 'many-partitions'
-    if (it.tool.endsWith('-produce')) await prefaultMemory(job.scale)
+    if (it.tool.endsWith('-produce')) await prefaultMemory(Math.min(1, job.seconds / prefaultedSeconds))
     const epochs = async () => (it.tool.endsWith('-failover') ? null : subject.epochs())
     const before = await epochs()
     const since = nowSeconds()
