@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { gzipSync } from 'node:zlib'
 import { Prng } from '../../base/prng.ts'
+import { join, lz4Block, lz4EndMark, lz4Header } from '../../sim/wire/compressed-streams.ts'
 import { randomBytes } from '../../sim/wire/random-message.ts'
 import { LargeFrames } from '../large-frames.ts'
 import { MalformedError } from '../reader.ts'
@@ -112,10 +113,40 @@ test('an lz4 block is rejected if a match starts before the block, or if it ends
   assert.throws(() => decompress('lz4', frameOf(1, []), 100), MalformedError)
 })
 
+test('an lz4 block may fill the block size of its frame, but not exceed it', () => {
+  // The small size comes again last, when the decoder's memory is larger than the frame allows.
+  for (const [descriptor, blockBytes] of [
+    ['6040', 65_536],
+    ['6070', 4_194_304],
+    ['6040', 65_536],
+  ] as const) {
+    const decode = (matchEnd: number, lastLiterals: number): Buffer => {
+      // One literal, and a match whose token covers 19 bytes.
+      const rest = matchEnd - 1 - 19
+      const match = join('1f610100', Buffer.alloc(Math.floor(rest / 255), 255), Buffer.of(rest % 255))
+      const block = lz4Block(join(match, Buffer.of(lastLiterals << 4), Buffer.alloc(lastLiterals, 'b')))
+      return decompress('lz4', join(lz4Header(descriptor), block, lz4EndMark), 2 * blockBytes)
+    }
+    assert.ok(decode(blockBytes - 5, 5).equals(Buffer.alloc(blockBytes, 'a').fill('b', blockBytes - 5)))
+    assert.throws(() => decode(blockBytes - 4, 4), /too close to the end/)
+    assert.throws(() => decode(blockBytes - 5, 6), /the frame allows/)
+    assert.throws(() => decode(blockBytes + 1, 5), /the frame allows/)
+  }
+})
+
+test('a truncated lz4 block is not completed with the bytes of an earlier block', () => {
+  const block = join('1f6101000150', Buffer.from('bbbbb'))
+  const decode = (length: number): Buffer => decompress('lz4', join(lz4Header(), lz4Block(block.subarray(0, length)), lz4EndMark), 100)
+  for (let length = 3; length < block.length; length += 1) {
+    assert.equal(decode(block.length).toString(), `${'a'.repeat(21)}bbbbb`)
+    assert.throws(() => decode(length), MalformedError)
+  }
+})
+
 test('lz4 round-trips matches of any distance and length', () => {
   for (let distance = 1; distance <= 70; distance += 1) {
     const pattern = Buffer.from(Array.from({ length: distance }, (_, i) => (i * 89 + distance) % 251))
-    for (const length of [distance + 5, distance + 30, distance + 49, 700, 70_000]) {
+    for (const length of [distance + 5, distance + 30, distance + 49, distance + 128, distance + 129, 700, 70_000]) {
       const plain = Buffer.concat([Buffer.alloc(length, pattern), Buffer.from('the end')])
       assert.deepEqual(decompress('lz4', compress('lz4', plain), plain.length), plain, `${length} bytes that repeat after ${distance}`)
     }

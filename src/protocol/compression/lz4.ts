@@ -1,5 +1,5 @@
 import { MalformedError } from '../reader.ts'
-import { blockLength, decodeBlock, slackBytes } from './lz4-block.ts'
+import { decodeBlock } from './lz4-block.ts'
 import { nativePackage } from './native-package.ts'
 import type { Output } from './output.ts'
 import { callCostBytes, type Sliced, type WorkBudget } from './work-budget.ts'
@@ -58,15 +58,15 @@ export function* lz4Decompress(bytes: Buffer, out: Output, budget: WorkBudget, s
     const end = at + length
     if (length > frame.blockBytesMax)
       throw new MalformedError(`lz4: a block has ${length} bytes, but the frame allows ${frame.blockBytesMax}`)
-    // The next block size or the end mark must follow. It also provides the slack that decodeBlock reads.
+    // The next block size or the end mark must follow.
     if (end + checksumBytes + 4 > bytes.length) throw truncated()
     if (frame.hasBlockChecksums && bytes.readUInt32LE(end) !== xxh32(bytes.subarray(at, end)))
       throw new MalformedError('lz4: the checksum of a block is wrong')
     const outAt = out.length
     if (size >= rawBlockBit) out.append(bytes, at, end)
     else {
-      const target = out.extend(blockLength(bytes, at, end, frame.blockBytesMax, strict), slackBytes)
-      if (target !== null) decodeBlock(bytes, at, end, target, outAt)
+      const plain = decodeBlock(bytes.subarray(at, end), frame.blockBytesMax, strict)
+      out.append(plain, 0, plain.length)
     }
     // Kafka's reader can mistake an empty block for the end of the stream, and then fails on the record that the block interrupts.
     if (out.length === outAt) hasGap = outAt > 0
@@ -101,7 +101,7 @@ function frameHeader(bytes: Buffer, strict: boolean): Frame {
   }
   return {
     at: checksumAt + 1,
-    blockBytesMax: 2 ** (8 + 2 * sizeCode),
+    blockBytesMax: 1 << (8 + 2 * sizeCode),
     hasBlockChecksums: (flags & blockChecksumBit) !== 0,
     hasContentChecksum: (flags & contentChecksumBit) !== 0,
   }

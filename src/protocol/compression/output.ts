@@ -37,11 +37,11 @@ export class Output {
   }
 
   /**
-   * Adds `bytes` to the length and returns the buffer in which the caller writes them, at the previous length. The buffer has `slackBytes`
-   * of further capacity. Returns null if the bytes are only counted.
+   * Adds `bytes` to the length and returns the buffer in which the caller writes them, at the previous length.
+   * Returns null if the bytes are only counted.
    * @throws DecompressedTooLargeError
    */
-  extend(bytes: number, slackBytes = 0): Buffer | null {
+  extend(bytes: number): Buffer | null {
     const { codec, maxBytes, keptBytesMax } = this.limits
     const wasComplete = this.isComplete
     this.length += bytes
@@ -50,9 +50,9 @@ export class Output {
       if (wasComplete) this.limits.checkPrefix?.(this.bytes)
       return null
     }
-    if (this.buffer === null || this.buffer.length < this.length + slackBytes) {
+    if (this.buffer === null || this.buffer.length < this.length) {
       const wanted = Math.max(this.length, this.buffer === null ? this.firstBufferBytes : this.buffer.length * 2)
-      const grown = this.allocate(Math.min(wanted, keptBytesMax) + slackBytes)
+      const grown = this.allocate(Math.min(wanted, keptBytesMax))
       this.buffer?.copy(grown, 0, 0, this.keptBytes)
       this.buffer = grown
     }
