@@ -76,7 +76,7 @@ export class ClientFetchSession {
       sessionId: this.id,
       sessionEpoch: this.epoch,
       topics: this.topicsOf(now, isFull ? ready() : this.changed, partitionMaxBytes),
-      forgottenTopicsData: isFull ? [] : this.forgottenTopics(),
+      forgottenTopicsData: isFull || this.forgotten.size === 0 ? [] : this.forgottenTopics(),
     }
     this.inFlight.push({
       number: this.requests,
@@ -144,7 +144,7 @@ export class ClientFetchSession {
         partitionMaxBytes: partition.bytesMax ?? partitionMaxBytes,
       })
     }
-    return Array.from(topics, ([topicId, ofTopic]) => ({ topicId, partitions: ofTopic }))
+    return [...topics].map(([topicId, ofTopic]) => ({ topicId, partitions: ofTopic }))
   }
 
   private forgottenTopics(): ForgottenTopic[] {
@@ -153,6 +153,6 @@ export class ClientFetchSession {
       this.known.delete(name)
       addTo(topics, partition.topicId, partition.partition)
     }
-    return Array.from(topics, ([topicId, partitions]) => ({ topicId, partitions }))
+    return [...topics].map(([topicId, partitions]) => ({ topicId, partitions }))
   }
 }
