@@ -62,6 +62,8 @@ export interface Read {
   readonly records: readonly Buffer[]
   /** Only `readAsRange` sets it, in place of `records`. */
   readonly range?: FileRange
+  /** Set with `range`, whose batches the caller cannot inspect. False if none of them is transactional. */
+  readonly mayBeTransactional?: boolean
   readonly sizeBytes: number
   /** The base offset of the first batch, or the requested offset if there is none. */
   readonly startOffset: Offset

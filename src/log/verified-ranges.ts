@@ -24,12 +24,14 @@ interface Run {
   readonly markOffsets: Offset[]
   endPosition: number
   endOffset: Offset
+  hasTransactions: boolean
 }
 
 /** The runs that were verified during half a window. They expire together. */
 interface Period {
   readonly startedAt: Millis
-  readonly segments: WeakMap<Segment, { readonly generation: number; readonly runs: Run[] }>
+  /** A lent range is verified for as long as its segment keeps the same entry. */
+  readonly segments: WeakMap<Segment, { generation: number; runs: Run[] }>
 }
 
 /** The facts that a log contributes. Its runs are void once its generation changes. */
@@ -67,7 +69,9 @@ export class VerifiedRanges {
   add({ generation }: OwningLog, segment: Segment, position: number, batches: readonly BatchHeader[]): void {
     const { segments } = this.currentPeriod()
     let known = segments.get(segment)
-    if (known?.generation !== generation) segments.set(segment, (known = { generation, runs: [] }))
+    if (known === undefined) segments.set(segment, (known = { generation, runs: [] }))
+    if (known.generation !== generation) known.runs = []
+    known.generation = generation
     for (const batch of batches) {
       // The broker must inspect compacted batches before a consumer gets them.
       if (batch.recordCount > batch.lastOffsetDelta) addBatch(known.runs, position, batch)
@@ -105,14 +109,16 @@ export class VerifiedRanges {
     if (start === null || end === null) return 'miss'
     const sizeBytes = end.position - start.position
     if (sizeBytes < rangeBytesMin) return null
+    const known = period.segments.get(segment)
     const range = this.cache.lend(file, start.position, sizeBytes, {
-      isCurrent: () => this.isCurrent(period) && period.segments.has(segment),
+      isCurrent: () => this.isCurrent(period) && period.segments.get(segment) === known,
       repeat: (bytes) => {
         this.forget(segment)
         return areIntact(log, bytes, start.offset)
       },
     })
-    return range && { kind: 'read', records: [], range, sizeBytes, startOffset: start.offset, endOffset: end.offset }
+    const mayBeTransactional = run.hasTransactions
+    return range && { kind: 'read', records: [], range, mayBeTransactional, sizeBytes, startOffset: start.offset, endOffset: end.offset }
   }
 
   /** Null if the file no longer has the verified headers. */
@@ -150,11 +156,11 @@ export class VerifiedRanges {
   }
 }
 
-function addBatch(runs: Run[], position: number, { baseOffset, lastOffset, sizeBytes }: BatchHeader): void {
+function addBatch(runs: Run[], position: number, { baseOffset, lastOffset, sizeBytes, isTransactional }: BatchHeader): void {
   let run = runs.find((it) => it.endPosition === position && it.endOffset === baseOffset)
   if (run === undefined) {
     if (runs.some((it) => markOf(it, 0).position <= position && position < it.endPosition)) return
-    run = { markPositions: [], markOffsets: [], endPosition: position, endOffset: baseOffset }
+    run = { markPositions: [], markOffsets: [], endPosition: position, endOffset: baseOffset, hasTransactions: false }
     if (runs.push(run) > runsPerSegmentMax) runs.shift()
   }
   if (position - (run.markPositions.at(-1) ?? -Infinity) >= markIntervalBytes) {
@@ -163,6 +169,7 @@ function addBatch(runs: Run[], position: number, { baseOffset, lastOffset, sizeB
   }
   run.endPosition = position + sizeBytes
   run.endOffset = lastOffset + 1
+  run.hasTransactions ||= isTransactional
 }
 
 function markOf(run: Run, index: number): Boundary {

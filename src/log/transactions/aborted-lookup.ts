@@ -28,7 +28,8 @@ export function findAborted(log: LocalLog, repair: TransactionIndexRepair, read:
   const lookup = collect(log, read.startOffset, read.endOffset)
   const step = lookup.next()
   if (step.done === true) return step.value
-  return hasTransactionalBatch(read.records) ? finish(log, repair, lookup, step.value, read.startOffset) : none
+  const needsIndex = read.mayBeTransactional ?? hasTransactionalBatch(read.records)
+  return needsIndex ? finish(log, repair, lookup, step.value, read.startOffset) : none
 }
 
 /** Like `findAborted`, for the local offsets in [from, until). */

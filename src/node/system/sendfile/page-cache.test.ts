@@ -15,6 +15,7 @@ import { OpenFiles } from '../../../log/open-files.ts'
 import { CorruptLogError } from '../../../log/outcomes.ts'
 import { PartitionLog } from '../../../log/partition-log.ts'
 import { TailBudget } from '../../../log/tail.ts'
+import { appendData, appendMarker } from '../../../log/transactions/fixture.test.ts'
 import { VerifiedRanges } from '../../../log/verified-ranges.ts'
 import { buildBatch } from '../../../protocol/records/batch-builder.ts'
 import { batchHeaders } from '../../../protocol/records/batch-header.ts'
@@ -201,6 +202,27 @@ test("another program's write ends the verification of cached pages", options, a
   await sleep(30)
   corrupt({ isSilent: false })
   assert.deepEqual([range(), range()], [null, null])
+})
+
+test('a range stays unverified after corruption is found, even if the log grows', options, async (t) => {
+  const { log, corrupt, copy, readAll } = await midResponse(t)
+  corrupt()
+  await assert.rejects(copy(log.logEndOffset - 1), CorruptLogError)
+  appendData(log, -1)
+  assert.ok((await readAll()).length < logBytes - MiB)
+})
+
+test('a range has its aborted transactions, also if their lookup has to pause', options, async (t) => {
+  const { log, range } = await filledLog(t)
+  const from = log.logEndOffset
+  const aborts = 5_000
+  for (let i = 0; i < aborts; i++) {
+    appendData(log, 7)
+    appendMarker(log, 'ABORT', 7)
+  }
+  const lookup = log.abortedTransactions(range(from) ?? assert.fail())
+  assert.equal((await lookup)?.length, aborts)
+  assert.ok(lookup instanceof Promise)
 })
 
 for (const reader of ['finishes', 'disconnects']) {
