@@ -18,6 +18,8 @@ export class FetchedPartition {
   readyAt: Millis = -Infinity
   /** Consecutive errors from the leader. */
   refusals = 0
+  /** The number of `epochRetriesMs` that were used. */
+  epochRetries = 0
   private isSent = false
   private sentAt: Millis = -Infinity
   /** The numbers of the first and last requests that included this partition in this epoch; 0 if there was none. */

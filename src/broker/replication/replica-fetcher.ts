@@ -24,6 +24,10 @@ export interface ReplicaFetcherOptions {
   readonly partitionMaxBytes: number
   /** `replica.fetch.backoff.ms`: after a failed request, and for a partition after an error. See `backoffMs`. */
   readonly retryBackoffMs: Millis
+  /** The delays of a partition's first retries after UNKNOWN_LEADER_EPOCH, before `retryBackoffMs` applies. */
+  readonly epochRetriesMs?: readonly Millis[]
+  /** Never sends a second request. One that crosses the first response makes the leader send the same records again. */
+  readonly isSequential?: boolean
   /**
    * Limits the new, the delayed and the repeated partitions of a request, each to this number; unlimited if absent. The leader handles a
    * request without yielding, so tens of thousands would delay its heartbeats until it is fenced.
@@ -168,7 +172,8 @@ export class ReplicaFetcher {
 
   /** The earliest time at which `nextRequest` can return a request: -Infinity if at once, NEVER while the fetcher waits for the driver. */
   wakeAt(): Millis {
-    if (this.busy > 0 || !this.session.canSend || (this.isLeaderKafka && this.session.isWaiting)) return NEVER
+    const isSequential = this.isLeaderKafka || this.options.isSequential === true
+    if (this.busy > 0 || !this.session.canSend || (isSequential && this.session.isWaiting)) return NEVER
     const at = this.wantsRequest() ? -Infinity : this.nextReadyAt
     return at === NEVER ? NEVER : Math.max(at, this.pausedUntil, this.flushingPartitions.size > 0 ? this.heldBackUntil : -Infinity)
   }
@@ -377,8 +382,7 @@ export class ReplicaFetcher {
     if (error === ErrorCode.OFFSET_OUT_OF_RANGE) return this.outOfRange(partition, data.logStartOffset)
     const waitsForMetadata = error === ErrorCode.FENCED_LEADER_EPOCH
     if (waitsForMetadata) this.fence(partition)
-    else this.delayUntil(now + this.backoffMs(partition.refusals), partition)
-    partition.refusals += 1
+    else this.delayUntil(now + this.takeRetryDelay(partition, error), partition)
     return {
       type: 'refused',
       topicId: partition.topicId,
@@ -387,6 +391,17 @@ export class ReplicaFetcher {
       error,
       waitsForMetadata,
     }
+  }
+
+  private takeRetryDelay(partition: FetchedPartition, error: number): Millis {
+    const mayRetryEarly = error === ErrorCode.UNKNOWN_LEADER_EPOCH && this.delayed.size < earlyRetriesMax
+    const earlyMs = mayRetryEarly ? this.options.epochRetriesMs?.[partition.epochRetries] : undefined
+    if (earlyMs !== undefined) {
+      partition.epochRetries += 1
+      return earlyMs
+    }
+    partition.refusals += 1
+    return this.backoffMs(partition.refusals - 1)
   }
 
   /** An Odradek leader returns its log start offset with the error. Kafka returns -1, so the follower must send ListOffsets. */
@@ -459,5 +474,7 @@ const flushGraceMs: Millis = 3
 /** The longest backoff is one `retryBackoffMs` for each this many partitions, and at most `backoffFactorMax` of them. */
 const partitionsPerBackoff = 200
 const backoffFactorMax = 20
+/** A leader that refuses more partitions than this is busy with a large change, and early retries would slow it down. */
+const earlyRetriesMax = 20
 
 type PartitionResponse = Borrowed<FetchResponse>['responses'][number]['partitions'][number]

@@ -52,6 +52,8 @@ export interface FetchLoopDeps {
   readonly longAppends: LongAppendOptions
   readonly findPrefix: PrefixFinder
   readonly onDiskError: OnDiskError
+  /** Set for a loop that fetches only throttled replicas. It must move the partition to another loop. */
+  readonly onUnthrottled?: (partition: HostedPartition, leaderEpoch: Epoch) => void
 }
 
 /**
@@ -111,7 +113,6 @@ export class FetchLoop {
     this.settingAside.delete(partition)
     this.lookups.cancel(partition)
     const { hosted, ports, throttle } = this.deps
-    throttle.forget(partition)
     const from = hosted.isOpening ? Math.ceil(ports.clock.mono() / batchWindowMs) * batchWindowMs : undefined
     this.fetcher.follow({ topicId: partition.topicId, partition: partition.partition, leaderEpoch: epoch, ...positionOf(partition) }, from)
     if (this.deps.mayHaveReusedEpochs()) void this.compareWithLeader(partition, epoch)
@@ -122,7 +123,6 @@ export class FetchLoop {
   unfollow(partition: HostedPartition): void {
     this.followed.delete(partition)
     this.lookups.cancel(partition)
-    this.deps.throttle.forget(partition)
     this.fetcher.unfollow(partition.topicId, partition.partition)
   }
 
@@ -136,7 +136,6 @@ export class FetchLoop {
 
   stop(): void {
     this.stopped = true
-    this.deps.contacts.forgetLeader(this.leader)
     this.timer?.cancel()
     this.dropConnection()
   }
@@ -303,7 +302,10 @@ export class FetchLoop {
         // Unlike other actions, this one also arrives while the partition is suspended.
         if (this.settingAside.has(partition)) return
         if (this.isUnverifiable(partition, action)) this.startAt(partition, action, action.logStartOffset)
-        else this.onLeaderOffsets(partition, action)
+        else {
+          this.onLeaderOffsets(partition, action)
+          this.maybeRelease(partition, action.leaderEpoch)
+        }
         return
       case 'truncate': {
         const offset = truncationOffset(action, partition.log.endOffsetForEpoch(action.epoch), partition.log.logEndOffset)
@@ -439,7 +441,15 @@ export class FetchLoop {
     })
   }
 
+  private maybeRelease(partition: HostedPartition, leaderEpoch: Epoch): void {
+    const { onUnthrottled, throttle } = this.deps
+    if (onUnthrottled === undefined || !this.isFollowing(partition, leaderEpoch)) return
+    if (!throttle.isThrottled(partition)) onUnthrottled(partition, leaderEpoch)
+  }
+
   private resumeFetching(partition: HostedPartition, leaderEpoch: Epoch): void {
+    this.maybeRelease(partition, leaderEpoch)
+    if (!this.followed.has(partition)) return
     const { topicId, partition: index } = partition
     const { throttle } = this.deps
     const bytesMax = throttle.isThrottled(partition) ? this.acquireQuota(partition, leaderEpoch) : null

@@ -10,6 +10,11 @@ const additionsMaxDefault = 1_000
 const fetchTimeouts = {
   /** Short, so that the follower reaches a restarted leader promptly. */
   retryBackoffMs: 50,
+  /**
+   * The end of a reassignment bumps the leader epoch. A follower often learns that a few milliseconds before the leader, and acks=all waits
+   * for its retry. These add up to `retryBackoffMs`.
+   */
+  epochRetriesMs: [2, 4, 8, 16, 20],
   /** Added to the fetch's maximum wait. The follower reconnects if the leader is silent for longer. */
   requestTimeoutMs: 2_000,
 } as const
@@ -33,11 +38,21 @@ export function fetcherOptions(config: ServerConfig, additionsMax = additionsMax
   }
 }
 
-/** Assigns each followed partition to the fetcher of its leader. There is one connection and one fetch session per leader broker. */
+/** The loops that fetch from one leader. Each connects when it has a partition to fetch. */
+interface LeaderLoops {
+  readonly main: FetchLoop
+  throttled: FetchLoop | null
+}
+
+/**
+ * Assigns each followed partition to a fetcher of its leader. There is one connection and one fetch session per leader broker, and a second
+ * one while throttled replicas catch up. In a shared fetch, acks=all on the other partitions would wait for their disk reads and their large
+ * responses.
+ */
 export class ReplicaFetcherManager {
   private readonly deps: FetchLoopDeps
   private readonly options: FetchLoopOptions
-  private readonly byLeader = new Map<NodeId, FetchLoop>()
+  private readonly byLeader = new Map<NodeId, LeaderLoops>()
   private readonly leaderOf = new Map<HostedPartition, NodeId>()
   private readonly queues = new AppendQueues()
 
@@ -49,31 +64,65 @@ export class ReplicaFetcherManager {
   follow(partition: HostedPartition, leader: NodeId, epoch: Epoch): void {
     if (this.leaderOf.get(partition) !== leader) this.unfollow(partition)
     this.leaderOf.set(partition, leader)
-    let loop = this.byLeader.get(leader)
-    if (loop === undefined) this.byLeader.set(leader, (loop = new FetchLoop(leader, this.deps, this.options, this.queues)))
-    loop.follow(partition, epoch)
+    this.deps.throttle.forget(partition)
+    const loops = this.byLeader.get(leader) ?? { main: new FetchLoop(leader, this.deps, this.options, this.queues), throttled: null }
+    this.byLeader.set(leader, loops)
+    // With a Kafka leader, a replica that has caught up would wait for the main loop's long poll.
+    if (!this.deps.throttle.isThrottled(partition) || this.deps.isKafka(leader)) return this.followInMain(loops, partition, epoch)
+    loops.main.unfollow(partition)
+    loops.throttled ??= new FetchLoop(
+      leader,
+      { ...this.deps, onUnthrottled: (it, leaderEpoch) => this.followInMain(loops, it, leaderEpoch) },
+      { ...this.options, isSequential: true },
+      this.queues,
+    )
+    loops.throttled.follow(partition, epoch)
   }
 
   unfollow(partition: HostedPartition): void {
     const leader = this.leaderOf.get(partition)
     if (leader === undefined) return
     this.leaderOf.delete(partition)
-    const loop = this.byLeader.get(leader)
-    loop?.unfollow(partition)
-    if (loop?.isIdle === true) {
-      loop.stop()
-      this.byLeader.delete(leader)
-    }
+    this.deps.throttle.forget(partition)
+    const loops = this.byLeader.get(leader)
+    if (loops === undefined) return
+    loops.main.unfollow(partition)
+    this.leaveThrottled(loops, partition)
+    if (loops.main.isIdle && (loops.throttled?.isIdle ?? true)) this.stopLoops(leader, loops)
   }
 
-  /** A broker's registration changed. Its fetcher reconnects if the endpoint is different. */
+  /** A broker's registration changed. Its fetchers reconnect if the endpoint is different. */
   onBrokerChanged(leader: NodeId): void {
-    this.byLeader.get(leader)?.onRegistrationChanged()
+    const loops = this.byLeader.get(leader)
+    loops?.main.onRegistrationChanged()
+    loops?.throttled?.onRegistrationChanged()
   }
 
   stop(): void {
-    for (const loop of this.byLeader.values()) loop.stop()
-    this.byLeader.clear()
+    for (const [leader, loops] of this.byLeader) this.stopLoops(leader, loops)
     this.leaderOf.clear()
+  }
+
+  private followInMain(loops: LeaderLoops, partition: HostedPartition, epoch: Epoch): void {
+    this.leaveThrottled(loops, partition)
+    loops.main.follow(partition, epoch)
+  }
+
+  private leaveThrottled(loops: LeaderLoops, partition: HostedPartition): void {
+    loops.throttled?.unfollow(partition)
+    if (loops.throttled?.isIdle !== true) return
+    // The loop may be in the middle of a response.
+    this.deps.ports.clock.endOfIteration(() => {
+      if (loops.throttled?.isIdle !== true) return
+      loops.throttled.stop()
+      loops.throttled = null
+    })
+  }
+
+  private stopLoops(leader: NodeId, { main, throttled }: LeaderLoops): void {
+    main.stop()
+    throttled?.stop()
+    this.byLeader.delete(leader)
+    this.deps.contacts.forgetLeader(leader)
   }
 }
