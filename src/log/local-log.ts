@@ -244,11 +244,14 @@ export class LocalLog {
     else this.tail.push(baseOffset, this.end - 1, records)
   }
 
-  /** Appends the validated prefix of `records`. Throws DiskError, UndoError. */
-  appendAsFollower(records: Buffer, plan: AppendPlan, now: Timestamp): void {
-    if (plan.batches.length > 0) this.append(plan.bytes === records.length ? records : records.subarray(0, plan.bytes), plan, now)
-    // A follower has no readers to cache for. If it becomes the leader, its followers catch up from the files.
-    this.tail.clear()
+  /** Appends the validated prefix of `records`. With `mayCache`, batches without offset gaps go to the tail. Throws DiskError, UndoError. */
+  appendFetched(records: Buffer, plan: AppendPlan, now: Timestamp, mayCache: boolean): void {
+    if (plan.batches.length === 0) return
+    const baseOffset = this.end
+    const valid = plan.bytes === records.length ? records : records.subarray(0, plan.bytes)
+    this.append(valid, plan, now)
+    if (mayCache && this.end === baseOffset + plan.recordCount) this.tail.push(baseOffset, this.end - 1, valid)
+    else this.tail.clear()
   }
 
   /** Writes the bytes first, and updates the state only after the write has succeeded. */

@@ -12,14 +12,12 @@ import { CorruptLogError, type Read, type ReadOutcome } from './outcomes.ts'
 import type { IndexRebuilder } from './scrubbing/index-rebuilder.ts'
 import { lookupOffset } from './segments/lookup.ts'
 import type { Segment } from './segments/segment.ts'
-import { type TailLocation, retainForSend } from './tail-memory.ts'
+import { maySendInPlace, retainForSend } from './tail-memory.ts'
 import type { TailRange } from './tail.ts'
 import type { RangeBounds } from './verified-ranges.ts'
 
 /** Extra bytes to read, because the sparse index points to a position before the requested batch. */
 const searchBytes = 8 * 1024
-/** From this size, sending a slice as its own buffer costs less than copying it. */
-const zeroCopyBytesMin = 8 * 1024
 /** Bytes verified between two yields to the event loop: about two milliseconds of work. */
 const sliceBytes = 4 * 1024 * 1024
 const readHintsMax = 8
@@ -31,8 +29,6 @@ export interface ReadBounds {
   readonly minOneMessage: boolean
   /** The result is passed to one connection and nowhere else (`Disk.bufferToSend`). */
   readonly isToSend: boolean
-  /** That connection leads to another replica. */
-  readonly isToReplica: boolean
 }
 
 /** The position at which an earlier read ended. It saves a sequential reader the index lookup. */
@@ -64,6 +60,7 @@ export class LogReader {
     const { logStartOffset, logEndOffset } = log
     if (offset < log.localLogStartOffset || offset > logEndOffset) return { kind: 'out-of-range', logStartOffset, logEndOffset }
     if (offset >= Math.min(logEndOffset, bounds.untilOffset)) return emptyRead(offset)
+    if (bounds.isToSend) log.tail.onFetch()
     if (offset >= log.tail.startOffset) return readFromTail(log.options.shared.files, log.tail.take(offset, bounds.maxBytes), bounds)
     const corrupt = log.corruptRanges.atOrAfter(offset)?.error
     if (corrupt !== undefined && corrupt.validUntil <= offset) return Promise.reject(log.reportIfCorrupt(corrupt))
@@ -91,7 +88,7 @@ export class LogReader {
     const { generation } = log
     const source = { files: log.options.shared.files, segment, clock: log.ports.clock }
     const start = this.startAt(log.segmentIndexFor(segment.baseOffset), position, offset, null, null)
-    const bounds = { offset, maxBytes, untilOffset: Infinity, minOneMessage: true, isToSend: false, isToReplica: false }
+    const bounds = { offset, maxBytes, untilOffset: Infinity, minOneMessage: true, isToSend: false }
     const found = await readFromSegment(source, start, bounds).catch((error: unknown) => {
       throw log.generation === generation ? log.reportIfCorrupt(error) : error
     })
@@ -251,12 +248,12 @@ function selectBatches(bytes: Buffer, bounds: ReadBounds, bytesMax: number, atLe
 }
 
 /**
- * Reads from the tail. The tail reuses its memory, and many small batches are cheaper to send as one buffer, so the result is a copy. Lent
- * buffers, and large slices for a replica, are returned in place.
+ * Reads from the tail. Lent buffers, and large slices for a connection, are returned in place. Each run of other slices is copied into one
+ * buffer, because the tail reuses its memory, and small batches are cheaper to send together.
  */
 function readFromTail(files: OpenFiles, { appends, isLent }: TailRange, bounds: ReadBounds): Read {
-  const pieces: BorrowedBytes[] = []
-  const locations: TailLocation[] = []
+  const records: Buffer[] = []
+  const toCopy: BorrowedBytes[] = []
   let sizeBytes = 0
   let startOffset = bounds.offset
   let endOffset = bounds.offset
@@ -264,20 +261,23 @@ function readFromTail(files: OpenFiles, { appends, isLent }: TailRange, bounds: 
     const append = location.records
     const selection = selectBatches(viewBytes(append), bounds, bounds.maxBytes - sizeBytes, bounds.minOneMessage && sizeBytes === 0, 0)
     if (selection.to > selection.from) {
-      if (pieces.length === 0) startOffset = selection.baseOffset
+      if (sizeBytes === 0) startOffset = selection.baseOffset
       endOffset = selection.endOffset
       sizeBytes += selection.to - selection.from
-      pieces.push(selection.from === 0 && selection.to === append.length ? append : append.subarray(selection.from, selection.to))
-      locations.push(location)
+      const slice = selection.from === 0 && selection.to === append.length ? append : append.subarray(selection.from, selection.to)
+      if (isLent || (bounds.isToSend && maySendInPlace(location, slice))) {
+        if (toCopy.length > 0) records.push(joined(files, toCopy.splice(0), bounds))
+        records.push(retainForSend(location, slice))
+      } else toCopy.push(slice)
     }
     if (selection.ended !== 'bytes') break
   }
-  const isZeroCopy = isLent || (bounds.isToReplica && pieces.every((piece) => piece.length >= zeroCopyBytesMin))
-  const records = isZeroCopy || pieces.length === 0 ? retainForSend(locations, pieces) : [joined(files, pieces, sizeBytes, bounds)]
+  if (toCopy.length > 0) records.push(joined(files, toCopy, bounds))
   return { kind: 'read', records, sizeBytes, startOffset, endOffset }
 }
 
-function joined(files: OpenFiles, pieces: readonly BorrowedBytes[], sizeBytes: number, bounds: ReadBounds): Buffer {
+function joined(files: OpenFiles, pieces: readonly BorrowedBytes[], bounds: ReadBounds): Buffer {
+  const sizeBytes = pieces.reduce((sum, piece) => sum + piece.length, 0)
   const into = bufferFor(files, sizeBytes, bounds)
   let at = 0
   for (const piece of pieces) at += piece.copy(into, at)

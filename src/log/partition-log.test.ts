@@ -299,18 +299,39 @@ test('a lent buffer is read in place until it is released, and from the file aft
   assert.deepEqual(await readAll(log), all)
 })
 
-test('replicas receive large batches from the tail without a copy, and consumers receive a copy', async () => {
+test('large batches are sent from the tail in place, and retain at most twice their size', async () => {
   const log = await new LogWorld({ segmentBytes: 1 << 20 }).open()
-  for (const valueBytes of [20_000, 100]) log.appendAsLeader(buildTestBatch({ valueBytes }), 1, 0)
-  const memoryOf = (offset: number, isToReplica: boolean): unknown => {
-    const read = log.readToSend(offset, 1_000, 2, true, isToReplica)
-    assert.ok(!(read instanceof Promise))
-    return asRead(read).records[0]?.buffer
+  for (const valueBytes of [100, 100, 9_000, 100, 20_000]) log.appendAsLeader(buildTestBatch({ valueBytes }), 1, 0)
+  const first = asRead(await log.readToSend(0, 1 << 20, 5, true)).records
+  const second = asRead(await log.readToSend(0, 1 << 20, 5, true)).records
+  assert.deepEqual(
+    first.map((piece, at) => piece.buffer === second[at]?.buffer),
+    [false, true, false, true],
+  )
+  for (const piece of first) assert.ok(piece.buffer.byteLength <= 2 * piece.length)
+  const copy = asRead(await log.read(0, 1 << 20, 5, true)).records
+  for (let i = 0; i < 200; i++) log.appendAsLeader(buildTestBatch({ valueBytes: i % 2 === 0 ? 9_001 : 20_001 }), 1, 0)
+  assert.equal(log.bytesFrom(4), Infinity, 'the batches have been evicted')
+  assert.deepEqual([Buffer.concat(first)], copy)
+})
+
+test('a follower caches appends only while it is fetched from, and copies a small part of a large append', async () => {
+  const leader = await new LogWorld({ segmentBytes: 1 << 24 }).open()
+  const follower = await new LogWorld({ segmentBytes: 1 << 24 }).open()
+  const isNextAppendCached = async (): Promise<boolean> => {
+    const offset = leader.logEndOffset
+    for (let i = 0; i < 3; i++) leader.appendAsLeader(buildTestBatch({ valueBytes: 9_000 }), 1, 0)
+    follower.appendAsFollower(Buffer.concat(asRead(await leader.read(offset, 1 << 20, Infinity, true)).records), 1)
+    return follower.bytesFrom(offset) < Infinity
   }
-  assert.equal(memoryOf(0, true), memoryOf(0, true))
-  assert.notEqual(memoryOf(0, false), memoryOf(0, true))
-  assert.notEqual(memoryOf(0, false), memoryOf(0, false))
-  assert.notEqual(memoryOf(1, true), memoryOf(0, true))
+  assert.equal(await isNextAppendCached(), false)
+  await follower.readToSend(0, 1, 3, true)
+  assert.equal(await isNextAppendCached(), true)
+  const { records, sizeBytes } = asRead(await follower.readToSend(4, 1, 6, true))
+  assert.deepEqual(records, asRead(await leader.read(4, 1, 6, true)).records)
+  assert.equal(records[0]?.buffer.byteLength, sizeBytes)
+  for (let i = 0; i < 50; i++) await isNextAppendCached()
+  assert.equal(await isNextAppendCached(), false)
 })
 
 test('a log that has always been empty writes no leader-epoch-checkpoint', async () => {

@@ -231,7 +231,8 @@ export class PartitionLog {
       const now = local.ports.clock.wall()
       const plan = planFollowerAppend(records, local.logEndOffset, maxEpoch, local.verifyChunkedCrcs(records))
       if (plan.kind === 'refused') return plan
-      local.appendAsFollower(records, plan, now)
+      // Most followers serve no consumers. If such a follower becomes the leader, the others catch up from its files.
+      local.appendFetched(records, plan, now, local.tail.hasReaders)
       return this.outcomeOf(plan)
     })
   }
@@ -243,9 +244,7 @@ export class PartitionLog {
       const now = local.ports.clock.wall()
       const plan = planMirroredAppend(records, local.logEndOffset, this.latestEpoch, maxEpoch)
       if (plan.kind === 'refused') return plan
-      const isContiguous = plan.batches.at(-1)?.lastOffset === local.logEndOffset + plan.recordCount - 1
-      if (isContiguous) local.appendAsLeader(records.subarray(0, plan.bytes), plan, now, false)
-      else local.appendAsFollower(records, plan, now)
+      local.appendFetched(records, plan, now, true)
       return this.outcomeOf(plan)
     })
   }
@@ -308,22 +307,12 @@ export class PartitionLog {
    * Promise, which may reject with DiskError or CorruptLogError.
    */
   read(offset: Offset, maxBytes: number, untilOffset: Offset, minOneMessage: boolean): ReadOutcome | Promise<ReadOutcome> {
-    return this.reader.read({ offset, maxBytes, untilOffset, minOneMessage, isToSend: false, isToReplica: false })
+    return this.reader.read({ offset, maxBytes, untilOffset, minOneMessage, isToSend: false })
   }
 
-  /**
-   * Like `read`, but the result may only be passed to one `Connection.write`, after which its memory is reused. With `isToReplica`, batches
-   * in the tail may be returned without a copy. That retains their whole blocks until they are sent, which is acceptable for a few
-   * replicas but not for a thousand slow consumers.
-   */
-  readToSend(
-    offset: Offset,
-    maxBytes: number,
-    untilOffset: Offset,
-    minOneMessage: boolean,
-    isToReplica = false,
-  ): ReadOutcome | Promise<ReadOutcome> {
-    return this.reader.read({ offset, maxBytes, untilOffset, minOneMessage, isToSend: true, isToReplica })
+  /** Like `read`, but the result must not be modified, and may only be passed to one `Connection.write`. Its memory is then reused. */
+  readToSend(offset: Offset, maxBytes: number, untilOffset: Offset, minOneMessage: boolean): ReadOutcome | Promise<ReadOutcome> {
+    return this.reader.read({ offset, maxBytes, untilOffset, minOneMessage, isToSend: true })
   }
 
   /** Committed batches as a file range, or null if `readToSend` must serve them. No batch in it is compacted. Throws DiskError. */

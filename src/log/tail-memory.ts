@@ -7,6 +7,8 @@ const blockBytesMax = 1024 * 1024
 const blockBytesMin = 4 * 1024
 /** The number of blocks into which the budget is divided. */
 const blocksOfBudget = 32
+/** From this size, sending a slice as its own buffer costs less than copying it. */
+const inPlaceBytesMin = 8 * 1024
 
 interface Block {
   readonly memory: Buffer
@@ -24,24 +26,32 @@ export interface TailLocation {
   readonly records: BorrowedBytes
   /** Null for a lent buffer (`Tail.lend`). */
   readonly block: Block | null
+  /** The bytes that count against the budget. A lent buffer counts against its owner. */
+  readonly chargedBytes: number
 }
 
 /** Reports when a connection has sent a slice of the tail's memory. */
 export type Sender = Pick<Disk, 'watchSent'>
 
-/** Retains `places` until a connection has sent `slices`, one slice of each, and returns the slices as Buffers for that write. */
-export function retainForSend(locations: readonly TailLocation[], slices: readonly BorrowedBytes[]): readonly Buffer[] {
-  for (const { records, block } of locations) {
-    if (block === null) largeFrames.retain(records)
-    else block.unsent += 1
-  }
-  return viewBytes(slices)
+/**
+ * An unsent slice keeps its whole block alive. If it fills half of the block, a stalled reader holds no more than with a copy in a pooled
+ * buffer, so the limit on response memory covers both.
+ */
+export function maySendInPlace({ block }: TailLocation, slice: BorrowedBytes): boolean {
+  return block !== null && slice.length >= inPlaceBytesMin && slice.length * 2 >= block.memory.length
+}
+
+/** Retains the location until a connection has sent `slice`, and returns the slice as a Buffer for that write. */
+export function retainForSend({ records, block }: TailLocation, slice: BorrowedBytes): Buffer {
+  if (block === null) largeFrames.retain(records)
+  else block.unsent += 1
+  return viewBytes(slice)
 }
 
 /**
- * The memory of all tails of a process. Blocks are filled in append order, and are reused once they hold no cached append and no unsent
- * slice. Any other reference is valid only within the current event-loop iteration. If a connection breaks before it has sent a slice, that
- * block is left to the garbage collector. A large append stays in the frame in which it arrived, if the frame can be retained.
+ * The memory of all tails of a process. Small appends share blocks, in append order. A larger one gets its own block, so that it can be sent
+ * in place, or stays in the frame in which it arrived. A block is reused once it holds no cached append and no unsent slice. Any other
+ * reference is valid only within the current event-loop iteration. If a slice is never sent, its block is left to the garbage collector.
  *
  * One cached append keeps its whole block alive, so the total size of the blocks is limited too, to twice the budget (`isFull`).
  */
@@ -68,13 +78,14 @@ export class TailMemory {
 
   keep(records: Buffer): TailLocation {
     const frame = retainFrameBlock(records)
-    if (frame !== null) return { records, block: this.begin(frame, releaseFrameBlock, 1) }
+    if (frame !== null) return { records, block: this.begin(frame, releaseFrameBlock, 1), chargedBytes: records.length }
     const block = this.blockFor(records.length)
     const from = block.used
     block.used += records.length
     block.live += 1
     records.copy(block.memory, from)
-    return { records: block.memory.subarray(from, block.used), block }
+    const chargedBytes = block === this.current ? records.length : block.memory.length
+    return { records: block.memory.subarray(from, block.used), block, chargedBytes }
   }
 
   /**
@@ -83,7 +94,7 @@ export class TailMemory {
    */
   borrow(records: Buffer): TailLocation {
     if (largeFrames.retain(records)) this.sender.watchSent(records, () => largeFrames.release(records))
-    return { records, block: null }
+    return { records, block: null, chargedBytes: 0 }
   }
 
   release({ records, block }: TailLocation): void {
@@ -96,9 +107,8 @@ export class TailMemory {
     block.used = 0
   }
 
-  /** An append larger than half a block gets its own block. */
   private blockFor(bytes: number): Block {
-    if (bytes * 2 > this.blockBytes) return this.take(bytes)
+    if (bytes >= inPlaceBytesMin || bytes * 2 > this.blockBytes) return this.take(bytes)
     const { current } = this
     if (current !== null && current.used + bytes <= current.memory.length) return current
     this.current = this.take(this.blockBytes)

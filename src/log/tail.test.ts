@@ -76,7 +76,7 @@ test('small appends to idle logs are evicted, so that they do not keep whole blo
   const quiet = Array.from({ length: 500 }, () => new Tail(budget))
   for (const [i, tail] of quiet.entries()) {
     tail.push(0, 0, Buffer.alloc(10))
-    for (let j = 0; j < 10; j++) busy.push(i * 10 + j, i * 10 + j, Buffer.alloc(10_000))
+    for (let j = 0; j < 10; j++) busy.push(i * 10 + j, i * 10 + j, Buffer.alloc(8_000))
   }
   assert.ok(quiet.at(-1)?.startOffset === 0 && quiet[0]?.startOffset === Infinity)
 })
@@ -96,7 +96,7 @@ test('a slice is not overwritten until it is sent, and its memory is then reused
   for (let offset = 0; offset < 2_000; offset++) {
     tail.push(offset, offset, Buffer.alloc(1 + random.below(20_000), offset & 0xff))
     const { appends } = tail.take(offset, 1)
-    retainForSend(appends, [])
+    for (const it of appends) retainForSend(it, it.records)
     unsent.push({ places: appends, offset })
     if (random.below(50) === 0) tail.clear()
     while (unsent.length > random.below(30)) {
@@ -117,8 +117,8 @@ test('a lent large frame is reused once the tail has released it and all its sli
   largeFrames.release(frame)
   assert.equal(isUsedAgain(), false)
   const { appends } = tail.take(0, 1)
-  retainForSend(appends, [])
-  retainForSend(appends, [])
+  for (const it of appends) retainForSend(it, it.records)
+  for (const it of appends) retainForSend(it, it.records)
   tail.dropBelow(1)
   connections.sent(appends)
   assert.equal(isUsedAgain(), false)

@@ -58,9 +58,8 @@ export class TailBudget {
   }
 }
 
-/** A lent buffer counts against its owner, not against the budget. */
 function entryBytes({ location }: TailEntry): number {
-  return (location.block === null ? 0 : location.records.length) + entryOverheadBytes
+  return location.chargedBytes + entryOverheadBytes
 }
 
 /** Consecutive appends, of which the first holds or follows the requested offset. */
@@ -80,6 +79,7 @@ export class Tail {
   private head = 0
   private bytes = 0
   private totalBytes = 0
+  private totalBytesAtLastFetch = -Infinity
   /** The log end offset before the oldest cached append. */
   private from: Offset = Infinity
 
@@ -90,6 +90,15 @@ export class Tail {
   /** Every batch at or above this offset is cached. Infinity if the tail is empty. */
   get startOffset(): Offset {
     return this.from
+  }
+
+  /** False once the log has grown by a whole tail without a fetch. */
+  get hasReaders(): boolean {
+    return this.totalBytes - this.totalBytesAtLastFetch < this.budget.tailBytesPerLogMax
+  }
+
+  onFetch(): void {
+    this.totalBytesAtLastFetch = this.totalBytes
   }
 
   /** Caches an append, which must directly follow the previous one. */
@@ -117,7 +126,8 @@ export class Tail {
     this.entries.push(entry)
     this.bytes += entryBytes(entry)
     this.budget.admit(entry)
-    while (this.bytes > this.budget.tailBytesPerLogMax) this.dropOldest()
+    // The newest append fits, although its block may be larger than the limit.
+    while (this.bytes > this.budget.tailBytesPerLogMax && this.entries[this.head] !== entry) this.dropOldest()
   }
 
   dropOldest(): void {

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { apis } from '../../protocol/apis.ts'
+import { buildBatch } from '../../protocol/records/batch-builder.ts'
 import { batchOf, createTopic, produceOver, requestMs, textsOf } from '../../sim/cluster-requests.ts'
 import { ClusterWorld } from '../../sim/cluster-world.ts'
 import { ManualClock } from '../../sim/manual-clock.ts'
@@ -52,6 +53,16 @@ test('later requests do not overtake a large produce on its other partitions eit
   const next = produceOver(peer, { topic: 't', partition: 1 }, batchOf('second'))
   await world.run(Promise.all([long, next]))
   assert.deepEqual(textsOf(world.recordsOf(1, 't', 1)), ['first', 'second'])
+})
+
+test('a small produce that has to yield stays in the log tail after its commit', async () => {
+  const world = new ClusterWorld(1, 33, {}, { longAppends })
+  await world.startAll()
+  await createTopic(world, 't', 1)
+  const batch = buildBatch({ timestamp: world.clock.wall(), codec: 'gzip' }, [{ key: null, value: Buffer.alloc(100_000) }])
+  assert.equal((await world.run(produceOver(world.peer(1), at, batch))).errorCode, 0)
+  const [partition] = world.node(1).incarnation?.broker.partitions ?? []
+  assert.equal(partition?.log.bytesFrom(0), batch.length)
 })
 
 /** Writes 3,200 bytes ahead in pieces of 800, with each step taking `stepMs`. Returns the bytes written in each slice. */

@@ -465,7 +465,7 @@ class FetchOperation implements FetchWaiter, Sleeper {
     }
     try {
       const outcome = isFollower(this.fetcher)
-        ? hosted.log.readToSend(requested.fetchOffset, maxBytes, end, budget.isUntouched, true)
+        ? hosted.log.readToSend(requested.fetchOffset, maxBytes, end, budget.isUntouched)
         : this.readAsConsumer(tiered === null ? hosted : { log: tiered }, requested.fetchOffset, maxBytes, end, budget.isUntouched)
       if (!(outcome instanceof Promise)) return digest(outcome)
       // Reserve the memory during the disk read, so that other fetches do not count on it.

@@ -239,6 +239,8 @@ class ProduceOperation implements BatchSource {
   async appendInSlices(own: RequestOf<'produce'>): Promise<void> {
     const { image, longAppends } = this.deps
     const budget = new WorkBudget(longAppends.pieceBytes)
+    // The end of a loan evicts the log tail, so a request of ordinary size that only had to yield is cached as usual.
+    const isLent = own.acks === acksAll && recordBytesOf(own) >= longAppends.fromBytes
     if (this.deferred !== null) await this.awaitDeferred(this.deferred)
     this.unfinished += 1
     for (const [index, topic] of own.topicData.entries()) {
@@ -247,7 +249,8 @@ class ProduceOperation implements BatchSource {
       for (const data of topic.partitionData.slice(results.length)) {
         const admitted = await this.admitInSlices(topic, name, data, longAppends.pieceBytes)
         const slot = reserveSlot(results, topic, data.index)
-        if ('partition' in admitted) await this.transactions.runInOrder(admitted, this, (check) => this.appendLong(slot, admitted, check))
+        if ('partition' in admitted)
+          await this.transactions.runInOrder(admitted, this, (check) => this.appendLong(slot, admitted, check, isLent))
         else this.recordResult(slot, data.records, () => admitted)
         if (budget.spend((data.records?.length ?? 0) * ordinaryWorkRatio) || this.slices.isOver) await this.slices.next()
       }
@@ -255,13 +258,13 @@ class ProduceOperation implements BatchSource {
     this.unfinished -= 1
   }
 
-  private appendLong(slot: Slot, admitted: Admitted<Buffer>, check: AppendCheck): Promise<void> {
+  private appendLong(slot: Slot, admitted: Admitted<Buffer>, check: AppendCheck, isLent: boolean): Promise<void> {
     const { clock, appendQueues, longAppends } = this.deps
     const { partition, records, now } = admitted
     return appendQueues.enqueue(partition, async () => {
       if (records.length >= longAppends.pieceBytes && check() === null)
         await writeAhead(clock, records.length, longAppends.pieceBytes, (bytes) => partition.writeAheadAsLeader(records, now, bytes))
-      this.recordResult(slot, records, (setResult) => this.recheck(partition, check) ?? this.write(admitted, setResult, true))
+      this.recordResult(slot, records, (setResult) => this.recheck(partition, check) ?? this.write(admitted, setResult, isLent))
       discardWriteAhead(partition, this.deps.onDiskError)
     })
   }
@@ -390,7 +393,7 @@ class ProduceOperation implements BatchSource {
    * With acks=all, the request holds its memory until the commit anyway. A large batch is therefore lent to the log, so that follower
    * fetches need not read it from disk.
    */
-  private write({ partition, topicKey, header, records, now }: Admitted, setResult: SetResult, isLong = false): PartitionResult {
+  private write({ partition, topicKey, header, records, now }: Admitted, setResult: SetResult, isLent = false): PartitionResult {
     const mayBeShared = this.deps.view.site.mayBeShared(header.producerId)
     const outOfOrder = this.firstBatches.check(topicKey, partition, header, mayBeShared)
     if (outOfOrder !== null) return refusedBatch(partition, outOfOrder)
@@ -402,7 +405,6 @@ class ProduceOperation implements BatchSource {
     }
     const origin = mayBeShared ? this.sharedIds.admit(partition, header, this.context) : clientOrigin(partition, this.context)
     if (origin !== undefined && 'error' in origin) return refusedBatch(partition, origin)
-    const isLent = isLong && this.request.acks === acksAll
     try {
       const outcome = partition.appendAsLeader(viewBytes(records), now, isLent, origin)
       if (outcome.kind === 'refused') return refusedBatch(partition, outcome)
