@@ -267,8 +267,8 @@ export class FetchLoop {
 
   private async applyLargeAction(partition: HostedPartition, action: FetchAction<Buffer>): Promise<void> {
     const { leaderEpoch } = action
-    // The action is stale once the leader epoch has changed, even if the leader is the same.
-    const isStale = (): boolean => this.stopped || partition.replica.leaderEpoch !== leaderEpoch
+    // The action is stale once the leader epoch has changed, even if the leader is the same, or the partition has left this loop.
+    const isStale = (): boolean => !this.isFollowing(partition, leaderEpoch)
     if (action.type === 'append' && action.records.length >= this.longAppends.pieceBytes) {
       const { records } = action
       const write = (bytes: number): boolean => isStale() || partition.writeAheadAsFollower(records, leaderEpoch, bytes)
