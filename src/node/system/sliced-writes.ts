@@ -29,11 +29,13 @@ export class SlicedWrites {
   private readonly onIdle: () => void
   private readonly slices: (Slice | CachedRange)[] = []
   private readonly sliceBytes: number
+  private readonly isOwnSlice: (piece: Buffer) => boolean
   private bytesSinceYield = 0
   private bytes = 0
   isBusy = false
 
-  constructor(socket: Socket, onIdle: () => void, sliceBytes = iterationWriteBytes) {
+  constructor(socket: Socket, onIdle: () => void, sliceBytes: number, isOwnSlice: (piece: Buffer) => boolean) {
+    this.isOwnSlice = isOwnSlice
     this.sliceBytes = sliceBytes
     this.socket = socket
     this.onIdle = onIdle
@@ -62,8 +64,12 @@ export class SlicedWrites {
         slices.push(piece)
         continue
       }
+      if (this.isOwnSlice(piece)) {
+        slices.push((slice = { pieces: [piece], bytes: piece.length }))
+        continue
+      }
       for (let at = 0; at < piece.length;) {
-        if (slice === null || slice !== slices.at(-1) || slice.bytes === this.sliceBytes) slices.push((slice = { pieces: [], bytes: 0 }))
+        if (slice === null || slice !== slices.at(-1) || slice.bytes >= this.sliceBytes) slices.push((slice = { pieces: [], bytes: 0 }))
         const part = piece.subarray(at, at + this.sliceBytes - slice.bytes)
         slice.pieces.push(part)
         slice.bytes += part.length

@@ -24,6 +24,8 @@ export abstract class SocketConnection implements Connection {
   /** Writes of this size or more are sliced. */
   protected longWriteBytes = longWriteBytes
   protected sliceBytes = iterationWriteBytes
+  /** Whether a buffer of more than `sliceBytes` is written whole, and without its neighbours. */
+  protected isOwnSlice = (_piece: Buffer): boolean => false
   private events: ConnectionEvents | null = null
   /** Created by the first long write. */
   private sliced: SlicedWrites | null = null
@@ -60,9 +62,10 @@ export abstract class SocketConnection implements Connection {
   protected send(pieces: readonly Piece[], onSent?: () => void): void {
     let bytes = 0
     for (const piece of pieces) bytes += piece.length
-    if (bytes < this.longWriteBytes && this.sliced?.isBusy !== true && pieces.every(isBuffer))
+    if (bytes < this.longWriteBytes && this.sliced?.isBusy !== true && pieces.every(isBuffer) && !pieces.some(this.isOwnSlice))
       return writeTogether(this.socket, pieces, onSent)
-    this.sliced ??= new SlicedWrites(this.socket, () => (this.isEnding ? this.socket.end() : this.maybeReportDrain()), this.sliceBytes)
+    const onIdle = (): void => void (this.isEnding ? this.socket.end() : this.maybeReportDrain())
+    this.sliced ??= new SlicedWrites(this.socket, onIdle, this.sliceBytes, this.isOwnSlice)
     this.sliced.add(pieces, onSent)
   }
 

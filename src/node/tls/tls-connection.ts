@@ -9,10 +9,14 @@ import { handshakeFailure } from './handshake-failures.ts'
 
 /** A write is encrypted at once, into memory of the same size. Longer writes are sliced, so that they delay no other connection. */
 const longTlsWriteBytes = 2 * 1024 * 1024
+/** Node.js joins the buffers of a write before it encrypts them. From this size, a separate write costs less than that copy. */
+const ownWriteBytesMin = 768 * 1024
+/** The default fetch size of one partition. */
+const ownWriteBytesMax = 1024 * 1024
 /** The most plain text in one TLS record. */
 const recordBytes = 16 * 1024
 
-/** A connection after its handshake. The buffers of one write are encrypted together, so they fill whole TLS records. */
+/** A connection after its handshake. Smaller buffers of one write are encrypted together, so they fill whole TLS records. */
 export class TlsConnection extends SystemConnection {
   protected override longWriteBytes = longTlsWriteBytes
   private readonly tcp: Socket
@@ -24,6 +28,7 @@ export class TlsConnection extends SystemConnection {
     const { socketBytes = Infinity } = shared
     if (socketBytes < this.sliceBytes)
       this.longWriteBytes = this.sliceBytes = Math.max(1, Math.floor(socketBytes / recordBytes)) * recordBytes
+    else this.isOwnSlice = ({ length }) => length >= ownWriteBytesMin && length <= ownWriteBytesMax
     // A TLS error after the handshake, such as a corrupt record or an alert, does not close the socket by itself.
     socket.on('error', () => socket.destroy())
   }

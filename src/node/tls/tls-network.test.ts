@@ -59,7 +59,7 @@ async function echoServer(t: TestContext, changes: Record<string, string> = {}, 
 test('large and small writes arrive intact in both directions, under backpressure', async (t) => {
   const server = await echoServer(t)
   const connection = await server.dial(inlineSettings(null, authority.certificate))
-  const sent = [1, 5_000_000, 7, 16_384, 300_000].map((bytes) => randomBytes(bytes))
+  const sent = [1, 5_000_000, 7, 1_000_000, 16_384, 300_000, 900_000].map((bytes) => randomBytes(bytes))
   const expected = Buffer.concat(sent)
   const received = createHash('sha1')
   const memories = new Set<ArrayBufferLike>()
