@@ -1,6 +1,7 @@
 import vm from 'node:vm'
 import type { Clock } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
+import { withoutWarnings } from './process-warnings.ts'
 
 const pauseMs: Millis = 120_000
 
@@ -17,13 +18,6 @@ export function collectPeriodically(clock: Clock, isWorthIt = (): boolean => tru
   clock.after(pauseMs, () => (isWorthIt() ? void collect().then(again, again) : again()), pauseMs / 8)
 }
 
-/** Suppresses Node's experimental warning, which an operator cannot act on and which would break a log of JSON lines. */
 async function collect(): Promise<unknown> {
-  const emitWarning: unknown = Reflect.get(process, 'emitWarning')
-  process.emitWarning = () => {}
-  try {
-    return vm.measureMemory({ execution: 'eager' })
-  } finally {
-    Reflect.set(process, 'emitWarning', emitWarning)
-  }
+  return withoutWarnings(() => vm.measureMemory({ execution: 'eager' }))
 }

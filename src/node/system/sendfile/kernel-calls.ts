@@ -1,6 +1,7 @@
 // Linux's sendfile and cachestat, through node:ffi.
 import { readFileSync } from 'node:fs'
 import { isBuiltin } from 'node:module'
+import { withoutWarnings } from '../process-warnings.ts'
 
 /** The same on x86-64 and AArch64. libc has no function for it. */
 const cachestatNumber = 451n
@@ -36,7 +37,7 @@ export function mayHaveKernelCalls(): boolean {
 /** Null if the calls are unavailable, for example under Node's permission model. node:ffi is experimental, so any error means that. */
 export async function loadKernelCalls(): Promise<KernelCalls | null> {
   try {
-    return (await survivesCalls()) ? callsOf(openLibc()) : null
+    return (await survivesCalls()) ? callsOf(withoutWarnings(openLibc)) : null
   } catch {
     return null
   }
@@ -54,16 +55,9 @@ async function survivesCalls(): Promise<boolean> {
   return new Promise((resolve) => execFile(process.execPath, ['--eval', script], options, (error) => resolve(error === null)))
 }
 
-/** Hides the ExperimentalWarning, about which an operator can do nothing. */
 function openLibc(): Library {
-  const emitWarning: unknown = Reflect.get(process, 'emitWarning')
-  process.emitWarning = () => {}
-  try {
-    const ffi = process.getBuiltinModule('node:ffi') as { dlopen(name: string, functions: typeof signatures): Library }
-    return ffi.dlopen(libc, signatures)
-  } finally {
-    Reflect.set(process, 'emitWarning', emitWarning)
-  }
+  const ffi = process.getBuiltinModule('node:ffi') as { dlopen(name: string, functions: typeof signatures): Library }
+  return ffi.dlopen(libc, signatures)
 }
 
 function callsOf(library: Library): KernelCalls {
