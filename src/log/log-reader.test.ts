@@ -40,3 +40,17 @@ test('a read that fills its buffer still checks the order of the batch after it'
   file.close()
   await assert.rejects(async () => log.readToSend(0, batchesPerRead * batchBytes, batches, true), CorruptLogError)
 })
+
+test('a follower caches its appends once a consumer asks for a file range', async () => {
+  const leader = await new LogWorld().open()
+  const follower = await new LogWorld().open()
+  const isNextAppendCached = async () => {
+    const offset = leader.logEndOffset
+    leader.appendAsLeader(buildTestBatch({}), 1, 0)
+    follower.appendAsFollower(Buffer.concat(asRead(await leader.read(offset, 1, Infinity, true)).records), 1)
+    return follower.bytesFrom(offset) < Infinity
+  }
+  assert.equal(await isNextAppendCached(), false)
+  follower.readAsRange({ offset: 0, maxBytes: 1_000_000, untilOffset: 1 })
+  assert.equal(await isNextAppendCached(), true)
+})

@@ -75,6 +75,7 @@ export class LogReader {
     const { log } = this
     const { verified } = log.options.shared
     const { offset, untilOffset } = bounds
+    log.tail.onFetch()
     if (verified === undefined || this.successor !== null || offset < log.localLogStartOffset) return null
     if (offset >= Math.min(log.tail.startOffset, untilOffset)) return null
     log.checkOpen()
