@@ -125,6 +125,8 @@ export const logEvents = {
     'mirror-sync-failed':
       'A link cannot copy topics, group offsets or ACLs, or complete a switch. It retries. Apply the remedy in the message.',
     'mirror-group-skipped': "A link does not copy a group's offsets, usually because the group has members on this cluster.",
+    'mirror-group-unverified':
+      'A group may have skipped records after a failover. If it came from the other site, reset it as the message says.',
   },
   'Tiered storage': {
     'remote-segment-copied': 'A closed segment was uploaded.',

@@ -92,7 +92,7 @@ export function brokerTable(parts: BrokerParts, tiering: () => RemoteLogManager 
   )
   const all: HandlersOf<ApiServedBy<'broker'>> = {
     ...others,
-    ...new StaleCommits(context, endOffsets).wrap(others),
+    ...new StaleCommits(context, endOffsets, ports.log).wrap(others),
     ...transactionHandlers(context, transactions),
     ...shareStateHandlers(shareState.coordinator),
     describeLogDirs: withClientReport(

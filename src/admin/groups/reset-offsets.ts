@@ -6,12 +6,14 @@ import type { Message } from '../../protocol/schema.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError, check } from '../../network/client/admin-error.ts'
 import { type Position, resolvePosition, selectPartitions } from '../../network/client/records/positions.ts'
+import { switchOffsets } from '../mirrors/switch-offsets.ts'
 import { nameOf } from '../topics.ts'
 import { findGroup } from './describe-group.ts'
 import { committedOffsets } from './group-lag.ts'
 import { alterShareOffsets } from './share-offsets.ts'
 
-export type ResetTarget = Position | { readonly type: 'shift'; readonly by: number }
+/** `switch` lowers an offset to the end of the records that a link copied. A partition without a commit gets its log start offset. */
+export type ResetTarget = Position | { readonly type: 'shift'; readonly by: number } | { readonly type: 'switch' }
 
 export interface TopicSelection {
   readonly topic: string
@@ -64,21 +66,22 @@ export async function planReset(
     throw new AdminError('GROUP_ID_NOT_FOUND', `Cannot reset group ${groupId}: ${reason}. Name a topic to set its first offsets.`)
   }
   const offsets = new Map(committed.map((it) => [nameOf(it), it.offset]))
-  const resolved = await resolvePosition(client, partitions.sort(byTopicAndPartition), target.type === 'shift' ? { type: 'end' } : target)
+  const limits = target.type === 'switch' ? await switchOffsets(client, partitions) : null
+  const affected = partitions.filter((it) => limits?.has(nameOf(it)) ?? true).sort(byTopicAndPartition)
+  const resolved = await resolvePosition(client, affected, target.type === 'shift' || target.type === 'switch' ? { type: 'end' } : target)
   const changes = resolved.map((it): OffsetChange => {
     const { topic, partition, logStartOffset, endOffset } = it
     const committedOffset = offsets.get(nameOf(it)) ?? null
-    if (target.type !== 'shift') return { topic, partition, committedOffset, newOffset: it.offset, logStartOffset, endOffset }
+    const changeTo = (offset: Offset): OffsetChange => {
+      const newOffset = Math.max(logStartOffset, Math.min(endOffset, offset))
+      return { topic, partition, committedOffset, newOffset, logStartOffset, endOffset }
+    }
+    const limit = limits?.get(nameOf(it))
+    if (limit !== undefined) return changeTo(Math.min(committedOffset ?? logStartOffset, limit))
+    if (target.type !== 'shift') return changeTo(it.offset)
     if (committedOffset === null)
       throw new AdminError('INVALID_REQUEST', `Cannot shift ${nameOf(it)}: group ${groupId} has no committed offset for it.`)
-    return {
-      topic,
-      partition,
-      committedOffset,
-      newOffset: Math.max(logStartOffset, Math.min(endOffset, committedOffset + target.by)),
-      logStartOffset,
-      endOffset,
-    }
+    return changeTo(committedOffset + target.by)
   })
   return { groupId, ...(share || group?.type === 'share' ? { isShare: true } : {}), changes }
 }

@@ -2,6 +2,7 @@
 // @needs only-cpu
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { applyReset, planReset } from '../../admin/groups/reset-offsets.ts'
 import { running, topology } from '../../coordinators/groups/streams/fixture.test.ts'
 import { writeAssignment, writeSubscription } from '../../coordinators/groups/subscriptions/consumer-protocol.ts'
 import { mirrorOf, type MirrorOperation } from '../../metadata/mirrors.ts'
@@ -106,6 +107,10 @@ async function problemsAfterSync(world: ClusterWorld) {
   return links[0]?.coordinator?.problems.map((it) => `${it.group} ${it.problem}`).sort()
 }
 
+function unverifiedGroups(world: ClusterWorld) {
+  return world.lines.flatMap((it) => /mirror-group-unverified: Group "(.*?)"/.exec(it)?.[1] ?? []).sort()
+}
+
 /** One connection of a consumer that sends no leader epochs. Fetch version 11 is that of kafkajs. */
 function consumerOf(world: ClusterWorld, version: number) {
   const peer = world.peer(1)
@@ -176,7 +181,7 @@ test('a later local offset does not stand for a member that has not committed', 
 
 for (const [name, operation, hasMoved, expected] of [
   ['a group that is newer than the last copy starts at the first record', 'failover', true, 0],
-  ['a group that is created after a failover has no offsets', 'failover', false, -1],
+  ['a group that is created after a failover has no offsets, and is logged', 'failover', false, -1],
   ['an unknown group has no offsets after a promotion', 'promote', true, -1],
 ] as const) {
   test(name, async () => {
@@ -196,6 +201,7 @@ for (const [name, operation, hasMoved, expected] of [
     for (const it of (await ask(west, 1, apis.offsetFetch, { groups }, 9)).groups)
       assert.equal(it.topics[0]?.partitions[0]?.committedOffset, expected, it.groupId)
     assert.equal(await offsetOf(west, 'share'), expected)
+    assert.deepEqual(unverifiedGroups(west), hasMoved ? [] : types)
   })
 }
 
@@ -314,6 +320,33 @@ test('a group that always commits epoch 0 advances after an hour, and a restart 
   await west.startAll()
   await west.clock.advance(syncMs)
   assert.equal(await stored(6), 6)
+})
+
+test('a commit that may have skipped records is logged, and a reset to the switch never raises an offset', async () => {
+  const { west } = await mirrored()
+  const reset = async (group: string, ...names: string[]) => {
+    const topics = names.map((topic) => ({ topic }))
+    const plan = await west.run(planReset(west.admin(), group, { type: 'switch' }, topics))
+    await west.run(applyReset(west.admin(), plan))
+    assert.equal(await offsetOf(west, group), plan.changes[0]?.newOffset)
+    return plan.changes.map((it) => it.newOffset)
+  }
+  await assert.rejects(reset('early', 't'), /None of the partitions was switched/)
+  await alter(west, 'failover')
+  await write(west, 'x', 'y', 'z')
+  await createTopic(west, 'local', 1)
+  await ask(west, 1, apis.createPartitions, { topics: [{ name: 't', count: 2, assignments: null }], timeoutMs: 1_000, validateOnly: false })
+  await west.until(() => west.partition('t', 1) !== undefined, syncMs)
+  await commit(west, 'ahead', 5)
+  await commit(west, 'behind', 1)
+  await setShareOffset(west, 6)
+  assert.deepEqual([await reset('ahead'), await reset('behind'), await reset('share')], [[3], [1], [3]])
+  assert.deepEqual(await reset('new', 't', 'local'), [0, 0])
+  await commit(west, 'ahead', 6)
+  await alter(west, 'delete')
+  await commit(west, 'later', 6)
+  assert.deepEqual(unverifiedGroups(west), ['ahead'])
+  assert.deepEqual(await reset('later'), [3])
 })
 
 for (const copied of [['a', 'b', 'c'], []]) {

@@ -1,6 +1,5 @@
 import { assert } from '../../base/assert.ts'
 import type { ContainedErrors } from '../../base/containment.ts'
-import type { Log } from '../../base/ports.ts'
 import { replyTo } from '../../base/reply-to.ts'
 import { type Millis, NEVER, NO_UUID, type Uuid } from '../../base/units.ts'
 import type {
@@ -39,7 +38,6 @@ import { Standbys } from './standbys.ts'
 import type { ClientStateLimits } from '../client-state/client-state-limits.ts'
 
 export interface GroupCoordinatorOptions extends BrokerView, CoordinatorOptions {
-  readonly log: Log
   readonly clientState: ClientStateLimits
   readonly containedErrors: ContainedErrors
   readonly wakeQueue: WakeQueue

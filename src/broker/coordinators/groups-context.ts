@@ -1,4 +1,4 @@
-import type { Clock, Entropy } from '../../base/ports.ts'
+import type { Clock, Entropy, Log } from '../../base/ports.ts'
 import type { Timestamp, Uuid } from '../../base/units.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import type { ConsumerGroupConfig, GroupSettings, ShareGroupConfig, StreamsGroupConfig } from '../../coordinators/groups/settings.ts'
@@ -20,6 +20,7 @@ export interface BrokerView {
   readonly settings: TopicSettingsCache
   readonly clock: Clock
   readonly entropy: Entropy
+  readonly log: Log
 }
 
 const GROUP_VERSION = 'group.version'

@@ -1,7 +1,8 @@
 // After a failover, a running consumer can bring a position that counts lost records. See decision 0142.
 import type { Millis, Offset, Timestamp } from '../../base/units.ts'
 import { resetProducerId } from '../../log/producers/reset-marker.ts'
-import { restoreLink, type TopicMirror } from '../../metadata/mirrors.ts'
+import type { ClusterImage } from '../../metadata/image.ts'
+import { linkOf, type MirrorLink, restoreLink, type TopicMirror } from '../../metadata/mirrors.ts'
 import type { HostedPartition } from './hosted-partition.ts'
 
 /** For this long after a switch, a consumer's position may come from the other site. */
@@ -12,6 +13,11 @@ const firstUsedAt = new WeakMap<TopicMirror, Timestamp>()
 
 export function isSwitchedHere({ state, link }: TopicMirror): boolean {
   return state === 'stopped' && link !== restoreLink
+}
+
+/** The link that failed the topic over to this cluster, if it still exists. Null after a promotion, which loses neither records nor offsets. */
+export function failoverLinkOf(image: ClusterImage, mirror: TopicMirror | null): MirrorLink | null {
+  return mirror !== null && isSwitchedHere(mirror) && !mirror.wasPromoted ? linkOf(image, mirror.link) : null
 }
 
 /** The end of the copied records, or null unless the partition was switched to this cluster recently. */

@@ -16,6 +16,7 @@ export interface ListFlags {
 export interface ResetFlags {
   readonly to?: Position
   readonly shiftBy?: number
+  readonly toSwitch?: boolean
   readonly topic: readonly string[]
   readonly share?: boolean
   readonly dryRun?: boolean
@@ -97,9 +98,11 @@ function assignmentText({ assignment, tasks }: GroupMember): string | null {
 export async function reset(
   context: Context,
   groupId: string,
-  { to, shiftBy, topic, share = false, dryRun = false, execute = false }: ResetFlags,
+  { to, shiftBy, toSwitch = false, topic, share = false, dryRun = false, execute = false }: ResetFlags,
 ): Promise<void> {
-  const target: ResetTarget | undefined = shiftBy === undefined ? to : { type: 'shift', by: shiftBy }
+  let target: ResetTarget | undefined = to
+  if (shiftBy !== undefined) target = { type: 'shift', by: shiftBy }
+  if (toSwitch) target = { type: 'switch' }
   if (target === undefined) throw usageError('Pass the new position with --to or --shift-by.')
   const plan = await planReset(context.client, groupId, target, topic.map(parseSelection), { share })
   const lines = table(

@@ -25,6 +25,9 @@ export function addGroupCommands(program: Command, run: Run): void {
         .argParser(integerParser(Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER))
         .conflicts('to'),
     )
+    .addOption(
+      new Option('--to-switch', 'after a mirror failover, lower each offset to the end of the copied records').conflicts(['to', 'shiftBy']),
+    )
     .addOption(listOption('--topic <topic[:partition,…]>', 'partitions to reset (repeatable)').default([], 'those with committed offsets'))
     .option('--share', 'create the group as a share group if it does not exist')
     .addOption(new Option('--dry-run', 'only show the new offsets').conflicts('execute'))

@@ -132,7 +132,7 @@ export async function failover(context: Context, name: string, flags: MirrorFlag
   if (flags.fenceSource === true) await fenceOldSource(context.client, name)
   else if (flags.topic === undefined)
     context.note('Unless this is a drill, repeat the command with --fence-source, so that the old source refuses writes when it returns.')
-  context.print({ link: name, ...report }, () => failoverLines(name, report))
+  context.print({ link: name, ...report }, () => failoverLines(context, name, report))
 }
 
 export async function failback(context: Context, name: string, flags: MirrorFlags): Promise<void> {

@@ -76,7 +76,11 @@ export function findingLines(findings: readonly Finding[]): string[] {
   return rows.length === 0 ? [] : table(['SEVERITY', 'FINDING', 'SUBJECT', 'DETAIL'], rows)
 }
 
-export function failoverLines(link: string, { topics, partitions, offsetsAgeMs, skipped }: FailoverReport): string[] {
+export function failoverLines(
+  context: Pick<Context, 'commandLine'>,
+  link: string,
+  { topics, partitions, offsetsAgeMs, skipped }: FailoverReport,
+): string[] {
   const losses = partitions.map((it) => [it.topic, it.partition, it.switchOffset, it.missingRecords ?? 'unknown', seconds(it.lagMs)])
   const aborts = partitions.flatMap(({ topic, partition, aborted }) =>
     aborted.map((it) => [topic, partition, it.producerId, it.firstOffset]),
@@ -100,7 +104,11 @@ export function failoverLines(link: string, { topics, partitions, offsetsAgeMs, 
     ),
     '',
     ...(offsetsAgeMs === null ? [] : [`The group offsets were ${seconds(offsetsAgeMs)} s old, so consumers may read records again.`]),
-    'A group that is newer than the copied offsets can start at its auto.offset.reset. Set its offsets before you move its clients.',
+    'Two kinds of consumer can skip records. Brokers log possible cases as mirror-group-unverified. Stop such a consumer, and reset its group:',
+    '  A group that is newer than the copied offsets, with auto.offset.reset=latest:',
+    `    ${context.commandLine('group reset', 'GROUP', '--topic', 'TOPIC', '--to', 'start')}`,
+    '  A running consumer that uses assign() without leader epochs, such as librdkafka 2.0:',
+    `    ${context.commandLine('group reset', 'GROUP', '--to-switch')}`,
     'When an Odradek source returns, run "odradek mirror failback" on it to recover the missing records.',
   ]
 }

@@ -32,8 +32,11 @@ export interface MovedGroups {
   onArrival(groupId: string): void
   /** The group has expired, or an operator deletes it. */
   onDeletion(groupId: string): void
-  /** The group may have begun to read the topic after the last copy of offsets. Without an offset, it then starts at the first record. */
-  mayHaveLostOffsets(groupId: string, topic: string): boolean
+  /**
+   * A group subscribes to the topic, and lacks an offset. It gets the first record (`start`) if it may have begun to read on the other site
+   * after the last copy of offsets. Otherwise its own `reset` policy applies.
+   */
+  onMissingOffset(groupId: string, topic: string): 'start' | 'reset'
 }
 
 /** The coordinator's dependencies. Values are read on every use, because configuration and topics change. */

@@ -163,6 +163,17 @@ test('a failover needs confirmation and can be repeated, and a mirrored producer
   assert.deepEqual(await valuesOf(west, 'orders'), [['first', 'second', 'third'], []])
 })
 
+test('a failover names the command that returns a group to the end of the copied records', async () => {
+  assert.match(await mirror(west, 'failover east --yes'), /odradek group reset GROUP --to-switch/)
+  await west.cli.ok('group reset ahead --topic orders --to end --execute')
+  const { changes } = await west.cli.json('group reset ahead --to-switch --execute')
+  assert.deepEqual(
+    changes.map((it) => it.newOffset),
+    [2, 0],
+  )
+  await assertRefused(west.cli, 'group reset ahead --to-switch --to end', /cannot be used with/)
+})
+
 test('no command, route or log shows a password', async () => {
   const { httpUrl, logFile } = west.cluster.node(1)
   await mirror(west, 'describe east -o json')

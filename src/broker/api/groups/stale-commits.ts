@@ -1,10 +1,12 @@
+import type { Log } from '../../../base/ports.ts'
 import { NO_EPOCH, NO_OFFSET, type Offset, type Timestamp } from '../../../base/units.ts'
 import { mirrorOf, type TopicMirror } from '../../../metadata/mirrors.ts'
 import type { TopicImage } from '../../../metadata/topics-image.ts'
 import type { Handler, RequestContext, RequestOf } from '../../../network/server/handlers.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
+import { unverifiedGroupLog } from '../../coordinators/unverified-groups.ts'
 import type { EndOffsets } from '../../lag/end-offsets.ts'
-import { arrivalWindowMs, isSwitchedHere } from '../../replicas/recent-switch.ts'
+import { arrivalWindowMs, failoverLinkOf, isSwitchedHere } from '../../replicas/recent-switch.ts'
 import type { GroupHandlersContext } from './context.ts'
 import { groupCommand } from './group-command.ts'
 import { refusal } from './offset-commit.ts'
@@ -30,14 +32,16 @@ interface SwitchedTopic {
 export class StaleCommits {
   private readonly broker: GroupHandlersContext
   private readonly endOffsets: Pick<EndOffsets, 'endOfEpoch'>
+  private readonly logUnverified: (group: string, topic: string) => void
   private readonly switchOffsets = new WeakMap<TopicMirror, Map<number, Offset>>()
   private readonly firstOldEpochAt = new WeakMap<TopicMirror, Timestamp>()
   /** The latest unfinished check of each group. Later commits wait for it, so that they stay in order. */
   private readonly checks = new Map<string, Promise<unknown>>()
 
-  constructor(broker: GroupHandlersContext, endOffsets: Pick<EndOffsets, 'endOfEpoch'>) {
+  constructor(broker: GroupHandlersContext, endOffsets: Pick<EndOffsets, 'endOfEpoch'>, log: Log) {
     this.broker = broker
     this.endOffsets = endOffsets
+    this.logUnverified = unverifiedGroupLog(broker.clock, log, 'no-epoch')
   }
 
   wrap({ offsetCommit, txnOffsetCommit }: CommitHandlers): CommitHandlers {
@@ -91,7 +95,10 @@ export class StaleCommits {
       if (stored.offset > switchOffset) return commit
       const logEndOffset = await this.endOffsets.endOfEpoch(topic.image, partitionIndex, state.leaderEpoch)
       if (logEndOffset === null) return null
-      if (committedOffset <= logEndOffset) return commit
+      if (committedOffset <= logEndOffset) {
+        if (failoverLinkOf(this.broker.image, topic.mirror) !== null) this.logUnverified(request.groupId, topic.image.name)
+        return commit
+      }
     } else {
       // A client that always sends the same epoch must make progress too. Its stored commit identifies it after a restart or an upgrade.
       const hasFixedEpoch = stored.offset > switchOffset && stored.epoch === committedLeaderEpoch

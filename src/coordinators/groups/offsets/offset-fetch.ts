@@ -102,7 +102,9 @@ function partitionResult(
   if (committed === null) {
     // A lag monitor can ask for every topic, and must not see offsets in those that the group does not read.
     const isLost =
-      state.deps.movedGroups?.mayHaveLostOffsets(groupId, topic) === true && state.groups.get(groupId)?.isSubscribedTo(topic) === true
+      state.deps.movedGroups?.isSwitchedTopic(topic) === true &&
+      state.groups.get(groupId)?.isSubscribedTo(topic) === true &&
+      state.deps.movedGroups.onMissingOffset(groupId, topic) === 'start'
     return { ...none(partition, ErrorCode.NONE), committedOffset: isLost ? 0 : NO_OFFSET }
   }
   const { offset: committedOffset, leaderEpoch: committedLeaderEpoch, metadata } = committed

@@ -70,7 +70,7 @@ export function rebalance(deps: GroupsDeps, now: Millis, group: ShareGroup, send
 function startOffsetsOf(deps: GroupsDeps, groupId: string, missing: PartitionsByTopic, initializing: PartitionsByTopic) {
   const offsets = new Map<Uuid, Map<number, Offset>>()
   for (const [topicId, { topicName, partitions }] of missing) {
-    const isLost = deps.movedGroups?.mayHaveLostOffsets(groupId, topicName) === true
+    const isLost = deps.movedGroups?.onMissingOffset(groupId, topicName) === 'start'
     const fromStart = [...partitions].filter((partition) => isLost || !hasPartition(initializing, topicId, partition))
     if (fromStart.length > 0) offsets.set(topicId, new Map(fromStart.map((partition) => [partition, 0])))
   }
