@@ -185,6 +185,7 @@ test('two producers with one id store each record once, in mirrored and in local
   await expect(moved.send(7, 'm7'))
   local.identity.producerEpoch = 1
   await expect(local.send(0, 'l0'))
+  await expect(moved.send(8, 'm8'), deferred)
   await expect(moved.send(8, 'm8'))
   assert.equal(valuesOf(west), 'm7 l0 m8')
 })
@@ -225,19 +226,50 @@ test('a late request of an abandoned connection is not stored again', async () =
   assert.equal(valuesOf(west, 'local'), '0 1 2 3 4 5 6 7')
 })
 
-test("a late request from before a moved producer's epoch bump is not stored again", async () => {
+/** Two connections of one producer after a redirect. The first has stored "a". */
+async function redirectedProducer(laterEpoch: number) {
   const { east, west, link } = await twoSites()
-  const [abandoned, bumped] = [await start(east), new RawProducer(west)]
-  bumped.identity = { ...abandoned.identity, producerEpoch: 1 }
+  const [abandoned, reconnected] = [await start(east), new RawProducer(west)]
+  reconnected.identity = { ...abandoned.identity, producerEpoch: laterEpoch }
   await link()
   await west.run(promote(west.admin(), 'east', { redirects: true }))
   abandoned.moveTo(west)
   await expect(abandoned.send(0, 'a'))
+  return { west, abandoned, reconnected }
+}
+
+test("a late request from before a moved producer's epoch bump is not stored again, whatever its timestamp", async () => {
+  const { west, abandoned, reconnected } = await redirectedProducer(1)
   const createdAt = west.clock.wall()
-  await expect(bumped.send(0, 'b', 't', createdAt))
-  await expect(abandoned.send(1, 'b', 't', createdAt), deferred)
-  await expect(bumped.send(1, 'c'))
-  assert.equal(valuesOf(west), 'a b c')
+  for (const [sequence, value] of 'b c d e f g'.split(' ').entries())
+    await expect(reconnected.send(sequence, value, 't', createdAt - sequence))
+  const errors = [await abandoned.send(1, 'b', 't', createdAt), await abandoned.send(2, 'c', 't', createdAt - 1)]
+  assert.equal(valuesOf(west), 'a b c d e f g')
+  assert.deepEqual(errors, [deferred, deferred])
+})
+
+for (const epoch of [0, 1]) {
+  test(`the late retry of a deferred batch is not stored again after its producer has continued in epoch ${epoch}`, async () => {
+    const { west, abandoned, reconnected } = await redirectedProducer(epoch)
+    await expect(abandoned.send(2, 'c'), deferred)
+    const firstSequence = epoch === 0 ? 1 : 0
+    for (const [index, value] of 'b c d e f g h i'.split(' ').entries()) await expect(reconnected.send(firstSequence + index, value))
+    const errors = [await abandoned.send(3, 'd'), await abandoned.send(1, 'b'), await abandoned.send(2, 'c')]
+    assert.equal(valuesOf(west), 'a b c d e f g h i')
+    assert.deepEqual(errors, [deferred, deferred, deferred])
+  })
+}
+
+test('a producer retries only once when another producer with its id writes in a higher epoch', async () => {
+  const { west, abandoned: lower, reconnected: higher } = await redirectedProducer(1)
+  const createdAt = west.clock.wall()
+  await expect(higher.send(0, 'h0'))
+  await expect(lower.send(1, 'l1', 't', createdAt), deferred)
+  for (const sequence of [1, 2, 3]) {
+    await expect(higher.send(sequence, `h${sequence}`))
+    await expect(lower.send(sequence, `l${sequence}`, 't', createdAt))
+  }
+  assert.equal(valuesOf(west), 'a h0 h1 l1 h2 l2 h3 l3')
 })
 
 test('a deferred batch does not pass an earlier batch that is rejected again', async () => {

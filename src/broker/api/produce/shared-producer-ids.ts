@@ -15,6 +15,11 @@ interface LastBatch {
   readonly leaderEpoch: Epoch
   /** Valid once the batch is stored. */
   readonly lastOffset: Offset
+  /**
+   * The highest epoch in which the log was ahead of a deferred batch of this connection, or -1. A producer does not retry on a connection
+   * that it has left, so a retry proves that another producer writes in that epoch.
+   */
+  readonly otherEpoch: number
   /** `admitted`: the log has yet to take it, or has refused it. */
   state: 'deferred' | 'admitted' | 'stored'
 }
@@ -30,6 +35,7 @@ const producersPerPartitionMax = 16
  *  2. A batch is stored if it continues the log's last batch, or the previous batch of a connection that is not overtaken.
  *  3. Any other batch is deferred with a retriable error, and so are the batches behind it. Producers retry in order, so the batch that
  *     the producer goes back to is its oldest outstanding one, and is stored.
+ *  4. That retry can arrive late too. It is deferred once more if the log has moved ahead of it in the meantime.
  */
 export class SharedProducerIds {
   private readonly connections = new WeakMap<RequestContext['connection'], WeakMap<HostedPartition, Map<number, LastBatch>>>()
@@ -43,14 +49,17 @@ export class SharedProducerIds {
     const batches = this.batchesOf(partition, context)
     const known = batches.get(header.producerId)
     const last = known?.header.producerEpoch === header.producerEpoch ? known : undefined
-    const isInTransaction = (partition.log.producerEntry(header.producerId)?.currentTxnFirstOffset ?? -1) >= 0
+    const entry = partition.log.producerEntry(header.producerId)
+    const isInTransaction = (entry?.currentTxnFirstOffset ?? -1) >= 0
     // kafkajs has one batch in flight, and a retry can duplicate the records of its other partitions.
     const isNext = context.reusesSequences === true || isInOrder(partition, header, last, candidates.length > 0)
     const isAdmitted = copy !== null || (isNew && (isInTransaction ? header.isTransactional : isNext))
     if (known === undefined && batches.size >= producersPerPartitionMax) batches.clear()
     const lastOffset = copy?.lastOffset ?? partition.log.logEndOffset + header.lastOffsetDelta
     const state = isAdmitted ? 'admitted' : 'deferred'
-    batches.set(header.producerId, { header, leaderEpoch: partition.replica.leaderEpoch, lastOffset, state })
+    // The next retry may respond to an earlier error, so a batch behind a deferred one proves nothing.
+    const otherEpoch = Math.max(last?.otherEpoch ?? -1, isAdmitted || followsDeferred(header, last) ? -1 : epochAheadOf(header, entry))
+    batches.set(header.producerId, { header, leaderEpoch: partition.replica.leaderEpoch, lastOffset, otherEpoch, state })
     if (!isAdmitted) {
       const message = `Producer ${header.producerId} may have moved from another cluster. Retry its batches in order.`
       return { error: ErrorCode.NOT_ENOUGH_REPLICAS, message }
@@ -89,9 +98,9 @@ export class SharedProducerIds {
 /** `collides`: the log has other records with the batch's sequence numbers. */
 function isInOrder(partition: HostedPartition, header: BatchHeader, last: LastBatch | undefined, collides: boolean): boolean {
   const { producerId, producerEpoch, baseSequence } = header
-  if (last?.state === 'deferred') return baseSequence <= last.header.baseSequence
-  const isLastInLog = last?.state === 'stored' && last.leaderEpoch === partition.replica.leaderEpoch
   const entry = partition.log.producerEntry(producerId)
+  if (last?.state === 'deferred') return !followsDeferred(header, last) && (collides || epochAheadOf(header, entry) <= last.otherEpoch)
+  const isLastInLog = last?.state === 'stored' && last.leaderEpoch === partition.replica.leaderEpoch
   if (isLastInLog && baseSequence === addToSequence(last.header.baseSequence, last.header.lastOffsetDelta + 1))
     return collides || !isOvertaken(header, last, entry)
   // Otherwise, sequence 0 can be a late request of a closed connection.
@@ -101,19 +110,24 @@ function isInOrder(partition: HostedPartition, header: BatchHeader, last: LastBa
   return partition.mirror?.wasPromoted !== true || continues(header, partition.log.producerEntry(copiedIdOf(producerId)))
 }
 
+function followsDeferred({ baseSequence }: BatchHeader, last: LastBatch | undefined): boolean {
+  return last?.state === 'deferred' && baseSequence > last.header.baseSequence
+}
+
+/** The log's epoch if that is higher than the batch's, or if it is equal and has reached the batch's sequence. Otherwise -1. */
+function epochAheadOf({ producerEpoch, baseSequence }: BatchHeader, entry: ProducerEntry | undefined): number {
+  if (entry === undefined || entry.epoch < producerEpoch) return -1
+  return entry.epoch > producerEpoch || (entry.batches.at(-1)?.lastSequence ?? -1) >= baseSequence ? entry.epoch : -1
+}
+
 /**
  * Whether the producer may have stored this batch over a newer connection, so long ago that the log has forgotten it. All records from
  * this batch to the producer's latest one would then follow `last` in the log.
  *
- * After an epoch bump, the producer sends its records again with new sequence numbers and their original timestamps. A batch that is newer
- * than those of the higher epoch belongs to another producer.
+ * After an epoch bump, the producer sends its records again with new sequence numbers, so any batch of an earlier epoch may be stored.
  */
-function isOvertaken(
-  { producerEpoch, baseSequence, exactMaxTimestamp }: BatchHeader,
-  last: LastBatch,
-  entry: ProducerEntry | undefined,
-): boolean {
-  if (entry !== undefined && entry.epoch > producerEpoch) return entry.batches.some((it) => it.timestamp >= exactMaxTimestamp)
+function isOvertaken({ producerEpoch, baseSequence }: BatchHeader, last: LastBatch, entry: ProducerEntry | undefined): boolean {
+  if (entry !== undefined && entry.epoch > producerEpoch) return entry.epoch > last.otherEpoch
   const latest = entry?.epoch === producerEpoch ? entry.batches.at(-1) : undefined
   if (latest === undefined || latest.lastSequence < baseSequence) return false
   return latest.lastSequence - baseSequence < latest.lastOffset - last.lastOffset
