@@ -9,7 +9,7 @@ import {
   parseOffsets,
   parsePartitionMetadata,
 } from './checkpoints.ts'
-import { LogWorld, buildTestBatch } from '../sim/log-world.ts'
+import { LogWorld, buildTestBatch, readAll } from '../sim/log-world.ts'
 import { append, clean, compactedWorld, start } from './compaction/fixture.test.ts'
 import { LeaderEpochCache } from './leader-epoch-cache.ts'
 
@@ -152,4 +152,44 @@ test('a copy of a compacted log may lack the first batches of an epoch, but a ba
     const again = await world.open({ pageCacheSurvived: true, cleanedOffset: 0 })
     assert.equal(again.suspectedCorruption === null, isValid, `epoch ${epoch}`)
   }
+})
+
+test('compacted epochs end at the same offsets on a new replica, and after the loss of the checkpoint', async () => {
+  const world = compactedWorld()
+  const log = await world.open()
+  append(log, ['a=1'])
+  for (const epoch of [2, 2, 4, 4, 6, 6]) {
+    append(log, ['b=1'], { epoch })
+    log.roll(start)
+    await clean(world, log)
+  }
+  const replica = await compactedWorld().open()
+  replica.appendAsFollower(await readAll(log), 6)
+  const epochs = [...log.epochs]
+  assert.equal(epochs.length, 4)
+  world.disk.kill()
+  world.disk.remove('logs/t-0/leader-epoch-checkpoint')
+  assert.deepEqual([replica.epochs, (await world.open()).epochs], [epochs, epochs])
+})
+
+test('recovery keeps a checkpointed epoch that starts in a gap between segments', async () => {
+  const world = compactedWorld()
+  const log = await world.open()
+  for (const epoch of [0, 2, 4]) {
+    append(log, ['a=1'], { epoch })
+    log.roll(start)
+  }
+  const epochs = [...log.epochs]
+  world.disk.kill()
+  world.disk.remove(`logs/t-0/${'1'.padStart(20, '0')}.log`)
+  assert.deepEqual((await world.open({ cleanedOffset: 3 })).epochs, epochs)
+})
+
+test('recovery keeps a checkpointed epoch that starts in a gap inside a segment', async () => {
+  const world = compactedWorld()
+  const log = await world.open()
+  for (const at of [0, 4]) log.appendAsFollower(buildTestBatch({ baseOffset: at, leaderEpoch: at }), 4)
+  log.abandon()
+  world.disk.replaceSmallSync('logs/t-0/leader-epoch-checkpoint', '0\n3\n0 0\n2 1\n4 4\n')
+  assert.equal((await world.open({ cleanedOffset: 0 })).epochForOffset(1), 2)
 })

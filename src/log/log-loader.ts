@@ -355,6 +355,7 @@ async function recoverSegment(recovery: Recovery, segment: Segment, nextBase: Of
   const size = segment.size
   segment.resetIndexes()
   segment.txnIndex.reset(recovery.ports.disk)
+  const previousEnd = recovery.logEndOffset
   recovery.logEndOffset = Math.max(recovery.logEndOffset, segment.baseOffset)
   const startOffset = recovery.logEndOffset
   const knownRanges = recovery.corruptRanges.length
@@ -379,6 +380,7 @@ async function recoverSegment(recovery: Recovery, segment: Segment, nextBase: Of
       return { problem: `offset ${header.lastOffset} is too far from the segment's base offset ${segment.baseOffset}` }
     if (header.leaderEpoch < epochs.latestEpoch)
       return { problem: `leader epoch ${header.leaderEpoch} is out of order after ${epochs.latestEpoch}` }
+    if (position === 0) keepEpochs(recovery, previousEnd, startOffset, header.leaderEpoch)
     const isAfterGap = header.baseOffset > recovery.logEndOffset
     if (isAfterGap) {
       recovery.gaps += 1

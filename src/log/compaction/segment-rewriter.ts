@@ -1,5 +1,5 @@
 import { DiskError } from '../../base/ports.ts'
-import type { Millis, Offset, Timestamp } from '../../base/units.ts'
+import { type Epoch, type Millis, NO_EPOCH, type Offset, type Timestamp } from '../../base/units.ts'
 import { batchCrcIsValid, type BatchHeader, readBatchHeader } from '../../protocol/records/batch-header.ts'
 import { recordBytesInSlices } from '../../protocol/records/records.ts'
 import { CorruptLogError } from '../outcomes.ts'
@@ -51,11 +51,14 @@ export class SegmentRewriter {
   private readonly open = new OpenTransactions()
   private output: { readonly header: BatchHeader; readonly batch: Buffer }[] = []
   private outputBytes = 0
+  /** The leader epoch of the previous batch. The log's first epoch needs no batch: OffsetForLeaderEpoch ends it where the next begins. */
+  private epoch: Epoch
 
   constructor(run: CleaningRun, rules: RewriteRules) {
     this.run = run
     this.rules = rules
     this.ends = rules.ends
+    this.epoch = run.log.epochs.list()[0]?.epoch ?? NO_EPOCH
   }
 
   /**
@@ -127,6 +130,7 @@ export class SegmentRewriter {
         )
       }
       const result = await this.filterBatch(found, this.shouldDiscard(found, cleaned), isLast && found.endPosition === segment.size)
+      this.epoch = header.leaderEpoch
       this.updateStats(header, result)
       if (result.kind !== 'kept' && this.isExpired(header)) this.expiredEndOffset = header.lastOffset + 1
       if (result.kind === 'kept') this.put(header, Buffer.from(batch))
@@ -172,6 +176,8 @@ export class SegmentRewriter {
   private remainderOf(header: BatchHeader, isLastBatch: boolean): BatchRetention['remainder'] {
     if (header.lastOffset + 1 === this.rules.endOfPass) return 'sequence'
     if (isLastOfProducer(header, this.run.log.producers.entry(header.producerId))) return 'sequence'
+    // Recovery and new replicas rebuild the epochs from the batches. A reader whose last epoch is missing would seem to have diverged.
+    if (header.leaderEpoch > this.epoch) return 'offsets'
     return isLastBatch ? 'offsets' : 'nothing'
   }
 
