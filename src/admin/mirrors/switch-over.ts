@@ -47,7 +47,7 @@ export async function promote(
   options: PromoteOptions = {},
 ): Promise<{ topics: string[]; findings: Finding[] }> {
   const { topics: names = [], isSourceStopped = false, redirects = false, pauseMsMax = 0 } = options
-  await awaitEarlierPromotion(client, name, options)
+  const earlierSwitches = await awaitEarlierPromotion(client, name, options)
   const findings = await awaitReady(client, name, options)
   options.onFindings?.(findings)
   const refusal = refusalOf(findings, options)
@@ -61,11 +61,23 @@ export async function promote(
   const { link, topics } = await awaitWritable(client, name, options, isCancelled)
   if (topics.some(isCancelled)) throw await cancellationError(client, link, topics.filter(isCancelled))
   const switched = topics.filter((it) => it.state === 'stopped')
+  // The controller of an earlier release numbers no switches, and does not record their kind.
+  const failedOver = switched.filter((it) => !it.wasPromoted && it.switchNumber > (earlierSwitches.get(it.name) ?? 0))
+  if (failedOver.length > 0) throw failedOverError(link, failedOver)
   const known = new Set(findings.map(findingText))
   const lateGaps = switched.flatMap((it) => gapFindings(it.name, it)).filter((it) => !known.has(findingText(it)))
   options.onFindings?.(lateGaps)
   if (redirects) await awaitSteering(client, link)
   return { topics: switched.map((it) => it.name), findings: [...findings, ...lateGaps] }
+}
+
+function failedOverError(link: LinkDescription, topics: readonly MirrorTopic[]): AdminError {
+  const names = topics.map((it) => it.name).join(', ')
+  return new AdminError(
+    'INVALID_REQUEST',
+    `A failover interrupted the promotion of link ${link.name}. These topics are writable here, but may lack records and group offsets: ${names}. ` +
+      'The source may still accept writes. "odradek mirror failback" on the source sets the missing records aside.',
+  )
 }
 
 /** Waits briefly for the end of the fence and the hold, because the operator must know whether any site accepts writes. */
@@ -89,13 +101,16 @@ async function cancellationError(client: AdminClient, link: LinkDescription, top
   return new AdminError('INVALID_REQUEST', `The promotion of link ${link.name} was cancelled. ${outcome} ${reason ?? ''}`.trimEnd())
 }
 
-/** The promotion of an interrupted command may still succeed or be cancelled. */
-async function awaitEarlierPromotion(client: AdminClient, name: string, options: PromoteOptions): Promise<void> {
+/** The promotion of an interrupted command may still succeed or be cancelled. Returns each topic's `switchNumber` before the wait. */
+async function awaitEarlierPromotion(client: AdminClient, name: string, options: PromoteOptions): Promise<Map<string, number>> {
+  const switches = new Map<string, number>()
   await awaitMirrors(client, { ...options, topics: null }, (all) => {
     const { link, topics } = selectLink(all, name, options.topics)
+    for (const it of topics) if (!switches.has(it.name)) switches.set(it.name, it.switchNumber)
     const running = topics.filter((it) => it.state === 'promoting' && it.isSourceStopped === (options.isSourceStopped ?? false))
     return running.map((it) => pendingReason(link, it))
   })
+  return switches
 }
 
 /** Repeats the check until the promotion can start or is forbidden. The source accepts writes meanwhile. */

@@ -61,6 +61,12 @@ test('an interrupted failback sets each diverging record aside once, and the sit
   await west.run(changeLink(west.admin(), 'delete', 'east'))
 })
 
+test('a promotion fails if a failover switches its topics first', async () => {
+  const { west } = await mirroredSites()
+  const confirm = async () => void (await failover(west.admin(), 'east'))
+  await assert.rejects(west.run(promote(west.admin(), 'east', { confirm })), /A failover interrupted the promotion .*: orders\./)
+})
+
 test('a link without mirror topics cannot be promoted', async () => {
   const { east, west } = await startSites()
   await west.run(createLink(west.admin(), 'east', { bootstrapServers: bootstrapServersOf(east), topics: ['orders'] }))
