@@ -83,6 +83,8 @@ export const blankMirror: TopicMirror = {
   fencedBy: '',
   truncateTo: [],
   intactAt: -1,
+  emptiedAt: -1,
+  emptiedPartitions: [],
   gaps: [],
 }
 

@@ -14,6 +14,8 @@ const fetched = { sourceLogStartOffset: 0, sourceHighWatermark: 15, lagMs: 700, 
 const leader = { ...offsets, ...fetched, isLeader: true, leaderEpoch: 1, isReady: false, aborted: [], epochs: [] }
 const orders = {
   intactAt: -1,
+  emptiedAt: -1,
+  emptiedPartitions: [],
   switchNumber: 0,
   wasPromoted: false,
   name: 'orders',

@@ -75,6 +75,9 @@ export const topicMirrorFields = {
   truncateTo: array('0+', 'int64'),
   /** A time at which each partition was empty or had all of the source's records; -1 if unknown. Only compacted mirrors renew it. */
   intactAt: int64('0+', { tag: 20, default: -1 }),
+  /** The end of the latest truncation, and the partitions that it emptied. They were intact then, even if the others were not. */
+  emptiedAt: int64('0+', { tag: 21, default: -1 }),
+  emptiedPartitions: array('0+', 'int32', { tag: 22 }),
   /** The latest gaps. */
   gaps: structs('0+', gapFields),
 }

@@ -5,7 +5,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ContainedErrors } from '../../../base/containment.ts'
 import { unlimitedMemory } from '../../../config/memory-plan.ts'
-import type { MirrorLink, TopicMirror } from '../../../metadata/mirrors.ts'
+import { blankMirror, type MirrorLink, type TopicMirror } from '../../../metadata/mirrors.ts'
 import { AdminClient } from '../../../network/client/admin-client.ts'
 import { PeerVersions } from '../../../network/client/negotiation.ts'
 import { type Api, apis } from '../../../protocol/apis.ts'
@@ -28,7 +28,7 @@ async function setUp({ brokers = 1, config = {}, pinnedId = '' } = {}) {
   await world.startAll()
   const topicId = await createTopic(world, 't', brokers)
   const log = await new LogWorld({ segmentBytes: 1 << 22, ...config }).open()
-  const mirror = { link: 'east', state: 'mirroring', version: 0, sourceTopicId: pinnedId || topicId } as TopicMirror
+  const mirror: TopicMirror = { ...blankMirror, link: 'east', state: 'mirroring', sourceTopicId: pinnedId || topicId }
   const replica = { leaderEpoch: 0, highWatermark: Infinity }
   const hosted = {
     topic: 't',
@@ -247,3 +247,18 @@ test('unsafe data fails the topic until its state changes', async () => {
   assert.equal(takeFailure(), 'gap-in-transaction')
   assert.equal(log.logEndOffset, 7)
 })
+
+for (const [name, emptied, ageMs, problem] of [
+  ['continues the copy of an emptied partition', 0, 5_000, undefined],
+  ['fails if that copy has taken too long', 0, 61_000, 'missed-tombstones'],
+  ['fails if the partition has kept its old records', 1, 5_000, 'missed-tombstones'],
+] as const) {
+  test(`after a partial truncation, a new leader ${name}`, async () => {
+    const { world, log, hosted, partition } = await setUp({ config: { cleanupCompact: true, deleteRetentionMs: 1_000 } })
+    hosted.mirror = { ...hosted.mirror, emptiedAt: world.clock.wall() - ageMs, emptiedPartitions: [emptied] }
+    log.appendAsFollower(buildTestBatch({ leaderEpoch: 0 }), 0)
+    await partition.estimateLag()
+    partition.append(buildTestBatch({ baseOffset: 5, leaderEpoch: 0 }))
+    assert.deepEqual([partition.failure?.problem, log.logEndOffset], [problem, problem === undefined ? 6 : 1])
+  })
+}

@@ -118,7 +118,9 @@ export class MirrorPartition {
   }
 
   private get checkpoint(): Timestamp {
-    return this.hosted.mirror?.intactAt ?? -1
+    const { mirror, partition } = this.hosted
+    if (mirror === null) return -1
+    return mirror.emptiedAt > mirror.intactAt && mirror.emptiedPartitions.includes(partition) ? mirror.emptiedAt : mirror.intactAt
   }
 
   private get isEmpty(): boolean {

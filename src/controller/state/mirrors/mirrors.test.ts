@@ -187,6 +187,17 @@ test('a truncation stores more offsets than fit in one config value', () => {
   assert.deepEqual([...site.image.configs.ofTopic('t').keys()], [topicMirrorKey])
 })
 
+test('a partial truncation renews the intact time only of the partitions that it emptied', () => {
+  const site = new Destination()
+  site.update('sync', { partitionCount: 3, intactAt: 100 })
+  site.update('fail', { problem: 'source-truncated' })
+  const source = { topicId: NO_UUID, promotionEpoch: -1, truncateTo: [0, 7, 0] }
+  site.apply('truncate', { topics: [{ name: 't', version: site.version(), source }] })
+  site.update('truncated', { intactAt: 500 })
+  const { intactAt, emptiedAt, emptiedPartitions } = mirrorOf(site.follower, 't') ?? assert.fail()
+  assert.deepEqual([intactAt, emptiedAt, emptiedPartitions], [100, 500, [0, 2]])
+})
+
 test('repeated reports of a gap are merged', () => {
   const site = new Destination()
   for (const to of [20, 30, 20]) site.update('gaps', { gaps: [{ partition: 0, from: 10, to }] })

@@ -85,5 +85,7 @@ export function afterTruncate(
   if (mirror.version !== version) return staleVersion
   if (mirror.state !== 'fenced' && !(isOwn && mirror.state === 'failed')) return refusedIn(mirror)
   const gaps = mirror.gaps.filter((it) => it.to <= (truncateTo[it.partition] ?? 0))
-  return enter(mirror, 'truncating', { link: link.name, sourceClusterId: link.sourceClusterId, sourceTopicId, truncateTo, gaps })
+  // A compacted partition is emptied or left whole, so a failed mirror's time still holds. A fenced topic's time predates its own writes.
+  const times = { intactAt: mirror.state === 'failed' ? mirror.intactAt : -1, emptiedPartitions: [] }
+  return enter(mirror, 'truncating', { link: link.name, sourceClusterId: link.sourceClusterId, sourceTopicId, truncateTo, gaps, ...times })
 }

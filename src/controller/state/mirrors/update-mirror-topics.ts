@@ -12,6 +12,7 @@ import { enter, staleVersion, type Transition } from './transitions.ts'
 /** These keep a state within one config value. */
 const problemLengthMax = 64
 const detailLengthMax = 500
+const emptiedPartitionsMax = 2000
 
 /** UpdateMirrorTopics (20001). An update that is based on an earlier state gets INVALID_UPDATE_VERSION. */
 export function updateMirrorTopics(
@@ -79,7 +80,9 @@ function afterUpdate(link: MirrorLink, mirror: TopicMirror, { update, gaps, prob
       return mirror.state === 'promoting' ? done : staleVersion
     case 'truncated':
       return enter(mirror, link.state === 'paused' ? 'paused' : 'mirroring', {
-        intactAt: mirror.truncateTo.every((it) => it === 0) ? intactAt : -1,
+        intactAt: mirror.truncateTo.every((it) => it === 0) ? intactAt : mirror.intactAt,
+        emptiedAt: intactAt,
+        emptiedPartitions: mirror.truncateTo.flatMap((offset, partition) => (offset === 0 ? partition : [])).slice(0, emptiedPartitionsMax),
       })
     default:
       return refused('INVALID_REQUEST', `Unknown mirror update '${update}'.`)
