@@ -265,7 +265,9 @@ describe('partitions move from Kafka to Odradek and back', { skip: without('java
   })
 
   test('Kafka could load every coordinator partition, and no replica fetcher failed', () => {
-    const log = readFileSync(cluster.node(kafka).logFile, 'utf8')
-    assert.doesNotMatch(log, /Failed to load metadata|Error loading transactions|marked as failed|Unexpected error/)
+    // `diverge` makes Kafka truncate a file that it may still be sending to the paused follower. It then closes that connection.
+    const interruptedSend = /Unexpected error from .*\n.*\/queue-0\/\d+\.log has been truncated during write/
+    const log = readFileSync(cluster.node(kafka).logFile, 'utf8').replace(interruptedSend, '')
+    assert.equal(log.match(/^.*(?:Failed to load metadata|Error loading transactions|marked as failed|Unexpected error).*\n.*/gm), null)
   })
 })
