@@ -18,12 +18,14 @@ import { root } from './prepare.mjs'
  * @property {number} load the share of the machine that the job reserves, at most 1
  * @property {boolean} [isBackground] runs at the lowest priority, on the CPU time that the other jobs leave idle
  * @property {NodeJS.ProcessEnv} [env]
- * @typedef {{ name: string, file: string, result: 'passed' | 'failed' | 'skipped', isSuite?: boolean, ms?: number }} Outcome
+ * @typedef {{ name: string, file: string, result: 'passed' | 'failed' | 'skipped', cause?: string, isSuite?: boolean, ms?: number }} Outcome
  * @typedef {{ job: Job, ms: number, outcomes: Outcome[] }} JobResult
  */
 
 const timeoutMs = 20 * 60_000
 const backgroundTimeoutMs = 180 * 60_000
+/** The summary repeats this much of each failure, because CI services often show only the end of the output. */
+const causeCharsMax = 600
 const totalsOfProcess = /^ℹ (tests|suites|pass|fail|cancelled|skipped|todo|duration_ms) [\d.]+\n/gm
 
 /** Writes one Outcome per line. Only top-level tests and suites have a duration, so the durations of a file add up. */
@@ -37,6 +39,7 @@ export default async function* reportOutcomes(events) {
       name: skip === undefined ? name : `${name}: ${skip === true ? 'no reason given' : skip}`,
       file: relative(root, file.startsWith('file:') ? fileURLToPath(file) : file).replaceAll('\\', '/'),
       result: type === 'test:fail' ? 'failed' : skip === undefined ? 'passed' : 'skipped',
+      cause: details.error?.message.replaceAll(/\s+/g, ' ').slice(0, causeCharsMax),
       isSuite: details.type === 'suite',
       ms: nesting === 0 ? details.duration_ms : 0,
     }

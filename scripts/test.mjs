@@ -111,7 +111,9 @@ function list(title, lines) {
 function summarize() {
   const counted = outcomes.filter((it) => !it.isSuite || it.result === 'skipped')
   const [passed, failed, skipped] = ['passed', 'failed', 'skipped'].map((result) =>
-    counted.filter((it) => it.result === result).map(({ name, file }) => `${name} (${sourcePath(file)})`),
+    counted
+      .filter((it) => it.result === result)
+      .map(({ name, file, cause }) => `${name} (${sourcePath(file)})${cause ? `\n    ${cause}` : ''}`),
   )
   list('Skipped', skipped)
   list('Failed', failed)
