@@ -18,14 +18,18 @@ const formats = {
 
 /** This function and the codec throw only `SchemaError`. Schemas are untrusted, so no code is generated from them. */
 export function compileSchema(source: SchemaSource): SchemaCodec {
-  const length = source.references.reduce((sum, it) => sum + it.schema.length, source.schema.length)
-  if (length > schemaLengthMax) throw new SchemaError(`the schema and its references are larger than ${schemaLengthMax / 2 ** 20} MiB`)
-  const format = formats[source.type]
-  const codec = withSchemaErrors(() => format.compile(source), `invalid ${format.name} schema: `)
+  const codec = parseWithLimits(source, formats[source.type].compile)
   return {
     decode: (payload, messageIndexes) => withSchemaErrors(() => codec.decode(payload, messageIndexes)),
     encode: (json, messageName) => withSchemaErrors(() => codec.encode(json, messageName)),
   }
+}
+
+/** Enforces the limit on size, and reports any error of `parse` as an invalid schema. */
+export function parseWithLimits<T>(source: SchemaSource, parse: (source: SchemaSource) => T): T {
+  const length = source.references.reduce((sum, it) => sum + it.schema.length, source.schema.length)
+  if (length > schemaLengthMax) throw new SchemaError(`the schema and its references are larger than ${schemaLengthMax / 2 ** 20} MiB`)
+  return withSchemaErrors(() => parse(source), `invalid ${formats[source.type].name} schema: `)
 }
 
 function avroCodec(source: SchemaSource): SchemaCodec {

@@ -69,11 +69,15 @@ const googleTypes = {
 }
 
 const file = (packageName: string, body: string): string => `syntax = "proto3"; package ${packageName}; ${body}`
+const meta = message('Meta', 'string doc', 'map<string, string> params = 2; repeated string tags = 3;')
+const metaOptions = Object.entries({ File: 'file', Message: 'message', Field: 'field', Enum: 'enum', EnumValue: 'enum_value' }).map(
+  ([target, name]) => `extend google.protobuf.${target}Options { Meta ${name}_meta = 1088; }`,
+)
 const confluentDecimal = file('confluent.type', message('Decimal', 'bytes value, uint32 precision, int32 scale'))
 
 export const builtInTexts: ReadonlyMap<string, string> = new Map([
   ...Object.entries(googleTypes).map(([name, body]) => [`google/type/${name}.proto`, file('google.type', body)] as const),
-  ['confluent/meta.proto', file('confluent', message('Meta', 'string doc', 'map<string, string> params = 2; repeated string tags = 3;'))],
+  ['confluent/meta.proto', file('confluent', imports('descriptor') + meta + metaOptions.join(''))],
   ['confluent/type/decimal.proto', confluentDecimal],
   ['confluent/types/decimal.proto', confluentDecimal],
 ])

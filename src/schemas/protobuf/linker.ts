@@ -8,11 +8,11 @@ import {
   FileDescriptorProtoSchema,
   FileDescriptorSetSchema,
 } from '@bufbuild/protobuf/wkt'
-import protobuf from 'protobufjs'
 import { messageOf } from '../../base/log-text.ts'
 import { SchemaError, type SchemaSource } from '../codec.ts'
 import { builtInTexts, wellKnownFiles } from './built-in-files.ts'
-import { parseProtoText } from './proto-text.ts'
+import { candidateNames } from './options.ts'
+import { defaultJsonName, parseProtoText } from './proto-text.ts'
 
 export interface LinkedSchema {
   readonly file: FileDescriptorProto
@@ -36,6 +36,10 @@ export function linkSchema(source: SchemaSource): LinkedSchema {
     }
     const fields = declareTypes(file, file.package === '' ? '' : `.${file.package}`, types)
     for (const { field, scope } of fields) resolveField(field, scope, types)
+    for (const method of file.service.flatMap((it) => it.method)) {
+      method.inputType = resolveType(method.inputType, `.${file.package}`, types, `rpc ${method.name}`)
+      method.outputType = resolveType(method.outputType, `.${file.package}`, types, `rpc ${method.name}`)
+    }
     files.set(name, file)
   }
 
@@ -74,17 +78,16 @@ function declareTypes(
   return [...fields, ...parent.extension].map((field) => ({ field, scope })).concat(nested)
 }
 
+function resolveType(name: string, scope: string, types: ReadonlyMap<string, FieldType>, usedBy: string): string {
+  const fullName = candidateNames(name, scope).find((it) => types.has(it))
+  if (fullName === undefined) throw new SchemaError(`${usedBy}: the type ${name} is not defined in the schema or its imports`)
+  return fullName
+}
+
 function resolveField(field: FieldDescriptorProto, scope: string, types: ReadonlyMap<string, FieldType>): void {
-  /** Searches from the innermost scope outwards. */
-  function resolve(name: string): string {
-    for (const parts = scope.split('.'); parts.length > 0; parts.pop()) {
-      const fullName = name.startsWith('.') ? name : [...parts, name].join('.')
-      if (types.has(fullName)) return fullName
-    }
-    throw new SchemaError(`field ${`${scope}.${field.name}`.slice(1)}: the type ${name} is not defined in the schema or its imports`)
-  }
+  const resolve = (name: string): string => resolveType(name, scope, types, `field ${`${scope}.${field.name}`.slice(1)}`)
   // The descriptors in generated code omit the default JSON name.
-  field.jsonName ||= protobuf.util.jsonName(field.name)
+  field.jsonName ||= defaultJsonName(field.name)
   if (field.extendee !== '') field.extendee = resolve(field.extendee)
   if (field.typeName === '') return
   field.typeName = resolve(field.typeName)
