@@ -128,6 +128,11 @@ export const logEvents = {
     'mirror-group-unverified':
       'A group may have skipped records after a failover. If it came from the other site, reset it as the message says.',
   },
+  'Schema registry': {
+    'schema-registry-change': 'A user registered or deleted a schema, or changed a setting.',
+    'schema-record-skipped':
+      'The registry cannot use a record that another program wrote to `_schemas`, such as a schema in a context. Inspect it with `odradek consume`.',
+  },
   'Tiered storage': {
     'remote-segment-copied': 'A closed segment was uploaded.',
     'remote-segment-damaged': 'A remote segment is corrupt or was removed. A replica that has its records uploads them again.',

@@ -17,6 +17,7 @@ import { collectBroker } from './metrics/collect-broker.ts'
 import type { HostedPartition } from './replicas/hosted-partition.ts'
 import { verifyPreviousRun } from './replicas/previous-run.ts'
 import type { DeadLetterWriter } from './share/dead-letters/dead-letter-writer.ts'
+import type { SchemaRegistryService } from './schema-registry/registry-service.ts'
 import type { RemoteLogManager } from './tiered-storage/remote-log-manager.ts'
 
 /**
@@ -33,6 +34,8 @@ export class BrokerNode {
   readonly config: ServerConfig
   readonly containedErrors: ContainedErrors
   readonly deadLetters: DeadLetterWriter
+  /** Null without `odradek.schema.registry.listener`. */
+  readonly schemaRegistry: SchemaRegistryService | null
   /** Null before `start`, and if tiered storage is off. */
   tiering: RemoteLogManager | null = null
   private readonly parts: BrokerParts
@@ -46,6 +49,7 @@ export class BrokerNode {
     this.parts = createParts(ports, config, options)
     this.containedErrors = this.parts.context.ports.containedErrors
     this.deadLetters = this.parts.deadLetters
+    this.schemaRegistry = this.parts.schemaRegistry
   }
 
   /** Resolves when the broker is unfenced. Rejects with NetworkError (a listener cannot bind), RegistrationRefusedError or DiskError. */
@@ -93,6 +97,7 @@ export class BrokerNode {
     await parts.metadata.beginShutdown()
     parts.mirrors.stop()
     parts.redirect.stop()
+    parts.schemaRegistry?.stop()
     this.tiering?.stop()
     parts.fitness.stop()
     parts.isolation.stop()

@@ -40,6 +40,9 @@ import { logEnds } from './replicas/log-ends.ts'
 import { ReplicaManager } from './replicas/replica-manager.ts'
 import { storageReport } from './replicas/storage-report.ts'
 import { WakeQueue } from './scheduling/wake-queue.ts'
+import type { CreateAnalyzer } from './schema-registry/contract.ts'
+import { SchemaRegistryService } from './schema-registry/registry-service.ts'
+import { SchemasLeader } from './schema-registry/schemas-leader.ts'
 import { DeadLetterWriter } from './share/dead-letters/dead-letter-writer.ts'
 import { SharePartitionManager } from './share/share-partition-manager.ts'
 import { ShareStateService } from './share/share-state-service.ts'
@@ -57,6 +60,8 @@ export interface BrokerNodeOptions extends BrokerOptions {
   readonly mirroring?: MirroringModule
   /** Like `mirroring`. A simulation also shortens the intervals. */
   readonly tiering?: TieringModule & Pick<TieringDeps, 'timing'>
+  /** The schema registry needs it. */
+  readonly createSchemaAnalyzer?: CreateAnalyzer
 }
 
 export type BrokerParts = Readonly<ReturnType<typeof createParts>>
@@ -175,6 +180,9 @@ export function createParts(nodePorts: Ports, config: ServerConfig, options: Bro
   const exporterMetrics = new ExporterMetrics(context, hosted, groups, persister)
   const workarounds = new ClientWorkarounds({ ...context, hosted, hasSession: () => metadata.hasSession })
   const redirect = new RedirectStage(context, listeners, hosted)
+  const schemasLeader = new SchemasLeader({ ports, settings, hosted, appendQueues, leaseUntil: readLeaseUntil, onDiskError })
+  const createAnalyzer = config.schemaRegistryListener && options.createSchemaAnalyzer
+  const schemaRegistry = createAnalyzer ? new SchemaRegistryService(context, { leader: schemasLeader, controller, createAnalyzer }) : null
 
   return {
     context,
@@ -198,6 +206,8 @@ export function createParts(nodePorts: Ports, config: ServerConfig, options: Bro
     exporterMetrics,
     workarounds,
     redirect,
+    schemasLeader,
+    schemaRegistry,
   }
 }
 

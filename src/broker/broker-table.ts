@@ -50,6 +50,7 @@ import { HungPeers } from './fitness/hung-peers.ts'
 import { isolatedHandlers } from './fitness/isolated-handlers.ts'
 import { storedLogsOf } from './log-dirs/stored-logs.ts'
 import { corruptReplicaFindings } from './replicas/corrupt-replica-findings.ts'
+import { callSchemaRegistryHandler } from './schema-registry/registry-service.ts'
 import type { RemoteLogManager } from './tiered-storage/remote-log-manager.ts'
 
 /** The handler table of a broker's listeners. Requests wait at the gate until the broker is ready to serve. */
@@ -108,6 +109,8 @@ export function brokerTable(parts: BrokerParts, tiering: () => RemoteLogManager 
     inspectMirrorSource: (request) => parts.mirrors.inspect(request),
     appendRestored: (request) => parts.mirrors.appendRestored(request),
     syncRedirect: (request) => parts.redirect.sync(request),
+    callSchemaRegistry: callSchemaRegistryHandler(parts.schemaRegistry),
+    syncSchemas: (request) => parts.schemasLeader.sync(request),
     checkRemoteStorage: checkRemoteStorageHandler(ports, identity.clusterId, view.config.remoteStorage),
     resolveRemoteHistory: (request) =>
       tiering()?.resolveHistory(request) ?? {

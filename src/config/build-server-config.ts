@@ -124,6 +124,7 @@ export function buildServerConfig(
     logDirSpaceCheckIntervalMs: values.number('odradek.log.dir.space.check.interval.ms'),
     metadataBallastBytes: values.number('odradek.metadata.ballast.bytes'),
     httpListener: parseHostPort(values.text('odradek.http.listener') ?? '') ?? null,
+    schemaRegistryListener: parseHostPort(values.text('odradek.schema.registry.listener') ?? '') ?? null,
     httpSslEnable: values.boolean('odradek.http.ssl.enable'),
     remoteStorage: objectStoreSettings(values.layer),
     console: consoleConfigOf(values),

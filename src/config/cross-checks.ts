@@ -17,7 +17,8 @@ export function crossCheck(values: ServerValues, report: ReportProblem): void {
   checkReplication(values, report)
   checkLimits(values, report)
   checkCordonedLogDirs(values, report)
-  checkHttpListener(values, report)
+  checkHttpListener(values, 'odradek.http.listener', 9644, report)
+  checkHttpListener(values, 'odradek.schema.registry.listener', 8081, report)
   for (const { name, message } of objectStoreProblems(values.layer)) report(name, message)
   nodeRegistrySettings(values.layer, report)
   checkGroups(values, report)
@@ -57,12 +58,12 @@ function checkCordonedLogDirs(values: ServerValues, report: ReportProblem): void
   if (problem !== null) report(CORDONED_LOG_DIRS, problem)
 }
 
-function checkHttpListener(values: ServerValues, report: ReportProblem): void {
-  const name = 'odradek.http.listener'
+function checkHttpListener(values: ServerValues, name: string, usualPort: number, report: ReportProblem): void {
   const text = values.text(name) ?? ''
   if (text === '') return
   const address = parseHostPort(text)
-  if (address === undefined) return report(name, `'${text}' is not host:port; use 127.0.0.1:9644, or :9644 for all interfaces`)
+  if (address === undefined)
+    return report(name, `'${text}' is not host:port; use 127.0.0.1:${usualPort}, or :${usualPort} for all interfaces`)
   const overlaps = (host: string): boolean => host === address.host || [host, address.host].some((it) => ['', '0.0.0.0', '::'].includes(it))
   for (const listener of values.list('listeners')) {
     const other = parseHostPort(listener.slice(listener.indexOf('://') + 3))

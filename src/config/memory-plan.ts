@@ -33,6 +33,8 @@ const budgets = {
   /** Records from the remote store. Their indexes get half as much again. */
   remoteCacheBytes: { divisor: 24, max: 128 * MiB },
   mirrorLinkBytes: { divisor: 64, max: 16_000_000 },
+  /** The content of the built-in schema registry. */
+  schemasBytes: { divisor: 16, max: 128 * MiB },
   /** One read from a socket, or one TLS write. Every connection can hold a few of these outside the other budgets. */
   socketBytes: { divisor: 16 * KiB, max: 256 * KiB },
   /** The growth after which garbage is collected, once memory is short. */

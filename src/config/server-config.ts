@@ -154,6 +154,8 @@ export interface ServerConfig extends TopicDefaults, GroupConfigs, ShareCoordina
   readonly metadataBallastBytes: number
   /** Null if the node serves no HTTP. */
   readonly httpListener: HostPort | null
+  /** Null if the broker has no built-in schema registry. */
+  readonly schemaRegistryListener: HostPort | null
   readonly httpSslEnable: boolean
   /** Null without `odradek.remote.storage.url`. */
   readonly remoteStorage: ObjectStoreSettings | null

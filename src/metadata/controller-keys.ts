@@ -1,11 +1,12 @@
 import type { ConfigLayer } from '../config/primitives.ts'
 import { isMirrorKey } from './mirrors.ts'
+import { schemaIdsKey } from './schema-ids.ts'
 import { isTieringKey } from './tiered-topics.ts'
 import { isTimelineKey } from './timeline.ts'
 
 /** Only the controller writes these config keys, and the config APIs do not show them. */
 export function isControllerKey(name: string): boolean {
-  return isMirrorKey(name) || isTieringKey(name) || isTimelineKey(name)
+  return isMirrorKey(name) || isTieringKey(name) || isTimelineKey(name) || name === schemaIdsKey
 }
 
 export function withoutControllerKeys(configs: ConfigLayer): ConfigLayer {

@@ -35,6 +35,8 @@ export async function createBroker(ports: NodePorts, config: ServerConfig, onFat
     backupHeartbeat: new BackupHeartbeatWorker(ports, config),
     onBurst: suspendOptimizer,
     readClientProperties: async (path: string) => (await import('./client-properties.ts')).readClientProperties(path, process.env),
+    createSchemaAnalyzer: async (stopped) =>
+      (await import('./schema-analyzer.ts')).schemaAnalyzer(ports.clock, stopped, config.memory.codecHeapBytes),
     heapBytes: heapLimitBytes(undefined, config.memory.brokerHeapBytes),
     openFilesMax: () => ports.connectionBudget.logFilesMax,
   }

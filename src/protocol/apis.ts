@@ -74,6 +74,14 @@ import {
   updateMirrorTopicsResponse,
 } from './messages/mirrors.ts'
 import { moveTransactionsRequest, moveTransactionsResponse } from './messages/move-transactions.ts'
+import {
+  callSchemaRegistryRequest,
+  callSchemaRegistryResponse,
+  reserveSchemaIdRequest,
+  reserveSchemaIdResponse,
+  syncSchemasRequest,
+  syncSchemasResponse,
+} from './messages/schema-registry.ts'
 import { syncRedirectRequest, syncRedirectResponse } from './messages/redirects.ts'
 import {
   resolveRemoteHistoryRequest,
@@ -427,6 +435,15 @@ export const apis = {
   resolveRemoteHistory: api(resolveRemoteHistoryRequest, resolveRemoteHistoryResponse, 'broker', altersCluster),
   moveTransactions: api(moveTransactionsRequest, moveTransactionsResponse, 'broker', altersCluster),
   syncRedirect: api(syncRedirectRequest, syncRedirectResponse, 'broker', altersCluster),
+  callSchemaRegistry: api(callSchemaRegistryRequest, callSchemaRegistryResponse, 'broker', {
+    topic: conditional(
+      'DESCRIBE',
+      'Topic',
+      'For the topic of each subject. Changes need [other operations](schema-registry.md#permissions).',
+    ),
+  }),
+  syncSchemas: api(syncSchemasRequest, syncSchemasResponse, 'broker', betweenNodes),
+  reserveSchemaId: api(reserveSchemaIdRequest, reserveSchemaIdResponse, 'controller', betweenNodes),
 } as const
 
 /** False for Odradek's own APIs, whose keys are far above Kafka's. */

@@ -324,6 +324,7 @@ export class ClusterWorld {
         ...(metadataPerSlice === undefined ? {} : { metadataPerSlice }),
         ...(this.options.wrapHandlers === undefined ? {} : { wrapHandlers: this.options.wrapHandlers }),
         ...(this.options.responseBytesMax === undefined ? {} : { responseBytesMax: this.options.responseBytesMax }),
+        createSchemaAnalyzer: async () => (await import('./schema-analyzer.ts')).inlineAnalyzer,
         mirroring: { MirrorManager },
         tiering: { RemoteLogManager, timing: this.options.tieringTiming },
         createObserver: (cluster) => {

@@ -421,6 +421,8 @@ export type KafkaApiName =
   | 'ResolveRemoteHistory'
   | 'MoveTransactions'
   | 'SyncRedirect'
+  | 'CallSchemaRegistry'
+  | 'SyncSchemas'
 
 /** The errors of Kafka's protocol. */
 export type KafkaErrorName =

@@ -2,7 +2,8 @@
 import { parentPort, workerData } from 'node:worker_threads'
 import { messageOf } from '../../base/log-text.ts'
 import type { Millis } from '../../base/units.ts'
-import type { SchemaCodec } from '../../schemas/codec.ts'
+import { canonicalForm, incompatibilities, serializedForm } from '../../schemas/analysis.ts'
+import type { SchemaCodec, SchemaSource } from '../../schemas/codec.ts'
 import { compileSchema } from '../../schemas/compile.ts'
 import { BoundedCache } from '../../base/bounded-cache.ts'
 import type { Schema } from './registry-client.ts'
@@ -13,6 +14,15 @@ import { joinMessageIndexes, splitMessageIndexes } from './wire-format.ts'
 export type CodecTask =
   | { readonly type: 'decode'; readonly schema: Schema; readonly input: string }
   | { readonly type: 'encode'; readonly schema: Schema; readonly input: string; readonly message: string | undefined }
+
+/** For the built-in registry. The result is JSON. */
+export type AnalysisTask = { readonly type: 'analyze' } & (
+  | { readonly kind: 'canonical'; readonly source: SchemaSource; readonly normalize: boolean }
+  | { readonly kind: 'compare'; readonly reader: SchemaSource; readonly writer: SchemaSource }
+  | { readonly kind: 'serialize'; readonly source: SchemaSource }
+)
+
+export type ThreadTask = CodecTask | AnalysisTask
 
 export type CodecResult = string | Problem
 
@@ -52,13 +62,22 @@ function convert(codec: SchemaCodec, task: CodecTask): string {
   return codec.decode(payload, messageIndexes)
 }
 
-parentPort?.on('message', (tasks: readonly CodecTask[]) => {
+function analyze(task: AnalysisTask): unknown {
+  if (task.kind === 'canonical') return canonicalForm(task.source, task.normalize)
+  return task.kind === 'compare' ? incompatibilities(task.reader, task.writer) : serializedForm(task.source)
+}
+
+parentPort?.on('message', (tasks: readonly ThreadTask[]) => {
   const deadline = performance.now() + sliceMs
   const used = new Map<Schema, SchemaCodec | Problem>()
   const results: CodecResult[] = []
   let chars = 0
   for (const task of tasks) {
     Atomics.store(runningTask, 0, results.length)
+    if (task.type === 'analyze') {
+      results.push(attempt(() => JSON.stringify(analyze(task))))
+      break
+    }
     const codec = used.get(task.schema) ?? codecOf(task.schema)
     used.set(task.schema, codec)
     const result = 'problem' in codec ? codec : attempt(() => convert(codec, task))

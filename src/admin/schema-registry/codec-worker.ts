@@ -3,7 +3,7 @@ import { Worker } from 'node:worker_threads'
 import type { Clock, Timer } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
-import type { CodecResult, CodecTask } from './codec-thread.ts'
+import type { CodecResult, ThreadTask } from './codec-thread.ts'
 import type { Problem } from './schema-cache.ts'
 import { unlimitedMemory } from '../../config/memory-plan.ts'
 
@@ -33,7 +33,7 @@ export class CodecWorker {
   }
 
   /** Returns the results of the first tasks: at least one. Concurrent callers alternate. */
-  run(tasks: readonly CodecTask[]): Promise<CodecResult[] | Overrun> {
+  run(tasks: readonly ThreadTask[]): Promise<CodecResult[] | Overrun> {
     if (tasks.length === 0) return Promise.resolve([])
     const running = this.last.then(() => this.runSlice(tasks))
     this.last = running.then(
@@ -44,7 +44,7 @@ export class CodecWorker {
   }
 
   /** Yields the result of every task in order. */
-  async *results(tasks: readonly CodecTask[]): AsyncGenerator<CodecResult, undefined> {
+  async *results(tasks: readonly ThreadTask[]): AsyncGenerator<CodecResult, undefined> {
     for (let at = 0; at < tasks.length;) {
       const slice = await this.run(tasks.slice(at))
       if ('problem' in slice) yield* this.results(tasks.slice(at, at + slice.index))
@@ -53,7 +53,7 @@ export class CodecWorker {
     }
   }
 
-  private async runSlice(tasks: readonly CodecTask[]): Promise<CodecResult[] | Overrun> {
+  private async runSlice(tasks: readonly ThreadTask[]): Promise<CodecResult[] | Overrun> {
     this.idleTimer?.cancel()
     const abort = new AbortController()
     const cancel = (): void => abort.abort()

@@ -6,7 +6,7 @@ import { apis } from '../../protocol/apis.ts'
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
 import type { Message } from '../../protocol/schema.ts'
 import type { RequestContext, RequestOf } from '../../network/server/handlers.ts'
-import { OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC, isInternalTopic } from '../../protocol/internal-topics.ts'
+import { OFFSETS_TOPIC, SCHEMAS_TOPIC, SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC, isInternalTopic } from '../../protocol/internal-topics.ts'
 import { isValidTopicName } from '../../protocol/topic-names.ts'
 import { waitAtMost, waitUntil } from '../scheduling/bounded-waits.ts'
 import { forward, type ForwardingContext } from './forwarding.ts'
@@ -149,7 +149,8 @@ interface CreatableTopic {
  * GroupCoordinatorService.groupMetadataTopicConfigs, and `__transaction_state` those of TransactionCoordinator.transactionStateTopicConfigs.
  * Other topics get the defaults that this broker's file sets, or else the controller's.
  */
-function creatableTopic(name: string, config: ServerConfig): CreatableTopic {
+export function creatableTopic(name: string, config: ServerConfig): CreatableTopic {
+  if (name === SCHEMAS_TOPIC && config.schemaRegistryListener !== null) return schemasTopic(config)
   if (name === TRANSACTIONS_TOPIC) return transactionsTopic(config)
   if (name === SHARE_STATE_TOPIC) return shareStateTopic(config)
   if (name !== OFFSETS_TOPIC) {
@@ -187,6 +188,22 @@ function shareStateTopic(config: ServerConfig): CreatableTopic {
       { name: 'retention.bytes', value: '-1' },
       { name: 'retention.ms', value: '-1' },
       { name: 'segment.bytes', value: String(config.shareCoordinatorStateTopicSegmentBytes) },
+    ],
+  }
+}
+
+/** One lost schema can make many records unreadable, and writes are rare, so each is flushed. */
+function schemasTopic({ offsetsTopicReplicationFactor: replicationFactor }: ServerConfig): CreatableTopic {
+  return {
+    name: SCHEMAS_TOPIC,
+    numPartitions: 1,
+    replicationFactor,
+    assignments: [],
+    configs: [
+      { name: 'cleanup.policy', value: 'compact' },
+      { name: 'flush.messages', value: '1' },
+      { name: 'min.insync.replicas', value: replicationFactor >= 3 ? '2' : '1' },
+      { name: 'unclean.leader.election.enable', value: 'false' },
     ],
   }
 }

@@ -45,6 +45,7 @@ import { OpenRestores } from './topics/open-restores.ts'
 import { ReportedLogs } from './unclean-recovery/reported-logs.ts'
 import { UncleanRecovery } from './unclean-recovery/unclean-recovery.ts'
 import { updateRemoteDeletion } from './tiering/remote-folders.ts'
+import { reserveSchemaId } from './reserve-schema-id.ts'
 import { updateBucketOwnership } from './tiering/update-ownership.ts'
 import { Fitness, type FitnessObserver } from './fitness/fitness.ts'
 import type { Degradation } from '../../protocol/degradations.ts'
@@ -360,6 +361,8 @@ function handle(state: ControllerState, now: Millis, command: ApiCommand, out: R
       return { api, response: registerController(state, command.request, out) }
     case 'unregisterController':
       return { api, response: unregisterController(state, command.request, out) }
+    case 'reserveSchemaId':
+      return { api, response: reserveSchemaId(state, command.request, out) }
     case 'updateBucketOwnership':
       return { api, response: updateBucketOwnership(state, command.request, out) }
     case 'updateRemoteDeletion':
@@ -383,6 +386,7 @@ type NodeApi =
   | 'updateMirrorTopics'
   | 'updateRemoteDeletion'
   | 'updateBucketOwnership'
+  | 'reserveSchemaId'
 
 function handleAdmin(state: ControllerState, command: Exclude<ApiCommand, { readonly api: NodeApi }>, out: RecordBatch): ApiReply {
   const { api } = command

@@ -71,6 +71,8 @@ export function failedReply(command: ApiCommand, error: ErrorName, message: stri
     case 'controllerRegistration':
     case 'updateRemoteDeletion':
       return { api: command.api, response: outcome }
+    case 'reserveSchemaId':
+      return { api: command.api, response: { ...outcome, highestId: 0, hasTopic: false } }
     case 'updateBucketOwnership':
       return { api: command.api, response: { ...outcome, ownership: '' } }
     case 'assignReplicasToDirs':

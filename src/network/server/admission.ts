@@ -31,7 +31,7 @@ const reportIntervalMs: Millis = 10_000
 
 /** Client ids that brokers and controllers use with each other. Kafka's replica fetchers append the number of their thread. */
 const nodeClientId =
-  /^(broker-\d+(-fetcher(-\d+)?|-space|-deputy|-link-check|-txn-marker-sender|-txn-verifier)?|AddPartitionsManager-client-\d+|raft-client--?\d+|metadata--?\d+|controller-\d+-registration|controller-search)$/
+  /^(broker-\d+(-fetcher(-\d+)?|-space|-deputy|-link-check|-txn-marker-sender|-txn-verifier|-schema-registry)?|AddPartitionsManager-client-\d+|raft-client--?\d+|metadata--?\d+|controller-\d+-registration|controller-search)$/
 const clientIdAt = 8
 const nodeClientIdBytesMax = 64
 

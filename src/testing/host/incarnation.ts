@@ -106,9 +106,15 @@ export class Incarnation {
   private async start(): Promise<void> {
     const { config, ports } = this
     const wrapHandlers = (handlers: Handlers): Handlers => this.deps.wrapHandlers(handlers, ports.clock)
+    const createSchemaAnalyzer = async (stopped: AbortSignal) => {
+      // A killed broker does not stop its parts, and the analyzer has a real thread.
+      void this.exited.then(() => this.broker?.schemaRegistry?.stop())
+      return (await import('../../node/schema-analyzer.ts')).schemaAnalyzer(ports.clock, stopped, config.memory.codecHeapBytes)
+    }
     // A broker locks its directory itself.
     if (!config.processRoles.includes('broker')) lockDirectories((path) => this.disk.lock(path), config)
-    else this.broker = new BrokerNode(ports, config, { onFatal: (reason) => this.fail(new Error(reason)), wrapHandlers })
+    else
+      this.broker = new BrokerNode(ports, config, { onFatal: (reason) => this.fail(new Error(reason)), wrapHandlers, createSchemaAnalyzer })
     if (config.processRoles.includes('controller')) this.controller = this.createController(ports)
     await Promise.all([this.controller?.start(), this.broker?.start()])
     if (this.phase === 'starting') this.phase = 'running'

@@ -1,0 +1,117 @@
+// POST /subjects/{subject}/versions.
+import * as v from 'valibot'
+import { absentIfNull, int32, schemaContent, type SchemaVersion, versionJson } from '../../../coordinators/schemas/records.ts'
+import type { RegistryState } from '../../../coordinators/schemas/registry-state.ts'
+import { RestError } from '../rest-error.ts'
+import { type Call, live, parseBody, requireChangeable, requireValidSubject } from './call.ts'
+import { type Candidate, candidateOf, findSame, hasSameProperties, incompatibilities, inheriting } from './comparison.ts'
+import { formatted } from './reading.ts'
+import { hasRight, mayReadAny, requireRight } from './rights.ts'
+
+/** An imported id or version must leave room for later ones. */
+const importedNumberMax = 2_000_000_000
+const versionsPerSubjectMax = 10_000
+
+/** Clients send 0 or -1 to leave the choice to the registry. */
+const chosenNumber = v.nullish(v.pipe(int32, v.maxValue(importedNumberMax)), 0)
+const registration = v.object({
+  ...schemaContent.entries,
+  id: chosenNumber,
+  version: chosenNumber,
+  guid: absentIfNull(v.pipe(v.string(), v.toLowerCase(), v.regex(/^(?:[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12})?$/))),
+})
+type Request = v.InferOutput<typeof registration> & { readonly subject: string }
+
+export async function register(call: Call, subject: string): Promise<object> {
+  requireValidSubject(subject)
+  const request = { ...parseBody(call, registration, 'invalidSchema'), subject }
+  const registered = (await findRegistered(call, await call.store.read(), request)) ?? (await addVersion(call, request))
+  return versionJson(await formatted(call, call.store.cached, registered))
+}
+
+/** Serializers register their schema at every start. That is a read, so it works on a mirror, in read-only mode, and without WRITE. */
+async function findRegistered(call: Call, state: RegistryState, request: Request): Promise<SchemaVersion | undefined> {
+  const { subject, id, version } = request
+  const mayWrite = hasRight(call, 'WRITE', subject)
+  const versions = live(state.versionsOf(subject)).filter(
+    (it) => (id <= 0 || it.id === id) && (version <= 0 || it.version === version) && (mayWrite || mayReadAny(call, state, [it])),
+  )
+  return versions.length === 0 ? undefined : findSame(call, state, await candidateOf(call, state, subject, request), versions)
+}
+
+function addVersion(call: Call, request: Request): Promise<SchemaVersion> {
+  const { subject } = request
+  requireRight(call, 'WRITE', subject)
+  // An imported id decides how the records of every topic are decoded.
+  if (request.id > 0) requireRight(call, 'WRITE', null)
+  return call.write(async (state, newId) => {
+    const registered = await findRegistered(call, state, request)
+    if (registered !== undefined) return { records: [], result: registered }
+    requireChangeable(state, subject)
+    if (state.versionsOf(subject).length >= versionsPerSubjectMax)
+      throw new RestError('notPermitted', `Subject '${subject}' has ${versionsPerSubjectMax} versions. Delete some permanently.`)
+    const candidate = await candidateOf(call, state, subject, request)
+    const value = await (state.mode(subject) === 'IMPORT'
+      ? imported(call, state, request, candidate)
+      : evolved(call, state, request, candidate, newId))
+    return { records: [{ keytype: 'SCHEMA', subject, version: value.version, value }], result: value }
+  })
+}
+
+async function evolved(
+  call: Call,
+  state: RegistryState,
+  request: Request,
+  candidate: Candidate,
+  newId: () => Promise<number>,
+): Promise<SchemaVersion> {
+  const { subject } = request
+  const version = nextVersion(state, subject)
+  const earlier = live(state.versionsOf(subject))
+  if (request.id > 0)
+    throw new RestError('notPermitted', `Subject '${subject}' is not in import mode, so the request may not choose an id.`)
+  if (request.version > 0 && request.version !== version)
+    throw new RestError('invalidSchema', `The next version of subject '${subject}' is ${version}, not ${request.version}.`)
+  const deleted = candidate.content.references.find((it) => state.version(it)?.deleted !== false)
+  if (deleted !== undefined)
+    throw new RestError('invalidSchema', `The referenced version ${deleted.version} of subject '${deleted.subject}' is deleted.`)
+  const reasons = await incompatibilities(call, state, subject, candidate, earlier)
+  if (reasons.length > 0) {
+    const level = state.config(subject).compatibilityLevel
+    throw new RestError(
+      'incompatible',
+      `The schema is incompatible with an earlier schema for subject '${subject}' (${level}). ${reasons.join(' ')}`,
+    )
+  }
+  const content = inheriting(candidate.content, earlier.at(-1))
+  const twin = state.withText(content.schema).find((it) => hasSameProperties(it, content))
+  return { ...(twin ?? { ...content, id: await newId(), guid: newGuid(call) }), subject, version, deleted: false }
+}
+
+/** Checks no compatibility, but never changes the meaning of an id or of a version. */
+async function imported(call: Call, state: RegistryState, request: Request, candidate: Candidate): Promise<SchemaVersion> {
+  const { subject, id } = request
+  if (id <= 0) throw new RestError('notPermitted', `Subject '${subject}' is in import mode, so the request needs an id.`)
+  const version = request.version > 0 ? request.version : nextVersion(state, subject)
+  const holders = state.withId(id).slice(0, 1)
+  const twin = await findSame(call, state, candidate, holders)
+  if (holders.length > 0 && twin === undefined)
+    throw new RestError('notPermitted', `Another schema has the id ${id}, and cannot be overwritten.`)
+  const takenBy = state.version({ subject, version })?.id ?? id
+  if (takenBy !== id) throw new RestError('idMismatch', `Version ${version} of subject '${subject}' has the id ${takenBy}, not ${id}.`)
+  const guid = request.guid || newGuid(call)
+  const [guidHolder] = state.withId(guid)
+  if (guidHolder !== undefined && (await findSame(call, state, candidate, [guidHolder])) === undefined)
+    throw new RestError('notPermitted', `Another schema has the GUID ${guid}, and cannot be overwritten.`)
+  return { ...(twin ?? { ...candidate.content, id, guid }), subject, version, deleted: false }
+}
+
+function nextVersion(state: RegistryState, subject: string): number {
+  return (state.versionsOf(subject).at(-1)?.version ?? 0) + 1
+}
+
+function newGuid({ ports }: Call): string {
+  return Buffer.from(ports.entropy.uuid(), 'base64url')
+    .toString('hex')
+    .replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-')
+}

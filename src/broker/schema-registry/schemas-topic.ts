@@ -1,0 +1,109 @@
+import { type Millis, NO_NODE } from '../../base/units.ts'
+import { mirrorOf } from '../../metadata/mirrors.ts'
+import { schemaIdsOf } from '../../metadata/schema-ids.ts'
+import { PeerError } from '../../network/client/peer.ts'
+import { apis } from '../../protocol/apis.ts'
+import { ErrorCode, errorName } from '../../protocol/errors.ts'
+import { SCHEMAS_TOPIC } from '../../protocol/internal-topics.ts'
+import { creatableTopic } from '../channels/auto-topics.ts'
+import { BrokerChannel } from '../channels/broker-channel.ts'
+import { type ControllerChannel, NoControllerError } from '../channels/controller-channel.ts'
+import type { BrokerContext } from '../context/broker-context.ts'
+import { readOnlyRefusal } from '../replicas/mirror-rules.ts'
+import { RestError } from './rest-error.ts'
+import { outcome, type SchemasLeader, type SyncRequest, type SyncResponse } from './schemas-leader.ts'
+
+export type TopicContext = Pick<BrokerContext, 'ports' | 'view' | 'links' | 'settings'>
+
+const commitTimeoutMs: Millis = 3_000
+const requestTimeoutMs: Millis = 5_000
+
+/** The requests of a registry to the leader of `_schemas` and to the controller. The methods throw or reject with RestError. */
+export class SchemasTopic {
+  private readonly context: TopicContext
+  private readonly localLeader: SchemasLeader
+  private readonly controller: ControllerChannel
+  private readonly brokers: BrokerChannel
+
+  constructor(context: TopicContext, localLeader: SchemasLeader, controller: ControllerChannel) {
+    this.context = context
+    this.localLeader = localLeader
+    this.controller = controller
+    this.brokers = new BrokerChannel(context, `broker-${context.view.config.nodeId}-schema-registry`)
+  }
+
+  close(): void {
+    this.brokers.close()
+  }
+
+  /** Asks the controller if this broker's metadata lacks the topic, because another broker may just have created it. */
+  async exists(): Promise<boolean> {
+    return this.context.view.image.topics.byName(SCHEMAS_TOPIC) !== undefined || (await this.reserve(0, false)).hasTopic
+  }
+
+  async create(): Promise<void> {
+    const request = { topics: [creatableTopic(SCHEMAS_TOPIC, this.context.view.config)], timeoutMs: requestTimeoutMs }
+    const { topics } = await this.controller
+      .request(apis.createTopics, apis.createTopics.versionMax, request, {
+        timeoutMs: requestTimeoutMs,
+        errorOf: (it) => it.topics[0]?.errorCode ?? ErrorCode.NONE,
+      })
+      .catch(withoutController)
+    const failed = topics.find((it) => it.errorCode !== ErrorCode.NONE && it.errorCode !== ErrorCode.TOPIC_ALREADY_EXISTS)
+    if (failed !== undefined) throw new RestError('storeFailed', `Cannot create the topic ${SCHEMAS_TOPIC}: ${reasonOf(failed)}`)
+  }
+
+  requireWritable(): void {
+    const { view, settings } = this.context
+    if (view.image.topics.byName(SCHEMAS_TOPIC) === undefined) return
+    const mirror = mirrorOf(view.image, SCHEMAS_TOPIC)
+    const readOnly = mirror && readOnlyRefusal(SCHEMAS_TOPIC, mirror)
+    if (readOnly !== null) throw new RestError('notPermitted', readOnly.message)
+    if (!settings.of(SCHEMAS_TOPIC).log.cleanupDelete) return
+    const command = `odradek topic alter ${SCHEMAS_TOPIC} --config cleanup.policy=compact`
+    throw new RestError('storeFailed', `Retention would delete the schemas in the topic ${SCHEMAS_TOPIC}. Run "${command}".`)
+  }
+
+  /** One attempt. A lost connection is returned as an error code. */
+  async sync(fields: Omit<SyncRequest, 'timeoutMs'>): Promise<SyncResponse> {
+    const { image, config } = this.context.view
+    const request = { ...fields, timeoutMs: commitTimeoutMs }
+    const leader = image.topics.byName(SCHEMAS_TOPIC)?.partitions[0]?.leader ?? NO_NODE
+    if (leader === NO_NODE) return outcome(ErrorCode.LEADER_NOT_AVAILABLE, 'the partition has no leader')
+    if (leader === config.nodeId) return this.localLeader.sync(request)
+    try {
+      return await this.brokers.request(leader, apis.syncSchemas, request, { timeoutMs: requestTimeoutMs })
+    } catch (error) {
+      if (!(error instanceof PeerError)) throw error
+      return error.code === 'EUNSUPPORTED'
+        ? outcome(ErrorCode.UNSUPPORTED_VERSION, `its leader, broker ${leader}, runs Kafka or a release without the registry`)
+        : outcome(ErrorCode.NETWORK_EXCEPTION, `its leader, broker ${leader}, did not respond`)
+    }
+  }
+
+  /** An id above `highestId` that this cluster has never returned. */
+  async newId(highestId: number): Promise<number> {
+    return (await this.reserve(highestId, true)).highestId
+  }
+
+  /** For ids that were imported, mirrored or written by another registry. */
+  async markIdsUsed(highestId: number): Promise<void> {
+    if (highestId > schemaIdsOf(this.context.view.image).highestId) await this.reserve(highestId, false)
+  }
+
+  private async reserve(highestId: number, needsNewId: boolean): Promise<{ readonly highestId: number; readonly hasTopic: boolean }> {
+    const response = await this.controller
+      .request(apis.reserveSchemaId, 0, { highestId, needsNewId }, { timeoutMs: requestTimeoutMs, errorOf: (it) => it.errorCode })
+      .catch(withoutController)
+    if (response.errorCode !== ErrorCode.NONE) throw new RestError('storeFailed', `Cannot reserve a schema id: ${reasonOf(response)}`)
+    return response
+  }
+}
+
+export function reasonOf({ errorCode, errorMessage }: Pick<SyncResponse, 'errorCode' | 'errorMessage'>): string {
+  return errorMessage ?? errorName(errorCode)
+}
+
+function withoutController(error: unknown): never {
+  throw error instanceof NoControllerError ? new RestError('unavailable', `The registry needs the controller. ${error.message}`) : error
+}

@@ -1,0 +1,175 @@
+import {
+  type CompatibilityLevel,
+  type Config,
+  keyText,
+  type Mode,
+  parseRecord,
+  type SchemaRecord,
+  type SchemaVersion,
+  valueText,
+} from './records.ts'
+
+export interface RecordText {
+  readonly key: string
+  readonly value: string | null
+}
+
+type VersionName = Pick<SchemaVersion, 'subject' | 'version'>
+
+/** The memory of a record's objects and index entries. */
+const recordOverheadBytes = 1024
+
+/** Finds versions by one of their properties. */
+class Index<Key> {
+  readonly entries = new Map<Key, Set<SchemaVersion>>()
+  private readonly keysOf: (version: SchemaVersion) => readonly Key[]
+
+  constructor(keysOf: (version: SchemaVersion) => readonly Key[]) {
+    this.keysOf = keysOf
+  }
+
+  get(key: Key): SchemaVersion[] {
+    return [...(this.entries.get(key) ?? [])]
+  }
+
+  add(version: SchemaVersion): void {
+    for (const key of this.keysOf(version)) this.entries.set(key, (this.entries.get(key) ?? new Set<SchemaVersion>()).add(version))
+  }
+
+  delete(version: SchemaVersion): void {
+    for (const key of this.keysOf(version)) {
+      const versions = this.entries.get(key)
+      if (versions?.delete(version) === true && versions.size === 0) this.entries.delete(key)
+    }
+  }
+}
+
+/** The content of a schema registry. Only `replay` changes it. Every lookup includes soft-deleted versions. */
+export class RegistryState {
+  /** Includes permanently deleted ids, until compaction removes their records. */
+  highestId = 0
+  /** An estimate of the memory in use. */
+  bytes = 0
+  private readonly indexes = {
+    name: new Index((it) => [nameOf(it)]),
+    subject: new Index((it) => [it.subject]),
+    id: new Index<number | string>((it) => (it.guid === undefined ? [it.id] : [it.id, it.guid])),
+    text: new Index((it) => [it.schema]),
+    reference: new Index((it) => it.references.map(nameOf)),
+  }
+  private readonly configs = new Map<string | null, Config>()
+  private readonly modes = new Map<string | null, Mode>()
+  /** The size of each live record: by `keyText`, and then by the stored key, which another registry may have spelled differently. */
+  private readonly stored = new Map<string, Map<string, number>>()
+
+  /** Returns false, and changes nothing, if the record is not understood. */
+  replay(text: RecordText): boolean {
+    const record = parseRecord(text.key, text.value)
+    if (record === null) return false
+    this.account(keyText(record), text)
+    this.apply(record)
+    return true
+  }
+
+  /** A tombstone is written for every spelling of its key. Otherwise compaction would bring the deleted value back. */
+  textsOf(record: SchemaRecord): RecordText[] {
+    const [key, value] = [keyText(record), valueText(record)]
+    const keys = value === null ? [...(this.stored.get(key)?.keys() ?? [])] : [key]
+    return keys.map((it) => ({ key: it, value }))
+  }
+
+  subjects(): string[] {
+    return [...this.indexes.subject.entries.keys()].sort()
+  }
+
+  /** Oldest first. */
+  versionsOf(subject: string): SchemaVersion[] {
+    return this.indexes.subject.get(subject).sort((a, b) => a.version - b.version)
+  }
+
+  version(name: VersionName): SchemaVersion | undefined {
+    return this.indexes.name.get(nameOf(name))[0]
+  }
+
+  /** A string is a GUID. */
+  withId(id: number | string): SchemaVersion[] {
+    return this.indexes.id.get(id)
+  }
+
+  withText(schema: string): SchemaVersion[] {
+    return this.indexes.text.get(schema)
+  }
+
+  referrersOf(name: VersionName): SchemaVersion[] {
+    return this.indexes.reference.get(nameOf(name))
+  }
+
+  ownConfig(subject: string | null): Config | undefined {
+    return this.configs.get(subject)
+  }
+
+  config(subject: string | null): Config & { readonly compatibilityLevel: CompatibilityLevel } {
+    const [own, global] = [this.configs.get(subject), this.configs.get(null)]
+    return {
+      compatibilityLevel: own?.compatibilityLevel ?? global?.compatibilityLevel ?? 'BACKWARD',
+      normalize: own?.normalize ?? global?.normalize,
+    }
+  }
+
+  ownMode(subject: string | null): Mode | undefined {
+    return this.modes.get(subject)
+  }
+
+  mode(subject: string | null): Mode {
+    const global = this.modes.get(null) ?? 'READWRITE'
+    return global === 'READONLY_OVERRIDE' ? global : (this.modes.get(subject) ?? global)
+  }
+
+  private account(key: string, text: RecordText): void {
+    const sizes = this.stored.get(key) ?? new Map<string, number>()
+    const bytes = text.value === null ? null : recordOverheadBytes + text.key.length + text.value.length
+    this.bytes += (bytes ?? 0) - (sizes.get(text.key) ?? 0)
+    setOrDelete(sizes, text.key, bytes)
+    setOrDelete(this.stored, key, sizes.size === 0 ? null : sizes)
+  }
+
+  private apply(record: SchemaRecord): void {
+    switch (record.keytype) {
+      case 'SCHEMA':
+        return this.replace(record, record.value)
+      case 'CONFIG':
+        return setOrDelete(this.configs, record.subject, record.value)
+      case 'MODE':
+        return setOrDelete(this.modes, record.subject, record.value?.mode ?? null)
+      case 'DELETE_SUBJECT':
+        for (const it of this.versionsOf(record.subject))
+          if (!it.deleted && it.version <= (record.value?.version ?? 0)) this.replace(it, { ...it, deleted: true })
+        return
+      case 'CLEAR_SUBJECT':
+        if (record.value === null) return
+        for (const subject of record.subject === null ? this.subjects() : [record.subject])
+          for (const it of this.versionsOf(subject)) if (it.deleted) this.replace(it, null)
+        return
+      case 'NOOP':
+        return
+    }
+  }
+
+  private replace(name: VersionName, next: SchemaVersion | null): void {
+    const previous = this.version(name)
+    for (const index of Object.values(this.indexes)) {
+      if (previous !== undefined) index.delete(previous)
+      if (next !== null) index.add(next)
+    }
+    this.highestId = Math.max(this.highestId, next?.id ?? 0)
+  }
+}
+
+function nameOf({ subject, version }: VersionName): string {
+  return `${version} ${subject}`
+}
+
+function setOrDelete<Key, Value>(map: Map<Key, Value>, key: Key, value: Value | null): void {
+  if (value === null) map.delete(key)
+  else map.set(key, value)
+}

@@ -1,0 +1,21 @@
+// The counter of schema ids. It is in the metadata, so that a loss of records in `_schemas` cannot make the registry repeat an id.
+import { parseStruct } from '../protocol/json-struct.ts'
+import { int32, type StructOf } from '../protocol/schema.ts'
+import type { ClusterImage } from './image.ts'
+import { timelineResource } from './timeline.ts'
+
+export const schemaIdsKey = 'odradek.schema.ids'
+
+const schemaIdsFields = {
+  highestId: int32('0+'),
+  /** These identify the last switch of sites after which ids were skipped. */
+  switchNumber: int32('0+'),
+  promotionEpoch: int32('0+'),
+}
+
+export type SchemaIds = StructOf<typeof schemaIdsFields>
+
+export function schemaIdsOf(image: ClusterImage): SchemaIds {
+  const text = image.configs.of(timelineResource.type, timelineResource.name).get(schemaIdsKey) ?? ''
+  return (parseStruct(schemaIdsFields, text) as SchemaIds | null) ?? { highestId: 0, switchNumber: 0, promotionEpoch: -1 }
+}
