@@ -285,13 +285,18 @@ export interface HttpRequest {
   readonly tls: TlsSettings | undefined
   readonly headers?: Readonly<Record<string, string>>
   readonly signal?: AbortSignal
-  /** Absent for GET. `form` is URL-encoded. */
+  /** Default: GET. */
+  readonly method?: string
+  readonly body?: string
+  /** Replaces `method` and `body`. `form` is URL-encoded. */
   readonly post?: { readonly authorization: string; readonly form: string }
 }
 
 export interface HttpResponse {
   readonly status: number
   readonly body: string
+  /** From a Retry-After header in seconds. */
+  readonly retryAfterMs?: Millis
 }
 
 export interface Listener {

@@ -21,9 +21,13 @@ export interface EncodedPayload {
 
 /** A payload excludes the schema id and the message indexes. The default Protobuf message is the first one of the schema. */
 export interface SchemaCodec {
-  /** Returns one line of JSON. */
-  decode(payload: Buffer, messageIndexes?: readonly number[]): string
+  /** Returns one line of JSON. `message` is the indexes or the name of a Protobuf message. */
+  decode(payload: Buffer, message?: readonly number[] | string): string
   encode(json: string, messageName?: string): EncodedPayload
+  /** Returns JSON that `encode` accepts. */
+  sample(messageName?: string): string
+  /** Whether a JSON array can be one value. Throws if the schema has no such message. */
+  takesArrays(messageName?: string): boolean
 }
 
 /** A schema, a payload or JSON input is invalid, or exceeds a limit. */

@@ -2,6 +2,7 @@
 import { messageOf, truncated } from '../base/log-text.ts'
 import { decodeAvro } from './avro/decoder.ts'
 import { encodeAvro } from './avro/encoder.ts'
+import { avroSample } from './avro/sample.ts'
 import { parseAvroSchema } from './avro/schema.ts'
 import { type SchemaCodec, SchemaError, type SchemaSource } from './codec.ts'
 import { jsonSchemaCodec } from './json-schema.ts'
@@ -20,8 +21,15 @@ const formats = {
 export function compileSchema(source: SchemaSource): SchemaCodec {
   const codec = parseWithLimits(source, formats[source.type].compile)
   return {
-    decode: (payload, messageIndexes) => withSchemaErrors(() => codec.decode(payload, messageIndexes)),
+    decode: (payload, message) => withSchemaErrors(() => codec.decode(payload, message)),
     encode: (json, messageName) => withSchemaErrors(() => codec.encode(json, messageName)),
+    sample: (messageName) =>
+      withSchemaErrors(() => {
+        const json = codec.sample(messageName)
+        codec.encode(json, messageName)
+        return json
+      }),
+    takesArrays: (messageName) => withSchemaErrors(() => codec.takesArrays(messageName)),
   }
 }
 
@@ -34,7 +42,12 @@ export function parseWithLimits<T>(source: SchemaSource, parse: (source: SchemaS
 
 function avroCodec(source: SchemaSource): SchemaCodec {
   const type = parseAvroSchema(source)
-  return { decode: (payload) => decodeAvro(type, payload), encode: (json) => ({ payload: encodeAvro(type, json), messageIndexes: null }) }
+  return {
+    decode: (payload) => decodeAvro(type, payload),
+    encode: (json) => ({ payload: encodeAvro(type, json), messageIndexes: null }),
+    sample: () => avroSample(type),
+    takesArrays: () => (type.kind === 'union' ? type.branches : [type]).some((it) => it.kind === 'array'),
+  }
 }
 
 /** The libraries report bad input with errors of any class, and may quote all of it. */

@@ -34,7 +34,8 @@ export function toJavaScriptPattern(pattern: string): string {
   let translated = ''
   let isInClass = false
   let previous = ''
-  for (const [token] of pattern.matchAll(tokens)) {
+  // Python and Go write a named group as (?P<name>).
+  for (const [token] of pattern.replaceAll('(?P<', '(?<').matchAll(tokens)) {
     // JavaScript would read Java's nested classes and intersections as plain characters.
     if (isInClass && (token === '[' || token === '&&')) return pattern
     const isLiteral = isInClass ? token === '-' && /^\\[dhpsw]/i.test(previous) : token === ']' || token === '}'

@@ -53,12 +53,15 @@ test('references resolve by their registered name, whatever the ids', () => {
 test('records stay readable if the references of their schema cannot be resolved', () => {
   const codec = compile({ $id: 'urn:order', items: { $ref: 'relative.json' } })
   assert.equal(codec.decode(Buffer.from('[1]')), '[1]')
-  assert.throws(() => codec.encode('[1]'), /cannot apply the JSON schema: Invalid URL/)
+  assert.throws(() => codec.encode('[1]'), /cannot apply the JSON schema: Unresolved \$ref "relative.json"/)
 })
 
 test('$schema selects the draft', () => {
   const codec = compile({ $schema: 'http://json-schema.org/draft-04/schema#', minimum: 5, exclusiveMinimum: true })
   assert.throws(() => codec.encode('5'), /less than or equal to/)
+  const besideReference = { $ref: '#/$defs/any', $defs: { any: true }, minimum: 5 }
+  compile(besideReference).encode('4')
+  assert.throws(() => compile({ ...besideReference, $schema: 'https://json-schema.org/draft/2020-12/schema' }).encode('4'), /less than 5/)
 })
 
 test('invalid schemas are refused with the reason', () => {
@@ -86,4 +89,31 @@ test('patterns may use the escapes of Java', () => {
     assert.throws(() => codec.encode(JSON.stringify({ [invalid]: 1 })), /does not allow it/)
   }
   assert.throws(() => compile({ pattern: '[a-z&&[^b]]' }).encode('"a"'), /cannot apply the JSON schema: Invalid regular expression/)
+})
+
+test('schemas apply as generators and OpenAPI write them', () => {
+  const n = { type: 'integer' }
+  const name = 'Page<"a",b/c> é%'
+  const schemas = [
+    { $ref: `#/definitions/${encodeURIComponent(name)}`, definitions: { [name]: n } },
+    { $ref: `#/definitions/${name.replace('/', '~1')}`, definitions: { [name]: n } },
+    { ...n, example: { id: '1', customer: { id: '1', $ref: 'http://' } }, 'x-links': { a: { $id: 'x' }, b: { $id: 'x' } } },
+    { $ref: '#/components/schemas/type', components: { schemas: { type: { $ref: '#/components/schemas/id' }, id: n } } },
+    { allOf: [{ $id: 'Twice', ...n }, { $id: 'Twice', ...n }, { $ref: 'Twice' }] },
+    { allOf: [{ id: 'urn:jsonschema:A', $ref: '#/definitions/n' }], definitions: { n } },
+    { $ref: '#n', $defs: { n: { $anchor: 'n', ...n } } },
+    { ...n, minimum: 0, exclusiveMinimum: true, required: true },
+  ]
+  for (const schema of schemas) {
+    const codec = compile(schema)
+    assert.equal(codec.encode('1').payload.toString(), '1')
+    assert.throws(() => codec.encode('{}'), /Expected "integer"/)
+    assert.equal(codec.takesArrays(), false)
+  }
+  assert.equal(
+    compile({ ...n, nullable: true })
+      .encode('null')
+      .payload.toString(),
+    'null',
+  )
 })

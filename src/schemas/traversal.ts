@@ -9,6 +9,10 @@ const pathLengthMax = 200
 
 export class LimitError extends SchemaError {}
 
+export function exceedsLimit(error: unknown): boolean {
+  return error instanceof LimitError || (error instanceof Error && exceedsLimit(error.cause))
+}
+
 /** Tracks the position in one value, to enforce the limits and to name the field in errors. */
 export class Traversal {
   /** Field names, map keys and array indexes. After an error, it still leads to the value that failed. */

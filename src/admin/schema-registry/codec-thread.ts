@@ -6,14 +6,9 @@ import { canonicalForm, incompatibilities, serializedForm } from '../../schemas/
 import type { SchemaCodec, SchemaSource } from '../../schemas/codec.ts'
 import { compileSchema } from '../../schemas/compile.ts'
 import { BoundedCache } from '../../base/bounded-cache.ts'
+import { type CodecTask, convert } from './conversions.ts'
 import type { Schema } from './registry-client.ts'
 import type { Problem } from './schema-cache.ts'
-import { joinMessageIndexes, splitMessageIndexes } from './wire-format.ts'
-
-/** Bytes cross threads as Latin-1 text, because cloning a Buffer copies all of its underlying memory. */
-export type CodecTask =
-  | { readonly type: 'decode'; readonly schema: Schema; readonly input: string }
-  | { readonly type: 'encode'; readonly schema: Schema; readonly input: string; readonly message: string | undefined }
 
 /** For the built-in registry. The result is JSON. */
 export type AnalysisTask = { readonly type: 'analyze' } & (
@@ -49,17 +44,6 @@ function codecOf(schema: Schema): SchemaCodec | Problem {
   const codec = codecs.get(key) ?? attempt(() => compileSchema(schema))
   codecs.set(key, codec, entryOverheadChars + schema.chars)
   return codec
-}
-
-function convert(codec: SchemaCodec, task: CodecTask): string {
-  if (task.type === 'encode') {
-    const { payload, messageIndexes } = codec.encode(task.input, task.message)
-    return (messageIndexes === null ? payload : joinMessageIndexes(messageIndexes, payload)).toString('latin1')
-  }
-  const body = Buffer.from(task.input, 'latin1')
-  if (task.schema.type !== 'PROTOBUF') return codec.decode(body)
-  const { payload, messageIndexes } = splitMessageIndexes(body)
-  return codec.decode(payload, messageIndexes)
 }
 
 function analyze(task: AnalysisTask): unknown {

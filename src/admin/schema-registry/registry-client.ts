@@ -1,15 +1,19 @@
 import * as v from 'valibot'
 import { jsonObjectOf } from '../../base/json.ts'
-import { type Http, type HttpResponse, NetworkError, type Ports } from '../../base/ports.ts'
+import { truncated } from '../../base/log-text.ts'
+import type { Clock, HttpResponse } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
-import { issuerKey, registryTimeoutMs, type SchemaRegistrySettings } from '../../config/schema-registry-settings.ts'
-import { AccessTokens } from '../../network/client/access-tokens.ts'
-import { LoginError } from '../../network/client/login-error.ts'
 import type { SchemaSource } from '../../schemas/codec.ts'
 import { type SchemaId, schemaTypes } from '../records/decoded-record.ts'
-import { RegistryError } from './registry-error.ts'
+import { RegistryError, unlessMissing } from './registry-error.ts'
 
-export type RegistryPorts = Pick<Ports, 'clock' | 'entropy'> & { readonly http: Http }
+export interface RegistryRequest {
+  readonly method: 'GET' | 'POST' | 'PUT' | 'DELETE'
+  readonly path: string
+  readonly body?: string
+}
+
+export type RegistryTransport = (request: RegistryRequest) => Promise<HttpResponse>
 
 export interface Schema extends SchemaSource {
   /** The size of the schema and its references. */
@@ -25,56 +29,121 @@ export interface SubjectVersion {
 
 /** A failure is remembered for this long, so that it does not delay every record. */
 export const retryAfterMs: Millis = 10_000
-const schemaBytesMax = 2 * 1024 * 1024
-const referencesMax = 100
+export const schemaBytesMax = 2 * 1024 * 1024
+export const referencesMax = 100
 const referencesTimeoutMs: Millis = 20_000
+const messageCharsMax = 4_000
 
 const int32 = v.pipe(v.number(), v.integer(), v.minValue(-1), v.maxValue(2 ** 31 - 1))
 const schemaResponse = v.object({
   schema: v.string(),
   schemaType: v.nullish(v.picklist(schemaTypes), 'AVRO'),
   references: v.nullish(v.array(v.object({ name: v.string(), subject: v.pipe(v.string(), v.maxLength(1_024)), version: int32 })), []),
+  metadata: v.optional(v.unknown()),
+  ruleSet: v.optional(v.unknown()),
 })
 const versionResponse = v.object({ ...schemaResponse.entries, id: int32, version: int32 })
-type SchemaResponse = v.InferOutput<typeof schemaResponse>
+const checkResponse = v.object({ is_compatible: v.boolean(), messages: v.nullish(v.array(v.string()), []) })
+const settingResponse = v.union([v.object({ compatibilityLevel: v.string() }), v.object({ mode: v.string() })])
 
-/** Reads schemas from a Confluent-compatible registry. It requests only the configured URLs. Its methods reject with RegistryError. */
+/** A schema as a registry stores it: its references name subjects. */
+export type StoredSchema = v.InferOutput<typeof schemaResponse>
+export type StoredVersion = v.InferOutput<typeof versionResponse> & { readonly subject: string }
+export type SettingName = 'compatibility' | 'mode'
+
+/** Calls a Confluent-compatible registry. Its methods reject with RegistryError. The version -1 is the latest, and `deleted` includes soft-deleted items. */
 export class RegistryClient {
-  private readonly ports: RegistryPorts
-  private readonly settings: SchemaRegistrySettings
-  private readonly tokens: AccessTokens | null
-  /** By URL. */
-  private readonly outages = new Map<string, { readonly reason: string; readonly retryAt: Millis }>()
+  private readonly clock: Clock
+  private readonly transport: RegistryTransport
 
-  constructor(ports: RegistryPorts, settings: SchemaRegistrySettings) {
-    this.ports = ports
-    this.settings = settings
-    this.tokens = settings.oauth && new AccessTokens(ports, settings.oauth, issuerKey)
+  constructor(clock: Clock, transport: RegistryTransport) {
+    this.clock = clock
+    this.transport = transport
   }
 
   async schema(id: SchemaId): Promise<Schema> {
-    return this.withReferences(await this.get(`/schemas/${typeof id === 'number' ? 'ids' : 'guids'}/${id}`, `schema ${id}`, schemaResponse))
+    return this.withReferences(await this.stored(id))
   }
 
-  /** The version -1 is the latest. */
   async subject(subject: string, version = -1): Promise<SubjectVersion> {
-    const found = await this.getVersion(subject, version)
+    const found = await this.version(subject, version)
     return { subject, version: found.version, id: found.id, schema: await this.withReferences(found) }
   }
 
-  private async withReferences(root: SchemaResponse): Promise<Schema> {
-    const deadline = this.ports.clock.mono() + referencesTimeoutMs
+  stored(id: SchemaId): Promise<StoredSchema> {
+    return this.call('GET', `/schemas/${typeof id === 'number' ? 'ids' : 'guids'}/${id}`, `schema ${id}`, schemaResponse)
+  }
+
+  subjects({ deleted = false } = {}): Promise<string[]> {
+    return this.call('GET', `/subjects${query({ deleted })}`, 'the subjects', v.array(v.string()))
+  }
+
+  async versions(subject: string, { deleted = false } = {}): Promise<number[]> {
+    return this.call('GET', `/subjects/${segment(subject)}/versions${query({ deleted })}`, nameOf(subject), v.array(int32))
+  }
+
+  async version(subject: string, version = -1, { deleted = false } = {}): Promise<StoredVersion> {
+    const path = `/subjects/${segment(subject)}/versions/${version === -1 ? 'latest' : version}${query({ deleted })}`
+    return { subject, ...(await this.call('GET', path, nameOf(subject, version), versionResponse)) }
+  }
+
+  /** Returns the id. A given `id` and `version` need the mode IMPORT. */
+  async register(subject: string, schema: StoredSchema & { id?: number; version?: number }, { normalize = false } = {}): Promise<number> {
+    const path = `/subjects/${segment(subject)}/versions${query({ normalize })}`
+    return (await this.call('POST', path, nameOf(subject), v.object({ id: int32 }), schema)).id
+  }
+
+  /** The version of the subject that has this schema. */
+  async lookUp(subject: string, schema: StoredSchema, { normalize = false, deleted = false } = {}): Promise<StoredVersion | null> {
+    const path = `/subjects/${segment(subject)}${query({ normalize, deleted })}`
+    const found = await unlessMissing(this.call('POST', path, nameOf(subject), versionResponse, schema))
+    return found && { subject, ...found }
+  }
+
+  /** The reasons why the schema cannot be the next version of the subject. */
+  async check(subject: string, schema: StoredSchema): Promise<string[]> {
+    const path = `/compatibility/subjects/${segment(subject)}/versions?verbose=true`
+    const result = await unlessMissing(this.call('POST', path, nameOf(subject), checkResponse, schema))
+    if (result === null || result.is_compatible) return []
+    return result.messages.length > 0 ? result.messages : ['The registry gives no reason.']
+  }
+
+  /** A permanent deletion must follow a soft one. */
+  async remove(subject: string, { version, permanent = false }: { version?: number | undefined; permanent?: boolean } = {}): Promise<void> {
+    const path = `/subjects/${segment(subject)}${version === undefined ? '' : `/versions/${version}`}${query({ permanent })}`
+    await this.call('DELETE', path, nameOf(subject, version), v.unknown())
+  }
+
+  /** The value in effect. The subject null stands for the registry's default. */
+  async setting(name: SettingName, subject: string | null): Promise<string> {
+    return this.readSetting(name, settingPath(name, subject) + query({ defaultToGlobal: subject !== null }))
+  }
+
+  /** Null if the subject follows the registry's default. */
+  async ownSetting(name: SettingName, subject: string): Promise<string | null> {
+    return unlessMissing(this.readSetting(name, settingPath(name, subject)))
+  }
+
+  /** The value null restores the default. `force` allows the mode IMPORT although schemas exist. */
+  async changeSetting(name: SettingName, subject: string | null, value: string | null, { force = false } = {}): Promise<void> {
+    const path = settingPath(name, subject) + query({ force })
+    if (value === null) await unlessMissing(this.call('DELETE', path, `${name} setting`, v.unknown()))
+    else await this.call('PUT', path, `${name} setting`, v.unknown(), { [name]: value })
+  }
+
+  async withReferences(root: StoredSchema): Promise<Schema> {
+    const deadline = this.clock.mono() + referencesTimeoutMs
     const references: { name: string; schema: string }[] = []
     const seen = new Set<string>()
     let chars = root.schema.length
-    const visit = async (parent: SchemaResponse): Promise<void> => {
+    const visit = async (parent: StoredSchema): Promise<void> => {
       for (const { name, subject, version } of parent.references) {
         if (seen.has(name)) continue
         if (seen.add(name).size > referencesMax) throw new RegistryError('unusable', `the schema has more than ${referencesMax} references`)
-        if (this.ports.clock.mono() > deadline)
+        if (this.clock.mono() > deadline)
           throw new RegistryError('unusable', `the references of the schema did not arrive within ${referencesTimeoutMs} ms`)
         // Records outlive the soft deletion of their schemas.
-        const child = await this.getVersion(subject, version, '?deleted=true')
+        const child = await this.version(subject, version, { deleted: true })
         chars += name.length + child.schema.length
         if (chars > schemaBytesMax) throw new RegistryError('unusable', `the schema and its references exceed ${schemaBytesMax} bytes`)
         await visit(child)
@@ -85,52 +154,53 @@ export class RegistryClient {
     return { type: root.schemaType, schema: root.schema, references, chars }
   }
 
-  private getVersion(subject: string, version: number, query = ''): Promise<v.InferOutput<typeof versionResponse>> {
-    if (/^\.{0,2}$|\p{Surrogate}/u.test(subject)) throw new RegistryError('unusable', `${JSON.stringify(subject)} is not a valid subject`)
-    const path = `/subjects/${encodeURIComponent(subject)}/versions/${version === -1 ? 'latest' : version}${query}`
-    return this.get(path, `${version === -1 ? '' : `version ${version} of `}subject ${subject}`, versionResponse)
+  private async readSetting(name: SettingName, path: string): Promise<string> {
+    const found = await this.call('GET', path, `${name} setting`, settingResponse)
+    return 'mode' in found ? found.mode : found.compatibilityLevel
   }
 
-  private async get<T>(path: string, what: string, shape: v.GenericSchema<unknown, T>): Promise<T> {
-    const { status, body } = await this.fetchFromAnyServer(path)
-    const json = jsonObjectOf(body)
+  private async call<T>(
+    method: RegistryRequest['method'],
+    path: string,
+    what: string,
+    shape: v.GenericSchema<unknown, T>,
+    content?: object,
+  ): Promise<T> {
+    const { status, body } = await this.transport({ method, path, ...(content && { body: JSON.stringify(content) }) })
+    const parsed = v.safeParse(v.pipe(v.string(), v.parseJson(), shape), body || 'null', { abortEarly: true })
+    if (status >= 200 && status < 300 && parsed.success) return parsed.output
+    const { error_code: code, message } = jsonObjectOf(body) ?? {}
     // A registry's own codes are 40401 and above. Any other 404 means an unknown route.
-    if (status === 404 && Number(json?.['error_code']) > 40_400) throw new RegistryError('missing', `the schema registry has no ${what}`)
-    const parsed = v.safeParse(shape, json, { abortEarly: true })
-    if (status === 200 && parsed.success) return parsed.output
-    if (status === 401) this.tokens?.onRejected()
-    const advice =
-      status === 401 || status === 403
-        ? 'the credentials'
-        : status >= 429
-          ? "the registry's log"
-          : 'the URL (for Apicurio, it ends with /apis/ccompat/v7)'
-    throw new RegistryError('unusable', `the schema registry did not return ${what} (HTTP status ${status}); check ${advice}`)
+    if (status === 404 && Number(code) > 40_400) throw new RegistryError('missing', `the schema registry has no ${what}`)
+    // The message of a failed login may quote the credentials.
+    const reason =
+      typeof message === 'string' && status !== 401 && status !== 404 ? truncated(message, messageCharsMax).replace(/\.$/, '') : null
+    if (reason !== null && (status === 409 || status === 422)) throw new RegistryError('refused', reason)
+    const isDenied = status === 401 || status === 403
+    const advice = isDenied
+      ? 'the credentials'
+      : status >= 429
+        ? "the registry's log"
+        : 'the URL (for Apicurio, it ends with /apis/ccompat/v7)'
+    const failure = `the schema registry ${method === 'GET' ? 'did not return' : 'failed a request for'} ${what} (HTTP status ${status})`
+    throw new RegistryError(isDenied ? 'denied' : 'unusable', reason === null ? `${failure}; check ${advice}` : `${failure}: ${reason}`)
   }
+}
 
-  private async fetchFromAnyServer(path: string): Promise<HttpResponse> {
-    const { clock, http } = this.ports
-    const { urls, tls } = this.settings
-    for (const url of urls) {
-      if (clock.mono() < (this.outages.get(url)?.retryAt ?? -Infinity)) continue
-      let reason: string
-      try {
-        const headers = { ...this.settings.headers, ...(this.tokens && { authorization: `Bearer ${await this.tokens.get()}` }) }
-        const response = await http.fetch({ url: url + path, headers, tls, timeoutMs: registryTimeoutMs, responseBytesMax: schemaBytesMax })
-        // Registries respond with 500 to single schemas that they cannot render.
-        if (response.status <= 500) return response
-        reason = `HTTP status ${response.status}`
-      } catch (error) {
-        if (!(error instanceof NetworkError || error instanceof LoginError)) throw error
-        if (error instanceof NetworkError && error.code === 'EMSGSIZE')
-          throw new RegistryError('unusable', `the schema exceeds ${schemaBytesMax} bytes`)
-        reason = error.message
-      }
-      this.outages.set(url, { reason, retryAt: clock.mono() + retryAfterMs })
-    }
-    throw new RegistryError(
-      'unavailable',
-      `the schema registry is unavailable: ${urls.map((it) => this.outages.get(it)?.reason).join('; ')}`,
-    )
-  }
+function segment(subject: string): string {
+  if (/^\.{0,2}$|\p{Surrogate}/u.test(subject)) throw new RegistryError('unusable', `${JSON.stringify(subject)} is not a valid subject`)
+  return encodeURIComponent(subject)
+}
+
+function query(flags: Readonly<Record<string, boolean>>): string {
+  const set = Object.keys(flags).filter((it) => flags[it])
+  return set.length === 0 ? '' : `?${set.map((it) => `${it}=true`).join('&')}`
+}
+
+function settingPath(name: SettingName, subject: string | null): string {
+  return `/${name === 'mode' ? name : 'config'}${subject === null ? '' : `/${segment(subject)}`}`
+}
+
+function nameOf(subject: string, version = -1): string {
+  return `${version === -1 ? '' : `version ${version} of `}subject ${subject}`
 }

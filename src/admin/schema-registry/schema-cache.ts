@@ -22,18 +22,23 @@ export class SchemaCache {
   private readonly client: RegistryClient
   private readonly entries = new BoundedCache<SchemaId, { readonly found: Schema | Problem; readonly expiresAt: Millis }>(cachedCharsMax)
   private readonly failures = new BoundedCache<string, { count: number; readonly expiresAt: Millis }>(scopesMax)
+  private absentUntil: Millis = -Infinity
 
   constructor(clock: Clock, client: RegistryClient) {
     this.clock = clock
     this.client = client
   }
 
-  /** Other binary data can look like a new schema id in every record, so the failed lookups of each `scope` have a rate limit. */
-  async get(id: SchemaId, scope: string): Promise<Schema | Problem> {
+  /**
+   * Null if there is no registry. Other binary data can look like a new schema id in every record, so the failed lookups of each `scope`
+   * have a rate limit.
+   */
+  async get(id: SchemaId, scope: string): Promise<Schema | Problem | null> {
     const now = this.clock.mono()
     const entry = this.entries.get(id)
     if (entry !== undefined && now < entry.expiresAt) return entry.found
     const stale = entry !== undefined && 'schema' in entry.found ? entry.found : null
+    if (now < this.absentUntil) return stale
     const recent = this.failures.get(scope)
     const failures = recent !== undefined && now < recent.expiresAt ? recent : { count: 0, expiresAt: now + retryAfterMs }
     this.failures.set(scope, failures)
@@ -43,6 +48,10 @@ export class SchemaCache {
       return this.set(id, await this.client.schema(id))
     } catch (error) {
       if (!(error instanceof RegistryError)) throw error
+      if (error.kind === 'absent') {
+        this.absentUntil = now + retryAfterMs
+        return stale
+      }
       if (error.kind !== 'unavailable') failures.count += 1
       return this.set(id, stale ?? { problem: error.message })
     }

@@ -9,9 +9,10 @@ import type { ConsumedRecord } from '../../network/client/records/topic-record.t
 import { SystemEntropy } from '../../node/system/entropy.ts'
 import { ManualClock } from '../../sim/manual-clock.ts'
 import { BoundedCache } from '../../base/bounded-cache.ts'
-import { taskTimeoutMs } from './codec-worker.ts'
+import { CodecWorker, taskTimeoutMs } from './codec-worker.ts'
 import { retryAfterMs } from './registry-client.ts'
 import { SchemaRegistry } from './schema-registry.ts'
+import { urlTransport } from './transports.ts'
 import { framed, joinMessageIndexes, schemaIdHeaders, splitMessageIndexes } from './wire-format.ts'
 
 const hex = (text: string): Buffer => Buffer.from(text, 'hex')
@@ -31,16 +32,21 @@ function setUp(t: TestContext, respond: (path: string) => object | undefined, op
   const [clock, closer, deadHosts] = [new ManualClock(), new AbortController(), new Set<string>()]
   t.after(() => closer.abort())
   const requests: HttpRequest[] = []
+  /** For the next responses. */
+  const statuses: number[] = []
   const fetch = (request: HttpRequest) => {
     requests.push(request)
     const { host, pathname } = new URL(request.url)
     if (deadHosts.has(host)) return Promise.reject(new NetworkError('ECONNREFUSED', 'refused'))
+    const status = statuses.shift()
+    if (status !== undefined) return Promise.resolve({ status, body: '', retryAfterMs: 2_000 })
     const body = respond(pathname)
     return Promise.resolve({ status: body ? 200 : 404, body: JSON.stringify(body ?? { error_code: 40403 }) })
   }
   const settings = registrySettings(new Map(Object.entries({ url: 'http://a.test', ...options })), (name) => assert.fail(name))
   assert.ok(settings)
-  const registry = new SchemaRegistry({ clock, entropy: new SystemEntropy(), http: { fetch } }, settings, closer.signal)
+  const transport = urlTransport({ clock, entropy: new SystemEntropy(), http: { fetch } }, settings, closer.signal)
+  const registry = new SchemaRegistry(clock, transport, new CodecWorker(clock, closer.signal))
   /** Each value, or its problem. */
   const decode = async (...records: ConsumedRecord[]): Promise<string[]> => {
     const texts: string[] = []
@@ -49,7 +55,7 @@ function setUp(t: TestContext, respond: (path: string) => object | undefined, op
         texts.push(schemas?.value && 'problem' in schemas.value ? schemas.value.problem : String(value))
     return texts
   }
-  return { clock, registry, requests, deadHosts, decode }
+  return { clock, registry, requests, deadHosts, statuses, decode }
 }
 
 test('message indexes follow the wire format', () => {
@@ -165,4 +171,34 @@ test('a pattern that does not finish fails its record, and the next record gets 
   await clock.advance(taskTimeoutMs)
   await refused
   assert.deepEqual(await encode('aa'), recordOf(framed(7, Buffer.from('"aa"'))))
+})
+
+test('Protobuf without message indexes is read as the first message', async (t) => {
+  const { decode } = setUp(t, () => ({ schemaType: 'PROTOBUF', schema: 'message M { repeated int32 n = 1; }' }))
+  // The second payload also parses as four indexes.
+  const records = ['0801', '080208020802', '', '000801', '02020801'].map((it) => recordOf(framed(1, hex(it))))
+  assert.deepEqual(await decode(...records), [
+    '{"n":[1]}',
+    '{"n":[2,2,2]}',
+    '{"n":[]}',
+    '{"n":[1]}',
+    'the schema has no message at the indexes [1]',
+  ])
+})
+
+test('transient failures are retried three times, after the delay that the server asks for', async (t) => {
+  const { registry, requests, statuses, clock } = setUp(t, () => ({ schema: '"int"' }))
+  const countAfter = async (...delays: number[]): Promise<number> => {
+    for (const ms of [...delays, 0]) await setImmediate().then(() => clock.advance(ms))
+    return requests.length
+  }
+  statuses.push(429, 500, 503)
+  const found = registry.client.schema(1)
+  assert.equal(await countAfter(1_999), 1)
+  assert.equal(await countAfter(1, 2_000, 2_000), 4)
+  assert.equal((await found).schema, '"int"')
+  statuses.push(408, 502, 504, 429)
+  const failed = assert.rejects(registry.client.schema(1), /unavailable: HTTP status 429/)
+  assert.equal(await countAfter(2_000, 2_000, 2_000, 2_000), 8)
+  await failed
 })

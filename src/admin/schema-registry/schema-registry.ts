@@ -1,22 +1,28 @@
 import { isUtf8 } from 'node:buffer'
 import { assert } from '../../base/assert.ts'
-import type { Clock, Http } from '../../base/ports.ts'
+import type { Clock } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
-import type { SchemaRegistrySettings } from '../../config/schema-registry-settings.ts'
-import { AdminError } from '../../network/client/admin-error.ts'
 import { type ConsumedRecord, contentBytes, InvalidRecordError, type RecordToProduce } from '../../network/client/records/topic-record.ts'
 import { type DecodedRecord, type FieldName, fieldNames, type RecordDecoder, type SchemaId } from '../records/decoded-record.ts'
-import type { CodecResult, CodecTask } from './codec-thread.ts'
-import { CodecWorker } from './codec-worker.ts'
-import { RegistryClient, type RegistryPorts, type SubjectVersion } from './registry-client.ts'
-import { SchemaCache } from './schema-cache.ts'
+import type { CodecResult } from './codec-thread.ts'
+import type { CodecWorker } from './codec-worker.ts'
+import type { CodecTask } from './conversions.ts'
+import { RegistryClient, type RegistryTransport, type Schema, type SubjectVersion } from './registry-client.ts'
+import { RegistryError } from './registry-error.ts'
+import { type Problem, SchemaCache } from './schema-cache.ts'
 import { framed, frameOf, schemaIdHeaders } from './wire-format.ts'
 
-export interface FieldEncoding extends SubjectVersion {
-  readonly name: FieldName
+export interface SchemaChoice {
+  readonly schema: Schema
   /** The Protobuf message. Default: the first. */
   readonly message: string | undefined
 }
+
+/** Without an `id`, the payload is written bare: with no prefix and no message indexes. */
+export type FieldEncoding = SchemaChoice & Partial<SubjectVersion> & { readonly name: FieldName }
+
+/** Schemas that replace the registry's. */
+export type FieldFiles = { readonly [name in FieldName]?: SchemaChoice | undefined }
 
 type Draft = { -readonly [name in keyof DecodedRecord]: DecodedRecord[name] }
 
@@ -32,35 +38,51 @@ interface Page {
   readonly fields: PendingField[]
 }
 
+const fileId: SchemaId = 'file'
 const fieldBytesMax = 16 * 1024 * 1024
 /** A page ends at the first of these limits. */
 const pageRecordsMax = 500
 const pageBytesMax = 1024 * 1024
 const pageMs: Millis = 200
 
-/** Converts keys and values between a registry's formats and JSON text. */
+/**
+ * Converts keys and values between a registry's formats and JSON text. It caches the schemas that its transport may read, so users with
+ * different rights need different instances. They can share the worker, which identifies a schema by its whole text.
+ */
 export class SchemaRegistry implements RecordDecoder {
   readonly client: RegistryClient
   private readonly clock: Clock
   private readonly schemas: SchemaCache
   private readonly worker: CodecWorker
+  /** The schema files that have exceeded a limit. */
+  private readonly suspended = new WeakMap<Schema, Problem>()
 
-  /** Aborting `closed` ends the requests and the thread. */
-  constructor({ clock, entropy, http }: RegistryPorts, settings: SchemaRegistrySettings, closed: AbortSignal, codecHeapBytes?: number) {
+  constructor(clock: Clock, transport: RegistryTransport, worker: CodecWorker) {
     this.clock = clock
-    const fetch: Http['fetch'] = (request) =>
-      http.fetch({ ...request, signal: closed }).catch((error: unknown) => {
-        throw closed.aborted ? new AdminError('CANCELLED', 'The operation was cancelled.') : error
-      })
-    this.client = new RegistryClient({ clock, entropy, http: { fetch } }, settings)
+    this.client = new RegistryClient(clock, transport)
     this.schemas = new SchemaCache(clock, this.client)
-    this.worker = new CodecWorker(clock, closed, codecHeapBytes)
+    this.worker = worker
   }
 
-  async *decode(records: readonly ConsumedRecord[]): AsyncGenerator<DecodedRecord[], void, undefined> {
+  /** JSON text that the schema encodes. */
+  sample({ schema, message }: SchemaChoice): Promise<string> {
+    return this.runOne({ type: 'sample', schema, message })
+  }
+
+  /** Rejects with RegistryError if the schema is invalid. */
+  async validate(schema: Schema): Promise<void> {
+    await this.runOne({ type: 'compile', schema, message: undefined })
+  }
+
+  /** Like `validate`, but a Protobuf schema must also have the message. */
+  async inspect({ schema, message }: SchemaChoice): Promise<{ readonly takesArrays: boolean }> {
+    return { takesArrays: (await this.runOne({ type: 'takesArrays', schema, message })) === 'true' }
+  }
+
+  async *decode(records: readonly ConsumedRecord[], files: FieldFiles = {}): AsyncGenerator<DecodedRecord[], void, undefined> {
     let at = 0
     do {
-      const page = await this.decodePage(await this.planPage(records.slice(at, at + pageRecordsMax)))
+      const page = await this.decodePage(await this.planPage(records.slice(at, at + pageRecordsMax), files))
       at += page.length
       yield page
     } while (at < records.length)
@@ -72,9 +94,9 @@ export class SchemaRegistry implements RecordDecoder {
     encodings: readonly FieldEncoding[],
   ): AsyncGenerator<RecordToProduce, void, undefined> {
     const tasks = records.flatMap((record) =>
-      encodings.flatMap(({ name, schema, message }): CodecTask[] => {
+      encodings.flatMap(({ name, id, schema, message }): CodecTask[] => {
         const input = record[name]?.toString('utf8', 0, fieldBytesMax)
-        return input === undefined ? [] : [{ type: 'encode', schema, message, input }]
+        return input === undefined ? [] : [{ type: 'encode', schema, message, input, isBare: id === undefined }]
       }),
     )
     const results = this.worker.results(tasks)
@@ -86,30 +108,44 @@ export class SchemaRegistry implements RecordDecoder {
         if (!isUtf8(json)) throw new InvalidRecordError(`the ${name} is not valid UTF-8`)
         const { value: result } = await results.next()
         assert(result !== undefined, 'a task has no result')
-        if (typeof result !== 'string')
-          throw new InvalidRecordError(`cannot encode the ${name} with version ${version} of ${subject}: ${result.problem}`)
+        const source = id === undefined ? 'the schema file' : `version ${version} of ${subject}`
+        if (typeof result !== 'string') throw new InvalidRecordError(`cannot encode the ${name} with ${source}: ${result.problem}`)
         // Readers prefer the header of a copied record to the new prefix.
         const headers = record.headers.filter((it) => !it.key.equals(schemaIdHeaders[name]))
-        record = { ...record, headers, [name]: framed(id, Buffer.from(result, 'latin1')) }
+        const body = Buffer.from(result, 'latin1')
+        record = { ...record, headers, [name]: id === undefined ? body : framed(id, body) }
       }
       yield record
     }
   }
 
+  private async runOne(task: CodecTask): Promise<string> {
+    const { value: result } = await this.worker.results([task]).next()
+    assert(result !== undefined, 'a task has no result')
+    if (typeof result !== 'string') throw new RegistryError('refused', result.problem)
+    return result
+  }
+
   /** Looks up the schemas of the first records. A field without a schema gets its problem, and any other a task. */
-  private async planPage(records: readonly ConsumedRecord[]): Promise<Page> {
+  private async planPage(records: readonly ConsumedRecord[], files: FieldFiles): Promise<Page> {
     const deadline = this.clock.mono() + pageMs
     const page: Page = { records: [], fields: [] }
     let bytes = 0
     for (const stored of records) {
       const record: Draft = { ...stored }
       for (const name of fieldNames) {
-        const frame = frameOf(stored, name)
-        if (frame === null) continue
-        const { id, body } = frame
-        const schema = body.length > fieldBytesMax ? { problem: tooLarge(name) } : await this.schemas.get(id, `${record.topic} ${name}`)
-        if ('problem' in schema) record.schemas = { ...record.schemas, [name]: { id, ...schema } }
-        else page.fields.push({ record, name, id, task: { type: 'decode', schema, input: body.toString('latin1') } })
+        const [field, file, frame] = [stored[name], files[name], frameOf(stored, name)]
+        const id = file === undefined ? frame?.id : fileId
+        if (field === null || id === undefined) continue
+        const schema = file ? (this.suspended.get(file.schema) ?? file.schema) : await this.schemas.get(id, `${record.topic} ${name}`)
+        if (schema === null) continue
+        if ('problem' in schema || field.length > fieldBytesMax) {
+          record.schemas = { ...record.schemas, [name]: { id, problem: 'problem' in schema ? schema.problem : tooLarge(name) } }
+          continue
+        }
+        const hasIdHeader = frame !== null && frame.body.length >= field.length
+        const inputs = { prefixed: frame?.body.toString('latin1'), bare: file && !hasIdHeader ? field.toString('latin1') : undefined }
+        page.fields.push({ record, name, id, task: { type: 'decode', schema, message: file?.message, ...inputs } })
       }
       page.records.push(record)
       bytes += contentBytes(record)
@@ -133,11 +169,13 @@ export class SchemaRegistry implements RecordDecoder {
       for (const [at, field] of fields.entries()) if (results[at] !== undefined) complete(field, results[at])
       return fields.slice(results.length)
     }
-    const id = fields[results.index]?.id
-    assert(id !== undefined, 'the thread reported an unknown task')
-    this.schemas.set(id, { problem: results.problem })
-    for (const field of fields) if (field.id === id) complete(field, results)
-    return fields.filter((it) => it.id !== id)
+    const failed = fields[results.index]
+    assert(failed !== undefined, 'the thread reported an unknown task')
+    const { schema } = failed.task
+    if (failed.id === fileId) this.suspended.set(schema, results)
+    else this.schemas.set(failed.id, { problem: results.problem })
+    for (const field of fields) if (field.task.schema === schema) complete(field, results)
+    return fields.filter((it) => it.task.schema !== schema)
   }
 }
 

@@ -30,6 +30,10 @@ export function frameOf(record: ConsumedRecord, name: FieldName): Frame | null {
   return { id, body: bytes.subarray(guidPrefixBytes) }
 }
 
+export function namesSchema(record: ConsumedRecord): boolean {
+  return frameOf(record, 'key') !== null || frameOf(record, 'value') !== null
+}
+
 export function framed(id: number, body: Uint8Array): Buffer {
   const bytes = Buffer.concat([Buffer.alloc(idPrefixBytes), body])
   bytes.writeInt32BE(id, 1)

@@ -11,6 +11,7 @@ import { addRebalanceCommands } from './rebalance.ts'
 import { addGroupCommands } from './group.ts'
 import { addRecordCommands } from './records.ts'
 import { addRestoreCommand } from './restore.ts'
+import { addSchemaCommands } from './schema.ts'
 import { addSetAsideCommands } from './set-aside.ts'
 import { addTieringCommands } from './tiering.ts'
 import type { Terminal } from './terminal.ts'
@@ -29,6 +30,7 @@ export function addClusterCommands(program: Command, terminal: Terminal): void {
   const run = runOn(terminal)
   addTopicCommands(program, run)
   addRecordCommands(program, run)
+  addSchemaCommands(program, run)
   addGroupCommands(program, run)
   addConfigCommands(program, run)
   addAclCommands(program, run)

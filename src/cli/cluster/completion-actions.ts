@@ -9,7 +9,7 @@ const lookupMsMax: Millis = 1_500
 /** bash and zsh insert a candidate unquoted, so a name with other characters could run a command. Any client can choose a group's name. */
 const safeName = /^[\w.@+][\w.@+/-]*$/
 
-type Kind = 'topic' | 'group' | 'link' | 'file'
+type Kind = 'topic' | 'group' | 'link' | 'subject' | 'file'
 
 /** The library's handlers are synchronous. One that lacks its candidates throws this before anything is printed. */
 class CandidatesNeeded extends Error {
@@ -80,7 +80,7 @@ function declare(root: RootCommand, target: TabCommand, command: Command, names:
 }
 
 function kindOf(name: string): Kind | null {
-  if (name === 'link') return name
+  if (name === 'link' || name === 'subject') return name
   if (/^(?:topic|group)s?$/.test(name)) return name.startsWith('topic') ? 'topic' : 'group'
   return /^(?:file|directory|.*\.(?:properties|json))$/.test(name) ? 'file' : null
 }
@@ -91,7 +91,12 @@ async function namesInCluster(kind: Exclude<Kind, 'file'>, words: readonly strin
   const abort = new AbortController()
   const timer = setTimeout(() => abort.abort(), lookupMsMax)
   try {
-    const { client } = await openContext(terminal, connectionFlags(words.map((it) => shellValue(it, terminal.env))), abort.signal)
+    const context = await openContext(terminal, connectionFlags(words.map((it) => shellValue(it, terminal.env))), abort.signal)
+    const { client } = context
+    if (kind === 'subject') {
+      const url = /(?:^| )--schema-registry[ =](\S+)/.exec(words.join(' '))?.[1]
+      return await (await import('./schema-source.ts')).openRegistry(context, url && shellValue(url, terminal.env)).client.subjects()
+    }
     if (kind === 'link') return (await client.toAny(apis.describeMirrors, { topics: [] })).links.map((it) => it.name).sort()
     const { topics, brokers } = await client.metadata(kind === 'topic' ? null : [])
     if (kind === 'topic') return topics.flatMap((it) => it.name ?? []).sort()

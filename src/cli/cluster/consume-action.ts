@@ -2,19 +2,20 @@ import { fstatSync } from 'node:fs'
 import type { Position } from '../../network/client/records/positions.ts'
 import { readInGroup } from '../../admin/group-consumer/read-in-group.ts'
 import { type ReadOptions, readRecords } from '../../admin/records/read-records.ts'
+import { hasClusterRegistry } from '../../admin/schema-registry/discovery.ts'
+import { namesSchema } from '../../admin/schema-registry/wire-format.ts'
 import { type Millis, partitionName, type TopicPartition } from '../../base/units.ts'
 import type { Context } from './context.ts'
 import { counted } from './output.ts'
 import { type OutputFlags, recordFormatter } from './record-output.ts'
+import type { DecodeFlags } from './schemas.ts'
 
-export interface ConsumeFlags extends OutputFlags {
+export interface ConsumeFlags extends OutputFlags, DecodeFlags {
   readonly group?: string
   readonly from?: Position
   readonly fromBeginning?: boolean
   readonly maxRecords?: number
   readonly toEnd?: boolean
-  readonly schemaRegistry?: string
-  readonly decode?: boolean
   readonly idleTimeout?: Millis
   readonly partition?: readonly number[]
   readonly isolationLevel: 'read_uncommitted' | 'read_committed'
@@ -26,7 +27,10 @@ export async function consume(context: Context, topics: readonly string[], flags
   const { group: groupId, toEnd = false, fromBeginning = false, idleTimeout = Infinity } = flags
   const from: Position = flags.from ?? { type: toEnd || fromBeginning ? 'start' : 'end' }
   const format = recordFormatter(context, flags)
-  const decoder = flags.decode === true ? (await import('./schemas.ts')).openDecoder(context, flags.schemaRegistry) : null
+  const openDecoder = async () => (await import('./schemas.ts')).openDecoder(context, flags)
+  let decoder = flags.decode === true ? await openDecoder() : null
+  // JSON and raw output serve as exact copies, so they are decoded only on request.
+  let findsSchemas = flags.decode === undefined && flags.raw !== true && context.flags.output === 'text' && !context.namesSchemaRegistry
   const { stdout, stderr } = context.terminal
   const options: ReadOptions = {
     topic: topics,
@@ -59,6 +63,10 @@ export async function consume(context: Context, topics: readonly string[], flags
           ? `${partitionName(reset.topic, reset.partition)} was truncated below offset ${reset.from}. Continuing at offset ${reset.to}.`
           : `Offset ${reset.from} of ${partitionName(reset.topic, reset.partition)} is not in the log. Continuing at offset ${reset.to}.`,
       )
+    if (findsSchemas && records.some(namesSchema)) {
+      findsSchemas = false
+      if (await hasClusterRegistry(context.client)) decoder = await openDecoder()
+    }
     if (records.length > 0) for await (const part of decoder?.decode(records) ?? [records]) await context.write(format(part))
     count += records.length
     if (toEnd && stderr.isTTY === true && isFile(stdout))

@@ -69,6 +69,16 @@ export class Context {
     return client
   }
 
+  /** Whether `--command-config` names a schema registry, whose ids may differ from those of the cluster's own. */
+  get namesSchemaRegistry(): boolean {
+    try {
+      return this.schemaRegistryOptions().has('url')
+    } catch {
+      // Invalid registry keys fail only the commands that use them.
+      return true
+    }
+  }
+
   /** A command to advise, with the options that lead to the same cluster. */
   commandLine(command: string, ...args: readonly (string | number)[]): string {
     const { bootstrapServer, commandConfig } = this.flags

@@ -1,3 +1,4 @@
+import { hasClusterRegistry } from '../../admin/schema-registry/discovery.ts'
 import { messageOf } from '../../base/log-text.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
 import { Producer, RecordRefusedError } from '../../network/client/records/producer.ts'
@@ -15,14 +16,18 @@ export interface ProduceFlags extends InputFlags, EncodeFlags {
 }
 
 export async function produce(context: Context, topic: string, flags: ProduceFlags): Promise<void> {
-  const encoder = flags.encode === true ? await (await import('./schemas.ts')).openEncoder(context, topic, flags) : null
-  const reader = new RecordReader(flags, (it) => context.note(it), encoder?.fields)
+  let encoder = flags.encode === true ? await (await import('./schemas.ts')).openEncoder(context, topic, flags) : null
+  const reader = new RecordReader(flags, (it) => context.note(it))
   const { signal, terminal } = context
   const stopReading = (): void => void terminal.stdin.destroy()
   // After an interrupt, the lines that were read are still written.
   const client = context.newClient()
   signal.addEventListener('abort', client.close)
   const producer = await Producer.open(client, { topic, codec: flags.compression, onFailure: stopReading })
+  // JSON and raw input serve as exact copies, so they are encoded only on request.
+  const findsSchema = flags.encode === undefined && flags.raw !== true && flags.input === 'text' && !context.namesSchemaRegistry
+  if (findsSchema && (await hasClusterRegistry(client))) encoder = await (await import('./schemas.ts')).findEncoder(context, topic)
+  if (encoder !== null) reader.readFor(encoder)
   signal.removeEventListener('abort', client.close)
   signal.addEventListener('abort', stopReading)
   try {

@@ -7,6 +7,7 @@ import { withoutByteOrderMark } from '../../node/text-encoding.ts'
 import { usageError } from './context.ts'
 import { JsonSplitter } from './json-splitter.ts'
 import { LineSplitter } from './lines.ts'
+import type { RecordEncoder } from './schemas.ts'
 
 export interface InputFlags {
   readonly input: 'text' | 'json'
@@ -23,22 +24,23 @@ const lineBytesMax = 128 * 1024 * 1024
 /** Turns the input of `produce` into records. Its generators throw InvalidRecordError. */
 export class RecordReader {
   private readonly flags: InputFlags
-  private readonly toEncode: readonly FieldName[]
+  private toEncode: readonly FieldName[] = []
   private readonly key: Buffer | null
   private readonly separator: Buffer | null
   private readonly headers: readonly RawHeader[]
   private readonly lines = new LineSplitter(lineBytesMax)
-  private readonly objects = new JsonSplitter(lineBytesMax)
+  /** Null if each line is a record. */
+  private json: JsonSplitter | null
   private isInJson = false
   /** Null after the first warning. */
   private warn: ((message: string) => void) | null
 
-  constructor(flags: InputFlags, warn: (message: string) => void, toEncode: readonly FieldName[] = []) {
+  constructor(flags: InputFlags, warn: (message: string) => void) {
     const { input, key, keySeparator } = flags
     if (input === 'json' && keySeparator !== undefined) throw usageError('--key-separator cannot be used with --input json.')
     if (input !== 'json' && flags.keepPartition === true) throw usageError('--keep-partition needs --input json.')
     this.flags = flags
-    this.toEncode = toEncode
+    this.json = input === 'json' ? new JsonSplitter(lineBytesMax) : null
     this.key = key === undefined ? null : Buffer.from(key)
     this.separator = keySeparator === undefined ? null : Buffer.from(keySeparator)
     this.headers = flags.header.map(parseHeader)
@@ -47,7 +49,14 @@ export class RecordReader {
 
   /** The first line of the record that was returned or refused last. */
   get lineNumber(): number {
-    return (this.isInJson ? this.objects : this.lines).lineNumber
+    return (this.isInJson && this.json !== null ? this.json : this.lines).lineNumber
+  }
+
+  /** Call it before the first chunk. */
+  readFor({ fields, takesArrays }: RecordEncoder): void {
+    this.toEncode = fields
+    if (fields.includes('value') && this.separator === null)
+      this.json ??= new JsonSplitter(lineBytesMax, takesArrays ? 'documents' : 'values')
   }
 
   push(chunk: Buffer): Generator<RecordToProduce> {
@@ -56,20 +65,22 @@ export class RecordReader {
 
   *end(): Generator<RecordToProduce> {
     yield* this.recordsOf(this.lines.end())
-    this.isInJson = this.flags.input === 'json'
-    this.objects.end()
+    this.isInJson = true
+    this.json?.end()
   }
 
   private *recordsOf(lines: Iterable<Buffer>): Generator<RecordToProduce> {
+    const { key, headers, flags } = this
     for (const line of lines) {
-      if (this.flags.input === 'text') {
+      if (this.json === null) {
         const record = this.fromText(line)
         if (record !== null) yield record
         continue
       }
       this.isInJson = true
       // Each of several concatenated files may have a byte order mark.
-      for (const object of this.objects.push(withoutByteOrderMark(line), this.lines.lineNumber)) yield this.fromJson(object)
+      for (const value of this.json.push(withoutByteOrderMark(line), this.lines.lineNumber))
+        yield flags.input === 'json' ? this.fromJson(value) : { key, value, headers, partition: flags.partition }
       this.isInJson = false
     }
   }

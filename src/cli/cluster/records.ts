@@ -13,6 +13,10 @@ function encodeOption(flags: string, description: string): Option {
   return new Option(flags, description).implies({ encode: true })
 }
 
+function decodeOption(flags: string, description: string): Option {
+  return new Option(flags, description).implies({ decode: true })
+}
+
 export function addRecordCommands(program: Command, run: Run): void {
   clusterCommand(program, 'produce', 'write each line of standard input to a topic')
     .argument('<topic>', 'name of the topic')
@@ -35,9 +39,16 @@ export function addRecordCommands(program: Command, run: Run): void {
       new Option('-z, --compression <codec>', 'compression codec').choices(['none', 'gzip', 'snappy', 'lz4', 'zstd']).default('none'),
     )
     .addOption(encodeOption('--schema-registry <url>', 'encode JSON input as Avro, Protobuf or JSON Schema with this registry'))
-    .option('--encode', 'the same, with schema.registry.url of --command-config')
+    .option('--encode', "the same, with the registry of --command-config or the cluster's own")
+    .option('--no-encode', "write text unchanged, although the cluster's registry has the subject <topic>-value")
     .addOption(encodeOption('--value-schema <subject>', 'subject or subject@version of the values, or none (default: <topic>-value)'))
     .addOption(encodeOption('--key-schema <subject>', 'subject or subject@version of the keys (default: none)'))
+    .addOption(
+      encodeOption('--value-schema-file <file>', 'encode the values with this .avsc, .proto or .json file, without a schema id').conflicts(
+        'valueSchema',
+      ),
+    )
+    .addOption(encodeOption('--key-schema-file <file>', 'the same for the keys').conflicts('keySchema'))
     .addOption(encodeOption('--value-message <name>', 'Protobuf message of the values (default: the first)'))
     .addOption(encodeOption('--key-message <name>', 'Protobuf message of the keys (default: the first)'))
     .action((topic: string, flags: ProduceFlags, command: Command) =>
@@ -74,10 +85,13 @@ export function addRecordCommands(program: Command, run: Run): void {
       ).conflicts('keySeparator'),
     )
     .option('--raw', 'print the exact bytes, without escaping control characters')
-    .addOption(
-      new Option('--schema-registry <url>', 'decode Avro, Protobuf and JSON Schema records with this registry').implies({ decode: true }),
-    )
-    .option('--decode', 'the same, with schema.registry.url of --command-config')
+    .addOption(decodeOption('--schema-registry <url>', 'decode Avro, Protobuf and JSON Schema records with this registry'))
+    .option('--decode', "the same, with the registry of --command-config or the cluster's own")
+    .option('--no-decode', "do not decode text output with the cluster's registry")
+    .addOption(decodeOption('--value-schema-file <file>', 'decode the values with this .avsc, .proto or .json file'))
+    .addOption(decodeOption('--key-schema-file <file>', 'the same for the keys'))
+    .addOption(decodeOption('--value-message <name>', "Protobuf message in the values' file (default: as in the record, or the first)"))
+    .addOption(decodeOption('--key-message <name>', 'the same for the keys'))
     .action((topics: string[], flags: ConsumeFlags, command: Command) =>
       run(command, async (context) => (await import('./consume-action.ts')).consume(context, topics, flags)),
     )

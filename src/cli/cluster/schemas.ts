@@ -1,37 +1,52 @@
-// The schema registry in `consume` and `produce`. It loads only if one of its options is given.
+// Schemas in `consume` and `produce`.
 import { type FieldName, fieldNames, type RecordDecoder } from '../../admin/records/decoded-record.ts'
-import type { SubjectVersion } from '../../admin/schema-registry/registry-client.ts'
 import { RegistryError } from '../../admin/schema-registry/registry-error.ts'
-import { type FieldEncoding, SchemaRegistry } from '../../admin/schema-registry/schema-registry.ts'
+import { flattened, linkFiles, schemaTypeOf } from '../../admin/schema-registry/schema-files.ts'
+import type { FieldEncoding, SchemaChoice, SchemaRegistry } from '../../admin/schema-registry/schema-registry.ts'
 import { partitionName } from '../../base/units.ts'
-import { registrySettings } from '../../config/schema-registry-settings.ts'
 import type { RecordToProduce } from '../../network/client/records/topic-record.ts'
-import { systemHttp } from '../../node/system/http.ts'
-import { CommandError, type Context, usageError } from './context.ts'
+import { type Context, usageError } from './context.ts'
+import { explained, finderBeside, openRegistry, parseSubject, readSchemaFile, type RegistryFlags } from './schema-source.ts'
 
-export interface EncodeFlags {
-  readonly schemaRegistry?: string
-  readonly encode?: boolean
-  readonly keySchema?: string
-  readonly valueSchema?: string
+interface SchemaFlags extends RegistryFlags {
+  readonly keySchemaFile?: string
+  readonly valueSchemaFile?: string
   readonly keyMessage?: string
   readonly valueMessage?: string
 }
 
+export interface DecodeFlags extends SchemaFlags {
+  readonly decode?: boolean
+}
+
+export interface EncodeFlags extends SchemaFlags {
+  readonly encode?: boolean
+  readonly keySchema?: string
+  readonly valueSchema?: string
+}
+
 export interface RecordEncoder {
   readonly fields: readonly FieldName[]
+  /** Whether an array in the input is one value, and not a list of records. */
+  readonly takesArrays: boolean
   encode(records: readonly RecordToProduce[]): AsyncIterable<RecordToProduce>
 }
 
 const notesMax = 20
 
 /** The decoder notes each reason for an undecoded field once. */
-export function openDecoder(context: Context, url: string | undefined): RecordDecoder {
-  const registry = openRegistry(context, url)
+export async function openDecoder(context: Context, flags: DecodeFlags): Promise<RecordDecoder> {
+  const registry = openRegistry(context, flags.schemaRegistry)
+  const files = { key: await loadFile(registry, 'key', flags), value: await loadFile(registry, 'value', flags) }
+  for (const name of fieldNames) checkMessageFlag(name, flags, files[name], 'schema-file')
+  const hasOtherSource = context.namesSchemaRegistry || (files.key ?? files.value ?? flags.schemaRegistry) !== undefined
+  // Only the lack of a registry stops the command. Other failures are reported with the records.
+  if (flags.decode === true && !hasOtherSource)
+    await explained('decode the records', () => registry.client.setting('mode', null).catch(ignoring('denied', 'unavailable', 'unusable')))
   const noted = new Set<string>()
   return {
     async *decode(records) {
-      for await (const page of registry.decode(records)) {
+      for await (const page of registry.decode(records, files)) {
         for (const { topic, partition, offset, schemas } of page) {
           for (const [name, schema] of Object.entries(schemas ?? {})) {
             if (!('problem' in schema) || noted.has(schema.problem) || noted.size === notesMax) continue
@@ -51,34 +66,53 @@ export async function openEncoder(context: Context, topic: string, flags: Encode
   const registry = openRegistry(context, flags.schemaRegistry)
   const encodings: FieldEncoding[] = []
   for (const name of fieldNames) {
-    const choice = flags[`${name}Schema`] ?? (name === 'value' ? `${topic}-value` : 'none')
-    const message = flags[`${name}Message`]
-    const found = choice === 'none' ? null : await findSubject(registry, name, choice)
-    if (message !== undefined && found?.schema.type !== 'PROTOBUF')
-      throw usageError(`--${name}-message needs a Protobuf schema in --${name}-schema.`)
-    if (found !== null) encodings.push({ ...found, name, message })
+    const choice = flags[`${name}Schema`] ?? (name === 'value' && flags.keySchemaFile === undefined ? `${topic}-value` : 'none')
+    const missing = /\.(?:avsc|proto|json)$/.test(choice)
+      ? `For a file, pass --${name}-schema-file.`
+      : `Register it, or choose another with --${name}-schema.`
+    const findSubject = () => explained(`encode the ${name}s`, () => registry.client.subject(...parseSubject(choice)), { missing })
+    const found = (await loadFile(registry, name, flags)) ?? (choice === 'none' ? undefined : await findSubject())
+    checkMessageFlag(name, flags, found, 'schema')
+    if (found !== undefined) encodings.push({ ...found, name, message: flags[`${name}Message`] })
   }
-  return { fields: encodings.map((it) => it.name), encode: (records) => registry.encode(records, encodings) }
+  return encoderOf(registry, encodings)
 }
 
-async function findSubject({ client }: SchemaRegistry, name: FieldName, choice: string): Promise<SubjectVersion> {
-  const [, subject = choice, version] = /^(.+)@(?:(\d{1,9})|latest)$/.exec(choice) ?? []
-  try {
-    return await client.subject(subject, version === undefined ? undefined : Number(version))
-  } catch (error) {
-    if (!(error instanceof RegistryError)) throw error
-    const advice = error.kind === 'missing' ? ` Register it, or choose another with --${name}-schema.` : ''
-    throw new CommandError(`Cannot encode the ${name}s: ${error.message}.${advice}`)
-  }
+/** Null unless the cluster's own registry has a subject for the values of the topic. */
+export async function findEncoder(context: Context, topic: string): Promise<RecordEncoder | null> {
+  const registry = openRegistry(context, undefined)
+  const advice = 'Pass --no-encode to write the input unchanged.'
+  const find = () => registry.client.subject(`${topic}-value`).catch(ignoring('absent', 'missing'))
+  const found = await explained(`look up the schema of topic ${topic}`, find, { unavailable: advice, unusable: advice, denied: advice })
+  return found && encoderOf(registry, [{ ...found, name: 'value', message: undefined }])
 }
 
-function openRegistry(context: Context, url: string | undefined): SchemaRegistry {
-  const options = new Map(context.schemaRegistryOptions())
-  if (url !== undefined) options.set('url', url)
-  const settings = registrySettings(options, (name, message) => {
-    const key = /^(?:url|ssl\.)/.test(name) ? `schema.registry.${name}` : name
-    throw usageError(`${name === 'url' && url !== undefined ? '--schema-registry' : `${context.flags.commandConfig}: ${key}`} ${message}.`)
+async function encoderOf(registry: SchemaRegistry, encodings: readonly FieldEncoding[]): Promise<RecordEncoder> {
+  const value = encodings.find((it) => it.name === 'value')
+  const takesArrays = value !== undefined && (await explained('encode the values', () => registry.inspect(value))).takesArrays
+  return { fields: encodings.map((it) => it.name), takesArrays, encode: (records) => registry.encode(records, encodings) }
+}
+
+async function loadFile(registry: SchemaRegistry, name: FieldName, flags: SchemaFlags): Promise<SchemaChoice | undefined> {
+  const path = flags[`${name}SchemaFile`]
+  if (path === undefined) return undefined
+  const file = readSchemaFile(path)
+  const type = schemaTypeOf(file)
+  return explained(`use ${path}`, async () => {
+    const choice = { schema: flattened(type, linkFiles(type, file, finderBeside(file, type))), message: flags[`${name}Message`] }
+    await registry.inspect(choice)
+    return choice
   })
-  if (settings === null) throw usageError('Pass --schema-registry <url>, or set schema.registry.url in the file of --command-config.')
-  return new SchemaRegistry({ ...context.client.ports, http: systemHttp }, settings, context.signal)
+}
+
+function checkMessageFlag(name: FieldName, flags: SchemaFlags, found: Pick<SchemaChoice, 'schema'> | undefined, option: string): void {
+  if (flags[`${name}Message`] !== undefined && found?.schema.type !== 'PROTOBUF')
+    throw usageError(`--${name}-message needs a Protobuf schema in --${name}-${option}.`)
+}
+
+function ignoring(...kinds: RegistryError['kind'][]): (error: unknown) => null {
+  return (error) => {
+    if (error instanceof RegistryError && kinds.includes(error.kind)) return null
+    throw error
+  }
 }

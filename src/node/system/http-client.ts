@@ -15,7 +15,8 @@ export async function fetchUrl(request: HttpRequest): Promise<HttpResponse> {
     const url = new URL(request.url)
     if (url.protocol === 'file:') return { status: 200, body: await readBody(createReadStream(url, { signal }), request) }
     const response = await send(url, request, signal)
-    return { status: response.statusCode ?? 0, body: await readBody(response, request) }
+    const retryAfterMs = 1000 * Number(response.headers['retry-after'])
+    return { status: response.statusCode ?? 0, body: await readBody(response, request), ...(retryAfterMs > 0 && { retryAfterMs }) }
   } catch (error) {
     if (timeout.aborted) throw new NetworkError('ETIMEDOUT', `no complete response within ${request.timeoutMs} ms`)
     if (error instanceof NetworkError || !(error instanceof Error)) throw error
@@ -24,10 +25,10 @@ export async function fetchUrl(request: HttpRequest): Promise<HttpResponse> {
   }
 }
 
-async function send(url: URL, { post, tls, headers }: HttpRequest, signal: AbortSignal): Promise<IncomingMessage> {
+async function send(url: URL, { method = 'GET', body, post, tls, headers }: HttpRequest, signal: AbortSignal): Promise<IncomingMessage> {
   const postHeaders = post === undefined ? {} : { authorization: post.authorization, 'content-type': 'application/x-www-form-urlencoded' }
   const options = {
-    method: post === undefined ? 'GET' : 'POST',
+    method: post === undefined ? method : 'POST',
     headers: { accept: 'application/json', ...headers, ...postHeaders },
     agent: false,
     signal,
@@ -38,7 +39,7 @@ async function send(url: URL, { post, tls, headers }: HttpRequest, signal: Abort
       url.protocol === 'https:'
         ? httpsRequest(url, { ...options, ...tlsOptions, rejectUnauthorized: true }, resolve)
         : httpRequest(url, options, resolve)
-    sent.on('error', reject).end(post?.form)
+    sent.on('error', reject).end(post?.form ?? body)
   })
 }
 

@@ -169,11 +169,19 @@ test('invalid input is refused with the field and the reason', () => {
 test('malformed payloads and payloads that expand without bound are refused', () => {
   assert.throws(() => decode('int', '0000'), /ends after 1 of 2 bytes/)
   assert.throws(() => decode('int', 'ffffffff7f'), /more than 32 bits/)
-  assert.throws(() => decode(logical('bytes', 'big-decimal'), '040401'), /invalid length 2 in a big-decimal/)
+  assert.match(decode(logical('bytes', 'big-decimal'), '040401'), /invalid length 2 in a big-decimal/)
   assert.throws(() => decode('string', '01'), /invalid length -1/)
-  assert.throws(() => decode('string', '02ff'), /not valid UTF-8/)
   assert.throws(() => decode(['null'], '02'), /invalid union index 1/)
   assert.throws(() => decode(record('R', { r: 'R' }), ''), /more than 100 levels/)
   assert.throws(() => decode({ type: 'array', items: 'null' }, 'feffffff0f00'), /more than 1000000 values/)
   assert.throws(() => decode({ type: 'array', items: record('R', { ['a'.repeat(9999)]: 'null' }) }, 'feff0f00'), /larger than 32 MiB/)
+})
+
+test('a field that cannot be shown leaves the others readable', () => {
+  const schema = record('R', { s: 'string', e: { type: 'enum', name: 'E', symbols: ['A'] }, m: { type: 'map', values: 'int' } })
+  assert.deepEqual(JSON.parse(avro(schema).decode(Buffer.from('02ff040202ff0e00', 'hex'))), {
+    s: { '@problem': 'the text is not valid UTF-8', '@base64': '/w==' },
+    e: { '@problem': 'invalid enum index 2', '@base64': 'BA==' },
+    m: { '@base64:/w==': 7 },
+  })
 })

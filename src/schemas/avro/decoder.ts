@@ -2,6 +2,7 @@
 import { SchemaError } from '../codec.ts'
 import { shortestFloat, utf8Text } from '../exact-json.ts'
 import { Traversal } from '../traversal.ts'
+import { unreadable } from '../markers.ts'
 import { base64 } from './bytes-formats.ts'
 import { type AvroType, type AvroUnion, branchName, usualKind } from './schema.ts'
 
@@ -43,19 +44,22 @@ class Decoder {
       case 'double':
         return this.counted(floatJson(this.payload.readDoubleLE(this.advance(8))))
       case 'string':
-        return this.quoted(utf8Text(this.readBytes()))
+        return this.shown(this.readBytes(), (it) => JSON.stringify(utf8Text(it)))
       case 'bytes':
-        return this.counted(type.format.toJson(this.readBytes()))
+        return this.shown(this.readBytes(), (it) => type.format.toJson(it))
       case 'fixed':
-        return this.counted(type.format.toJson(this.readBytes(type.size)))
-      case 'enum':
-        return this.quoted(choose(type.symbols, this.readNumber(), 'enum index'))
+        return this.shown(this.readBytes(type.size), (it) => type.format.toJson(it))
+      case 'enum': {
+        const start = this.position
+        const index = this.readNumber()
+        return this.shown(this.payload.subarray(start, this.position), () => JSON.stringify(choose(type.symbols, index, 'enum index')))
+      }
       case 'record':
         return `{${Array.from(type.fields, ([name, field]) => this.readMember(name, field.type)).join(',')}}`
       case 'array':
         return `[${this.readBlocks((index) => this.traversal.enter(index, () => this.read(type.items)))}]`
       case 'map':
-        return `{${this.readBlocks(() => this.readMember(utf8Text(this.readBytes()), type.items))}}`
+        return `{${this.readBlocks(() => this.readMember(mapKey(this.readBytes()), type.items))}}`
       case 'union':
         return this.readUnion(type)
     }
@@ -115,6 +119,16 @@ class Decoder {
     return this.position - length
   }
 
+  private shown(bytes: Buffer, toJson: (bytes: Buffer) => string): string {
+    let json: string
+    try {
+      json = toJson(bytes)
+    } catch (error) {
+      json = JSON.stringify(unreadable(error, bytes))
+    }
+    return this.counted(json)
+  }
+
   private quoted(text: string): string {
     return this.counted(JSON.stringify(text))
   }
@@ -123,6 +137,11 @@ class Decoder {
     this.traversal.countOutput(json.length)
     return json
   }
+}
+
+function mapKey(bytes: Buffer): string {
+  const text = bytes.toString()
+  return Buffer.from(text).equals(bytes) ? text : `@base64:${bytes.toString('base64')}`
 }
 
 function choose<T>(choices: readonly T[], index: number, description: string): T {

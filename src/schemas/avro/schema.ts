@@ -11,7 +11,8 @@ export interface AvroField {
 }
 
 export type AvroType =
-  | { readonly kind: 'null' | 'boolean' | 'float' | 'double' | 'string' }
+  | { readonly kind: 'null' | 'boolean' | 'float' | 'double' }
+  | { readonly kind: 'string'; readonly isUuid?: boolean }
   | { readonly kind: 'int' | 'long'; readonly time: TimeFormat | null }
   | { readonly kind: 'bytes'; readonly format: BytesFormat }
   | { readonly kind: 'fixed'; readonly name: string; readonly size: number; readonly format: BytesFormat }
@@ -82,8 +83,9 @@ class SchemaParser {
       case 'boolean':
       case 'float':
       case 'double':
-      case 'string':
         return { kind }
+      case 'string':
+        return { kind, isUuid: schema.logicalType === 'uuid' }
       case 'int':
       case 'long':
         return { kind, time: timeFormatOf(kind, schema.logicalType) }

@@ -106,8 +106,6 @@ test('invalid schemas, payloads and input are refused with the reason', () => {
   assert.throws(() => compile('import "a";'), /imports a, which is not among its references/)
   assert.throws(() => compile('import "a";', { a: 'import "a";' }), /circular/)
   const codec = compile(`${proto3} message M { M m = 1; string s = 2; int64 n = 3; }`)
-  assert.throws(() => codec.decode(Buffer.from('0a021001', 'hex')), /field m.s: expected the wire type LengthDelimited, got Varint/)
-  assert.throws(() => codec.decode(Buffer.from('1201ff', 'hex')), /field s: the text is not valid UTF-8/)
   assert.throws(() => codec.decode(Buffer.from('1205', 'hex')), /SchemaError: field s: /)
   assert.throws(() => codec.encode('{"n":9223372036854775808}'), /SchemaError: .*field M.n/)
   assert.throws(() => codec.encode('{"x":1}'), /"x" is unknown/)
@@ -139,4 +137,28 @@ test('a declaration may be named __proto__', () => {
     ['message __proto__ { int32 a = 1; } __proto__ m = 1;', '{"m":{"a":7}}'],
   ]
   for (const [body, input, output = input] of cases) assert.equal(roundTrip(compile(`${proto3} message M { ${body} }`), input), output)
+})
+
+test('a field that cannot be shown leaves the other fields, items and entries readable', () => {
+  const writer =
+    compile(`${proto3} message M { M m = 1; repeated bytes s = 2; map<string, T> at = 3; A any = 4; int32 n = 5; int32 changed = 6; }
+    message T { int64 seconds = 1; } message A { string url = 1; }`)
+  const reader = compile(`syntax = "proto2"; import "google/protobuf/any.proto"; import "google/protobuf/timestamp.proto";
+    message M { optional M m = 1; repeated string s = 2; map<string, google.protobuf.Timestamp> at = 3; optional google.protobuf.Any any = 4;
+      required int32 n = 5; optional string changed = 6; }`)
+  const value = { m: { s: ['YQ==', '/w=='] }, at: { a: {}, b: { seconds: 2 ** 42 } }, any: { url: 'x/Y' }, n: 7, changed: 1 }
+  const json = reader.decode(writer.encode(JSON.stringify(value)).payload)
+  for (const reason of [/not valid UTF-8/, /9999-12-31/, /type Y is not defined/, /expected the wire type/]) assert.match(json, reason)
+  assert.deepEqual(
+    JSON.parse(json, (name, it: unknown) => (name === '@problem' ? undefined : it)),
+    {
+      m: { s: ['a', { '@base64': '/w==' }], at: {} },
+      s: [],
+      at: { a: '1970-01-01T00:00:00Z', b: { '@base64': 'CICAgICAgAE=' } },
+      any: { '@base64': 'CgN4L1k=' },
+      n: 7,
+      changed: { '@base64': 'AQ==' },
+    },
+  )
+  assert.throws(() => reader.encode(json), /SchemaError/)
 })

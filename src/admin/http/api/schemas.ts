@@ -46,8 +46,17 @@ const stateOf = perNode(({ config, ports, stopped }) => {
   const open =
     settings && http
       ? () =>
-          (loading ??= import('../../schema-registry/schema-registry.ts').then(
-            (it) => new it.SchemaRegistry({ ...ports, http }, settings, stopped, config.memory.codecHeapBytes),
+          (loading ??= Promise.all([
+            import('../../schema-registry/schema-registry.ts'),
+            import('../../schema-registry/transports.ts'),
+            import('../../schema-registry/codec-worker.ts'),
+          ]).then(
+            ([it, { urlTransport }, { CodecWorker }]) =>
+              new it.SchemaRegistry(
+                ports.clock,
+                urlTransport({ ...ports, http }, settings, stopped),
+                new CodecWorker(ports.clock, stopped, config.memory.codecHeapBytes),
+              ),
           ))
       : null
   return { open, urls: settings?.urls ?? [], requests: 0 }
