@@ -63,7 +63,10 @@ function Details({ group }: { readonly group: Group }) {
         <Stat
           label="Lag in records"
           value={known(lags.length === 0 ? null : lags.reduce((a, b) => a + b), count)}
-          hint={hintFor(lags, 'Sum over all partitions')}
+          hint={hintFor(
+            lags,
+            group.uncommittedLag === 0 ? 'Sum over all partitions' : `${count(group.uncommittedLag)} in partitions without a commit`,
+          )}
         />
         <Stat
           label="Lag in time"

@@ -414,11 +414,15 @@ tests:
               summary: The lag of g on t is 50000 and growing
               runbook: docs/operations/alerts.md#kafkaconsumergroupfallingbehind
 
-  - name: KafkaConsumerNearRetention ignores a new topic, and survives two leaders in one scrape
+  - name: KafkaConsumerNearRetention ignores a new topic and a group without commits, and survives two leaders in one scrape
     interval: 1m
     input_series:
       - series: 'kafka_consumergroup_lag{job="odradek",instance="n1",consumergroup="g",topic="t",partition="0"}'
         values: 9500x20
+      - series: 'kafka_consumergroup_current_offset{job="odradek",instance="n1",consumergroup="g",topic="t",partition="0"}'
+        values: 500x20
+      - series: 'kafka_consumergroup_lag{job="odradek",instance="n1",consumergroup="new",topic="t",partition="0"}'
+        values: 9600x20
       - series: 'kafka_topic_partition_current_offset{job="odradek",instance="n1",topic="t",partition="0"}'
         values: 10000x20
       - series: 'kafka_topic_partition_oldest_offset{job="odradek",instance="n1",topic="t",partition="0"}'

@@ -213,12 +213,14 @@ groups:
           summary: 'The lag of {{ $labels.consumergroup }} on {{ $labels.topic }} is {{ $value }} and growing'
           runbook: docs/operations/alerts.md#kafkaconsumergroupfallingbehind
       # Only partitions that have already lost records to retention count. In a new topic, every consumer starts at the oldest offset.
+      # Without a committed offset, the lag is the whole log even for a consumer that started at the end.
       - alert: KafkaConsumerNearRetention
         expr: >-
           max by (job, namespace, kafka_cluster, consumergroup, topic, partition) (kafka_consumergroup_lag)
           / on (job, namespace, kafka_cluster, topic, partition) group_left ()
           max by (job, namespace, kafka_cluster, topic, partition)
           (kafka_topic_partition_current_offset - (kafka_topic_partition_oldest_offset > 0) > 1000) > 0.9
+          and on (job, namespace, kafka_cluster, consumergroup, topic, partition) kafka_consumergroup_current_offset
         for: 5m
         labels: { severity: critical }
         annotations:

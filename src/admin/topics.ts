@@ -1,6 +1,6 @@
 import { type NodeId, partitionName, type TopicPartition } from '../base/units.ts'
 import type { AdminClient } from '../network/client/admin-client.ts'
-import { check, onlyResult } from '../network/client/admin-error.ts'
+import { AdminError, check, onlyResult } from '../network/client/admin-error.ts'
 
 export interface PartitionDescription {
   readonly partition: number
@@ -44,4 +44,27 @@ export async function describeTopic(client: AdminClient, name: string): Promise<
 
 export function nameOf({ topic, partition }: TopicPartition): string {
   return partitionName(topic, partition)
+}
+
+export function partitionsIn(topics: readonly { readonly topic: string; readonly partitions: readonly number[] }[]): TopicPartition[] {
+  return topics.flatMap(({ topic, partitions }) => partitions.map((partition) => ({ topic, partition })))
+}
+
+/** Without `topic`, the partitions of every topic that the user may describe. */
+export interface PartitionScope {
+  readonly topic?: string | undefined
+  readonly partition?: readonly number[] | undefined
+}
+
+/** Rejects if a named topic or partition does not exist. */
+export async function describePartitions(
+  client: AdminClient,
+  { topic, partition }: PartitionScope,
+): Promise<(PartitionDescription & TopicPartition)[]> {
+  if (topic === undefined && partition !== undefined) throw new AdminError('INVALID_ARGUMENT', 'A partition needs a topic.')
+  const topics = await describeTopics(client, topic === undefined ? null : [topic])
+  const all = topics.flatMap(({ name, partitions }) => partitions.map((it) => ({ topic: name, ...it })))
+  const missing = partition?.find((it) => it >= all.length)
+  if (missing !== undefined) throw new AdminError('UNKNOWN_TOPIC_OR_PARTITION', `Topic ${topic} has no partition ${missing}.`)
+  return all.filter((it) => partition?.includes(it.partition) ?? true)
 }

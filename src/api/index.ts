@@ -188,6 +188,10 @@ export interface GroupDescription extends GroupSummary {
   readonly members: readonly GroupMember[]
   /** In records, summed over the partitions whose lag is known. */
   readonly lag: number
+  /** The part of `lag` in partitions without a committed offset. An upper bound, because a consumer may have started at the end. */
+  readonly uncommittedLag: number
+  /** The number of partitions that `lag` leaves out. */
+  readonly unknownLagPartitions: number
   readonly partitions: readonly PartitionLag[]
 }
 
@@ -206,7 +210,7 @@ export interface PartitionLag {
   readonly committedOffset: number | null
   /** Null if the leader does not respond. */
   readonly endOffset: number | null
-  /** Null unless both offsets are known. */
+  /** Counts from the log start if nothing is committed. Null without an end offset, or without a share group's start offset. */
   readonly lag: number | null
   /** The age of the next record to consume. Null if that record cannot be read. */
   readonly lagSeconds: number | null

@@ -1,4 +1,4 @@
-// Members of share and streams groups that send raw requests to a cluster of one node. No Node client has these protocols.
+// Members of consumer, share and streams groups that send raw requests to a cluster of one node.
 import assert from 'node:assert/strict'
 import { until } from './processes.mjs'
 import { ask } from './wire.mjs'
@@ -32,6 +32,11 @@ async function join(port, api, version, identity, first, isAssigned) {
 export function joinShareGroup(port, groupId, memberId, topic) {
   const isAssigned = (response) => response.assignment?.topicPartitions.length > 0
   return join(port, 'shareGroupHeartbeat', 1, { groupId, memberId }, { subscribedTopicNames: [topic] }, isAssigned)
+}
+
+export function joinConsumerGroup(port, groupId, memberId, topic) {
+  const first = { subscribedTopicNames: [topic], rebalanceTimeoutMs: 60_000, topicPartitions: [] }
+  return join(port, 'consumerGroupHeartbeat', 1, { groupId, memberId }, first, (it) => it.assignment?.topicPartitions.length > 0)
 }
 
 /** The body of a StreamsGroupHeartbeat that joins with a topology that only reads `sourceTopics`. */

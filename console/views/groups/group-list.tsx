@@ -24,7 +24,7 @@ function topicsText(topics: readonly string[]): string {
   return topics.slice(0, topicsShownMax).join(', ') + (more > 0 ? ` and ${count(more)} more` : '')
 }
 
-/** With `topic`, lists the groups that have committed offsets for it. */
+/** With `topic`, lists the groups that read it. */
 export function GroupList({ topic }: { readonly topic?: string }) {
   const list = useServerList(sorts)
   const page = useData<GroupPage>('/groups', { query: { ...list.query, topic }, everyMs: refreshMs })
@@ -60,7 +60,11 @@ export function GroupList({ topic }: { readonly topic?: string }) {
                     { header: 'Type', wide: true, cell: (it) => it.type },
                     { header: 'Topics', wide: true, cell: (it) => <Text value={topicsText(it.topics)} /> },
                     { header: 'Coordinator', numeric: true, wide: true, cell: (it) => it.coordinator },
-                    { header: 'Lag (records)', numeric: true, cell: (it) => known(it.lag, count) },
+                    {
+                      header: 'Lag (records)',
+                      numeric: true,
+                      cell: (it) => known(it.lag, (lag) => `${it.unknownLagPartitions > 0 ? '≥ ' : ''}${count(lag)}`),
+                    },
                   ]}
                 />
               ) : list.search !== '' ? (
@@ -68,7 +72,7 @@ export function GroupList({ topic }: { readonly topic?: string }) {
               ) : topic === undefined ? (
                 <Empty title="No groups">A group appears when a consumer joins it or commits an offset.</Empty>
               ) : (
-                <Empty title="No groups">No group has committed an offset for this topic.</Empty>
+                <Empty title="No groups">No group reads this topic or has committed an offset for it.</Empty>
               )}
             </Card>
             <Pager list={list} total={total} />

@@ -1,15 +1,15 @@
-// The lag of many groups at once: one request for offsets per coordinator and batch, and one ListOffsets per leader.
-import { grouped } from '../../base/grouped.ts'
-import type { NodeId } from '../../base/units.ts'
+// The lag of many groups at once: the requests for offsets and assignments are batched per coordinator.
+import { chunked, grouped } from '../../base/grouped.ts'
+import type { NodeId, TopicPartition } from '../../base/units.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { briefWait, isUnavailable } from '../brief-wait.ts'
-import { latestTimestamp, listOffsets } from '../../network/client/offsets.ts'
-import { matching, pageOf, type PageQuery, totalOf } from '../paging.ts'
-import { nameOf } from '../topics.ts'
-import { type CommittedOffset, lagBehind, offsetFetchByNameMax } from './group-lag.ts'
+import { matching, pageOf, type PageQuery } from '../paging.ts'
+import { fetchAssignments } from './assignments.ts'
+import { offsetFetchByNameMax } from './group-lag.ts'
 import { type GroupListing, listAvailableGroups } from './list-groups.ts'
+import { type CommittedOffset, type GroupProgress, lagTotals, measureLag } from './measure-lag.ts'
 import { shareOffsetsIn } from './share-offsets.ts'
 
 export const groupSortKeys = ['groupId', 'state', 'type', 'lag'] as const
@@ -17,10 +17,12 @@ export const groupSortKeys = ['groupId', 'state', 'type', 'lag'] as const
 const groupsPerRequestMax = 100
 
 export interface GroupRow extends GroupListing {
-  /** The topics with committed offsets. */
+  /** The topics that are assigned or have committed offsets. */
   readonly topics: readonly string[]
-  /** In records. Null without committed offsets, or if a coordinator or leader does not respond. */
+  /** In records. Null if no partition has a known lag, or if a coordinator or leader does not respond. */
   readonly lag: number | null
+  readonly uncommittedLag: number
+  readonly unknownLagPartitions: number
 }
 
 export interface GroupPage {
@@ -31,7 +33,7 @@ export interface GroupPage {
   readonly unavailableBrokers: readonly NodeId[]
 }
 
-/** With `topic`, covers only the groups that have committed offsets for it, and only their lag on it. */
+/** With `topic`, covers only the groups that read it, and only their lag on it. */
 export async function listGroupPage(
   client: AdminClient,
   query: PageQuery<(typeof groupSortKeys)[number]> & { readonly topic?: string | undefined },
@@ -50,18 +52,17 @@ export async function listGroupPage(
 }
 
 async function fetchOffsets(client: AdminClient, groups: readonly GroupListing[], onlyTopic: string | undefined) {
-  const offsets = new Map<string, CommittedOffset[]>()
+  const offsets = new Map<string, GroupPartitions>()
+  const isWanted = ({ topic }: TopicPartition): boolean => topic === (onlyTopic ?? topic)
   const failedBrokers: NodeId[] = []
   const fetchFrom = async (broker: NodeId, own: readonly GroupListing[]): Promise<void> => {
-    for (const [fetch, ofType] of grouped(own, (it) => (it.type === 'share' ? fetchShareOffsets : fetchCommittedOffsets))) {
-      for (let at = 0; at < ofType.length; at += groupsPerRequestMax) {
-        const body = { groups: ofType.slice(at, at + groupsPerRequestMax).map(({ groupId }) => ({ groupId, topics: null })) }
-        for (const [groupId, all] of await fetch(client, broker, body)) {
-          offsets.set(
-            groupId,
-            all.filter((it) => it.topic === (onlyTopic ?? it.topic)),
-          )
-        }
+    for (const [type, ofType] of grouped(own, (it) => it.type)) {
+      const fetch = type === 'share' ? fetchShareOffsets : fetchCommittedOffsets
+      for (const batch of chunked(ofType, groupsPerRequestMax)) {
+        const active = batch.filter((it) => it.state !== 'Empty').map((it) => it.groupId)
+        const assignments = await fetchAssignments(client, broker, type, active)
+        for (const [groupId, all] of await fetch(client, broker, { groups: batch.map((it) => ({ groupId: it.groupId, topics: null })) }))
+          offsets.set(groupId, { committed: all.filter(isWanted), assigned: assignments.get(groupId)?.filter(isWanted) ?? [] })
       }
     }
   }
@@ -76,6 +77,7 @@ async function fetchOffsets(client: AdminClient, groups: readonly GroupListing[]
   return { offsets, failedBrokers }
 }
 
+type GroupPartitions = Omit<GroupProgress, 'protocolType'>
 type AllOffsetsRequest = { readonly groups: readonly { readonly groupId: string; readonly topics: null }[] }
 type OffsetsByGroup = (readonly [groupId: string, offsets: readonly CommittedOffset[]])[]
 
@@ -102,17 +104,14 @@ async function fetchShareOffsets(client: AdminClient, broker: NodeId, body: AllO
 async function withLag(
   client: AdminClient,
   groups: readonly GroupListing[],
-  offsets: ReadonlyMap<string, readonly CommittedOffset[]>,
+  offsets: ReadonlyMap<string, GroupPartitions>,
 ): Promise<GroupRow[]> {
-  const partitions = [...new Map([...offsets.values()].flat().map((it) => [nameOf(it), it])).values()]
-  const listed = await listOffsets(client, partitions, latestTimestamp, { ...briefWait(client), retry: false })
-  const ends = new Map(listed.map((it) => [nameOf(it), it.offset]))
-  return groups.map((group) => {
-    const own = offsets.get(group.groupId) ?? []
-    return {
-      ...group,
-      topics: [...new Set(own.map((it) => it.topic))].sort(),
-      lag: own.length === 0 ? null : totalOf(own.map((it) => lagBehind(ends.get(nameOf(it)) ?? null, it))),
-    }
+  const progress = groups.map(({ groupId, protocolType }) => ({ protocolType, committed: [], assigned: [], ...offsets.get(groupId) }))
+  const measured = await measureLag(client, progress, { ...briefWait(client), retry: false })
+  return groups.map((group, at) => {
+    const own = measured[at] ?? []
+    const totals = lagTotals(own)
+    const isKnown = totals.unknownLagPartitions < own.length && own.every((it) => it.error === null)
+    return { ...group, topics: [...new Set(own.map((it) => it.topic))], ...totals, lag: isKnown ? totals.lag : null }
   })
 }

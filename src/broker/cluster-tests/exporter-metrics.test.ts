@@ -209,3 +209,20 @@ for (const quorum of ['kraft', 'zookeeper'] as const) {
     assert.deepEqual(await elections(), [2, 1])
   })
 }
+
+test('without a commit, the lag counts from the log start of each leader, unless the group only stores offsets', async () => {
+  const world = await cluster()
+  for (const id of ids)
+    await ask(world, id, apis.deleteRecords, {
+      topics: [{ name: 't', partitions: [{ partitionIndex: id - 1, offset: 1 }] }],
+      timeoutMs: 5_000,
+    })
+  const member = { groupId: 'stuck', memberId: 'm', memberEpoch: 0, rebalanceTimeoutMs: 60_000, topicPartitions: [] }
+  await ask(world, coordinatorOf(world), apis.consumerGroupHeartbeat, { ...member, subscribedTopicNames: ['t'] })
+  await commit(world, 'manual', [2])
+  const series = await scrape(world)
+  const names = ['kafka_consumergroup_lag_sum', 'odradek_consumergroup_uncommitted_lag', 'kafka_consumergroup_current_offset_sum']
+  const valuesOf = (group: string) => names.flatMap((name) => series.get(`${name}{consumergroup="${group}",topic="t"}`))
+  assert.deepEqual(valuesOf('stuck'), [6, 6, 0])
+  assert.deepEqual(valuesOf('manual'), [1, 0, 2])
+})

@@ -15,7 +15,8 @@ const requestTimeoutMs: Millis = 1_000
 export const staleAfterMs: Millis = 60_000
 /** Every denial is logged by the leader, so ListOffsets is retried only this often. */
 const retryDeniedAfterMs: Millis = 3_600_000
-const latestTimestamp = -1
+/** The timestamps with which ListOffsets asks for each end of a log. */
+const timestamps = { latest: -1, earliest: -2 } as const
 const consumerReplicaId = -1
 
 export interface EndOffsetsDeps {
@@ -23,7 +24,9 @@ export interface EndOffsetsDeps {
   readonly nodeId: NodeId
   readonly view: { readonly image: ClusterImage }
   readonly brokers: BrokerRequests
-  /** The high watermark of a partition that this broker leads. */
+  /** The end of the logs to sample: the high watermark, or the log start offset. */
+  readonly end: keyof typeof timestamps
+  /** That offset, for a partition that this broker leads. */
   localEnd(topicId: Uuid, partition: number): Offset | undefined
 }
 
@@ -122,7 +125,7 @@ export class EndOffsets {
     const isDenied = (): boolean => this.deps.clock.mono() < this.deniedUntil
     try {
       if (!isDenied()) await this.listOffsets(leader, targets)
-      if (isDenied()) await this.offsetsForLeaderEpoch(leader, targets)
+      if (isDenied() && this.deps.end === 'latest') await this.offsetsForLeaderEpoch(leader, targets)
     } catch (error) {
       // The samples of an unreachable leader become stale.
       if (!(error instanceof PeerError)) throw error
@@ -136,7 +139,7 @@ export class EndOffsets {
       partitions: [...partitions].map(([partitionIndex, it]) => ({
         partitionIndex,
         currentLeaderEpoch: it.leaderEpoch,
-        timestamp: latestTimestamp,
+        timestamp: timestamps[this.deps.end],
       })),
     }))
     const response = await brokers.request(

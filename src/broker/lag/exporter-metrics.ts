@@ -28,6 +28,7 @@ export class ExporterMetrics {
   private readonly groups: GroupCoordinator
   private readonly channel: BrokerChannel
   readonly endOffsets: EndOffsets
+  private readonly startOffsets: EndOffsets
   readonly offsetsBeyondEnd: OffsetsBeyondEnd
   private readonly shareLag: ShareLag
 
@@ -38,20 +39,17 @@ export class ExporterMetrics {
     this.groups = groups
     this.shareLag = new ShareLag(ports.clock, persister)
     this.channel = new BrokerChannel(context, `broker-${config.nodeId}-consumer-lag`)
-    this.endOffsets = new EndOffsets({
-      clock: ports.clock,
-      nodeId: config.nodeId,
-      view,
-      brokers: this.channel,
-      localEnd: (topicId, partition) => endOffsetOf(hosted.get(topicId, partition)),
-    })
+    const deps = { clock: ports.clock, nodeId: config.nodeId, view, brokers: this.channel }
+    this.endOffsets = new EndOffsets({ ...deps, end: 'latest', localEnd: (id, index) => endOffsetOf(hosted.get(id, index)) })
+    this.startOffsets = new EndOffsets({ ...deps, end: 'earliest', localEnd: (id, index) => hosted.get(id, index)?.log.logStartOffset })
     this.offsetsBeyondEnd = new OffsetsBeyondEnd({ clock: ports.clock, view, endOffsets: this.endOffsets, groups: () => groups.views() })
   }
 
   async collect(writer: MetricWriter): Promise<void> {
     const { ports, view } = this.context
     await this.writeTopics(writer)
-    await writeGroupMetrics(writer, { clock: ports.clock, view, endOffsets: this.endOffsets, shareLag: this.shareLag }, this.groups.views())
+    const { endOffsets, startOffsets, shareLag } = this
+    await writeGroupMetrics(writer, { clock: ports.clock, view, endOffsets, startOffsets, shareLag }, this.groups.views())
   }
 
   close(): void {

@@ -1,3 +1,4 @@
+import { countsUncommitted, lagBetween } from '../../base/consumer-lag.ts'
 import type { Clock } from '../../base/ports.ts'
 import { TimeSlices } from '../../base/time-slices.ts'
 import type { Offset, Uuid } from '../../base/units.ts'
@@ -16,12 +17,18 @@ export interface GroupMetricsDeps {
   readonly clock: Clock
   readonly view: { readonly image: ClusterImage }
   readonly endOffsets: EndOffsets
+  readonly startOffsets: EndOffsets
   readonly shareLag: ShareLag
 }
 
 interface TopicCommits {
   readonly topic: TopicImage
   readonly commits: readonly (readonly [partition: number, offset: Offset])[]
+}
+
+interface TopicProgress extends TopicCommits {
+  /** The partitions whose lag counts from the log start. */
+  readonly uncommitted: readonly number[]
 }
 
 const classicStates = ['Stable', 'Empty', 'Dead', 'PreparingRebalance', 'CompletingRebalance'] as const
@@ -33,17 +40,14 @@ const statesByProtocol = [
   { protocol: 'streams', family: shareGroupFamilies.streamsGroups, states: [...consumerStates, 'NotReady'] },
 ]
 const shareLagFamilies = [shareGroupFamilies.lag, shareGroupFamilies.lagSum, shareGroupFamilies.startOffsetSum]
-const lagFamilies = [families.lag, families.lagSum, families.lagSeconds, ...shareLagFamilies]
+const lagFamilies = [families.lag, families.lagSum, families.uncommittedLag, families.lagSeconds, ...shareLagFamilies]
 
 /** Writes the counts, committed offsets and lag of the groups that this broker coordinates. */
 export async function writeGroupMetrics(writer: MetricWriter, deps: GroupMetricsDeps, groups: readonly GroupView[]): Promise<void> {
   writeGroupCounts(writer, groups)
   const wantsAny = (wanted: readonly MetricFamily[]): boolean => wanted.some((it) => writer.wants(it))
   const shareGroups = wantsAny(shareLagFamilies) ? groups.flatMap(({ group }) => (group.type === 'share' ? [group] : [])) : []
-  const [summaries] = await Promise.all([
-    deps.shareLag.readSummaries(shareGroups),
-    wantsAny(lagFamilies) && consumedPartitions(deps, groups).then((it) => deps.endOffsets.refresh(it)),
-  ])
+  const [summaries] = await Promise.all([deps.shareLag.readSummaries(shareGroups), wantsAny(lagFamilies) && refreshOffsets(deps, groups)])
   const slices = new TimeSlices(deps.clock)
   for (const view of groups) {
     const { group } = view
@@ -52,7 +56,7 @@ export async function writeGroupMetrics(writer: MetricWriter, deps: GroupMetrics
       writeShareLag(writer, group, summaries, (topicId, partition) => deps.endOffsets.historyOf(topicId, partition)?.latest?.offset)
     } else {
       writer.add(families.members, group.members.size, labels({ consumergroup: group.groupId }))
-      for (const commits of commitsOf(view, deps.view.image)) writeLag(writer, deps, group.groupId, commits)
+      for (const progress of progressOf(view, deps.view.image)) writeLag(writer, deps, group.groupId, progress)
     }
     if (slices.isOver) await slices.next()
   }
@@ -70,24 +74,47 @@ function writeGroupCounts(writer: MetricWriter, groups: readonly GroupView[]): v
     for (const state of states) writer.add(family, counts.get(`${protocol} ${state}`) ?? 0, labels({ state }))
 }
 
-async function consumedPartitions({ clock, view }: GroupMetricsDeps, groups: readonly GroupView[]): Promise<Map<Uuid, Set<number>>> {
+async function refreshOffsets({ clock, view, endOffsets, startOffsets }: GroupMetricsDeps, groups: readonly GroupView[]): Promise<void> {
   const slices = new TimeSlices(clock)
-  const consumed = new Map<Uuid, Set<number>>()
-  const add = (topicId: Uuid, indexes: Iterable<number>): void => {
-    const partitions = consumed.get(topicId) ?? new Set()
+  const [ends, starts] = [new Map<Uuid, Set<number>>(), new Map<Uuid, Set<number>>()]
+  const add = (wanted: Map<Uuid, Set<number>>, topicId: Uuid, indexes: Iterable<number>): void => {
+    const partitions = wanted.get(topicId) ?? new Set()
     for (const index of indexes) partitions.add(index)
-    consumed.set(topicId, partitions)
+    wanted.set(topicId, partitions)
   }
   for (const it of groups) {
-    for (const { topic, commits } of commitsOf(it, view.image))
-      add(
-        topic.id,
-        commits.map(([partition]) => partition),
-      )
-    if (it.group.type === 'share') for (const [topicId, { partitions }] of it.group.statePartitions.initialized) add(topicId, partitions)
+    for (const { topic, commits, uncommitted } of progressOf(it, view.image)) {
+      add(ends, topic.id, [...commits.map(([partition]) => partition), ...uncommitted])
+      add(starts, topic.id, uncommitted)
+    }
+    if (it.group.type === 'share')
+      for (const [topicId, { partitions }] of it.group.statePartitions.initialized) add(ends, topicId, partitions)
     if (slices.isOver) await slices.next()
   }
-  return consumed
+  await Promise.all([endOffsets.refresh(ends), startOffsets.refresh(starts)])
+}
+
+/** The topics that the group subscribes to or has committed offsets for. */
+function progressOf(view: GroupView, image: ClusterImage): TopicProgress[] {
+  const committed = [...commitsOf(view, image)]
+  if (!countsUncommitted(view.group)) return committed.map((it) => ({ ...it, uncommitted: [] }))
+  const byName = new Map(committed.map((it) => [it.topic.name, it]))
+  for (const name of subscribedTopics(view)) {
+    const topic = image.topics.byName(name)
+    if (topic !== undefined && !byName.has(name)) byName.set(name, { topic, commits: [] })
+  }
+  return [...byName.values()].map(({ topic, commits }) => {
+    const offsets = new Map(commits)
+    return { topic, commits, uncommitted: [...topic.partitions.keys()].filter((it) => !offsets.has(it)) }
+  })
+}
+
+/** Unlike assignments, subscriptions last through a rebalance, so an alert's timer keeps running. */
+function subscribedTopics({ group }: GroupView): Iterable<string> {
+  if (group.isEmpty || group.type === 'share') return []
+  if (group.type === 'classic') return group.subscribedTopics ?? []
+  if (group.type === 'streams') return group.inputTopics
+  return [...group.subscribersByName.keys(), ...[...group.regexes.values()].flatMap((it) => [...it.topics])]
 }
 
 /** Leaves out the offsets of deleted topics, and negative offsets, which mean that the group has no position. */
@@ -104,33 +131,37 @@ export function* commitsOf({ offsets }: GroupView, image: ClusterImage): Iterabl
 
 function writeLag(
   writer: MetricWriter,
-  { clock, endOffsets }: GroupMetricsDeps,
+  { clock, endOffsets, startOffsets }: GroupMetricsDeps,
   consumergroup: string,
-  { topic, commits }: TopicCommits,
+  { topic, commits, uncommitted }: TopicProgress,
 ): void {
   const now = clock.mono()
   let offsetSum = 0
   let lagSum = 0
+  let uncommittedLag = 0
   let ageMsMax = 0
   let isComplete = true
-  for (const [partition, offset] of commits) {
+  for (const [partition, committed] of [...commits, ...uncommitted.map((it) => [it, null] as const)]) {
     const pairs = labels({ consumergroup, topic: topic.name, partition })
-    writer.add(families.currentOffset, offset, pairs)
-    offsetSum += offset
+    if (committed !== null) writer.add(families.currentOffset, committed, pairs)
+    offsetSum += committed ?? 0
+    // A broker without Describe on the topic cannot ask for the log start. The lag from offset 0 is still an upper bound.
+    const offset = committed ?? startOffsets.historyOf(topic.id, partition)?.latest?.offset ?? 0
     const history = endOffsets.historyOf(topic.id, partition)
     if (history?.latest === undefined) {
       isComplete = false
       continue
     }
-    // The group may have committed since the end offset was read.
-    const lag = Math.max(0, history.latest.offset - offset)
+    const lag = lagBetween(offset, history.latest.offset)
     writer.add(families.lag, lag, pairs)
     lagSum += lag
+    if (committed === null) uncommittedLag += lag
     ageMsMax = Math.max(ageMsMax, history.ageOf(offset, now))
   }
   const pairs = labels({ consumergroup, topic: topic.name })
   writer.add(families.currentOffsetSum, offsetSum, pairs)
   if (!isComplete) return
   writer.add(families.lagSum, lagSum, pairs)
+  writer.add(families.uncommittedLag, uncommittedLag, pairs)
   writer.add(families.lagSeconds, Math.round(ageMsMax) / 1000, pairs)
 }

@@ -1,3 +1,4 @@
+import { lagBetween } from '../../base/consumer-lag.ts'
 import type { Clock } from '../../base/ports.ts'
 import { TimeSlices } from '../../base/time-slices.ts'
 import type { Millis, Offset, Uuid } from '../../base/units.ts'
@@ -58,7 +59,7 @@ export class ShareLag {
   }
 }
 
-/** A topic's sums are absent if a partition is unknown. A partition that no consumer has fetched from has no start offset, and no lag. */
+/** A topic's sums are absent if a partition is unknown, or if none has a start offset, which a partition gets with its first fetch. */
 export function writeShareLag(
   writer: MetricWriter,
   { groupId, statePartitions }: LaggingGroup,
@@ -66,21 +67,22 @@ export function writeShareLag(
   endOffsetOf: (topicId: Uuid, partition: number) => Offset | undefined,
 ): void {
   for (const [topicId, { topicName, partitions }] of statePartitions.initialized) {
-    const sums = { lag: 0, startOffset: 0 }
+    const sums = { lag: 0, startOffset: 0, partitions: 0 }
     let isComplete = true
     for (const partition of partitions) {
       const summary = summaries.get(coordinatorKeyOf({ groupId, topicId, partition }))
       const endOffset = endOffsetOf(topicId, partition)
       if (summary?.errorCode !== ErrorCode.NONE || endOffset === undefined) isComplete = false
       else if (summary.startOffset >= 0) {
-        // Records may have been completed since the end offset was read. The count is -1 until a leader has written one.
-        const lag = Math.max(0, endOffset - summary.startOffset - Math.max(0, summary.deliveryCompleteCount))
+        // The count is -1 until a leader has written one.
+        const lag = lagBetween(summary.startOffset + Math.max(0, summary.deliveryCompleteCount), endOffset)
         writer.add(families.lag, lag, labels({ group: groupId, topic: topicName, partition }))
+        sums.partitions += 1
         sums.lag += lag
         sums.startOffset += summary.startOffset
       }
     }
-    if (!isComplete) continue
+    if (!isComplete || sums.partitions === 0) continue
     const pairs = labels({ group: groupId, topic: topicName })
     writer.add(families.lagSum, sums.lag, pairs)
     writer.add(families.startOffsetSum, sums.startOffset, pairs)

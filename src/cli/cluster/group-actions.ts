@@ -40,7 +40,7 @@ export async function list(context: Context, flags: ListFlags): Promise<void> {
 
 export async function describe(context: Context, groupId: string): Promise<void> {
   const group = await describeGroupWithLag(context.client, groupId)
-  const { lag, partitions } = group
+  const { lag, uncommittedLag, unknownLagPartitions, partitions } = group
   const clientIds = new Map(group.members.map((it) => [it.memberId, it.clientId]))
   const section = (lines: readonly string[]): string[] => (lines.length > 1 ? ['', ...lines] : [])
   const isShare = group.type === 'share'
@@ -48,7 +48,10 @@ export async function describe(context: Context, groupId: string): Promise<void>
     isShare
       ? group.members.filter((it) => it.assignment.some((own) => own.topic === topic && own.partitions.includes(partition))).length
       : (clientIds.get(memberId ?? '') ?? null)
-  const unknownCount = partitions.filter((it) => it.lag === null).length
+  const remarks = [
+    ...(uncommittedLag === 0 ? [] : [`${uncommittedLag} counted from the log start, where nothing is committed`]),
+    ...(unknownLagPartitions === 0 ? [] : [`unknown for ${counted(unknownLagPartitions, 'partition')}`]),
+  ]
   context.print(group, () => [
     ...table(
       [],
@@ -58,7 +61,7 @@ export async function describe(context: Context, groupId: string): Promise<void>
         ['State', group.state],
         ['Assignor', group.assignor],
         ['Members', group.members.length],
-        ['Lag', `${lag}${unknownCount === 0 ? '' : ` (unknown for ${counted(unknownCount, 'partition')})`}`],
+        ['Lag', remarks.length === 0 ? lag : `${lag} (${remarks.join('; ')})`],
       ],
     ),
     ...section(

@@ -19,6 +19,11 @@ const positionCharsMax = 100
 const params = v.object({ groupId: v.pipe(v.string(), v.maxBytes(stringBytesMax)) })
 const numberOrNull = v.nullable(v.number())
 
+const lagQualifiers = {
+  uncommittedLag: described(v.number(), 'The part of `lag` in partitions without a committed offset, counted from the log start.'),
+  unknownLagPartitions: described(v.number(), 'The number of partitions whose lag is unknown.'),
+}
+
 const groupList = v.object({
   groups: v.array(
     v.object({
@@ -27,8 +32,9 @@ const groupList = v.object({
       state: v.string(),
       protocolType: v.string(),
       coordinator: v.number(),
-      topics: v.pipe(v.array(v.string()), v.description('The topics with committed offsets.')),
-      lag: v.pipe(numberOrNull, v.description('In records. Null without committed offsets, or if a broker does not respond.')),
+      topics: v.pipe(v.array(v.string()), v.description('The topics that are assigned or have committed offsets.')),
+      lag: v.pipe(numberOrNull, v.description('In records. Null if no partition has a known lag, or if a broker does not respond.')),
+      ...lagQualifiers,
     }),
   ),
   total: v.pipe(v.number(), v.description('The groups that match, on all pages.')),
@@ -43,6 +49,7 @@ const group = v.object({
   protocolType: v.string(),
   assignor: v.nullable(v.string()),
   lag: described(v.number(), 'In records, summed over the partitions whose lag is known.'),
+  ...lagQualifiers,
   members: v.array(
     v.object({
       memberId: v.string(),
@@ -161,7 +168,7 @@ export const groupRoutes = [
     summary: 'List one page of the groups, with their lag.',
     query: v.object({
       ...pageParams(groupSortKeys),
-      topic: v.optional(v.pipe(topicName, v.description('Only groups with committed offsets for this topic, and only their lag on it.'))),
+      topic: v.optional(v.pipe(topicName, v.description('Only groups that read this topic, and only their lag on it.'))),
     }),
     response: groupList,
     handle: ({ admin }, { query }) => listGroupPage(admin, query),

@@ -26,8 +26,12 @@ export const groupFamilies = {
   members: ofGroup('members', 'Members of the group.'),
   currentOffset: ofGroup('current_offset', 'Committed offset.', 'topic', 'partition'),
   currentOffsetSum: ofGroup('current_offset_sum', 'Sum of the committed offsets in the topic.', 'topic'),
-  lag: ofGroup('lag', 'High watermark minus committed offset.', 'topic', 'partition'),
+  lag: ofGroup('lag', 'High watermark minus committed offset, or minus log start offset if nothing is committed.', 'topic', 'partition'),
   lagSum: ofGroup('lag_sum', 'Sum of the lags in the topic. Absent if the lag of a partition is unknown.', 'topic'),
+  uncommittedLag: gauge('odradek_consumergroup_uncommitted_lag', 'The part of the lag in partitions without a committed offset.', [
+    'consumergroup',
+    'topic',
+  ]),
   lagSeconds: ofGroup(
     'lag_seconds',
     'Time since the oldest uncommitted record of the topic was produced, estimated from earlier scrapes.',

@@ -107,6 +107,10 @@ export class StreamsGroup implements AnyGroup {
     return this.storedTopology
   }
 
+  get inputTopics(): Iterable<string> {
+    return this.subtopologyBySource.keys()
+  }
+
   get members(): ReadonlyMap<string, StreamsMember> {
     return this.memberById
   }

@@ -1,0 +1,18 @@
+// The definition of a group's lag, which the admin layer and the metrics share.
+import type { Offset } from './units.ts'
+
+/**
+ * Whether the group's lag covers the partitions of its topics that have no committed offset. Such a partition counts from its log start:
+ * an upper bound, because only the consumer knows its `auto.offset.reset`.
+ *
+ * A group without a protocol only stores offsets, for consumers that choose their own partitions. A share group gets a start offset with
+ * its first fetch, and until then its lag is unknown.
+ */
+export function countsUncommitted({ protocolType }: { readonly protocolType: string }): boolean {
+  return protocolType === 'consumer' || protocolType === 'streams'
+}
+
+/** Never negative: the group may have advanced since the end offset was read. */
+export function lagBetween(position: Offset, endOffset: Offset): number {
+  return Math.max(0, endOffset - position)
+}
