@@ -123,7 +123,7 @@ Keys, types and valid values are Kafka's, except for the keys that start with \`
 
 ## Brokers and controllers
 
-Set these keys in \`server.properties\`. The update mode says whether \`kafka-configs\` can change a key on a running broker:
+Set these keys in \`server.properties\`. The update mode says whether \`odradek config set\` can change a key on a running broker:
 
 - \`read-only\`: a change requires a restart.
 - \`cluster-wide\`: the key can be updated dynamically, as a cluster-wide default or for one broker.
@@ -133,14 +133,14 @@ ${configTable(brokerConfigs, true)}
 
 ## Topics
 
-Set these keys when you create a topic, or alter them later (\`kafka-configs\`, IncrementalAlterConfigs). A change takes effect on each broker as soon as
+Set these keys when you create a topic, or alter them later (\`odradek config set\`, IncrementalAlterConfigs). A change takes effect on each broker as soon as
 it receives the metadata update.
 
 ${configTable(topicConfigs, false)}
 
 ## Groups
 
-Set these keys for one group with \`odradek config set --group\` or \`kafka-configs\`; the group does not have to exist. The broker's keys that start
+Set these keys for one group with \`odradek config set --group\`; the group does not have to exist. The broker's keys that start
 with \`group.consumer.\`, \`group.share.\` and \`group.streams.\` give the defaults and bounds.
 
 ${configTable(groupConfigs, false)}

@@ -1,6 +1,6 @@
-import { version } from '../base/version.ts'
 import { type Millis, NO_UUID, type NodeId, type Uuid } from '../base/units.ts'
 import { KRAFT_VERSION } from '../metadata/supported-features.ts'
+import { listFeatures } from './features.ts'
 import { apis } from '../protocol/apis.ts'
 import type { DescribeQuorumResponse } from '../protocol/messages/describe-quorum.ts'
 import { replacedVotersField } from '../protocol/quorum-fields.ts'
@@ -115,9 +115,7 @@ export function spareVoters(voters: readonly Pick<QuorumReplica, 'isCaughtUp'>[]
 
 /** Through a broker, Odradek over ZooKeeper passes for `static` unless the client may describe that broker's configuration. */
 export async function quorumType(client: AdminClient): Promise<QuorumType> {
-  const software = { clientSoftwareName: 'odradek', clientSoftwareVersion: version }
-  const { finalizedFeatures } = await client.toAny(apis.apiVersions, software)
-  if (finalizedFeatures.some(({ name, maxVersionLevel }) => name === KRAFT_VERSION && maxVersionLevel > 0)) return 'dynamic'
+  if ((await listFeatures(client)).some(({ name, level }) => name === KRAFT_VERSION && level > 0)) return 'dynamic'
   const isController = (await client.version(apis.metadata)) === undefined
   if (isController) return (await client.version(apis.vote)) === undefined ? 'zookeeper' : 'static'
   try {

@@ -124,7 +124,7 @@ async function checkDynamic(client: AdminClient): Promise<void> {
       'This cluster stores its metadata in ZooKeeper, so it has no voters. Change the ensemble instead.',
     )
   if (type === 'static') {
-    const remedy = "Make it dynamic with 'kafka-features upgrade --feature kraft.version=1'."
+    const remedy = "Make it dynamic with 'odradek feature upgrade --feature kraft.version=1'."
     throw new AdminError(
       'UNSUPPORTED_VERSION',
       `The quorum is static (kraft.version 0), so controller.quorum.voters fixes its voters. ${remedy}`,

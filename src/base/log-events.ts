@@ -40,7 +40,8 @@ export const logEvents = {
     'connection-refused': 'A new connection was closed at a limit. Look for leaking clients, or raise the named limit.',
     'connection-throttled':
       'New connections are delayed or closed because of a connection rate. Reuse connections, or raise the named rate.',
-    'client-throttled': 'A client exceeds a quota and is slowed down. Raise the named quota with kafka-configs if the load is intended.',
+    'client-throttled':
+      'A client exceeds a quota and is slowed down. Raise the named quota with `odradek quota set` if the load is intended.',
     'malformed-request': 'A connection was closed because of an invalid request. Check its `security.protocol`.',
     'tls-handshake-failed': 'A connection was closed during its TLS handshake. The line gives the cause.',
     'tls-reloaded': 'New connections use a changed key store or trust store.',
@@ -271,7 +272,7 @@ export const logEvents = {
     'unknown-transaction-record': '`__transaction_state` contains a record in an unsupported format, which is skipped.',
   },
   'Controller and quorum': {
-    'quorum-not-voter': 'This controller started as an observer. Add it with `kafka-metadata-quorum add-controller`, or enable auto-join.',
+    'quorum-not-voter': 'This controller started as an observer. Add it with `odradek quorum add`, or enable auto-join.',
     'quorum-awaits-voters': 'A newly formatted controller waits for the named voters, which may hold the metadata. Start them.',
     'quorum-voter-replaced': 'A voter of a dynamic quorum was formatted again, or another node has its address. It cannot vote.',
     'metadata-log-missing': 'A controller has lost its `__cluster_metadata-0`. It helps to elect no log that may lack its records.',

@@ -127,6 +127,14 @@ function addStorageCommands(program: Command): void {
   addFormatCommand(storage)
 
   storage
+    .command('dump')
+    .description('print the records of segment files as JSON lines, which "produce -i json" reads (offline)')
+    .argument('<file...>', '.log files of a partition')
+    .action((files: string[], _flags: unknown, command: Command) =>
+      runOn(processTerminal)(command, async (context) => (await import('./cluster/storage-dump.ts')).dump(context, files)),
+    )
+
+  storage
     .command('version-mapping')
     .description("show Kafka's default feature levels for a release")
     .option('-r, --release-version <version>', 'a release, such as 4.4 (default: the latest)')

@@ -48,7 +48,9 @@ export function format(flags: FormatFlags): void {
     }
     const isStored = done.some((it) => it.directory === config.metadataLogDir && it.what === 'formatted')
     if (flags.addScram.length > 0 && !isStored)
-      process.stderr.write('--add-scram had no effect, because the metadata log directory was formatted before. Use kafka-configs.\n')
+      process.stderr.write(
+        '--add-scram had no effect, because the metadata log directory was formatted before. Use "odradek user create".\n',
+      )
   })
 }
 

@@ -300,7 +300,7 @@ class SaslReader {
       if (mechanism === 'OAUTHBEARER' && oauthHandlerKeys.has(key)) continue
       const name = values.text(key)
       if (name === null || builtIn.test(name)) continue
-      const remedy = 'remove it, and define users in the JAAS entry (PLAIN) or with kafka-configs (SCRAM)'
+      const remedy = 'remove it, and define users in the JAAS entry (PLAIN) or with "odradek user create" (SCRAM)'
       this.context.report(values.sourceOf(key), `names ${name}, but Java classes cannot be loaded; ${remedy}`)
     }
   }

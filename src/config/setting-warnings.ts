@@ -50,7 +50,7 @@ export function unusedKeyWarning(name: string, value: string): string | undefine
     case 'delegation.token.secret.key':
       return 'has no effect: delegation tokens are not supported, so none can be created or used to log in; use SCRAM users'
     case 'client.quota.callback.class':
-      return `names ${value}, but Java classes cannot be loaded; only the quotas that are set with kafka-configs are enforced`
+      return `names ${value}, but Java classes cannot be loaded; only the quotas that are set with "odradek quota" are enforced`
     case 'group.streams.topology.description.plugin.class':
       return `names ${value}, but Java classes cannot be loaded; topology descriptions are not stored`
     case 'group.share.dlq.manager.class.name':

@@ -5,7 +5,7 @@ import { CorruptLogError } from './outcomes.ts'
 
 const remedy =
   'The file is intact and is left unchanged. Use Apache Kafka to copy these records to a new topic, or delete them ' +
-  '(kafka-delete-records.sh, on Kafka if the partition does not open here)'
+  '(odradek topic delete-records, on Kafka if the partition does not open here)'
 
 /**
  * A segment holds intact messages of format 0 or 1. They fail a read as corrupt bytes do, so every handler of CorruptLogError applies, but

@@ -75,7 +75,7 @@ test('the last level in the log counts, across segments and read chunks', () => 
   const { check, segment } = formattedByKafka()
   const filler = [Buffer.alloc(700_000, 7)]
   segment(0, batch(0, filler), batch(1, filler), batch(2, records(laterLevels)))
-  assert.throws(check, { exitCode: 70, message: new RegExp(`kafka-features --bootstrap-server <host:port> downgrade ${flags}'`) })
+  assert.throws(check, { exitCode: 70, message: new RegExp(`odradek -b <host:port> feature downgrade ${flags}'`) })
   assert.throws(() => check(configOf(staticBroker)), /streams.version=2.*stale copy/)
   segment(8, batch(8, [Buffer.alloc(1_500_000, 7), ...records(lowered)]))
   assert.doesNotThrow(check)
@@ -91,7 +91,7 @@ test('the latest snapshot replaces the records before it, and later records over
   segment(9, batch(9, records({ 'future.version': 3, 'metadata.version': 34 })))
   assert.throws(check, /downgrade --feature metadata.version=33 --feature future.version=0'/)
   segment(9, batch(9, records({ 'metadata.version': 4 })))
-  assert.throws(check, /metadata.version=4.*upgrade --metadata 3.3-IV3/)
+  assert.throws(check, /metadata.version=4.*upgrade --release-version 3.3-IV3/)
 })
 
 test('a torn write does not hide a level, and corruption is left to the controller', () => {
@@ -114,7 +114,7 @@ test('storage downgrade rejects an upgrade, a broken dependency and a node that 
   assert.throws(() => downgrade('kraft.version=0'), /cannot be lowered/)
   assert.throws(() => downgrade('shared.version=0'), /Unknown feature/)
   segment(0, batch(0, records(laterLevels)))
-  assert.throws(() => downgrade('share.version=0'), /has already run.*kafka-features downgrade/)
+  assert.throws(() => downgrade('share.version=0'), /has already run.*odradek feature downgrade/)
   assert.deepEqual(Object.fromEntries(featureLevelsIn(readBootstrap(disk, '/a') ?? [])), laterLevels)
 })
 

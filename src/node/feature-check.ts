@@ -42,7 +42,7 @@ function checkLog(config: ServerConfig, levels: ReadonlyMap<string, number>): vo
       `The metadata log in ${directory} has ${found}, which Odradek does not support. Nothing was changed. ${remedy}`,
     )
   const withKafka = (command: string): string =>
-    `Start the cluster with Kafka, run 'kafka-features --bootstrap-server <host:port> ${command}', shut it down cleanly, and start Odradek again.` +
+    `Start the cluster with Kafka, run 'odradek -b <host:port> feature ${command}', shut it down cleanly, and start Odradek again.` +
     (config.processRoles.includes('controller')
       ? ''
       : ` If the cluster's levels are already supported, remove ${directory}: it is a stale copy.`)
@@ -56,7 +56,10 @@ function checkLog(config: ServerConfig, levels: ReadonlyMap<string, number>): vo
     )
   const metadataVersion = levels.get(METADATA_VERSION) ?? METADATA_VERSION_MIN
   if (metadataVersion < METADATA_VERSION_MIN) {
-    throw refuse(`${METADATA_VERSION}=${metadataVersion}`, withKafka(`upgrade --metadata ${metadataVersionName(METADATA_VERSION_MIN)}`))
+    throw refuse(
+      `${METADATA_VERSION}=${metadataVersion}`,
+      withKafka(`upgrade --release-version ${metadataVersionName(METADATA_VERSION_MIN)}`),
+    )
   }
 }
 
@@ -70,12 +73,12 @@ function checkBootstrap(disk: Disk, config: ServerConfig, propertiesPath: string
     exitCodes.directory,
     `${file.path} sets ${describeLevels(unsupported)}, which Odradek does not support. Nothing was ` +
       `changed. This node has never run, so lower the levels with 'odradek storage downgrade --config ${shellQuoted(propertiesPath)} ${flags}'. If other ` +
-      `nodes of the cluster have run with Kafka, also run 'kafka-features --bootstrap-server <host:port> downgrade ${flags}' there.`,
+      `nodes of the cluster have run with Kafka, also run 'odradek -b <host:port> feature downgrade ${flags}' there.`,
   )
 }
 
 /**
- * Lowers levels in the bootstrap records, which `kafka-features` cannot do because it needs a running cluster. Keeps all other records and
+ * Lowers levels in the bootstrap records, which `odradek feature` cannot do because it needs a running cluster. Keeps all other records and
  * files. `features` are `name=level`. @throws StartProblem, DiskError
  */
 export function downgradeBootstrap(
@@ -112,7 +115,7 @@ function readUnusedBootstrap(disk: Disk, config: ServerConfig): BootstrapFile {
     if (readStoredFeatures(disk, directory).has(METADATA_VERSION)) {
       throw new StartProblem(
         exitCodes.directory,
-        `This node has already run, so its levels are in ${directory}. Lower them with 'kafka-features downgrade' while the cluster runs.`,
+        `This node has already run, so its levels are in ${directory}. Lower them with 'odradek feature downgrade' while the cluster runs.`,
       )
     }
     const file = findBootstrap(disk, config.metadataLogDir)

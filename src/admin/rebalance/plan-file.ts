@@ -124,7 +124,7 @@ function parseMove(entry: unknown, index: number): SavedMove {
   if (typeof topic !== 'string' || !isId(partition)) throw invalid(`${at} needs a "topic" and a "partition" number`)
   if (!isReplicaList(replicas) || (from !== null && !isReplicaList(from))) throw invalid(`${at} needs "replicas" with distinct broker ids`)
   if (!Array.isArray(directories) || directories.some((it) => it !== 'any'))
-    throw invalid(`${at} names a log directory; use kafka-reassign-partitions to move replicas between directories`)
+    throw invalid(`${at} names a log directory; use "odradek node move-replicas" to move replicas between directories`)
   return { topic, partition, from, to: replicas }
 }
 

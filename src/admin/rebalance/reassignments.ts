@@ -5,7 +5,7 @@ import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { AdminClient, RetryOptions } from '../../network/client/admin-client.ts'
 import { type AdminError, brokerError, check } from '../../network/client/admin-error.ts'
-import { partitionsByTopic } from '../log-dirs.ts'
+import { electLeaders } from '../elections.ts'
 
 export interface Reassignment extends TopicPartition {
   /** The target replicas, and those that are being removed. */
@@ -21,7 +21,6 @@ export interface Target extends TopicPartition {
 
 /** A controller refuses a request that needs more than 10,000 records. */
 const partitionsPerRequestMax = 1000
-const preferredElection = 0
 const topLevelCode = { errorCodes: ({ errorCode }: { readonly errorCode: number }) => [errorCode] }
 
 export async function listReassignments(client: AdminClient, options: RetryOptions = {}): Promise<Reassignment[]> {
@@ -79,18 +78,7 @@ export async function electPreferredLeaders(client: AdminClient, partitions: rea
     ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE,
     ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
   ]
-  let elected = 0
-  for (const batch of chunked(partitions, partitionsPerRequestMax)) {
-    const body = { electionType: preferredElection, topicPartitions: partitionsByTopic(batch), timeoutMs: client.brokerTimeoutMs }
-    const response = await client.toAny(apis.electLeaders, body, topLevelCode)
-    check(response.errorCode, 'elect preferred leaders')
-    for (const { topic, partitionResult } of response.replicaElectionResults) {
-      for (const { partitionId, errorCode, errorMessage } of partitionResult) {
-        if (harmless.includes(errorCode)) continue
-        check(errorCode, `elect the preferred leader of ${partitionName(topic, partitionId)}`, errorMessage)
-        elected += 1
-      }
-    }
-  }
-  return elected
+  const elected = (await electLeaders(client, 'preferred', partitions)).filter((it) => !harmless.includes(it.errorCode))
+  for (const it of elected) check(it.errorCode, `elect the preferred leader of ${partitionName(it.topic, it.partition)}`, it.errorMessage)
+  return elected.length
 }

@@ -97,7 +97,7 @@ const fatalRegistrationErrors: Readonly<Partial<Record<number, string>>> = {
     'the broker then sets aside the logs that the metadata does not list',
   [ErrorCode.UNSUPPORTED_VERSION]:
     'the cluster has tiered topics and this broker lacks remote.log.storage.system.enable=true, or ' +
-    "the cluster has finalized a feature level that this release does not support. In the second case, start the release that finalized it, lower the level with 'kafka-features downgrade', and then start this release again",
+    "the cluster has finalized a feature level that this release does not support. In the second case, start the release that finalized it, lower the level with 'odradek feature downgrade', and then start this release again",
   [ErrorCode.INVALID_REGISTRATION]: 'its log directory ids are missing, duplicated or reserved. Check log.dirs and their meta.properties',
   [ErrorCode.BROKER_ID_NOT_REGISTERED]: 'its id is not accepted. Check node.id',
 }

@@ -18,6 +18,8 @@ export interface AclFlags {
   readonly topic?: Names
   readonly group?: Names
   readonly transactionalId?: Names
+  readonly delegationToken?: Names
+  readonly userPrincipal?: Names
   readonly cluster?: boolean
   readonly resourcePatternType?: string
   readonly dryRun?: boolean
@@ -70,6 +72,8 @@ function selectionOf(flags: AclFlags): AclSelection {
       ...resources('TOPIC', flags.topic),
       ...resources('GROUP', flags.group),
       ...resources('TRANSACTIONAL_ID', flags.transactionalId),
+      ...resources('DELEGATION_TOKEN', flags.delegationToken),
+      ...resources('USER', flags.userPrincipal),
       ...resources('CLUSTER', flags.cluster === true ? [CLUSTER_NAME] : []),
     ],
     patternType: aclNames.patternType.find((it) => it.toLowerCase() === flags.resourcePatternType),

@@ -25,6 +25,8 @@ function aclCommand(acl: Command, name: 'list' | 'create' | 'delete', descriptio
     .addOption(listOption('--topic <topic>', "a topic, or '*' (repeatable)"))
     .addOption(listOption('--group <group>', "a group, or '*' (repeatable)"))
     .addOption(listOption('--transactional-id <id>', "a transactional id, or '*' (repeatable)"))
+    .addOption(listOption('--delegation-token <id>', "a delegation token, or '*' (repeatable)"))
+    .addOption(listOption('--user-principal <User:name>', 'a user as the owner of delegation tokens (repeatable)'))
     .option('--cluster', 'the cluster')
     .addOption(patternType)
 }

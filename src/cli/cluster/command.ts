@@ -3,7 +3,7 @@ import { type Command, InvalidArgumentError, Option } from 'commander'
 import { defaultPort, parseAddresses } from '../../base/address.ts'
 import type { Millis } from '../../base/units.ts'
 import type { Endpoint } from '../../network/client/connections.ts'
-import { parseDuration, parseNodeId } from '../option-parsers.ts'
+import { parseDuration, parseNodeId, parsePartitions } from '../option-parsers.ts'
 import type { Context } from './context.ts'
 
 export interface ClusterFlags {
@@ -50,6 +50,27 @@ export function clusterCommand(
   const command = parent.command(name).description(description)
   for (const option of options) command.addOption(option.helpGroup('Cluster options:'))
   return command
+}
+
+/** As in Kafka's tools, a controller can take the place of a broker. */
+export function controllerCommand(parent: Command, name: string, description: string): Command {
+  const option = new Option('--bootstrap-controller <host:port,…>', 'controllers to connect to, instead of brokers')
+  return clusterCommand(parent, name, description)
+    .addOption(option.argParser(parseEndpoints).helpGroup('Cluster options:'))
+    .hook('preAction', (command) => {
+      const controllers: unknown = command.getOptionValue('bootstrapController')
+      if (controllers === undefined) return
+      if (command.getOptionValueSource('bootstrapServer') === 'cli')
+        command.error('error: --bootstrap-controller cannot be used with --bootstrap-server')
+      command.setOptionValue('bootstrapServer', controllers)
+    })
+}
+
+/** Its flags are a PartitionScope. */
+export function partitionsCommand(parent: Command, name: string, description: string): Command {
+  return clusterCommand(parent, name, description)
+    .option('--topic <topic>', 'only this topic')
+    .option('-p, --partition <n,…>', 'only these partitions of the topic (repeatable)', parsePartitions)
 }
 
 /** For commands that call `context.confirm`. */

@@ -16,6 +16,10 @@ import { addSetAsideCommands } from './set-aside.ts'
 import { addTieringCommands } from './tiering.ts'
 import type { Terminal } from './terminal.ts'
 import { addTopicCommands } from './topic.ts'
+import { addQuotaCommands } from './quota.ts'
+import { addTransactionCommands } from './transaction.ts'
+import { addLeaderCommands } from './leader.ts'
+import { addFeatureCommands } from './feature.ts'
 import { addUserCommands } from './user.ts'
 
 export function runOn(terminal: Terminal): Run {
@@ -35,6 +39,10 @@ export function addClusterCommands(program: Command, terminal: Terminal): void {
   addConfigCommands(program, run)
   addAclCommands(program, run)
   addUserCommands(program, run)
+  addQuotaCommands(program, run)
+  addTransactionCommands(program, run)
+  addLeaderCommands(program, run)
+  addFeatureCommands(program, run)
   addHealthCommand(program, run)
   addNodeCommands(program, run)
   addRebalanceCommands(program, run)

@@ -1,6 +1,6 @@
 import { type Command, Option } from 'commander'
 import { parseNodeId } from '../option-parsers.ts'
-import { clusterCommand, dryRunOption, type Run } from './command.ts'
+import { controllerCommand, dryRunOption, type Run } from './command.ts'
 import type { ChangeFlags, DescribeFlags } from './config-actions.ts'
 import type { CheckFlags } from './config-check-action.ts'
 
@@ -12,9 +12,9 @@ function resourceCommand(config: Command, name: string, description: string): Co
     new Option('--broker <id>', 'one broker').argParser(parseNodeId),
     new Option('--cluster', 'the defaults of all brokers'),
     new Option('--group <group>', 'a consumer group'),
-    new Option('--broker-logger <id>', "a broker's log levels").argParser(parseNodeId),
+    new Option('--broker-logger <id>', "a node's log levels").argParser(parseNodeId),
   ]
-  const command = clusterCommand(config, name, description)
+  const command = controllerCommand(config, name, description)
   for (const option of options) command.addOption(option.helpGroup('Resource (exactly one):'))
   return command
 }

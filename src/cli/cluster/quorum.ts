@@ -1,6 +1,6 @@
 import { type Command, Option } from 'commander'
 import { parseNodeId } from '../option-parsers.ts'
-import { clusterCommand, dryRunOption, excludeBrokerOption, parseEndpoints, type Run, yesOption } from './command.ts'
+import { controllerCommand, parseEndpoints, dryRunOption, excludeBrokerOption, type Run, yesOption } from './command.ts'
 import type { AddFlags, RemoveFlags } from './quorum-actions.ts'
 import type { RecoverFlags } from './quorum-recover.ts'
 
@@ -10,29 +10,15 @@ const recoverHelp = `
 Use it only if a majority of the controllers has lost its disks for good. Stop every node, compare the surviving controllers with
 --inspect, and recover the most complete one. The runbook is "A lost quorum" in docs/operations/recovery.md.`
 
-/** As in kafka-metadata-quorum, a controller can take the place of a broker. */
-function quorumCommand(parent: Command, name: string, description: string): Command {
-  const option = new Option('--bootstrap-controller <host:port,…>', 'controllers to connect to, instead of brokers')
-  return clusterCommand(parent, name, description)
-    .addOption(option.argParser(parseEndpoints).helpGroup('Cluster options:'))
-    .hook('preAction', (command) => {
-      const controllers: unknown = command.getOptionValue('bootstrapController')
-      if (controllers === undefined) return
-      if (command.getOptionValueSource('bootstrapServer') === 'cli')
-        command.error('error: --bootstrap-controller cannot be used with --bootstrap-server')
-      command.setOptionValue('bootstrapServer', controllers)
-    })
-}
-
 export function addQuorumCommands(program: Command, run: Run): void {
   const quorum = program.command('quorum').description('inspect, change and recover the metadata quorum')
 
-  quorumCommand(quorum, 'status', 'show the leader, the voters and observers with their lag, and the tolerated failures').action(
+  controllerCommand(quorum, 'status', 'show the leader, the voters and observers with their lag, and the tolerated failures').action(
     (_flags: unknown, command: Command) => run(command, async (context) => (await actions()).status(context)),
   )
 
   const config = new Option('-c, --config <server.properties>', "on the controller's machine: read its ids and address from this file")
-  quorumCommand(quorum, 'add', 'make a running controller a voter of a dynamic quorum')
+  controllerCommand(quorum, 'add', 'make a running controller a voter of a dynamic quorum')
     .argument('[id]', 'node id of the controller; needs --endpoint', parseNodeId)
     .addOption(config.conflicts(['endpoint', 'directoryId']))
     .option('--endpoint <host:port>', "address of the controller's listener", parseEndpoints)
@@ -42,7 +28,7 @@ export function addQuorumCommands(program: Command, run: Run): void {
       run(command, async (context) => (await actions()).add(context, id, flags)),
     )
 
-  quorumCommand(quorum, 'remove', 'remove a voter from a dynamic quorum')
+  controllerCommand(quorum, 'remove', 'remove a voter from a dynamic quorum')
     .argument('<id>', 'node id of the controller', parseNodeId)
     .option('--directory-id <id>', 'remove the voter only if it has this directory id')
     .addOption(dryRunOption())
@@ -51,7 +37,7 @@ export function addQuorumCommands(program: Command, run: Run): void {
       run(command, async (context) => (await actions()).remove(context, id, flags)),
     )
 
-  quorumCommand(quorum, 'unregister', 'delete the registration of a stopped controller that is not a voter')
+  controllerCommand(quorum, 'unregister', 'delete the registration of a stopped controller that is not a voter')
     .argument('<id>', 'node id of the controller', parseNodeId)
     .addOption(yesOption())
     .action((id: number, _flags: unknown, command: Command) => run(command, async (context) => (await actions()).unregister(context, id)))

@@ -23,9 +23,7 @@ export async function restore(context: Context, name: string | undefined, flags:
     context.note("The topic's settings are lost, so its retention defaults to unlimited. Check its configuration and partition count.")
   if (abortedTransactions > 0) context.note(`Aborted ${counted(abortedTransactions, 'transaction')} that the deletion had left open.`)
   if (hangingPartitions.length > 0)
-    context.note(
-      `A transaction may hang in partition(s) ${hangingPartitions.join(', ')}. Check with kafka-transactions describe-producers.`,
-    )
+    context.note(`A transaction may hang in partition(s) ${hangingPartitions.join(', ')}. Check with "odradek transaction find-hanging".`)
   if (!topic.hasAllGroups)
     context.note('Some group coordinators are unavailable, or run Kafka or an older release. Reset the offsets of their groups.')
   if (pendingPartitions.length > 0)

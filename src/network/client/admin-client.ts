@@ -185,6 +185,24 @@ export class AdminClient {
     })
   }
 
+  /** Sends to the broker with this id; or to the controller with this id, if bootstrapped from controllers. */
+  async toNode<Req extends Schema, Res extends Schema>(
+    id: NodeId,
+    api: Api<Req, Res>,
+    body: RequestBody<Req>,
+    options: SendOptions<Message<Res>> = {},
+  ): Promise<Message<Res>> {
+    if (this.brokers.size > 0 || (await this.version(apis.metadata)) !== undefined) return this.toBroker(id, api, body, options)
+    const response = await this.toAny(apis.describeCluster, {
+      endpointType: controllerEndpointType,
+      includeClusterAuthorizedOperations: false,
+    })
+    check(response.errorCode, `find controller ${id}`, response.errorMessage)
+    const endpoint = response.brokers.find((it) => it.brokerId === id)
+    if (endpoint === undefined) throw new AdminError('BROKER_NOT_AVAILABLE', `Controller ${id} is not registered.`)
+    return this.toEndpoint(endpoint, api, body, options)
+  }
+
   /** Does not use the bootstrap servers. */
   toEndpoint<Req extends Schema, Res extends Schema>(
     endpoint: Endpoint,

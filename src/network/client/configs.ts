@@ -77,7 +77,7 @@ export async function describeConfigs(
     const body = { resources: batch.map((it) => ({ ...wireResource(it), configurationKeys: keys ?? null })) }
     const { results } = await (broker === null
       ? client.toAny(apis.describeConfigs, body)
-      : client.toBroker(broker, apis.describeConfigs, body))
+      : client.toNode(broker, apis.describeConfigs, body))
     for (const [resource, result] of matched(batch, results)) {
       if (ignoreMissing && result.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) continue
       check(result.errorCode, `describe the configuration of ${resourceLabel(resource)}`, result.errorMessage)
@@ -110,7 +110,7 @@ export async function alterConfigs(
       })),
     }
     const options = { errorCodes: ({ responses }: { responses: readonly { errorCode: number }[] }) => responses.map((it) => it.errorCode) }
-    const { responses } = await (broker === null ? client.toController(api, body, options) : client.toBroker(broker, api, body, options))
+    const { responses } = await (broker === null ? client.toController(api, body, options) : client.toNode(broker, api, body, options))
     for (const [resource, { errorCode, errorMessage }] of matched(batch, responses)) {
       if (ignoreMissing && errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) continue
       check(errorCode, `alter the configuration of ${resourceLabel(resource)}`, errorMessage)

@@ -1,5 +1,5 @@
 // @tier integration
-// @seconds 30
+// @seconds 15
 // Runs the commands of docs/operations/security.md in one shell, with free ports in place of the documented ones.
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
@@ -8,30 +8,20 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { dist } from '../../rig/build.mjs'
 import { samplesOf } from '../../rig/doc-samples.mjs'
-import { javaProgram } from '../../rig/java.mjs'
-import { onPath, without } from '../../rig/peers.mjs'
+import { onPath } from '../../rig/peers.mjs'
 import { consecutivePorts, spawnBound, temporaryDirectory } from '../../rig/processes.mjs'
 
-const skip = without('java') || (!onPath('openssl') && 'openssl is not installed')
+const skip = !onPath('openssl') && 'openssl is not installed'
 
-/** Writes the guide's programs into a directory for PATH. */
-function installPrograms(bin) {
-  const programs = {
-    odradek: [process.execPath, join(dist, 'app', 'main.js')],
-    'kafka-acls': javaProgram('org.apache.kafka.tools.AclCommand'),
-    'kafka-configs': javaProgram('org.apache.kafka.tools.ConfigCommand'),
-    'kafka-console-consumer': javaProgram('org.apache.kafka.tools.consumer.ConsoleConsumer'),
-    'kafka-console-producer': javaProgram('org.apache.kafka.tools.ConsoleProducer'),
-    'kafka-topics': javaProgram('org.apache.kafka.tools.TopicCommand'),
-  }
+/** Writes `odradek` into a directory for PATH. */
+function installProgram(bin) {
   mkdirSync(bin)
-  for (const [name, argv] of Object.entries(programs))
-    writeFileSync(join(bin, name), `#!/bin/sh\nexec ${argv.map((it) => `'${it}'`).join(' ')} "$@"\n`, { mode: 0o755 })
+  writeFileSync(join(bin, 'odradek'), `#!/bin/sh\nexec '${process.execPath}' '${join(dist, 'app', 'main.js')}' "$@"\n`, { mode: 0o755 })
 }
 
 test('the security guide leads to a secured three-node cluster', { skip, timeout: 240_000 }, async (t) => {
   const cwd = temporaryDirectory('security-guide')
-  installPrograms(join(cwd, 'bin'))
+  installProgram(join(cwd, 'bin'))
   const [first] = await consecutivePorts(9)
   const script = samplesOf('docs/operations/security.md', 'Set up a secured cluster', 'sh').replaceAll(
     /localhost:9([123])9(\d|\$n)/g,
@@ -46,7 +36,7 @@ test('the security guide leads to a secured three-node cluster', { skip, timeout
   const [status] = await once(shell, 'close')
   assert.equal(status, 0, output)
   assert.match(output, /^first order$/m)
-  assert.match(output, /Authorization failed[^]*^denied, as expected$/m)
+  assert.match(output, /TOPIC_AUTHORIZATION_FAILED[^]*^denied, as expected$/m)
   const password = /password="(\w+)/.exec(readFileSync(join(cwd, 'billing.properties'), 'utf8'))[1]
   for (const node of [1, 2, 3]) assert.ok(!readFileSync(join(cwd, `node-${node}.log`), 'utf8').includes(password))
 })

@@ -4,7 +4,6 @@
 import assert from 'node:assert/strict'
 import { renameSync } from 'node:fs'
 import { until } from '../../rig/cluster.mjs'
-import { without } from '../../rig/peers.mjs'
 import { Deployment, shared } from './deployment.mjs'
 import { runbook } from './runbook.mjs'
 
@@ -48,57 +47,52 @@ runbook('A lost controller', dynamic, async (book, deployment) => {
   deployment.configure(joining, { [key]: null })
 })
 
-runbook(
-  'A second cluster',
-  dynamic,
-  async (book, deployment) => {
-    const [founder, ...others] = deployment.nodes
-    const servers = (nodes) => ({
-      [book.quote('controller.quorum.bootstrap.servers')]: nodes.map((it) => `127.0.0.1:${it.controllerPort}`).join(),
-    })
-    const untilStopped = async () => {
-      await founder.waitDown(60_000)
-      assert.equal(founder.ended.code, 1)
-      assert.match(deployment.logOf(founder), /would form a second cluster/)
-    }
-    const formatAndSpawn = async () => {
-      deployment.forgetLogs()
-      await founder.format(book.quote('--standalone'), '--ignore-formatted')
-      founder.spawn()
-    }
-    deployment.configure(founder, servers([founder]))
+runbook('A second cluster', dynamic, async (book, deployment) => {
+  const [founder, ...others] = deployment.nodes
+  const servers = (nodes) => ({
+    [book.quote('controller.quorum.bootstrap.servers')]: nodes.map((it) => `127.0.0.1:${it.controllerPort}`).join(),
+  })
+  const untilStopped = async () => {
+    await founder.waitDown(60_000)
+    assert.equal(founder.ended.code, 1)
+    assert.match(deployment.logOf(founder), /would form a second cluster/)
+  }
+  const formatAndSpawn = async () => {
+    deployment.forgetLogs()
+    await founder.format(book.quote('--standalone'), '--ignore-formatted')
+    founder.spawn()
+  }
+  deployment.configure(founder, servers([founder]))
 
-    // The volume is not mounted, while the real quorum runs.
-    await deployment.stop([founder], 'SIGTERM')
-    await deployment.produce()
-    const volume = deployment.pathOf(founder)
-    renameSync(volume, `${volume}-unmounted`)
-    await formatAndSpawn()
-    await untilStopped()
-    assert.doesNotMatch(deployment.logOf(founder), /controller-elected/)
-    assert.match(await book.run('health', { status: 2 }), /controller 1 has another disk .*second cluster/)
-    await formatAndSpawn()
-    await untilStopped()
-    deployment.loseDisks([founder])
-    renameSync(`${volume}-unmounted`, volume)
-    await deployment.start([founder])
-    await book.untilHealthy()
+  // The volume is not mounted, while the real quorum runs.
+  await deployment.stop([founder], 'SIGTERM')
+  await deployment.produce()
+  const volume = deployment.pathOf(founder)
+  renameSync(volume, `${volume}-unmounted`)
+  await formatAndSpawn()
+  await untilStopped()
+  assert.doesNotMatch(deployment.logOf(founder), /controller-elected/)
+  assert.match(await book.run('health', { status: 2 }), /controller 1 has another disk .*second cluster/)
+  await formatAndSpawn()
+  await untilStopped()
+  deployment.loseDisks([founder])
+  renameSync(`${volume}-unmounted`, volume)
+  await deployment.start([founder])
+  await book.untilHealthy()
 
-    // The volume is lost, and the founder starts before the others.
-    await deployment.stop(deployment.nodes)
-    deployment.loseDisks([founder])
-    await formatAndSpawn()
-    await book.untilLogged(founder, 'controller-elected')
-    await founder.waitListening()
-    await deployment.cli.ok('topic create stranded -r 1')
-    await deployment.cli.ok('produce stranded', { input: 'only-here\n' })
-    await deployment.start(others)
-    await untilStopped()
-    deployment.configure(founder, servers(deployment.nodes))
-    renameSync(volume, `${volume}-second`)
-    const add = ['--print-data-log', '--files', `${volume}-second/stranded-0/${'0'.repeat(20)}.log`]
-    assert.match(await book.run('kafka-dump-log', { add }), /only-here/)
-    await replaceController(book.see('A lost controller'), deployment, founder)
-  },
-  { skip: without('java') },
-)
+  // The volume is lost, and the founder starts before the others.
+  await deployment.stop(deployment.nodes)
+  deployment.loseDisks([founder])
+  await formatAndSpawn()
+  await book.untilLogged(founder, 'controller-elected')
+  await founder.waitListening()
+  await deployment.cli.ok('topic create stranded -r 1')
+  await deployment.cli.ok('produce stranded', { input: 'only-here\n' })
+  await deployment.start(others)
+  await untilStopped()
+  deployment.configure(founder, servers(deployment.nodes))
+  renameSync(volume, `${volume}-second`)
+  const add = [`${volume}-second/stranded-0/${'0'.repeat(20)}.log`]
+  assert.match(await book.run('storage dump', { add }), /only-here/)
+  await replaceController(book.see('A lost controller'), deployment, founder)
+})

@@ -54,13 +54,11 @@ export class Runbook {
     const replacements = { 'h1:9092': bootstrap, 'server.properties': on?.file, '<cluster id>': cluster.clusterId, ...values }
     const words = (text.match(/<[^>]+>|\S+/g) ?? []).map((word) => replacements[word] ?? word)
     const [program = '', ...args] = [...words, ...add].map(String)
-    const result = program.startsWith('kafka-')
-      ? await this.deployment.java.tool(/** @type {any} */ (program.slice('kafka-'.length)), ...args)
-      : await execute(
-          program === 'odradek' ? [process.execPath, join(dist, 'app', 'main.js'), ...args] : [program, ...args],
-          cwd,
-          bootstrap,
-        )
+    const result = await execute(
+      program === 'odradek' ? [process.execPath, join(dist, 'app', 'main.js'), ...args] : [program, ...args],
+      cwd,
+      bootstrap,
+    )
     assert.equal(result.status, status, `${program} ${args.join(' ')}\n${result.out}${result.err}`)
     return result.out
   }

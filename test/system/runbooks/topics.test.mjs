@@ -15,7 +15,7 @@ const hourMs = 3_600_000
 const properties = { 'transaction.partition.verification.enable': 'false' }
 const three = shared(() => Deployment.start({ properties }))
 
-/** The rows of a table of Kafka's tools, by column name. */
+/** The rows of a table, by column name. */
 function rowsOf(output) {
   const [header = [], ...lines] = output
     .trim()
@@ -30,18 +30,10 @@ runbook(
   async (book, deployment) => {
     const { cluster, java } = deployment
     const step = (name, options) => java.run('transaction', { step: name, bootstrap: cluster.bootstrap, producer: 'stuck', ...options })
-    const subcommand = async (start) => {
-      const args = book
-        .quote(start)
-        .replace(/\bID\b/, 'stuck')
-        .split(' ')
-      const { status, out, err } = await java.tool('transactions', '--bootstrap-server', cluster.bootstrap, ...args)
-      assert.equal(status, 0, `${out}${err}`)
-      return rowsOf(out)[0]
-    }
+    const values = { ID: 'stuck' }
     const findOpen = async () => {
-      const open = rowsOf(await book.run('describe-producers')).find((it) => it.CurrentTransactionStartOffset !== 'None')
-      return rowsOf(await book.run('h1:9092 list')).find((it) => it.ProducerId === open.ProducerId)
+      const open = rowsOf(await book.run('transaction producers')).find((it) => it['START-OFFSET'] !== '-')
+      return rowsOf(await book.run('transaction list')).find((it) => it['PRODUCER-ID'] === open['PRODUCER-ID'])
     }
     const assertBlocked = async () => {
       await deployment.produce()
@@ -52,14 +44,14 @@ runbook(
     await step('begin')
     await step('send', { topic: 'orders', records: [[0, 'open']] })
     await assertBlocked()
-    assert.equal((await findOpen()).TransactionState, book.quote('Ongoing'))
-    await subcommand('forceTerminateTransaction')
+    assert.equal((await findOpen()).STATE, book.quote('Ongoing'))
+    await book.run('abort ID', { values, add: ['--yes'] })
     await assert.rejects(step('commit'), /ProducerFencedException/)
     await until('the abort is complete', () => deployment.assertAllRead().then(() => true))
 
     // Without verification, the leader accepts a transactional batch of Produce v11 or older that no AddPartitionsToTxn preceded.
-    const { ProducerId, ProducerEpoch } = await subcommand('describe --transactional-id')
-    const identity = { producerId: Number(ProducerId), producerEpoch: Number(ProducerEpoch), baseSequence: 0, isTransactional: true }
+    const { producerId, producerEpoch } = JSON.parse(await book.run('describe ID', { values, add: ['-o', 'json'] }))
+    const identity = { producerId, producerEpoch, baseSequence: 0, isTransactional: true }
     const records = buildBatch({ timestamp: Date.now() - hourMs, ...identity }, [{ key: null, value: Buffer.from('hanging') }])
     const body = {
       transactionalId: 'stuck',
@@ -70,9 +62,9 @@ runbook(
     const { responses } = await ask((await cluster.leaderOf('orders')).port, 'produce', 9, body, 30_000)
     assert.equal(responses[0].partitionResponses[0].errorCode, 0)
     await assertBlocked()
-    assert.equal((await findOpen()).TransactionState, 'Empty')
+    assert.equal((await findOpen()).STATE, 'Empty')
     const [hanging] = rowsOf(await book.run('find-hanging'))
-    await book.run('abort', { values: { 1200: hanging[book.quote('StartOffset')] } })
+    await book.run('--start-offset', { values: { 1200: hanging[book.quote('START-OFFSET')] }, add: ['--yes'] })
     assert.deepEqual(rowsOf(await book.run('find-hanging')), [])
   },
   { skip },
@@ -101,56 +93,51 @@ runbook('A deleted topic', three, async (book, deployment) => {
   await until('nothing can be restored', async () => !/^(interim|orders) /m.test(await book.run('topic restore -b')))
 })
 
-runbook(
-  'A partition without a leader',
-  three,
-  async (book, deployment) => {
-    const [first, second, last] = deployment.nodes
-    const describe = () => book.run('kafka-topics', { add: ['--bootstrap-server', `127.0.0.1:${first.port}`, '--topic', 'orders'] })
-    const losePower = async () => {
-      await deployment.stop(deployment.nodes)
-      // After a power loss, the new boot id voids this marker.
-      for (const node of deployment.nodes) rmSync(deployment.pathOf(node, '.odradek_running'))
-      await deployment.start([first, second])
-      const isWaiting = ({ leader }) => leader < 0
-      await until('no partition has a leader', async () => (await deployment.cluster.partitions('orders')).every(isWaiting))
-    }
+runbook('A partition without a leader', three, async (book, deployment) => {
+  const [first, second, last] = deployment.nodes
+  const losePower = async () => {
+    await deployment.stop(deployment.nodes)
+    // After a power loss, the new boot id voids this marker.
+    for (const node of deployment.nodes) rmSync(deployment.pathOf(node, '.odradek_running'))
+    await deployment.start([first, second])
+    const isWaiting = ({ leader }) => leader < 0
+    await until('no partition has a leader', async () => (await deployment.cluster.partitions('orders')).every(isWaiting))
+  }
 
-    await losePower()
-    // The broker that is down stays eligible only if the others have registered before it was fenced.
-    assert.match(await describe(), new RegExp(`Leader: none.*\\t${book.quote('Elr')}: ${last.id}?\\t`))
-    assert.match(await book.run('odradek health', { status: 2 }), /offline, without a leader/)
-    await deployment.start([last])
-    await book.untilLogged(deployment.nodes, 'unclean-recovery')
-    await book.untilHealthy()
-    await deployment.produce()
+  await losePower()
+  // The broker that is down stays eligible only if the others have registered before it was fenced.
+  const offline = rowsOf(await book.run('leader list', { via: first })).find((it) => it.TOPIC === 'orders')
+  assert.match(offline[book.quote('ELR')], new RegExp(`^(${last.id}|-)$`))
+  assert.match(await book.run('odradek health', { status: 2 }), /offline, without a leader/)
+  await deployment.start([last])
+  await book.untilLogged(deployment.nodes, 'unclean-recovery')
+  await book.untilHealthy()
+  await deployment.produce()
 
-    await losePower()
-    for (const partition of partitions) await book.run('kafka-leader-election', { values: { 0: partition } })
-    await deployment.produce()
-    await deployment.start([last])
-    await book.untilHealthy()
+  await losePower()
+  for (const partition of partitions) await book.run('leader elect', { values: { 0: partition }, add: ['--yes'] })
+  await deployment.produce()
+  await deployment.start([last])
+  await book.untilHealthy()
 
-    // The only replica's broker starts without its volume.
-    await deployment.cli.ok(`topic create unreplicated --replica-assignment ${last.id}`)
-    await deployment.cli.ok('produce unreplicated', { input: 'on the volume\n' })
-    const volume = deployment.pathOf(last)
-    await deployment.stop([last], 'SIGTERM')
-    renameSync(volume, `${volume}-unmounted`)
-    await last.format('--ignore-formatted')
-    await deployment.start([last])
-    await deployment.cluster.waitInSync('orders')
-    await book.untilLogged(deployment.nodes, 'unclean-recovery-waits')
-    assert.deepEqual((await deployment.untilProblem('unclean-recovery-waits')).partitions, ['unreplicated-0'])
-    await deployment.stop([last], 'SIGTERM')
-    deployment.loseDisks([last])
-    renameSync(`${volume}-unmounted`, volume)
-    await deployment.start([last])
-    await book.untilHealthy()
-    assert.deepEqual(await deployment.read('unreplicated'), ['on the volume'])
-  },
-  { skip },
-)
+  // The only replica's broker starts without its volume.
+  await deployment.cli.ok(`topic create unreplicated --replica-assignment ${last.id}`)
+  await deployment.cli.ok('produce unreplicated', { input: 'on the volume\n' })
+  const volume = deployment.pathOf(last)
+  await deployment.stop([last], 'SIGTERM')
+  renameSync(volume, `${volume}-unmounted`)
+  await last.format('--ignore-formatted')
+  await deployment.start([last])
+  await deployment.cluster.waitInSync('orders')
+  await book.untilLogged(deployment.nodes, 'unclean-recovery-waits')
+  assert.deepEqual((await deployment.untilProblem('unclean-recovery-waits')).partitions, ['unreplicated-0'])
+  await deployment.stop([last], 'SIGTERM')
+  deployment.loseDisks([last])
+  renameSync(`${volume}-unmounted`, volume)
+  await deployment.start([last])
+  await book.untilHealthy()
+  assert.deepEqual(await deployment.read('unreplicated'), ['on the volume'])
+})
 
 runbook('Set-aside records', three, async (book, deployment) => {
   const { cluster } = deployment

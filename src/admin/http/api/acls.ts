@@ -3,7 +3,7 @@ import { authorizerConfigOf } from '../../../config/authorizer-configs.ts'
 import { WILDCARD, WILDCARD_PRINCIPAL } from '../../../network/security/acls/acl.ts'
 import { type AclBinding, aclNames, bindingsOf, validOperations } from '../../acl-bindings.ts'
 import { createAcls, deleteAcls, listAcls } from '../../acls.ts'
-import { commandLine, kafkaCommandLine } from './command.ts'
+import { commandLine } from './command.ts'
 import type { RequestContext } from './context.ts'
 import { ApiError } from './errors.ts'
 import { requireAlterCluster, requireLoginIfSecured } from './permissions.ts'
@@ -68,7 +68,7 @@ function expand({ principal, host, permission, ...selection }: NewAcls): AclBind
   return bindingsOf({ ...selection, principals: [{ principal, host, permission }] })
 }
 
-/** The options that `odradek acl` and kafka-acls.sh share. Without a host, a deletion would match every host. */
+/** The options of `odradek acl`. Without a host, a deletion would match every host. */
 function optionsOf(rule: NewAcls | AclBinding): string[] {
   const { resources, operations, roles } = 'roles' in rule ? rule : { resources: [rule], operations: [rule.operation], roles: [] }
   const verb = rule.permission.toLowerCase()
@@ -151,9 +151,7 @@ export const aclRoutes = [
     async preview(context, { body }) {
       requireAlterCluster(context, 'delete an ACL')
       await requireExisting(context, body)
-      const command = commonTypes.some((it) => it === body.resourceType)
-        ? commandLine(context, ['acl', 'delete', ...optionsOf(body)])
-        : kafkaCommandLine(context, ['kafka-acls.sh', '--remove', ...optionsOf(body)])
+      const command = commandLine(context, ['acl', 'delete', ...optionsOf(body)])
       return { command, acls: [body], warnings: warningsOf(context, 'delete', body) }
     },
     async apply(context, { body }) {

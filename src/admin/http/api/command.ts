@@ -15,11 +15,6 @@ export function commandLine(context: Client, words: readonly string[]): string {
   return ['odradek', ...words.toSpliced(end, 0, ...options)].map(shellQuoted).join(' ')
 }
 
-/** For a change that only one of Kafka's own tools can express. */
-export function kafkaCommandLine(context: Client, words: readonly string[]): string {
-  return [...words, '--bootstrap-server', bootstrapOf(context), ...securityOptions(context)].map(shellQuoted).join(' ')
-}
-
 function bootstrapOf({ admin }: Client): string {
   return admin.options.bootstrap.map(addressOf).join(',')
 }
