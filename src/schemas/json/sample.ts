@@ -67,7 +67,7 @@ export function jsonSample({ root, draft, targets }: LinkedJsonSchema): string {
     yield null
   }
 
-  function* objects(parts: readonly Schema[], { minProperties = 0, propertyNames = true }: Schema, path: Path): Generator {
+  function* objects(parts: readonly Schema[], { minProperties = 0, propertyNames = {} }: Schema, path: Path): Generator {
     const required = new Set(parts.flatMap((it) => it.required ?? []))
     const optional = path.length > optionalDepthMax || steps > stepsMax / 2 ? [] : parts.flatMap((it) => Object.keys(it.properties ?? {}))
     const names = new Set([...optional, ...required])
@@ -88,7 +88,7 @@ export function jsonSample({ root, draft, targets }: LinkedJsonSchema): string {
   }
 
   function* arrays(parts: readonly Schema[], merged: Schema, path: Path): Generator {
-    const { minItems = 0, maxItems = lengthMax, contains = {}, minContains = 1, uniqueItems = false } = merged
+    const { minItems = 0, maxItems = lengthMax, contains = true, minContains = 1, uniqueItems = false } = merged
     const length = Math.min(maxItems, Math.max(minItems, minContains, tupleOf(merged).length))
     const items: unknown[] = []
     for (let at = 0; at < length && items.length === at; at += 1) {
