@@ -1,5 +1,5 @@
 // Fetches and builds the stock clients for the integration tests: Kafka's jars (Maven), the Java programs (javac), the franz-go program
-// (Go), the Python clients (pip), two Node clients (npm, g++), a schema registry (Maven), S3 servers and Kubernetes (micromamba), and a minimal
+// (Go), the Python clients (pip), Node clients (npm, g++), a schema registry (Maven), S3 servers and Kubernetes (micromamba), and a minimal
 // Debian (debootstrap). Exits 1 if any step fails.
 //   node scripts/peers.mjs
 //   node scripts/peers.mjs --download        leaves out the Java builds, which need no network
@@ -18,6 +18,7 @@ import {
   fetchZkDataJars,
   franzBinary,
   installNodeClients,
+  installNodeSerializers,
   javaClassPath,
   jarsComplete,
   kafka43JarsComplete,
@@ -26,6 +27,7 @@ import {
   minioBinary,
   missingTool,
   nodeClientsComplete,
+  nodeSerializersComplete,
   oldPythonRequirements,
   onPath,
   python,
@@ -87,6 +89,9 @@ await step("Kubernetes's API server", () => {
 })
 await step('Node clients of test/rig/node-clients', () => {
   if (!nodeClientsComplete()) installNodeClients()
+})
+await step('Node serializers of test/rig/node-serializers', () => {
+  if (!nodeSerializersComplete()) installNodeSerializers()
 })
 if (missingTool('buildah') === undefined) await step('a minimal Debian, the base of the image', () => debianRoot())
 if (!process.argv.includes('--download')) {

@@ -66,6 +66,8 @@ export interface RunningNode {
   readonly bootstrapServers: string[]
   /** The port of `odradek.http.listener`, or null without that property. */
   readonly httpPort: number | null
+  /** The URL of `odradek.schema.registry.listener`, or null without that property. */
+  readonly schemaRegistryUrl: string | null
   /** Resolves when the node has ended: with null after a clean shutdown, otherwise with the failure. Never rejects. */
   readonly exited: Promise<OdradekError | null>
   /** Performs a controlled shutdown, and resolves when the ports and directories are free. Rejects if the node has failed. */

@@ -77,6 +77,7 @@ export function brokerTable(parts: BrokerParts, tiering: () => RemoteLogManager 
     verifier: parts.verifier,
     clientState,
     decompressedBatchBytes: view.config.memory.decompressedBatchBytes,
+    fetchIdleMaxWaitMs: view.config.fetchIdleMaxWaitMs,
     fetchMaxBytes: view.config.fetchMaxBytes,
     replicaFetchMaxBytes: view.config.replicaFetchResponseMaxBytes,
     get image() {

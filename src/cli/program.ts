@@ -55,6 +55,16 @@ function addDevCommand(program: Command, mainPath: string): void {
       'HTTP port of the first node, for metrics and health checks; 0 for free ports (default: 9644, or free ports if it is taken)',
       integerParser(0, 65_000),
     )
+    .option(
+      '--host [name]',
+      "accept clients from containers and other machines, and advertise this name (default: the machine's IP address)",
+    )
+    .option(
+      '--schema-registry-port <port>',
+      'port of the schema registry; 0 for a free port (default: 8081, or a free port if it is taken)',
+      integerParser(0, 65_535),
+    )
+    .option('--no-schema-registry', 'do not serve a schema registry')
     .option('--data <directory>', 'data directory', './data')
     .option('--memory', 'keep the data in a temporary directory (in /dev/shm, if it exists) and delete it on exit', false)
     .option('--fresh', 'delete the data of an earlier run before starting', false)

@@ -17,8 +17,9 @@ export function crossCheck(values: ServerValues, report: ReportProblem): void {
   checkReplication(values, report)
   checkLimits(values, report)
   checkCordonedLogDirs(values, report)
-  checkHttpListener(values, 'odradek.http.listener', 9644, report)
-  checkHttpListener(values, 'odradek.schema.registry.listener', 8081, report)
+  checkHttpListener(values, report, 'odradek.http.listener', 9644)
+  checkHttpListener(values, report, 'odradek.schema.registry.listener', 8081, [values.text('odradek.http.listener') ?? ''])
+  checkRegistrySecurity(values, report)
   for (const { name, message } of objectStoreProblems(values.layer)) report(name, message)
   nodeRegistrySettings(values.layer, report)
   checkGroups(values, report)
@@ -58,18 +59,32 @@ function checkCordonedLogDirs(values: ServerValues, report: ReportProblem): void
   if (problem !== null) report(CORDONED_LOG_DIRS, problem)
 }
 
-function checkHttpListener(values: ServerValues, name: string, usualPort: number, report: ReportProblem): void {
+function checkHttpListener(
+  values: ServerValues,
+  report: ReportProblem,
+  name: string,
+  usualPort: number,
+  others: readonly string[] = [],
+): void {
   const text = values.text(name) ?? ''
   if (text === '') return
   const address = parseHostPort(text)
   if (address === undefined)
     return report(name, `'${text}' is not host:port; use 127.0.0.1:${usualPort}, or :${usualPort} for all interfaces`)
   const overlaps = (host: string): boolean => host === address.host || [host, address.host].some((it) => ['', '0.0.0.0', '::'].includes(it))
-  for (const listener of values.list('listeners')) {
-    const other = parseHostPort(listener.slice(listener.indexOf('://') + 3))
+  for (const listener of [...values.list('listeners'), ...others]) {
+    const other = parseHostPort(listener.replace(/^.*:\/\//, ''))
     if (other !== undefined && other.port !== 0 && other.port === address.port && overlaps(other.host))
       report(name, `has the same port as the listener ${listener}; choose another port`)
   }
+}
+
+function checkRegistrySecurity(values: ServerValues, report: ReportProblem): void {
+  const name = 'odradek.schema.registry.security.listener.name'
+  const given = values.text(name)?.toUpperCase() ?? ''
+  const namesIn = (key: string): string[] => values.list(key).map((it) => it.replace(/:\/\/.*/, '').toUpperCase())
+  const names = namesIn('listeners').filter((it) => !namesIn('controller.listener.names').includes(it))
+  if (given !== '' && names.length > 0 && !names.includes(given)) report(name, `is not a broker listener; use ${names.join(' or ')}`)
 }
 
 function checkLimits(values: ServerValues, report: ReportProblem): void {

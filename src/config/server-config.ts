@@ -125,6 +125,8 @@ export interface ServerConfig extends TopicDefaults, GroupConfigs, ShareCoordina
   readonly replicaFetchResponseMaxBytes: number
   readonly replicaHighWatermarkCheckpointIntervalMs: Millis
   readonly fetchMaxBytes: number
+  /** -1 for no limit. */
+  readonly fetchIdleMaxWaitMs: Millis
   readonly maxIncrementalFetchSessionCacheSlots: number
   readonly maxRequestPartitionSizeLimit: number
 
@@ -164,6 +166,7 @@ export interface ServerConfig extends TopicDefaults, GroupConfigs, ShareCoordina
   readonly kafkajsProducerGuardEnable: boolean
   readonly kafkajsRejoinEnable: boolean
   readonly platformaticFailoverEnable: boolean
+  readonly schemaRegistrySecurityListenerName: string | null
   readonly console: ConsoleConfig
   /** 0 verifies every read. */
   readonly fetchVerificationWindowMs: Millis

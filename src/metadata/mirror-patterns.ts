@@ -1,5 +1,6 @@
 // The topics and groups that a link selects.
 import { compileRegex, isInvalid } from '../base/regex.ts'
+import { SCHEMAS_TOPIC } from '../protocol/internal-topics.ts'
 import { topicNameLengthMax } from '../protocol/topic-names.ts'
 import type { MirrorLink } from './mirrors.ts'
 
@@ -16,6 +17,11 @@ export function isMirrorable(topic: string): boolean {
 
 export function matchesTopic(link: Pick<MirrorLink, 'topics' | 'excludedTopics'>, name: string): boolean {
   return isMirrorable(name) && matchesPatterns(link, name)
+}
+
+/** Records cannot be decoded without their schemas, so a link may also mirror the registry's topic, unless it excludes it. */
+export function mayMirrorTopic(link: Pick<MirrorLink, 'topics' | 'excludedTopics'>, name: string): boolean {
+  return name === SCHEMAS_TOPIC ? !matchesAny(link.excludedTopics, name) : matchesTopic(link, name)
 }
 
 /** Whether only the prefix `__` keeps a topic from being mirrored. */

@@ -86,6 +86,14 @@ export class NodeRun {
     return serveHttp({ ...this.ports, ...certificate }, httpListener, node, mayFallBack)
   }
 
+  /** Call it before `start`, so that a port in use ends the node before it joins the cluster. Resolves with the URL. */
+  async maybeServeSchemaRegistry(): Promise<string | null> {
+    const { config, ports } = this
+    if (config.schemaRegistryListener === null || !config.processRoles.includes('broker')) return null
+    const { serveSchemaRegistry } = await import('./serve-schema-registry.ts')
+    return serveSchemaRegistry(ports, config, config.schemaRegistryListener, () => (this.hasStarted ? this.broker : null))
+  }
+
   get isStopping(): boolean {
     return this.stopping !== null
   }

@@ -1,3 +1,4 @@
+import { addressOf } from '../base/address.ts'
 import { httpsSettingsOf } from '../config/console-configs.ts'
 import type { HostPort } from '../config/listeners.ts'
 import type { ServerConfig } from '../config/server-config.ts'
@@ -30,24 +31,32 @@ export async function serveHttp(
     consoleApp ??= import('../admin/http/console.ts').then(({ createConsole }) => createConsole(node).fetch)
     return (await consoleApp)(request, bindings)
   })
+  const port = await bindHttp(listener, address, 'odradek.http.listener', mayFallBack)
+  const bound = addressOf({ host: address.host || '0.0.0.0', port })
+  const scheme = deps.certificate === undefined ? 'http' : 'https'
+  deps.log.write('info', 'http-listening', `Serving metrics and health endpoints at ${scheme}://${bound}`, { port, scheme })
+  return port
+}
+
+/** Resolves with the port. `key` is the setting that holds the address. Rejects with StartProblem. */
+export function bindHttp(listener: HttpListener, address: HostPort, key: string, mayFallBack: boolean): Promise<number> {
   const listen = async (port: number): Promise<number> => listener.listen({ host: await bindAddressOf(address.host), port })
-  const port = await listen(address.port)
+  return listen(address.port)
     .catch((error: unknown) => {
       if (!mayFallBack) throw error
       return listen(0)
     })
     .catch((error: NodeJS.ErrnoException) => {
-      const advice = bindAdvice(error.code, 'odradek.http.listener', address.host, address.port)
-      throw new StartProblem(exitCodes.port, advice ?? `Cannot listen on the address in 'odradek.http.listener': ${error.message}.`)
+      const advice = bindAdvice(error.code, key, address.host, address.port)
+      throw new StartProblem(exitCodes.port, advice ?? `Cannot listen on the address in '${key}': ${error.message}.`)
     })
-  const host = address.host.includes(':') ? `[${address.host}]` : address.host || '0.0.0.0'
-  const scheme = deps.certificate === undefined ? 'http' : 'https'
-  deps.log.write('info', 'http-listening', `Serving metrics and health endpoints at ${scheme}://${host}:${port}`, { port, scheme })
-  return port
 }
 
 /** The HTTP listener shares its certificate with a Kafka listener, and so follows its reloads. Rejects with StartProblem, TlsSettingError. */
-export async function httpsCertificate(ports: NodePorts, config: ServerConfig): Promise<Pick<HttpListenerDeps, 'certificate'>> {
+export async function httpsCertificate(
+  ports: Pick<NodePorts, 'tlsStores'>,
+  config: ServerConfig,
+): Promise<Pick<HttpListenerDeps, 'certificate'>> {
   const settings = httpsSettingsOf(config)
   if (settings === undefined) throw usageProblem("'odradek.http.ssl.enable' needs a certificate. Set 'ssl.keystore.location'.")
   const credentials = await ports.tlsStores.credentialsOf(settings)

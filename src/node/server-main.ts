@@ -43,6 +43,7 @@ export async function runServer(given: ServerArguments, brokers?: number): Promi
     if (child !== null) followSupervisor((reason) => requests.stop(reason))
     // `odradek dev` sets this variable for its default ports.
     await run.maybeServeHttp(process.env['ODRADEK_HTTP_PORT'] === 'preferred')
+    await run.maybeServeSchemaRegistry()
     await (child !== null && child.index > 0 ? prepareDirectories(ports, config) : formatIfImplied(ports, config, fromEnv))
     await run.start()
     log.write('info', 'node-started', `Node ${config.nodeId} started as ${config.processRoles.join(' and ')}.`, {

@@ -6,6 +6,9 @@ import type { Cluster, ClusterOptions, SecureCluster } from './types.ts'
 
 export type * from './types.ts'
 
+type SchemaRegistryOption = { readonly schemaRegistry: true | { readonly port?: number | undefined } }
+type SchemaRegistryUrl = { readonly schemaRegistryUrl: string }
+
 /**
  * Starts a cluster in a worker thread of this process, on loopback ports. Resolves when all brokers, the given topics and the group
  * coordinator are ready. A cluster keeps the process alive only while a call is pending.
@@ -15,6 +18,10 @@ export type * from './types.ts'
  * const kafka = new Kafka({ brokers: cluster.bootstrapServers })
  * await cluster.broker(await cluster.leaderOf('orders', 0)).kill()
  */
+export function startCluster(
+  options: ClusterOptions & SchemaRegistryOption & { readonly secure: true },
+): Promise<SecureCluster & SchemaRegistryUrl>
+export function startCluster(options: ClusterOptions & SchemaRegistryOption): Promise<Cluster & SchemaRegistryUrl>
 export function startCluster(options: ClusterOptions & { readonly secure: true }): Promise<SecureCluster>
 export function startCluster(options?: ClusterOptions): Promise<Cluster>
 export function startCluster(options?: ClusterOptions): Promise<Cluster> {

@@ -16,9 +16,10 @@ import type {
 
 export type Fault = 'kill' | 'stop' | 'restart' | 'pause' | 'resume' | 'isolate' | 'reconnect'
 
-export interface StartOptions extends Omit<ClusterOptions, 'topics' | 'console'> {
+export interface StartOptions extends Omit<ClusterOptions, 'topics' | 'console' | 'schemaRegistry'> {
   readonly brokers: number
   readonly consolePort: number | undefined
+  readonly schemaRegistryPort: number | undefined
   readonly listenerPort?: number
   readonly topics: readonly TopicRequest[]
   readonly timeoutMs: Millis
@@ -56,6 +57,7 @@ export interface Started {
   readonly admin: Login | null
   readonly clusterId: string
   readonly consoleUrl: string | null
+  readonly schemaRegistryUrl: string | null
   readonly brokers: readonly { readonly id: NodeId; readonly address: string }[]
 }
 

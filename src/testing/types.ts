@@ -21,6 +21,8 @@ export interface ClusterOptions {
   readonly port?: number | undefined
   /** Serves the web console at {@link Cluster.consoleUrl}, on a free port or on the given one. Default: false. */
   readonly console?: boolean | { readonly port?: number | undefined } | undefined
+  /** Serves a schema registry at {@link Cluster.schemaRegistryUrl}, on a free port or on the given one. Default: false. */
+  readonly schemaRegistry?: boolean | { readonly port?: number | undefined } | undefined
   /** Server configuration for every node. */
   readonly config?: Config | undefined
   /** Writes log lines of this level and above to standard error. Default: no output. */
@@ -65,6 +67,8 @@ export interface Cluster {
   readonly clusterId: string
   /** Null without the `console` option or `odradek.http.listener`. */
   readonly consoleUrl: string | null
+  /** Null without the `schemaRegistry` option. A reachable broker serves it, so it works during faults. */
+  readonly schemaRegistryUrl: string | null
   readonly events: ClusterEvents
 
   /** Throws `UNKNOWN_BROKER` if there is no broker with this id. */

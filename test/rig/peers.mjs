@@ -160,13 +160,32 @@ function buildConfluentAddon() {
   runOrThrow('g++', [...flags, '-o', 'build/confluent-kafka-javascript.node', 'addon.cc', join(librdkafka, 'src', 'librdkafka.a')], { cwd })
 }
 
+/** @param {string} source the directory of the manifest and its lock file @param {string} directory */
+function installPackages(source, directory) {
+  mkdirSync(directory, { recursive: true })
+  for (const file of ['package.json', 'package-lock.json']) copyFileSync(join(source, file), join(directory, file))
+  runOrThrow('npm', ['ci', '--ignore-scripts', '--no-audit', '--no-fund', '--prefix', directory], { cwd: directory })
+}
+
 export function installNodeClients() {
   rmSync(nodeClientsDirectory, { recursive: true, force: true })
   fetchFromCondaForge('nodejs=24', nodeClientsRuntime)
-  for (const file of ['package.json', 'package-lock.json']) copyFileSync(join(nodeClientsSource, file), join(nodeClientsDirectory, file))
-  runOrThrow('npm', ['ci', '--ignore-scripts', '--no-audit', '--no-fund', '--prefix', nodeClientsDirectory], { cwd: nodeClientsDirectory })
+  installPackages(nodeClientsSource, nodeClientsDirectory)
   buildConfluentAddon()
   writeFileSync(join(nodeClientsDirectory, '.complete'), '')
+}
+
+const nodeSerializersSource = join(root, 'test', 'rig', 'node-serializers')
+const nodeSerializersHash = createHash('sha1').update(readFileSync(join(nodeSerializersSource, 'package-lock.json')))
+
+/** Its node_modules has the schema registry clients. Run them with nodeClientProgram(). */
+export const nodeSerializersDirectory = join(cache, `node-serializers-${nodeSerializersHash.digest('hex').slice(0, 16)}`)
+
+export const nodeSerializersComplete = () => existsSync(join(nodeSerializersDirectory, '.complete'))
+
+export function installNodeSerializers() {
+  installPackages(nodeSerializersSource, nodeSerializersDirectory)
+  writeFileSync(join(nodeSerializersDirectory, '.complete'), '')
 }
 
 const apicurioVersion = '2.6.13.Final'
@@ -344,6 +363,10 @@ const missing = {
   schemaRegistry() {
     const isInstalled = existsSync(apicurioJar) && python(schemaPythonRequirements) !== undefined
     return isInstalled ? undefined : `needs Apicurio Registry and Confluent's Python serializers; ${FETCH}`
+  },
+  serializers() {
+    const isInstalled = nodeSerializersComplete() && python(schemaPythonRequirements) !== undefined
+    return isInstalled ? undefined : `needs the Python and Node clients of schema registries; ${FETCH}`
   },
   nodeClients() {
     if (nodeClientsComplete()) return undefined

@@ -263,3 +263,13 @@ test('an HTTP listener in config serves the console, or causes a warning', async
   assert.equal(await urlWith('127.0.0.1:0', { 'odradek.http.ssl.enable': true }), null)
   assert.match(warn.mock.calls.map((it) => it.arguments[0]).join(), /port \d+ is not available.*only plain HTTP/)
 })
+
+test('an idle fetch ends early, so a consumer can disconnect', { timeout: 30_000 }, async () => {
+  await cluster.createTopic('idle')
+  const consumer = kafka.consumer({ groupId: 'idle', maxWaitTimeInMs: 600_000 })
+  await consumer.subscribe({ topic: 'idle' })
+  const fetched = new Promise((resolve) => consumer.on(consumer.events.FETCH, resolve))
+  await consumer.run({ eachMessage: async () => {} })
+  assert.ok((await fetched).payload.duration < 600_000)
+  await consumer.disconnect()
+})

@@ -1,6 +1,6 @@
 import type { IncomingMessage, Server, ServerOptions, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
-import type { SecureContextOptions } from 'node:tls'
+import type { SecureContext, SecureContextOptions } from 'node:tls'
 import type { getRequestListener, Http2Bindings, HttpBindings } from '@hono/node-server'
 import { assert } from '../../base/assert.ts'
 import { lazyPackage } from '../../base/lazy-package.ts'
@@ -48,6 +48,8 @@ export interface HttpListenerDeps {
   readonly pathPrefix?: string
   /** The current certificate, for HTTPS. It returns another object after a reload. */
   readonly certificate?: () => SecureContextOptions
+  /** The context that verifies client certificates. The responder must refuse a missing or unverified one. */
+  readonly clientTrust?: () => SecureContext
 }
 
 /** The HTTP socket of a node and its limits. It does not keep the process alive. */
@@ -71,7 +73,7 @@ export class HttpListener {
       connectionsCheckingInterval: Math.ceil(limits.requestTimeoutMs / 4),
       keepAliveTimeout: limits.idleTimeoutMs,
     }
-    this.server = deps.certificate === undefined ? createServer(options) : secureServer(options, deps.certificate)
+    this.server = deps.certificate === undefined ? createServer(options) : secureServer(options, deps.certificate, deps.clientTrust)
     this.server.on('request', (request, response) => {
       if (this.admit(request, response)) this.handle(request, response)
     })
@@ -126,11 +128,7 @@ export class HttpListener {
 
   private onConnection(socket: Socket): void {
     const { connections, deps } = this
-    const [oldest] = [...connections].find(([, { pending }]) => pending === 0) ?? [...connections][0] ?? []
-    if (oldest !== undefined && connections.size >= this.limits.connectionsMax) {
-      connections.delete(oldest)
-      oldest.destroy()
-    }
+    if (connections.size >= this.limits.connectionsMax) this.closeOldest()
     connections.set(socket, { pending: 0 })
     // Counted but never refused: a probe must get through when Kafka clients have used up their share of descriptors.
     deps.connectionBudget.add('client', 1)
@@ -138,6 +136,18 @@ export class HttpListener {
       connections.delete(socket)
       deps.connectionBudget.add('client', -1)
     })
+  }
+
+  private closeOldest(): void {
+    let [oldest] = this.connections.keys()
+    for (const [socket, { pending }] of this.connections) {
+      if (pending > 0) continue
+      oldest = socket
+      break
+    }
+    if (oldest === undefined) return
+    this.connections.delete(oldest)
+    oldest.destroy()
   }
 
   /** Node handles every pipelined request at once and buffers the responses, so a client that reads nothing has to be closed. */
@@ -157,13 +167,14 @@ export class HttpListener {
   }
 }
 
-function secureServer(options: ServerOptions, certificate: () => SecureContextOptions): Server {
+function secureServer(options: ServerOptions, certificate: () => SecureContextOptions, clientTrust?: () => SecureContext): Server {
   let current = certificate()
   const https = process.getBuiltinModule('node:https')
-  const server = https.createServer({ ...options, ...current, handshakeTimeout: options.requestTimeout })
+  const clientAuth = { requestCert: clientTrust !== undefined, rejectUnauthorized: false }
+  const server = https.createServer({ ...options, ...current, ...clientAuth, handshakeTimeout: options.requestTimeout })
   return server.prependListener('connection', () => {
-    if (certificate() === current) return
-    current = certificate()
-    server.setSecureContext(current)
+    if (certificate() !== current) server.setSecureContext((current = certificate()))
+    // As in TlsAcceptor: a server's own context drops `allowPartialTrustChain`.
+    if (clientTrust !== undefined) Reflect.set(server, '_sharedCreds', clientTrust())
   })
 }

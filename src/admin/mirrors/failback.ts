@@ -12,6 +12,7 @@ import { changeLink, checkSameSource, createLink, type Link, type LinkChanges, l
 import { alterMirror, inspectSource, named } from './requests.ts'
 import { setAside, type SetAsideTopic } from './set-aside.ts'
 import { pendingReason } from './switch-over.ts'
+import { selectedTopics } from './selected-topics.ts'
 
 export interface TruncationPlan {
   readonly link: Link
@@ -37,15 +38,16 @@ export async function planFailback(
   changes: LinkChanges,
   options: WaitOptions = {},
 ): Promise<TruncationPlan> {
-  const existing = (await describeMirrors(client)).links.find((it) => it.name === name)
+  const mirrors = await describeMirrors(client)
+  const existing = mirrors.links.find((it) => it.name === name)
   const settings = linkSettings(changes, existing)
   const [source, { clusterId }] = await Promise.all([inspectSource(client, settings), describeCluster(client)])
   if (existing !== undefined) checkSameSource(existing, source)
   const filter = { ...settings, topics: changes.topics ?? ['.*'] }
-  const switched = source.topics.filter(
-    (it) => it.mirror?.state === 'stopped' && it.mirror.sourceClusterId === clusterId && matchesTopic(filter, it.name),
-  )
-  if (switched.length === 0)
+  const candidates = source.topics.filter((it) => it.mirror?.state === 'stopped' && it.mirror.sourceClusterId === clusterId)
+  const taken = mirrors.topics.filter((it) => it.link !== name && !independentStates.includes(it.state))
+  const switched = await selectedTopics(client, filter, candidates, taken)
+  if (!switched.some((it) => matchesTopic(filter, it.name)))
     throw new AdminError(
       'INVALID_REQUEST',
       `No matching topic was switched from this cluster to ${settings.bootstrapServers.join()}. Run failback on the old source, after a promotion or a failover.`,

@@ -1,4 +1,3 @@
-import { matchesTopic } from '../../metadata/mirror-patterns.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
 import { apis } from '../../protocol/apis.ts'
@@ -7,6 +6,7 @@ import type { StructOf } from '../../protocol/schema.ts'
 import { awaitPropagation } from '../propagation.ts'
 import { describeMirrors, type MirrorsView, selectLink } from './describe-mirrors.ts'
 import { alterMirror, type InspectedSource, inspectSource, named } from './requests.ts'
+import { selectedTopics } from './selected-topics.ts'
 
 export type Link = Omit<StructOf<typeof linkFields>, keyof typeof promotionFields | 'fencesSource'>
 export type LinkSettings = Omit<Link, 'name' | 'sourceClusterId' | 'state'>
@@ -58,10 +58,8 @@ async function saveLink(client: AdminClient, operation: 'create' | 'update', nam
   await awaitViews(client, ({ links }) =>
     links.some((it) => it.name === name && JSON.stringify(linkSettings(it)) === JSON.stringify(settings)),
   )
-  const matchedTopics = source.topics
-    .map((it) => it.name)
-    .filter((it) => matchesTopic(link, it))
-    .sort()
+  const taken = mirrors.topics.filter((it) => it.link !== name && it.sourceClusterId === source.clusterId)
+  const matchedTopics = (await selectedTopics(client, link, source.topics, taken)).map((it) => it.name).sort()
   return { ...link, matchedTopics, conflictingTopics: matchedTopics.filter((it) => others.has(it)) }
 }
 

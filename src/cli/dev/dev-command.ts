@@ -1,3 +1,5 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import { addressOf } from '../../base/address.ts'
 import { messageOf } from '../../base/log-text.ts'
 import { exitCodes } from '../../node/exit-codes.ts'
 import { adminUser } from '../../node/generated-security.ts'
@@ -9,16 +11,21 @@ import { ConsoleRequests } from './console-requests.ts'
 import { LoadControl } from './load-control.ts'
 import { quorumOf, ensemblePorts, zookeeperConnect } from './metadata-quorum.ts'
 import { keyHelp, type KeyCommand, readKeys } from './keys.ts'
-import { formatOf, layOut, type Layout, type LayoutOptions, secureLayout, wasSecured } from './layout.ts'
+import { formatOf, layOut, type Layout, type LayoutOptions, secureLayout, valueOf, wasSecured } from './layout.ts'
 import { LayoutProblem } from './layout-problem.ts'
 import { hasSignals, NodeProcess } from './node-process.ts'
-import { checkPortsAreFree } from './ports-free.ts'
+import { checkPorts, checkPortsAreFree } from './ports-free.ts'
 import { programName } from './program-name.ts'
+import { publicHostsOf } from './public-host.ts'
+import { RegistryProxy } from './registry-proxy.ts'
 import type { SecureFiles } from './secure-files.ts'
 import { EventPrinter } from './event-printer.ts'
 
 /** Stopping nodes are killed after this long without progress, so that no process is left behind. */
 const stopTimeoutMs = 30_000
+const schemaRegistryPortDefault = 8081
+/** After this time, the cluster is announced while its leaders are still moving. */
+const spreadWaitMsMax = 2_000
 
 /** Runs the cluster until the quit key or a signal stops it. `program` is the CLI entry file that the nodes run. */
 export async function runDev(options: LayoutOptions, topics: readonly DeclaredTopic[], program: string): Promise<void> {
@@ -49,6 +56,9 @@ export async function runDev(options: LayoutOptions, topics: readonly DeclaredTo
 
 /** All that the nodes need to start. */
 interface Prepared {
+  readonly options: LayoutOptions
+  /** Whether the nodes have the data of an earlier run. */
+  readonly isRestart: boolean
   readonly layout: Layout
   /** Null unless `dev` started an ensemble. */
   readonly ensemble: ZooKeeperEnsemble | null
@@ -58,36 +68,42 @@ interface Prepared {
 
 async function prepare(options: LayoutOptions, printer: EventPrinter, stopped: AbortSignal): Promise<Prepared> {
   let secureFiles: SecureFiles | null = null
-  const secure = async (layout: Layout): Promise<void> => {
+  let isRestart = false
+  const hosts = options.host === undefined ? [] : await publicHostsOf(options.host, printer)
+  const beforeFormat = async (layout: Layout): Promise<void> => {
+    isRestart = formatOf(layout).clusterId !== null
     secureFiles = layout.isSecure ? await secureLayout(layout, options.set) : null
     const renewal = secureFiles?.renewal ?? null
     if (renewal !== null) printer.note(`generated new certificates, because ${renewal}. Clients must load their settings again.`, 'yellow')
     if (!layout.isSecure && wasSecured(layout))
       printer.note('starting without --secure: the users and ACLs of this cluster are kept, but not enforced', 'yellow')
   }
-  if (quorumOf(options).kind === 'kraft') return { layout: await layOutAndFormat(options, () => {}, secure), ensemble: null, secureFiles }
+  if (quorumOf(options).kind === 'kraft')
+    return { layout: await layOutAndFormat(options, hosts, () => {}, beforeFormat), ensemble: null, secureFiles, options, isRestart }
   const { layOutOverZooKeeper } = await import('./ensemble.ts')
   const prepared = await layOutOverZooKeeper(options, {
     stopped,
-    layOut: (check) => layOutAndFormat(options, check, secure),
+    layOut: (check) => layOutAndFormat(options, hosts, check, beforeFormat),
     onStarting: (what) => printer.note(what),
     onEnd: (server, logFile) => printer.note(`ZooKeeper server ${server} exited unexpectedly; see ${logFile}`, 'red'),
   })
-  return { ...prepared, secureFiles }
+  return { ...prepared, secureFiles, options, isRestart }
 }
 
 async function layOutAndFormat(
   options: LayoutOptions,
+  publicHosts: readonly string[],
   check: (layout: Layout) => void,
-  secure: (layout: Layout) => Promise<void>,
+  beforeFormat: (layout: Layout) => Promise<void>,
 ): Promise<Layout> {
-  const layout = layOut(options)
+  const layout = layOut(options, publicHosts)
   try {
     check(layout)
-    await secure(layout)
+    await beforeFormat(layout)
     const { formatted } = formatOf(layout)
     if (options.set.length > 0 || !formatted) await prepareNodes(layout)
     await checkPortsAreFree(layout.nodes, ensemblePorts(layout.quorum))
+    if (options.schemaRegistryPort !== undefined) await checkPorts([options.schemaRegistryPort], '--schema-registry-port')
     return layout
   } catch (error) {
     layout.release()
@@ -110,6 +126,8 @@ function writeOut(text: string): void {
 class DevCluster {
   readonly ended: Promise<void>
   exitCode: number = exitCodes.ok
+  private readonly options: LayoutOptions
+  private readonly isRestart: boolean
   private readonly layout: Layout
   private readonly ensemble: ZooKeeperEnsemble | null
   private readonly secureFiles: SecureFiles | null
@@ -117,6 +135,7 @@ class DevCluster {
   private readonly printer: EventPrinter
   private readonly started: number
   private readonly nodes: readonly NodeProcess[]
+  private readonly registry: RegistryProxy
   private readonly load: LoadControl
   private readonly consoleRequests: ConsoleRequests
   private readonly ready = new Set<number>()
@@ -128,12 +147,14 @@ class DevCluster {
   private end: () => void = () => {}
 
   constructor(
-    { layout, ensemble, secureFiles }: Prepared,
+    { options, isRestart, layout, ensemble, secureFiles }: Prepared,
     topics: readonly DeclaredTopic[],
     printer: EventPrinter,
     started: number,
     program: string,
   ) {
+    this.options = options
+    this.isRestart = isRestart
     this.layout = layout
     this.ensemble = ensemble
     this.secureFiles = secureFiles
@@ -162,6 +183,7 @@ class DevCluster {
           layout.nodes.length,
         ),
     )
+    this.registry = new RegistryProxy(this.nodes)
     this.load = new LoadControl(layout, printer)
     this.consoleRequests = new ConsoleRequests({
       nodes: this.nodes,
@@ -204,13 +226,37 @@ class DevCluster {
         await declareTopics(this.layout, this.topics, this.printer)
       }
       const usage = await this.prepareClients()
-      if (!this.ending) this.announce(usage)
+      const registryUrl = await this.maybeServeRegistry()
+      await Promise.race([this.maybeSpreadLeaders(), sleep(spreadWaitMsMax)])
+      if (!this.ending) this.announce(usage, registryUrl)
     } catch (error) {
       if (this.ending) return
       this.exitCode = exitCodes.failed
       this.printer.line(`The cluster failed to start: ${messageOf(error)}`)
       await this.quit()
     }
+  }
+
+  /** Returns the URL. */
+  private async maybeServeRegistry(): Promise<string | null> {
+    const scheme = this.nodes[0]?.registry?.scheme
+    if (scheme === undefined) return null
+    const { schemaRegistryPort } = this.options
+    const [host] = this.layout.publicHosts
+    const listen = (port: number): Promise<number> => this.registry.listen(host === undefined ? '127.0.0.1' : '', port)
+    const port = await (schemaRegistryPort === undefined
+      ? listen(schemaRegistryPortDefault).catch(() => listen(0))
+      : listen(schemaRegistryPort))
+    return `${scheme}://${addressOf({ host: host ?? '127.0.0.1', port })}`
+  }
+
+  private async maybeSpreadLeaders(): Promise<void> {
+    const isDisabled = valueOf(this.options.set, 'auto.leader.rebalance.enable')?.toLowerCase() === 'false'
+    if (!this.isRestart || this.nodes.length === 1 || isDisabled) return
+    const { spreadLeaders } = await import('./spread-leaders.ts')
+    await spreadLeaders(this.layout).catch((error: unknown) => {
+      if (!this.ending) this.printer.note(`the leaders stay where they are: ${messageOf(error)}`, 'yellow')
+    })
   }
 
   /** Returns the lines that show how to connect. */
@@ -228,13 +274,19 @@ class DevCluster {
     ]
   }
 
-  private announce(usage: readonly string[]): void {
+  private announce(usage: readonly string[], registryUrl: string | null): void {
     const { printer, layout } = this
     const seconds = ((performance.now() - this.started) / 1000).toFixed(2)
     printer.line('')
     printer.line(printer.paint('bold', `Ready in ${seconds} s: ${this.nodes.length} nodes at ${layout.bootstrap}`))
     printer.line(`Data in ${layout.directory}${layout.isTemporary ? ' (deleted on exit)' : ''}; each node logs to node-N/server.log there.`)
     printer.line(`Metrics (/metrics) and health (/health/ready) at ${this.nodes.map((it) => it.url).join(', ')}`)
+    if (registryUrl !== null) printer.line(`Schema registry at ${registryUrl}`)
+    if (layout.publicHosts.length > 0 && !layout.isSecure) {
+      const warning =
+        'Warning: the cluster is open. Anyone who can reach this machine can read, change and delete its data. --secure adds logins.'
+      printer.line(printer.paint('yellow', warning))
+    }
     const connect = zookeeperConnect(layout.quorum)
     if (connect !== null) printer.line(`Metadata is in ZooKeeper: zkCli.sh -server ${connect}`)
     if (layout.storeUrl !== null)
@@ -294,9 +346,11 @@ class DevCluster {
           return node.resume()
         }
         this.printer.note(`node ${id} is paused (SIGSTOP)`)
+        this.registry.disconnect(node)
         return node.pause()
       case 'stop':
         this.printer.note(`node ${id} is shutting down (SIGTERM)`)
+        this.registry.disconnect(node)
         return node.stop()
       case 'restart':
         return this.restart(node)
@@ -306,6 +360,7 @@ class DevCluster {
   private async restart(node: NodeProcess): Promise<void> {
     if (this.restarting.has(node)) return
     this.restarting.add(node)
+    this.registry.disconnect(node)
     await node.stop()
     this.restarting.delete(node)
     if (this.ending) return

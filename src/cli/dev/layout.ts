@@ -2,7 +2,10 @@ import { appendFileSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFi
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
+import { addressOf } from '../../base/address.ts'
 import { DiskError } from '../../base/ports.ts'
+import { developmentPreset } from '../../config/development-preset.ts'
+import { schemaRegistryPrefix } from '../../config/tables/schema-registry.ts'
 import { isGeneratedProperty, securedProtocol, securityProperties } from '../../node/generated-security.ts'
 import { lockFile } from '../../node/system/directory-lock.ts'
 import { exitCodes } from '../../node/exit-codes.ts'
@@ -22,6 +25,7 @@ import { escapeProperty, type SecureFiles, securityDirectory, writePrivateFile, 
 const controllerPortDistance = 1_000
 const httpPortDefault = 9644
 const storeDirectory = 'remote-storage'
+const registryListenerKey = 'odradek.schema.registry.listener'
 const storeUrlKey = 'odradek.remote.storage.url'
 
 export interface NodeLayout {
@@ -45,6 +49,8 @@ export interface Layout {
   /** The store of tiered storage; null without `--tiered`. */
   readonly storeUrl: string | null
   readonly nodes: readonly NodeLayout[]
+  /** The names from `--host`, of which the nodes advertise the first. Empty if the cluster listens only on loopback. */
+  readonly publicHosts: readonly string[]
   readonly bootstrap: string
   readonly quorum: MetadataQuorum
   /** Unlocks the data directory, and deletes it if it is temporary. Call it after all nodes have stopped. */
@@ -55,6 +61,9 @@ export interface LayoutOptions extends QuorumOptions {
   readonly nodes: number
   readonly port: number
   readonly httpPort?: number
+  readonly host?: string | true
+  readonly schemaRegistry?: boolean
+  readonly schemaRegistryPort?: number
   readonly data: string
   readonly memory: boolean
   readonly fresh: boolean
@@ -64,7 +73,7 @@ export interface LayoutOptions extends QuorumOptions {
 }
 
 /** Assigns ports and directories, locks the data directory and writes each node's server.properties. Formats and starts nothing. */
-export function layOut(options: LayoutOptions): Layout {
+export function layOut(options: LayoutOptions, publicHosts: readonly string[] = []): Layout {
   const isSecure = options.secure === true
   rejectManagedProperties(options.set, isSecure)
   const quorum = quorumOf(options)
@@ -77,14 +86,15 @@ export function layOut(options: LayoutOptions): Layout {
     maybeWriteGitignore(directory)
     const nodes = Array.from({ length: options.nodes }, (_, at) => nodeLayout(directory, options, at))
     const write = isSecure ? writePrivateFile : writeFileSync
-    for (const place of nodes) write(place.propertiesFile, properties(place, nodes, options, quorum, storeUrl))
+    for (const place of nodes) write(place.propertiesFile, properties(place, nodes, options, quorum, storeUrl, publicHosts[0]))
     return {
       directory,
       isTemporary: options.memory,
       isSecure,
       storeUrl,
       nodes,
-      bootstrap: nodes.map((it) => `127.0.0.1:${it.port}`).join(','),
+      publicHosts,
+      bootstrap: nodes.map(({ port }) => addressOf({ host: publicHosts[0] ?? '127.0.0.1', port })).join(','),
       quorum,
       release,
     }
@@ -103,7 +113,7 @@ export function layOut(options: LayoutOptions): Layout {
 export async function secureLayout(layout: Layout, set: readonly string[]): Promise<SecureFiles> {
   const listeners = valueOf(set, 'advertised.listeners') ?? ''
   const hosts = [...listeners.matchAll(/:\/\/\[?([^,\]]+)]?:\d+/g)].flatMap(([, host]) => host ?? [])
-  const files = await writeSecureFiles(layout.directory, layout.bootstrap, hosts)
+  const files = await writeSecureFiles(layout.directory, layout.bootstrap, [...hosts, ...layout.publicHosts])
   const added = Object.entries(securityProperties(files.secrets, valueOf(set, 'super.users') ?? ''))
   const text = added.map(([name, value]) => `${name}=${escapeProperty(value)}\n`).join('')
   for (const place of layout.nodes) appendFileSync(place.propertiesFile, text)
@@ -298,6 +308,7 @@ const managedProperties = [
   'metadata.log.dir',
   'zookeeper.connect',
   'odradek.http.listener',
+  registryListenerKey,
 ]
 
 function rejectManagedProperties(set: readonly string[], isSecure: boolean): void {
@@ -309,7 +320,7 @@ function rejectManagedProperties(set: readonly string[], isSecure: boolean): voi
       )
     if (managedProperties.includes(name))
       throw new LayoutProblem(
-        `--set ${name}=…: 'odradek dev' manages this property. Use --port, --http-port, --nodes, --data and --zookeeper, or run the nodes separately with 'odradek server'.`,
+        `--set ${name}=…: 'odradek dev' manages this property. Use --port, --host, --http-port, --schema-registry-port, --nodes, --data and --zookeeper, or run the nodes separately with 'odradek server'.`,
         exitCodes.usage,
       )
   }
@@ -319,8 +330,13 @@ function nameOf(property: string): string {
   return property.slice(0, property.indexOf('='))
 }
 
-function valueOf(set: readonly string[], name: string): string | undefined {
+export function valueOf(set: readonly string[], name: string): string | undefined {
   return set.findLast((it) => nameOf(it) === name)?.slice(name.length + 1)
+}
+
+/** A registry that the user names may be waiting for port 8081 and for the `_schemas` topic, so `dev` then serves none by default. */
+function hasSchemaRegistry({ schemaRegistry, schemaRegistryPort, set }: LayoutOptions): boolean {
+  return schemaRegistry === true && (schemaRegistryPort !== undefined || valueOf(set, `${schemaRegistryPrefix}url`) === undefined)
 }
 
 /** The short intervals show uploads within seconds, although a development cluster rarely fills a segment. */
@@ -333,48 +349,36 @@ function tieringProperties(storeUrl: string): string[] {
   ]
 }
 
-/** These protocols deliver assignments in heartbeat responses. A protocol with an interval in `--set` is skipped, as its bounds could conflict. */
-function groupIntervalProperties(set: readonly string[]): string[] {
-  return ['group.consumer.', 'group.share.', 'group.streams.']
-    .filter((prefix) => !set.map(nameOf).some((name) => name.startsWith(prefix) && /(heartbeat|assignment)\.interval\.ms$/.test(name)))
-    .flatMap((prefix) =>
-      ['heartbeat.interval.ms=500', 'min.heartbeat.interval.ms=500', 'assignment.interval.ms=0'].map((it) => prefix + it),
-    )
-}
-
 function properties(
   place: NodeLayout,
   all: readonly NodeLayout[],
   options: LayoutOptions,
   quorum: MetadataQuorum,
   storeUrl: string | null,
+  host: string | undefined,
 ): string {
   const replicas = Math.min(3, options.nodes)
   const minIsr = Math.max(1, replicas - 1)
   const isSecure = options.secure === true
+  const protocol = isSecure ? securedProtocol : 'PLAINTEXT'
+  const given = Object.fromEntries(options.set.map(nameOf).map((name) => [name, valueOf(options.set, name)]))
   const lines = [
     "# Overwritten by 'odradek dev' at each start. Add properties with --set name=value.",
     `node.id=${place.id}`,
     ...quorumProperties(quorum, all),
-    `listeners=${isSecure ? securedProtocol : 'PLAINTEXT'}://127.0.0.1:${place.port},CONTROLLER://127.0.0.1:${place.controllerPort}`,
+    `listeners=${protocol}://${host === undefined ? '127.0.0.1' : ''}:${place.port},CONTROLLER://127.0.0.1:${place.controllerPort}`,
+    ...(host === undefined ? [] : [`advertised.listeners=${protocol}://${addressOf({ host, port: place.port })}`]),
     'controller.listener.names=CONTROLLER',
     ...(isSecure ? [] : ['listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT']),
     `log.dirs=${escapeProperty(join(place.directory, 'log'))}`,
-    `default.replication.factor=${replicas}`,
-    `offsets.topic.replication.factor=${replicas}`,
-    `transaction.state.log.replication.factor=${replicas}`,
     `min.insync.replicas=${minIsr}`,
     `transaction.state.log.min.isr=${minIsr}`,
-    `share.coordinator.state.topic.replication.factor=${replicas}`,
     `share.coordinator.state.topic.min.isr=${minIsr}`,
-    'group.initial.rebalance.delay.ms=0',
-    'group.streams.initial.rebalance.delay.ms=0',
-    'odradek.group.disconnect.timeout.ms=1000',
-    ...groupIntervalProperties(options.set),
+    ...Object.entries(developmentPreset(options.nodes, given)).map(([name, value]) => `${name}=${value}`),
+    ...(hasSchemaRegistry(options) ? [`${registryListenerKey}=127.0.0.1:0`] : []),
     ...(storeUrl === null ? [] : tieringProperties(storeUrl)),
   ]
-  const given = new Set(options.set.map(nameOf))
   // `secureLayout` adds the given super users to its own.
   const set = options.set.filter((it) => !isSecure || nameOf(it) !== 'super.users')
-  return `${[...lines.filter((line) => !given.has(nameOf(line))), ...set].join('\n')}\n`
+  return `${[...lines.filter((line) => !(nameOf(line) in given)), ...set].join('\n')}\n`
 }

@@ -29,6 +29,8 @@ export class NodeProcess {
   state: NodeState = 'down'
   /** The port that the node last bound. A restart asks for it again. */
   httpPort: number
+  /** The node's own listener for the schema registry, which has another port after each start. */
+  registry: { readonly scheme: string; readonly port: number } | null = null
   private httpScheme = 'http'
   private child: ChildProcess | null = null
   private askedToStop: ChildProcess | null = null
@@ -91,6 +93,8 @@ export class NodeProcess {
         this.httpPort = Number(event.fields['port'])
         this.httpScheme = String(event.fields['scheme'])
       }
+      if (event.event === 'schema-registry-listening')
+        this.registry = { scheme: String(event.fields['scheme']), port: Number(event.fields['port']) }
       this.events.onEvent(this, event)
     })
     this.exited = new Promise((resolve) => {

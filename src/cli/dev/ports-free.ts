@@ -12,7 +12,7 @@ export async function checkPortsAreFree(nodes: readonly NodeLayout[], others: re
   )
 }
 
-async function checkPorts(ports: readonly number[], flag: string): Promise<void> {
+export async function checkPorts(ports: readonly number[], flag: string): Promise<void> {
   const other = (ports[0] ?? 0) + 100
   for (const port of ports) {
     const code = await tryToListen(port)
@@ -26,10 +26,11 @@ async function checkPorts(ports: readonly number[], flag: string): Promise<void>
   }
 }
 
-function tryToListen(port: number): Promise<string | null> {
+/** Resolves with the error code, or with null on success. */
+export function tryToListen(port: number, host = '127.0.0.1'): Promise<string | null> {
   return new Promise((resolve) => {
     const server = createServer()
     server.once('error', (error: NodeJS.ErrnoException) => resolve(error.code ?? error.message))
-    server.listen({ port, host: '127.0.0.1', exclusive: true }, () => server.close(() => resolve(null)))
+    server.listen({ port, host, exclusive: true }, () => server.close(() => resolve(null)))
   })
 }

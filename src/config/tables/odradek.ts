@@ -66,6 +66,10 @@ export const odradekRows: readonly ConfigKey[] = [
     valid: atLeast(-1),
     does: 'Estimated memory of transactional ids at which a broker refuses new ones. -1 [derives it from the heap](limits.md#client-state); 0 means no limit.',
   }),
+  int('odradek.fetch.idle.max.wait.ms', -1, 'low', {
+    valid: atLeast(-1),
+    does: "Caps the time for which a consumer's fetch waits for a first record, unless `fetch.min.bytes` is above 1. -1 leaves it to the consumer, as Kafka does.",
+  }),
   long('odradek.fetch.session.max.partitions', -1, 'low', {
     mode: 'cluster-wide',
     valid: atLeast(-1),
@@ -85,6 +89,9 @@ export const odradekRows: readonly ConfigKey[] = [
   }),
   boolean('odradek.platformatic.failover.enable', true, 'low', {
     does: 'Whether a broker adapts its Metadata, Fetch and Produce responses to @platformatic/kafka, so that the client finds a new leader.',
+  }),
+  string('odradek.schema.registry.security.listener.name', null, 'low', {
+    does: 'The Kafka listener whose TLS settings and authentication the schema registry applies. By default it is a listener that authenticates its clients, if there is one.',
   }),
   boolean('odradek.console.enable', true, 'medium', {
     does: 'Whether the HTTP listener serves the console and its API. Metrics and health checks do not depend on it.',

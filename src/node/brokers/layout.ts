@@ -40,6 +40,7 @@ export function derivedProperties(config: ServerConfig, index: number): Readonly
   ])
   if (config.zookeeper === null) properties.set('process.roles', 'broker').set('controller.quorum.auto.join.enable', 'false')
   if (config.httpListener !== null) properties.set('odradek.http.listener', address(config.httpListener))
+  if (config.schemaRegistryListener !== null) properties.set('odradek.schema.registry.listener', address(config.schemaRegistryListener))
   const cordoned = cordonedLogDirsOf(config.staticConfig, config.logDirs)
   if (cordoned.length > 0) properties.set(CORDONED_LOG_DIRS, directories(cordoned))
   return properties
@@ -74,7 +75,7 @@ export function checkLayout(config: ServerConfig): void {
 function boundPorts(config: ServerConfig, index: number): number[] {
   const derived = derivedControllerListener(config)
   const listeners = config.listeners.filter((it) => (index === 0 ? it !== derived : isInherited(config, it)))
-  const addresses = [...listeners, ...(config.httpListener === null ? [] : [config.httpListener])]
+  const addresses = [...listeners, config.httpListener, config.schemaRegistryListener].filter((it) => it !== null)
   return addresses.map((it) => portAt(config, index, it.port)).filter((port) => port !== 0)
 }
 

@@ -26,6 +26,7 @@ export interface StartedNode {
   readonly pid: number
   readonly bootstrapServers: readonly string[]
   readonly httpPort: number | null
+  readonly schemaRegistryUrl: string | null
 }
 
 const lockPollMs: Millis = 50
@@ -52,10 +53,11 @@ async function start(log: LogLines, request: StartRequest): Promise<void> {
   const config = await withListenerPorts(ports.network, log, loaded)
   run = new NodeRun(log, config, sourceName, (error) => fail(log, error))
   const httpPort = await run.maybeServeHttp(false)
+  const schemaRegistryUrl = await run.maybeServeSchemaRegistry()
   await format(ports, config, request)
   await run.start()
   const bootstrapServers = config.processRoles.includes('broker') ? config.advertisedListeners.slice(0, 1).map(addressOf) : []
-  const started: StartedNode = { nodeId: config.nodeId, pid: process.pid, bootstrapServers, httpPort }
+  const started: StartedNode = { nodeId: config.nodeId, pid: process.pid, bootstrapServers, httpPort, schemaRegistryUrl }
   process.send?.(started, undefined, undefined, () => {})
 }
 

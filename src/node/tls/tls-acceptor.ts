@@ -8,7 +8,7 @@ import { protocolOfFirstBytes } from '../../protocol/first-bytes.ts'
 import type { RemoteAddress } from '../system/socket-connection.ts'
 import type { SocketBuffers } from '../system/system-connection.ts'
 import type { Credentials } from './credentials.ts'
-import { subjectOf } from './distinguished-name.ts'
+import { peerOf } from './client-certificate.ts'
 import { certificateFailure, handshakeFailure } from './handshake-failures.ts'
 import { TlsConnection } from './tls-connection.ts'
 
@@ -127,16 +127,10 @@ class AcceptedConnection implements Connection {
 
   onSecure(socket: TLSSocket, clientAuth: ClientAuth): void {
     socket.on('error', () => {})
-    const certificate = socket.getPeerX509Certificate()
-    // As in Java, `requested` accepts a client without a certificate, but not one with an invalid certificate.
-    if (certificate !== undefined && !socket.authorized) return this.fail(certificateFailure('client', String(socket.authorizationError)))
-    if (certificate === undefined && clientAuth === 'required') return this.fail('the client sent no certificate')
-    let subject
-    try {
-      subject = certificate === undefined ? null : subjectOf(certificate)
-    } catch {
-      return this.fail("the subject of the client's certificate cannot be parsed")
-    }
+    const peer = peerOf(socket)
+    if ('problem' in peer) return this.fail(peer.problem)
+    const { subject } = peer
+    if (subject === null && clientAuth === 'required') return this.fail('the client sent no certificate')
     const { events } = this
     assert(events !== null, 'the handshake begins with start')
     this.leaveHandshake()

@@ -46,6 +46,7 @@ function createCluster(worker: ClusterWorker, started: Started, events: ClusterE
     brokerIds: brokers.map((it) => it.id),
     clusterId: started.clusterId,
     consoleUrl: started.consoleUrl,
+    schemaRegistryUrl: started.schemaRegistryUrl,
     events,
     broker,
     createTopic: async (name, options) => worker.call('createTopic', checkTopic(name, options, brokers.length), timeoutMsDefault),

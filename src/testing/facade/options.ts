@@ -17,6 +17,7 @@ export function checkClusterOptions(value: unknown): StartOptions {
     'console',
     'config',
     'logLevel',
+    'schemaRegistry',
     'secure',
     'topics',
   ])
@@ -27,7 +28,8 @@ export function checkClusterOptions(value: unknown): StartOptions {
     combined: check.flag('combined', options.combined),
     dataDir: optional(options.dataDir, (it) => resolve(check.string('dataDir', it))),
     port: optional(options.port, (it) => check.integer('port', it, 0, portMax + 1 - brokers)),
-    consolePort: optional(options.console, checkConsole),
+    consolePort: optional(options.console, (it) => checkService('console', it)),
+    schemaRegistryPort: optional(options.schemaRegistry, (it) => checkService('schemaRegistry', it)),
     ...optional(options.config, (it) => takeHttpKeys(check.properties('config', it), options.console !== undefined)),
     logLevel: optional(options.logLevel, (it) => check.oneOf('logLevel', it, ['debug', 'info', 'warn', 'error'] as const)),
     secure: check.flag('secure', options.secure),
@@ -44,10 +46,10 @@ export function checkTopic(name: unknown, options: unknown, brokers: number): To
   throw check.error(`${message} Lower it, or pass brokers: ${replicationFactor} to startCluster.`)
 }
 
-/** Returns the console's port, or undefined for no console. */
-function checkConsole(value: unknown): number | undefined {
+/** Returns the port of an HTTP service, or undefined if it is off. */
+function checkService(name: string, value: unknown): number | undefined {
   if (typeof value === 'boolean') return value ? 0 : undefined
-  if (typeof value !== 'object') throw check.invalid('console', 'true, false or { port }', value)
-  const { port = 0 } = check.options('console', value, ['port'])
-  return check.integer('console.port', port, 0, portMax)
+  if (typeof value !== 'object') throw check.invalid(name, 'true, false or { port }', value)
+  const { port = 0 } = check.options(name, value, ['port'])
+  return check.integer(`${name}.port`, port, 0, portMax)
 }

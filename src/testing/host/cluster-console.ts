@@ -11,7 +11,7 @@ export function consoleListener(brokers: readonly HostedNode[], clientPorts: Cli
   let current: { readonly incarnation: Incarnation; readonly respond: Respond } | null = null
   const pathPrefix = brokers[0]?.incarnation?.config.console.pathPrefix ?? ''
   return new HttpListener({ log, pathPrefix, connectionBudget: { add: () => {} } }, (request, bindings) => {
-    const serving = brokers.flatMap((it) => (it.state === 'running' && it.isReachable ? (it.incarnation ?? []) : []))
+    const serving = brokers.flatMap((it) => (it.isServing ? (it.incarnation ?? []) : []))
     const incarnation = serving.find((it) => it === current?.incarnation) ?? serving[0]
     if (incarnation === undefined)
       return Response.json({ code: 'BROKER_NOT_AVAILABLE', message: 'Every broker is down, paused or isolated.' }, { status: 503 })

@@ -36,6 +36,8 @@ export interface HostOptions {
   readonly consolePort?: number | undefined
   /** The console's port from `odradek.http.listener`. If it cannot be bound, `consoleUrl` stays null, and the facade warns. */
   readonly listenerPort?: number
+  /** 0 selects a free port. Default: the port of `odradek.schema.registry.listener`, or else no registry. */
+  readonly schemaRegistryPort?: number | undefined
   readonly config?: ConfigOverrides | undefined
   /** Runs SASL_SSL and an authorizer. */
   readonly secure?: boolean | undefined
@@ -68,6 +70,7 @@ export class ClusterHost {
   /** The cluster's own requests log in as the nodes do. */
   clientSecurity: ClientSecurity = plaintext
   consoleUrl: string | null = null
+  schemaRegistryUrl: string | null = null
   private readonly options: HostOptions
   private readonly buffers = new SendBuffers()
   private readonly clock: ClusterClock
@@ -79,6 +82,7 @@ export class ClusterHost {
   private nodes: readonly HostedNode[] = []
   private storage: ClusterStorage | null = null
   private console: HttpListener | null = null
+  private schemaRegistry: HttpListener | null = null
   private id = ''
   private lastImage = new ClusterImage()
   private closing: Promise<void> | null = null
@@ -91,6 +95,7 @@ export class ClusterHost {
       await host.startNodes()
       if (options.consolePort !== undefined) await host.serveConsole(options.consolePort)
       else if (options.listenerPort !== undefined) await host.serveConsole(options.listenerPort).catch(() => {})
+      await host.maybeServeSchemaRegistry()
       return host
     } catch (error) {
       await host.release()
@@ -256,7 +261,12 @@ export class ClusterHost {
     }
     for (const { network, roles } of bound) for (const role of roles) await network.bind(role)
     const root = options.dataDir ?? ClusterStorage.memoryRoot
-    const configured = bound.map((it) => ({ ...it, config: nodeConfig(it, bound, root, options.config ?? {}, secrets) }))
+    const { schemaRegistryPort } = options
+    const overrides = {
+      ...options.config,
+      ...(schemaRegistryPort !== undefined && { 'odradek.schema.registry.listener': `${loopback}:${schemaRegistryPort}` }),
+    }
+    const configured = bound.map((it) => ({ ...it, config: nodeConfig(it, bound, root, overrides, secrets) }))
     const broker = configured.find((it) => it.roles.includes('broker'))
     if (broker !== undefined) this.clientSecurity = interBrokerSecurity(broker.config)
     const storage = await ClusterStorage.open(options.dataDir, layout, this.buffers, this.logOf('cluster'))
@@ -297,6 +307,17 @@ export class ClusterHost {
     this.console = consoleListener(brokers, { clock, network, tlsStores: network.tlsStores }, this.logOf('console'))
     const bound = await this.console.listen({ host: loopback, port }).catch(explainBindError(port, 'console.port'))
     this.consoleUrl = `http://${loopback}:${bound}`
+  }
+
+  private async maybeServeSchemaRegistry(): Promise<void> {
+    const brokers = this.brokerIds.map((id) => this.broker(id))
+    const port = brokers[0]?.incarnation?.config.schemaRegistryListener?.port
+    if (port === undefined) return
+    const { schemaRegistryListener } = await import('./cluster-schema-registry.ts')
+    const { clock, network } = this.clientPorts
+    this.schemaRegistry = await schemaRegistryListener(brokers, { clock, network, tlsStores: network.tlsStores }, this.logOf('registry'))
+    const bound = await this.schemaRegistry.listen({ host: loopback, port }).catch(explainBindError(port, 'schemaRegistry.port'))
+    this.schemaRegistryUrl = `${this.secrets === null ? 'http' : 'https'}://${loopback}:${bound}`
   }
 
   /** A paused or isolated controller may not know that it has been replaced, so the highest epoch decides. */
@@ -382,6 +403,7 @@ export class ClusterHost {
 
   private async release(): Promise<void> {
     this.console?.close()
+    this.schemaRegistry?.close()
     await Promise.all(this.nodes.map((it) => it.kill()))
     for (const network of this.networks) network.reset()
     this.storage?.close()

@@ -48,6 +48,11 @@ export class HostedNode {
     return (this.state === 'starting' || this.state === 'running') && !this.network.faults.isIsolated
   }
 
+  /** The node has started, and no fault has hit it. */
+  get isServing(): boolean {
+    return this.state === 'running' && this.isReachable
+  }
+
   /** Starts the node unless it is up. Does not wait until it serves. */
   async start(): Promise<void> {
     if (this.state === 'stopping') await this.incarnation?.exited

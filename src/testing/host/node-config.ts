@@ -2,6 +2,7 @@ import { join } from 'node:path'
 import { authorizerKeys } from '../../config/authorizer-configs.ts'
 import { isPluginConfig, listenerOverride } from '../../config/broker-configs.ts'
 import { intMax } from '../../config/config-key.ts'
+import { developmentPreset } from '../../config/development-preset.ts'
 import { brokerKey } from '../../config/layers.ts'
 import { printable } from '../../config/look-alikes.ts'
 import { parseServerConfig } from '../../config/parse-server-config.ts'
@@ -43,44 +44,24 @@ const reserved: ReadonlyMap<string, string> = new Map([
   ['controller.quorum.auto.join.enable', quorum],
 ])
 
-/** The defaults that differ from those of a production node. */
-function testDefaults(brokers: number): ConfigOverrides {
-  const replicas = Math.min(3, brokers)
-  return {
-    'default.replication.factor': replicas,
-    'offsets.topic.num.partitions': 1,
-    'offsets.topic.replication.factor': replicas,
-    'transaction.state.log.num.partitions': 1,
-    'transaction.state.log.replication.factor': replicas,
-    'transaction.state.log.min.isr': 1,
-    'share.coordinator.state.topic.num.partitions': 1,
-    'share.coordinator.state.topic.replication.factor': replicas,
-    'share.coordinator.state.topic.min.isr': 1,
-    'group.initial.rebalance.delay.ms': 0,
-    'group.min.session.timeout.ms': 100,
-    'group.consumer.assignment.interval.ms': 0,
-    'group.consumer.heartbeat.interval.ms': 500,
-    'group.consumer.min.heartbeat.interval.ms': 100,
-    'group.consumer.min.session.timeout.ms': 1000,
-    'group.share.assignment.interval.ms': 0,
-    'group.share.heartbeat.interval.ms': 500,
-    'group.share.min.heartbeat.interval.ms': 100,
-    'group.streams.assignment.interval.ms': 0,
-    'group.streams.heartbeat.interval.ms': 500,
-    'group.streams.min.heartbeat.interval.ms': 100,
-    'group.streams.initial.rebalance.delay.ms': 0,
-    'log.cleaner.backoff.ms': 250,
-    // A restarted broker waits for as long as the test keeps the controllers down.
-    'initial.broker.registration.timeout.ms': intMax,
-    // A nearly full or busy disk is normal on a build machine, and must not move leaders.
-    'odradek.broker.demotion.enable': false,
-    'odradek.broker.stall.exclusion.max.ms': 0,
-    'odradek.deleted.topic.retention.ms': 0,
-    'odradek.log.dir.low.space.bytes': 0,
-    'odradek.log.dir.slow.sync.ms': 0,
-    'odradek.log.scrub.bytes.per.second': 0,
-    'odradek.metadata.ballast.bytes': 0,
-  }
+/** The defaults that a test cluster adds to the development preset. */
+const testDefaults: ConfigOverrides = {
+  'offsets.topic.num.partitions': 1,
+  'transaction.state.log.num.partitions': 1,
+  'transaction.state.log.min.isr': 1,
+  'share.coordinator.state.topic.num.partitions': 1,
+  'share.coordinator.state.topic.min.isr': 1,
+  'log.cleaner.backoff.ms': 250,
+  // A restarted broker waits for as long as the test keeps the controllers down.
+  'initial.broker.registration.timeout.ms': intMax,
+  // A nearly full or busy disk is normal on a build machine, and must not move leaders.
+  'odradek.broker.demotion.enable': false,
+  'odradek.broker.stall.exclusion.max.ms': 0,
+  'odradek.deleted.topic.retention.ms': 0,
+  'odradek.log.dir.low.space.bytes': 0,
+  'odradek.log.dir.slow.sync.ms': 0,
+  'odradek.log.scrub.bytes.per.second': 0,
+  'odradek.metadata.ballast.bytes': 0,
 }
 
 /** The configuration of `node`, one of `nodes`. Throws an error that lists every problem in `overrides`. */
@@ -97,7 +78,8 @@ export function nodeConfig(
   const brokerListener = secrets === null ? 'PLAINTEXT' : securedProtocol
   const voters = nodes.filter((it) => it.roles.includes('controller'))
   const properties: ConfigOverrides = {
-    ...testDefaults(nodes.filter((it) => it.roles.includes('broker')).length),
+    ...developmentPreset(nodes.filter((it) => it.roles.includes('broker')).length, overrides),
+    ...testDefaults,
     ...overrides,
     ...(secrets === null ? {} : securityProperties(secrets, String(overrides['super.users'] ?? ''))),
     'node.id': node.id,

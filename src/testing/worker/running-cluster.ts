@@ -4,7 +4,7 @@ import { nameOf } from '../../admin/topics.ts'
 import { assert } from '../../base/assert.ts'
 import { type Millis, type NodeId, type Offset, partitionName, type TopicPartition } from '../../base/units.ts'
 import { adminUser, generatePassword } from '../../node/generated-security.ts'
-import { internalTopics, OFFSETS_TOPIC } from '../../protocol/internal-topics.ts'
+import { internalTopics, OFFSETS_TOPIC, SCHEMAS_TOPIC } from '../../protocol/internal-topics.ts'
 import { ClusterError } from '../cluster-error.ts'
 import { ClusterHost } from '../host/cluster-host.ts'
 import { UsageError } from '../host/usage-error.ts'
@@ -93,6 +93,7 @@ export class RunningCluster implements Operations {
       admin,
       clusterId: host.clusterId,
       consoleUrl: host.consoleUrl,
+      schemaRegistryUrl: host.schemaRegistryUrl,
       brokers: host.brokerIds.map((id) => ({ id, address: addressOf(id) })),
     }
   }
@@ -173,6 +174,11 @@ export class RunningCluster implements Operations {
   }
 
   async clearTopic(topic: string, timeoutMs: Millis): Promise<void> {
+    if (topic === SCHEMAS_TOPIC && this.host.schemaRegistryUrl !== null)
+      throw new ClusterError(
+        'INVALID_ARGUMENT',
+        `Topic ${topic} cannot be cleared, because serializers cache schema ids. Delete subjects through the registry.`,
+      )
     refuseInternal(topic)
     const deadline = this.deadline(timeoutMs, `the deletion of the records of topic ${JSON.stringify(topic)}`)
     const partitions = this.view().partitions(topic)

@@ -34,7 +34,7 @@ export interface Candidate {
   readonly connect: Connect
 }
 
-/** Connects console users to one of this broker's Kafka listeners, with their own credentials and never with the node's. */
+/** Connects HTTP users to one of this broker's Kafka listeners, with their own credentials and never with the node's. */
 export class KafkaLogin {
   private readonly deps: KafkaLoginDeps
   private readonly listener: ListenerAddress
@@ -94,7 +94,11 @@ export class KafkaLogin {
     const ports = { clock, entropy, network }
     const initial = tlsSettingsOf(this.deps.config.staticConfig, this.listener)
     const current = initial && (tlsStores?.currentOf(initial) ?? initial)
-    const tls = current && { ...current, owner: 'the console', keystore: null, keyPassword: { ...current.keyPassword, value: null } }
+    // The schema registry has verified the client's own certificate by now. SASL, not the node's certificate, decides the principal.
+    const needsCertificate = sasl !== null && current?.clientAuth === 'required'
+    const tls = needsCertificate
+      ? current
+      : current && { ...current, owner: 'the console', keystore: null, keyPassword: { ...current.keyPassword, value: null } }
     const security: ClientSecurity = { owner: 'the console', protocol: this.listener.protocol, tls, sasl }
     const options = { security, dialer: new Dialer(ports, security), clientId: consoleClientId }
     return (signal, timeoutMs = requestTimeoutMs) =>
@@ -113,6 +117,6 @@ export class KafkaLogin {
   }
 }
 
-function starting(): ApiError {
+export function starting(): ApiError {
   return new ApiError(503, 'BROKER_NOT_AVAILABLE', 'The broker is starting: it is loading its logs, or waiting for the metadata quorum.')
 }

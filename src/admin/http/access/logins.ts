@@ -15,6 +15,11 @@ const pendingLoginsMax = 32
 export const recheckMs: Millis = 2_000
 const loginTimeoutMs: Millis = 5_000
 
+const logEvents = {
+  console: { succeeded: 'console-login', failed: 'console-login-failed' },
+  'schema registry': { succeeded: 'schema-registry-login', failed: 'schema-registry-login-failed' },
+} as const
+
 /** A user whose credentials the listener has accepted. */
 export interface Identity extends Candidate {
   checkedAt: Millis
@@ -26,16 +31,24 @@ export class Logins {
   private readonly ports: { readonly clock: Clock; readonly log: Log }
   /** The address of each pending login. */
   private readonly pending: string[] = []
+  private readonly service: keyof typeof logEvents
 
-  constructor(ports: Logins['ports']) {
+  constructor(ports: Logins['ports'], service: Logins['service'] = 'console') {
     this.ports = ports
+    this.service = service
+  }
+
+  /** Throws ApiError if the address may not start a login now. */
+  checkCapacity(address: string): void {
+    const { pending } = this
+    if (pending.length >= pendingLoginsMax || pending.filter((it) => it === address).length >= pendingLoginsPerAddressMax)
+      throw new ApiError(429, 'TOO_MANY_REQUESTS', 'Too many logins are in progress. Try again in a few seconds.')
   }
 
   /** Rejects with ApiError. */
   async logIn(candidates: readonly Candidate[], address: string): Promise<Identity> {
     const { pending } = this
-    if (pending.length >= pendingLoginsMax || pending.filter((it) => it === address).length >= pendingLoginsPerAddressMax)
-      throw new ApiError(429, 'TOO_MANY_REQUESTS', 'Too many logins are in progress. Try again in a few seconds.')
+    this.checkCapacity(address)
     pending.push(address)
     try {
       return await this.tryEach(candidates, address)
@@ -59,18 +72,19 @@ export class Logins {
 
   private async tryEach(candidates: readonly Candidate[], address: string): Promise<Identity> {
     const { clock, log } = this.ports
+    const { succeeded, failed } = logEvents[this.service]
     const startedAt = clock.mono()
     let cause = 'The listener has no SASL mechanism for this kind of credentials.'
     for (const candidate of candidates) {
       const rejection = await rejectionOf(candidate)
       if (rejection === null) {
-        log.write('info', 'console-login', `User ${nameInLog(candidate.user)} logged in to the console from ${address}.`, { address })
+        log.write('info', succeeded, `User ${nameInLog(candidate.user)} logged in to the ${this.service} from ${address}.`, { address })
         return { ...candidate, checkedAt: clock.mono(), checking: null }
       }
       cause = rejection
     }
     const user = nameInLog(candidates[0]?.user ?? '')
-    log.write('warn', 'console-login-failed', `Failed console login of user ${user} from ${address}. ${printable(cause)}`, { address })
+    log.write('warn', failed, `Failed ${this.service} login of user ${user} from ${address}. ${printable(cause)}`, { address })
     await sleep(clock, Math.max(0, startedAt + failedLoginMs - clock.mono()))
     throw new ApiError(401, 'SASL_AUTHENTICATION_FAILED', "The login failed. Check your credentials; the broker's log has the cause.")
   }

@@ -47,13 +47,17 @@ function isList(schema: object): boolean {
 }
 
 /** Null if the body is larger than `bytesMax`. */
-export async function readBody(body: AsyncIterable<Uint8Array> | null, bytesMax: number): Promise<Buffer | null> {
+export async function readBody(
+  body: AsyncIterable<Uint8Array> | null,
+  bytesMax: number,
+  reserve: (bytes: number) => boolean = () => true,
+): Promise<Buffer | null> {
   const chunks: Uint8Array[] = []
   let size = 0
   try {
     for await (const chunk of body ?? []) {
       size += chunk.length
-      if (size > bytesMax) return null
+      if (!reserve(chunk.length) || size > bytesMax) return null
       chunks.push(chunk)
     }
   } catch {

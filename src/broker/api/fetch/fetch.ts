@@ -51,6 +51,8 @@ export interface FetchDeps {
   readonly fetchMaxBytes: number
   /** `replica.fetch.response.max.bytes`: caps a response to a follower. */
   readonly replicaFetchMaxBytes: number
+  /** `odradek.fetch.idle.max.wait.ms`. Default: -1, for no limit. */
+  readonly fetchIdleMaxWaitMs?: Millis
 }
 
 type FetchResponse = ResponseDraftOf<'fetch'>
@@ -138,7 +140,9 @@ class FetchOperation implements FetchWaiter, Sleeper {
     const mayRedirect = selector === 'rack-aware' && request.rackId !== '' && !isFollower(this.fetcher)
     this.location = mayRedirect ? { rack: request.rackId, listenerName: context.connection.listenerName } : null
     this.awaitsHighWatermark = selector !== null && isFollower(this.fetcher)
-    this.deadline = now + Math.max(0, request.maxWaitMs)
+    const { fetchIdleMaxWaitMs = -1 } = deps
+    const isCapped = fetchIdleMaxWaitMs >= 0 && request.minBytes <= 1 && !isFollower(this.fetcher)
+    this.deadline = now + Math.max(0, isCapped ? Math.min(request.maxWaitMs, fetchIdleMaxWaitMs) : request.maxWaitMs)
     const configuredMax = isFollower(this.fetcher) ? deps.replicaFetchMaxBytes : deps.fetchMaxBytes
     this.bytesMax = Math.min(request.maxBytes, configuredMax, this.throttle?.fetchBytesMax ?? Infinity)
     this.minBytes = Math.min(request.minBytes, this.bytesMax)

@@ -1,7 +1,6 @@
 // Finds everything that prevents or delays a promotion, or that it would leave behind. It changes nothing on the source.
 import { sleep } from '../../../base/time-slices.ts'
 import { type Millis, type Offset, partitionName } from '../../../base/units.ts'
-import { matchesTopic } from '../../../metadata/mirror-patterns.ts'
 import { isFetching, isNotice, isSwitched, mirrorOf } from '../../../metadata/mirrors.ts'
 import { type Finding, finding, gapFindings, pauseLimitMs, withSeverity } from '../../../metadata/promotions.ts'
 import { redirectFindings } from '../redirect/hold-clients.ts'
@@ -12,7 +11,7 @@ import { findMissingRecords } from '../sync/missing-records.ts'
 import type { OffsetSync } from '../sync/offset-sync.ts'
 import type { LinkProblem } from '../sync/problems.ts'
 import type { SourceRound } from '../sync/round.ts'
-import { planTopic } from '../sync/topic-plan.ts'
+import { localSideOf, planTopic, selectsTopic } from '../sync/topic-plan.ts'
 import { copiedOffset, readLocalLeaders } from './drain.ts'
 import { foreignFenceId, topicsToFence } from './fence.ts'
 import { transactionFindings } from './transactions.ts'
@@ -91,7 +90,6 @@ function topicBlocker({ source }: SourceRound, topic: LinkTopic): Finding | null
 }
 
 function topicsLeftBehind({ context, link, source }: SourceRound, deps: CheckDeps): Finding[] {
-  const { image } = context.view
   const problems = new Map(
     deps
       .problems()
@@ -99,11 +97,11 @@ function topicsLeftBehind({ context, link, source }: SourceRound, deps: CheckDep
       .map((it) => [it.topic, it]),
   )
   return [...source.topics].flatMap(([name, topic]) => {
-    const mirror = mirrorOf(image, name)
-    if (mirror?.link === link.name) return []
-    if (!matchesTopic(link, name))
+    const local = localSideOf(context, name)
+    if (local.mirror?.link === link.name) return []
+    if (!selectsTopic(link, topic, local))
       return finding('note', 'topic-not-selected', name, 'The link does not select the topic, so it stays on the source.')
-    const plan = planTopic(link, topic, { clusterId: context.identity.clusterId, exists: image.topics.byName(name) !== undefined, mirror })
+    const plan = planTopic(link, topic, local)
     const cause = typeof plan === 'string' ? problems.get(name) : plan
     if (cause === undefined) return finding('wait', 'topic-new', name, 'The link has yet to create the mirror topic.')
     // The records of a topic that the source mirrors from this cluster are here already.

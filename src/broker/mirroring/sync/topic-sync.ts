@@ -2,7 +2,7 @@
 import { chunked, grouped } from '../../../base/grouped.ts'
 import { ResourceType } from '../../../metadata/configs-image.ts'
 import { matchesReservedTopic } from '../../../metadata/mirror-patterns.ts'
-import { isFetching, mirrorOf } from '../../../metadata/mirrors.ts'
+import { isFetching } from '../../../metadata/mirrors.ts'
 import { brokerError } from '../../../network/client/admin-error.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
@@ -12,19 +12,17 @@ import { sendUpdates, type TopicUpdate, updateOf } from './link-topics.ts'
 import type { LinkProblem } from './problems.ts'
 import type { SourceRound } from './round.ts'
 import { planSettings } from './settings-plan.ts'
-import { planTopic } from './topic-plan.ts'
+import { localSideOf, planTopic } from './topic-plan.ts'
 
 const topicsPerRequestMax = 200
 const reservedName = 'A topic whose name starts with __ is not mirrored. Exclude it from the link.'
 
 export async function syncTopics(round: SourceRound): Promise<LinkProblem[]> {
   const { context, link, source } = round
-  const { image } = context.view
   const problems: LinkProblem[] = []
   const selected: SourceTopic[] = []
   for (const [name, topic] of source.topics) {
-    const exists = image.topics.byName(name) !== undefined
-    const plan = planTopic(link, topic, { clusterId: context.identity.clusterId, exists, mirror: mirrorOf(image, name) })
+    const plan = planTopic(link, topic, localSideOf(context, name))
     if (plan === 'sync') selected.push(topic)
     else if (plan !== 'ignore') problems.push({ topic: name, ...plan })
     else if (matchesReservedTopic(link, name)) problems.push({ topic: name, problem: 'topic-skipped', detail: reservedName })

@@ -1,6 +1,6 @@
 import type { Epoch } from '../../../base/units.ts'
 import type { ClusterImage } from '../../../metadata/image.ts'
-import { isMirrorable, matchesTopic } from '../../../metadata/mirror-patterns.ts'
+import { isMirrorable, mayMirrorTopic } from '../../../metadata/mirror-patterns.ts'
 import {
   gapsMax,
   isRestoring,
@@ -58,6 +58,6 @@ function restoredState(image: ClusterImage, topic: string, stored: TopicMirror, 
   // Some replicas may still have the diverging records, so the failback must be repeated.
   if (stored.state === 'truncating') return enter(stored, 'fenced', { fencedBy: 'restore' })
   const link = linkOf(image, stored.link)
-  if (link?.sourceClusterId === stored.sourceClusterId && matchesTopic(link, topic)) return enter(stored, 'paused')
+  if (link?.sourceClusterId === stored.sourceClusterId && mayMirrorTopic(link, topic)) return enter(stored, 'paused')
   return enter(stored, 'stopped', { promotionEpoch: highestEpoch + promotionEpochGap })
 }

@@ -1,6 +1,6 @@
 // Gives a mirror topic the source's partition count and settings, under the same rules as a client's request.
 import { ResourceType } from '../../../metadata/configs-image.ts'
-import { matchesTopic } from '../../../metadata/mirror-patterns.ts'
+import { mayMirrorTopic } from '../../../metadata/mirror-patterns.ts'
 import { addsTopics, blankMirror, type MirrorLink, mirrorOf, type TopicMirror } from '../../../metadata/mirrors.ts'
 import type { TopicImage } from '../../../metadata/topics-image.ts'
 import type { ControllerRequest } from '../commands.ts'
@@ -23,7 +23,7 @@ const safeReplicationFactor = 3
 
 export function createMirrorTopic(state: ControllerState, link: MirrorLink, update: TopicUpdate, out: RecordBatch): Outcome {
   const { name, sourceTopicId, intactAt } = update
-  if (!addsTopics(link) || !matchesTopic(link, name)) return staleVersion
+  if (!addsTopics(link) || !mayMirrorTopic(link, name)) return staleVersion
   const isPromoting = link.state === 'promoting'
   const isSourceStopped = isPromoting && dependentTopics(state.image, link.name).some((it) => mirrorOf(state.image, it)?.isSourceStopped)
   const fields = { link: link.name, sourceClusterId: link.sourceClusterId, sourceTopicId, intactAt, isSourceStopped }

@@ -1,0 +1,70 @@
+import type { Socket } from 'node:net'
+import { assert } from '../../../base/assert.ts'
+import type { BrokerNode } from '../../../broker/broker-node.ts'
+import { hasAuthorizer } from '../../../config/authorizer-configs.ts'
+import { usesSasl } from '../../../config/sasl-settings.ts'
+import { userPrincipal } from '../../../network/security/principal.ts'
+import { listenerTlsOf } from '../../../network/server/listener-tls.ts'
+import { ApplicationLogins } from '../access/application-logins.ts'
+import { credentialsInHeader } from '../access/credentials.ts'
+import { KafkaLogin, type KafkaLoginDeps, starting } from '../access/kafka-login.ts'
+import { Logins } from '../access/logins.ts'
+import { addressOf } from '../access/request-checks.ts'
+import { ApiError } from '../api/errors.ts'
+import { registryKafkaListenerOf } from './kafka-listener.ts'
+import type { RegistryEndpoint, RegistryExchange } from './responder.ts'
+
+export interface RegistryEndpointDeps extends KafkaLoginDeps {
+  /** Null until the broker serves. */
+  readonly broker: () => BrokerNode | null
+  /** The verified subject of the client's certificate; null if it sent none. */
+  readonly peerOf: (socket: Socket) => { readonly subject: string | null } | { readonly problem: string }
+}
+
+/** The registry of one broker. A client gets the principal that the Kafka listener would give it, with the ACLs of its own address. */
+export function registryEndpoint(deps: RegistryEndpointDeps): RegistryEndpoint {
+  const authenticate = authenticator(deps)
+  const isRestricted = hasAuthorizer(deps.config)
+  return async (exchange) => {
+    const broker = deps.broker()
+    const registry = broker?.schemaRegistry ?? null
+    if (broker === null || registry === null) throw starting()
+    const clientHost = addressOf(exchange.socket)
+    const user = await authenticate(exchange, clientHost)
+    const requester = { principal: userPrincipal(user), clientHost }
+    const { method } = exchange.request
+    return registry.handle({
+      method: method === 'HEAD' ? 'GET' : method,
+      path: exchange.path,
+      body: await exchange.body(),
+      user,
+      may: (operation, resource, name) =>
+        !isRestricted || broker.security.authorizer?.allows(requester, operation, resource, name) === true,
+    })
+  }
+}
+
+function authenticator(deps: RegistryEndpointDeps): (exchange: RegistryExchange, address: string) => Promise<string> {
+  const listener = registryKafkaListenerOf(deps.config)
+  assert(listener !== undefined, 'a broker has a listener')
+  const tls = listenerTlsOf(deps.config, listener)
+  const clientAuth = tls?.settings.clientAuth ?? 'none'
+  const logins = new ApplicationLogins(new KafkaLogin(deps, listener), new Logins(deps.ports, 'schema registry'))
+  return async ({ request, socket }, address) => {
+    const peer = clientAuth === 'none' ? { subject: null } : deps.peerOf(socket)
+    if ('problem' in peer) throw unauthenticated(peer.problem)
+    if (peer.subject === null && clientAuth === 'required') throw unauthenticated('the client sent no certificate')
+    if (usesSasl(listener.protocol)) {
+      const credentials = credentialsInHeader(request)
+      if (credentials === null) throw unauthenticated('send Kafka credentials in an Authorization header (Basic or Bearer)')
+      return logins.userOf(credentials, address)
+    }
+    const user = peer.subject === null ? 'ANONYMOUS' : (tls?.userOf?.(peer.subject) ?? null)
+    if (user === null) throw unauthenticated(`no rule of ssl.principal.mapping.rules matches ${JSON.stringify(peer.subject)}`)
+    return user
+  }
+}
+
+function unauthenticated(cause: string): ApiError {
+  return new ApiError(401, 'AUTHENTICATION_FAILED', `Authentication failed: ${cause}.`)
+}
