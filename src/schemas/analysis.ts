@@ -37,7 +37,9 @@ export function canonicalForm(source: SchemaSource, normalize: boolean): { text:
 
 /** Empty if `reader` can read all data of `writer`. A comparison that cannot be decided is an entry too. */
 export function incompatibilities(reader: SchemaSource, writer: SchemaSource): string[] {
-  const sentences = problemsOf(reader, writer).map(({ path, reason }) => {
+  // A recursive schema repeats its problems at deeper paths, so those come last.
+  const problems = problemsOf(reader, writer).toSorted((a, b) => a.path.split('.').length - b.path.split('.').length)
+  const sentences = problems.map(({ path, reason }) => {
     const place = path === '' ? 'the top level' : truncated(path.replace(/^\./, ''), pathLengthMax)
     return `At ${place}: ${truncated(reason, reasonLengthMax)}.`
   })

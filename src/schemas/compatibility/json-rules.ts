@@ -3,6 +3,7 @@
 import { RE2JS } from 're2js'
 import { type Budget, type Problem, problem, Verdicts, within } from './comparison.ts'
 import { anything, conjuncts, type Constraints, literalOf, nothing, one, typeOfKind } from './json-constraints.ts'
+import { TagFilter } from './json-tags.ts'
 import { allowsKind, itemSchemas, narrowed, rangeOf, requiredOf, type Variant, variantsOf } from './json-variants.ts'
 
 type Problems = readonly Problem[]
@@ -26,9 +27,11 @@ class SubsetCheck {
   private readonly equalities = new Verdicts()
   private readonly patterns = new Map<string, RE2JS | null>()
   private readonly budget: Budget
+  private readonly tags: TagFilter
 
   constructor(budget: Budget) {
     this.budget = budget
+    this.tags = new TagFilter(budget)
   }
 
   /** The writer's values meet all of `writers`. Recursive calls must be for a part of the value, or the assumption in `Verdicts` fails. */
@@ -57,8 +60,8 @@ class SubsetCheck {
       this.budget.spend(1 + Math.max(left.size, right.size))
       return left.size === right.size && [...left].every(([key, it]) => this.isSame(it, right.get(key))) ? [] : different
     }
-    // Only parsed schema objects can be shared or recursive, and they all have `allOf`.
-    return ('allOf' in a ? this.equalities.of([a, b], compareMembers) : compareMembers()).length === 0
+    // Parsed schema objects, which all have `allOf`, can be shared or recursive. Alternatives are compared once for each variant.
+    return ('allOf' in a || 'anyOf' in a || 'oneOf' in a ? this.equalities.of([a, b], compareMembers) : compareMembers()).length === 0
   }
 
   private isEmpty(variant: Variant): boolean {
@@ -68,7 +71,7 @@ class SubsetCheck {
     const isImpossible = (schemas: Constraints[]): boolean => this.compare(nothing, schemas).length === 0
     if (kind === 'object' && [...requiredOf(variant)].some((it) => isImpossible(this.propertySchemas(parts, it, 'certain')))) return true
     if (kind === 'array' && positions(parts).some((it) => BigInt(it) * one < min && isImpossible(itemSchemas(parts, it)))) return true
-    return excluded.some((it) => this.check(it, { ...variant, excluded: [] }).length === 0)
+    return this.tags.plausible(excluded, variant).some((it) => this.check(it, { ...variant, excluded: [] }).length === 0)
   }
 
   private rejectsLiteral(schema: Constraints, { literal }: Variant): boolean {
@@ -126,7 +129,8 @@ class SubsetCheck {
   private checkAlternatives({ anyOf, oneOf }: Constraints, writer: Variant): Problems {
     const branches = anyOf ?? oneOf
     if (branches === undefined) return []
-    const candidates = branches.filter((it) => !this.isDisjoint(it, writer))
+    const plausible = this.tags.plausible(branches, writer)
+    const candidates = plausible.length === 1 ? plausible : plausible.filter((it) => !this.isDisjoint(it, writer))
     if (oneOf && candidates.length > 1) {
       return problem(
         "cannot decide whether exactly one branch of the reader's oneOf matches, because the branches may overlap. " +
@@ -136,7 +140,8 @@ class SubsetCheck {
     const closest =
       candidates.length > 0 ? candidates : branches.filter((it) => conjuncts([it]).every((part) => allowsKind(part, writer.kind)))
     const [best] = closest.map((it) => this.check(it, writer)).sort((a, b) => a.length - b.length)
-    if (best === undefined) return missingValue(writer, `Add a branch to the reader's ${anyOf ? 'anyOf' : 'oneOf'}`)
+    if (best === undefined || (writer.literal && plausible.length === 0))
+      return missingValue(writer, `Add a branch to the reader's ${anyOf ? 'anyOf' : 'oneOf'}`)
     if (closest.length === 1) return best
     const summary = candidates.length > 1 ? "cannot decide, because no single branch of the reader's anyOf" : 'no branch of the reader'
     return prefixed(`${summary} accepts all of the writer's values. In the closest branch, `, best)

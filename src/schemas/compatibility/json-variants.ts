@@ -38,6 +38,8 @@ export function* narrowed(
   const branches = choice?.anyOf ?? choice?.oneOf ?? values
   if (branches === undefined) yield variant
   for (const branch of branches ?? []) {
+    budget.spend()
+    if (!conjuncts([branch]).every((it) => allowsKind(it, base.kind))) continue
     const others = choice?.oneOf?.filter((it) => it !== branch) ?? []
     budget.spend(others.length)
     yield* narrowed({ ...variant, excluded: [...excluded, ...others] }, [branch], budget, rest)

@@ -6,7 +6,15 @@ import { grouped } from '../../base/grouped.ts'
 import { shortestFloat } from '../exact-json.ts'
 import type { LinkedSchema } from './linker.ts'
 import { type Options, printOptions } from './options.ts'
-import { type Container, defaultJsonName, enumNumberMax, fieldNumberMax, mapEntryName, messagesOf } from './proto-text.ts'
+import {
+  type Container,
+  declaredMapEntries,
+  defaultJsonName,
+  enumNumberMax,
+  fieldNumberMax,
+  mapEntryName,
+  messagesOf,
+} from './proto-text.ts'
 import { escaped, unescaped } from './proto-tokens.ts'
 
 type Field = wkt.FieldDescriptorProto
@@ -79,7 +87,10 @@ class ProtoPrinter {
     messages: readonly wkt.DescriptorProto[],
     scope: string,
   ): Map<Field, wkt.DescriptorProto> {
-    const byName = new Map(messages.map((it) => [`${scope}.${it.name}`, it]))
+    // Clients that read text count only declared messages, so a declared entry stays if the index of another message depends on it.
+    const last = this.normalize ? -1 : messages.findLastIndex((it) => !it.options?.mapEntry)
+    const candidates = messages.filter((it, index) => index > last || !declaredMapEntries.has(it))
+    const byName = new Map(candidates.map((it) => [`${scope}.${it.name}`, it]))
     const inline = new Map<Field, wkt.DescriptorProto>()
     for (const field of fields) {
       const message = byName.get(field.typeName)

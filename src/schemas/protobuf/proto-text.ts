@@ -29,6 +29,8 @@ const visibilities = new Map([
 
 /** The entry messages that stand for a `map<K, V>` in the text. */
 export const generatedMapEntries = new WeakSet<wkt.DescriptorProto>()
+/** The entry messages that the text declares with `option map_entry`, as Confluent's Java serializer prints them. */
+export const declaredMapEntries = new WeakSet<wkt.DescriptorProto>()
 
 export function parseProtoText(text: string): wkt.FileDescriptorProto {
   return new ProtoParser(text).parseFile()
@@ -144,6 +146,7 @@ class ProtoParser {
       } else if (!this.maybeDeclaration(message)) message.field.push(this.field(message, {}))
     })
     addSyntheticOneofs(message)
+    if (message.options?.mapEntry) declaredMapEntries.add(message)
     return message
   }
 
@@ -220,6 +223,8 @@ class ProtoParser {
     const { tokens } = this
     tokens.expect('map')
     tokens.expect('<')
+    if (!/^(string|bool|([su]?int|s?fixed)(32|64))$/.test(tokens.peek()))
+      throw tokens.unexpected('an integer type, bool or string as the key of a map')
     const key = { name: 'key', number: 1, label: Label.OPTIONAL, ...this.type() }
     tokens.expect(',')
     const value = { name: 'value', number: 2, label: Label.OPTIONAL, ...this.type() }

@@ -7,10 +7,11 @@ import { execFile } from 'node:child_process'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { promisify } from 'node:util'
+import { startApicurio } from '../../rig/apicurio.mjs'
 import { cliFor } from '../../rig/cli.mjs'
 import { startCluster } from '../../rig/cluster.mjs'
-import { apicurioJar, python, root, schemaPythonRequirements, shortLivedJvm, without } from '../../rig/peers.mjs'
-import { freePorts, spawnBound, temporaryDirectory, until } from '../../rig/processes.mjs'
+import { python, root, schemaPythonRequirements, without } from '../../rig/peers.mjs'
+import { temporaryDirectory } from '../../rig/processes.mjs'
 import { createTopic } from '../../rig/records.mjs'
 
 const at = '"at":"2024-01-02T03:04:05.678901Z"'
@@ -22,15 +23,10 @@ const values = {
 }
 
 test("Apicurio and Confluent's serializers", { skip: without('java', 'schemaRegistry') }, async (t) => {
-  const [port] = await freePorts(1)
-  const address = ['-Dquarkus.http.host=127.0.0.1', `-Dquarkus.http.port=${port}`]
-  const registry = spawnBound(['java', ...shortLivedJvm, ...address, '-jar', apicurioJar], { stdio: 'ignore' })
-  t.after(() => registry.kill('SIGKILL'))
+  const url = await startApicurio(t)
   const cluster = await startCluster({ nodes: 1, security: 'plaintext' })
   t.after(() => cluster.stop())
   for (const topic of Object.keys(values)) await Promise.all([topic, `${topic}-copy`].map((it) => createTopic(cluster, it)))
-  const url = `http://127.0.0.1:${port}/apis/ccompat/v7`
-  await until('the registry responds', async () => (await fetch(`${url}/subjects`)).ok, { timeoutMs: 120_000, everyMs: 250 })
   const bootstrap = `127.0.0.1:${cluster.node(1).port}`
   const args = [join(root, 'test/rig/python/schemas.py'), bootstrap, url, temporaryDirectory('protos')]
   const runPython = (action) => promisify(execFile)(python(schemaPythonRequirements) ?? '', [...args, action])
