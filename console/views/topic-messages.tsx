@@ -10,6 +10,7 @@ import { FieldLine } from './messages/field.tsx'
 import { ProduceDialog } from './messages/produce-dialog.tsx'
 import { RecordDialog, timestampText } from './messages/record-dialog.tsx'
 import { canResume, ScanStatus } from './messages/scan-status.tsx'
+import { TransactionBadge } from './messages/transaction.tsx'
 import { listedRecordsMax, useScan } from './messages/use-scan.ts'
 import './topic-messages.css'
 
@@ -63,7 +64,7 @@ export function TopicMessages({ topic, partitionCount }: { topic: string; partit
   useEffect(() => setDraft({ at: from === 'time' ? localTime(Number(at)) : at, ...filters }), [from, at, filter, key, field])
   const [isExporting, setExporting] = useState(false)
   const [isProducing, setProducing] = useState(false)
-  const [produced, setProduced] = useState<ProducedRecord | null>(null)
+  const [produced, setProduced] = useState<(ProducedRecord & { target: string }) | null>(null)
   const partitions = Array.from({ length: partitionCount }, (_, it) => ({ value: String(it), label: String(it) }))
 
   const search = (event: Event): void => {
@@ -76,10 +77,10 @@ export function TopicMessages({ topic, partitionCount }: { topic: string; partit
     const hourAgo = (Math.floor(Date.now() / 60_000) - 60) * 60_000
     navigate(link({ from: start, at: start === 'time' ? String(hourAgo) : start === 'offset' ? '0' : undefined }))
   }
-  const onProduced = (outcome: ProducedRecord): void => {
+  const onProduced = (outcome: ProducedRecord, target = topic): void => {
     setProducing(false)
-    setProduced(outcome)
-    if (from === '') scan.restart()
+    setProduced({ ...outcome, target })
+    if (from === '' && target === topic) scan.restart()
   }
   const placeOf = (it: ProducedRecord): string => `${it.partition}-${it.offset}`
 
@@ -129,10 +130,20 @@ export function TopicMessages({ topic, partitionCount }: { topic: string; partit
           }
         >
           Produced a record to partition {produced.partition}
+          {produced.target !== topic && ` of ${produced.target}`}
           {produced.offset !== null && (
             <>
               {' '}
-              at <a href={link({ record: placeOf(produced) })}>offset {produced.offset}</a>
+              at{' '}
+              <a
+                href={
+                  produced.target === topic
+                    ? link({ record: placeOf(produced) })
+                    : href(['topics', produced.target, 'messages'], { record: placeOf(produced) })
+                }
+              >
+                offset {produced.offset}
+              </a>
             </>
           )}
           .
@@ -175,6 +186,7 @@ export function TopicMessages({ topic, partitionCount }: { topic: string; partit
                     header: 'Value',
                     cell: (it) => (
                       <a class="record-value" tabIndex={-1} href={link({ record: placeOf(it) })}>
+                        <TransactionBadge state={it.transaction} />
                         <FieldLine field={it.value} nullLabel="tombstone" />
                       </a>
                     ),
@@ -220,6 +232,7 @@ export function TopicMessages({ topic, partitionCount }: { topic: string; partit
           key={query['record']}
           topic={topic}
           place={query['record']}
+          onCopied={onProduced}
           onClose={() => navigate(link({ record: undefined }), { replace: true })}
         />
       )}

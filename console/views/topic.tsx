@@ -10,6 +10,7 @@ import { TopicMessages } from './topic-messages.tsx'
 import { AddPartitions } from './topics/add-partitions.tsx'
 import { Configuration } from './topics/configuration.tsx'
 import { DeleteTopic } from './topics/delete-topic.tsx'
+import { EmptyTopic } from './topics/empty-topic.tsx'
 import { Partitions } from './topics/partitions.tsx'
 
 const refreshMs = 3_000
@@ -23,7 +24,13 @@ const tabs = [
 export function TopicView({ params: { topic: name } }: ViewProps<'topic'>) {
   const tab = useRoutePath().split('/')[3] ?? ''
   const topic = useData<Topic>(apiPath('topics', name), tab === '' ? { refreshOn: ['metadata'], everyMs: refreshMs } : {})
-  const [dialog, setDialog] = useState<'partitions' | 'delete'>()
+  const [dialog, setDialog] = useState<'partitions' | 'empty' | 'delete'>()
+  // A new key makes the Messages tab read again.
+  const [timesEmptied, setTimesEmptied] = useState(0)
+  const onEmptied = () => {
+    setTimesEmptied(timesEmptied + 1)
+    topic.reload()
+  }
   const close = () => setDialog(undefined)
   const { data } = topic
   // Coordinators find their partition by the partition count, and keep their state in these topics.
@@ -31,6 +38,9 @@ export function TopicView({ params: { topic: name } }: ViewProps<'topic'>) {
     <>
       <Button changes onClick={() => setDialog('partitions')}>
         Add partitions
+      </Button>
+      <Button changes onClick={() => setDialog('empty')}>
+        Empty
       </Button>
       <Button changes onClick={() => setDialog('delete')}>
         Delete
@@ -54,7 +64,7 @@ export function TopicView({ params: { topic: name } }: ViewProps<'topic'>) {
         {(it) => (
           <>
             {tab === '' && <Partitions topic={it} />}
-            {tab === 'messages' && <TopicMessages key={name} topic={name} partitionCount={it.partitions.length} />}
+            {tab === 'messages' && <TopicMessages key={`${name} ${timesEmptied}`} topic={name} partitionCount={it.partitions.length} />}
             {tab === 'groups' && <GroupList topic={name} />}
             {tab === 'configuration' && <Configuration topic={name} />}
           </>
@@ -63,6 +73,7 @@ export function TopicView({ params: { topic: name } }: ViewProps<'topic'>) {
       {dialog === 'partitions' && data && (
         <AddPartitions topic={name} current={data.partitions.length} onDone={topic.reload} onClose={close} />
       )}
+      {dialog === 'empty' && <EmptyTopic topic={name} onDone={onEmptied} onClose={close} />}
       {dialog === 'delete' && <DeleteTopic topic={name} onClose={close} />}
     </Page>
   )

@@ -8,6 +8,7 @@ import { known } from './lists/known.tsx'
 import { ListControls, Pager, useServerList } from './lists/server-list.tsx'
 import './topics.css'
 import { CreateTopic } from './topics/create-topic.tsx'
+import { DeletedTopics } from './topics/deleted-topics.tsx'
 import { TopicHealth } from './topics/topic-health.tsx'
 
 const refreshMs = 10_000
@@ -27,7 +28,12 @@ const remoteSizeColumn = {
   cell: ({ remoteSizeBytes }: TopicList['topics'][number]) => (remoteSizeBytes === undefined ? '' : known(remoteSizeBytes, bytes)),
 }
 
+/** The list of deleted topics is a query, because any path below /topics could name a topic. */
 export function TopicsView() {
+  return useLocation().searchParams.get('deleted') === 'true' ? <DeletedTopics /> : <ExistingTopics />
+}
+
+function ExistingTopics() {
   const list = useServerList(sorts)
   const includeInternal = useLocation().searchParams.get('internal') === 'true'
   const page = useData<TopicList>('/topics', {
@@ -36,15 +42,20 @@ export function TopicsView() {
     everyMs: refreshMs,
   })
   const [isCreating, setCreating] = useState(false)
-  const createButton = (
-    <Button variant="primary" changes onClick={() => setCreating(true)}>
-      Create topic
-    </Button>
+  const actions = (
+    <>
+      <a class="button" href={href(['topics'], { deleted: 'true' })}>
+        Deleted topics
+      </a>
+      <Button variant="primary" changes onClick={() => setCreating(true)}>
+        Create topic
+      </Button>
+    </>
   )
   const hidden = page.data?.hiddenInternal ?? 0
   const subtitle = page.data && `${plural(page.data.total, 'topic')}${hidden > 0 ? `, ${count(hidden)} internal hidden` : ''}`
   return (
-    <Page title="Topics" subtitle={subtitle} actions={createButton}>
+    <Page title="Topics" subtitle={subtitle} actions={actions}>
       <div class="toolbar">
         <ListControls list={list} label="Search topics" />
         <Checkbox label="Show internal topics" checked={includeInternal} onValue={(it) => list.set('internal', it ? 'true' : '')} />

@@ -1,6 +1,7 @@
 // Writes exact batches to a cluster of one broker.
 import assert from 'node:assert/strict'
 import { buildBatch } from '../../dist/protocol/records/batch-builder.js'
+import { until } from './cluster.mjs'
 import { ask } from './wire.mjs'
 
 /** @typedef {Awaited<ReturnType<typeof import('./cluster.mjs').startCluster>>} Cluster */
@@ -24,4 +25,32 @@ export async function append(cluster, name, index, records, options = {}, transa
   const body = { transactionalId, acks: -1, timeoutMs, topicData: [{ name, partitionData }] }
   const { responses } = await ask(cluster.node(1).port, 'produce', 9, body, timeoutMs)
   assert.equal(responses[0]?.partitionResponses[0]?.errorCode, 0)
+}
+
+/** Writes transactions to partition 0, on a cluster of one broker. @param {any} cluster @param {string} topic @param {string} transactionalId */
+export async function transactionalWriter(cluster, topic, transactionalId) {
+  /** @param {string} name @param {object} body */
+  const accepted = (name, body) =>
+    until(name, async () => {
+      const response = await cluster.ask(name, 1, { transactionalId, ...body })
+      return (response.resultsByTopicV3AndBelow?.[0]?.resultsByPartition[0].partitionErrorCode ?? response.errorCode) === 0 && response
+    })
+  await accepted('findCoordinator', { key: transactionalId, keyType: 1 })
+  const { producerId, producerEpoch } = await accepted('initProducerId', { transactionTimeoutMs: 600_000 })
+  let sequence = 0
+  return {
+    /** @param {string} value */
+    async write(value) {
+      await accepted('addPartitionsToTxn', {
+        v3AndBelowTransactionalId: transactionalId,
+        v3AndBelowProducerId: producerId,
+        v3AndBelowProducerEpoch: producerEpoch,
+        v3AndBelowTopics: [{ name: topic, partitions: [0] }],
+      })
+      const options = { producerId, producerEpoch, baseSequence: sequence++, isTransactional: true }
+      await append(cluster, topic, 0, [{ value: Buffer.from(value) }], options, transactionalId)
+    },
+    /** @param {boolean} committed */
+    end: (committed) => accepted('endTxn', { producerId, producerEpoch, committed }),
+  }
 }

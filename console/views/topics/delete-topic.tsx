@@ -2,8 +2,9 @@ import type { TopicDeletion } from '../../../src/admin/http/api/topic-changes.ts
 import { api, apiPath } from '../../lib/api.ts'
 import { bytes, count, plural } from '../../lib/format.ts'
 import { href, navigate } from '../../lib/router.ts'
-import { ConfirmDialog, Facts, Notice, Text } from '../../ui/index.ts'
+import { ConfirmDialog, Facts } from '../../ui/index.ts'
 import { known } from '../lists/known.tsx'
+import { AffectedGroups } from './affected-groups.tsx'
 
 export function DeleteTopic({ topic, onClose }: { readonly topic: string; readonly onClose: () => void }) {
   const send = (query: Record<string, string>) => api<TopicDeletion>('DELETE', apiPath('topics', topic), { query })
@@ -17,7 +18,8 @@ export function DeleteTopic({ topic, onClose }: { readonly topic: string; readon
       impact={(it) => (
         <>
           <p>
-            This deletes all records of the topic. <code>odradek topic restore</code> can undo it only while the brokers keep the files.
+            This deletes all records of the topic. You can restore it from <strong>Deleted topics</strong> only while the brokers keep the
+            files.
           </p>
           <Facts
             items={[
@@ -28,15 +30,7 @@ export function DeleteTopic({ topic, onClose }: { readonly topic: string; readon
               ['Groups', count(it.groupCount)],
             ]}
           />
-          {it.groupCount > 0 && (
-            <Notice tone="warn" title={`Deletes the committed offsets of ${plural(it.groupCount, 'group')}:`}>
-              <Text value={it.groups.map(({ groupId, state }) => `${groupId} (${state})`).join(', ')} />
-              {it.groupCount > it.groups.length && ` and ${count(it.groupCount - it.groups.length)} more`}
-            </Notice>
-          )}
-          {it.unavailableBrokers.length > 0 && (
-            <Notice tone="warn">More groups may read this topic: no response from broker {it.unavailableBrokers.join(', ')}.</Notice>
-          )}
+          <AffectedGroups title={`Deletes the committed offsets of ${plural(it.groupCount, 'group')}:`} of={it} />
         </>
       )}
       apply={({ topicId }) => send({ topicId })}

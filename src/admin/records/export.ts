@@ -42,7 +42,7 @@ export async function* exportRecords(client: AdminClient, options: ExportOptions
   const { clock } = client.ports
   const { only } = options
   // The export holds the stored bytes, so only a filter needs the decoder.
-  const reader = new TopicReader(client, { ...options, decoder: options.filter && options.decoder })
+  const reader = new TopicReader(client, { ...options, marksTransactions: false, decoder: options.filter && options.decoder })
   const deadline = clock.mono() + options.durationMsMax
   const unread = only && new Map(only.map((it) => [it.join(), it]))
   const counts = { scanned: 0, exported: 0, sizeBytes: 0 }

@@ -1,3 +1,4 @@
+import type { TransactionState } from '../../network/client/records/topic-record.ts'
 import { utf8TextOf } from './record-json.ts'
 import type { DecodedRecord, FieldSchema } from './decoded-record.ts'
 
@@ -22,6 +23,7 @@ export interface RecordExcerpt {
   readonly headers: readonly { readonly key: BytesExcerpt; readonly value: BytesExcerpt | null }[]
   /** Includes the headers that the excerpt omits. */
   readonly headerCount: number
+  readonly transaction?: TransactionState
 }
 
 export interface ExcerptLimits {
@@ -35,7 +37,7 @@ export const listedRecordLimits: ExcerptLimits = { keyBytesMax: 256, valueBytesM
 export const singleRecordLimits: ExcerptLimits = { keyBytesMax: 65_536, valueBytesMax: 1_048_576, headersMax: 128, headerBytesMax: 4_096 }
 
 export function recordExcerpt(
-  { partition, offset, timestamp, key, value, headers, schemas }: DecodedRecord,
+  { partition, offset, timestamp, key, value, headers, schemas, transaction }: DecodedRecord,
   limits: ExcerptLimits,
 ): RecordExcerpt {
   return {
@@ -49,6 +51,7 @@ export function recordExcerpt(
       value: it.value && bytesExcerpt(it.value, limits.headerBytesMax),
     })),
     headerCount: headers.length,
+    ...(transaction && { transaction }),
   }
 }
 

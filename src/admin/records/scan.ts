@@ -5,7 +5,8 @@ import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
 import { earliestTimestamp, latestTimestamp } from '../../network/client/offsets.ts'
 import { type Position, selectPartitions } from '../../network/client/records/positions.ts'
-import { listedRecordLimits, recordExcerpt, type RecordExcerpt, singleRecordLimits } from './record-excerpt.ts'
+import type { DecodedRecord } from './decoded-record.ts'
+import { listedRecordLimits, recordExcerpt, type RecordExcerpt } from './record-excerpt.ts'
 import { formatCursor, parseCursor, type ScanUpdate, type StopReason } from './scan-update.ts'
 import { type ReadRecord, TopicReader, type TopicReaderOptions } from './topic-reader.ts'
 
@@ -256,12 +257,12 @@ export async function readRecord(
   partition: number,
   offset: Offset,
   decoder?: TopicReaderOptions['decoder'],
-): Promise<RecordExcerpt | null> {
+): Promise<DecodedRecord | null> {
   const reader = new TopicReader(client, { topic, readCommitted: false, decoder })
   const ends = await reader.offsets(await selectPartitions(client, topic, [partition]), latestTimestamp)
   if (offset < (ends.get(partition) ?? 0)) {
     for await (const [read] of reader.read([{ topic, partition, offset, endOffset: offset + 1 }], true))
-      if (read?.record.offset === offset) return recordExcerpt(read.decoded, singleRecordLimits)
+      if (read?.record.offset === offset) return read.decoded
   }
   const [warning] = reader.warnings
   if (warning !== undefined) throw new AdminError(reader.unavailable.size > 0 ? 'LEADER_NOT_AVAILABLE' : 'CORRUPT_MESSAGE', warning.message)

@@ -12,6 +12,8 @@ import { matchRecord, type RecordFilter } from './record-filter.ts'
 export interface TopicReaderOptions {
   readonly topic: string
   readonly readCommitted: boolean
+  /** Default: true, unless only committed records are read. */
+  readonly marksTransactions?: boolean
   /** Default: every record matches. */
   readonly filter?: RecordFilter | undefined
   /** Runs before the filter. */
@@ -70,10 +72,11 @@ export class TopicReader {
   /** Yields the records of the ranges in pages, which are empty while nothing arrives. */
   async *read(ranges: readonly OffsetRange[], toEnd: boolean): AsyncGenerator<ReadRecord[], void, undefined> {
     const { client } = this
-    const { readCommitted, filter, decoder } = this.options
+    const { readCommitted, marksTransactions = !readCommitted, filter, decoder } = this.options
     const fetcher = new Fetcher(client, ranges, {
       toEnd,
       readCommitted,
+      marksTransactions,
       decompressedBytesMax,
       headersMax,
       partitionBytesMax: Math.max(partitionBytesMin, Math.floor(passBytes / Math.max(2, ranges.length))),

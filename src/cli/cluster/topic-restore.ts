@@ -1,5 +1,6 @@
 import { listDeletedTopics } from '../../admin/restore/deleted-topics.ts'
 import { type RestoredTopic, type RestoreOptions, restoreTopic } from '../../admin/restore/restore-topic.ts'
+import { restoreWarnings } from '../../admin/restore/warnings.ts'
 import { settingsOf } from './config-changes.ts'
 import type { Context } from './context.ts'
 import { counted, formatBytes, table } from './output.ts'
@@ -16,20 +17,10 @@ export async function restore(context: Context, name: string | undefined, flags:
     await context.confirm(`Delete the existing topic ${flags.as ?? name}, and restore the deleted one in its place?`, { optional: true })
   const topic = await restoreTopic(context.client, name, { ...flags, configs: settingsOf(context, flags.config ?? []) })
   if (topic.alreadyRestored) return printRepeat(context, topic)
-  const { partitions, otherIds, abortedTransactions, hangingPartitions, pendingPartitions } = topic
+  const { partitions, otherIds } = topic
   if (otherIds.length > 0)
     context.note(`Selected id ${topic.deletedId}. Other deleted topics of this name, for --id: ${otherIds.join(', ')}.`)
-  if (!topic.hasSettings)
-    context.note("The topic's settings are lost, so its retention defaults to unlimited. Check its configuration and partition count.")
-  if (abortedTransactions > 0) context.note(`Aborted ${counted(abortedTransactions, 'transaction')} that the deletion had left open.`)
-  if (hangingPartitions.length > 0)
-    context.note(`A transaction may hang in partition(s) ${hangingPartitions.join(', ')}. Check with "odradek transaction find-hanging".`)
-  if (!topic.hasAllGroups)
-    context.note('Some group coordinators are unavailable, or run Kafka or an older release. Reset the offsets of their groups.')
-  if (pendingPartitions.length > 0)
-    context.note(
-      `Partition(s) ${pendingPartitions.join(', ')} do not serve all records yet. Check their end offsets with odradek topic describe.`,
-    )
+  for (const warning of restoreWarnings(topic)) context.note(warning)
   context.print({ ...topic, restored: !dryRun }, () => [
     `${dryRun ? 'Would restore' : 'Restored'} topic ${topic.name} with ${counted(partitions.length, 'partition')}.`,
     topic.groups.length === 0

@@ -120,6 +120,9 @@ const bodies = {
   'PATCH /topics/{topic}/configs': { set: [{ name: 'retention.ms', value: '12345678' }] },
   'POST /topics/{topic}/partitions': { count: 3 },
   'POST /topics/{topic}/records': { value: 'produced', partition: 1 },
+  'POST /topics/{topic}/partitions/{partition}/records/{offset}/copy': { topic },
+  'POST /topics/{topic}/empty': {},
+  'POST /deleted-topics/{topic}/restore': {},
   'POST /groups/{groupId}/reset': { to: 'start' },
   'POST /reassignments': { clusterId, moves: [{ topic, partition: 0, from: [1, 2, 3], to: [1, 2] }] },
   'PUT /reassignments/throttle': { bytesPerSecond: 1_000_000 },
@@ -177,6 +180,10 @@ test('DESCRIBE on the cluster shows no topic, and READ on a topic shows its reco
   await until('the record is readable', async () => JSON.stringify((await read()).body).includes(value))
   assert.equal((await api.request('POST', `/topics/${topic}/records`, { value: 'produced' })).status, 403)
   assert.equal((await api.request('DELETE', `/topics/${topic}`)).status, 403)
+  for (const query of ['?dryRun=true', '']) {
+    assert.equal((await api.request('POST', `/topics/${topic}/partitions/1/records/0/copy${query}`, { topic })).status, 403)
+    assert.equal((await api.request('POST', `/topics/${topic}/empty${query}`, {})).status, 403)
+  }
 })
 
 test('a broker setting applies to one broker or to all, and no secret is shown, changed or logged', async () => {

@@ -7,18 +7,20 @@ import { once } from 'node:events'
 import { get } from 'node:http'
 import { text } from 'node:stream/consumers'
 import { after, before, test } from 'node:test'
+import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { readersMax } from '../../../dist/admin/http/api/records.js'
 import { parseJsonRecord } from '../../../dist/admin/records/record-json.js'
 import { apiOf } from '../../rig/api.mjs'
 import { startCluster, until } from '../../rig/cluster.mjs'
-import { append, createTopic } from '../../rig/records.mjs'
+import { append, createTopic, transactionalWriter } from '../../rig/records.mjs'
 
 /** @type {Awaited<ReturnType<typeof startCluster>>} */
 let cluster
 /** @type {ReturnType<typeof apiOf>} */
 let api
 const startedAt = Date.now() - 600_000
+const main = fileURLToPath(new URL('../../../dist/app/main.js', import.meta.url))
 const mixedCount = 600
 
 before(async () => {
@@ -187,36 +189,72 @@ test('a scan crosses the gaps of a compacted topic', async () => {
 
 test('read_committed omits aborted and open transactions, and no scan shows a marker', async () => {
   await createTopic(cluster, 'transactions')
-  const transactionalId = 'writer'
-  /** @param {Parameters<typeof cluster.ask>[0]} name @param {number} version @param {object} body */
-  const accepted = (name, version, body) =>
-    until(name, async () => {
-      /** @type {any} */
-      const response = await cluster.ask(name, version, { transactionalId, ...body })
-      return (response.resultsByTopicV3AndBelow?.[0]?.resultsByPartition[0].partitionErrorCode ?? response.errorCode) === 0 && response
-    })
-  await accepted('findCoordinator', 1, { key: transactionalId, keyType: 1 })
-  const { producerId, producerEpoch } = await accepted('initProducerId', 1, { transactionTimeoutMs: 60_000 })
-  for (const [baseSequence, value] of ['committed', 'aborted', 'open'].entries()) {
-    await accepted('addPartitionsToTxn', 1, {
-      v3AndBelowTransactionalId: transactionalId,
-      v3AndBelowProducerId: producerId,
-      v3AndBelowProducerEpoch: producerEpoch,
-      v3AndBelowTopics: [{ name: 'transactions', partitions: [0] }],
-    })
-    await append(
-      cluster,
-      'transactions',
-      0,
-      recordsOf([value]),
-      { producerId, producerEpoch, baseSequence, isTransactional: true },
-      transactionalId,
-    )
-    if (value !== 'open') await accepted('endTxn', 1, { producerId, producerEpoch, committed: value === 'committed' })
+  const writer = await transactionalWriter(cluster, 'transactions', 'writer')
+  for (const value of ['committed', 'aborted', 'open']) {
+    await writer.write(value)
+    if (value !== 'open') await writer.end(value === 'committed')
   }
   assert.deepEqual((await scan('transactions')).values, ['open', 'aborted', 'committed'])
   assert.deepEqual((await scan('transactions', 'isolationLevel=read_committed')).values, ['committed'])
   assert.equal((await api.request('GET', '/topics/transactions/partitions/0/records/1')).status, 404)
+})
+
+test('records have the state of their transaction, also if its marker is far away or behind an open transaction', async () => {
+  await createTopic(cluster, 'states')
+  const [a, b] = [await transactionalWriter(cluster, 'states', 'a'), await transactionalWriter(cluster, 'states', 'b')]
+  const exceedOneFetch = async () => {
+    for (const fill of 'xy') await append(cluster, 'states', 0, [{ value: Buffer.alloc(600_000, fill) }])
+  }
+  await a.write('aborted')
+  await b.write('committed')
+  await exceedOneFetch()
+  await a.end(false)
+  await b.end(true)
+  await a.write('open')
+  await b.write('unknown')
+  await exceedOneFetch()
+  await b.end(false)
+  for (const value of ['committed', 'aborted', 'open']) {
+    await b.write(value)
+    if (value !== 'open') await b.end(value === 'committed')
+  }
+  const { records } = await scan('states', 'from=oldest')
+  assert.equal(records.length, 11)
+  for (const { value, transaction } of records) assert.equal(transaction, value.isTruncated ? undefined : value.data)
+  assert.equal((await api.get('/topics/states/partitions/0/records/0')).transaction, 'aborted')
+})
+
+test('a copy has the stored bytes beyond the limits of the view, as has the copy of its command', async () => {
+  for (const name of ['original', 'copied']) await createTopic(cluster, name, 2)
+  const headers = Array.from({ length: 200 }, (_, at) => ({ key: 'same', value: at === 0 ? null : Buffer.of(at) }))
+  await append(cluster, 'original', 1, [{ key: Buffer.alloc(70_000, 0xfe), value: Buffer.alloc(0), headers, timestamp: startedAt }])
+  const copy = async (body, query = '') => (await api.request('POST', `/topics/original/partitions/1/records/0/copy${query}`, body)).body
+  const shell = async (command) =>
+    (await promisify(execFile)('sh', ['-c', `odradek() { "$0" '${main}' "$@"; }; ${command}`, process.execPath])).stdout
+  assert.equal((await copy({ topic: 'absent' })).code, 'UNKNOWN_TOPIC_OR_PARTITION')
+  assert.deepEqual(await copy({ topic: 'original', keepTimestamp: true }), { partition: 1, offset: 1 })
+  await copy({ topic: 'copied' })
+  await shell((await copy({ topic: 'copied' }, '?dryRun=true')).command)
+  const output = await shell(`odradek consume original copied -e -o json -b 127.0.0.1:${cluster.node(1).port}`)
+  const all = output
+    .trim()
+    .split('\n')
+    .map((it) => JSON.parse(it))
+  assert.equal(all.length, 4)
+  assert.equal(new Set(all.map((it) => JSON.stringify([it.key, it.value, it.headers]))).size, 1)
+  for (const it of all) assert.equal(it.timestamp === startedAt, it.topic === 'original')
+})
+
+test('emptying spares the records after the preview, another topic of the name, and a compacted topic', async () => {
+  await createTopic(cluster, 'emptied', 2)
+  await append(cluster, 'emptied', 1, recordsOf(['a', 'b']))
+  const empty = async (body, query = '', topic = 'emptied') => (await api.request('POST', `/topics/${topic}/empty${query}`, body)).body
+  const { topicId, endOffsets } = await empty({}, '?dryRun=true')
+  await append(cluster, 'emptied', 1, recordsOf(['later']))
+  assert.equal((await empty({ topicId: 'other' })).code, 'INCONSISTENT_TOPIC_ID')
+  assert.deepEqual(await empty({ topicId, endOffsets }), { records: 2 })
+  assert.deepEqual((await scan('emptied')).values, ['later'])
+  assert.match((await empty({}, '?dryRun=true', 'compacted')).message, /is compacted/)
 })
 
 test('a live tail counts the records above its rate, and resumes at its cursor', async () => {

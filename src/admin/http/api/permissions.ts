@@ -26,6 +26,12 @@ export function requireAlterCluster({ caller }: RequestContext, action: string):
     throw new ApiError(403, 'CLUSTER_AUTHORIZATION_FAILED', `Cannot ${action}: this user lacks ALTER on the cluster.`)
 }
 
+/** As `requireAlterCluster`, for a topic. */
+export function requireOnTopic({ caller }: RequestContext, operation: 'WRITE' | 'DELETE', topic: string, action: string): void {
+  if (!caller.may(operation, 'Topic', topic))
+    throw new ApiError(403, 'TOPIC_AUTHORIZATION_FAILED', `Cannot ${action}: this user lacks ${operation} on topic ${topic}.`)
+}
+
 /**
  * The console admits anonymous callers by this broker's file alone, but users, ACLs and broker settings affect the whole cluster. Another
  * node may use SASL, and a dynamic `ssl.client.auth` may require certificates on any TLS listener.

@@ -4,23 +4,32 @@ import { partitionForKey } from '../../../network/client/records/partitioner.ts'
 import { selectPartitions } from '../../../network/client/records/positions.ts'
 import { Producer } from '../../../network/client/records/producer.ts'
 import { ranges } from '../../arguments/values.ts'
+import type { DecodedRecord, RecordDecoder } from '../../records/decoded-record.ts'
 import { exportRecords } from '../../records/export.ts'
 import { parseFieldCondition } from '../../records/json-field.ts'
+import { recordExcerpt as excerptOf, singleRecordLimits } from '../../records/record-excerpt.ts'
 import type { RecordFilter } from '../../records/record-filter.ts'
 import { objectText, parseJsonRecord } from '../../records/record-json.ts'
 import { readRecord, Scan, type ScanOptions } from '../../records/scan.ts'
 import { parsePlaces, stopReasons } from '../../records/scan-update.ts'
 import { tailRecords } from '../../records/tail.ts'
-import { contentBytes, InvalidRecordError, type RecordToProduce } from '../../../network/client/records/topic-record.ts'
+import {
+  type ConsumedRecord,
+  contentBytes,
+  InvalidRecordError,
+  type RecordToProduce,
+  transactionStates,
+} from '../../../network/client/records/topic-record.ts'
 import { shellQuoted } from '../../../base/shell-quoted.ts'
 import type { Millis } from '../../../base/units.ts'
 import { commandLine, withOperand } from './command.ts'
 import { perNode, type RequestContext } from './context.ts'
 import { ApiError } from './errors.ts'
 import type { EventStream } from './event-stream.ts'
+import { requireOnTopic } from './permissions.ts'
 import { change, described, integerField, integerParam, route, type Route, type Shape, streamRoute } from './route.ts'
 import { decoderOf, encodeOptions, encodeRecord, encodeRequest, fieldSchema } from './schemas.ts'
-import { topicParams } from './topics.ts'
+import { topicName, topicParams } from './topics.ts'
 
 /** Per node. Each holds at most one fetch response per broker and one decompressed batch. */
 export const readersMax = { scans: 4, 'live tails': 4, exports: 2, 'record lookups': 2 } as const
@@ -53,6 +62,7 @@ const recordExcerpt = v.object({
   value: v.nullable(bytesExcerpt),
   headers: v.array(v.object({ key: bytesExcerpt, value: v.nullable(bytesExcerpt) })),
   headerCount: described(v.number(), 'Includes the headers that are omitted.'),
+  transaction: described(v.optional(v.picklist(transactionStates)), 'For a transactional record, except with read_committed.'),
 })
 
 const update = v.object({
@@ -126,6 +136,15 @@ const producedRecord = v.object({
   offset: described(v.nullable(v.number()), 'Null if the broker acknowledged a retry without the offset.'),
 })
 
+const recordParams = v.object({ ...topicParams.entries, partition: integerParam(...ranges.partition), offset: integerParam(0) })
+const copyRequest = v.strictObject({
+  topic: topicName,
+  partition: described(v.optional(integerField(...ranges.partition)), 'Default: the same partition of the same topic; otherwise by key.'),
+  keepTimestamp: described(v.optional(v.boolean(), false), 'Default: the copy has the current time.'),
+})
+const copyImpact = v.object({ ...produceImpact.entries, isTombstone: v.boolean(), transaction: recordExcerpt.entries.transaction })
+
+export type CopyImpact = Shape<typeof copyImpact>
 export type ProduceImpact = Shape<typeof produceImpact>
 export type ProducedRecord = Shape<typeof producedRecord>
 
@@ -192,6 +211,42 @@ async function planRecord(
   }
 }
 
+/** The record holds its whole batch in memory, so `use` counts as part of the lookup. */
+function withRecord<T>(
+  context: RequestContext,
+  { topic, partition, offset }: Shape<typeof recordParams>,
+  decoder: RecordDecoder | undefined,
+  use: (record: DecodedRecord) => T | Promise<T>,
+): Promise<T> {
+  return asReader(context, 'record lookups', async () => {
+    const record = await readRecord(context.admin, topic, partition, offset, decoder)
+    if (record !== null) return use(record)
+    const causes = 'It may have been deleted or compacted, or the offset may hold a transaction marker.'
+    throw new ApiError(404, 'RECORD_NOT_FOUND', `Partition ${partition} has no record at offset ${offset}. ${causes}`)
+  })
+}
+
+async function planCopy(context: RequestContext, source: ConsumedRecord, target: Shape<typeof copyRequest>): Promise<RecordToProduce> {
+  const { key, value, headers } = source
+  requireOnTopic(context, 'WRITE', target.topic, 'copy the record')
+  // The record's producer may use another partitioner, so a replay stays in its partition.
+  const chosen = target.partition ?? (target.topic === source.topic ? source.partition : undefined)
+  const partitions = await selectPartitions(context.admin, target.topic, chosen === undefined ? undefined : [chosen])
+  const timestamp = target.keepTimestamp ? source.timestamp : undefined
+  if (typeof timestamp === 'bigint' || (timestamp ?? 0) < -1)
+    throw new ApiError(400, 'INVALID_TIMESTAMP', `The timestamp ${timestamp} is out of range. Copy the record with the current time.`)
+  return { key, value, headers, timestamp, partition: chosen ?? (key === null ? undefined : partitionForKey(key, partitions.length)) }
+}
+
+async function produceOne(context: RequestContext, topic: string, record: RecordToProduce): Promise<ProducedRecord> {
+  let produced: ProducedRecord = { partition: -1, offset: null }
+  const onWritten = (partition: number, offset: number): void => void (produced = { partition, offset: offset < 0 ? null : offset })
+  const producer = await Producer.open(context.admin, { topic, onWritten })
+  producer.append(record, 0)
+  await producer.flush()
+  return produced
+}
+
 export const recordRoutes: readonly Route[] = [
   streamRoute({
     id: 'scanRecords',
@@ -251,16 +306,38 @@ export const recordRoutes: readonly Route[] = [
     method: 'GET',
     path: '/topics/{topic}/partitions/{partition}/records/{offset}',
     summary: 'Read one record',
-    params: v.object({ ...topicParams.entries, partition: integerParam(...ranges.partition), offset: integerParam(0) }),
+    params: recordParams,
     query: v.object({ decode: decodeParam }),
     response: recordExcerpt,
-    handle: async (context, { params: { topic, partition, offset }, query }) => {
-      const decoder = query.decode === 'true' ? decoderOf(context.node) : undefined
-      const record = await asReader(context, 'record lookups', () => readRecord(context.admin, topic, partition, offset, decoder))
-      if (record !== null) return record
-      const causes = 'It may have been deleted or compacted, or the offset may hold a transaction marker.'
-      throw new ApiError(404, 'RECORD_NOT_FOUND', `Partition ${partition} has no record at offset ${offset}. ${causes}`)
-    },
+    handle: (context, { params, query }) =>
+      withRecord(context, params, query.decode === 'true' ? decoderOf(context.node) : undefined, (it) => excerptOf(it, singleRecordLimits)),
+  }),
+  change({
+    id: 'copyRecord',
+    method: 'POST',
+    path: '/topics/{topic}/partitions/{partition}/records/{offset}/copy',
+    summary: 'Append the stored key, value and headers of a record to a topic',
+    params: recordParams,
+    body: copyRequest,
+    audit: ({ body }) => `to ${body.topic}`,
+    impact: copyImpact,
+    response: producedRecord,
+    preview: (context, { params, body }) =>
+      withRecord(context, params, undefined, async (source) => {
+        const { partition = null } = await planCopy(context, source, body)
+        const place = ['-p', String(source.partition), '--from', String(source.offset), '-n', '1', '-o', 'json']
+        const command = [
+          commandLine(context, ['consume', ...withOperand(source.topic, place)]),
+          ...(body.keepTimestamp ? [] : [`sed 's/"timestamp":[^,]*,//'`]),
+          commandLine(context, [
+            'produce',
+            ...withOperand(body.topic, ['-i', 'json', ...(partition === null ? [] : ['-p', String(partition)])]),
+          ]),
+        ].join(' | ')
+        return { command, partition, sizeBytes: contentBytes(source), isTombstone: source.value === null, transaction: source.transaction }
+      }),
+    apply: (context, { params, body }) =>
+      withRecord(context, params, undefined, async (source) => produceOne(context, body.topic, await planCopy(context, source, body))),
   }),
   change({
     id: 'produceRecord',
@@ -283,12 +360,7 @@ export const recordRoutes: readonly Route[] = [
     },
     apply: async (context, { params: { topic }, body }) => {
       const record = await planRecord(context, topic, body)
-      let produced: ProducedRecord = { partition: -1, offset: null }
-      const onWritten = (partition: number, offset: number): void => void (produced = { partition, offset: offset < 0 ? null : offset })
-      const producer = await Producer.open(context.admin, { topic, onWritten })
-      producer.append(record, 0)
-      await producer.flush()
-      return produced
+      return produceOne(context, topic, record)
     },
   }),
 ]

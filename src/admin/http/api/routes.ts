@@ -1,5 +1,6 @@
 import { aclRoutes } from './acls.ts'
 import { brokerConfigRoutes } from './broker-configs.ts'
+import { deletedTopicRoutes } from './deleted-topics.ts'
 import { devRoutes, servedRoutes } from './dev.ts'
 import { clusterRoute } from './cluster.ts'
 import { brokerRoutes } from './brokers.ts'
@@ -23,6 +24,7 @@ export const apiRoutes: readonly Route[] = [
   // One line per resource.
   ...topicRoutes,
   ...topicChangeRoutes,
+  ...deletedTopicRoutes,
   ...groupRoutes,
   ...sessionRoutes,
   incidentsRoute,

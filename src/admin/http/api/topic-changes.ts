@@ -1,17 +1,20 @@
 import * as v from 'valibot'
-import { AdminError } from '../../../network/client/admin-error.ts'
+import type { AdminClient } from '../../../network/client/admin-client.ts'
+import { AdminError, hasCode } from '../../../network/client/admin-error.ts'
 import { alterConfigs, describeConfigs, type ResourceChanges } from '../../../network/client/configs.ts'
 import { ranges } from '../../arguments/values.ts'
 import { listGroupPage } from '../../groups/group-page.ts'
 import { totalOf } from '../../paging.ts'
 import { changeConfigs } from '../../propagation.ts'
+import { deleteRecords, planDeletion } from '../../records/delete-records.ts'
 import { createPartitions, createTopic, deleteTopic, previewTopic } from '../../topic-changes.ts'
 import { describeTopicDetails, summarizeTopic, topicSizes } from '../../topic-details.ts'
 import { configWarning, movedKeyShare, toleratedFailures } from '../../topic-impact.ts'
 import { describeTopic } from '../../topics.ts'
 import { commandLine, withOperand } from './command.ts'
 import { changesOf, configAlteration, configChanges, settings, settingsOf } from './config-changes.ts'
-import { change, integerField, type Shape } from './route.ts'
+import { requireOnTopic } from './permissions.ts'
+import { change, described, integerField, type Shape } from './route.ts'
 import { remoteSize, topicName, topicParams } from './topics.ts'
 
 /** The preview of a deletion names this many groups, and counts the rest. */
@@ -57,11 +60,52 @@ const topicDeletion = v.object({
 })
 export type TopicDeletion = Shape<typeof topicDeletion>
 
+const deletedRecords = v.object({ records: described(v.number(), 'An upper bound, from the offsets.') })
+const endOffsets = v.array(integerField(0, Number.MAX_SAFE_INTEGER))
+const topicEmptying = v.object({
+  ...v.pick(topicDeletion, ['command', 'topicId', 'groupCount', 'groups', 'unavailableBrokers']).entries,
+  ...deletedRecords.entries,
+  endOffsets: described(endOffsets, 'By partition.'),
+})
+export type TopicEmptying = Shape<typeof topicEmptying>
+
 const option = (name: string, value: number | undefined): string[] => (value === undefined ? [] : [name, String(value)])
 const configOptions = (all: Shape<typeof settings>): string[] => all.flatMap(({ name, value }) => ['--config', `${name}=${value}`])
 
 function resourceOf(name: string, body: Shape<typeof configChanges>): ResourceChanges {
   return { type: 'topic', name, changes: changesOf(body) }
+}
+
+async function readersOf(admin: AdminClient, topic: string) {
+  const page = await listGroupPage(admin, { topic, search: '', sort: 'groupId', order: 'asc', offset: 0, limit: namedGroupsMax })
+  const groups = page.groups.map(({ groupId, state }) => ({ groupId, state }))
+  return { groupCount: page.total, groups, unavailableBrokers: page.unavailableBrokers }
+}
+
+async function previewedTopic(admin: AdminClient, verb: string, name: string, previewedId: string | undefined) {
+  const topic = await describeTopic(admin, name)
+  if (topic.id === (previewedId ?? topic.id)) return topic
+  throw new AdminError(
+    'INCONSISTENT_TOPIC_ID',
+    `Cannot ${verb} topic ${name}: it was created again after the preview. Review the deletion again.`,
+  )
+}
+
+/** DeleteRecords cannot be sent for validation only. A user who may not read the policy gets the broker's refusal later. */
+async function requireDeletePolicy(admin: AdminClient, name: string): Promise<void> {
+  const resources = await describeConfigs(admin, [{ type: 'topic', name }]).catch((error: unknown) => {
+    if (hasCode(error, 'TOPIC_AUTHORIZATION_FAILED')) return []
+    throw error
+  })
+  const policy = resources[0]?.configs.find((it) => it.name === 'cleanup.policy')?.value
+  if (policy?.includes('compact') === true && !policy.includes('delete'))
+    throw new AdminError('POLICY_VIOLATION', `Cannot empty topic ${name}: it is compacted. Set its cleanup.policy to compact,delete first.`)
+}
+
+async function planEmptying(admin: AdminClient, topic: string, limits?: readonly number[]) {
+  const ends = await planDeletion(admin, { topic, partitions: undefined }, { type: 'end' })
+  const plan = limits === undefined ? ends : ends.map((it) => ({ ...it, offset: Math.min(it.offset, limits[it.partition] ?? 0) }))
+  return { plan, records: plan.reduce((sum, it) => sum + Math.max(0, it.offset - it.logStartOffset), 0) }
 }
 
 export const topicChangeRoutes = [
@@ -150,6 +194,34 @@ export const topicChangeRoutes = [
     },
   }),
   change({
+    id: 'emptyTopic',
+    method: 'POST',
+    path: '/topics/{topic}/empty',
+    summary: 'Delete the records of a topic permanently, and keep the topic.',
+    params: topicParams,
+    body: v.strictObject({
+      topicId: described(v.optional(v.string()), "The preview's id. A topic with another id is not emptied."),
+      endOffsets: described(v.optional(endOffsets), "The preview's offsets. Later records stay. Default: the current ends."),
+    }),
+    impact: topicEmptying,
+    response: deletedRecords,
+    preview: async (context, { params: { topic }, body }) => {
+      const { admin } = context
+      requireOnTopic(context, 'DELETE', topic, 'delete the records')
+      const { id } = await previewedTopic(admin, 'empty', topic, body.topicId)
+      await requireDeletePolicy(admin, topic)
+      const { plan, records } = await planEmptying(admin, topic, body.endOffsets)
+      const command = commandLine(context, ['topic', 'delete-records', ...withOperand(topic, ['--before', 'end'])])
+      return { command, topicId: id, records, endOffsets: plan.map((it) => it.offset), ...(await readersOf(admin, topic)) }
+    },
+    apply: async ({ admin }, { params: { topic }, body }) => {
+      const { plan, records } = await planEmptying(admin, topic, body.endOffsets)
+      await previewedTopic(admin, 'empty', topic, body.topicId)
+      await deleteRecords(admin, plan)
+      return { records }
+    },
+  }),
+  change({
     id: 'deleteTopic',
     method: 'DELETE',
     path: '/topics/{topic}',
@@ -161,28 +233,18 @@ export const topicChangeRoutes = [
     impact: topicDeletion,
     response: v.object({ name: v.string(), topicId: v.string() }),
     preview: async (context, { params: { topic } }) => {
-      const [{ id, partitions }, { groups, total, unavailableBrokers }] = await Promise.all([
-        describeTopicDetails(context.admin, topic),
-        listGroupPage(context.admin, { topic, search: '', sort: 'groupId', order: 'asc', offset: 0, limit: namedGroupsMax }),
-      ])
+      const [{ id, partitions }, readers] = await Promise.all([describeTopicDetails(context.admin, topic), readersOf(context.admin, topic)])
       return {
         command: commandLine(context, ['topic', 'delete', ...withOperand(topic)]),
         topicId: id,
         partitions: partitions.length,
         records: totalOf(partitions.map(({ startOffset: start, endOffset: end }) => (start === null || end === null ? null : end - start))),
         ...topicSizes(partitions),
-        groupCount: total,
-        groups: groups.map(({ groupId, state }) => ({ groupId, state })),
-        unavailableBrokers,
+        ...readers,
       }
     },
     apply: async ({ admin }, { params, query }) => {
-      const { name, id } = await describeTopic(admin, params.topic)
-      if (id !== (query.topicId ?? id))
-        throw new AdminError(
-          'INCONSISTENT_TOPIC_ID',
-          `Cannot delete topic ${name}: it was created again after the preview. Review the deletion again.`,
-        )
+      const { name, id } = await previewedTopic(admin, 'delete', params.topic, query.topicId)
       await deleteTopic(admin, { name, id })
       return { name, topicId: id }
     },

@@ -17,6 +17,7 @@ import { LeaderCache, retryBackoffMs, singleAttempt, unavailability } from './le
 import { resolvePosition } from './positions.ts'
 import { ReadEpochs } from './read-epochs.ts'
 import type { ConsumedRecord } from './topic-record.ts'
+import { type BatchStates, fetchByNameMax, fetchWaitMs, TransactionStates } from './transaction-states.ts'
 
 const remoteTimeoutText = 'The remote storage did not deliver the records in time. Run `odradek health`.'
 
@@ -29,6 +30,8 @@ export interface FetcherOptions {
   /** False continues beyond the end offsets, without end. */
   readonly toEnd: boolean
   readonly readCommitted?: boolean | undefined
+  /** Sets `transaction` on transactional records, which can take further requests. */
+  readonly marksTransactions?: boolean
   /** Skips the other batches without decoding them. */
   readonly selectsBatch?: (at: TopicPartition, header: BatchHeader) => boolean
   /** Takes one record from each range. */
@@ -87,9 +90,6 @@ interface Fetched {
 
 type PartitionData = FetchResponse['responses'][number]['partitions'][number]
 
-/** Versions 13 and later identify topics only by id. */
-const fetchByNameMax = 12
-const fetchWaitMs: Millis = 500
 /** As in Kafka, the first batch of a response may exceed these limits. */
 const responseBytesMax = 4 * 1024 * 1024
 const partitionBytesMaxDefault = 1024 * 1024
@@ -103,6 +103,12 @@ function newCursor({ topic, partition, offset, endOffset }: OffsetRange): Cursor
 
 function isDecodingError(error: unknown): error is Error {
   return error instanceof MalformedError || error instanceof DecompressedTooLargeError || error instanceof CodecUnavailableError
+}
+
+/** The records before a corrupt batch stay readable. */
+function noStatesIfCorrupt(error: unknown): BatchStates {
+  if (!isDecodingError(error)) throw error
+  return new Map()
 }
 
 /**
@@ -224,7 +230,7 @@ export class Fetcher {
     }
   }
 
-  private async *process({ cursors, response, errorCode, tookMs }: Fetched): AsyncGenerator<RecordPage, void, undefined> {
+  private async *process({ leader, cursors, response, errorCode, tookMs }: Fetched): AsyncGenerator<RecordPage, void, undefined> {
     const results = new Map<string, PartitionData>()
     let responseBytes = 0
     for (const { topic, partitions } of response?.responses ?? []) {
@@ -238,12 +244,13 @@ export class Fetcher {
     const dataOf = ({ topic, partition }: Cursor): PartitionData | undefined => results.get(partitionName(topic, partition))
     const empty = isExhausted && this.options.toEnd ? cursors.filter((it) => dataOf(it)?.errorCode === ErrorCode.NONE) : []
     const awaitingStore = await possiblyRemote(this.client, empty)
+    const transactions = this.options.marksTransactions === true ? new TransactionStates(this.client, leader) : null
     for (const cursor of cursors) {
       const data = dataOf(cursor)
       try {
         if (data?.errorCode === ErrorCode.NONE && data.divergingEpoch.epoch >= 0) yield this.rewind(cursor, data)
         else if (awaitingStore.has(cursor)) this.onError(cursor, ErrorCode.REQUEST_TIMED_OUT, tookMs, remoteTimeoutText)
-        else if (data?.errorCode === ErrorCode.NONE) yield* this.advance(cursor, data, isExhausted)
+        else if (data?.errorCode === ErrorCode.NONE) yield* this.advance(cursor, data, isExhausted, transactions)
         else if (data?.errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) yield await this.resetOffset(cursor, tookMs)
         else if (data !== undefined) this.onError(cursor, data.errorCode, tookMs)
         // The response of a throttled request has no partitions.
@@ -260,7 +267,12 @@ export class Fetcher {
     if (response !== null && response.throttleTimeMs > 0) await this.client.sleep(response.throttleTimeMs)
   }
 
-  private async *advance(cursor: Cursor, data: PartitionData, isExhausted: boolean): AsyncGenerator<RecordPage, void, undefined> {
+  private async *advance(
+    cursor: Cursor,
+    data: PartitionData,
+    isExhausted: boolean,
+    transactions: TransactionStates | null,
+  ): AsyncGenerator<RecordPage, void, undefined> {
     const visibleEnd = this.options.readCommitted === true ? data.lastStableOffset : data.highWatermark
     cursor.failingMs = 0
     if (!this.options.toEnd) cursor.endOffset = visibleEnd
@@ -269,7 +281,8 @@ export class Fetcher {
     const before = cursor.offset
     const records: ConsumedRecord[] = []
     try {
-      for (const record of this.decode(cursor, data)) {
+      const states = transactions && (await transactions.of(cursor, data, cursor.endOffset).catch(noStatesIfCorrupt))
+      for (const record of this.decode(cursor, data, states)) {
         if (typeof record === 'object') records.push(record)
         if (records.length < pageRecordsMax && !this.slices.isOver) continue
         if (records.length > 0) yield this.page(records.splice(0))
@@ -291,6 +304,7 @@ export class Fetcher {
   private *decode(
     cursor: Cursor,
     { records: bytes, abortedTransactions }: PartitionData,
+    states: BatchStates | null,
   ): Generator<ConsumedRecord | Pause, void, undefined> {
     if (bytes === null) return
     const { toEnd, firstOnly = false, selectsBatch } = this.options
@@ -299,12 +313,13 @@ export class Fetcher {
       if (this.isFinished(cursor)) return
       cursor.epochs.onBatch(batch.header.leaderEpoch, Math.max(cursor.offset, batch.header.baseOffset))
       const isWanted = visible.admit(batch) && selectsBatch?.(cursor, batch.header) !== false
+      const transaction = states !== null && batch.header.isTransactional ? (states.get(batch.header.baseOffset) ?? 'unknown') : null
       for (const record of isWanted ? this.recordsOf(cursor, bytes, batch) : []) {
         if (typeof record !== 'object' || record.offset < cursor.offset) yield
         else if (toEnd && record.offset >= cursor.endOffset) break
         else {
           this.moveTo(cursor, firstOnly ? cursor.endOffset : record.offset + 1)
-          yield record
+          yield transaction === null ? record : { ...record, transaction }
           if (firstOnly) return
         }
       }

@@ -13,11 +13,16 @@ interface RecordContent {
   readonly headers: readonly RawHeader[]
 }
 
+export const transactionStates = ['committed', 'aborted', 'open', 'unknown'] as const
+export type TransactionState = (typeof transactionStates)[number]
+
 /** The buffers are views into a fetch response or a decompressed batch. A caller that keeps a few of many records should copy them. */
 export interface ConsumedRecord extends TopicPartition, RecordContent {
   readonly offset: Offset
   /** -1 means none. */
   readonly timestamp: Int64
+  /** Set on transactional records, if the fetcher has `marksTransactions`. */
+  readonly transaction?: TransactionState
 }
 
 export interface RecordToProduce extends RecordContent {
