@@ -8,6 +8,8 @@ import { TopicsView } from './views/topics.tsx'
 import { Overview } from './views/overview.tsx'
 import { MaintenanceView } from './views/maintenance.tsx'
 import { MirrorsView } from './views/mirrors.tsx'
+import { SubjectView } from './views/schemas/subject.tsx'
+import { SubjectsView } from './views/schemas/subjects.tsx'
 import { AclsView } from './views/security/acls.tsx'
 import { UsersView } from './views/security/users.tsx'
 import { SettingsView } from './views/settings.tsx'
@@ -31,6 +33,10 @@ export const routes: readonly Route[] = [
   // Groups
   { path: '/groups', view: GroupsView, nav: 'Groups' },
   { path: '/groups/:groupId', view: GroupView },
+
+  // Schemas
+  { path: '/schemas', view: SubjectsView, nav: 'Schemas' },
+  { path: '/schemas/:subject', view: SubjectView },
 
   // Mirroring
   { path: '/mirrors', view: MirrorsView, nav: 'Mirroring', needs: 'describeCluster' },

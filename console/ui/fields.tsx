@@ -33,6 +33,8 @@ function Field({ id, label, hint, error, children }: Help & { id: string; label:
   )
 }
 
+const [rowsMin, rowsMax] = [5, 14]
+
 interface TextFieldProps extends Omit<ValueProps<string>, 'label'>, Help {
   readonly label: ComponentChildren
   readonly type?: 'text' | 'number' | 'password' | 'datetime-local'
@@ -62,7 +64,11 @@ export function TextField({ label, onValue, hint, error, type = 'text', multilin
   }
   return (
     <Field id={id} label={label} hint={hint} error={error}>
-      {multiline ? <textarea rows={5} {...shared} /> : <input ref={input} {...typeAttribute} {...shared} />}
+      {multiline ? (
+        <textarea rows={Math.min(rowsMax, Math.max(rowsMin, rest.value.split('\n').length))} {...shared} />
+      ) : (
+        <input ref={input} {...typeAttribute} {...shared} />
+      )}
     </Field>
   )
 }
@@ -86,6 +92,21 @@ export function SelectField<T extends string>({
           </option>
         ))}
       </select>
+    </Field>
+  )
+}
+
+export function FileField({ label, onValue, hint, multiple }: Omit<ValueProps<File[]>, 'value'> & Help & { multiple?: boolean }) {
+  const id = useId()
+  return (
+    <Field id={id} label={label} hint={hint}>
+      <input
+        id={id}
+        type="file"
+        class="file-input"
+        multiple={multiple}
+        onChange={(event) => onValue([...(event.currentTarget.files ?? [])])}
+      />
     </Field>
   )
 }

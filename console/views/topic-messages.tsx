@@ -10,6 +10,7 @@ import { FieldLine } from './messages/field.tsx'
 import { ProduceDialog } from './messages/produce-dialog.tsx'
 import { RecordDialog, timestampText } from './messages/record-dialog.tsx'
 import { canResume, ScanStatus } from './messages/scan-status.tsx'
+import { SchemaFileDialog, SchemaFileNotices, useSchemaFiles } from './messages/schema-files.tsx'
 import { TransactionBadge } from './messages/transaction.tsx'
 import { listedRecordsMax, useScan } from './messages/use-scan.ts'
 import './topic-messages.css'
@@ -59,9 +60,11 @@ export function TopicMessages({ topic, partitionCount }: { topic: string; partit
   const filters = { filter, key, field }
   const isFiltered = Object.values(filters).some((it) => it !== '')
   const isLive = from === 'live'
-  const scan = useScan(apiPath('topics', topic, 'records', isLive ? 'tail' : 'scan'), requestOf(query))
+  const files = useSchemaFiles(topic).query
+  const scan = useScan(apiPath('topics', topic, 'records', isLive ? 'tail' : 'scan'), { ...requestOf(query), ...files })
   const [draft, setDraft] = useState({ at, ...filters })
   useEffect(() => setDraft({ at: from === 'time' ? localTime(Number(at)) : at, ...filters }), [from, at, filter, key, field])
+  const [isChoosingFile, setChoosingFile] = useState(false)
   const [isExporting, setExporting] = useState(false)
   const [isProducing, setProducing] = useState(false)
   const [produced, setProduced] = useState<(ProducedRecord & { target: string }) | null>(null)
@@ -110,6 +113,7 @@ export function TopicMessages({ topic, partitionCount }: { topic: string; partit
           options={isolationLevels}
         />
         <span class="grow" />
+        <Button onClick={() => setChoosingFile(true)}>Schema file</Button>
         <Button variant="primary" changes onClick={() => setProducing(true)}>
           Produce a record
         </Button>
@@ -120,6 +124,7 @@ export function TopicMessages({ topic, partitionCount }: { topic: string; partit
           <Button type="submit">Search</Button>
         </div>
       </form>
+      <SchemaFileNotices topic={topic} />
       {produced !== null && (
         <Notice
           tone="ok"
@@ -236,8 +241,14 @@ export function TopicMessages({ topic, partitionCount }: { topic: string; partit
           onClose={() => navigate(link({ record: undefined }), { replace: true })}
         />
       )}
+      {isChoosingFile && <SchemaFileDialog topic={topic} onClose={() => setChoosingFile(false)} />}
       {isExporting && (
-        <ExportDialog topic={topic} listed={scan.records.map(placeOf)} search={searchOf(query)} onClose={() => setExporting(false)} />
+        <ExportDialog
+          topic={topic}
+          listed={scan.records.map(placeOf)}
+          search={{ ...searchOf(query), ...files }}
+          onClose={() => setExporting(false)}
+        />
       )}
       {isProducing && <ProduceDialog topic={topic} partitions={partitions} onProduced={onProduced} onClose={() => setProducing(false)} />}
     </div>

@@ -1,8 +1,10 @@
 // Runs the cluster commands, in this process or as the real program.
 import assert from 'node:assert/strict'
+import { execFile } from 'node:child_process'
 import { join } from 'node:path'
 import { PassThrough, Writable } from 'node:stream'
 import { pathToFileURL } from 'node:url'
+import { promisify } from 'node:util'
 import { Command, CommanderError } from 'commander'
 import { dist } from './build.mjs'
 import { spawnBound } from './processes.mjs'
@@ -83,4 +85,10 @@ export function cliFor(bootstrap, ...shared) {
   const json = async (words, options) =>
     JSON.parse(await ok(['-o', 'json', ...(typeof words === 'string' ? words.split(' ') : words)], options))
   return { run, ok, json, spawn: (words, options) => spawnCli(argsOf(words), options) }
+}
+
+/** Runs a command line that the console shows, and returns its output. @param {string} line @param {{ cwd?: string }} options */
+export async function runInShell(line, options = {}) {
+  const env = { ...process.env, NODE: process.execPath, MAIN: join(dist, 'app/main.js') }
+  return (await promisify(execFile)('sh', ['-c', `odradek() { "$NODE" "$MAIN" "$@"; }; ${line}`], { ...options, env })).stdout
 }

@@ -1,5 +1,6 @@
 // Users and data for tests of the console on a secured cluster.
 import assert from 'node:assert/strict'
+import { callClusterRegistry } from '../../dist/admin/schema-registry/cluster-registry.js'
 import { AdminClient } from '../../dist/network/client/admin-client.js'
 import { Producer } from '../../dist/network/client/records/producer.js'
 import { parseClientProperties } from '../../dist/config/client-security.js'
@@ -32,4 +33,11 @@ export async function createData(admin, { topic, group, value }) {
   const errorCodes = (response) => response.topics.flatMap((it) => it.partitions.map(({ errorCode }) => errorCode))
   const body = { groupId: group, generationIdOrMemberEpoch: -1, memberId: '', topics: offsets }
   assert.deepEqual(errorCodes(await admin.toCoordinator(group, apis.offsetCommit, body, { versionMax: 9, errorCodes })), [0])
+}
+
+/** Adds an Avro schema to the built-in registry. @param {AdminClient} admin @param {string} subject @param {string} schema @param {object[]} references */
+export async function registerSchema(admin, subject, schema, references = []) {
+  const path = `/subjects/${encodeURIComponent(subject)}/versions`
+  const response = await callClusterRegistry(admin, { method: 'POST', path, body: JSON.stringify({ schema, references }) })
+  assert.equal(response?.status, 200, response?.body)
 }

@@ -17,6 +17,8 @@ const order = {
 const versions = [
   { id: 1, subject: 'typed-key', version: 1, schema: '"string"' },
   { id: 2, subject: 'typed-value', version: 1, schema: JSON.stringify(order) },
+  { id: 3, subject: 'shared', version: 1, schema: '"int"' },
+  { id: 4, subject: 'elsewhere-value', version: 1, schema: '"long"' },
 ]
 
 /** It has the Avro schemas of the topic `typed`. `properties` has the keys of Confluent's clients. */
@@ -26,6 +28,7 @@ export async function startSchemaRegistry() {
   const server = createServer({ key, cert: certificate }, ({ url = '', headers }, response) => {
     const found = versions.find(({ id, subject }) => new RegExp(`^/(schemas/ids/${id}|subjects/${subject}/versions/(1|latest))$`).test(url))
     if (headers.authorization !== `Basic ${btoa('reader:secret')}`) response.writeHead(401).end()
+    else if (url === '/subjects') response.end(JSON.stringify(versions.map((it) => it.subject)))
     else response.writeHead(found ? 200 : 404).end(JSON.stringify(found ?? { error_code: 40403 }))
   })
   await once(server.listen(0, '127.0.0.1'), 'listening')

@@ -39,15 +39,15 @@ export function CopyDialog({ topic, partition, offset, onCopied, onClose }: Prop
       {isReviewing && (
         <ConfirmDialog<CopyImpact>
           title={`${verb} this record?`}
-          confirmLabel={verb}
+          confirmLabel={`${verb} record`}
           preview={() => api('POST', path, { query: { dryRun: true }, body })}
           impact={(it) => (
             <>
               <p>
-                Appends the stored key, value and headers ({bytes(it.sizeBytes)}) to{' '}
-                {it.partition === null ? 'one partition' : `partition ${it.partition}`} of <Text value={target} />. Consumers receive the
-                copy at once, and it cannot be withdrawn. If the topic is compacted, the copy {it.isTombstone ? 'deletes' : 'replaces'} the
-                partition's current value for this key.
+                Appends {bytes(it.sizeBytes)} to {it.partition === null ? 'one partition' : `partition ${it.partition}`} of{' '}
+                <Text value={target} />: the key, value and headers as they are stored. The copy cannot be withdrawn.
+                {it.hasKey &&
+                  ` If the topic is compacted, it ${it.isTombstone ? 'deletes' : 'replaces'} the partition's current value for this key.`}
                 {keepTimestamp && ' Retention counts from the original timestamp.'}
               </p>
               {it.transaction !== undefined && it.transaction !== 'committed' && (

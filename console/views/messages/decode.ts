@@ -25,7 +25,7 @@ export function isBinary({ encoding, data }: BytesExcerpt): boolean {
   return encoding === 'base64' || data.includes('\0')
 }
 
-export function isJson({ encoding, data, isTruncated }: BytesExcerpt): boolean {
+export function isJson({ encoding, data, isTruncated }: Omit<BytesExcerpt, 'sizeBytes'>): boolean {
   if (encoding !== 'utf8' || isTruncated) return false
   try {
     JSON.parse(data)
@@ -53,6 +53,12 @@ export function indentJson(json: string): JsonToken[] {
     else tokens.push({ kind: 'literal', text: text.replace(/\s/g, '') })
   }
   return tokens
+}
+
+export function indentedText(json: string): string {
+  return indentJson(json)
+    .map((it) => it.text)
+    .join('')
 }
 
 export function hexBytes(bytes: Uint8Array): string {

@@ -5,6 +5,7 @@ import { api, apiPath } from '../../lib/api.ts'
 import { useData } from '../../lib/data.ts'
 import { bytes } from '../../lib/format.ts'
 import { Button, Checkbox, ConfirmDialog, Dialog, Notice, SelectField, Text, TextField } from '../../ui/index.ts'
+import { indentedText } from './decode.ts'
 import { useEncoding } from './encoding.tsx'
 
 interface Props {
@@ -22,8 +23,8 @@ export function ProduceDialog({ topic, partitions, onProduced, onClose }: Props)
   const [isTombstone, setTombstone] = useState(false)
   const [isReviewing, setReviewing] = useState(false)
   const schemas = useData<TopicSchemas>(apiPath('topics', topic, 'schemas'))
-  const keyEncoding = useEncoding('key', schemas.data)
-  const valueEncoding = useEncoding('value', schemas.data)
+  const keyEncoding = useEncoding(topic, 'key', schemas.data, setKey)
+  const valueEncoding = useEncoding(topic, 'value', schemas.data, (json) => setValue(indentedText(json)))
   const isLoading = schemas.data === undefined && schemas.error === undefined
   const headerLines = headerText.split('\n').filter((it) => it !== '')
   const areHeadersValid = headerLines.every((it) => it.includes('='))
@@ -71,7 +72,7 @@ export function ProduceDialog({ topic, partitions, onProduced, onClose }: Props)
       {' '}
       <Dialog title="Produce a record" onClose={onClose} onSubmit={() => setReviewing(true)} footer={footer}>
         {schemas.error && !schemas.data && (
-          <Notice tone="warn" title="The record will not be encoded.">
+          <Notice tone="warn" title="The record will not be encoded with the registry.">
             <Text value={schemas.error.message} />
           </Notice>
         )}

@@ -8,6 +8,7 @@ import { href } from '../../lib/router.ts'
 import { Button, Checkbox, CopyButton, Dialog, Facts, Loaded } from '../../ui/index.ts'
 import { CopyDialog } from './copy-dialog.tsx'
 import { FieldLine, FieldViewer } from './field.tsx'
+import { useSchemaFiles } from './schema-files.tsx'
 import { TransactionBadge, transactionTexts } from './transaction.tsx'
 
 /** The last millisecond that a Date can hold. */
@@ -30,7 +31,7 @@ export function RecordDialog({ topic, place, onCopied, onClose }: Props) {
   const [partition = '', offset = ''] = place.split('-')
   const [isStored, setStored] = useState(false)
   const record = useData<RecordExcerpt>(apiPath('topics', topic, 'partitions', partition, 'records', offset), {
-    query: { decode: String(!isStored) },
+    query: { decode: String(!isStored), ...useSchemaFiles(topic).query },
   })
   const link = location.origin + href(['topics', topic, 'messages'], { record: place })
   const [isCopying, setCopying] = useState(false)

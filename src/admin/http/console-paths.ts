@@ -1,5 +1,15 @@
 /** The first path segment of each view of the console. */
-const viewSegments: ReadonlySet<string> = new Set(['', 'timeline', 'topics', 'groups', 'mirrors', 'maintenance', 'security', 'settings'])
+const viewSegments: ReadonlySet<string> = new Set([
+  '',
+  'timeline',
+  'topics',
+  'groups',
+  'schemas',
+  'mirrors',
+  'maintenance',
+  'security',
+  'settings',
+])
 const fileSegments: ReadonlySet<string> = new Set(['assets', 'favicon.svg', 'licenses.txt'])
 const monitoringSegments: ReadonlySet<string> = new Set(['metrics', 'health'])
 

@@ -78,6 +78,16 @@ describe('records with schemas', () => {
     assert.equal(body.code, 'INVALID_RECORD')
   })
 
+  test("the API shows only the subjects of the cluster's topics", async () => {
+    assert.deepEqual(
+      (await api.get('/subjects')).subjects.map((it) => it.subject),
+      ['typed-key', 'typed-value'],
+    )
+    assert.equal((await api.get('/subjects/typed-key/versions/1')).schema, '"string"')
+    assert.equal((await api.request('GET', '/subjects/shared/versions/1')).status, 403)
+    assert.equal((await api.request('GET', '/subjects/elsewhere-value/versions/1')).body.code, 'UNKNOWN_TOPIC_OR_PARTITION')
+  })
+
   test('the console encodes a record, and shows JSON, stored bytes and reasons', { skip: withoutChromium }, async (t) => {
     const browser = await startBrowser()
     const page = await browser.open(t, `${cluster.node(1).httpUrl}/topics/typed/messages`)

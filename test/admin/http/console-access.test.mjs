@@ -16,7 +16,7 @@ import { streamsPerUserMax } from '../../../dist/admin/http/api/route.js'
 import { apiRoutes } from '../../../dist/admin/http/api/routes.js'
 import { apiOf } from '../../rig/api.mjs'
 import { startCluster, until } from '../../rig/cluster.mjs'
-import { basic, createData, scramOf, superUserOf } from '../../rig/console-users.mjs'
+import { basic, createData, registerSchema, scramOf, superUserOf } from '../../rig/console-users.mjs'
 import { IdentityProvider } from '../../rig/identity-provider.mjs'
 import { clusterId } from '../../rig/node.mjs'
 
@@ -25,10 +25,11 @@ const guarded = apiRoutes.filter((it) => it.path !== '/session' && !it.path.star
 const topic = 'hidden-topic'
 const group = 'hidden-group'
 const value = 'hidden-value'
-const pathOf = (route) => route.path.replace(/\{(\w+)\}/g, (_, name) => ({ topic, groupId: group, offset: '0' })[name] ?? '1')
+const pathOf = (route) =>
+  route.path.replace(/\{(\w+)\}/g, (_, name) => ({ topic, groupId: group, offset: '0', subject: `${topic}-value` })[name] ?? '1')
 
 let provider, cluster, admin
-/** Node 1 takes changes, node 2 is read-only, node 3 serves HTTPS without the console. */
+/** Node 1 takes changes, node 2 is read-only and has the schema registry, node 3 serves HTTPS without the console. */
 const urlOf = (id) => cluster.node(id).httpUrl
 const logOf = (id) => readFileSync(cluster.node(id).logFile, 'utf8')
 const send = (method, path, headers = {}, body = null, id = 1) =>
@@ -61,13 +62,14 @@ before(async () => {
     },
     perNode: async () => [
       {},
-      { 'odradek.console.read.only': 'true' },
+      { 'odradek.console.read.only': 'true', 'odradek.schema.registry.listener': '127.0.0.1:0' },
       { 'odradek.http.ssl.enable': 'true', 'odradek.console.enable': 'false' },
     ],
   })
   admin = superUserOf(cluster)
   await createData(admin, { topic, group, value })
   for (const id of [1, 2]) await until('the API serves', async () => (await send('GET', '/openapi.json', basic('admin'), null, id)).ok)
+  await registerSchema(admin, `${topic}-value`, '"string"')
   await addUser('nobody')
 })
 
@@ -121,6 +123,7 @@ const bodies = {
   'POST /topics/{topic}/partitions': { count: 3 },
   'POST /topics/{topic}/records': { value: 'produced', partition: 1 },
   'POST /topics/{topic}/partitions/{partition}/records/{offset}/copy': { topic },
+  'POST /topics/{topic}/schema-files': { files: [{ name: 'text.avsc', text: '"string"' }] },
   'POST /topics/{topic}/empty': {},
   'POST /deleted-topics/{topic}/restore': {},
   'POST /groups/{groupId}/reset': { to: 'start' },
@@ -134,7 +137,7 @@ const bodies = {
 
 test('a user without ACLs gets an empty list or a refusal from every route', async () => {
   const api = apiOf(urlOf(1), { ...json, ...basic('nobody') })
-  const lists = ['/topics', '/groups', '/permissions']
+  const lists = ['/topics', '/groups', '/permissions', '/subjects']
   for (const route of guarded.filter((it) => !['/openapi.json', '/events'].includes(it.path))) {
     const name = `${route.method} ${route.path}`
     if (route.events !== undefined) {
@@ -184,6 +187,21 @@ test('DESCRIBE on the cluster shows no topic, and READ on a topic shows its reco
     assert.equal((await api.request('POST', `/topics/${topic}/partitions/1/records/0/copy${query}`, { topic })).status, 403)
     assert.equal((await api.request('POST', `/topics/${topic}/empty${query}`, {})).status, 403)
   }
+})
+
+test('users share neither the schemas that they have read nor their schema files', async () => {
+  const [owner, viewer] = ['admin', 'viewer'].map((it) => apiOf(urlOf(1), basic(it)))
+  await registerSchema(admin, 'private', '"int"')
+  const namesOf = async (api) => (await api.get('/subjects')).subjects.map((it) => it.subject)
+  assert.deepEqual([await namesOf(owner), await namesOf(viewer)], [[`${topic}-value`, 'private'], [`${topic}-value`]])
+  const { id } = await owner.get('/subjects/private/versions/1')
+  await owner.request('POST', `/topics/${topic}/records`, { value: String.fromCharCode(0, 0, 0, 0, id, 14), partition: 0 })
+  const path = `/topics/${topic}/partitions/0/records/0`
+  assert.equal((await owner.get(path)).value.data, '7')
+  assert.ok('problem' in (await viewer.get(path)).value.schema)
+  const file = await owner.request('POST', `/topics/${topic}/schema-files`, { files: [{ name: 'number.avsc', text: '"int"' }] })
+  assert.deepEqual((await owner.get(`${path}?valueSchemaFile=${file.body.id}`)).value.schema, { id: 'file', type: 'AVRO' })
+  assert.equal((await viewer.request('GET', `${path}?valueSchemaFile=${file.body.id}`)).body.code, 'SCHEMA_FILE_NOT_FOUND')
 })
 
 test('a broker setting applies to one broker or to all, and no secret is shown, changed or logged', async () => {

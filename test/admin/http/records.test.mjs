@@ -2,16 +2,14 @@
 // @seconds 10
 // The record routes of the HTTP API, against one broker.
 import assert from 'node:assert/strict'
-import { execFile } from 'node:child_process'
 import { once } from 'node:events'
 import { get } from 'node:http'
 import { text } from 'node:stream/consumers'
 import { after, before, test } from 'node:test'
-import { fileURLToPath } from 'node:url'
-import { promisify } from 'node:util'
 import { readersMax } from '../../../dist/admin/http/api/records.js'
 import { parseJsonRecord } from '../../../dist/admin/records/record-json.js'
 import { apiOf } from '../../rig/api.mjs'
+import { runInShell } from '../../rig/cli.mjs'
 import { startCluster, until } from '../../rig/cluster.mjs'
 import { append, createTopic, transactionalWriter } from '../../rig/records.mjs'
 
@@ -20,7 +18,6 @@ let cluster
 /** @type {ReturnType<typeof apiOf>} */
 let api
 const startedAt = Date.now() - 600_000
-const main = fileURLToPath(new URL('../../../dist/app/main.js', import.meta.url))
 const mixedCount = 600
 
 before(async () => {
@@ -229,13 +226,11 @@ test('a copy has the stored bytes beyond the limits of the view, as has the copy
   const headers = Array.from({ length: 200 }, (_, at) => ({ key: 'same', value: at === 0 ? null : Buffer.of(at) }))
   await append(cluster, 'original', 1, [{ key: Buffer.alloc(70_000, 0xfe), value: Buffer.alloc(0), headers, timestamp: startedAt }])
   const copy = async (body, query = '') => (await api.request('POST', `/topics/original/partitions/1/records/0/copy${query}`, body)).body
-  const shell = async (command) =>
-    (await promisify(execFile)('sh', ['-c', `odradek() { "$0" '${main}' "$@"; }; ${command}`, process.execPath])).stdout
   assert.equal((await copy({ topic: 'absent' })).code, 'UNKNOWN_TOPIC_OR_PARTITION')
   assert.deepEqual(await copy({ topic: 'original', keepTimestamp: true }), { partition: 1, offset: 1 })
   await copy({ topic: 'copied' })
-  await shell((await copy({ topic: 'copied' }, '?dryRun=true')).command)
-  const output = await shell(`odradek consume original copied -e -o json -b 127.0.0.1:${cluster.node(1).port}`)
+  await runInShell((await copy({ topic: 'copied' }, '?dryRun=true')).command)
+  const output = await runInShell(`odradek consume original copied -e -o json -b 127.0.0.1:${cluster.node(1).port}`)
   const all = output
     .trim()
     .split('\n')
@@ -313,10 +308,7 @@ test('a preview writes nothing, and its command produces the same record as the 
   const { body: impact } = await api.request('POST', '/topics/forms/records?dryRun=true', record)
   const { body: produced } = await api.request('POST', '/topics/forms/records', record)
   assert.deepEqual(produced, { partition: impact.partition, offset: 0 })
-  const main = new URL('../../../dist/app/main.js', import.meta.url).pathname
-  await promisify(execFile)('sh', ['-c', `odradek() { "$NODE" "$MAIN" "$@"; }; ${impact.command}`], {
-    env: { ...process.env, NODE: process.execPath, MAIN: main },
-  })
+  await runInShell(impact.command)
   const [second, first] = (await scan('forms')).records.map(({ partition, key, value, headers }) => ({ partition, key, value, headers }))
   assert.equal(first.value.data, record.value)
   assert.deepEqual(second, first)

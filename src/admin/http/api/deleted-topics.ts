@@ -63,7 +63,17 @@ export const deletedTopicRoutes: readonly Route[] = [
     response: deletedTopicList,
     handle: async ({ admin }) => {
       const { topics, unavailable } = await listDeletedTopics(admin)
-      return { topics: topics.map(({ replicas: _, ...topic }) => topic), unavailableBrokers: unavailable }
+      return {
+        topics: topics.map(({ name, id, partitions, sizeBytes, deletedAt, expiresAt }) => ({
+          name,
+          id,
+          partitions,
+          sizeBytes,
+          deletedAt,
+          expiresAt,
+        })),
+        unavailableBrokers: unavailable,
+      }
     },
   }),
   change({

@@ -27,8 +27,10 @@ import { perNode, type RequestContext } from './context.ts'
 import { ApiError } from './errors.ts'
 import type { EventStream } from './event-stream.ts'
 import { requireOnTopic } from './permissions.ts'
+import { decoderOf } from './registry-access.ts'
 import { change, described, integerField, integerParam, route, type Route, type Shape, streamRoute } from './route.ts'
-import { decoderOf, encodeOptions, encodeRecord, encodeRequest, fieldSchema } from './schemas.ts'
+import { schemaFileId, uploadOf } from './schema-files.ts'
+import { encodeOptions, encodeRecord, encodeRequest, fieldSchema } from './schemas.ts'
 import { topicName, topicParams } from './topics.ts'
 
 /** Per node. Each holds at most one fetch response per broker and one decompressed batch. */
@@ -78,12 +80,13 @@ const update = v.object({
 })
 
 const exactFilter = v.optional(v.pipe(v.string(), v.maxLength(exactFilterCharsMax)))
-const decodeParam = described(
-  v.optional(v.picklist(['true', 'false']), 'true'),
-  'false ignores the schema registry, and returns the stored bytes.',
-)
+const decodeQuery = v.object({
+  decode: described(v.optional(v.picklist(['true', 'false']), 'true'), 'false ignores all schemas, and returns the stored bytes.'),
+  keySchemaFile: schemaFileId,
+  valueSchemaFile: schemaFileId,
+})
 const readQuery = {
-  decode: decodeParam,
+  ...decodeQuery.entries,
   partition: described(v.optional(v.array(integerParam(...ranges.partition))), 'Repeatable. Default: all.'),
   filter: described(
     v.optional(v.pipe(v.string(), v.maxLength(filterCharsMax)), ''),
@@ -123,7 +126,10 @@ const newRecord = v.strictObject({
   value: described(v.nullable(jsonBytes), 'Null is a tombstone.'),
   headers: v.optional(v.array(v.strictObject({ key: jsonBytes, value: v.nullable(jsonBytes) }))),
   partition: described(v.optional(integerField(...ranges.partition)), 'Default: by key.'),
-  encode: described(v.optional(encodeRequest), 'The fields whose text is JSON, to be encoded with the subject TOPIC-key or TOPIC-value.'),
+  encode: described(
+    v.optional(encodeRequest),
+    'The fields whose text is JSON, to be encoded with a file, or the subject TOPIC-key or TOPIC-value.',
+  ),
 })
 
 const produceImpact = v.object({
@@ -142,7 +148,12 @@ const copyRequest = v.strictObject({
   partition: described(v.optional(integerField(...ranges.partition)), 'Default: the same partition of the same topic; otherwise by key.'),
   keepTimestamp: described(v.optional(v.boolean(), false), 'Default: the copy has the current time.'),
 })
-const copyImpact = v.object({ ...produceImpact.entries, isTombstone: v.boolean(), transaction: recordExcerpt.entries.transaction })
+const copyImpact = v.object({
+  ...produceImpact.entries,
+  hasKey: v.boolean(),
+  isTombstone: v.boolean(),
+  transaction: recordExcerpt.entries.transaction,
+})
 
 export type CopyImpact = Shape<typeof copyImpact>
 export type ProduceImpact = Shape<typeof produceImpact>
@@ -182,9 +193,14 @@ function filterOf({ filter, key, field }: ReadQuery): RecordFilter | undefined {
   }
 }
 
-function readOptions({ node }: RequestContext, topic: string, query: ReadQuery) {
+function decoderFor(context: RequestContext, query: Shape<typeof decodeQuery>): RecordDecoder | undefined {
+  if (query.decode === 'false') return undefined
+  return decoderOf(context, { key: uploadOf(context, query.keySchemaFile), value: uploadOf(context, query.valueSchemaFile) })
+}
+
+function readOptions(context: RequestContext, topic: string, query: ReadQuery) {
   const { partition, isolationLevel, cursor } = query
-  const decoder = query.decode === 'true' ? decoderOf(node) : undefined
+  const decoder = decoderFor(context, query)
   return { topic, decoder, partitions: partition, filter: filterOf(query), cursor, readCommitted: isolationLevel === 'read_committed' }
 }
 
@@ -196,15 +212,11 @@ function startOf({ from, offset, timestamp }: Shape<typeof scanQuery>): ScanOpti
 }
 
 /** Rejects a missing topic, which a producer might otherwise create. */
-async function planRecord(
-  { admin, node }: RequestContext,
-  topic: string,
-  { encode, ...body }: Shape<typeof newRecord>,
-): Promise<RecordToProduce> {
-  const partitions = await selectPartitions(admin, topic, body.partition === undefined ? undefined : [body.partition])
+async function planRecord(context: RequestContext, topic: string, { encode, ...body }: Shape<typeof newRecord>): Promise<RecordToProduce> {
+  const partitions = await selectPartitions(context.admin, topic, body.partition === undefined ? undefined : [body.partition])
   try {
     const given = parseJsonRecord(Buffer.from(JSON.stringify(body)))
-    const record = encode === undefined ? given : await encodeRecord(node, topic, given, encode)
+    const record = encode === undefined ? given : await encodeRecord(context, topic, given, encode)
     return { ...record, partition: record.partition ?? (record.key === null ? undefined : partitionForKey(record.key, partitions.length)) }
   } catch (error) {
     throw error instanceof InvalidRecordError ? new ApiError(400, 'INVALID_RECORD', `The record is not valid: ${error.message}.`) : error
@@ -307,10 +319,10 @@ export const recordRoutes: readonly Route[] = [
     path: '/topics/{topic}/partitions/{partition}/records/{offset}',
     summary: 'Read one record',
     params: recordParams,
-    query: v.object({ decode: decodeParam }),
+    query: decodeQuery,
     response: recordExcerpt,
     handle: (context, { params, query }) =>
-      withRecord(context, params, query.decode === 'true' ? decoderOf(context.node) : undefined, (it) => excerptOf(it, singleRecordLimits)),
+      withRecord(context, params, decoderFor(context, query), (it) => excerptOf(it, singleRecordLimits)),
   }),
   change({
     id: 'copyRecord',
@@ -334,7 +346,14 @@ export const recordRoutes: readonly Route[] = [
             ...withOperand(body.topic, ['-i', 'json', ...(partition === null ? [] : ['-p', String(partition)])]),
           ]),
         ].join(' | ')
-        return { command, partition, sizeBytes: contentBytes(source), isTombstone: source.value === null, transaction: source.transaction }
+        return {
+          command,
+          partition,
+          sizeBytes: contentBytes(source),
+          hasKey: source.key !== null,
+          isTombstone: source.value === null,
+          transaction: source.transaction,
+        }
       }),
     apply: (context, { params, body }) =>
       withRecord(context, params, undefined, async (source) => produceOne(context, body.topic, await planCopy(context, source, body))),
@@ -352,7 +371,7 @@ export const recordRoutes: readonly Route[] = [
       const record = await planRecord(context, topic, body)
       const { partition, encode, ...content } = body
       const options = ['-i', 'json', ...(partition === undefined ? [] : ['-p', String(partition)])]
-      if (encode !== undefined) options.push(...encodeOptions(context.node, topic, encode))
+      if (encode !== undefined) options.push(...encodeOptions(context, topic, encode))
       const line = objectText(content, new Set(Object.keys(encode ?? {})))
       const produce = commandLine(context, ['produce', ...withOperand(topic, options)])
       const command = `printf '%s\\n' ${shellQuoted(line)} | ${produce}`

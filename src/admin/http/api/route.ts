@@ -89,10 +89,10 @@ export function pageParams<const Keys extends readonly [string, ...string[]]>(so
   }
 }
 
-/** A route that changes nothing. */
+/** A route that changes nothing in the cluster. */
 export function route<Params extends Fields, Query extends Fields, Body extends Schema, Output extends Schema>(
   declaration: Declaration<Params, Query, Body> & {
-    readonly method: 'GET'
+    readonly method: 'GET' | 'POST'
     readonly response: Output
     readonly handle: (context: RequestContext, input: Input<Params, Query, Body>) => Awaitable<NoInfer<Shape<Output>>>
   },

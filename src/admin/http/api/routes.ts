@@ -12,8 +12,10 @@ import { permissionsRoute } from './permissions.ts'
 import { recordRoutes } from './records.ts'
 import { reassignmentRoutes } from './reassignments.ts'
 import type { Route } from './route.ts'
-import { schemasRoute } from './schemas.ts'
+import { schemaFileRoute } from './schema-files.ts'
+import { schemaRoutes } from './schemas.ts'
 import { sessionRoutes } from './session.ts'
+import { subjectRoutes } from './subjects.ts'
 import { incidentsRoute } from './timeline.ts'
 import { topicChangeRoutes } from './topic-changes.ts'
 import { topicRoutes } from './topics.ts'
@@ -29,7 +31,9 @@ export const apiRoutes: readonly Route[] = [
   ...sessionRoutes,
   incidentsRoute,
   ...recordRoutes,
-  schemasRoute,
+  ...schemaRoutes,
+  schemaFileRoute,
+  ...subjectRoutes,
   clusterRoute,
   ...brokerRoutes,
   ...reassignmentRoutes,

@@ -1,34 +1,31 @@
-// The node's schema registry. Callers share the node's credentials, so they can name only the subjects of a topic that they may describe.
+// The schemas of a topic's keys and values: its subjects, samples and encoding.
 import * as v from 'valibot'
 import { assert } from '../../../base/assert.ts'
-import { nodeRegistrySettings } from '../../../config/schema-registry-settings.ts'
 import { selectPartitions } from '../../../network/client/records/positions.ts'
 import type { RecordToProduce } from '../../../network/client/records/topic-record.ts'
-import { type FieldName, fieldNames, type RecordDecoder, schemaTypes } from '../../records/decoded-record.ts'
-import type { SubjectVersion } from '../../schema-registry/registry-client.ts'
-import { RegistryError } from '../../schema-registry/registry-error.ts'
+import { type FieldName, fieldNames, schemaTypes } from '../../records/decoded-record.ts'
+import { unlessMissing } from '../../schema-registry/registry-error.ts'
 import type { FieldEncoding, SchemaRegistry } from '../../schema-registry/schema-registry.ts'
-import { type ConsoleNode, perNode } from './context.ts'
-import { ApiError } from './errors.ts'
-import { described, integerField, route, type Route, type Shape } from './route.ts'
+import type { RequestContext } from './context.ts'
+import { externalUrls, withRegistry } from './registry-access.ts'
+import { described, integerField, integerParam, route, type Route, type Shape } from './route.ts'
+import { messageName, schemaFileId, uploadOf } from './schema-files.ts'
 import { topicParams } from './topics.ts'
 
-/** Per node: the requests that look up a subject or encode a record. */
-const requestsMax = 4
+const versionMax = 999_999_999
 
-const schemaId = described(v.union([v.number(), v.string()]), 'The id or GUID that the record names.')
+const schemaId = described(v.union([v.number(), v.string()]), 'The id or GUID that the record names, or "file".')
 export const fieldSchema = described(
   v.optional(v.union([v.object({ id: schemaId, type: v.picklist(schemaTypes) }), v.object({ id: schemaId, problem: v.string() })])),
   'With type, the data is the decoded JSON. With problem, it is the stored bytes.',
 )
 
-const encoding = v.optional(
-  v.strictObject({
-    version: described(v.optional(integerField(1, 999_999_999)), 'Default: the latest.'),
-    message: described(v.optional(v.string()), 'The Protobuf message. Default: the first.'),
-  }),
-)
-export const encodeRequest = v.strictObject({ key: encoding, value: encoding })
+const encoding = v.strictObject({
+  version: described(v.optional(integerField(1, versionMax)), 'Default: the latest.'),
+  message: messageName,
+  file: schemaFileId,
+})
+export const encodeRequest = v.strictObject({ key: v.optional(encoding), value: v.optional(encoding) })
 export type EncodeRequest = Shape<typeof encodeRequest>
 
 const topicSchemas = v.object({
@@ -39,65 +36,32 @@ const topicSchemas = v.object({
 })
 export type TopicSchemas = Shape<typeof topicSchemas>
 
-const stateOf = perNode(({ config, ports, stopped }) => {
-  const settings = nodeRegistrySettings(config.staticConfig)
-  const { http } = ports
-  let loading: Promise<SchemaRegistry> | undefined
-  const open =
-    settings && http
-      ? () =>
-          (loading ??= Promise.all([
-            import('../../schema-registry/schema-registry.ts'),
-            import('../../schema-registry/transports.ts'),
-            import('../../schema-registry/codec-worker.ts'),
-          ]).then(
-            ([it, { urlTransport }, { CodecWorker }]) =>
-              new it.SchemaRegistry(
-                ports.clock,
-                urlTransport({ ...ports, http }, settings, stopped),
-                new CodecWorker(ports.clock, stopped, config.memory.codecHeapBytes),
-              ),
-          ))
-      : null
-  return { open, urls: settings?.urls ?? [], requests: 0 }
-})
+const schemaSample = v.object({ json: described(v.string(), 'JSON text that the schema encodes.') })
+export type SchemaSample = Shape<typeof schemaSample>
 
-/** Undefined if the node has no schema registry. */
-export function decoderOf(node: ConsoleNode): RecordDecoder | undefined {
-  const { open } = stateOf(node)
-  if (open === null) return undefined
-  return {
-    async *decode(records) {
-      yield* (await open()).decode(records)
-    },
-  }
+async function encodingOf(
+  context: RequestContext,
+  { client }: SchemaRegistry,
+  topic: string,
+  name: FieldName,
+  { file, version, message }: Shape<typeof encoding>,
+): Promise<FieldEncoding> {
+  const upload = uploadOf(context, file)
+  if (upload !== undefined) return { name, schema: upload.schema, message: message ?? upload.message }
+  return { ...(await client.subject(`${topic}-${name}`, version)), name, message }
 }
 
-async function withRegistry<T>(node: ConsoleNode, work: (registry: SchemaRegistry) => Promise<T>): Promise<T> {
-  const state = stateOf(node)
-  if (state.open === null)
-    throw new ApiError(400, 'NO_SCHEMA_REGISTRY', 'This node has no schema registry. Set odradek.schema.registry.url.')
-  if (state.requests >= requestsMax)
-    throw new ApiError(429, 'THROTTLING_QUOTA_EXCEEDED', `This node already runs ${requestsMax} schema requests. Try again later.`)
-  state.requests += 1
-  try {
-    return await work(await state.open())
-  } catch (error) {
-    if (!(error instanceof RegistryError)) throw error
-    const message = `Cannot get the schema: ${error.message}.`
-    throw error.kind === 'missing' ? new ApiError(404, 'SCHEMA_NOT_FOUND', message) : new ApiError(503, 'SCHEMA_NOT_AVAILABLE', message)
-  } finally {
-    state.requests -= 1
-  }
-}
-
-export function encodeRecord(node: ConsoleNode, topic: string, record: RecordToProduce, request: EncodeRequest): Promise<RecordToProduce> {
-  return withRegistry(node, async (registry) => {
+export function encodeRecord(
+  context: RequestContext,
+  topic: string,
+  record: RecordToProduce,
+  request: EncodeRequest,
+): Promise<RecordToProduce> {
+  return withRegistry(context, async (registry) => {
     const encodings: FieldEncoding[] = []
     for (const name of fieldNames) {
       const choice = request[name]
-      if (choice !== undefined)
-        encodings.push({ ...(await registry.client.subject(`${topic}-${name}`, choice.version)), name, message: choice.message })
+      if (choice !== undefined) encodings.push(await encodingOf(context, registry, topic, name, choice))
     }
     const { value } = await registry.encode([record], encodings).next()
     assert(value !== undefined, 'the record was not encoded')
@@ -106,39 +70,56 @@ export function encodeRecord(node: ConsoleNode, topic: string, record: RecordToP
 }
 
 /** The options with which `odradek produce` encodes in the same way. */
-export function encodeOptions(node: ConsoleNode, topic: string, request: EncodeRequest): string[] {
-  const optionsOf = (name: FieldName): string[] => {
-    if (request[name] === undefined) return name === 'value' ? ['--value-schema', 'none'] : []
-    const { version = 'latest', message } = request[name]
-    return [`--${name}-schema`, `${topic}-${name}@${version}`, ...(message === undefined ? [] : [`--${name}-message`, message])]
-  }
-  return ['--schema-registry', stateOf(node).urls.join(), ...fieldNames.flatMap(optionsOf)]
+export function encodeOptions(context: RequestContext, topic: string, request: EncodeRequest): string[] {
+  const usesRegistry = Object.values(request).some((it) => it?.file === undefined)
+  const options = fieldNames.flatMap((name) => {
+    if (request[name] === undefined) return name === 'value' && usesRegistry ? ['--value-schema', 'none'] : []
+    const upload = uploadOf(context, request[name].file)
+    const { version = 'latest', message = upload?.message } = request[name]
+    const schema = upload === undefined ? [`--${name}-schema`, `${topic}-${name}@${version}`] : [`--${name}-schema-file`, upload.fileName]
+    return [...schema, ...(message === undefined ? [] : [`--${name}-message`, message])]
+  })
+  const urls = externalUrls(context.node)
+  return usesRegistry && urls !== undefined ? ['--schema-registry', urls.join(), ...options] : options
 }
 
-async function latestVersion({ client }: SchemaRegistry, subject: string): Promise<SubjectVersion | null> {
-  try {
-    return await client.subject(subject)
-  } catch (error) {
-    if (error instanceof RegistryError && error.kind === 'missing') return null
-    throw error
+async function subjectsOf({ client }: SchemaRegistry, topic: string): Promise<TopicSchemas['subjects']> {
+  const subjects = []
+  for (const field of fieldNames) {
+    const found = await unlessMissing(client.version(`${topic}-${field}`))
+    if (found !== null) subjects.push({ field, subject: found.subject, version: found.version, type: found.schemaType })
   }
+  return subjects
 }
 
-export const schemasRoute: Route = route({
-  id: 'getTopicSchemas',
-  method: 'GET',
-  path: '/topics/{topic}/schemas',
-  summary: "List the latest versions of a topic's subjects in the schema registry",
-  params: topicParams,
-  response: topicSchemas,
-  handle: async ({ node, admin }, { params: { topic } }) => {
-    await selectPartitions(admin, topic, undefined)
-    const subjects: TopicSchemas['subjects'][number][] = []
-    if (stateOf(node).open === null) return { subjects }
-    for (const field of fieldNames) {
-      const found = await withRegistry(node, (registry) => latestVersion(registry, `${topic}-${field}`))
-      if (found !== null) subjects.push({ field, subject: found.subject, version: found.version, type: found.schema.type })
-    }
-    return { subjects }
-  },
-})
+export const schemaRoutes: readonly Route[] = [
+  route({
+    id: 'getTopicSchemas',
+    method: 'GET',
+    path: '/topics/{topic}/schemas',
+    summary: "List the latest versions of a topic's subjects in the schema registry",
+    params: topicParams,
+    response: topicSchemas,
+    handle: async (context, { params: { topic } }) => {
+      await selectPartitions(context.admin, topic)
+      return { subjects: await withRegistry(context, (registry) => subjectsOf(registry, topic), []) }
+    },
+  }),
+  route({
+    id: 'getSchemaSample',
+    method: 'GET',
+    path: '/topics/{topic}/schemas/sample',
+    summary: "Create a sample key or value from a topic's subject or from a schema file",
+    params: topicParams,
+    query: v.object({
+      ...encoding.entries,
+      version: described(v.optional(integerParam(1, versionMax)), 'Default: the latest.'),
+      field: v.optional(v.picklist(fieldNames), 'value'),
+    }),
+    response: schemaSample,
+    handle: async (context, { params: { topic }, query }) => {
+      await selectPartitions(context.admin, topic)
+      return { json: await withRegistry(context, async (it) => it.sample(await encodingOf(context, it, topic, query.field, query))) }
+    },
+  }),
+]
