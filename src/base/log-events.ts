@@ -134,6 +134,7 @@ export const logEvents = {
   },
   'Schema registry': {
     'schema-registry-change': 'A user registered or deleted a schema, or changed a setting.',
+    'schemas-lost': 'The registry created `_schemas` again after its deletion. Records with earlier schema ids cannot be decoded.',
     'schema-record-skipped':
       'The registry cannot use a record that another program wrote to `_schemas`, such as a schema in a context. Inspect it with `odradek consume`.',
   },

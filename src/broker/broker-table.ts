@@ -50,6 +50,7 @@ import { HungPeers } from './fitness/hung-peers.ts'
 import { isolatedHandlers } from './fitness/isolated-handlers.ts'
 import { storedLogsOf } from './log-dirs/stored-logs.ts'
 import { corruptReplicaFindings } from './replicas/corrupt-replica-findings.ts'
+import { lostSchemasFindings } from './schema-registry/lost-schemas.ts'
 import { callSchemaRegistryHandler } from './schema-registry/registry-service.ts'
 import type { RemoteLogManager } from './tiered-storage/remote-log-manager.ts'
 
@@ -175,6 +176,7 @@ function handlerContext(
       // Without a session, the list may be outdated.
       ...(metadata.hasSession ? metadata.degradations : []).map(degradationFinding),
       ...setAside.findings(),
+      ...lostSchemasFindings(view),
       ...corruptReplicaFindings(view.config.nodeId, hosted.all()),
     ],
     log: ports.log,

@@ -30,6 +30,7 @@ export const recoveryGaps = {
   /** Quorum, leader and partition epochs. Coordinator epochs are leader epochs. */
   epochs: 1_000_000,
   producerIds: 1_000_000_000,
+  schemaIds: 10_000,
 } as const
 
 /** Whether `epoch` belongs to the quorum that `quorum recover` replaced. No voter misses this many elections. */

@@ -38,6 +38,7 @@ export const problemKinds = [
   'certificate-expired',
   'certificate-expiring',
   'maintenance',
+  'schemas-lost',
   ...clientFindingKinds,
   'mirror-failed',
   'mirror-problem',

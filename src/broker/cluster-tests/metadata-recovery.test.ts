@@ -25,6 +25,7 @@ import { buildBatch } from '../../protocol/records/batch-builder.ts'
 import { ask, createTopic, requestMs, textsOf } from '../../sim/cluster-requests.ts'
 import { ClusterWorld } from '../../sim/cluster-world.ts'
 import { imageOf, restoreImage } from '../../sim/disk-image.ts'
+import { avro, registryProperties, send } from '../schema-registry/fixture.test.ts'
 
 const controller = 1
 
@@ -440,5 +441,25 @@ for (const [name, feature, level] of [
     await restore()
     await cluster.recover()
     assert.equal(await cluster.values('t'), 'a')
+  })
+}
+
+for (const isInBackup of [true, false]) {
+  test(`the schema registry waits for the recovery, and then continues (${isInBackup ? 'with' : 'without'} its topic in the backup)`, async () => {
+    const cluster = await started(1, { ...registryProperties, 'offsets.topic.replication.factor': '1' })
+    const { world } = cluster
+    const register = async (name: string) => {
+      await send(world, 2, 'GET /')
+      return world.run(send(world, 2, `POST /subjects/${name}/versions`, avro(name)))
+    }
+    if (isInBackup) await register('A')
+    const restore = cluster.backUp()
+    await register('B')
+    await createTopic(world, 'later', 1)
+    await restore()
+    assert.match((await register('C')).message, /metadata conflicts/)
+    await cluster.recover()
+    await cluster.values('_schemas')
+    assert.equal((await register('C')).id, isInBackup ? recoveryGaps.schemaIds + 2 : 2)
   })
 }

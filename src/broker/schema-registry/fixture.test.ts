@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { ClusterWorld } from '../../sim/cluster-world.ts'
+import { ClusterWorld, type ClusterWorldOptions } from '../../sim/cluster-world.ts'
 import type { RegistryRequest } from './contract.ts'
 
 export const registryProperties = { 'odradek.schema.registry.listener': ':8081' }
@@ -30,8 +30,13 @@ export function clientOf(world: ClusterWorld) {
   return { call, codeOf }
 }
 
-export async function startRegistry(nodes = 3, seed = 1, properties: Record<string, string> = {}) {
-  const world = new ClusterWorld(nodes, seed, { ...registryProperties, 'offsets.topic.replication.factor': String(nodes), ...properties })
+export async function startRegistry(nodes = 3, seed = 1, properties: Record<string, string> = {}, options: ClusterWorldOptions = {}) {
+  const world = new ClusterWorld(
+    nodes,
+    seed,
+    { ...registryProperties, 'offsets.topic.replication.factor': String(nodes), ...properties },
+    options,
+  )
   await world.startAll()
   await loadRegistries(world)
   return { world, ...clientOf(world) }

@@ -2,7 +2,11 @@
 // @needs only-cpu
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { evaluateHealth } from '../../admin/health/evaluate.ts'
+import { readHealthState } from '../../admin/health/read-state.ts'
+import { restoreTopic } from '../../admin/restore/restore-topic.ts'
 import { callClusterRegistry } from '../../admin/schema-registry/cluster-registry.ts'
+import { schemaIdsOf } from '../../metadata/schema-ids.ts'
 import { apis } from '../../protocol/apis.ts'
 import { buildBatch } from '../../protocol/records/batch-builder.ts'
 import { ask, createTopic, produceRaw } from '../../sim/cluster-requests.ts'
@@ -25,6 +29,7 @@ test("schemas are registered once, found again, and stored in Confluent's format
   assert.equal((await call('POST /subjects/b/versions', avro('A'))).id, 1)
   assert.equal((await call('POST /subjects/a/versions', avro('A', 'x'))).id, 2)
   assert.equal((await call('GET /subjects/a/versions/latest')).version, 2)
+  assert.deepEqual(await call('GET /subjects/:.:a/versions'), [1, 2])
   assert.deepEqual(await call('GET /schemas/ids/1/subjects'), ['a', 'b'])
   assert.deepEqual(await call(`GET /schemas/guids/${first.guid}`), { guid: first.guid, schema: first.schema })
   assert.deepEqual(await call('GET /subjects?offset=1'), ['b'])
@@ -98,7 +103,36 @@ test('deletions take two steps, respect references, and free no id', async () =>
 
   await ask(world, 1, apis.deleteTopics, { topics: [{ name: '_schemas' }], timeoutMs: 5_000 })
   assert.deepEqual(await call('GET /subjects'), [])
+  const { warnings } = evaluateHealth(await world.run(readHealthState(world.admin())))
+  assert.match(warnings.find((it) => it.kind === 'schemas-lost')?.message ?? '', /ids up to 2/)
   assert.equal((await call('POST /subjects/c/versions', avro('C'))).id, 3)
+  assert.equal(world.lines.filter((it) => it.includes('_schemas was deleted')).length, 1)
+})
+
+test('a restored topic brings the schemas back', async () => {
+  const { world, call } = await startRegistry(1, 1, { 'odradek.deleted.topic.retention.ms': '600000' })
+  const first = await call('POST /subjects/a/versions', avro('A'))
+  await ask(world, 1, apis.deleteTopics, { topics: [{ name: '_schemas' }], timeoutMs: 5_000 })
+  await world.clock.advance(1_000)
+  assert.deepEqual(await call('GET /subjects'), [])
+  await world.run(restoreTopic(world.admin(), '_schemas'))
+  assert.deepEqual(await call('GET /subjects/a/versions/1'), first)
+  assert.ok((await call('POST /subjects/b/versions', avro('B'))).id > first.id)
+})
+
+test('a topic that cannot be created uses up no id', async () => {
+  const { world, codeOf } = await startRegistry(1, 1, { 'offsets.topic.replication.factor': '3' })
+  assert.equal(await codeOf('POST /subjects/a/versions', avro('A')), 50001)
+  assert.equal(schemaIdsOf(world.image()).highestId, 0)
+})
+
+test('metadata is inherited, and the order of its keys does not matter', async () => {
+  const { call } = await startRegistry(1)
+  const metadata = { properties: { owner: 'x', domain: 'y' } }
+  const first = await call('POST /subjects/a/versions', { ...avro('A'), metadata })
+  assert.deepEqual(await call('POST /subjects/a/versions', { ...avro('A'), metadata: { properties: { domain: 'y', owner: 'x' } } }), first)
+  assert.deepEqual((await call('POST /subjects/a/versions', avro('A', 'x'))).metadata, metadata)
+  assert.equal((await call('POST /subjects/a/versions', { ...avro('A'), metadata: { properties: {} } })).id, 3)
 })
 
 test('an import keeps ids and versions, and never overwrites them', async () => {
@@ -164,6 +198,7 @@ test("the registry continues from another registry's records, and skips those th
   assert.deepEqual(await call('GET /subjects'), ['a'])
   assert.equal((await call('POST /subjects/a/versions', avro('A'))).id, 41)
   assert.match((await call('POST /subjects/b/versions', avro('B'))).message, /cleanup.policy=compact/)
+  await world.until(() => schemaIdsOf(world.image()).highestId === 41, 5_000)
 
   const configs = [{ name: 'cleanup.policy', configOperation: 0, value: 'compact' }]
   await ask(world, 1, apis.incrementalAlterConfigs, {

@@ -101,13 +101,15 @@ export class SchemaStore {
     const { clock } = this.ports
     const stored: Decision<Result>[] = []
     let reservedId: number | null = null
-    for (let failures = 0; clock.mono() < deadline;) {
+    for (let failures = 0, conflicts = 0; clock.mono() < deadline;) {
       await this.read()
       if (stored[0] !== undefined) return stored[0]
       this.topic.requireWritable()
       // Concurrent reads can advance the state during the decision. The append then fails, because it has this position.
       const { generation, offset, state } = this.complete
       const decision = await decide(state, async () => {
+        // Ids without the topic would look like a loss of schemas.
+        if (generation === noTopic) await this.topic.create()
         if (reservedId === null || state.withId(reservedId).length > 0) reservedId = await this.topic.newId(state.highestId)
         return reservedId
       })
@@ -120,10 +122,12 @@ export class SchemaStore {
       await this.admit(state, decision.records)
       const records = texts.map(({ key, value }) => ({ key: Buffer.from(key), value: value === null ? null : Buffer.from(value) }))
       this.attempts.push({ offset, texts, onStored: () => stored.push(decision) })
-      const response = await this.topic.sync({ generation, offset, batch: buildBatch({ timestamp: clock.wall() }, records) })
+      const response = await this.topic.sync({ generation, offset, conflicts, batch: buildBatch({ timestamp: clock.wall() }, records) })
       if (response.errorCode === ErrorCode.NONE) return decision
-      if (response.errorCode === ErrorCode.INVALID_UPDATE_VERSION) this.attempts.pop()
-      else await this.awaitRetry(response, (failures += 1), deadline)
+      if (response.errorCode === ErrorCode.INVALID_UPDATE_VERSION) {
+        this.attempts.pop()
+        conflicts += 1
+      } else await this.awaitRetry(response, (failures += 1), deadline)
     }
     throw new RestError('unavailable', `The change did not complete within ${writeTimeoutMs / 1000} s. It may still take effect.`)
   }
@@ -137,14 +141,19 @@ export class SchemaStore {
   }
 
   private async catchUp(): Promise<RegistryState> {
+    const { highestId } = this.cached
     for (;;) {
       const response = await this.fetch()
       const generation = response?.generation ?? noTopic
       if (generation !== this.latest.generation) this.latest = newReplay(generation)
       if (response !== null) this.replay(response)
-      if (response === null || response.nextOffset >= response.highWatermark) return (this.complete = this.latest).state
+      if (response === null || response.nextOffset >= response.highWatermark) break
       await yieldToEventLoop(this.ports.clock)
     }
+    this.complete = this.latest
+    // Clients now learn ids that a mirror link or another registry wrote. Reads do not wait for the controller; the next write does.
+    if (this.cached.highestId > highestId) this.topic.markIdsUsed(this.cached.highestId).catch(() => {})
+    return this.cached
   }
 
   /** Null if the topic does not exist. */
@@ -152,7 +161,7 @@ export class SchemaStore {
     const deadline = this.ports.clock.mono() + readTimeoutMs
     const { generation, offset } = this.latest
     for (let failures = 0; await this.topic.exists(); failures += 1) {
-      const response = await this.topic.sync({ generation, offset, batch: noBatch })
+      const response = await this.topic.sync({ generation, offset, conflicts: 0, batch: noBatch })
       if (response.errorCode === ErrorCode.NONE) return response
       await this.awaitRetry(response, failures, deadline)
     }

@@ -1,4 +1,5 @@
 import { DiskError, type Ports } from '../../base/ports.ts'
+import { sleep } from '../../base/time-slices.ts'
 import type { Millis } from '../../base/units.ts'
 import { CorruptLogError } from '../../log/outcomes.ts'
 import type { PartitionLog } from '../../log/partition-log.ts'
@@ -31,11 +32,17 @@ export type SyncResponse = Omit<Message<typeof apis.syncSchemas.response>, 'thro
 /** The sender replays one response without yielding. */
 const readBytesMax = 256 * 1024
 const acksAll = -1
+/** The time for a writer to read, decide and return after a conflict. */
+const precedenceMs: Millis = 250
+const precedencePollMs: Millis = 2
+const noPrecedence = { conflicts: 0, until: 0 }
 
 /** The part of the leader of `_schemas` in the registry. Every broker has it, because any broker can become that leader. */
 export class SchemasLeader {
   private readonly deps: SchemasLeaderDeps
   private readonly logIds = new WeakMap<PartitionLog, string>()
+  /** The writer with the most conflicts goes first. Otherwise the leader's own writes, which need no round trip, would always win. */
+  private precedence = noPrecedence
 
   constructor(deps: SchemasLeaderDeps) {
     this.deps = deps
@@ -76,12 +83,17 @@ export class SchemasLeader {
     return read.sizeBytes === 0 ? complete : { ...complete, batches: Buffer.concat(read.records), nextOffset: read.endOffset }
   }
 
+  private conflictsToPrecede(): number {
+    return this.deps.ports.clock.mono() < this.precedence.until ? this.precedence.conflicts : 0
+  }
+
   private async append(partition: HostedPartition, request: SyncRequest): Promise<SyncResponse> {
     const { ports, settings, appendQueues } = this.deps
     const deadline = ports.clock.mono() + Math.max(0, request.timeoutMs)
     const rules = produceRulesOf(settings.of(SCHEMAS_TOPIC), apis.produce.versionMax, ports.clock.wall(), requestBodyBytesMax)
     const checked = await runInSlices(ports.clock, checkInPieces(request.batch, rules, readBytesMax))
     if ('error' in checked) return outcome(checked.error, checked.message)
+    while (ports.clock.mono() < deadline && request.conflicts < this.conflictsToPrecede()) await sleep(ports.clock, precedencePollMs)
     let result = outcome(ErrorCode.INVALID_UPDATE_VERSION)
     let committed = Promise.resolve<ErrorCode>(ErrorCode.NONE)
     await appendQueues.runBetweenLongAppends(partition, () => {
@@ -91,6 +103,9 @@ export class SchemasLeader {
       if (request.generation === this.generationOf(partition) && request.offset === log.logEndOffset) {
         const appended = partition.appendAsLeader(checked.records, rules.now)
         result = appended.kind === 'refused' ? outcome(appended.error, appended.message) : outcome(ErrorCode.NONE)
+        this.precedence = noPrecedence
+      } else if (request.conflicts >= this.conflictsToPrecede()) {
+        this.precedence = { conflicts: request.conflicts + 1, until: ports.clock.mono() + precedenceMs }
       }
       // After a conflict too, so that the sender's next read has the other writer's records.
       if (log.logEndOffset > 0) committed = new Promise((resolve) => partition.awaitCommit(log.logEndOffset - 1, deadline, resolve))

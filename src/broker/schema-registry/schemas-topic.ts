@@ -10,6 +10,7 @@ import { BrokerChannel } from '../channels/broker-channel.ts'
 import { type ControllerChannel, NoControllerError } from '../channels/controller-channel.ts'
 import type { BrokerContext } from '../context/broker-context.ts'
 import { readOnlyRefusal } from '../replicas/mirror-rules.ts'
+import { lostSchemasFindings } from './lost-schemas.ts'
 import { RestError } from './rest-error.ts'
 import { outcome, type SchemasLeader, type SyncRequest, type SyncResponse } from './schemas-leader.ts'
 
@@ -38,10 +39,14 @@ export class SchemasTopic {
 
   /** Asks the controller if this broker's metadata lacks the topic, because another broker may just have created it. */
   async exists(): Promise<boolean> {
+    // The controller may have lost the topic and the counter of ids.
+    if (this.context.view.hold !== null)
+      throw new RestError('unavailable', 'The metadata conflicts with the data of a broker. Run "odradek health".')
     return this.context.view.image.topics.byName(SCHEMAS_TOPIC) !== undefined || (await this.reserve(0, false)).hasTopic
   }
 
   async create(): Promise<void> {
+    const [loss] = lostSchemasFindings(this.context.view)
     const request = { topics: [creatableTopic(SCHEMAS_TOPIC, this.context.view.config)], timeoutMs: requestTimeoutMs }
     const { topics } = await this.controller
       .request(apis.createTopics, apis.createTopics.versionMax, request, {
@@ -51,6 +56,12 @@ export class SchemasTopic {
       .catch(withoutController)
     const failed = topics.find((it) => it.errorCode !== ErrorCode.NONE && it.errorCode !== ErrorCode.TOPIC_ALREADY_EXISTS)
     if (failed !== undefined) throw new RestError('storeFailed', `Cannot create the topic ${SCHEMAS_TOPIC}: ${reasonOf(failed)}`)
+    if (loss !== undefined && topics[0]?.errorCode === ErrorCode.NONE)
+      this.context.ports.log.write(
+        'error',
+        'schemas-lost',
+        `${loss.message} The registry has now created an empty topic; delete that first.`,
+      )
   }
 
   requireWritable(): void {

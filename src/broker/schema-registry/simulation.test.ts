@@ -7,12 +7,15 @@ import { createLink } from '../../admin/mirrors/links.ts'
 import { failover } from '../../admin/mirrors/switch-over.ts'
 import { Prng } from '../../base/prng.ts'
 import { sleep } from '../../base/time-slices.ts'
+import { apis } from '../../protocol/apis.ts'
+import { ask } from '../../sim/cluster-requests.ts'
 import { bootstrapServersOf, startSites } from '../../sim/mirroring/sites.ts'
 import { avro, clientOf, loadRegistries, registryProperties, send, startRegistry } from './fixture.test.ts'
 
 for (let seed = 1; seed <= Number(process.env['ODRADEK_SEEDS'] ?? 4); seed += 1) {
-  test(`concurrent writers keep the invariants through crashes and pauses (seed ${seed})`, async () => {
-    const { world, call } = await startRegistry(3, seed)
+  const quorum = seed % 2 === 0 ? 'zookeeper' : 'kraft'
+  test(`concurrent writers keep the invariants through crashes and pauses (${quorum}, seed ${seed})`, async () => {
+    const { world, call } = await startRegistry(3, seed, {}, { quorum })
     const prng = new Prng(seed)
     const acknowledged: { id: number; version: number; schema: string }[] = []
     let isRunning = true
@@ -52,6 +55,48 @@ for (let seed = 1; seed <= Number(process.env['ODRADEK_SEEDS'] ?? 4); seed += 1)
       for (const it of acknowledged) assert.deepEqual(stored[it.version - 1], it)
       for (const field of ['id', 'schema'] as const) assert.equal(new Set(stored.map((it) => it[field])).size, stored.length)
     }
+  })
+}
+
+test('a burst of writes on the leader does not starve the other brokers', async () => {
+  const { world, call } = await startRegistry()
+  await call('POST /subjects/a/versions', avro('A'))
+  const order: number[] = []
+  const register = async (id: number, count: number) => {
+    assert.equal((await send(world, id, `POST /subjects/s${id}-${count}/versions`, avro('A'))).id, 1)
+    order.push(id)
+  }
+  await world.run(Promise.all(Array.from({ length: 60 }, (_, count) => register(1 + (count % 3), count))))
+  for (const id of [1, 2, 3]) assert.ok(order.slice(0, 20).filter((it) => it === id).length >= 3, order.join(''))
+})
+
+for (const quorum of ['kraft', 'zookeeper'] as const) {
+  test(`compaction brings no deleted schema back and frees no id (${quorum})`, async () => {
+    const { world, call } = await startRegistry(3, 1, { 'log.cleaner.backoff.ms': '500' }, { quorum })
+    for (const name of ['Kept', 'Soft', 'Gone']) await call(`POST /subjects/${name}/versions`, avro(name))
+    const settings = { 'segment.ms': '100', 'delete.retention.ms': '100', 'min.cleanable.dirty.ratio': '0' }
+    const configs = Object.entries(settings).map(([name, value]) => ({ name, value, configOperation: 0 }))
+    await ask(world, 1, apis.incrementalAlterConfigs, {
+      resources: [{ resourceType: 2, resourceName: '_schemas', configs }],
+      validateOnly: false,
+    })
+    for (let node = 0; node < 3; node += 1) assert.equal((await call('GET /subjects')).length, 3)
+
+    // Nodes 2 and 3 read nothing until the tombstones are gone.
+    for (const path of ['Soft', 'Gone', 'Gone/versions/1?permanent=true']) await world.run(send(world, 1, `DELETE /subjects/${path}`))
+    const hasTraces = (id: number) => world.recordsOf(id, '_schemas', 0).some((it) => String(it.key).includes('Gone'))
+    for (let round = 0; [1, 2, 3].some(hasTraces); round += 1) {
+      assert.ok(round < 60, 'compaction left records of the deleted subject')
+      await world.run(send(world, 1, 'PUT /config', { compatibility: 'FULL' }))
+      await world.clock.advance(1_000)
+    }
+    for (let node = 0; node < 3; node += 1) assert.deepEqual(await call('GET /subjects?deleted=true'), ['Kept', 'Soft'])
+
+    for (const id of [1, 2, 3]) world.kill(id)
+    await world.startAll()
+    await loadRegistries(world)
+    assert.deepEqual(await call('GET /subjects'), ['Kept'])
+    assert.equal((await call('POST /subjects/New/versions', avro('New'))).id, 4)
   })
 }
 

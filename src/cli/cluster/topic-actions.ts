@@ -4,6 +4,7 @@ import { createPartitions, createTopic, deleteTopic } from '../../admin/topic-ch
 import { describeTopicDetails, type RemoteTier, summarizeTopic, topicSizes } from '../../admin/topic-details.ts'
 import { describeTopic, describeTopics, type TopicDescription } from '../../admin/topics.ts'
 import { type DeletedTopic, listDeletedTopics, purgeDeletedTopic } from '../../admin/restore/deleted-topics.ts'
+import { SCHEMAS_TOPIC } from '../../protocol/internal-topics.ts'
 import { changeLines, deletionsOf, settingsOf } from './config-changes.ts'
 import { CommandError, type Context, usageError } from './context.ts'
 import { counted, formatBytes, table } from './output.ts'
@@ -156,6 +157,8 @@ export async function remove(context: Context, names: readonly string[], flags: 
     flags,
   )
   const found = [...new Set([...topics, ...kept].map((it) => it.name))]
+  if (topics.some((it) => it.name === SCHEMAS_TOPIC))
+    context.note(`Warning: ${SCHEMAS_TOPIC} stores the schema registry. Without it, consumers cannot decode records that have a schema id.`)
   if (!flags.dryRun && found.length > 0) {
     await context.confirm(`Delete ${found.length === 1 ? 'topic' : 'topics'} ${found.join(', ')} with all records?`, { optional: true })
     for (const [at, topic] of topics.entries()) {

@@ -1,15 +1,13 @@
 import { NO_EPOCH } from '../../base/units.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
 import { mirrorOf, promotionEpochGap } from '../../metadata/mirrors.ts'
-import { type SchemaIds, schemaIdsKey, schemaIdsOf } from '../../metadata/schema-ids.ts'
+import { schemaIdMax, type SchemaIds, schemaIdsOf, schemaIdsRecord } from '../../metadata/schema-ids.ts'
 import { siteOf } from '../../metadata/site.ts'
-import { timelineResource } from '../../metadata/timeline.ts'
 import { SCHEMAS_TOPIC } from '../../protocol/internal-topics.ts'
 import type { ControllerRequest, ControllerResponse } from './commands.ts'
 import { done, refused } from './outcome.ts'
 import type { ControllerState, RecordBatch } from './state.ts'
 
-const idMax = 2 ** 31 - 1
 /** The other site may have given out this many ids that the link has not copied. */
 const idsSkippedPerSwitch = 10_000
 
@@ -23,9 +21,8 @@ export function reserveSchemaId(
   const raised = { ...before, highestId: Math.max(before.highestId, request.highestId) }
   const after = request.needsNewId ? withNewId(image, raised) : raised
   const hasTopic = image.topics.byName(SCHEMAS_TOPIC) !== undefined
-  if (after.highestId > idMax) return { ...refused('POLICY_VIOLATION', 'All schema ids are used.'), highestId: 0, hasTopic }
-  const resource = { resourceType: timelineResource.type, resourceName: timelineResource.name }
-  if (after.highestId > before.highestId) out.add('config', { ...resource, name: schemaIdsKey, value: JSON.stringify(after) })
+  if (after.highestId > schemaIdMax) return { ...refused('POLICY_VIOLATION', 'All schema ids are used.'), highestId: 0, hasTopic }
+  if (after.highestId > before.highestId) out.add('config', schemaIdsRecord(after))
   return { ...done, highestId: after.highestId, hasTopic }
 }
 

@@ -33,11 +33,17 @@ function isShallow(value: unknown, depth = opaqueDepthMax): boolean {
   return typeof value !== 'object' || value === null || (depth > 0 && Object.values(value).every((it) => isShallow(it, depth - 1)))
 }
 
-/** Only serializers interpret it. */
+function withSortedKeys(_key: string, value: unknown): unknown {
+  if (typeof value !== 'object' || value === null || Array.isArray(value)) return value
+  return Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1)))
+}
+
+/** Only serializers interpret it. It is kept as canonical JSON, because the parsed form can take twenty times the memory. */
 const opaque = absentIfNull(
   v.pipe(
     v.record(v.string(), v.unknown()),
     v.check((it) => isShallow(it), 'it is nested too deeply'),
+    v.transform((it) => JSON.stringify(it, withSortedKeys)),
   ),
 )
 
@@ -108,7 +114,13 @@ export function valueText(record: SchemaRecord): string | null {
 
 /** Records and responses omit the default type and an empty list. */
 export function contentJson({ schemaType, references, metadata, ruleSet, schema }: SchemaContent): object {
-  return { ...(schemaType !== 'AVRO' && { schemaType }), ...(references.length > 0 && { references }), metadata, ruleSet, schema }
+  return {
+    ...(schemaType !== 'AVRO' && { schemaType }),
+    ...(references.length > 0 && { references }),
+    metadata: metadata && jsonObjectOf(metadata),
+    ruleSet: ruleSet && jsonObjectOf(ruleSet),
+    schema,
+  }
 }
 
 export function versionJson(it: SchemaVersion): object {

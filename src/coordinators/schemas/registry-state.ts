@@ -18,6 +18,7 @@ type VersionName = Pick<SchemaVersion, 'subject' | 'version'>
 
 /** The memory of a record's objects and index entries. */
 const recordOverheadBytes = 1024
+const referenceOverheadBytes = 256
 
 /** Finds versions by one of their properties. */
 class Index<Key> {
@@ -66,7 +67,7 @@ export class RegistryState {
   replay(text: RecordText): boolean {
     const record = parseRecord(text.key, text.value)
     if (record === null) return false
-    this.account(keyText(record), text)
+    this.account(record, text)
     this.apply(record)
     return true
   }
@@ -125,9 +126,12 @@ export class RegistryState {
     return global === 'READONLY_OVERRIDE' ? global : (this.modes.get(subject) ?? global)
   }
 
-  private account(key: string, text: RecordText): void {
+  private account(record: SchemaRecord, text: RecordText): void {
+    const key = keyText(record)
+    const references = record.keytype === 'SCHEMA' ? (record.value?.references.length ?? 0) : 0
+    const overheadBytes = recordOverheadBytes + references * referenceOverheadBytes
     const sizes = this.stored.get(key) ?? new Map<string, number>()
-    const bytes = text.value === null ? null : recordOverheadBytes + text.key.length + text.value.length
+    const bytes = text.value === null ? null : overheadBytes + text.key.length + text.value.length
     this.bytes += (bytes ?? 0) - (sizes.get(text.key) ?? 0)
     setOrDelete(sizes, text.key, bytes)
     setOrDelete(this.stored, key, sizes.size === 0 ? null : sizes)

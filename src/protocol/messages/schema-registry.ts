@@ -25,6 +25,8 @@ export const syncSchemasRequest = message('SyncSchemasRequest', 20_071, firstVer
   offset: int64('0+'),
   /** Empty for a read. Otherwise it is appended if the log ends at `offset`, and the response has no records. */
   batch: bytes('0+'),
+  /** How often other writers have preceded this change. */
+  conflicts: int32('0+'),
   timeoutMs: int32('0+'),
 })
 export const syncSchemasResponse = message('SyncSchemasResponse', 20_071, firstVersion, {

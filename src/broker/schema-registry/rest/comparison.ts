@@ -20,6 +20,8 @@ const messagesMax = 20
 
 /** A stored text may come from another registry or release, so it is not compared directly. */
 const identities = { plain: new WeakMap<SchemaVersion, string>(), normalized: new WeakMap<SchemaVersion, string>() }
+/** One request can be compared with thousands of versions. */
+const referenceTexts = new WeakMap<SchemaContent['references'], string>()
 
 /** Adds the direct and indirect references. @throws SchemaError */
 export function sourceOf(state: RegistryState, root: SchemaContent): SchemaSource {
@@ -62,9 +64,18 @@ export async function candidateOf(call: Call, state: RegistryState, subject: str
 
 /** Compares everything except the text. */
 export function hasSameProperties(a: SchemaContent, b: SchemaContent): boolean {
-  const describe = ({ schemaType, references, metadata, ruleSet }: SchemaContent): string =>
-    JSON.stringify([schemaType, references.map((it) => JSON.stringify([it.name, it.subject, it.version])).sort(), metadata, ruleSet])
-  return describe(a) === describe(b)
+  return a.schemaType === b.schemaType && a.metadata === b.metadata && a.ruleSet === b.ruleSet && referencesText(a) === referencesText(b)
+}
+
+function referencesText({ references }: SchemaContent): string {
+  const text =
+    referenceTexts.get(references) ??
+    references
+      .map((it) => JSON.stringify([it.name, it.subject, it.version]))
+      .sort()
+      .join()
+  referenceTexts.set(references, text)
+  return text
 }
 
 /** A schema without metadata or rules takes them from `from`, so that a serializer does not drop a subject's rules. */

@@ -30,9 +30,10 @@ export function deleteVersion(call: Call, subject: string, version: string): Pro
     const found = findVersion(subject, isLatest(version) && !isPermanent ? live(all) : all, version)
     if (found.deleted !== isPermanent) throw wrongStep('version', `Version ${found.version} of subject '${subject}'`, isPermanent)
     requireDeletable(state, subject, [found])
-    const record = recordOf(found, isPermanent ? null : { ...found, deleted: true })
-    const endsSubject = !isPermanent && live(all).length === 1
-    return { records: [record, ...(endsSubject ? withoutSettings(subject) : [])], result: found.version }
+    const records = [recordOf(found, isPermanent ? null : { ...found, deleted: true })]
+    if (!isPermanent && live(all).length === 1) records.push(...withoutSettings(subject))
+    if (isPermanent && all.length === 1) records.push({ keytype: 'DELETE_SUBJECT', subject, value: null })
+    return { records, result: found.version }
   })
 }
 
@@ -45,8 +46,9 @@ function wrongStep(kind: 'subject' | 'version', name: string, isPermanent: boole
 /** A soft-deleted schema still needs its references, so it prevents their permanent deletion. */
 function requireDeletable(state: RegistryState, subject: string, versions: readonly SchemaVersion[]): void {
   requireChangeable(state, subject)
-  for (const target of versions) {
-    const referrer = state.referrersOf(target).find((it) => (target.deleted || !it.deleted) && !versions.includes(it))
+  const targets = new Set(versions)
+  for (const target of targets) {
+    const referrer = state.referrersOf(target).find((it) => (target.deleted || !it.deleted) && !targets.has(it))
     if (referrer !== undefined)
       throw new RestError(
         'referenceExists',

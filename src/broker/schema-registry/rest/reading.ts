@@ -68,14 +68,17 @@ export async function listSubjects(call: Call): Promise<string[]> {
   return paged(call, visibleSubjects(call, state).filter(isListed))
 }
 
-export async function listSchemas(call: Call): Promise<object[]> {
+export async function listSchemas(call: Call): Promise<string> {
   const state = await call.store.read()
   const from = hasFlag(call, 'latestOnly') ? -1 : 0
   const all = visibleSubjects(call, state).flatMap((it) => selected(call, state.versionsOf(it)).slice(from))
-  const page = paged(call, all, schemasPerPageDefault)
-  if (page.reduce((sum, it) => sum + it.schema.length, 0) > pageCharsMax)
-    throw new RestError('tooLarge', `These schemas exceed ${pageCharsMax} characters. Request fewer, with offset and limit.`)
-  return page.map(versionJson)
+  let items = ''
+  for (const version of paged(call, all, schemasPerPageDefault)) {
+    items += (items === '' ? '' : ',') + JSON.stringify(versionJson(version))
+    if (items.length > pageCharsMax)
+      throw new RestError('tooLarge', `These schemas exceed ${pageCharsMax} characters. Request fewer, with offset and limit.`)
+  }
+  return `[${items}]`
 }
 
 export async function listVersions(call: Call, subject: string): Promise<number[]> {
@@ -107,10 +110,11 @@ export async function lookUp(call: Call, subject: string): Promise<object> {
   const submitted = parseBody(call, schemaContent, 'invalidSchema')
   const state = await call.store.read()
   // Protobuf serializers look up each file that their schema imports.
-  const versions = selected(call, state.versionsOf(subject)).filter((it) => mayReadAny(call, state, [it]))
-  const found =
-    versions.length === 0 ? undefined : await findSame(call, state, await candidateOf(call, state, subject, submitted), versions)
-  if (found !== undefined) return versionJson(await formatted(call, state, found))
+  const versions = selected(call, state.versionsOf(subject))
+  const found = mayReadAny(call, state, versions)
+    ? await findSame(call, state, await candidateOf(call, state, subject, submitted), versions)
+    : undefined
+  if (found !== undefined && mayReadAny(call, state, [found])) return versionJson(await formatted(call, state, found))
   requireRight(call, 'DESCRIBE', subject)
   throw versions.length === 0 ? subjectNotFound(subject) : new RestError('schemaNotFound', 'Schema not found.')
 }

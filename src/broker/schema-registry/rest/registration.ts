@@ -32,11 +32,11 @@ export async function register(call: Call, subject: string): Promise<object> {
 /** Serializers register their schema at every start. That is a read, so it works on a mirror, in read-only mode, and without WRITE. */
 async function findRegistered(call: Call, state: RegistryState, request: Request): Promise<SchemaVersion | undefined> {
   const { subject, id, version } = request
-  const mayWrite = hasRight(call, 'WRITE', subject)
-  const versions = live(state.versionsOf(subject)).filter(
-    (it) => (id <= 0 || it.id === id) && (version <= 0 || it.version === version) && (mayWrite || mayReadAny(call, state, [it])),
-  )
-  return versions.length === 0 ? undefined : findSame(call, state, await candidateOf(call, state, subject, request), versions)
+  const maySee = (versions: readonly SchemaVersion[]): boolean => hasRight(call, 'WRITE', subject) || mayReadAny(call, state, versions)
+  const versions = live(state.versionsOf(subject)).filter((it) => (id <= 0 || it.id === id) && (version <= 0 || it.version === version))
+  if (versions.length === 0 || !maySee(versions)) return undefined
+  const found = await findSame(call, state, await candidateOf(call, state, subject, request), versions)
+  return found !== undefined && maySee([found]) ? found : undefined
 }
 
 function addVersion(call: Call, request: Request): Promise<SchemaVersion> {

@@ -61,7 +61,8 @@ export async function dispatch(call: Call, method: string, path: string): Promis
 
 function decodeParam(text: string): string {
   try {
-    return decodeURIComponent(text)
+    // A subject may name the default context.
+    return decodeURIComponent(text).replace(/^:\.:(?=.)/, '')
   } catch {
     throw new RestError('badRequest', 'The path has an invalid percent-encoding.')
   }

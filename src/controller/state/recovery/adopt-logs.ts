@@ -15,7 +15,7 @@ import { hasEligibleLeaderReplicas } from '../../../metadata/metadata-version.ts
 import { recoveryGaps } from '../../../metadata/quorum-recovery.ts'
 import { remoteFolderOf } from '../../../metadata/tiered-topics.ts'
 import { partitionToRecord, type TopicImage } from '../../../metadata/topics-image.ts'
-import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../../../protocol/internal-topics.ts'
+import { OFFSETS_TOPIC, SCHEMAS_TOPIC, TRANSACTIONS_TOPIC } from '../../../protocol/internal-topics.ts'
 import type { StoredTopic, TopicChange } from '../../../protocol/messages/recover-metadata.ts'
 import { type ControllerState, isElrEnabled, type RecordBatch } from '../state.ts'
 
@@ -98,7 +98,9 @@ function addTopic({ name: topic, topicId }: Identity, out: RecordBatch): void {
   const configs =
     topic === OFFSETS_TOPIC || topic === TRANSACTIONS_TOPIC
       ? { 'cleanup.policy': 'compact', 'segment.bytes': String(100 * 2 ** 20) }
-      : { 'cleanup.policy': 'delete', 'retention.ms': '-1', 'retention.bytes': '-1' }
+      : topic === SCHEMAS_TOPIC
+        ? { 'cleanup.policy': 'compact', 'flush.messages': '1' }
+        : { 'cleanup.policy': 'delete', 'retention.ms': '-1', 'retention.bytes': '-1' }
   for (const [name, value] of Object.entries(configs))
     out.add('config', { resourceType: ResourceType.TOPIC, resourceName: topic, name, value })
   out.add('topic', { name: topic, topicId })

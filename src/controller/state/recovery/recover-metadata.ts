@@ -1,6 +1,7 @@
 import { NO_NODE, NO_OFFSET, NO_UUID } from '../../../base/units.ts'
 import { ResourceType } from '../../../metadata/configs-image.ts'
 import { recoveryGaps, recoveryOffsetKey } from '../../../metadata/quorum-recovery.ts'
+import { skipSchemaIds } from '../../../metadata/schema-ids.ts'
 import { timelineOf } from '../../../metadata/timeline.ts'
 import type { StoredTopic } from '../../../protocol/messages/recover-metadata.ts'
 import { acceptHistories, historyConflicts } from '../cluster/history-conflicts.ts'
@@ -36,6 +37,7 @@ export function recoverMetadata(state: ControllerState, request: Request, commit
   const storedId = request.producerIdMax < storedProducerIdMax ? request.producerIdMax : 0
   const nextProducerId = Math.max(state.image.nextProducerId + gaps * recoveryGaps.producerIds, storedId + recoveryGaps.producerIds)
   out.add('producerIds', { brokerId: NO_NODE, brokerEpoch: NO_OFFSET, nextProducerId })
+  for (const record of skipSchemaIds(state.image, gaps * recoveryGaps.schemaIds)) out.add('config', record)
   acceptHistories(state, out)
   return { ...done, conflictingBrokers, topics }
 }

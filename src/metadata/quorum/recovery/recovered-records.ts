@@ -6,6 +6,7 @@ import { newRecord } from '../../new-record.ts'
 import type { PartitionImage } from '../../partition-image.ts'
 import { recoveryGaps, recoveryOffsetKey } from '../../quorum-recovery.ts'
 import type { MetadataRecord } from '../../record-types.ts'
+import { skipSchemaIds } from '../../schema-ids.ts'
 import { ELR_VERSION } from '../../supported-features.ts'
 import { partitionToRecord } from '../../topics-image.ts'
 
@@ -25,6 +26,7 @@ function* recoveryRecords(stored: ClusterImage, offset: Offset, excluded: readon
   for (const partition of partitionsOf(stored)) yield partitionToRecord(recoveredPartition(partition, excluded, hasElr), version)
   const nextProducerId = stored.nextProducerId + recoveryGaps.producerIds
   yield newRecord('producerIds', version, { brokerId: NO_NODE, brokerEpoch: -1, ...stored.producerIds, nextProducerId })
+  for (const record of skipSchemaIds(stored, recoveryGaps.schemaIds)) yield newRecord('config', version, record)
   const marker = { resourceType: ResourceType.BROKER, resourceName: '', name: recoveryOffsetKey, value: String(offset) }
   yield newRecord('config', version, marker)
 }
