@@ -179,6 +179,21 @@ test("a topic's ACLs cover its subjects and their references", async () => {
   for (const [code, line, body] of steps) assert.equal(await codeOf(line, body, may), code, line)
 })
 
+test("CallSchemaRegistry applies the ACLs of the connection's user", async () => {
+  const { world, call } = await startRegistry(1, 1, {
+    'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+    'allow.everyone.if.no.acl.found': 'true',
+  })
+  for (const name of ['open', 'secret']) await call(`POST /subjects/${name}-value/versions`, avro(name))
+  const allForAlice = { resourceType: 2, resourcePatternType: 3, principal: 'User:alice', host: '*', operation: 2, permissionType: 3 }
+  await ask(world, 1, apis.createAcls, { creations: ['secret', '_schemas'].map((resourceName) => ({ ...allForAlice, resourceName })) })
+  await world.clock.advance(1_000)
+  const asAnonymous = (method: string, path: string) => world.run(callClusterRegistry(world.admin(), { method, path }))
+  assert.equal((await asAnonymous('GET', '/subjects'))?.body, '["open-value"]')
+  assert.equal((await asAnonymous('GET', '/schemas/ids/2'))?.status, 403)
+  assert.equal((await asAnonymous('DELETE', '/subjects/secret-value'))?.status, 403)
+})
+
 test("the registry continues from another registry's records, and skips those that it cannot use", async () => {
   const { world, call, codeOf } = await startRegistry(1)
   await createTopic(world, '_schemas', 1)

@@ -83,8 +83,16 @@ test('SEC-15: every API declares its rights, or the reason why it needs none', (
   }
 })
 
-/** The handlers of these APIs check the rights themselves (broker/cluster-tests/authorization.test.ts). */
-const checkedByHandler = new Set(['produce', 'fetch', 'metadata', 'offsetFetch', 'findCoordinator', 'describeTopicPartitions'])
+/** The handlers of these APIs check the rights themselves (broker/cluster-tests/authorization.test.ts, schema-registry/registry.test.ts). */
+const checkedByHandler = new Set([
+  'produce',
+  'fetch',
+  'metadata',
+  'offsetFetch',
+  'findCoordinator',
+  'describeTopicPartitions',
+  'callSchemaRegistry',
+])
 const filteredOnly = new Set(['listGroups', 'listTransactions', 'describeCluster'])
 
 test('SEC-15: without an ACL, no version of any API reaches its handler with a resource', async () => {
