@@ -61,6 +61,6 @@ export async function registryTls(
   const credentials = await ports.tlsStores.credentialsOf(settings)
   return {
     certificate: () => credentials.current.serverOptions,
-    ...(settings.clientAuth !== 'none' && { clientTrust: () => credentials.current.serverContext }),
+    clientTrust: () => (credentials.current.settings.clientAuth === 'none' ? null : credentials.current.serverContext),
   }
 }

@@ -48,8 +48,8 @@ export interface HttpListenerDeps {
   readonly pathPrefix?: string
   /** The current certificate, for HTTPS. It returns another object after a reload. */
   readonly certificate?: () => SecureContextOptions
-  /** The context that verifies client certificates. The responder must refuse a missing or unverified one. */
-  readonly clientTrust?: () => SecureContext
+  /** The context that verifies client certificates, or null while none are requested. The responder must refuse a missing or unverified one. */
+  readonly clientTrust?: () => SecureContext | null
 }
 
 /** The HTTP socket of a node and its limits. It does not keep the process alive. */
@@ -167,14 +167,15 @@ export class HttpListener {
   }
 }
 
-function secureServer(options: ServerOptions, certificate: () => SecureContextOptions, clientTrust?: () => SecureContext): Server {
+function secureServer(options: ServerOptions, certificate: () => SecureContextOptions, clientTrust?: () => SecureContext | null): Server {
   let current = certificate()
   const https = process.getBuiltinModule('node:https')
-  const clientAuth = { requestCert: clientTrust !== undefined, rejectUnauthorized: false }
-  const server = https.createServer({ ...options, ...current, ...clientAuth, handshakeTimeout: options.requestTimeout })
+  const server = https.createServer({ ...options, ...current, rejectUnauthorized: false, handshakeTimeout: options.requestTimeout })
   return server.prependListener('connection', () => {
     if (certificate() !== current) server.setSecureContext((current = certificate()))
+    const trust = clientTrust?.() ?? null
+    Reflect.set(server, 'requestCert', trust !== null)
     // As in TlsAcceptor: a server's own context drops `allowPartialTrustChain`.
-    if (clientTrust !== undefined) Reflect.set(server, '_sharedCreds', clientTrust())
+    if (trust !== null) Reflect.set(server, '_sharedCreds', trust)
   })
 }

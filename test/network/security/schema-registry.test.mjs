@@ -81,6 +81,14 @@ test('SSL: the certificate names the user, also in a resumed session', async (t)
     assert.deepEqual(await Promise.all(clients.map((it) => statusOf({ ...it, headers: { connection } }))), [200, 403, 401, 401, 401])
 })
 
+test('SSL: a certificate is needed as soon as a dynamic setting requires it', async (t) => {
+  const { cli, statusOf } = await start(t, 'SSL', { 'node.id': 1, 'ssl.principal.mapping.rules': 'RULE:^CN=([a-z]+)$/$1/' })
+  assert.equal(await statusOf({}), 200)
+  await cli.ok('config set --broker 1 listener.name.client.ssl.client.auth=required')
+  await until('a client without a certificate is refused', async () => (await statusOf({})) === 401)
+  assert.equal(await statusOf(certificateOf('alice')), 200)
+})
+
 test('a secure test cluster serves HTTPS to its users', async (t) => {
   const cluster = await startCluster({ secure: true, schemaRegistry: true })
   t.after(cluster.stop)

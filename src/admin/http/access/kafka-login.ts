@@ -23,6 +23,8 @@ export interface KafkaLoginDeps {
   readonly config: ServerConfig
   /** Null until the broker exists. */
   readonly broker: () => AccessBroker | null
+  /** The caller has verified the certificate that the listener requires, so a login may present the node's instead. */
+  readonly verifiesCertificates?: boolean
 }
 
 /** Creates clients of one user. Aborting the signal closes the client. */
@@ -94,8 +96,8 @@ export class KafkaLogin {
     const ports = { clock, entropy, network }
     const initial = tlsSettingsOf(this.deps.config.staticConfig, this.listener)
     const current = initial && (tlsStores?.currentOf(initial) ?? initial)
-    // The schema registry has verified the client's own certificate by now. SASL, not the node's certificate, decides the principal.
-    const needsCertificate = sasl !== null && current?.clientAuth === 'required'
+    // SASL, not the node's certificate, decides the principal.
+    const needsCertificate = this.deps.verifiesCertificates === true && sasl !== null && current?.clientAuth === 'required'
     const tls = needsCertificate
       ? current
       : current && { ...current, owner: 'the console', keystore: null, keyPassword: { ...current.keyPassword, value: null } }

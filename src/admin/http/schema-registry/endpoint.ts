@@ -48,9 +48,13 @@ function authenticator(deps: RegistryEndpointDeps): (exchange: RegistryExchange,
   const listener = registryKafkaListenerOf(deps.config)
   assert(listener !== undefined, 'a broker has a listener')
   const tls = listenerTlsOf(deps.config, listener)
-  const clientAuth = tls?.settings.clientAuth ?? 'none'
-  const logins = new ApplicationLogins(new KafkaLogin(deps, listener), new Logins(deps.ports, 'schema registry'))
+  const logins = new ApplicationLogins(
+    new KafkaLogin({ ...deps, verifiesCertificates: true }, listener),
+    new Logins(deps.ports, 'schema registry'),
+  )
   return async ({ request, socket }, address) => {
+    // ssl.client.auth can change without a restart.
+    const clientAuth = tls === undefined ? 'none' : (deps.ports.tlsStores?.currentOf(tls.settings) ?? tls.settings).clientAuth
     const peer = clientAuth === 'none' ? { subject: null } : deps.peerOf(socket)
     if ('problem' in peer) throw unauthenticated(peer.problem)
     if (peer.subject === null && clientAuth === 'required') throw unauthenticated('the client sent no certificate')
