@@ -66,6 +66,7 @@ test('$schema selects the draft', () => {
 
 test('invalid schemas are refused with the reason', () => {
   assert.throws(() => compile([]), /invalid JSON schema: expected an object or a boolean/)
+  assert.throws(() => compile({ type: 'Object' }).encode('{}'), /the type "Object" is not one of object/)
   assert.throws(() => compile({ $ref: 'missing.json' }).encode('1'), /Unresolved \$ref "missing.json"$/)
   assert.throws(() => compile({ $ref: '#' }).encode('1'), /SchemaError: .*nested too deeply/)
   assert.throws(() => compileSchema({ type: 'JSON', schema: ' '.repeat(2 ** 23 + 1), references: [] }), /larger than 8 MiB/)

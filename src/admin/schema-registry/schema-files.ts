@@ -16,6 +16,7 @@ export interface LinkedFile extends SchemaFile {
 
 export type FileFinder = (reference: string, importer: SchemaFile) => SchemaFile | undefined
 
+const builtInImports = /^(?:google\/(?:protobuf|type)\/|confluent\/(?:meta|types?\/decimal)\.proto$)/
 const depthMax = 200
 const avroKinds = /^(?:null|boolean|int|long|float|double|bytes|string|array|map|record|error|enum|fixed)$/
 
@@ -24,7 +25,8 @@ export function schemaTypeOf({ name, text }: SchemaFile): SchemaType {
   if (/\.avsc$/i.test(name)) return 'AVRO'
   if (/\.proto$/i.test(name)) return 'PROTOBUF'
   if (!/\.json$/i.test(name) && !/^\s*[[{"]/.test(text)) return 'PROTOBUF'
-  const kind = jsonObjectOf(text)?.['type']
+  const { type: kind, fields } = jsonObjectOf(text) ?? {}
+  if (Array.isArray(fields) && kind !== 'object') return 'AVRO'
   const isAvro = typeof kind === 'string' ? /^(?:record|enum|fixed|map|int|long|float|double|bytes)$/.test(kind) : /^\s*["[]/.test(text)
   return isAvro ? 'AVRO' : 'JSON'
 }
@@ -63,6 +65,10 @@ export function linkFiles(type: SchemaType, root: SchemaFile, find: FileFinder):
         if (found !== undefined) linked.set(name, link(found))
       }
       const imported = linked.get(name)
+      // A `$ref` is relative to its file, but references have one namespace.
+      const other = type === 'JSON' ? find(name, file) : undefined
+      if (imported && other && other.text !== imported.text)
+        throw new RegistryError('refused', `the reference ${name} means both ${imported.name} and ${other.name}; rename one of them`)
       if (imported) imports.set(name, imported)
     }
     return { ...file, imports }
@@ -90,7 +96,7 @@ function referenceNames(type: SchemaType, text: string): string[] {
   if (type === 'JSON') return Array.from(text.matchAll(/"\$ref"\s*:\s*"([^"#]+)/g), ([, url = '']) => url.replaceAll('\\/', '/'))
   // The alternatives without a group skip comments and strings.
   const tokens = text.matchAll(/\/\/.*|\/\*[^]*?(?:\*\/|$)|\bimport\s*(?:(?:public|weak)\s*)?["']([^"'\n]*).?|"[^"\n]*"?/g)
-  return [...tokens].flatMap(([, path]) => (path === undefined || path.startsWith('google/protobuf/') ? [] : [path]))
+  return [...tokens].flatMap(([, path]) => (path === undefined || builtInImports.test(path) ? [] : [path]))
 }
 
 function avroNames(text: string): { readonly defined: string[]; readonly missing: string[] } {

@@ -1,6 +1,7 @@
 // Prepares JSON schemas for the validator. The library's own resolver takes every object for a schema, even an example, and compares
 // pointers without decoding them. This one visits only subschemas and the targets of references.
 import type { Schema, SchemaDraft } from '@cfworker/json-schema'
+import { SchemaError } from '../codec.ts'
 import { toJavaScriptPattern } from '../java-pattern.ts'
 
 export type JsonSchema = Schema | boolean
@@ -14,6 +15,7 @@ export interface LinkedJsonSchema {
 
 /** The base of relative references. URLs only identify schemas, and are never requested. */
 const baseUrl = 'schema://registry/'
+const typeNames = ['object', 'array', 'string', 'number', 'integer', 'boolean', 'null']
 const subschemaKeywords =
   /^(?:(?:additional|unevaluated)(?:Items|Properties)|items|prefixItems|contains|propertyNames|not|if|then|else|(?:all|any|one)Of)$/
 const subschemaMapKeywords = /^(?:\$defs|definitions|properties|patternProperties|dependentSchemas|dependencies)$/
@@ -47,6 +49,8 @@ export function linkJsonSchema(root: JsonSchema, references: ReadonlyMap<string,
     return target
   }
 
+  if (isSchemaObject(root) && root.type !== undefined && ![root.type].flat().some((it) => typeNames.includes(it)))
+    throw new SchemaError(`the type ${JSON.stringify(root.type)} is not one of ${typeNames.join(', ')}`)
   visit(root, baseUrl)
   for (const [name, schema] of references) visit(schema, resolved(name, baseUrl))
   let count = 0

@@ -103,7 +103,8 @@ export function jsonSample({ root, draft, targets }: LinkedJsonSchema): string {
   }
 
   const [value] = values([root], [])
-  if (value === undefined) throw new SchemaError('no sample was found that fits the schema; add one to its "examples"')
+  if (value === undefined)
+    throw new SchemaError('no sample was found that fits the schema; check its constraints, or add one to its "examples"')
   return JSON.stringify(value)
 }
 

@@ -8,6 +8,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { promisify } from 'node:util'
 import { startApicurio } from '../../rig/apicurio.mjs'
+import { load } from '../../rig/build.mjs'
 import { cliFor } from '../../rig/cli.mjs'
 import { startCluster } from '../../rig/cluster.mjs'
 import { python, root, schemaPythonRequirements, without } from '../../rig/peers.mjs'
@@ -43,4 +44,14 @@ test("Apicurio and Confluent's serializers", { skip: without('java', 'schemaRegi
   }
   await runPython('check')
   assert.match((await cli.run(`produce avro-copy --schema-registry ${url}`)).stderr, /has no subject avro-copy-value/)
+
+  await t.test('after an import, the built-in registry decodes the same records', async () => {
+    const target = await (await load('testing/index.js')).startCluster({ brokers: 1, schemaRegistry: true })
+    t.after(() => target.stop())
+    const runImport = () => cliFor(target.bootstrapServers).json(`schema import --from ${url}`)
+    const { imported } = await runImport()
+    assert.equal((await runImport()).alreadyPresent, imported.length)
+    const output = await cli.ok(`consume ${Object.keys(values).join(' ')} -e --schema-registry ${target.schemaRegistryUrl}`)
+    assert.deepEqual(output.trim().split('\n').sort(), Object.values(values).sort())
+  })
 })
