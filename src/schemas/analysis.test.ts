@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { canonicalForm, incompatibilities, serializedForm } from './analysis.ts'
 import type { SchemaSource } from './codec.ts'
+import { protobufCodec } from './protobuf/codec.ts'
 
 const textOf = (schema: unknown): string => (typeof schema === 'string' ? schema : JSON.stringify(schema))
 function sourceOf(type: SchemaSource['type']): (schema: unknown, references?: Record<string, unknown>) => SchemaSource {
@@ -160,4 +161,45 @@ test('a large tagged union is decided within the limit', () => {
   const branch = (_: unknown, tag: number): object => ({ type: 'object', properties: { tag: { const: tag } }, required: ['tag'] })
   const union = (length: number): SchemaSource => json({ oneOf: Array.from({ length }, branch) })
   assertWidens(union(301), union(300), /^At tag: .* the writer allows 300/)
+})
+
+test('a new required JSON property needs a valid default', () => {
+  const closed = (properties: object): SchemaSource =>
+    json({ type: 'object', properties, required: Object.keys(properties), additionalProperties: false })
+  for (const a of [
+    { enum: ['x', 'y'], default: 'x' },
+    { type: ['null', 'string'], default: null },
+    { items: { type: 'string' }, default: [] },
+  ])
+    assertWidens(closed({ a }), closed({}), /the reader allows none/)
+  for (const a of [{ type: 'string' }, { type: 'string', default: 1 }])
+    assert.match(incompatibilities(closed({ a }), closed({})).join(), /give it a valid default/)
+  const withoutA = json({ type: 'object', not: { properties: { a: { default: 1 } }, required: ['a'] } })
+  assert.match(incompatibilities(json({ type: 'string' }), withoutA).join(), /the writer allows objects/)
+})
+
+test('an Avro type with the short name of a primitive keeps its full name', () => {
+  const schema = (items: string): SchemaSource =>
+    avro(
+      record({
+        type: [
+          { type: 'fixed', name: 'bytes', size: 4 },
+          { type: 'array', items },
+        ],
+      }),
+    )
+  assert.equal(identities([schema('x.bytes'), schema('bytes')]), 2)
+})
+
+test('the Protobuf options of other parsers are stored in standard syntax', () => {
+  const stored = (field: string): string => canonicalForm(proto(`message M { ${field}; }`), false).text
+  assert.equal(stored('optional bool a = 1 [(tags) = ["a", "b"]]'), stored('optional bool a = 1 [(tags) = "a", (tags) = "b"]'))
+  assert.match(stored('optional string a = 1 [default = x, json_name = y]'), /default = "x", json_name = "y"/)
+  assert.match(stored('repeated bool a = 1 [packed = "true"]'), /packed = true/)
+})
+
+test('an undefined type in a service prevents registration, but not decoding', () => {
+  const source = proto3('message M { bool a = 1; } service S { rpc Send(M) returns (google.protobuf.Empty); }')
+  assert.throws(() => canonicalForm(source, false), /rpc Send/)
+  assert.equal(protobufCodec(source).decode(Buffer.of(8, 1), [0]), '{"a":true}')
 })

@@ -7,6 +7,8 @@ import { compactJson, sortedMembers } from './canonical-json.ts'
 import { Budget } from './comparison.ts'
 
 const primitives = ['null', 'boolean', 'int', 'long', 'float', 'double', 'bytes', 'string'] as const
+/** A named type such as `shop.bytes` needs its full name. */
+const keywords = new Set([...primitives, 'record', 'error', 'enum', 'fixed', 'array', 'map'])
 
 interface Named {
   readonly name: string
@@ -139,7 +141,8 @@ class ModelParser {
     const named = this.types.get(qualified(name, namespace)) ?? this.types.get(name)
     const type = kind === undefined ? named : { kind, decimal: kind === 'bytes' ? decimalOf(schema) : null }
     if (type === undefined) throw new SchemaError(`the type ${name} is not defined in the schema or its references`)
-    const text = 'name' in type && namespaceOf(type.name) === namespace ? simpleName(type.name) : name
+    const text =
+      'name' in type && namespaceOf(type.name) === namespace && !keywords.has(simpleName(type.name)) ? simpleName(type.name) : name
     return { type, json: Object.keys(schema).length > 1 ? this.withProperties({ type: text }, schema) : text }
   }
 

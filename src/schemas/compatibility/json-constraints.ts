@@ -58,6 +58,9 @@ export interface Constraints {
   opaque?: { readonly keyword: string; readonly context: string }
 }
 
+/** The `default` of each schema that has one. It is not a member, because it does not make two schemas differ. */
+export const defaults = new WeakMap<Constraints, ExactJson>()
+
 export const anything: Constraints = {}
 export const nothing: Constraints = { kinds: [] }
 

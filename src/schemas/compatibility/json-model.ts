@@ -3,7 +3,18 @@ import { SchemaError, type SchemaSource } from '../codec.ts'
 import { type ExactJson, type ExactObject, isNumber, isObject, mismatch, parseExact } from '../exact-json.ts'
 import { jsonIdentity } from './canonical-json.ts'
 import { Budget } from './comparison.ts'
-import { anything, conjuncts, type Constraints, enumOf, fixedPoint, kinds, type Limit, nothing, typeOfKind } from './json-constraints.ts'
+import {
+  anything,
+  conjuncts,
+  type Constraints,
+  defaults,
+  enumOf,
+  fixedPoint,
+  kinds,
+  type Limit,
+  nothing,
+  typeOfKind,
+} from './json-constraints.ts'
 import { checkedKeywords, declaredDraft, isSchema } from './json-keywords.ts'
 
 const baseUrl = 'schema://registry/'
@@ -100,6 +111,7 @@ class ModelParser {
       const target = schema[keyword]
       if (typeof target === 'string') this.links.push({ keyword, target, scope, parts: result.allOf })
     }
+    if (schema.default !== undefined) defaults.set(result, schema.default)
     this.parsed.set(json, result)
     return result
   }

@@ -1,8 +1,9 @@
 // Proves that every value that is valid for the writer is valid for the reader. The proof is sound but incomplete: it may overestimate
 // the writer's values and underestimate the reader's, never the reverse. Each predicate returns false if it does not know.
+// As in Confluent's registry, the reader is expected to fill in the default of a required property that a value lacks.
 import { RE2JS } from 're2js'
 import { type Budget, type Problem, problem, Verdicts, within } from './comparison.ts'
-import { anything, conjuncts, type Constraints, literalOf, nothing, one, typeOfKind } from './json-constraints.ts'
+import { anything, conjuncts, type Constraints, defaults, literalOf, nothing, one, typeOfKind } from './json-constraints.ts'
 import { TagFilter } from './json-tags.ts'
 import { allowsKind, itemSchemas, narrowed, rangeOf, requiredOf, type Variant, variantsOf } from './json-variants.ts'
 
@@ -19,7 +20,7 @@ const addedToOpenModel = problem(
 const closedModel = problem('the writer allows undeclared properties, but the reader does not. Keep "additionalProperties" as it was')
 
 export function jsonProblems(reader: Constraints, writer: Constraints, budget: Budget): Problems {
-  return new SubsetCheck(budget).compare(reader, [writer])
+  return new SubsetCheck(budget, new SubsetCheck(budget, null)).compare(reader, [writer])
 }
 
 class SubsetCheck {
@@ -28,8 +29,11 @@ class SubsetCheck {
   private readonly patterns = new Map<string, RE2JS | null>()
   private readonly budget: Budget
   private readonly tags: TagFilter
+  /** The check that ignores defaults, or null if this is that check. Defaults must not decide which values the writer has. */
+  private readonly strict: SubsetCheck | null
 
-  constructor(budget: Budget) {
+  constructor(budget: Budget, strict: SubsetCheck | null) {
+    this.strict = strict
     this.budget = budget
     this.tags = new TagFilter(budget)
   }
@@ -65,6 +69,7 @@ class SubsetCheck {
   }
 
   private isEmpty(variant: Variant): boolean {
+    if (this.strict !== null) return this.strict.isEmpty(variant)
     const { kind, parts, excluded } = variant
     const { min, max } = rangeOf(variant)
     if (min > max || parts.some((it) => this.rejectsLiteral(it, variant))) return true
@@ -180,7 +185,7 @@ class SubsetCheck {
     if (reader.uniqueItems && max > one && !parts.some((it) => it.uniqueItems)) problems.push(...stricter('uniqueItems'))
     const wanted = reader.contains
     if (wanted === undefined) return problems
-    const accepts = (schemas: Constraints[]): boolean => this.compare(wanted.schema, schemas).length === 0
+    const accepts = (schemas: Constraints[]): boolean => (this.strict ?? this).compare(wanted.schema, schemas).length === 0
     const given = parts.flatMap((it) => it.contains ?? [])
     const hasEnough =
       given.some((it) => it.min >= wanted.min && accepts([it.schema])) ||
@@ -192,8 +197,8 @@ class SubsetCheck {
   private checkObject(reader: Constraints, writer: Variant): Problems {
     const { parts } = writer
     const required = requiredOf(writer)
-    const missing = [...(reader.required ?? [])].filter((it) => !required.has(it))
-    const reason = 'the reader requires this property, but the writer does not. Remove it from "required"'
+    const missing = [...(reader.required ?? [])].filter((it) => !required.has(it) && !this.hasValidDefault(reader.properties?.get(it)))
+    const reason = 'the reader requires this property, but the writer does not. Remove it from "required", or give it a valid default'
     const problems = missing.map((it) => ({ path: `.${it}`, reason }))
     const declared = new Set(parts.flatMap((it) => [...(it.properties?.keys() ?? [])]))
     const nameSchemas = parts.flatMap((it) => it.propertyNames ?? [])
@@ -217,6 +222,14 @@ class SubsetCheck {
         names.flatMap((it) => this.compare(propertyNames, [it, ...nameSchemas])),
       ),
     ]
+  }
+
+  private hasValidDefault(property: Constraints | undefined): boolean {
+    if (this.strict === null || property === undefined) return false
+    const parts = conjuncts([property])
+    this.budget.spend(parts.length)
+    const value = parts.map((it) => defaults.get(it)).find((it) => it !== undefined)
+    return value !== undefined && this.strict.compare(property, [literalOf(value)]).length === 0
   }
 
   /** Checks the properties that neither side names. It suffices that one part of the writer restricts them enough. */

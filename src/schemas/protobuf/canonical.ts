@@ -29,7 +29,7 @@ export function serializedProto(source: SchemaSource): string {
 }
 
 function linkWithOptions(source: SchemaSource): LinkedSchema {
-  const { file, registry } = linkSchema(source)
+  const { file, registry } = linkSchema(source, { withServices: true })
   for (const { options, scope } of allOptions(file, file.package === '' ? '' : `.${file.package}`))
     interpretOptions(options, scope, registry)
   return { file, registry }

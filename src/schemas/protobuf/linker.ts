@@ -19,7 +19,8 @@ export interface LinkedSchema {
   readonly registry: FileRegistry
 }
 
-export function linkSchema(source: SchemaSource): LinkedSchema {
+/** Services do not affect records. They are dropped by default, so that an undefined type in one cannot prevent decoding. */
+export function linkSchema(source: SchemaSource, { withServices = false } = {}): LinkedSchema {
   const texts = new Map([...builtInTexts, ...source.references.map((it) => [it.name, it.schema] as const)])
   // Each file is added after its imports, as the registry requires.
   const files = new Map<string, FileDescriptorProto>()
@@ -32,7 +33,7 @@ export function linkSchema(source: SchemaSource): LinkedSchema {
     for (const path of file.dependency) {
       if (files.has(path)) continue
       if (started.has(path)) throw new SchemaError(`the import of ${path} is circular`)
-      add(path, importedFile(path, texts))
+      add(path, Object.assign(importedFile(path, texts), { service: [] }))
     }
     const fields = declareTypes(file, file.package === '' ? '' : `.${file.package}`, types)
     for (const { field, scope } of fields) resolveField(field, scope, types)
@@ -44,6 +45,7 @@ export function linkSchema(source: SchemaSource): LinkedSchema {
   }
 
   const file = parseFile(source.schema)
+  if (!withServices) file.service = []
   add('(schema)', file)
   return { file, registry: createFileRegistry(create(FileDescriptorSetSchema, { file: [...files.values()] })) }
 }

@@ -21,9 +21,14 @@ export function parseOption(tokens: ProtoTokens, options: Options): void {
     for (const namePart of parts) if (namePart !== '') name.push({ namePart, isExtension })
     if (isExtension) tokens.expect(')')
   } while (name.length === 0 || !tokens.accept('='))
-  const option = create(UninterpretedOptionSchema, { name, aggregateValue: tokens.constant() })
-  const isNeeded = affectEncoding.has(name[0]?.namePart ?? '') && !option.aggregateValue.includes('[')
-  if (!isNeeded || !applyOption(options, option, '', standardTypes)) options.uninterpretedOption.push(option)
+  const isStandard = affectEncoding.has(name[0]?.namePart ?? '')
+  for (const value of tokens.constants()) {
+    // Some parsers allow `packed = "true"`.
+    const aggregateValue = isStandard ? value.replace(/^["'](\w+)["']$/, '$1') : value
+    const option = create(UninterpretedOptionSchema, { name, aggregateValue })
+    const isNeeded = isStandard && !value.includes('[')
+    if (!isNeeded || !applyOption(options, option, '', standardTypes)) options.uninterpretedOption.push(option)
+  }
 }
 
 export function interpretOptions(options: Options, scope: string, registry: Registry): void {

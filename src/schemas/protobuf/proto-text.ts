@@ -241,11 +241,11 @@ class ProtoParser {
     const { tokens } = this
     if (tokens.accept('json_name')) {
       tokens.expect('=')
-      field.jsonName = tokens.bytes().toString()
+      field.jsonName = tokens.bytesOrWord().toString()
     } else if (tokens.accept('default')) {
       tokens.expect('=')
-      if (field.type === FieldType.STRING) field.defaultValue = tokens.bytes().toString()
-      else if (field.type === FieldType.BYTES) field.defaultValue = escaped(tokens.bytes())
+      if (field.type === FieldType.STRING) field.defaultValue = tokens.bytesOrWord().toString()
+      else if (field.type === FieldType.BYTES) field.defaultValue = escaped(tokens.bytesOrWord())
       else field.defaultValue = /32|64/.test(FieldType[field.type]) ? String(tokens.integer()) : tokens.constant()
     } else parseOption(tokens, (field.options ??= create(wkt.FieldOptionsSchema)))
   }

@@ -81,6 +81,22 @@ export class ProtoTokens {
     return Buffer.concat(literals.map(unescaped))
   }
 
+  /** Unlike protoc, some parsers allow a word without quotes. */
+  bytesOrWord(): Buffer {
+    return this.isAtString() ? this.bytes() : Buffer.from(this.take(/^\w/, 'a string'))
+  }
+
+  /** One value, or the values of a repeated option as a list in brackets, which is an extension of the language. */
+  constants(): string[] {
+    if (!this.accept('[')) return [this.constant()]
+    const values: string[] = []
+    while (!this.accept(']')) {
+      values.push(this.constant())
+      if (this.peek() !== ']') this.expect(',')
+    }
+    return values
+  }
+
   /** The value of an option, in Protobuf's text format. */
   constant(): string {
     const start = this.at
