@@ -110,6 +110,10 @@ test('an import keeps ids, references, deletions and levels, and reports conflic
   assert.deepEqual(await target.json(`${command} --dry-run`), await target.json(command))
   for (const it of ['list --deleted', 'list a --deleted', 'show a', 'compatibility a', 'mode a'])
     assert.deepEqual(await target.json(`schema ${it}`), await cli.json(`schema ${it}`))
+  // A run that is killed after its last registration leaves this mode.
+  await target.ok('schema mode a --set import --force')
+  await target.ok(command)
+  assert.equal(await target.ok('schema mode a'), 'READWRITE\n')
   for (const it of ['a', 'z']) await cli.ok(`schema delete ${it}`)
   assert.match(await target.ok(command), /^Imported 0 versions, 2 soft deletions and 0 compatibility levels/)
   await cli.ok('schema register c -', { input: '"float"' })
@@ -120,4 +124,13 @@ test('an import keeps ids, references, deletions and levels, and reports conflic
 test('a cluster without a registry is reported', async () => {
   for (const it of ['schema list', 'produce t --encode', 'consume t --decode'])
     await fails(plain.run(it), 64, /has no schema registry\. Set odradek/)
+})
+
+test('one relative $ref that means two files is refused', async () => {
+  for (const type of ['string', 'integer']) {
+    file(`${type}/id.json`, { type })
+    file(`${type}/list.json`, { items: { $ref: 'id.json' } })
+  }
+  const path = file('lists.json', { anyOf: [{ $ref: 'string/list.json' }, { $ref: 'integer/list.json' }] })
+  await fails(cli.run(['schema', 'register', 'lists', path]), 1, /the reference id.json means both/)
 })

@@ -66,6 +66,12 @@ export async function importSchemas(
     }
   }
 
+  // A killed run leaves a subject in the mode IMPORT, possibly with nothing left to copy.
+  for (const subject of dryRun ? [] : subjects) {
+    onProgress(`Checking ${subject}`)
+    if ((await target.ownSetting('mode', subject)) === 'IMPORT') await target.changeSetting('mode', subject, null)
+  }
+
   // A deletion comes as early as references allow, because a later version may repeat the deleted schema.
   for (const it of versions) {
     await attempt(copy, it)
@@ -130,12 +136,12 @@ async function isPresent(target: RegistryClient, { subject, version, id, ...sche
 
 async function registerWithId(target: RegistryClient, { subject, ...schema }: StoredVersion): Promise<void> {
   const mode = await target.ownSetting('mode', subject)
-  await target.changeSetting('mode', subject, 'IMPORT', { force: true })
   try {
+    // The change may take effect even if its request fails.
+    await target.changeSetting('mode', subject, 'IMPORT', { force: true })
     await target.register(subject, schema)
   } finally {
-    // The mode IMPORT remains from a run that was killed.
-    await target.changeSetting('mode', subject, mode === 'IMPORT' ? null : mode)
+    await target.changeSetting('mode', subject, mode)
   }
   if (!(await isPresent(target, { subject, ...schema }))) throw new RegistryError('refused', 'an earlier version has the same schema')
 }

@@ -63,6 +63,11 @@ export function linkFiles(type: SchemaType, root: SchemaFile, find: FileFinder):
           throw new RegistryError('refused', `the schema has more than ${referencesMax} references`)
         const found = find(name, file)
         if (found !== undefined) linked.set(name, link(found))
+      } else if (type === 'JSON') {
+        // A relative URL depends on the importer's directory, but a name stands for one schema in all references.
+        const [first, second] = [linked.get(name), find(name, file)]
+        if (first && second && first.text !== second.text)
+          throw new RegistryError('refused', `the reference ${name} means both ${first.name} and ${second.name}. Rename one of the files`)
       }
       const imported = linked.get(name)
       // A `$ref` is relative to its file, but references have one namespace.
