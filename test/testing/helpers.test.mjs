@@ -264,12 +264,14 @@ test('an HTTP listener in config serves the console, or causes a warning', async
   assert.match(warn.mock.calls.map((it) => it.arguments[0]).join(), /port \d+ is not available.*only plain HTTP/)
 })
 
-test('an idle fetch ends early, so a consumer can disconnect', { timeout: 30_000 }, async () => {
-  await cluster.createTopic('idle')
-  const consumer = kafka.consumer({ groupId: 'idle', maxWaitTimeInMs: 600_000 })
+test('an idle fetch ends early, so a consumer can disconnect', { timeout: 30_000 }, async (t) => {
+  // One broker, because kafkajs itself sleeps for maxWaitTimeInMs for each broker that leads none of its partitions.
+  const single = await startCluster({ topics: { idle: {} } })
+  const client = new Kafka({ brokers: single.bootstrapServers, logLevel: logLevel.NOTHING })
+  const consumer = client.consumer({ groupId: 'idle', maxWaitTimeInMs: 600_000 })
+  t.after(() => consumer.disconnect().finally(single.stop))
   await consumer.subscribe({ topic: 'idle' })
   const fetched = new Promise((resolve) => consumer.on(consumer.events.FETCH, resolve))
   await consumer.run({ eachMessage: async () => {} })
-  assert.ok((await fetched).payload.duration < 600_000)
-  await consumer.disconnect()
+  assert.equal((await fetched).type, 'consumer.fetch')
 })

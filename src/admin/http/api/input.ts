@@ -46,7 +46,7 @@ function isList(schema: object): boolean {
   return 'type' in schema && schema.type === 'array'
 }
 
-/** Null if the body is larger than `bytesMax`. */
+/** Null if the body is larger than `bytesMax`, or if `reserve` refuses a chunk. */
 export async function readBody(
   body: AsyncIterable<Uint8Array> | null,
   bytesMax: number,

@@ -23,7 +23,11 @@ export function localSideOf({ identity, view: { image, config } }: MirrorContext
 }
 
 /** With a schema registry here, a link also selects the source's schemas, unless a link between the two clusters already mirrors them. */
-export function selectsTopic(link: MirrorLink, source: SourceTopic, { clusterId, mirror, hasSchemaRegistry }: LocalSide): boolean {
+export function selectsTopic(
+  link: Pick<MirrorLink, 'topics' | 'excludedTopics' | 'sourceClusterId'>,
+  source: Pick<SourceTopic, 'name' | 'mirror'>,
+  { clusterId, mirror, hasSchemaRegistry }: LocalSide,
+): boolean {
   const follows = (it: TopicMirror | SourceTopic['mirror'], id: string): boolean =>
     it?.sourceClusterId === id && !['stopped', 'fenced'].includes(it.state)
   const isShared = follows(mirror, link.sourceClusterId) || follows(source.mirror, clusterId)
