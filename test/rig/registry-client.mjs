@@ -7,7 +7,7 @@ import { json } from 'node:stream/consumers'
 /** The body that registers an Avro schema, which differs for each name. @param {string} name */
 export const schemaNamed = (name) => ({ schema: JSON.stringify({ type: 'fixed', name, size: 1 }) })
 
-/** @param {string} url @param {import('node:https').RequestOptions} [options] */
+/** @param {string} url @param {Omit<import('node:https').RequestOptions, 'headers'> & { headers?: Record<string, string> }} [options] */
 export function registryAt(url, options = {}) {
   /** @param {string} method @param {string} path @param {object} [body] @returns {Promise<{ status: number, headers: any, body: any }>} */
   const call = async (method, path, body) => {
