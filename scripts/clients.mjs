@@ -1,4 +1,4 @@
-// npm run clients: runs the tested clients through broker faults, and prints the table of docs/compatibility.md (test/broker/clients).
+// npm run clients: runs the tested clients through broker faults, and prints the table of docs/reference/compatibility.md (test/broker/clients).
 // Results and logs stay in .build/clients, so the table can be measured in parts.
 // Exit status: 1 if a client lost a record on Odradek, or a measurement could not run.
 import { prepare } from './prepare.mjs'

@@ -118,7 +118,7 @@ Keys, types and valid values are Kafka's, except for the keys that start with \`
 
 - An invalid value in \`server.properties\` prevents start-up, and an unknown key produces a warning. Both give the line number.
 - A Kafka key that [has no effect](#accepted-but-ignored) produces one warning.
-- A few unsupported security and storage settings [prevent start-up](../compatibility.md#settings-that-prevent-start-up), because ignoring them
+- A few unsupported security and storage settings [prevent start-up](compatibility.md#settings-that-prevent-start-up), because ignoring them
   would be unsafe.
 
 ## Brokers and controllers

@@ -300,7 +300,7 @@ export const logEvents = {
     'controller-registration': 'The registration of this controller failed and is retried.',
     'features-skipped': 'An update to the feature levels of a Kafka release left unsupported features disabled.',
     'broker-fenced': 'The controller fenced a broker.',
-    'broker-degraded': 'A broker is [degraded](../failover.md#a-broker-is-degraded). The line gives the cause and its figures.',
+    'broker-degraded': 'A broker is [degraded](failover.md#a-broker-is-degraded). The line gives the cause and its figures.',
     'broker-is-slow': 'The slow broker repeats the finding of `broker-degraded` in its own log.',
     'broker-recovered': 'A broker is no longer degraded.',
     'controller-degraded': 'The active controller resigns, because its node has a slow link or too little CPU time.',

@@ -1,4 +1,4 @@
-// Stores the latest result of each implementation, fault and client, and formats the results as the table of docs/compatibility.md.
+// Stores the latest result of each implementation, fault and client, and formats the results as the table of docs/reference/compatibility.md.
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { root } from '../../rig/peers.mjs'

@@ -14,7 +14,7 @@ import { spawnBound } from '../../rig/processes.mjs'
 
 const intervalMs = 200
 
-/** docs/client-settings.md publishes the tuned settings. */
+/** docs/build/client-settings.md publishes the tuned settings. */
 export const libraries = {
   Java: {
     probe: () => javaProgram('odradek.peer.OutageProbe'),

@@ -5,7 +5,7 @@ import { describe, test } from 'node:test'
 import { nodeClientProgram, root, without } from '../../rig/peers.mjs'
 import { runClientPage } from './client-pages.mjs'
 
-const page = 'docs/clients/platformatic.md'
+const page = 'docs/build/platformatic.md'
 const name = '@platformatic/kafka'
 
 describe(`the programs of ${page} survive a failover`, { concurrency: 2 }, () => {

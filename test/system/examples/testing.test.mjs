@@ -52,7 +52,7 @@ describe('odradek/testing', { concurrency: 2 }, () => {
     })
 
   test('the recipes of the guide pass', async () => {
-    writeFileSync(join(project, 'recipes.js'), samplesOf('docs/testing.md', 'Recipes'))
+    writeFileSync(join(project, 'recipes.js'), samplesOf('docs/build/testing.md', 'Recipes'))
     assert.match(await run('recipes.js'), /^# pass 7$/m)
   })
 
