@@ -146,10 +146,16 @@ export class MirroringRun {
     await this.runPhase()
     const leavesGap = this.options.cleanupPolicy === 'delete' && this.prng.chance(0.5)
     if (!leavesGap && !this.prng.chance(pauseProbability)) return
-    await this.pair.command(destination, 'pause', (client) => changeLink(client, 'pause', source.name))
+    const change = (operation: 'pause' | 'resume') =>
+      this.pair.command(destination, operation, (client) => changeLink(client, operation, source.name))
+    const commandsBefore = this.pair.commands
+    await change('pause')
+    const wasRepeated = this.pair.commands > commandsBefore + 1
     await (leavesGap ? this.pair.advance(overtakingPauseMs) : this.runPhase())
-    await this.pair.command(destination, 'resume', (client) => changeLink(client, 'resume', source.name))
+    await change('resume')
     await this.runPhase()
+    // The network can delay the request of an interrupted pause beyond the resume. `promote` then tells the operator to resume.
+    if (wasRepeated && destination.image !== null && linkOf(destination.image, source.name)?.state === 'paused') await change('resume')
   }
 
   /** Returns a function that ends the source's outage. */
