@@ -90,7 +90,12 @@ class KafkaPython:
             consumer.assign([self.kafka.TopicPartition(plan["input"], it) for it in range(PARTITIONS)])
         else:
             consumer.subscribe([plan["input"]])
-        return (it.value for it in consumer)
+        while True:
+            try:
+                yield next(consumer).value
+            except self.kafka.errors.KafkaConnectionError as error:
+                # As the manual advises. The client does not catch a failed Metadata request after a failed FindCoordinator.
+                report(role, "error", repr(error))
 
 
 def produce(role):
