@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
+import { fileURLToPath } from 'node:url'
 import { isMeasured, median, readResults, resume, summaryOf, withMeasured, writeResults } from '../../../bench/results.mjs'
 
 const directory = mkdtempSync(join(tmpdir(), 'odradek-results-'))
@@ -53,7 +54,7 @@ test('results from different machines, Kafka versions or kinds of run are not mi
 })
 
 test('a file that holds no results is rejected', () => {
-  assert.throws(() => readResults(new URL('../../../package.json', import.meta.url).pathname), /not a results file/)
+  assert.throws(() => readResults(fileURLToPath(new URL('../../../package.json', import.meta.url))), /not a results file/)
 })
 
 test('a later result replaces a failure', () => {

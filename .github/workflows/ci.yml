@@ -1,0 +1,61 @@
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ${{ github.workflow }}-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
+jobs:
+  linux:
+    name: .ci/run
+    runs-on: ubuntu-24.04
+    timeout-minutes: 180
+    # .ci/run installs Debian 12's packages as root. Its tests mount loop devices and create network namespaces.
+    container:
+      image: golang:1.26-bookworm
+      options: --privileged --init
+      volumes:
+        - /dev:/dev
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          # The upgrade tests build the released commits.
+          fetch-depth: 0
+          persist-credentials: false
+      - name: Let root use the runner's checkout
+        run: |
+          chown -R root:root "$GITHUB_WORKSPACE" "$HOME"
+      - name: Install Java and Maven
+        run: |
+          apt-get update -qq
+          apt-get install -y -qq --no-install-recommends openjdk-17-jdk-headless maven
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
+      - run: .ci/run
+
+  quick:
+    name: npm test on ${{ matrix.os }}
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 30
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [macos-latest, windows-latest]
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 26
+      - run: npm test
