@@ -5,7 +5,9 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { dirname, join, relative, resolve, sep } from 'node:path'
 import { importCycles } from './import-cycles.mjs'
 import { missingPlatforms } from './lock.mjs'
+import { linksOf, proseOf } from './markdown-links.mjs'
 import { root } from './prepare.mjs'
+import { versionProblems } from './release-checks.mjs'
 
 /**
  * The layer and I/O class of each directory of src/. A directory imports only from itself and lower layers; `mayImport` lists exceptions
@@ -249,30 +251,22 @@ for (const [, id] of readFileSync(catalogueFile, 'utf8').matchAll(/^ {4}('[a-z-]
   if (!productCode.includes(id)) report(catalogueFile, 0, `event ${id} is never logged`)
 }
 
-/** The anchors that GitHub derives from the headings of a Markdown file. @param {string} file */
-function anchorsOf(file) {
-  const headings = readFileSync(file, 'utf8').match(/(?<=^#+ ).+/gm) ?? []
-  return headings.map((it) =>
-    it
-      .toLowerCase()
-      .replaceAll(/[^\p{L}\p{N} _-]/gu, '')
-      .replaceAll(' ', '-'),
-  )
-}
+const { files: packagedPaths } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
+const isPackaged = (file) => ['package.json', ...packagedPaths].some((path) => `${file}${sep}`.startsWith(join(root, path, sep)))
 
-// Broken links in Markdown files.
+// Broken links and paths in Markdown files. The package has the manual but no sources, so the manual names a source by its path.
 const documents = execFileSync('git', ['ls-files', '--cached', '--others', '--exclude-standard', '*.md'], { cwd: root, encoding: 'utf8' })
   .split('\n')
   .filter((name) => name !== '' && existsSync(join(root, name)))
 for (const name of documents) {
   const file = join(root, name)
-  const text = readFileSync(file, 'utf8').replace(/```[\s\S]*?```/g, '')
-  for (const match of text.matchAll(/\]\(([^)\s]+)\)/g)) {
-    const [path, anchor] = match[1].split('#')
-    if (/^[a-z]+:/.test(path)) continue
-    const target = path === '' ? file : resolve(dirname(file), path)
-    if (!existsSync(target) || (anchor !== undefined && target.endsWith('.md') && !anchorsOf(target).includes(anchor)))
-      report(file, text.slice(0, match.index).split('\n').length, `link to ${match[1]}, which does not exist`)
+  for (const { href, line, target, exists } of linksOf(file)) {
+    if (!exists) report(file, line, `link to ${href}, which does not exist`)
+    else if (isPackaged(file) && !isPackaged(target))
+      report(file, line, `link to ${href}, which is not in the package: write \`${relative(root, target)}\` without a link`)
+  }
+  for (const [, path] of proseOf(file).matchAll(/`((?:src|test|scripts|bench)\/[\w/.-]+\.(?:ts|mjs|md))`/g)) {
+    if (name.startsWith('docs/') && !existsSync(join(root, path))) report(file, 0, `${path} does not exist`)
   }
 }
 
@@ -280,11 +274,7 @@ for (const name of documents) {
 for (const { name } of missingPlatforms(JSON.parse(readFileSync(join(root, 'package-lock.json'), 'utf8')).packages))
   report(join(root, 'package-lock.json'), 0, `${name} is missing: run node scripts/lock.mjs`)
 
-// Pure code cannot read package.json, so one file repeats its version.
-const { version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
-const versionFile = join(src, 'base', 'version.ts')
-if (!readFileSync(versionFile, 'utf8').includes(`'${version}'`))
-  report(versionFile, 0, `does not contain version ${version} from package.json`)
+problems.push(...versionProblems(root))
 
 // Unfinished work and disabled tests.
 for (const file of [

@@ -3,6 +3,7 @@
 // @seconds 115
 // Installs the package as a user does, runs `npx odradek dev`, and uses the libraries under each test runner. project/ holds the
 // user's files. Needs git, and the npm registry or a filled npm cache.
+// `npm run release` runs this file with its own tarball in ODRADEK_TARBALL.
 import assert from 'node:assert/strict'
 import { execFile, spawnSync } from 'node:child_process'
 import { cpSync, existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
@@ -10,6 +11,8 @@ import { join } from 'node:path'
 import { before, describe, test } from 'node:test'
 import { pathToFileURL } from 'node:url'
 import { promisify, stripVTControlCharacters } from 'node:util'
+import { linksOf } from '../../../scripts/markdown-links.mjs'
+import { versionOf } from '../../../scripts/release-checks.mjs'
 import { DevProcess, freeDevPort, processesOf } from '../../cli/dev-process.mjs'
 import { samplesOf } from '../../rig/doc-samples.mjs'
 import { root } from '../../rig/peers.mjs'
@@ -54,8 +57,9 @@ function install(source) {
 async function withDev(project, use) {
   const port = await freeDevPort()
   const data = temporaryDirectory('dev')
+  const ports = `--port ${port} --http-port 0 --schema-registry-port 0`
   // With --no, npx fails instead of downloading a package of this name.
-  const command = `cd "$0" && exec npx --no -- odradek dev --nodes 1 --topic orders:6 --port ${port} --data "$1"`
+  const command = `cd "$0" && exec npx --no -- odradek dev --nodes 1 --topic orders:6 ${ports} --data "$1"`
   const dev = new DevProcess(['sh', '-c', command, project, data], { env })
   try {
     await dev.waitForOutput(/ready/i)
@@ -74,6 +78,15 @@ async function useClientAndConsole(port, dev) {
   assert.match((await fetch(new URL(script, url))).headers.get('content-type'), /javascript/)
   assert.equal((await fetch(`${url}/api/v1/topics/greetings`)).status, 200)
   assert.equal((await fetch(`${url}/api/v1/topics/orders`)).status, 200)
+}
+
+/** Registers a schema with the command line, and reads it over HTTP. @param {string} project @param {number} port @param {DevProcess} dev */
+async function useSchemaRegistry(project, port, dev) {
+  const url = await until('the URL of the registry', () => /Schema registry at (\S+)/.exec(dev.output)?.[1])
+  const schema = { type: 'record', name: 'Order', fields: [{ name: 'id', type: 'int' }] }
+  writeFileSync(join(project, 'order.avsc'), JSON.stringify(schema))
+  run(project, 'npx', '--no', '--', 'odradek', 'schema', 'register', 'orders-value', 'order.avsc', '-b', `127.0.0.1:${port}`)
+  assert.deepEqual(await (await fetch(`${url}/subjects/orders-value/versions/latest/schema`)).json(), schema)
 }
 
 /** Runs the project's consumer until it has all partitions, and kills it as a file watcher does. @param {string} project @param {number} port */
@@ -113,11 +126,28 @@ describe('the tarball', () => {
   let project = ''
 
   before(() => {
-    tarball = pack(root)
+    tarball = process.env.ODRADEK_TARBALL ?? pack(root)
     project = install(tarball)
   })
 
-  test('npx odradek dev serves a client', () => withDev(project, useClientAndConsole))
+  test('npx odradek prints the version', () => {
+    assert.equal(/\d+\.\d+\.\d+/.exec(run(project, 'npx', '--no', '--', 'odradek', '--version'))?.[0], versionOf(root))
+  })
+
+  test('npx odradek dev serves a client, the console and the schema registry', () =>
+    withDev(project, async (port, dev) => {
+      await useClientAndConsole(port, dev)
+      await useSchemaRegistry(project, port, dev)
+    }))
+
+  test('has the manual, deployment files and examples, and every link works', () => {
+    const installed = join(project, 'node_modules', 'odradek')
+    const names = readdirSync(installed, { recursive: true, encoding: 'utf8' }).filter((name) => !name.startsWith('node_modules'))
+    for (const name of ['README.md', 'docs/README.md', 'deploy/prometheus/alerts.yml', 'examples/testing/billing.test.js'])
+      assert.ok(names.includes(name), name)
+    const brokenLinksOf = (name) => linksOf(join(installed, name)).flatMap(({ href, exists }) => (exists ? [] : `${name}: ${href}`))
+    assert.deepEqual(names.filter((name) => name.endsWith('.md')).flatMap(brokenLinksOf), [])
+  })
 
   describe('odradek and odradek/testing', { concurrency: 2 }, () => {
     const runnerTimeoutMs = 120_000

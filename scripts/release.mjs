@@ -1,0 +1,60 @@
+// Checks the current commit, builds its tarball in a temporary directory, and tests an installation of that tarball.
+// It publishes, pushes and tags nothing. It needs Linux, git and the npm registry.
+//   npm run release               writes the tarball and its checksum to .build/release/
+//   npm run release -- --check    only checks the working tree, the version and the changelog
+import { spawnSync } from 'node:child_process'
+import { createHash } from 'node:crypto'
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { join, relative } from 'node:path'
+import { installDirectory } from '../test/rig/processes.mjs'
+import { optionsOf } from './options.mjs'
+import { root } from './prepare.mjs'
+import { releaseProblems, versionOf } from './release-checks.mjs'
+
+/** @param {string} reason */
+function refuse(reason) {
+  console.error(`${reason}\nNo release was built.`)
+  process.exit(1)
+}
+
+/** Returns the command's output, and prints it only on failure. @param {string} cwd @param {string[]} argv */
+function run(cwd, argv, variables = {}) {
+  const options = { cwd, env: { ...process.env, ...variables }, encoding: 'utf8', maxBuffer: Infinity }
+  const { status, stdout, stderr, error } = spawnSync(argv[0], argv.slice(1), options)
+  if (status !== 0) refuse(`${error?.message ?? stdout + stderr}\nThis command failed: ${argv.join(' ')}`)
+  return stdout.trim()
+}
+
+/** @param {string} version */
+function build(version) {
+  const name = `odradek-${version}.tgz`
+  const output = join(root, '.build', 'release')
+  // A failed run must not leave an earlier tarball that looks like its result.
+  for (const file of [name, `${name}.sha256`]) rmSync(join(output, file), { force: true })
+
+  const commit = run(root, ['git', 'rev-parse', '--short', 'HEAD'])
+  const copy = installDirectory('release')
+  console.log(`Building commit ${commit} in an empty directory …`)
+  run(root, ['git', 'archive', '--output', join(copy, 'sources.tar'), commit])
+  run(copy, ['tar', '-xf', 'sources.tar'])
+  run(copy, [process.execPath, 'scripts/prepare.mjs'])
+  run(copy, ['npm', 'pack', '--dry-run=false', '--pack-destination', copy])
+
+  console.log('Installing and testing the tarball …')
+  const test = [process.execPath, '--test-reporter=spec', 'test/node/install/install.test.mjs']
+  console.log(run(copy, test, { ODRADEK_TARBALL: join(copy, name), ODRADEK_TIER: 'integration' }))
+
+  const bytes = readFileSync(join(copy, name))
+  mkdirSync(output, { recursive: true })
+  writeFileSync(join(output, name), bytes)
+  writeFileSync(join(output, `${name}.sha256`), `${createHash('sha256').update(bytes).digest('hex')}  ${name}\n`)
+  console.log(`\nBuilt ${relative(root, join(output, name))} (${(bytes.length / 1e6).toFixed(1)} MB) from commit ${commit}.`)
+  console.log('Nothing was published, pushed or tagged.')
+}
+
+const { check } = optionsOf({ check: { type: 'boolean' } })
+const problems = releaseProblems(root)
+if (!check && process.platform !== 'linux') problems.push('the test of the installed package needs Linux')
+if (problems.length > 0) refuse(problems.join('\n'))
+console.log(`The working tree, the version and the changelog are ready for ${versionOf(root)}.`)
+if (!check) build(versionOf(root))
