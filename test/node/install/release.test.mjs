@@ -68,12 +68,13 @@ test('refuses a version whose tag is on another commit', () => {
 })
 
 test('the command accepts a clean tree, refuses a changed one, and leaves no tarball after a failed build', () => {
-  const scripts = ['scripts/release', 'scripts/release-checks', 'scripts/options', 'test/rig/processes', 'test/rig/peers']
+  const scripts = ['scripts/release', 'scripts/release-checks', 'scripts/options']
   const tarball = '.build/release/odradek-1.10.0.tgz'
   const cwd = repository({
     ...Object.fromEntries(scripts.map((name) => [`${name}.mjs`, readFileSync(join(root, `${name}.mjs`), 'utf8')])),
     'scripts/prepare.mjs':
       "export const root = process.cwd()\nif (process.argv[1].endsWith('prepare.mjs')) throw new Error('a type error')",
+    'test/rig/processes.mjs': `export * from '${import.meta.resolve('../../rig/processes.mjs')}'`,
     '.gitignore': '.build/',
     [tarball]: 'from an earlier run',
   })
