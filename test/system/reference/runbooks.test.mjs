@@ -3,8 +3,9 @@ import assert from 'node:assert/strict'
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { problemKinds } from '../../../dist/admin/health/evaluate.js'
 import { root } from '../../rig/peers.mjs'
-import { parseSections, sections } from '../runbooks/sections.mjs'
+import { parseSections, sections, withReference } from '../runbooks/sections.mjs'
 
 test('every runbook has a test that must run all its commands', () => {
   const directory = join(root, 'test/system/runbooks')
@@ -20,6 +21,7 @@ test('commands are found in code blocks, list items, tables and sentences', () =
     '## Fault\n\nSee `an-event`, and run `odradek quorum\nstatus`.',
     '1. Step:\n\n       rm -f a \\\n         b',
     '| `kafka-dump-log` |',
+    '```text\nOutput\n\n    more output\n```',
     '```sh\nodradek node list\n```',
   ].join('\n\n')
   assert.deepEqual(
@@ -29,4 +31,23 @@ test('commands are found in code blocks, list items, tables and sentences', () =
       ['Fault', 'rm -f a b', 'odradek node list', 'odradek quorum status', 'kafka-dump-log'],
     ],
   )
+})
+
+test('a command in the reference belongs to the runbook with its heading, or needs its own test', () => {
+  const reference = parseSections('# Prose\n\n## Fault\n\n`odradek health`, `odradek doctor`\n\n## Other\n\n`odradek node list`')
+  assert.deepEqual(
+    withReference(parseSections('## Fault\n\n`odradek health`'), reference).map(({ heading, commands }) => [
+      heading,
+      ...commands.map((it) => it.text),
+    ]),
+    [
+      ['Fault', 'odradek health', 'odradek doctor'],
+      ['Other', 'odradek node list'],
+    ],
+  )
+})
+
+test('the troubleshooting page has a row for each cause that health can report, and for no other', () => {
+  const page = readFileSync(join(root, 'docs/troubleshooting/health.md'), 'utf8')
+  assert.deepEqual(new Set(page.match(/(?<=^\| `)[a-z-]+(?=` \|)/gm)), new Set(problemKinds))
 })

@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { root } from '../../rig/peers.mjs'
 
 const pages = ['docs/operations/recovery.md', 'docs/operations/backup.md']
+const outputBlock = /^ *```text\n[^]*?^ *```$/gm
 const inlineCommand = /^(odradek |kafka-[a-z-]+( |$))/
 
 /** @typedef {{ text: string, isInline: boolean }} Command */
@@ -12,6 +13,7 @@ const inlineCommand = /^(odradek |kafka-[a-z-]+( |$))/
 /** The text above the first second-level heading is a section too, under the page's title. @param {string} markdown @returns {Section[]} */
 export function parseSections(markdown) {
   return markdown
+    .replaceAll(outputBlock, '')
     .split(/^##? /m)
     .slice(1)
     .map((text) => {
@@ -34,4 +36,21 @@ export function parseSections(markdown) {
     })
 }
 
-export const sections = pages.flatMap((page) => parseSections(readFileSync(join(root, page), 'utf8')))
+/**
+ * Adds each section of the reference to the runbook with its heading, whose test must then run its commands too.
+ * A section with commands and no runbook needs its own test.
+ * @param {Section[]} runbooks @param {Section[]} reference @returns {Section[]}
+ */
+export function withReference(runbooks, reference) {
+  const headings = new Set([...runbooks, ...reference.filter((it) => it.commands.length > 0)].map((it) => it.heading))
+  return Array.from(headings, (heading) => {
+    const parts = [...runbooks, ...reference].filter((it) => it.heading === heading)
+    const commands = parts.flatMap((it) => it.commands)
+    const distinct = commands.filter(({ text }, index) => commands.findIndex((it) => it.text === text) === index)
+    return { heading, code: parts.flatMap((it) => it.code), commands: distinct }
+  })
+}
+
+const read = (/** @type {string} */ page) => parseSections(readFileSync(join(root, page), 'utf8'))
+
+export const sections = withReference(pages.flatMap(read), read('docs/reference/recovery.md'))
