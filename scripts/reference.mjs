@@ -67,7 +67,7 @@ function authorizationPage() {
 
 ${generatedNote}
 
-With an [authorizer](../operations/security.md#acls), a request needs these operations. "Instead" marks an alternative to the row above. A
+With an [authorizer](security.md#acls), a request needs these operations. "Instead" marks an alternative to the row above. A
 missing right gives the resource's error, such as \`TOPIC_AUTHORIZATION_FAILED\`. The controller checks forwarded requests against the client's
 principal and address.
 
