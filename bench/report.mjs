@@ -169,5 +169,8 @@ export function report(results) {
     ...conditions(results),
     ...warmUpSection(results),
   ]
-  return { page: `${page.join('\n')}\n`, svg: chart(lines, `${title} (logarithmic scale; bars show medians, lines show ranges)`) }
+  // The manual publishes this chart, and takes its outages from `npm run outages`.
+  const outages = cases.filter(({ tool }) => tool.endsWith('-failover')).map((it) => it.title)
+  const bars = lines.filter((line) => !outages.includes(line.title))
+  return { page: `${page.join('\n')}\n`, svg: chart(bars, `${title} (logarithmic scale; bars show medians, lines show ranges)`) }
 }

@@ -1,4 +1,4 @@
-// Stores the latest result of each fault and implementation, and formats the results as the tables of docs/reference/failover.md.
+// Stores the latest result of each fault and implementation, and formats the results as the tables of docs/reference/measurements.md.
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { libraries } from './clients.mjs'

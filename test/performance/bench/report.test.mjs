@@ -81,6 +81,14 @@ test('only a disturbed or quick run has warnings', () => {
   assert.match(report({ ...resultsOf(), quick: true }).page, /^> This was a quick run/m)
 })
 
+test('an outage is in the table, but not in the chart', () => {
+  const both = (name) => [measurement(name, 'odradek', 200), measurement(name, 'kafka', 400)]
+  const { page, svg } = report(resultsOf(...both('failover'), ...both('raw-16k')))
+  assert.match(page, /Write outage.*2\.0 × better/)
+  assert.match(svg, /Produce 16 KB batches/)
+  assert.doesNotMatch(svg, /outage/)
+})
+
 test('the chart draws ratios of 0.5 and 2 with equal length, and escapes titles', () => {
   const lines = [
     { title: 'a < b', better: 2 },
