@@ -137,7 +137,7 @@ const programEntries = [
   'admin/schema-registry/codec-thread.js',
 ]
 
-/** The entry points that run with V8's code cache (decision 0105), and their exports. */
+/** The entry points that run with V8's code cache (decision 0010), and their exports. */
 const cachedEntries = {
   'cli/server-command.js': ['runServer', 'runEmbedded'],
   'node/controller-thread.js': [],

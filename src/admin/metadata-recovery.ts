@@ -1,4 +1,4 @@
-// Lets a cluster whose metadata went back in time continue with the logs that its brokers hold (decision 0107).
+// Lets a cluster whose metadata went back in time continue with the logs that its brokers hold (decision 0106).
 import { grouped } from '../base/grouped.ts'
 import type { NodeId, Uuid } from '../base/units.ts'
 import type { AdminClient } from '../network/client/admin-client.ts'

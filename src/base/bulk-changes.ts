@@ -13,7 +13,7 @@ const recordsMax = 32_000
 export const announcementMs: Millis = 500
 
 /**
- * Predicts how long nodes may stall while they work through large metadata batches (decision 0122). Every node has that work at the same
+ * Predicts how long nodes may stall while they work through large metadata batches (decision 0120). Every node has that work at the same
  * time, and a measured delay would come too late for the first stall.
  */
 export class BulkChanges {

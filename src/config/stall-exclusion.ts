@@ -4,7 +4,7 @@ import type { Millis } from '../base/units.ts'
 export const stallExclusionMaxMsDefault: Millis = 300_000
 
 /**
- * Whether an ISR of this size admits a broker that is excluded as slow or stalling (decision 0121). A leader alone always does, because its
+ * Whether an ISR of this size admits a broker that is excluded as slow or stalling (decision 0072). A leader alone always does, because its
  * own failure would take the partition offline.
  */
 export function needsExcludedReplica(isrSize: number, minIsr: number): boolean {

@@ -13,7 +13,7 @@ const outcomeTexts = {
 } as const
 export type DegradationOutcome = keyof typeof outcomeTexts
 
-/** The active controller's finding that one broker is much worse than its peers (decision 0121). */
+/** The active controller's finding that one broker is much worse than its peers (decision 0072). */
 export interface Degradation {
   readonly broker: NodeId
   readonly cause: DegradationCause

@@ -7,5 +7,5 @@ export const extendedTimeoutField = new PrivateField('ExtendedTimeout', 22_001, 
 /** In a BrokerHeartbeat response while the cluster is overloaded. It does not extend the lease, because the next controller does not know it. */
 export const sessionExtensionField = new PrivateField('SessionExtension', 22_300, { extensionMs: int32('0+') })
 
-/** In a Fetch response for the metadata log: the leader is about to compute a batch of this many records (decision 0122). */
+/** In a Fetch response for the metadata log: the leader is about to compute a batch of this many records (decision 0120). */
 export const announcedBatchField = new PrivateField('AnnouncedBatch', 22_301, { records: int32('0+') })

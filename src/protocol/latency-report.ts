@@ -1,4 +1,4 @@
-// The tagged fields with which the controller compares the brokers' disks, links and CPUs (decision 0121).
+// The tagged fields with which the controller compares the brokers' disks, links and CPUs (decision 0072).
 import type { Millis } from '../base/units.ts'
 import { PrivateField } from './private-field.ts'
 import { array, bool, float64, int32, type Message, string, structs } from './schema.ts'

@@ -1,4 +1,4 @@
-// The tagged fields of unclean recovery (decision 0083).
+// The tagged fields of unclean recovery (decision 0013).
 import { PrivateField } from './private-field.ts'
 import { int32, int64, type Message, structs, uuid } from './schema.ts'
 

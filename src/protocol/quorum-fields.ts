@@ -1,4 +1,4 @@
-// The tagged fields with which the metadata quorum distinguishes its voters from other nodes with their ids (decision 0113).
+// The tagged fields with which the metadata quorum distinguishes its voters from other nodes with their ids (decision 0077).
 import { PrivateField } from './private-field.ts'
 import { array } from './schema.ts'
 

@@ -1,4 +1,4 @@
-// Carries out a plan in bounded waves (decision 0081). The cluster holds the started moves; only this object knows the pending ones.
+// Carries out a plan in bounded waves (decision 0051). The cluster holds the started moves; only this object knows the pending ones.
 //
 // A move is pending → active → ended, or goes from pending to skipped.
 //

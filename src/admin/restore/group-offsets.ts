@@ -16,7 +16,7 @@ export interface StagedGroups {
 }
 
 /**
- * Has every group coordinator stage the deleted topic's offsets (decision 0110). It asks all brokers until each partition of
+ * Has every group coordinator stage the deleted topic's offsets (decision 0079). It asks all brokers until each partition of
  * `__consumer_offsets` has responded, because the user may lack the right to look up that topic's leaders.
  */
 export async function stageGroupOffsets(client: AdminClient, restore: OffsetsRestore): Promise<StagedGroups> {

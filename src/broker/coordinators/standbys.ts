@@ -40,7 +40,7 @@ const pollMs: Millis = 500
 const retryMs: Millis = 600_000
 
 /**
- * Replays one coordinator's topic on its in-sync followers, so that a new leader loads only the last records (decision 0104).
+ * Replays one coordinator's topic on its in-sync followers, so that a new leader loads only the last records (decision 0012).
  *
  *  1. A standby replays only records below the high watermark, and serves no requests.
  *  2. Its state is checked against the log before every chunk and when it is taken.

@@ -31,7 +31,7 @@ interface Watch {
 }
 
 /**
- * Keeps a broker's session alive from another thread while the main thread is blocked in a disk system call (decision 0027). It sends a
+ * Keeps a broker's session alive from another thread while the main thread is blocked in a disk system call (decision 0026). It sends a
  * heartbeat only if all of these hold:
  *
  *  1. The broker has missed a heartbeat.

@@ -1,4 +1,4 @@
-// The broker's view of a failover that the controller writes in slices (decision 0102).
+// The broker's view of a failover that the controller writes in slices (decision 0022).
 import { isActive } from '../../metadata/brokers-image.ts'
 import { changedPartitions, type ClusterChanges } from '../../metadata/changes.ts'
 import type { ClusterImage } from '../../metadata/image.ts'

@@ -32,7 +32,7 @@ interface Subscribers extends MetadataSubscribers {
 
 /** The broker's link to the controllers: follows the metadata log, registers the broker and sends its heartbeats. */
 export class MetadataManager {
-  /** The brokers that the controller has excluded as slow or stalling (decision 0121). */
+  /** The brokers that the controller has excluded as slow or stalling (decision 0072). */
   excludedBrokers: readonly NodeId[] = []
   /** The degraded brokers in the last heartbeat response. `LinkMonitor` reports broken links, with their direction and address. */
   degradations: readonly Degradation[] = []

@@ -14,7 +14,7 @@ export interface BrokerView {
   brokerEpoch(brokerId: NodeId): number
   /** The broker runs Apache Kafka. */
   isKafka(brokerId: NodeId): boolean
-  /** The controller has excluded the broker as slow or stalling (decision 0121). */
+  /** The controller has excluded the broker as slow or stalling (decision 0072). */
   isExcluded(brokerId: NodeId): boolean
   /** How long a sound broker may need to open all its replicas. */
   openingMs?(): Millis

@@ -1,4 +1,4 @@
-// Producers that move between linked clusters (decision 0143). A coordinator cannot know which part of a moved producer's transaction
+// Producers that move between linked clusters (decision 0086). A coordinator cannot know which part of a moved producer's transaction
 // stayed on the other site. It therefore accepts no write and no commit until the producer has aborted, and then adopts the producer.
 import { producerIdRangeStart } from '../../metadata/producer-id-ranges.ts'
 import { ErrorCode } from '../../protocol/errors.ts'

@@ -54,7 +54,7 @@ export interface SecondQuorumEvents {
 }
 
 /**
- * Stops an only voter whose cluster has another quorum (decision 0113). `storage format --standalone` and `quorum recover` create a voter
+ * Stops an only voter whose cluster has another quorum (decision 0077). `storage format --standalone` and `quorum recover` create a voter
  * that needs nobody's vote, so Raft cannot notice that the command ran on the wrong disk. There are two kinds of evidence:
  *
  * 1. At any time, a voter calls this node by its node id and another directory id. That quorum lists an earlier disk of this node.

@@ -8,7 +8,7 @@ import type { VoterSet } from './voters.ts'
 export const kafkaTiming = { fetchTimeoutMs: 2000, electionTimeoutMs: 1000, fetchMaxWaitMs: 500 } as const
 
 /**
- * The timeouts that apply to each peer (decision 0063). A peer that runs with Kafka's timing gets at least Kafka's default timeouts, and
+ * The timeouts that apply to each peer (decision 0062). A peer that runs with Kafka's timing gets at least Kafka's default timeouts, and
  * every other peer gets the configured ones. A peer's latest fetch or fetch response decides, because a node can restart as the other program.
  * While disks, links or CPUs are slow, all timeouts have a common floor (decision 0120).
  */
@@ -17,7 +17,7 @@ export class PeerTimeouts {
   private readonly bulkChanges = new BulkChanges()
   /** The floor of the fetch timeout. It changes only in `update`, so that deadlines stay the same between two inputs. */
   floorMs: Millis = 0
-  /** A second floor, during large metadata changes (decision 0122). It does not slow the election after a leader has died. */
+  /** A second floor, during large metadata changes (decision 0120). It does not slow the election after a leader has died. */
   bulkMs: Millis = 0
   private readonly timing: RaftTiming
   private readonly withKafkaTiming = new Set<NodeId>()

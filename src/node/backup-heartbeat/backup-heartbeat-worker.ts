@@ -24,7 +24,7 @@ export type ToBackupHeartbeat = (HeartbeatTarget & { readonly tls: TlsSettings |
 
 /**
  * The broker's handle to the backup heartbeat thread, which keeps the broker's session alive while the broker is blocked on a busy disk
- * (decision 0027). The thread starts with the first heavy write load, idles without one, and ends with the process.
+ * (decision 0026). The thread starts with the first heavy write load, idles without one, and ends with the process.
  */
 export class BackupHeartbeatWorker {
   private readonly ports: Pick<Ports, 'clock' | 'disk' | 'log' | 'tlsStores'>

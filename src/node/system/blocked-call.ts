@@ -1,4 +1,4 @@
-// Lets another thread find the log directory in which a thread is blocked (decision 0124).
+// Lets another thread find the log directory in which a thread is blocked (decision 0073).
 import type { Millis } from '../../base/units.ts'
 
 /** The indexes of `SharedDiskCall.slots`. `directory` is an index of `directories`, or `none`. */

@@ -17,7 +17,7 @@ const suspensions = new Set<unknown>()
 /**
  * Suspends V8's optimizing compiler in all threads, until the returned function is called or `msMax` has passed. Start-up and bulk
  * partition creation run some functions a thousand times in two seconds and rarely afterwards. Optimizing them takes a third of the CPU
- * time, which matters when several nodes start on one machine. Functions that stay hot are optimized right afterwards (decision 0024).
+ * time, which matters when several nodes start on one machine. Functions that stay hot are optimized right afterwards (decision 0010).
  */
 export function suspendOptimizer(msMax = msMaxDefault): () => void {
   if (!canSuspendOptimizer) return () => {}

@@ -17,7 +17,7 @@ const restartBackoffMs: Millis = 60_000
 /**
  * The broker's handle to the watchdog thread, which has the broker's connections ended while its event loop hangs (decision 0073). A thread
  * costs memory, so it starts only once there is a topic, a client, and another broker for that client to move to. With several log
- * directories a topic is enough, because only the watchdog can name the one that hangs (decision 0124).
+ * directories a topic is enough, because only the watchdog can name the one that hangs (decision 0073).
  */
 export class Watchdog implements MetricCollector {
   private readonly ports: NodePorts

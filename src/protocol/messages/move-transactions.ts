@@ -51,7 +51,7 @@ export function allOwners(listings: readonly OwnerListing[]): ListedOwner[] | nu
   return listings.some((it) => it.partitionCount > listed.size) ? null : listings.flatMap((it) => it.owners)
 }
 
-/** Odradek's own API, with which a link reads, aborts and stores transactions at a coordinator (decision 0143). */
+/** Odradek's own API, with which a link reads, aborts and stores transactions at a coordinator (decision 0086). */
 export const moveTransactionsRequest = message('MoveTransactionsRequest', 20_063, firstVersion, {
   ...filterFields,
   /** Aborts the listed transactions without fencing their producers. */

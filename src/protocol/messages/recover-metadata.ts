@@ -1,4 +1,4 @@
-// Odradek's own API and tagged fields with which a cluster continues from its brokers' logs after a loss of metadata (decision 0107).
+// Odradek's own API and tagged fields with which a cluster continues from its brokers' logs after a loss of metadata (decision 0106).
 import { PrivateField } from '../private-field.ts'
 import { array, bool, int16, int32, int64, message, type Message, string, structs, uint32, uuid } from '../schema.ts'
 

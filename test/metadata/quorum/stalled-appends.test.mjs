@@ -2,7 +2,7 @@
 // @alone forbids fencing
 // @seconds 30
 // The kernel may block a broker's append for longer than the session timeout. Under load, the broker is fenced only if the stall persists
-// (decision 0027).
+// (decision 0026).
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'

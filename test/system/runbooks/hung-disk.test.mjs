@@ -1,6 +1,6 @@
 // @tier integration
 // @seconds 15
-// Real nodes, one of which blocks in a write to a log directory (decision 0124).
+// Real nodes, one of which blocks in a write to a log directory (decision 0073).
 import assert from 'node:assert/strict'
 import { readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'

@@ -28,7 +28,7 @@ interface LastBatch {
 const producersPerPartitionMax = 16
 
 /**
- * Orders the batches of producer ids that another site may have issued too (decision 0143). The log's sequence numbers cannot: they may be
+ * Orders the batches of producer ids that another site may have issued too (decision 0086). The log's sequence numbers cannot: they may be
  * those of another producer, or lack the batches that this one wrote on the other site.
  *
  *  1. A batch is a duplicate only if the log has the same records.

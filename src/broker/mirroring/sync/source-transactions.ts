@@ -1,4 +1,4 @@
-// Reads and aborts the source's transactions, and copies its transactional ids (decision 0143).
+// Reads and aborts the source's transactions, and copies its transactional ids (decision 0086).
 import { grouped } from '../../../base/grouped.ts'
 import { type Millis, NO_NODE, type NodeId } from '../../../base/units.ts'
 import { type AdminClient, isTransient } from '../../../network/client/admin-client.ts'

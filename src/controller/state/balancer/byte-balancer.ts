@@ -1,4 +1,4 @@
-// Evens out the bytes of brokers whose replica counts are balanced already (decision 0081).
+// Evens out the bytes of brokers whose replica counts are balanced already (decision 0051).
 //
 //  1. A step exchanges two replicas, or moves one to a broker that has fewer, so the counts stay balanced.
 //  2. Each step lowers the sum of the squared bytes per broker, so the search ends.

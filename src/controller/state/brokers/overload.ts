@@ -11,7 +11,7 @@ const outageMs: Millis = 9_000
 const comparisonIntervalMs: Millis = 1_000
 
 /**
- * Decides by how much sessions are extended, because fencing an overloaded broker adds to the load of all (decision 0122).
+ * Decides by how much sessions are extended, because fencing an overloaded broker adds to the load of all (decision 0120).
  *
  *  1. The extension is the longer of two times: the allowance for large metadata changes, and a multiple of the heartbeat delay that most
  *     brokers have had at least twice.

@@ -32,7 +32,7 @@ interface Failover {
 
 /**
  * Chooses the order and pace in which an inactive broker leaves many ISRs, or an unfenced one becomes leader of many leaderless
- * partitions (decision 0102). Invariants:
+ * partitions (decision 0022). Invariants:
  *
  *  1. The broker's own record comes first, so a new controller finds the unfinished work in the metadata.
  *  2. Nothing else changes a partition or a broker until the last slice, so the slices have the same result as one batch.

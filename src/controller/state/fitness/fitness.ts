@@ -26,7 +26,7 @@ export interface FitnessObserver {
 }
 
 /**
- * Decides which running brokers are fit to lead and to be waited for (decision 0121). The states of a broker:
+ * Decides which running brokers are fit to lead and to be waited for (decision 0072). The states of a broker:
  *
  *   sound     --a cause appears-->                            degraded
  *   degraded  --it was demoted as slow, and has recovered-->  returning

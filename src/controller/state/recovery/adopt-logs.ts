@@ -1,4 +1,4 @@
-// Changes the topics and partitions of outdated metadata to fit the logs that the brokers hold (decision 0107).
+// Changes the topics and partitions of outdated metadata to fit the logs that the brokers hold (decision 0106).
 import { grouped } from '../../../base/grouped.ts'
 import { sameList } from '../../../base/lists.ts'
 import { NO_EPOCH, NO_NODE, type NodeId, type Uuid } from '../../../base/units.ts'

@@ -21,7 +21,7 @@ const storedProducerIdMax = 2 ** 52
 const gapsMax = 100
 
 /**
- * RecoverMetadata (20030) v0 ends a conflict of histories in favour of the brokers' logs (decision 0107). Without a conflict it changes
+ * RecoverMetadata (20030) v0 ends a conflict of histories in favour of the brokers' logs (decision 0106). Without a conflict it changes
  * nothing, so it can be repeated.
  */
 export function recoverMetadata(state: ControllerState, request: Request, committed: RecordBatch): ControllerResponse<'recoverMetadata'> {

@@ -36,7 +36,7 @@ interface Waiting {
 }
 
 /**
- * Gives a leader to the partitions without a replica that is known to be complete (decision 0083). Heartbeats carry the requests and reports of log ends.
+ * Gives a leader to the partitions without a replica that is known to be complete (decision 0013). Heartbeats carry the requests and reports of log ends.
  * Invariants:
  *
  *  1. A partition with a replica that has all acknowledged records is never touched.

@@ -1,4 +1,4 @@
-// The offsets of a deleted topic are kept for `topic restore` (decision 0110). Each step is one atomic batch for each offset:
+// The offsets of a deleted topic are kept for `topic restore` (decision 0079). Each step is one atomic batch for each offset:
 //
 //   committed --its topic is deleted-->              kept under the topic's id; gone if the topic is purged
 //   kept      --a restore (`stageOffsets`)-->        also staged: kept under the id that the restored topic will get

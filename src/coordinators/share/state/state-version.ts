@@ -14,7 +14,7 @@ const stateVersionField = new PrivateField('ShareStateVersion', 21_601, {
 })
 
 /**
- * Identifies one initialization or deletion of a share-partition's state (decision 0112). Unlike a state epoch, it keeps growing when the
+ * Identifies one initialization or deletion of a share-partition's state (decision 0058). Unlike a state epoch, it keeps growing when the
  * group is deleted and created again.
  */
 export type StateVersion = Message<typeof stateVersionField.schema>
