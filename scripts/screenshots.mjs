@@ -1,6 +1,7 @@
 // Takes the manual's screenshots of the console from a development cluster under its demo load. Needs Chromium.
 //   node scripts/screenshots.mjs              rewrites docs/images
 //   node scripts/screenshots.mjs DIRECTORY    also writes the other views to DIRECTORY, in both themes and at 400 px
+// The variable PORT moves the cluster to other ports.
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'
@@ -9,8 +10,8 @@ import { screenshots, startBrowser } from '../test/rig/browser.mjs'
 import { until } from '../test/rig/cluster.mjs'
 import { prepare, root } from './prepare.mjs'
 
-const PORT = 22_092
-const HTTP_PORT = 22_144
+const PORT = Number(process.env.PORT ?? 22_092)
+const HTTP_PORT = PORT + 52
 /** Time under load before the first picture, so that the throughput chart has a line. */
 const LOAD_MS = Number(process.env.LOAD_SECONDS ?? 25) * 1000
 
@@ -33,9 +34,13 @@ const isReady = () =>
   )
 
 const browser = await startBrowser()
-const cluster = spawn(process.execPath, [program, 'dev', '--memory', `--port=${PORT}`, `--http-port=${HTTP_PORT}`], {
-  stdio: ['pipe', 'ignore', 'inherit'],
-})
+const cluster = spawn(
+  process.execPath,
+  [program, 'dev', '--memory', `--port=${PORT}`, `--http-port=${HTTP_PORT}`, '--schema-registry-port=0'],
+  {
+    stdio: ['pipe', 'ignore', 'inherit'],
+  },
+)
 const exited = once(cluster, 'exit')
 try {
   await until('the cluster is ready', isReady, { timeoutMs: 60_000 })
