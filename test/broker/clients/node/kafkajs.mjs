@@ -14,6 +14,12 @@ async function consume(consumer, onRecord, options = {}) {
   throw await crashed
 }
 
+/** kafkajs loops for ever if a consumer stops while it adapts to a changed list of brokers. A consumer that no longer fetches has disconnected. */
+async function disconnect(consumer) {
+  await new Promise((resolve) => consumer.on(consumer.events.FETCH_START, resolve))
+  await consumer.disconnect()
+}
+
 runRoles({
   async openProducer() {
     const producer = createProducer()
@@ -33,7 +39,7 @@ runRoles({
         await transaction.sendOffsets({ consumerGroupId: plan.copyGroup, topics: offsetsAfter(last) })
         await transaction.commit()
       },
-      close: () => Promise.allSettled([consumer.disconnect(), producer.disconnect()]),
+      close: () => Promise.allSettled([disconnect(consumer), producer.disconnect()]),
     }
   },
 })
