@@ -53,6 +53,15 @@ function install(source) {
   return project
 }
 
+/** Returns the project that the getting-started page creates from this checkout. */
+function installAsDocumented() {
+  const project = join(installDirectory('project'), 'shop')
+  const commands = samplesOf('docs/getting-started.md', 'Install', 'sh').replaceAll('../shop', '"$0"')
+  assert.doesNotMatch(run(root, 'sh', '-ec', commands, project), /Installing packages|Checking types/)
+  assert.equal(existsSync(join(project, 'node_modules', 'typescript')), false)
+  return project
+}
+
 /** Runs `npx odradek dev` until `use` ends. @param {string} project @param {(port: number, dev: DevProcess) => Promise<void>} use */
 async function withDev(project, use) {
   const port = await freeDevPort()
@@ -126,8 +135,9 @@ describe('the tarball', () => {
   let project = ''
 
   before(() => {
-    tarball = process.env.ODRADEK_TARBALL ?? pack(root)
-    project = install(tarball)
+    const released = process.env.ODRADEK_TARBALL
+    project = released === undefined ? installAsDocumented() : install(released)
+    tarball = released ?? join(project, `odradek-${versionOf(root)}.tgz`)
   })
 
   test('npx odradek prints the version', () => {

@@ -1,33 +1,22 @@
-// Runs the programs of a page in docs/clients through a failover. Both programs take their brokers from KAFKA_BROKERS (comma-separated).
+// Runs the programs of a page in docs/build through a failover.
 // The program under "Producer" sends each line of its standard input to the topic `orders`, and exits at the end of the input.
 // The program under "Consumer" reads that topic from its start in the group `billing`, and prints each value.
 import assert from 'node:assert/strict'
-import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
-import { dirname, join } from 'node:path'
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { startCluster } from 'odradek/testing'
 import { samplesOf } from '../../rig/doc-samples.mjs'
-import { root } from '../../rig/peers.mjs'
-import { spawnBound, temporaryDirectory, until } from '../../rig/processes.mjs'
+import { spawnBound, until } from '../../rig/processes.mjs'
+import { createProject, withBrokers } from './sample-project.mjs'
 
 const lineIntervalMs = 100
 const linesPerPhase = 10
 const timeoutMs = 90_000
 
-/** @param {Record<string, string>} packages */
-function createProject(packages) {
-  const project = temporaryDirectory('client-page')
-  for (const [name, directory] of Object.entries({ odradek: root, ...packages })) {
-    const link = join(project, 'node_modules', name)
-    mkdirSync(dirname(link), { recursive: true })
-    symlinkSync(directory, link, 'junction')
-  }
-  return project
-}
-
 /** @param {string} file @param {string} source @param {readonly string[]} brokers @param {(file: string) => string[]} command */
 function startProgram(file, source, brokers, command) {
-  writeFileSync(file, source)
-  const child = spawnBound(command(file), { env: { ...process.env, KAFKA_BROKERS: brokers.join() } })
+  writeFileSync(file, withBrokers(source, brokers))
+  const child = spawnBound(command(file), {})
   const program = { child, stdout: '', stderr: '', hasEnded: false }
   child.stdout.on('data', (bytes) => (program.stdout += bytes))
   child.stderr.on('data', (bytes) => (program.stderr += bytes))

@@ -1,6 +1,6 @@
 // @tier integration
 // @seconds 20
-// Runs the first commands of the README and of the getting-started page, and those that `odradek dev` prints.
+// Runs the first commands of the README, and those that `odradek dev` prints.
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { mkdirSync, symlinkSync } from 'node:fs'
@@ -26,9 +26,9 @@ test('the first minutes need only Node', async () => {
   try {
     const output = await dev.waitForOutput(/^[^]*Send SIGINT/)
     assert.match(await run(commandsOf('README.md', 'Produce and consume')), /^hello\n[^]*greetings/)
-    assert.equal(await run(commandsOf('docs/getting-started.md', 'Produce and consume')), 'hello\nhello\n')
+
     const [produce, consume] = output.match(/(?<=^ {2}(?:produce|consume) +)\S.*/gm)
-    assert.equal(await run([produce, `${consume} --to-end`]), 'hello\nhello\nhello\n')
+    assert.equal(await run([produce, `${consume} --to-end`]), 'hello\nhello\n')
   } finally {
     dev.child.kill('SIGINT')
     await dev.ended

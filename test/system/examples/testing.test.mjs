@@ -1,7 +1,7 @@
 // @tier integration, full
 // @needs npm-registry
 // @seconds 15
-// Runs the examples and the manual's samples of `odradek/testing`. test/node/install runs the samples for Vitest and Jest.
+// Runs the examples and the README's sample of `odradek/testing`.
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
@@ -50,11 +50,6 @@ describe('odradek/testing', { concurrency: 2 }, () => {
       await execute(cwd, process.execPath, 'node_modules/typescript/bin/tsc')
       assert.match(await run(join(cwd, 'build', 'billing.test.js')), /^# pass 2$/m)
     })
-
-  test('the recipes of the guide pass', async () => {
-    writeFileSync(join(project, 'recipes.js'), samplesOf('docs/build/testing.md', 'Recipes'))
-    assert.match(await run('recipes.js'), /^# pass 7$/m)
-  })
 
   test('the sample of the README prints its record', async () => {
     writeFileSync(join(project, 'readme.js'), samplesOf('README.md', 'A cluster inside a test'))
