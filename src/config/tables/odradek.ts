@@ -54,7 +54,7 @@ export const odradekRows: readonly ConfigKey[] = [
   }),
   int('odradek.group.disconnect.timeout.ms', -1, 'low', {
     valid: atLeast(-1),
-    does: 'Time after which the coordinator [removes a group member](../getting-started.md#restart-a-consumer) whose connections have closed. -1 waits for the session timeout, as Kafka does.',
+    does: 'Time after which the coordinator [removes a group member](dev.md#restart-a-consumer) whose connections have closed. -1 waits for the session timeout, as Kafka does.',
   }),
   long('odradek.group.state.max.bytes', -1, 'low', {
     mode: 'cluster-wide',
