@@ -49,13 +49,18 @@ async function expectOutput(program, expected) {
   }
 }
 
-/** A guide gets a test cluster, unless it starts `odradek dev`. @param {{ heading: string, lead: string, language: string, code: string }[]} blocks */
+/**
+ * A guide gets a test cluster, unless it starts its own.
+ * @param {{ heading: string, lead: string, language: string, code: string }[]} blocks
+ */
 export async function followGuide(blocks) {
   const project = createProject(packages)
   const needsNewerNode = blocks.some(({ code }) => code.includes(" from '@"))
   const [node] = needsNewerNode ? nodeClientProgram('') : [process.execPath]
   const port = await freeDevPort()
-  const cluster = blocks.some(({ code }) => code === devCommand) ? undefined : await startCluster({ brokers: 3, schemaRegistry: true })
+  const startsDev = blocks.some(({ code }) => code === devCommand)
+  const connects = blocks.some(({ code }) => /npx odradek|:909\d|:8081/.test(code))
+  const cluster = connects && !startsDev ? await startCluster({ brokers: 3, schemaRegistry: true }) : undefined
   const brokers = cluster?.bootstrapServers ?? [0, 1, 2].map((at) => `127.0.0.1:${port + at}`)
   const env = { ODRADEK_BOOTSTRAP_SERVER: brokers[0], NODE_TEST_CONTEXT: undefined, FORCE_COLOR: undefined }
   const programs = []
