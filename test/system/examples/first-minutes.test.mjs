@@ -17,7 +17,8 @@ test('the first minutes need only Node', async () => {
   const project = temporaryDirectory('first-minutes')
   mkdirSync(join(project, 'node_modules', '.bin'), { recursive: true })
   symlinkSync(join(root, 'dist', 'app', 'main.js'), join(project, 'node_modules', '.bin', 'odradek'))
-  const dev = DevProcess.odradek(['dev', '--memory', '--port', String(port)], { env: { npm_lifecycle_script: 'odradek dev' } })
+  const ports = ['--port', String(port), '--http-port', '0', '--schema-registry-port', '0']
+  const dev = DevProcess.odradek(['dev', '--memory', ...ports], { env: { npm_lifecycle_script: 'odradek dev' } })
   const env = { ...process.env, ODRADEK_BOOTSTRAP_SERVER: `127.0.0.1:${port}`, npm_config_offline: 'true' }
   const run = async (commands) => {
     assert.doesNotMatch(commands.join('\n'), /kcat|kafka-|java/)

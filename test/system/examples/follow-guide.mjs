@@ -18,7 +18,7 @@ import { nodeClientProgram, nodeClientsDirectory, nodeSerializersDirectory, root
 import { until } from '../../rig/processes.mjs'
 import { createProject, withBrokers } from './sample-project.mjs'
 
-const timeoutMs = 300_000
+const timeoutMs = 180_000
 const devCommand = 'npx odradek dev\n'
 const packages = Object.fromEntries(
   [
