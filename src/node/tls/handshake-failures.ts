@@ -20,7 +20,10 @@ const causes: readonly (readonly [code: RegExp, cause: string])[] = [
   [/UNSUPPORTED_PROTOCOL|PROTOCOL_VERSION/, 'the peer supports none of the versions in ssl.enabled.protocols'],
   [/NO_SHARED_CIPHER/, 'the peer supports none of the cipher suites (ssl.cipher.suites)'],
   [/WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG/, 'the peer does not use TLS on this port'],
-  [/^ECONNRESET$|^EPIPE$/, "the peer closed the connection; it may not use TLS on this port, or not trust this node's certificate"],
+  [
+    /^ECONNRESET$|^EPIPE$/,
+    "the peer closed the connection; it may have timed out, not use TLS on this port, or not trust this node's certificate",
+  ],
 ]
 
 /** `code` is one of OpenSSL's verification results. */
