@@ -61,7 +61,7 @@ export class SchemasLeader {
     }
   }
 
-  /** Changes whenever a reader that continues could end with another state than one that starts anew. */
+  /** Changes whenever a reader that continues could end with another state than one that starts again. */
   private generationOf({ log, replica }: HostedPartition): string {
     const logId = this.logIds.get(log) ?? this.deps.ports.entropy.uuid()
     this.logIds.set(log, logId)
