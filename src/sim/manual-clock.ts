@@ -48,6 +48,8 @@ export class ManualClock implements Clock {
   /** Advances time by `delay`, one timer at a time. */
   async advance(delay: Millis): Promise<void> {
     const end = this.queue.now + delay
+    // `finishIteration` must start in a microtask. Otherwise a seed would run differently when an event listener starts it.
+    await Promise.resolve()
     await this.finishIteration()
     while (this.queue.hasEventBy(end)) {
       const before = this.queue.now
