@@ -4,7 +4,7 @@ import type { Uuid } from '../../../base/units.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { batchHeaders } from '../../../protocol/records/batch-header.ts'
-import { ask, batchOf, createTopic, produceRaw } from '../../../sim/cluster-requests.ts'
+import { ask, batchOf, createTopic, fetchOver, produceRaw } from '../../../sim/cluster-requests.ts'
 import { ClusterWorld } from '../../../sim/cluster-world.ts'
 import { fetched } from './fetch-read.ts'
 
@@ -207,3 +207,14 @@ for (const [responseBytesMax, outcome, batches] of [
     for (const it of responses) assert.deepEqual([it.highWatermark, it.batches], [1, batches])
   })
 }
+
+test('a replica that is closed during a disk read returns an error, not records above its high watermark', async () => {
+  const { world, topicId } = await twoEpochs(13)
+  const node = world.node(1)
+  node.diskDelayMs = () => 200
+  const fetching = fetchOver(world.peer(1), topicId, 0, 0)
+  await world.clock.advance(50)
+  for (const hosted of node.incarnation?.broker.partitions ?? []) hosted.close()
+  const { errorCode, records } = await world.run(fetching)
+  assert.deepEqual([errorCode, records], [ErrorCode.NOT_LEADER_OR_FOLLOWER, []])
+})

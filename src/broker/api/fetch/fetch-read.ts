@@ -67,11 +67,8 @@ export function admitFetch(
   acknowledges: boolean,
 ): FetchedPartition | null {
   const { replica, log } = hosted
-  const error = leadershipError(hosted, requested, fetcher)
-  if (error !== ErrorCode.NONE) {
-    const moved = error === ErrorCode.NOT_LEADER_OR_FOLLOWER || error === ErrorCode.FENCED_LEADER_EPOCH
-    return { ...withoutRecords(requested.partition, error), ...(moved ? hints.ofPartition(hosted.topicId, hosted.partition) : {}) }
-  }
+  const refused = checkLeadership(hosted, requested, fetcher, hints)
+  if (refused !== null) return refused
   const diverging = checkDivergence(hosted, requested, isFollower(fetcher))
   if (diverging !== null) return diverging
   if (isFollower(fetcher) && isOnlyRemote(log, requested.fetchOffset)) (hosted.rebuildingFollowers ??= new Set()).add(fetcher.replicaId)
@@ -94,6 +91,19 @@ export function admitFetch(
 export function outOfRange(hosted: HostedPartition, { partition, fetchOffset }: PartitionFetch): FetchedPartition {
   const errorCode = isOnlyRemote(hosted.log, fetchOffset) ? ErrorCode.OFFSET_MOVED_TO_TIERED_STORAGE : ErrorCode.OFFSET_OUT_OF_RANGE
   return withLogOffsets(hosted, withoutRecords(partition, errorCode))
+}
+
+/** The partition's error response, or null if this replica may serve the fetcher. */
+export function checkLeadership(
+  hosted: HostedPartition,
+  requested: PartitionFetch,
+  fetcher: Fetcher,
+  hints: LeaderHints,
+): FetchedPartition | null {
+  const error = leadershipError(hosted, requested, fetcher)
+  if (error === ErrorCode.NONE) return null
+  const moved = error === ErrorCode.NOT_LEADER_OR_FOLLOWER || error === ErrorCode.FENCED_LEADER_EPOCH
+  return { ...withoutRecords(requested.partition, error), ...(moved ? hints.ofPartition(hosted.topicId, hosted.partition) : {}) }
 }
 
 function leadershipError({ replica }: HostedPartition, { currentLeaderEpoch }: PartitionFetch, fetcher: Fetcher): ErrorCode {

@@ -13,6 +13,7 @@ import { readCommitted } from '../../replicas/committed-read.ts'
 import { readForConsumer } from '../../replicas/consumer-read.ts'
 import {
   admitFetch,
+  checkLeadership,
   consumerBytesMax,
   fetched,
   type FetchedPartition,
@@ -474,8 +475,14 @@ class FetchOperation implements FetchWaiter, Sleeper {
       if (!(outcome instanceof Promise)) return digest(outcome)
       // Reserve the memory during the disk read, so that other fetches do not count on it.
       this.hold(maxBytes)
-      const read = outcome.finally(() => this.hold(-maxBytes))
-      return read.then(digest).catch(failed)
+      return outcome
+        .finally(() => this.hold(-maxBytes))
+        .then((read) => {
+          // If the replica was closed or deposed during the read, its offsets no longer describe these records.
+          const refused = checkLeadership(hosted, requested, this.fetcher, this.hints)
+          return refused === null ? digest(read) : found(requested, refused)
+        })
+        .catch(failed)
     } catch (error) {
       return failed(error)
     }

@@ -96,4 +96,13 @@ export const transactionMutants = [
     ],
     detectors: [cluster(20)],
   },
+  {
+    name: 'a fetch returns the offsets of a replica that was closed during the read',
+    history: 'found by the cluster simulation',
+    rule: 'T-4',
+    edits: [
+      { file: 'broker/api/fetch/fetch.ts', find: 'refused === null ? digest(read) : found(requested, refused)', replace: 'digest(read)' },
+    ],
+    detectors: [{ test: 'broker/api/fetch/fetch-read.test.ts' }],
+  },
 ]
