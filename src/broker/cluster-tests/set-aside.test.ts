@@ -5,11 +5,12 @@ import { test } from 'node:test'
 import { evaluateHealth } from '../../admin/health/evaluate.ts'
 import { readHealthState } from '../../admin/health/read-state.ts'
 import { reassign } from '../../admin/rebalance/reassignments.ts'
+import { listDeletedTopics } from '../../admin/restore/deleted-topics.ts'
 import { discardSetAside } from '../../admin/set-aside/discard.ts'
 import { listSetAside } from '../../admin/set-aside/list.ts'
 import { originHeader, recoverSetAside, undecidedHeader } from '../../admin/set-aside/recover.ts'
 import { createTopic, deleteTopic } from '../../admin/topic-changes.ts'
-import type { NodeId } from '../../base/units.ts'
+import { NO_UUID, type NodeId } from '../../base/units.ts'
 import { formatPartitionMetadata } from '../../log/checkpoints.ts'
 import { deny } from '../../network/security/acls/fixture.test.ts'
 import { apis } from '../../protocol/apis.ts'
@@ -18,6 +19,7 @@ import { endTransactionBatch } from '../../protocol/records/control-batches.ts'
 import { ask, batchOf, produceRaw, textsOf } from '../../sim/cluster-requests.ts'
 import { ClusterWorld } from '../../sim/cluster-world.ts'
 import { readAll } from '../../sim/log-world.ts'
+import { storageReport } from '../replicas/storage-report.ts'
 
 const at = { topic: 't', partition: 0 }
 type Quorum = 'kraft' | 'zookeeper'
@@ -194,14 +196,20 @@ test('a replica that returns after its records were deleted sets nothing aside',
   assert.deepEqual([await problems(), await list(), textsOf(world.recordsOf(3, 't', 0))], [[], [], ['c']])
 })
 
-test('a replica that was moved after its broker had crashed is a spare copy, until the other replicas lose their records', async () => {
-  const { world, admin, untilIsr, list, problems } = await setUp()
+/** Broker 2 returns from a crash, during which its replica was moved away. */
+async function withSpareCopy() {
+  const cluster = await setUp()
+  const { world, admin, untilIsr, list, problems } = cluster
   world.kill(2)
   await world.run(reassign(admin, [{ ...at, to: [3] }]))
   await untilIsr(3)
   world.start(2)
-  assert.deepEqual(await problems(), [])
+  assert.deepEqual([await problems(), (await list()).length], [[], 1])
+  return cluster
+}
 
+test('a replica that was moved after its broker had crashed is a spare copy, until the other replicas lose their records', async () => {
+  const { world, admin, list, problems } = await withSpareCopy()
   world.kill(3, true)
   world.node(3).disk.removeTree('/data/3/t-0')
   world.start(3)
@@ -212,6 +220,23 @@ test('a replica that was moved after its broker had crashed is a spare copy, unt
   )
   await world.run(recoverSetAside(admin, await list(), { into: 'saved' }))
   assert.deepEqual([texts(world, 't'), texts(world, 'saved')], [[], ['a']])
+})
+
+test('a spare copy is erased with its topic, so that a purged topic cannot be restored from it', async () => {
+  const { world, admin, list, problems } = await withSpareCopy()
+  await world.run(deleteTopic(admin, { name: 't', id: NO_UUID }, { purge: true }))
+  assert.deepEqual([await problems(), await list(), (await world.run(listDeletedTopics(admin))).topics], [[], [], []])
+})
+
+test('the storage report for the balancer counts a spare copy as free space', async () => {
+  const { world, list } = await withSpareCopy()
+  const [spare] = await list()
+  const { disk, incarnation } = world.node(2)
+  const [hosted] = incarnation?.broker.partitions ?? []
+  assert.ok(spare !== undefined && hosted !== undefined)
+  disk.spaceBytes = 100 * 1024 ** 3
+  const context = { ports: { disk }, directories: [hosted.directory], view: { cordonedLogDirs: [] } }
+  assert.equal(storageReport(context, []).directories[0]?.freeBytes, disk.space().free + spare.sizeBytes)
 })
 
 test('a recovery decompresses, leaves out aborted transactions, and marks those without an outcome', async () => {

@@ -1,4 +1,4 @@
-import { type Epoch, NO_EPOCH, partitionName, type TopicPartition } from '../../base/units.ts'
+import { type Epoch, NO_EPOCH, partitionName, type TopicPartition, type Uuid } from '../../base/units.ts'
 import type { LogDirectory } from '../../log/log-directory.ts'
 import type { PartitionLog } from '../../log/partition-log.ts'
 import { recoveryOffsetOf } from '../../metadata/quorum-recovery.ts'
@@ -47,6 +47,12 @@ export class LogDisposal {
     for (const directory of this.online()) {
       if (directory.logs.has(name) || directory.closed.has(name) || directory.corrupt.has(name)) this.removeFrom(directory, at, evidence)
     }
+  }
+
+  /** The spare copies of a deleted topic would outlive its replicas, and `topic restore` would then bring back an outdated topic. */
+  removeSpareCopies(topicId: Uuid): void {
+    for (const directory of this.online())
+      for (const log of directory.setAside.replaced()) if (log.topicId === topicId) directory.erase(log.path)
   }
 
   /** A future log only copies its source. Without the source, it may hold the last copy of committed records. */

@@ -23,6 +23,7 @@ const replacedRetentionMs: Millis = 7 * 24 * 3_600_000
  *   set aside --it is empty, or a complete replica replaces it-->   replaced
  *   replaced  --its partition may have lost records since-->        set aside
  *   replaced  --its retention passes, or disk space is low-->       erased
+ *   replaced  --its topic is deleted (`LogDisposal`)-->             erased
  */
 export class SetAsideManager {
   private readonly context: Context
@@ -78,7 +79,7 @@ export class SetAsideManager {
   /** Erases replaced copies. All others wait for an operator, even on a full disk. Throws DiskError. */
   expire(directory: LogDirectory): void {
     this.markReplaced(directory)
-    const replaced = directory.setAside.all().filter((it) => it.replacedAt > 0)
+    const replaced = directory.setAside.replaced()
     if (replaced.length === 0 || this.context.view.isHeld) return
     const replacedUntil = this.deletedLogs.missingBytes(directory) > 0 ? Infinity : this.context.ports.clock.wall() - replacedRetentionMs
     for (const log of replaced) if (log.replacedAt <= replacedUntil) this.erase(directory, log, 'other replicas have its records')

@@ -40,6 +40,11 @@ export class SetAsideLogs {
     return [...this.byPath.keys()].flatMap((path) => this.get(path) ?? [])
   }
 
+  /** The spare copies, whose records a complete replica has. */
+  replaced(): readonly SetAsideLog[] {
+    return this.all().filter((it) => it.replacedAt > 0)
+  }
+
   /** Undefined for any path that is not a set-aside log. */
   get(path: string): SetAsideLog | undefined {
     return this.byPath.has(path) ? (this.byPath.get(path) ?? this.describe(path)) : undefined
