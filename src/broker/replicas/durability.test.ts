@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { reassign } from '../../admin/rebalance/reassignments.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { batchOf, createTopic, produceRaw, requestMs, textsOf } from '../../sim/cluster-requests.ts'
@@ -116,4 +117,62 @@ test('enabling flush.messages=1 at run time makes both existing and later record
   client.close()
   await cutAllPower(world)
   assert.deepEqual(await textsIn(world), ['before', 'after'])
+})
+
+const logOn = (world: ClusterWorld, id: number) => [...(world.node(id).incarnation?.broker.partitions ?? [])][0]?.log
+
+/** Starts to move the only replica of `t`, which has two records, to a broker with a slow disk. */
+async function startMove(quorum: 'kraft' | 'zookeeper') {
+  const world = new ClusterWorld(3, 31, {}, { quorum })
+  await world.startAll()
+  await createTopic(world, 't', 1)
+  const from = world.leaderOf('t', 0)
+  const to = (from % 3) + 1
+  await produceRaw(world, from, at, batchOf('a', 'b'))
+  world.node(to).diskDelayMs = () => 20
+  await world.run(reassign(world.admin(), [{ ...at, to: [to] }]))
+  return { world, from, to, isMoved: () => world.partition('t', 0)?.replicas.join() === String(to) }
+}
+
+for (const quorum of ['kraft', 'zookeeper'] as const) {
+  for (const crashes of [false, true]) {
+    test(`${quorum}: a moved replica survives a power loss right after the move${crashes ? ', also if it crashed while copying' : ''}`, async () => {
+      const { world, to, isMoved } = await startMove(quorum)
+      if (crashes) {
+        await world.until(() => logOn(world, to)?.logEndOffset === 2, 10_000)
+        world.kill(to)
+        world.start(to)
+      }
+      await world.until(isMoved, 20_000)
+      assert.equal(logOn(world, to)?.flushedOffset, 2)
+      await cutAllPower(world)
+      await world.until(() => world.leaderOf('t', 0) === to, 20_000)
+      assert.deepEqual(textsOf(world.recordsOf(to, 't', 0)), ['a', 'b'])
+    })
+  }
+}
+
+test('a move completes although records arrive faster than the new replica can flush', async () => {
+  const { world, from, isMoved } = await startMove('kraft')
+  for (let sent = 0; sent < 500 && !isMoved(); sent++) await produceRaw(world, from, at, batchOf('c'))
+  assert.ok(isMoved())
+})
+
+test("new replicas also flush the records between a stalled high watermark and the leader's epoch", async () => {
+  const world = new ClusterWorld(4, 32, { 'replica.fetch.max.bytes': '1024' }, { quorum: 'kraft', controllers: 1 })
+  await world.startAll()
+  await createTopic(world, 't', 2, { 'min.insync.replicas': '2' })
+  const untilIsr = (ids: string) => world.until(() => world.partition('t', 0)?.isr.toSorted().join() === ids, 60_000)
+  await world.run(reassign(world.admin(), [{ ...at, to: [2, 3] }]))
+  await untilIsr('2,3')
+  world.kill(3)
+  await untilIsr('2')
+  await world.clock.advance(200)
+  for (let sent = 0; sent < 10; sent++) await produceRaw(world, 2, at, batchOf('x'.repeat(900)), { acks: 1 })
+  await world.stop(2)
+  world.start(2)
+  await untilIsr('2')
+  await world.run(reassign(world.admin(), [{ ...at, to: [1, 4] }]))
+  await untilIsr('1,4')
+  assert.deepEqual([logOn(world, 1)?.flushedOffset, logOn(world, 4)?.flushedOffset], [10, 10])
 })

@@ -34,7 +34,7 @@ interface Waiter {
  *   any      --a flush fails, and the directory with it-->      failed: the offset stops and nothing is retried
  *
  * Invariants:
- * 1. `offset` ≤ the log end offset, and only a truncation lowers it.
+ * 1. `offset` ≤ the log end offset, and only a truncation or `requireFlush` lowers it.
  * 2. While no flush is due or running, `offset` is the log end offset.
  * 3. If N has always been 1, `offset` ≤ flushedOffset.
  */
@@ -46,6 +46,8 @@ export class GroupCommit {
   private state: 'idle' | 'flushing' | 'failed' = 'idle'
   private waiters: Waiter[] = []
   private isHeld = false
+  /** The records below it must be flushed, whatever `flush.messages` says. */
+  private requiredOffset: Offset = 0
 
   /** `onAdvance` is called when a flush advances `offset`. After an append, the caller reads `offset` itself. */
   constructor(log: FlushableLog, clock: Clock, onAdvance: () => void) {
@@ -64,10 +66,18 @@ export class GroupCommit {
   /** Must be called after every change of the log end offset or the configuration. */
   update(): void {
     if (this.state === 'failed') return
+    this.requiredOffset = Math.min(this.requiredOffset, this.log.logEndOffset)
     this.advance()
     if (this.state === 'flushing' || this.isHeld || !this.isDue) return
     this.state = 'flushing'
     this.clock.endOfIteration(() => void this.flush())
+  }
+
+  /** Starts a flush, and counts the unflushed records as durable only after it. For a follower outside the ISR, whose offset commits nothing. */
+  requireFlush(): void {
+    this.requiredOffset = this.log.logEndOffset
+    this.offset = Math.min(this.offset, this.log.flushedOffset)
+    this.update()
   }
 
   /** Flushes regardless of `flush.messages`; used for `flush.ms`. Rejects with DiskError. */
@@ -114,9 +124,9 @@ export class GroupCommit {
     this.failWaiters()
   }
 
-  /** Whether at least `flush.messages` messages are unflushed. */
   private get isDue(): boolean {
-    return this.log.logEndOffset - this.log.flushedOffset >= this.log.config.flushMessages
+    const { logEndOffset, flushedOffset, config } = this.log
+    return logEndOffset - flushedOffset >= config.flushMessages || flushedOffset < this.requiredOffset
   }
 
   private advance(): void {

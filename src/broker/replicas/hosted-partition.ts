@@ -22,6 +22,7 @@ import {
   type PartitionReplicaOptions,
 } from '../replication/partition-replica.ts'
 import type { BrokerTraffic, Traffic } from '../context/traffic.ts'
+import { CopyFlushes } from './copy-flushes.ts'
 import { type DurableCallback, GroupCommit } from './group-commit.ts'
 import type { RemoteLog } from '../../log/remote/remote-log.ts'
 import { type AbortedBySeal, MirrorReplica } from './mirror-replica.ts'
@@ -110,6 +111,8 @@ export class HostedPartition implements Sleeper {
   private isDiskSlow = false
   /** The log is corrupt, so the replica must not fetch with it. */
   private isCorrupt = false
+  /** Created on first use, because few replicas are added by a reassignment. */
+  private copyFlushes: CopyFlushes | null = null
 
   constructor(topicId: Uuid, log: PartitionLog, directory: LogDirectory, options: PartitionReplicaOptions, deps: PartitionDeps) {
     this.topic = log.topic
@@ -187,6 +190,16 @@ export class HostedPartition implements Sleeper {
   /** Rejects with DiskError, after which the directory has failed. */
   flush(): Promise<void> {
     return this.groupCommit.flushNow()
+  }
+
+  /** Called before a follower reports its fetch offset. */
+  maybeFlushCopy(): void {
+    if (!this.isAdding || this.replica.isInSyncFollower) return
+    if ((this.copyFlushes ??= new CopyFlushes()).takeDue(this)) this.groupCommit.requireFlush()
+  }
+
+  private get isAdding(): boolean {
+    return this.addingReplicas.includes(this.replica.options.brokerId)
   }
 
   /** Applies a changed topic configuration. A new `flush.messages` also covers existing records. */
@@ -330,7 +343,7 @@ export class HostedPartition implements Sleeper {
   appendAsFollower(records: Buffer, epoch: Epoch): FollowerOutcome {
     const outcome = this.appendFetched(records, () => this.log.appendAsFollower(records, epoch))
     if (outcome.kind !== 'appended' || outcome.batches === 0) return outcome
-    this.traffic.onFollowerAppend(outcome.bytes, this.addingReplicas.includes(this.replica.options.brokerId))
+    this.traffic.onFollowerAppend(outcome.bytes, this.isAdding)
     this.stepAppended()
     return outcome
   }

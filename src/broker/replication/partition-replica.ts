@@ -88,7 +88,7 @@ export type PartitionInput =
    * (`flush.messages`), and count towards a leader's high watermark. It defaults to the log end offset.
    */
   | { readonly type: 'appended'; readonly logEndOffset: Offset; readonly durableOffset?: Offset }
-  /** A flush advanced the durable offset. The offset decreases only after a truncation. */
+  /** A flush advanced the durable offset. Only a follower's offset can decrease. */
   | { readonly type: 'flushed'; readonly durableOffset: Offset }
   /** A follower truncated its log. A leader never truncates. */
   | { readonly type: 'truncated'; readonly logEndOffset: Offset }

@@ -115,6 +115,7 @@ export class FetchLoop {
     const { hosted, ports, throttle } = this.deps
     const from = hosted.isOpening ? Math.ceil(ports.clock.mono() / batchWindowMs) * batchWindowMs : undefined
     this.fetcher.follow({ topicId: partition.topicId, partition: partition.partition, leaderEpoch: epoch, ...positionOf(partition) }, from)
+    partition.maybeFlushCopy()
     if (this.deps.mayHaveReusedEpochs()) void this.compareWithLeader(partition, epoch)
     else if (!partition.isDurable || throttle.isThrottled(partition)) this.updatePosition(partition, epoch)
     this.scheduleFetches()
@@ -431,6 +432,7 @@ export class FetchLoop {
   /** Gives the fetcher the next fetch offset. That offset acknowledges all records below it, so it waits until the whole log is durable. */
   private updatePosition(partition: HostedPartition, leaderEpoch: Epoch): void {
     const { topicId, partition: index, log } = partition
+    partition.maybeFlushCopy()
     if (partition.isDurable) return this.resumeFetching(partition, leaderEpoch)
     if (!this.fetcher.flushing(this.deps.ports.clock.mono(), topicId, index, leaderEpoch)) return
     partition.awaitDurable(log.logEndOffset, (isDurable) => {

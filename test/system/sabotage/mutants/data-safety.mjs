@@ -30,4 +30,11 @@ export const dataSafetyMutants = [
     edits: [{ file: 'broker/replicas/lost-history.ts', find: 'return from < replica.highWatermark ||', replace: 'return true ||' }],
     detectors: [{ simulation: 'cluster', seeds: 30 }],
   },
+  {
+    name: 'a moved replica joins the ISR before it has flushed its copy',
+    history: 'found by the restore simulation',
+    rule: 'D-1',
+    edits: [{ file: 'broker/replicas/copy-flushes.ts', find: 'return isDue', replace: 'return false' }],
+    detectors: [{ test: 'broker/replicas/durability.test.ts' }],
+  },
 ]
