@@ -23,8 +23,9 @@ export function parseOption(tokens: ProtoTokens, options: Options): void {
   } while (name.length === 0 || !tokens.accept('='))
   const isStandard = affectEncoding.has(name[0]?.namePart ?? '')
   for (const value of tokens.constants()) {
-    // Some parsers allow `packed = "true"`.
-    const aggregateValue = isStandard ? value.replace(/^["'](\w+)["']$/, '$1') : value
+    // Some parsers allow `packed = "true"` and `packed = TRUE`.
+    const unquoted = value.replace(/^["'](\w+)["']$/, '$1')
+    const aggregateValue = isStandard ? unquoted.replace(/^(TRUE|FALSE)$/, (it) => it.toLowerCase()) : value
     const option = create(UninterpretedOptionSchema, { name, aggregateValue })
     const isNeeded = isStandard && !value.includes('[')
     if (!isNeeded || !applyOption(options, option, '', standardTypes)) options.uninterpretedOption.push(option)

@@ -1,5 +1,6 @@
 // Converts the text of a .proto file to a descriptor whose type names and options are not resolved yet. Declarations have the order that
-// protoc gives them, because message indexes depend on it.
+// protoc gives them, because message indexes depend on it. The parser also accepts the looser syntax of protobufjs, with which Node
+// applications write their schemas.
 import { create } from '@bufbuild/protobuf'
 import * as wkt from '@bufbuild/protobuf/wkt'
 import { FieldDescriptorProto_Label as Label, FieldDescriptorProto_Type as FieldType } from '@bufbuild/protobuf/wkt'
@@ -65,9 +66,12 @@ class ProtoParser {
         file.service.push(this.service())
         continue
       }
+      if (tokens.accept('option')) {
+        parseOption(tokens, (file.options ??= create(wkt.FileOptionsSchema)))
+        continue
+      }
       if (tokens.accept('syntax') || tokens.accept('edition')) this.syntax()
       else if (file.package === '' && tokens.accept('package')) file.package = tokens.dottedName()
-      else if (tokens.accept('option')) parseOption(tokens, (file.options ??= create(wkt.FileOptionsSchema)))
       else if (tokens.accept('import')) this.dependency()
       else throw tokens.unexpected('a declaration such as "message"')
       tokens.expect(';')
@@ -109,6 +113,7 @@ class ProtoParser {
 
   private block(options: (() => Options) | null, statement: () => void): void {
     const { tokens } = this
+    if (tokens.accept(';')) return
     tokens.expect('{')
     if (++this.depth > depthMax) throw tokens.error(`the schema is nested more than ${depthMax} levels deep`)
     while (!tokens.accept('}')) {
@@ -130,6 +135,20 @@ class ProtoParser {
     if (!this.tokens.accept('[')) return
     this.list(option)
     this.tokens.expect(']')
+  }
+
+  /** Ends a statement, whose options stand in brackets or in a block. */
+  private endWithOptions(option: () => void): void {
+    const { tokens } = this
+    if (tokens.peek() !== '{') {
+      this.maybeBrackets(option)
+      return tokens.expect(';')
+    }
+    this.block(null, () => {
+      tokens.expect('option')
+      option()
+      tokens.expect(';')
+    })
   }
 
   private message(head: { name: string }): wkt.DescriptorProto {
@@ -162,8 +181,7 @@ class ProtoParser {
   private extensionRanges(message: wkt.DescriptorProto): void {
     const ranges = this.list(() => this.range(fieldNumberMax))
     const shared: { options?: wkt.ExtensionRangeOptions } = {}
-    this.maybeBrackets(() => parseOption(this.tokens, (shared.options ??= create(wkt.ExtensionRangeOptionsSchema))))
-    this.tokens.expect(';')
+    this.endWithOptions(() => parseOption(this.tokens, (shared.options ??= create(wkt.ExtensionRangeOptionsSchema))))
     for (const { start, end } of ranges) {
       message.extensionRange.push(create(wkt.DescriptorProto_ExtensionRangeSchema, { start, end: end + 1, ...shared }))
     }
@@ -171,9 +189,12 @@ class ProtoParser {
 
   /** The end is inclusive. */
   private range(max: number): { start: number; end: number } {
-    const start = this.tokens.int32()
-    if (!this.tokens.accept('to')) return { start, end: start }
-    return { start, end: this.tokens.accept('max') ? max : this.tokens.int32() }
+    const start = this.number(max)
+    return { start, end: this.tokens.accept('to') ? this.number(max) : start }
+  }
+
+  private number(max: number): number {
+    return ['max', 'Max', 'MAX'].some((it) => this.tokens.accept(it)) ? max : this.tokens.int32()
   }
 
   /** Adds the reserved names to `names`, and returns the reserved numbers. */
@@ -184,7 +205,8 @@ class ProtoParser {
       names.push(tokens.isAtString() ? tokens.bytes().toString() : tokens.name())
       return []
     })
-    tokens.expect(';')
+    // A descriptor has no place for these options.
+    this.endWithOptions(() => parseOption(tokens, create(wkt.ExtensionRangeOptionsSchema)))
     return ranges.flat()
   }
 
@@ -205,10 +227,11 @@ class ProtoParser {
       field.name = field.typeName.toLowerCase()
     } else Object.assign(field, this.type(), { name: tokens.name() })
     tokens.expect('=')
-    field.number = tokens.int32()
-    this.maybeBrackets(() => this.fieldOption(field))
-    if (field.type === FieldType.GROUP) messagesOf(parent).push(this.message({ name: field.typeName }))
-    else tokens.expect(';')
+    field.number = this.number(fieldNumberMax)
+    if (field.type === FieldType.GROUP) {
+      this.maybeBrackets(() => this.fieldOption(field))
+      messagesOf(parent).push(this.message({ name: field.typeName }))
+    } else this.endWithOptions(() => this.fieldOption(field))
     return field
   }
 
@@ -246,6 +269,7 @@ class ProtoParser {
       tokens.expect('=')
       if (field.type === FieldType.STRING) field.defaultValue = tokens.bytesOrWord().toString()
       else if (field.type === FieldType.BYTES) field.defaultValue = escaped(tokens.bytesOrWord())
+      else if (field.type === FieldType.BOOL) field.defaultValue = tokens.constant().toLowerCase()
       else field.defaultValue = /32|64/.test(FieldType[field.type]) ? String(tokens.integer()) : tokens.constant()
     } else parseOption(tokens, (field.options ??= create(wkt.FieldOptionsSchema)))
   }
@@ -263,8 +287,7 @@ class ProtoParser {
       const value = create(wkt.EnumValueDescriptorProtoSchema, { name: tokens.name() })
       tokens.expect('=')
       value.number = tokens.int32()
-      this.maybeBrackets(() => parseOption(tokens, (value.options ??= create(wkt.EnumValueOptionsSchema))))
-      tokens.expect(';')
+      this.endWithOptions(() => parseOption(tokens, (value.options ??= create(wkt.EnumValueOptionsSchema))))
       type.value.push(value)
     })
     return type
@@ -290,11 +313,10 @@ class ProtoParser {
     if (tokens.accept('stream')) method.serverStreaming = true
     method.outputType = tokens.dottedName()
     tokens.expect(')')
-    if (!tokens.accept(';'))
-      this.block(
-        () => (method.options ??= create(wkt.MethodOptionsSchema)),
-        () => tokens.expect('option'),
-      )
+    this.block(
+      () => (method.options ??= create(wkt.MethodOptionsSchema)),
+      () => tokens.expect('option'),
+    )
     return method
   }
 }

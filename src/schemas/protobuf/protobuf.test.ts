@@ -162,3 +162,18 @@ test('a field that cannot be shown leaves the other fields, items and entries re
   )
   assert.throws(() => reader.encode(json), /SchemaError/)
 })
+
+test('the looser syntax of protobufjs gives the same descriptor as the standard syntax', () => {
+  for (const [loose, standard] of [
+    ['message A { repeated int32 a = 1 { option packed = TRUE; } }', 'message A { repeated int32 a = 1 [packed = true]; }'],
+    ['message A { optional bool a = 1 { option default = TRUE; }; }', 'message A { optional bool a = 1 [default = true]; }'],
+    ['message A { map<string, A> a = max {} }', 'message A { map<string, A> a = 536870911; }'],
+    ['message A { reserved 2 [(x) = 1]; reserved "b" { option (x) = 1; } }', 'message A { reserved 2; reserved "b"; }'],
+    ['message A { extensions 9 to MAX { option (x) = 1; } }', 'message A { extensions 9 to max [(x) = 1]; }'],
+    ['enum E { X = 0 { option deprecated = true; } }', 'enum E { X = 0 [deprecated = true]; }'],
+    ['option java_package = "a" message A; service S;', 'option java_package = "a"; message A {} service S {}'],
+  ] as const) {
+    assert.doesNotThrow(() => protobuf.parse(loose), loose)
+    assert.deepEqual(parseProtoText(loose), parseProtoText(standard), loose)
+  }
+})
