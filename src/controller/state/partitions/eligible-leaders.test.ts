@@ -185,22 +185,26 @@ test('before BrokerRegistration v3, every restart is unclean', () => {
   assert.deepEqual(controller.partition('t').eligibleLeaderReplicas, [2])
 })
 
-test("the last known leader is elected only on an operator's request, and is then the first choice", () => {
-  const controller = cluster()
-  dies(controller, 1, 2)
-  returnsAfterPowerLoss(controller, 3)
-  returnsAfterPowerLoss(controller, 2)
-  returns(controller, 1)
-  assert.equal(controller.partition('t').leader, -1, 'no automatic election')
-  const elect = (electionType: number) =>
-    controller.call('electLeaders', { electionType, topicPartitions: [{ topic: 't', partitions: [0] }] }).replicaElectionResults[0]
-  assert.equal(elect(0)?.partitionResult[0]?.errorCode, 80, 'PREFERRED_LEADER_NOT_AVAILABLE')
-  assert.equal(controller.partition('t').leader, -1)
-  assert.equal(elect(1)?.partitionResult[0]?.errorCode, 0)
-  assert.equal(formatPartition(controller.partition('t')), '3/4 [3] (1,2,3)')
-  assert.equal(controller.partition('t').leaderRecoveryState, 1)
-  assert.deepEqual(lastKnown(controller), [])
-})
+for (const value of ['true', 'false']) {
+  test(`the last known leader is elected only on an operator's request, and is then the first choice (unclean recovery: ${value})`, () => {
+    const controller = cluster()
+    const configs = [{ name: 'odradek.unclean.recovery.enable', configOperation: 0, value }]
+    controller.call('incrementalAlterConfigs', { resources: [{ resourceType: 4, resourceName: '', configs }], validateOnly: false })
+    dies(controller, 1, 2)
+    returnsAfterPowerLoss(controller, 3)
+    returnsAfterPowerLoss(controller, 2)
+    returns(controller, 1)
+    assert.equal(controller.partition('t').leader, -1, 'no automatic election')
+    const elect = (electionType: number) =>
+      controller.call('electLeaders', { electionType, topicPartitions: [{ topic: 't', partitions: [0] }] }).replicaElectionResults[0]
+    assert.equal(elect(0)?.partitionResult[0]?.errorCode, 80, 'PREFERRED_LEADER_NOT_AVAILABLE')
+    assert.equal(controller.partition('t').leader, -1)
+    assert.equal(elect(1)?.partitionResult[0]?.errorCode, 0)
+    assert.equal(formatPartition(controller.partition('t')), '3/4 [3] (1,2,3)')
+    assert.equal(controller.partition('t').leaderRecoveryState, 1)
+    assert.deepEqual(lastKnown(controller), [])
+  })
+}
 
 test('a topic that allows unclean elections elects the last known leader automatically', () => {
   const controller = new TestController({ elr: true }).up(1, 2)
