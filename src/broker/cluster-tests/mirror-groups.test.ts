@@ -245,7 +245,7 @@ test('a local member that outlives its expired group does not count as moved', a
   assert.equal(offset, -1)
 })
 
-test('a member whose group is missing is asked to rejoin, with or without a link', async () => {
+test('a member from another site is asked to rejoin, but only by a cluster that has had a link', async () => {
   const { east, west } = await mirrored()
   const member = { groupId: 'g', memberId: 'm', memberEpoch: 5, endpointInformationEpoch: 0 }
   const assertErrors = async (world: ClusterWorld, error: string) => {
@@ -254,7 +254,7 @@ test('a member whose group is missing is asked to rejoin, with or without a link
     assert.equal(errorName((await ask(world, 1, apis.streamsGroupHeartbeat, member)).errorCode), error)
     assert.equal(await commit(world, 'g', 1, -1, 5), error)
   }
-  await assertErrors(east, 'UNKNOWN_MEMBER_ID')
+  await assertErrors(east, 'GROUP_ID_NOT_FOUND')
   await assertErrors(west, 'UNKNOWN_MEMBER_ID')
   await commit(east, 'g', 1)
   await west.clock.advance(syncMs)

@@ -32,8 +32,6 @@ const differences = {
   ],
   // Kafka remembers the sequence number of the refused retry, and then refuses the producer's correct next batch.
   'a delayed retry of a batch after its transaction': [[/=> OUT_OF_ORDER_SEQUENCE_NUMBER/, 'NONE offset=2']],
-  // A member whose group is missing must rejoin.
-  'TxnOffsetCommit with topic ids': [[/GROUP_ID_NOT_FOUND/, '[@-0 UNKNOWN_MEMBER_ID]']],
   // The timeout has fenced the producer, as in any other epoch.
   'a transaction times out in the last epoch (classic client)': [[/UNKNOWN_SERVER_ERROR/, 'PRODUCER_FENCED -1/-1', [0, 1]]],
   'a transaction times out in the last epoch (KIP-890 client)': [[/UNKNOWN_SERVER_ERROR/, 'PRODUCER_FENCED -1/-1', [1]], lateCommit],

@@ -4,7 +4,7 @@ import type { AutoTopicCreator } from '../../channels/auto-topics.ts'
 import { byPartition } from './by-partition.ts'
 import { consumerGroupDescribeHandler } from './consumer-group-describe.ts'
 import type { GroupHandlersContext } from './context.ts'
-import { heartbeatWithRejoin } from './missing-group.ts'
+import { heartbeatForMovedMember } from './moved-members.ts'
 import { describeGroupsHandler } from './describe-groups.ts'
 import { hasConsumerProtocol } from './enabled-protocols.ts'
 import { findCoordinatorHandler } from './find-coordinator.ts'
@@ -78,7 +78,7 @@ function consumerGroupHeartbeatHandler(broker: GroupHandlersContext): Handler<'c
       return { errorCode: ErrorCode.UNSUPPORTED_VERSION, memberEpoch: 0, heartbeatIntervalMs: 0 }
     }
     const response = await broker.groups.submit(request.groupId, groupCommand('consumerGroupHeartbeat', request, context))
-    return heartbeatWithRejoin(request.memberEpoch, response)
+    return heartbeatForMovedMember(broker, request.memberEpoch, response)
   }
 }
 

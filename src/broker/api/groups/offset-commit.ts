@@ -6,7 +6,7 @@ import type { Tagged } from '../../../protocol/schema.ts'
 import type { Handler, RequestOf, ResponseDraftOf } from '../../../network/server/handlers.ts'
 import { groupCommand } from './group-command.ts'
 import type { GroupHandlersContext } from './context.ts'
-import { commitWithRejoin } from './missing-group.ts'
+import { commitForMovedMember } from './moved-members.ts'
 
 type RequestTopic = RequestOf<'offsetCommit'>['topics'][number]
 type CommitResponse = Pick<ResponseDraftOf<'offsetCommit'>, 'topics'>
@@ -54,7 +54,7 @@ export async function commitKnownPartitions(
     image === undefined || partitions.length === 0 ? [] : [{ name: image.name, topicId: image.id, partitions }],
   )
   if (known.length === 0) return { topics: refused }
-  const results = commitWithRejoin(request.generationIdOrMemberEpoch, (await commit(known)).topics)
+  const results = commitForMovedMember(broker, request.generationIdOrMemberEpoch, (await commit(known)).topics)
   return { topics: mergedByTopic([...refused, ...results], (it) => (byId ? it.topicId : it.name) ?? '') }
 }
 

@@ -4,7 +4,7 @@ import type { Handler } from '../../../network/server/handlers.ts'
 import type { HandlerContext } from '../context.ts'
 import { describeModernGroups, undescribedGroup } from './consumer-group-describe.ts'
 import type { GroupHandlersContext } from './context.ts'
-import { heartbeatWithRejoin } from './missing-group.ts'
+import { heartbeatForMovedMember } from './moved-members.ts'
 import { groupCommand } from './group-command.ts'
 import { isStaleCopy } from './offset-commit.ts'
 
@@ -20,7 +20,7 @@ export function shareGroupHeartbeatHandler(broker: GroupHandlersContext): Handle
   return async (request, context) => {
     if (!hasShareGroups(broker)) return { errorCode: unsupported.errorCode, memberEpoch: 0, heartbeatIntervalMs: 0 }
     const response = await broker.groups.submit(request.groupId, groupCommand('shareGroupHeartbeat', request, context))
-    return heartbeatWithRejoin(request.memberEpoch, response)
+    return heartbeatForMovedMember(broker, request.memberEpoch, response)
   }
 }
 

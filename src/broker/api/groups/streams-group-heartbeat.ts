@@ -4,7 +4,7 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { accessOf } from '../../../network/server/authorization/access.ts'
 import type { Handler } from '../../../network/server/handlers.ts'
 import type { GroupHandlersContext } from './context.ts'
-import { heartbeatWithRejoin } from './missing-group.ts'
+import { heartbeatForMovedMember } from './moved-members.ts'
 import { hasStreamsProtocol } from './enabled-protocols.ts'
 import { groupCommand } from './group-command.ts'
 import { StreamsTopicCreator, topicNamesProblem, topologyTopics } from './streams-topics.ts'
@@ -27,6 +27,6 @@ export function streamsGroupHeartbeatHandler(broker: GroupHandlersContext): Hand
     const command = groupCommand('streamsGroupHeartbeat', request, context)
     const { topicsToCreate = [], ...response }: HeartbeatResponse = await broker.groups.submit(request.groupId, command)
     const status = creator.create(topicsToCreate, response.status ?? [], context, response.heartbeatIntervalMs)
-    return heartbeatWithRejoin(request.memberEpoch, { ...response, status })
+    return heartbeatForMovedMember(broker, request.memberEpoch, { ...response, status })
   }
 }

@@ -8,6 +8,12 @@ import type { Membership, MembershipHost, MemberIdentity } from './group-member.
 const heartbeatTimeoutMs: Millis = 1_500
 const rebalanceTimeoutMs: Millis = 5_000
 const leaveEpoch = -1
+/** A group without offsets expires once it is empty. A real client then fails with GROUP_ID_NOT_FOUND, and its application restarts. */
+const rejoinErrors: ReadonlySet<number> = new Set([
+  ErrorCode.FENCED_MEMBER_EPOCH,
+  ErrorCode.UNKNOWN_MEMBER_ID,
+  ErrorCode.GROUP_ID_NOT_FOUND,
+])
 
 /** A consumer-protocol member (KIP-848). It revokes partitions before it acknowledges an assignment, then starts on the new ones. */
 export class ConsumerMembership implements Membership {
@@ -83,7 +89,7 @@ export class ConsumerMembership implements Membership {
     if (isCoordinatorError(errorCode)) {
       host.link.forget()
       this.mustReportOwned = true
-    } else if (errorCode === ErrorCode.FENCED_MEMBER_EPOCH || errorCode === ErrorCode.UNKNOWN_MEMBER_ID) {
+    } else if (rejoinErrors.has(errorCode)) {
       await host.own(new Set(), false)
       this.epoch = 0
       this.target = null
