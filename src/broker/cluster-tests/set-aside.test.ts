@@ -228,6 +228,16 @@ test('a spare copy is erased with its topic, so that a purged topic cannot be re
   assert.deepEqual([await problems(), await list(), (await world.run(listDeletedTopics(admin))).topics], [[], [], []])
 })
 
+test('a spare copy outlives a topic that is deleted while its partition has no leader', async () => {
+  const { world, admin } = await withSpareCopy()
+  world.kill(3)
+  await world.until(() => world.leaderOf('t', 0) === -1, 60_000)
+  await world.run(deleteTopic(admin, { name: 't', id: NO_UUID }))
+  await world.clock.advance(3_000)
+  const { disk } = world.node(2)
+  assert.ok(disk.list('/data/2').some((it) => it.endsWith('-stray')))
+})
+
 test('the storage report for the balancer counts a spare copy as free space', async () => {
   const { world, list } = await withSpareCopy()
   const [spare] = await list()

@@ -10,6 +10,8 @@ interface Copy {
   readonly log: Pick<PartitionLog, 'logEndOffset' | 'latestEpoch' | 'sizeBytes'>
   readonly replica: { readonly leaderEpoch: Epoch }
   readonly leaderHighWatermark: Offset | null
+  /** `leaderHighWatermark` is from this epoch. */
+  readonly matchedEpoch: Epoch
   readonly mirror: TopicMirror | null
 }
 
@@ -25,13 +27,14 @@ export class CopyFlushes {
   private sizeAtFlush = 0
 
   /** The caller must flush if this returns true. */
-  takeDue({ log, replica, leaderHighWatermark, mirror }: Copy): boolean {
+  takeDue({ log, replica, leaderHighWatermark, matchedEpoch, mirror }: Copy): boolean {
     if (this.completedEpoch === replica.leaderEpoch) return false
-    const isCaughtUp = leaderHighWatermark !== null && log.logEndOffset >= leaderHighWatermark
+    const hasResponse = leaderHighWatermark !== null && matchedEpoch === replica.leaderEpoch
+    const isCaughtUp = hasResponse && log.logEndOffset >= leaderHighWatermark
     // A mirror's log has only the epochs of its source.
     if (isCaughtUp && (log.latestEpoch === replica.leaderEpoch || followsSource(mirror))) this.completedEpoch = replica.leaderEpoch
     // Before the leader's first response, the log may be complete already, as after a crash.
-    const isDue = isCaughtUp || leaderHighWatermark === null || Math.abs(log.sizeBytes - this.sizeAtFlush) >= copyFlushIntervalBytes
+    const isDue = isCaughtUp || !hasResponse || Math.abs(log.sizeBytes - this.sizeAtFlush) >= copyFlushIntervalBytes
     if (isDue) this.sizeAtFlush = log.sizeBytes
     return isDue
   }

@@ -466,7 +466,7 @@ export class HostedPartitions {
       else this.removals.add(hosted.name, this.release(hosted, 'record'))
     }
     this.removals.runSlice()
-    this.tryRemoving(`the spare copies of ${topic.name}`, () => this.options.disposal.removeSpareCopies(topic.id))
+    this.tryRemoving(`the spare copies of ${topic.name}`, () => this.options.disposal.removeSpareCopies())
     this.byTopic.delete(topic.id)
     this.options.settings.invalidate(topic.name)
   }

@@ -1,4 +1,4 @@
-import { type Epoch, NO_EPOCH, partitionName, type TopicPartition, type Uuid } from '../../base/units.ts'
+import { type Epoch, NO_EPOCH, partitionName, type TopicPartition } from '../../base/units.ts'
 import type { LogDirectory } from '../../log/log-directory.ts'
 import type { PartitionLog } from '../../log/partition-log.ts'
 import { recoveryOffsetOf } from '../../metadata/quorum-recovery.ts'
@@ -49,10 +49,23 @@ export class LogDisposal {
     }
   }
 
-  /** The spare copies of a deleted topic would outlive its replicas, and `topic restore` would then bring back an outdated topic. */
-  removeSpareCopies(topicId: Uuid): void {
-    for (const directory of this.online())
-      for (const log of directory.setAside.replaced()) if (log.topicId === topicId) directory.erase(log.path)
+  /**
+   * The spare copies of a deleted topic would outlive its replicas, and `topic restore` would then bring back an outdated topic. Only a purge
+   * erases a copy that may have become the last one.
+   */
+  removeSpareCopies(): void {
+    const { view, ports } = this.context
+    for (const directory of this.online()) {
+      for (const { topicId, partition, lastEpoch, path } of directory.setAside.replaced()) {
+        const removed = view.removedTopics.get(topicId)
+        if (removed?.isFinal !== true || directory.kept.isReserved(path)) continue
+        const state = removed.topic.partitions[partition]
+        const mayBeLast = state === undefined || state.leader < 0 || lastEpoch < state.uncleanEpoch
+        if (mayBeLast && !removed.isPurged) continue
+        directory.erase(path)
+        ports.log.write('info', 'set-aside-erased', `Erasing the spare copy in ${path}: its topic was deleted`)
+      }
+    }
   }
 
   /** A future log only copies its source. Without the source, it may hold the last copy of committed records. */
