@@ -35,6 +35,9 @@ function run(cwd, command, ...args) {
   return stdout + stderr
 }
 
+/** The request queue of kafkajs sets a negative timeout, which Node reports after version 20. */
+const withoutKafkajsWarning = '--disable-warning=TimeoutNegativeWarning'
+
 /** A copy of the working tree's sources, with nothing installed or compiled. */
 function freshClone() {
   const directory = installDirectory('clone')
@@ -214,7 +217,8 @@ describe('the tarball', () => {
     })
 
     test('odradek/kafkajs has the types of kafkajs, and sends with import and require', async () => {
-      for (const file of ['safe-producer.mjs', 'safe-producer.cjs']) assert.equal(await node([join('types', 'build', file)]), '2 records\n')
+      for (const file of ['safe-producer.mjs', 'safe-producer.cjs'])
+        assert.equal(await node([withoutKafkajsWarning, join('types', 'build', file)]), '2 records\n')
     })
 
     test('odradek/kafkajs loads neither a package nor the broker', async () => {
@@ -237,7 +241,10 @@ describe('the tarball', () => {
       const empty = join(project, 'empty')
       mkdirSync(empty)
       assert.equal(
-        await node(['../unchanged-process.mjs', './failover.mjs'], { cwd: empty, variables: { TMPDIR: empty, HOME: empty } }),
+        await node([withoutKafkajsWarning, '../unchanged-process.mjs', './failover.mjs'], {
+          cwd: empty,
+          variables: { TMPDIR: empty, HOME: empty },
+        }),
         '',
       )
       assert.deepEqual(readdirSync(empty), [])
