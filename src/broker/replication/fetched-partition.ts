@@ -1,3 +1,4 @@
+import { assert } from '../../base/assert.ts'
 import type { Epoch, Millis, Offset, Uuid } from '../../base/units.ts'
 import type { LogPosition, PartitionToFetch } from './replica-fetcher.ts'
 
@@ -44,6 +45,9 @@ export class FetchedPartition {
   }
 
   sent(now: Millis, request: number): void {
+    // A fetch offset is an acknowledgement, and in any other state the position may be outdated or not yet durable.
+    assert(this.state === 'ready', 'a fetch acknowledged a partition that is not ready')
+    assert(request >= this.lastRequest, 'fetch requests are out of order')
     this.isSent = true
     this.sentAt = now
     this.lastRequest = request

@@ -5,6 +5,7 @@ import { needsExcludedReplica } from '../../config/stall-exclusion.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { EffectList } from './effect-list.ts'
 import { FollowerProgress } from './follower-progress.ts'
+import { assertAcknowledged, assertCommitted, assertMembership, assertProposed } from './leader-invariants.ts'
 import { ParkedProduces } from './parked-produces.ts'
 import type {
   IsrResponse,
@@ -66,7 +67,7 @@ function actionForError(error: ErrorCode): ErrorAction {
 /**
  * The state of a partition's leader in one leader epoch (kafka.cluster.Partition).
  *
- * Invariants:
+ * Invariants, asserted by `leader-invariants.ts`:
  * 1. The high watermark never decreases. It is at most the log end offset of every follower in the maximal ISR, as reported by a fetch in
  *    this epoch, and at most the leader's durable offset. Leader and followers count only records that are as durable as the topic
  *    requires.
@@ -106,6 +107,10 @@ export class Leadership {
   /** `previous` is set if this broker was also the leader in the preceding epoch. Its parked produce requests keep waiting. */
   constructor(now: Millis, assignment: PartitionAssignment, highWatermark: Offset, host: LeadershipHost, previous: Leadership | null) {
     assert(highWatermark <= assignment.logEndOffset, 'the high watermark is beyond the end of the log')
+    if (previous !== null) {
+      assert(assignment.leaderEpoch > previous.epoch, 'a leader epoch began twice')
+      assert(highWatermark >= previous.highWatermark, 'the high watermark decreased under the same leader')
+    }
     this.epoch = assignment.leaderEpoch
     this.epochStartOffset = assignment.logEndOffset
     this.partitionEpoch = assignment.partitionEpoch
@@ -143,6 +148,7 @@ export class Leadership {
   /** Applies metadata with this leader epoch and a higher partition epoch, which resolves any pending proposal. */
   reassign(now: Millis, assignment: PartitionAssignment): void {
     assert(assignment.leaderEpoch === this.epoch, 'the assignment has another leader epoch')
+    assert(assignment.partitionEpoch > this.partitionEpoch, 'the assignment is not newer than the ISR')
     this.partitionEpoch = assignment.partitionEpoch
     this.minInsyncReplicas = assignment.minInsyncReplicas
     this.backOffUntil = NEVER
@@ -205,7 +211,7 @@ export class Leadership {
 
   produce(now: Millis, ticket: Ticket, lastOffset: Offset, deadline: Millis): void {
     assert(lastOffset < this.logEndOffset, 'a produce waits for an offset beyond the end of the log')
-    if (lastOffset < this.highWatermark) this.produceDone(ticket, this.errorOfCommitted())
+    if (lastOffset < this.highWatermark) this.produceCommitted(ticket, lastOffset + 1)
     else if (deadline <= now) this.produceDone(ticket, ErrorCode.REQUEST_TIMED_OUT)
     else this.parked.park(ticket, lastOffset + 1, deadline)
   }
@@ -248,6 +254,7 @@ export class Leadership {
   /** Ends this leadership, and fails all parked produce requests. */
   resign(error: ErrorCode): void {
     this.parked.drain((ticket) => this.produceDone(ticket, error))
+    assert(this.parked.size === 0, 'a produce outlived its leader')
     this.effects.push({ type: 'lostLeadership', error })
   }
 
@@ -264,6 +271,12 @@ export class Leadership {
     return this.isr.length >= this.effectiveMinIsr ? ErrorCode.NONE : ErrorCode.NOT_ENOUGH_REPLICAS_AFTER_APPEND
   }
 
+  private produceCommitted(ticket: Ticket, requiredOffset: Offset): void {
+    const error = this.errorOfCommitted()
+    if (error === ErrorCode.NONE) assertAcknowledged(this, requiredOffset)
+    this.produceDone(ticket, error)
+  }
+
   private produceDone(ticket: Ticket, error: ErrorCode): void {
     this.effects.push({ type: 'produceDone', ticket, error })
   }
@@ -275,8 +288,9 @@ export class Leadership {
     const reached = this.committedUpTo(now)
     if (reached <= this.highWatermark) return
     this.highWatermark = reached
+    assertCommitted(this, this.proposal?.isr)
     this.effects.push({ type: 'highWatermark', offset: reached })
-    if (this.parked.size > 0) this.parked.reach(reached, (ticket) => this.produceDone(ticket, this.errorOfCommitted()))
+    if (this.parked.size > 0) this.parked.reach(reached, (ticket, requiredOffset) => this.produceCommitted(ticket, requiredOffset))
   }
 
   private committedUpTo(now: Millis): Offset {
@@ -366,9 +380,12 @@ export class Leadership {
   }
 
   private propose(isr: readonly NodeId[], unknownOutcomeAt = -Infinity): void {
+    if (this.proposal === null) assertProposed(this, isr)
+    else assert(isr === this.proposal.isr && this.proposal.resendAt !== NEVER, 'two ISR proposals are pending')
     const number = this.host.nextProposal()
     this.proposal = { number, isr, resendAt: NEVER, unknownOutcomeAt }
     for (const follower of this.followers) follower.inMaximalIsr = follower.inIsr || isr.includes(follower.brokerId)
+    assertMembership(this, isr)
     this.effects.push({
       type: 'proposeIsr',
       proposal: number,
@@ -419,6 +436,7 @@ export class Leadership {
     this.proposal = null
     this.isr = isr
     for (const follower of this.followers) follower.isrCommitted(now, isr.includes(follower.brokerId))
+    assertMembership(this, undefined)
     if (changed) this.effects.push({ type: 'isrChanged', isr, partitionEpoch: this.partitionEpoch })
     this.proposeExpansion(now)
     this.advance(now)

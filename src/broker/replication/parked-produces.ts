@@ -37,11 +37,11 @@ export class ParkedProduces {
   }
 
   /** Completes, in order, the requests that `highWatermark` covers. */
-  reach(highWatermark: Offset, done: (ticket: Ticket) => void): void {
+  reach(highWatermark: Offset, done: (ticket: Ticket, requiredOffset: Offset) => void): void {
     while (this.head < this.queue.length && this.at(this.head).requiredOffset <= highWatermark) {
-      const { ticket } = this.at(this.head)
+      const { ticket, requiredOffset } = this.at(this.head)
       this.head += 1
-      done(ticket)
+      done(ticket, requiredOffset)
     }
     this.compact()
   }

@@ -419,7 +419,10 @@ export class PartitionReplica implements Machine<PartitionInput, PartitionEffect
 
   private onAppended(now: Millis, logEndOffset: Offset, durableOffset: Offset): void {
     if (this.state.kind === 'leader') this.state.leadership.appended(now, logEndOffset, durableOffset)
-    else if (this.state.kind === 'follower') this.state.logEndOffset = logEndOffset
+    else if (this.state.kind === 'follower') {
+      assert(logEndOffset >= this.state.highWatermark, "a follower's log lost committed records without a truncation")
+      this.state.logEndOffset = logEndOffset
+    }
   }
 
   private onTruncated(logEndOffset: Offset): void {

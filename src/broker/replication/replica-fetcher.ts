@@ -186,6 +186,7 @@ export class ReplicaFetcher {
     if (now < this.wakeAt()) return null
     this.releaseDelayed(now)
     if (!this.wantsRequest()) return null
+    assert(this.busy === 0, 'a fetch would acknowledge a position that the driver is still changing')
     const { idleWaitMs, minBytes, maxBytes, partitionMaxBytes, replicaId } = this.options
     const idles = mayIdle && this.isIdle && !this.isLeaderKafka && this.session.changeCount === 0
     const maxWaitMs = idles ? idleWaitMs : this.options.maxWaitMs
@@ -318,7 +319,9 @@ export class ReplicaFetcher {
 
   private wantsRequest(): boolean {
     if (this.session.isWaiting) return this.session.changeCount > 0
-    return this.count - this.busy - this.flushingPartitions.size - this.delayed.size - this.throttled - this.fenced > 0
+    const ready = this.count - this.busy - this.flushingPartitions.size - this.delayed.size - this.throttled - this.fenced
+    assert(ready >= 0, 'a fetched partition is in two states')
+    return ready > 0
   }
 
   private *readyPartitions(): Iterable<FetchedPartition> {
@@ -464,7 +467,7 @@ export class ReplicaFetcher {
     else if (partition.state === 'throttled') this.throttled -= 1
     else if (partition.state === 'fenced') this.fenced -= 1
     if (this.delayed.size === 0) this.nextReadyAt = NEVER
-    assert(this.busy >= 0 && this.fenced >= 0, 'a partition left its state twice')
+    assert(this.busy >= 0 && this.fenced >= 0 && this.throttled >= 0, 'a partition left its state twice')
     partition.state = 'ready'
   }
 }

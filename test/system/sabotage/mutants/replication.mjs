@@ -226,8 +226,8 @@ export const replicationMutants = [
     edits: [
       {
         file: leadership,
-        find: 'if (lastOffset < this.highWatermark) this.produceDone',
-        replace: 'if (lastOffset < this.logEndOffset) this.produceDone',
+        find: 'if (lastOffset < this.highWatermark) this.produceCommitted',
+        replace: 'if (lastOffset < this.logEndOffset) this.produceCommitted',
       },
     ],
     detectors: [replication(50)],

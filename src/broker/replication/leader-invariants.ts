@@ -1,0 +1,61 @@
+// The leader's invariants, asserted in production before an effect leaves the core. They are computed from the lists of broker ids and the
+// followers' offsets, not from the flags that `Leadership` decides with, so that one mistake cannot pass both.
+// Only the leader's own decisions are asserted: no request, response or setting may stop a broker.
+import { assert } from '../../base/assert.ts'
+import type { NodeId, Offset } from '../../base/units.ts'
+import type { FollowerProgress } from './follower-progress.ts'
+
+export interface LeaderState {
+  readonly isr: readonly NodeId[]
+  readonly followers: readonly Readonly<FollowerProgress>[]
+  readonly minInsyncReplicas: number
+  readonly epochStartOffset: Offset
+  readonly logEndOffset: Offset
+  readonly durableOffset: Offset
+  readonly highWatermark: Offset
+}
+
+/** Checks a high watermark that has just advanced (REP-2, REP-6). `proposed` is the ISR of the pending AlterPartition request. */
+export function assertCommitted(leader: LeaderState, proposed: readonly NodeId[] | undefined): void {
+  const { isr, followers, highWatermark } = leader
+  assert(highWatermark <= leader.durableOffset, "the high watermark passed the leader's durable offset")
+  assert(leader.durableOffset <= leader.logEndOffset, 'the durable offset is beyond the end of the log')
+  assert(isr.length >= leader.minInsyncReplicas || isr.length > followers.length, 'the high watermark advanced below min.insync.replicas')
+  for (const { brokerId, logEndOffset } of followers) {
+    if (logEndOffset >= highWatermark) continue
+    assert(!isr.includes(brokerId), 'the high watermark passed a member of the ISR')
+    assert(proposed?.includes(brokerId) !== true, 'the high watermark passed a replica that the controller may have added to the ISR')
+  }
+}
+
+/** Checks a successful acks=all response for records that end before `requiredOffset` (REP-1, REP-10). */
+export function assertAcknowledged({ isr, followers, minInsyncReplicas, highWatermark }: LeaderState, requiredOffset: Offset): void {
+  assert(requiredOffset <= highWatermark, 'records above the high watermark were acknowledged')
+  assert(isr.length >= minInsyncReplicas || isr.length > followers.length, 'records were acknowledged below min.insync.replicas')
+}
+
+/** Checks a new ISR proposal (REP-8). A resent one is not checked, because its followers may have fetched again since. */
+export function assertProposed(leader: LeaderState, proposed: readonly NodeId[]): void {
+  const { isr, followers } = leader
+  const isFollower = (id: NodeId): boolean => followers.some(({ brokerId }) => brokerId === id)
+  for (const id of isr) assert(proposed.includes(id) || isFollower(id), 'the leader proposed an ISR without itself')
+  for (const id of proposed) assert(isr.includes(id) || isFollower(id), 'the leader proposed a broker that is not a replica')
+  for (const { brokerId, logEndOffset } of followers) {
+    if (isr.includes(brokerId)) {
+      assert(proposed.includes(brokerId) || logEndOffset < leader.logEndOffset, 'the leader proposed to remove a complete replica')
+    } else if (proposed.includes(brokerId)) {
+      assert(logEndOffset >= leader.highWatermark, 'the leader proposed a replica that lacks committed records')
+      assert(logEndOffset >= leader.epochStartOffset, 'the leader proposed a replica that has not reached this leader epoch')
+    }
+  }
+}
+
+/** Checks the followers' cached membership after the ISR or the proposal has changed. */
+export function assertMembership({ isr, followers, logEndOffset }: LeaderState, proposed: readonly NodeId[] | undefined): void {
+  for (const follower of followers) {
+    const inIsr = isr.includes(follower.brokerId)
+    assert(follower.inIsr === inIsr, "a follower's progress disagrees with the ISR")
+    assert(follower.inMaximalIsr === (inIsr || proposed?.includes(follower.brokerId) === true), 'the maximal ISR is out of date')
+    assert(follower.logEndOffset <= logEndOffset, 'a follower is ahead of its leader')
+  }
+}
