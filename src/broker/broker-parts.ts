@@ -247,6 +247,7 @@ function createContext(
     options,
     identity,
     directories,
+    files,
     view,
     settings,
     wakeQueue,

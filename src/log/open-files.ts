@@ -5,6 +5,8 @@ import { Slots } from './descriptors/slots.ts'
 interface OpenFile {
   readonly file: File
   pins: number
+  /** The file was used since the last call of `closeIdle`. */
+  isUsed: boolean
 }
 
 /** The most files that a caller uses at once without pinning them. */
@@ -73,16 +75,28 @@ export class OpenFiles {
     for (const path of [...this.open.keys()]) this.forget(path)
   }
 
+  /**
+   * Closes the files that were not used since the previous call, so that the number of open files follows the load and not the number of
+   * segments. The `kept` paths stay open.
+   */
+  closeIdle(kept: ReadonlySet<string>): void {
+    for (const [path, entry] of this.open) {
+      if (!entry.isUsed && entry.pins === 0 && !kept.has(path)) this.forget(path)
+      entry.isUsed = false
+    }
+  }
+
   private touch(path: string, create: boolean): OpenFile {
     const known = this.open.get(path)
     if (known !== undefined) {
       this.open.delete(path)
       this.open.set(path, known)
+      known.isUsed = true
       return known
     }
     const max = this.openFilesMax()
     while (this.open.size >= max && this.closeOne());
-    const entry = { file: this.disk.open(path, { create }), pins: 0 }
+    const entry = { file: this.disk.open(path, { create }), pins: 0, isUsed: true }
     this.open.set(path, entry)
     return entry
   }

@@ -147,6 +147,10 @@ export class PartitionLog {
     return this.local.segments.length
   }
 
+  get activeLogPath(): string {
+    return this.local.active.logPath
+  }
+
   get activeBaseOffset(): Offset {
     return this.local.active.baseOffset
   }

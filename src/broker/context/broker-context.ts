@@ -2,6 +2,7 @@ import type { ContainedErrors } from '../../base/containment.ts'
 import type { Ports } from '../../base/ports.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import type { DirectoryIdentity, LogDirectory } from '../../log/log-directory.ts'
+import type { OpenFiles } from '../../log/open-files.ts'
 import type { Histogram } from '../../base/metrics/histogram.ts'
 import type { BrokerLinks } from '../channels/broker-channel.ts'
 import type { BrokerOptions } from './broker-options.ts'
@@ -21,6 +22,7 @@ export interface BrokerContext {
   readonly identity: DirectoryIdentity
   /** The entries of `log.dirs` that could be opened. */
   readonly directories: readonly LogDirectory[]
+  readonly files: OpenFiles
   readonly view: MetadataView
   readonly links: BrokerLinks
   readonly history: HistoryRecorder

@@ -2,6 +2,7 @@ import { type Clock, DiskError, isOutOfSpace, type Log, type Timer } from '../..
 import type { Millis, Offset } from '../../base/units.ts'
 import { TimeSlices } from '../../base/time-slices.ts'
 import type { LogDirectory } from '../../log/log-directory.ts'
+import type { OpenFiles } from '../../log/open-files.ts'
 import type { PartitionLog } from '../../log/partition-log.ts'
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
 import type { HostedPartitions } from '../replicas/hosted-partitions.ts'
@@ -16,6 +17,7 @@ export interface BackgroundTasksOptions {
   readonly producerExpiryIntervalMs: Millis
   /** The current value of `producer.id.expiration.ms`. */
   readonly producerExpirationMs: () => Millis
+  readonly files: OpenFiles
   /** Queues the logs of deleted topics and the replaced copies that are not to be kept any longer. */
   readonly expireDeleted: (directory: LogDirectory) => void
 }
@@ -26,6 +28,8 @@ const removalPauseMs: Millis = 20
 const removalIdleMs: Millis = 1_000
 /** Interval between checks of `flush.ms`. */
 const flushCheckIntervalMs: Millis = 1_000
+/** A log file is closed after it has been unused for one to two of these intervals. */
+const idleFilesIntervalMs: Millis = 60_000
 /** Interval between retention checks of partitions whose disk is full, or whose retention was just lowered. */
 const urgentRetentionIntervalMs: Millis = 1_000
 /** How long those checks continue after a change. The newest segment may breach the new limit only some seconds later. */
@@ -40,12 +44,13 @@ const taskTitles = {
   urgentRetention: 'Retention',
   producers: 'Producer id expiry',
   flush: 'Flushing',
+  idleFiles: 'Closing of idle files',
   removal: 'Removal of deleted logs',
 } as const
 
 type Task = keyof typeof taskTitles
 
-/** Runs the periodic tasks: checkpoints, retention, `flush.ms`, producer id expiry, and the removal of deleted logs. */
+/** Runs the periodic tasks: checkpoints, retention, `flush.ms`, producer id expiry, closing idle files, and removing deleted logs. */
 export class BackgroundTasks {
   private readonly clock: Clock
   private readonly log: Log
@@ -78,6 +83,7 @@ export class BackgroundTasks {
     this.every('urgentRetention', urgentRetentionIntervalMs, () => this.applyUrgentRetention())
     this.every('producers', this.options.producerExpiryIntervalMs, () => this.expireProducers())
     this.every('flush', flushCheckIntervalMs, () => this.flushDueLogs())
+    this.every('idleFiles', idleFilesIntervalMs, () => Promise.resolve(this.closeIdleFiles()))
     for (const directory of this.directories) this.removeLater(directory, removalIdleMs)
   }
 
@@ -102,6 +108,11 @@ export class BackgroundTasks {
     if (hosted.log === log) return hosted.replica.highWatermark
     // A future log may lag behind the high watermark.
     return hosted.move?.future === log ? Math.min(hosted.replica.highWatermark, log.logEndOffset) : null
+  }
+
+  /** Active segments stay open: they are not flushed yet, and the kernel may forget a failed write-back of a file that nobody has open. */
+  private closeIdleFiles(): void {
+    this.options.files.closeIdle(new Set(Array.from(this.hosted.all(), ({ log }) => log.activeLogPath)))
   }
 
   private every(task: Task, interval: Millis, work: () => Promise<void>): void {

@@ -16,7 +16,7 @@ import { Scrubber } from './scrubber.ts'
 import { DiskSpaceMonitor } from './disk-space-monitor.ts'
 import { BackgroundTasks } from './background-tasks.ts'
 
-type Context = Pick<BrokerContext, 'ports' | 'config' | 'options' | 'directories' | 'view' | 'settings'>
+type Context = Pick<BrokerContext, 'ports' | 'config' | 'options' | 'directories' | 'files' | 'view' | 'settings'>
 
 /** Loads and closes the log directories, handles full and failed disks, and runs the background tasks on the logs. */
 export class LogDirManager {
@@ -72,6 +72,7 @@ export class LogDirManager {
       retentionIntervalMs: config.logRetentionCheckIntervalMs,
       producerExpiryIntervalMs: config.producerIdExpirationCheckIntervalMs,
       producerExpirationMs: () => view.config.producerIdExpirationMs,
+      files: context.files,
       expireDeleted: (directory) => {
         setAside.expire(directory)
         if (!directory.hasPendingDeletions) deletedLogs.expire(directory)
