@@ -104,6 +104,8 @@ export class BrokerNode {
     await parts.logDirs.stop()
     parts.context.links.stop()
     parts.verifierChannel.close()
+    parts.confirmer.stop()
+    parts.confirmerChannel.close()
     parts.workarounds.stop()
     parts.shares.stop()
     parts.deadLetters.stop()

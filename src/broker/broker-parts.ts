@@ -19,6 +19,7 @@ import type { BrokerContext } from './context/broker-context.ts'
 import type { BrokerOptions } from './context/broker-options.ts'
 import { BrokerTraffic } from './context/traffic.ts'
 import { GroupCoordinator } from './coordinators/group-coordinator.ts'
+import { LeaderConfirmer } from './coordinators/leader-confirmation.ts'
 import { ProducerIds } from './coordinators/producer-ids.ts'
 import { TransactionCoordinator } from './coordinators/transaction-coordinator.ts'
 import { FitnessMonitor } from './fitness/fitness-monitor.ts'
@@ -127,10 +128,20 @@ export function createParts(nodePorts: Ports, config: ServerConfig, options: Bro
   })
 
   // Share groups and the coordinators.
+  const confirmerChannel = new BrokerChannel(context, `broker-${config.nodeId}-leader-confirmer`)
+  const confirmer = new LeaderConfirmer({
+    clock,
+    brokerId: config.nodeId,
+    brokers: confirmerChannel,
+    leaseUntil: readLeaseUntil,
+    minInsyncReplicas: (topic) => settings.of(topic).topic.minInsyncReplicas,
+    isFenced: (brokerId) => view.image.brokers.byId(brokerId)?.fenced ?? true,
+  })
+  const confirmLeader = confirmer.confirm
   const deadLetters = new DeadLetterWriter(context, { hosted, appendQueues, controller, onDiskError })
-  const shareState = new ShareStateService(context, controller, { leaseUntil, onDiskError })
+  const shareState = new ShareStateService(context, controller, { leaseUntil, confirmLeader, onDiskError })
   const { persister } = shareState
-  const shares = new SharePartitionManager(context, { persister, deadLetters, leaseUntil: readLeaseUntil })
+  const shares = new SharePartitionManager(context, { persister, deadLetters, leaseUntil: readLeaseUntil, confirmLeader })
   const groups = new GroupCoordinator({
     ...ports,
     clientState,
@@ -147,6 +158,7 @@ export function createParts(nodePorts: Ports, config: ServerConfig, options: Bro
     settings,
     wakeQueue,
     leaseUntil: readLeaseUntil,
+    confirmLeader,
     onDiskError,
   })
   const producerIds = new ProducerIds({
@@ -164,6 +176,7 @@ export function createParts(nodePorts: Ports, config: ServerConfig, options: Bro
   const transactions = new TransactionCoordinator(context, {
     producerIds,
     leaseUntil,
+    confirmLeader,
     onDiskError,
     writeMarkers: (request) => markerWriter.write(request),
   })
@@ -180,7 +193,7 @@ export function createParts(nodePorts: Ports, config: ServerConfig, options: Bro
   const exporterMetrics = new ExporterMetrics(context, hosted, groups, persister)
   const workarounds = new ClientWorkarounds({ ...context, hosted, hasSession: () => metadata.hasSession })
   const redirect = new RedirectStage(context, listeners, hosted)
-  const schemasLeader = new SchemasLeader({ ports, settings, hosted, appendQueues, leaseUntil: readLeaseUntil, onDiskError })
+  const schemasLeader = new SchemasLeader({ ports, settings, hosted, appendQueues, confirmLeader, onDiskError })
   const createAnalyzer = config.schemaRegistryListener && options.createSchemaAnalyzer
   const schemaRegistry = createAnalyzer ? new SchemaRegistryService(context, { leader: schemasLeader, controller, createAnalyzer }) : null
 
@@ -193,6 +206,8 @@ export function createParts(nodePorts: Ports, config: ServerConfig, options: Bro
     verifierChannel,
     verifier,
     markerWriter,
+    confirmerChannel,
+    confirmer,
     deadLetters,
     shareState,
     shares,

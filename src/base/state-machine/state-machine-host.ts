@@ -91,6 +91,7 @@ const decisionsPerWakeMax = 64
 interface Parked<Command, Reply> {
   readonly command: Command
   readonly respond: (reply: Reply) => void
+  readonly respondUnwritten: (reply: Reply) => void
 }
 
 interface PendingResponse<Command, Reply> extends Parked<Command, Reply> {
@@ -99,7 +100,7 @@ interface PendingResponse<Command, Reply> extends Parked<Command, Reply> {
   /** The time at which the command times out. */
   readonly deadline: Millis
   readonly reply: Reply
-  /** The command appended the records that end at `after`. */
+  /** The command appended the records that end at `after`. Their commit proves that this node was the leader at the decision. */
   readonly hasRecords: boolean
 }
 
@@ -305,8 +306,11 @@ export class StateMachineHost<Command, Rec, Reply> {
       it.respond(rejected !== undefined && it === author ? rejected.respond(it.command) : this.options.refuse(it.command))
   }
 
-  /** Calls `respond` exactly once, synchronously if there is nothing to wait for. */
-  submit(now: Millis, command: Command, respond: (reply: Reply) => void): void {
+  /**
+   * Responds exactly once, synchronously if there is nothing to wait for. `respondUnwritten` gets a response of the state machine that no
+   * write backs, and that a deposed leader could therefore also give.
+   */
+  submit(now: Millis, command: Command, respond: (reply: Reply) => void, respondUnwritten = respond): void {
     const log = this.log
     if (log === null || log.isLeader?.() === false) {
       respond(this.options.refuse(command))
@@ -314,15 +318,15 @@ export class StateMachineHost<Command, Rec, Reply> {
     }
     if (this.sliced.isRunning) {
       const reply = this.current.respondWhileBusy?.(now, command, this.pending) ?? null
-      if (reply === null) return this.sliced.enqueue(() => this.submit(Math.max(now, this.wokeAt), command, respond))
-      this.holdResponse(now, { command, respond }, reply, false)
+      if (reply === null) return this.sliced.enqueue(() => this.submit(Math.max(now, this.wokeAt), command, respond, respondUnwritten))
+      this.holdResponse(now, { command, respond, respondUnwritten }, reply, false)
       this.release()
       return
     }
-    if (this.current.mustDefer?.(command) === true) return void this.deferred.push({ command, respond })
+    if (this.current.mustDefer?.(command) === true) return void this.deferred.push({ command, respond, respondUnwritten })
     const ticket = this.nextTicket
     this.nextTicket += 1
-    this.parked.set(ticket, { command, respond })
+    this.parked.set(ticket, { command, respond, respondUnwritten })
     this.current.expectOffset(log.nextOffset())
     let decision: Decision<Rec, Reply>
     try {
@@ -376,7 +380,7 @@ export class StateMachineHost<Command, Rec, Reply> {
       if (log === null || now < this.current.wakeAt()) return
       this.current.expectOffset(log.nextOffset())
       if (!this.execute(log, now, this.current.wake(now))) return
-      for (const { command, respond } of this.deferred.splice(0)) this.submit(now, command, respond)
+      for (const it of this.deferred.splice(0)) this.submit(now, it.command, it.respond, it.respondUnwritten)
       if (this.sliced.isRunning) return
     }
   }
@@ -473,6 +477,9 @@ export class StateMachineHost<Command, Rec, Reply> {
     while (ready < this.pendingResponses.length && (this.pendingResponses[ready]?.after ?? Infinity) <= this.committedEnd) ready += 1
     if (ready === 0) return
     // Remove the entries first, because a callback may submit the next command.
-    for (const { respond, reply } of this.pendingResponses.splice(0, ready)) respond(reply)
+    for (const { respond, respondUnwritten, hasRecords, reply } of this.pendingResponses.splice(0, ready)) {
+      if (hasRecords) respond(reply)
+      else respondUnwritten(reply)
+    }
   }
 }

@@ -192,7 +192,12 @@ describe('InitProducerId', () => {
       clock,
       broker,
       ids,
-      handler: initProducerIdHandler(broker, { producerIds: ids, admitId: () => true, submit: () => assert.fail('submitted') }),
+      handler: initProducerIdHandler(broker, {
+        producerIds: ids,
+        admitId: () => true,
+        confirmed: () => assert.fail('refused'),
+        submit: () => assert.fail('submitted'),
+      }),
     }
   }
   const request = {

@@ -6,6 +6,7 @@ import { test } from 'node:test'
 import { readRecords } from '../../admin/records/read-records.ts'
 import type { NodeId } from '../../base/units.ts'
 import { AdminClient } from '../../network/client/admin-client.ts'
+import { PeerError } from '../../network/client/peer.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { OFFSETS_TOPIC } from '../../protocol/internal-topics.ts'
@@ -30,8 +31,10 @@ for (const seed of [1, 2, 3]) {
     await createOn(world, OFFSETS_TOPIC, [old, ...others])
     const peer = world.peer(old)
     const isServed = async (): Promise<boolean> => {
-      const request = peer.request(apis.offsetFetch, 8, { groups: [{ groupId: 'g', topics: null }] }, { timeoutMs: 1_000 })
-      return (await world.run(request)).groups[0]?.errorCode === ErrorCode.NONE
+      const request = peer.request(apis.offsetFetch, 8, { groups: [{ groupId: 'g', topics: null }] }, { timeoutMs: 6_000 })
+      // The broker closes the connection of a waiting request when it finds itself isolated.
+      const response = await world.run(request).catch((error: unknown) => assert.ok(error instanceof PeerError && error.code === 'ECLOSED'))
+      return response?.groups[0]?.errorCode === ErrorCode.NONE
     }
     for (let poll = 0; poll < 20 + 3 * seed; poll += 1) {
       assert.ok(await isServed(), 'a connected coordinator always serves')

@@ -71,7 +71,6 @@ function setUp(logBytesMin = 0) {
     batch,
     batchBytesMax: () => limits.batchBytes,
     refuse: (_command, error) => error,
-    needsLease: (command) => command === 'read',
     isRead: (command) => command === 'read' || command === 'begin',
     activate: 'begin',
     postpone: () => 'read',
@@ -92,6 +91,7 @@ function setUp(logBytesMin = 0) {
     commitTimeoutMs: 5_000,
     loadChunkBytes: 1,
     leaseUntil: () => lease.until,
+    confirmLeader: (done) => done(clock.mono() < lease.until ? 'confirmed' : 'unknown'),
     onDiskError: () => void lines.push('disk-error'),
   })
   const replies: Reply[] = []
@@ -207,7 +207,7 @@ test('a deposed leader rejects new commands immediately, and fails pending ones 
   assert.equal(wakeQueue.size, 0)
 })
 
-test('after the lease expires, reads are rejected and uncommitted writes are not acknowledged', async () => {
+test('without a confirmation, reads are rejected and uncommitted writes are not acknowledged', async () => {
   const { submit, replies, lead, commit, lease, clock } = setUp()
   await lead(0)
   commit()

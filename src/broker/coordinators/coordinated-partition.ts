@@ -12,6 +12,7 @@ import type { AppendOutcome } from '../../log/outcomes.ts'
 import { ErrorCode, type ErrorName, errorName } from '../../protocol/errors.ts'
 import type { BatchHeader } from '../../protocol/records/batch-header.ts'
 import type { Sleeper, WakeQueue } from '../scheduling/wake-queue.ts'
+import type { Confirmation } from './leader-confirmation.ts'
 import { loadLog, type ReadableLog } from './log-loading.ts'
 import type { StandbyState } from './standby-state.ts'
 
@@ -33,8 +34,8 @@ export interface CoordinatorKind<Command, Rec, Reply> {
   refuse(command: Command, error: ErrorName): Reply
   /** Whether the command can be served while the ISR is too small for writes. */
   isRead(command: Command): boolean
-  /** Whether the command needs the lease: it returns state that clients rely on, and writes nothing that would expose a deposed leader. */
-  needsLease(command: Command): boolean
+  /** The exception to rule 4: the response settles nothing, and the client's next request corrects it. */
+  isProvisional?(reply: Reply): boolean
   /** The first command after the load. */
   readonly activate: Command
   /**
@@ -71,8 +72,10 @@ export interface CoordinatedPartitionOptions {
   /** `offsets.commit.timeout.ms`: a command whose records take longer to commit gets COORDINATOR_NOT_AVAILABLE. */
   readonly commitTimeoutMs: Millis
   readonly loadChunkBytes: number
-  /** The end of the broker's lease. Until then, no other broker can take over its leader partitions. */
+  /** The end of the broker's lease from the controller. */
   leaseUntil(): Millis
+  /** `LeaderConfirmer.confirm` for this partition. */
+  confirmLeader(done: (result: Confirmation) => void): void
   onDiskError(error: DiskError): void
 }
 
@@ -81,7 +84,7 @@ const writeRetryMs: Millis = 100
 /** The delay before a reload after a failed write. It limits retries while a disk stays full. */
 const reloadAfterWriteFailureMs: Millis = 500
 /**
- * After this long without a lease, the broker has probably been replaced, so it returns NOT_COORDINATOR. A shorter gap usually means that
+ * After this long without a lease, an unconfirmed broker has probably been replaced, so it returns NOT_COORDINATOR. A shorter gap usually means that
  * the controller is restarting. There is no other coordinator then, and some clients stop retrying once they are sent to find one.
  */
 const isolatedAfterMs: Millis = 30_000
@@ -114,8 +117,8 @@ type State =
  *     effect at the next load.
  *  2. Every command checks that this broker is still the leader in epoch e.
  *  3. Replayed records can be lost with this leader, so a response waits until the high watermark has passed all of them.
- *  4. A stalled broker may have been replaced without knowing it. Its writes never commit, and it serves reads only during its lease from
- *     the controller (`leaseUntil`).
+ *  4. This broker may have been replaced without knowing it. Its writes then never commit. Every response that no write backs, whether a
+ *     success or a refusal, waits until the followers have confirmed the leadership.
  *  5. A decision changes in-memory state (sessions, deadlines, pending requests) before its records are written. A failed write therefore
  *     discards the state machine; otherwise an expired member would never be removed.
  *  6. An epoch change discards the state machine even if the leader is the same, because another leader may have written in between.
@@ -360,13 +363,39 @@ export class CoordinatedPartition<Command, Rec, Reply> implements Sleeper {
 
   /** Calls `respond` exactly once, possibly much later. */
   submit(command: Command, respond: (reply: Reply) => void): void {
+    this.execute(command, respond, (reply) => {
+      if (this.kind.isProvisional?.(reply) === true) return respond(reply)
+      this.confirm((error) => respond(error === null ? reply : this.kind.refuse(command, error)))
+    })
+  }
+
+  /** Submits a command of this broker, whose response reaches no client and therefore needs no confirmation. */
+  submitInternal(command: Command, respond: (reply: Reply) => void = () => {}): void {
+    this.execute(command, respond, respond)
+  }
+
+  /** For a response that was derived from `stateMachine` without a command. Resolves with the error to send instead, or null. */
+  confirmLeadership(): Promise<ErrorName | null> {
+    return replyTo((resolve) => this.confirm(resolve))
+  }
+
+  private confirm(done: (error: ErrorName | null) => void): void {
+    const { state } = this
+    if (state.kind !== 'active' || !this.leadsIn(state.epoch)) return done('NOT_COORDINATOR')
+    this.options.confirmLeader((result) => {
+      if (result === 'confirmed') done(null)
+      else done(result === 'deposed' || this.isIsolated(state.since) ? 'NOT_COORDINATOR' : 'COORDINATOR_NOT_AVAILABLE')
+    })
+  }
+
+  private execute(command: Command, respond: (reply: Reply) => void, respondUnwritten: (reply: Reply) => void): void {
     const refusal = this.refusal(command)
     if (refusal !== null) return respond(this.kind.refuse(command, refusal))
     let isSubmitted = false
     try {
       if (this.canWrite()) this.extendDeadlines()
       isSubmitted = true
-      this.host.submit(this.options.clock.mono(), command, respond)
+      this.host.submit(this.options.clock.mono(), command, respond, respondUnwritten)
       this.reportProgress()
     } catch (error) {
       // Unloading responds to every command that the host has taken.
@@ -382,10 +411,10 @@ export class CoordinatedPartition<Command, Rec, Reply> implements Sleeper {
     return replyTo((resolve) => this.submit(command, resolve))
   }
 
-  /** Submits a command, and waits for its response and for the deadlines that are due after it. */
+  /** Submits an internal command, and waits for its response and for the deadlines that are due after it. */
   async runToCompletion(command: Command): Promise<void> {
     const { clock } = this.options
-    await this.request(command)
+    await replyTo<Reply>((resolve) => this.submitInternal(command, resolve))
     while (this.canWrite() && this.wakeAt() <= clock.mono()) await yieldToEventLoop(clock)
   }
 
@@ -394,8 +423,6 @@ export class CoordinatedPartition<Command, Rec, Reply> implements Sleeper {
     if (state.kind === 'idle' || !this.leadsIn(state.epoch)) return 'NOT_COORDINATOR'
     if (state.kind === 'loading') return 'COORDINATOR_LOAD_IN_PROGRESS'
     if (state.kind === 'failed') return 'COORDINATOR_NOT_AVAILABLE'
-    if (this.kind.needsLease(command) && this.options.clock.mono() >= this.options.leaseUntil())
-      return this.isIsolated(state.since) ? 'NOT_COORDINATOR' : 'COORDINATOR_NOT_AVAILABLE'
     if (this.canWrite() || this.kind.isRead(command)) return null
     this.refusedSince ??= this.options.clock.mono()
     return 'COORDINATOR_NOT_AVAILABLE'

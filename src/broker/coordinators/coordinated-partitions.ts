@@ -58,7 +58,7 @@ export class CoordinatedPartitions<Command, Rec, Reply> {
 
   /** Submits a command that needs no response to every loaded partition. */
   broadcast(command: Command): void {
-    for (const coordinated of this.all()) if (coordinated.isActive) coordinated.submit(command, () => {})
+    for (const coordinated of this.all()) if (coordinated.isActive) coordinated.submitInternal(command)
   }
 
   /** Called when a replica of an internal topic changes its role, epoch or high watermark. Handled at the end of the event-loop iteration. */

@@ -10,6 +10,7 @@ import type {
 } from '../../coordinators/transactions/commands.ts'
 import type { ErrorCode } from '../../protocol/errors.ts'
 import type { OwnerFilters, OwnerListing } from '../../protocol/messages/move-transactions.ts'
+import type { ConfirmLeader } from './leader-confirmation.ts'
 import type { MemberConnections } from './member-connections.ts'
 import type { ProducerIds } from './producer-ids.ts'
 import type { Client } from '../client-state/clients.ts'
@@ -17,8 +18,9 @@ import type { OnDiskError } from '../replicas/hosted-partition.ts'
 
 /** The callbacks that the broker gives to every coordinator. */
 export interface CoordinatorOptions {
-  /** The end of the broker's lease from the controller. Until then, no other broker can take over its leader partitions. */
+  /** The end of the broker's lease from the controller. Until then, it is not fenced. */
   leaseUntil(): Millis
+  readonly confirmLeader: ConfirmLeader
   readonly onDiskError: OnDiskError
 }
 
@@ -29,6 +31,8 @@ export interface TransactionCoordinatorPort {
   readonly producerIds: ProducerIds
   /** False if the id is new and exceeds `odradek.transaction.state.max.bytes`. */
   admitId(transactionalId: string, client: Client): boolean
+  /** For an id that was not admitted. Resolves with `errorCode`, or with a retriable error if this broker may no longer coordinate the id. */
+  confirmed(transactionalId: string, errorCode: ErrorCode): Promise<ErrorCode>
   isLoading(partition: number): boolean
   /** Submits a command to the partition of its transactional id. Errors such as NOT_COORDINATOR are ordinary responses, not rejections. */
   submit<Command extends KeyedCommand>(command: Command): Promise<ResponseTo<Command>>

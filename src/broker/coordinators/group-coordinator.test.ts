@@ -54,6 +54,7 @@ class Groups {
       containedErrors: new ContainedErrors(log),
       wakeQueue: new WakeQueue(clock),
       leaseUntil: () => this.leaseUntil,
+      confirmLeader: (_partition, done) => done('confirmed'),
       onDiskError: (_partition, error) => assert.fail(error),
     })
   }

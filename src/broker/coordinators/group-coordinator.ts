@@ -20,7 +20,7 @@ import { noStateVersion } from '../../coordinators/share/state/state-version.ts'
 import type { AppendOrigin } from '../../log/append-plan.ts'
 import { type ClusterChanges, changedPartitions } from '../../metadata/changes.ts'
 import type { OffsetsRestore, StagedOnBroker } from '../../protocol/deleted-topics.ts'
-import { ErrorCode } from '../../protocol/errors.ts'
+import { ErrorCode, type ErrorName } from '../../protocol/errors.ts'
 import { type BatchHeader, type Codec, codecOf } from '../../protocol/records/batch-header.ts'
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
 import { OFFSETS_TOPIC } from '../../protocol/internal-topics.ts'
@@ -51,8 +51,8 @@ const fromCoordinator: AppendOrigin = { kind: 'coordinator', transactionVersion:
 
 type Names = ReadonlySet<GroupCommand['api']>
 
-/** Clients rely on these responses, so a coordinator that may have been replaced must not send them. */
-const leasedReads: Names = new Set([
+/** These commands are served from memory even below min ISR, so that a brief ISR shrink does not disrupt members. */
+const reads: Names = new Set([
   'offsetFetch',
   'listGroups',
   'describeGroups',
@@ -61,9 +61,11 @@ const leasedReads: Names = new Set([
   'shareGroupDescribe',
   'describeShareGroupOffsets',
   'stageOffsets',
+  'heartbeat',
+  'activate',
+  'topicsChanged',
+  'skipTime',
 ])
-/** These commands are served from memory even below min ISR, so that a brief ISR shrink does not disrupt members. */
-const reads: Names = new Set([...leasedReads, 'heartbeat', 'activate', 'topicsChanged', 'skipTime'])
 /** A transaction coordinator does not expect these errors from WriteTxnMarkers (KafkaApis.handleWriteTxnMarkersRequest). */
 const unavailableErrors: ReadonlySet<ErrorCode> = new Set([
   ErrorCode.NOT_COORDINATOR,
@@ -128,7 +130,7 @@ export class GroupCoordinator implements GroupCoordinatorPort {
       coordinatorEpoch: (groupId) => options.image.topics.byName(OFFSETS_TOPIC)?.partitions[this.partitionFor(groupId)]?.leaderEpoch,
       // If the command is refused, the member's session timeout still applies
       remove: (groupId, memberId) =>
-        this.partitions.get(this.partitionFor(groupId))?.submit({ api: 'endSession', groupId, memberId, reason: 'disconnected' }, () => {}),
+        this.partitions.get(this.partitionFor(groupId))?.submitInternal({ api: 'endSession', groupId, memberId, reason: 'disconnected' }),
     })
   }
 
@@ -163,7 +165,7 @@ export class GroupCoordinator implements GroupCoordinatorPort {
       batchBytesMax: () => context.settings.recordBatchBytesMax,
       refuse: refusedReply,
       isRead: (command) => reads.has(command.api),
-      needsLease: (command) => leasedReads.has(command.api),
+      isProvisional: isAcceptedHeartbeat,
       activate: { api: 'activate' },
       postpone: (byMs) => ({ api: 'postpone', byMs }),
     }
@@ -179,6 +181,7 @@ export class GroupCoordinator implements GroupCoordinatorPort {
       commitTimeoutMs: config.offsetsCommitTimeoutMs,
       loadChunkBytes: config.offsetsLoadBufferSize,
       leaseUntil: () => this.options.leaseUntil(),
+      confirmLeader: (done) => this.options.confirmLeader(hosted, done),
       onDiskError: (error) => this.options.onDiskError(hosted, error),
     }
   }
@@ -203,7 +206,7 @@ export class GroupCoordinator implements GroupCoordinatorPort {
     if (running.length > 0) await Promise.allSettled(running)
     const offsetsPartition = this.partitionFor(groupId)
     const position = this.partitions.get(offsetsPartition)?.position
-    const reply = this.refuseIfOverBudget(groupId, asCommand(command)) ?? (await this.submitTo(groupId, asCommand(command)))
+    const reply = await (this.refuseIfOverBudget(groupId, asCommand(command)) ?? this.submitTo(groupId, asCommand(command)))
     if (!hasStateChanges(reply)) return responseOf(command, reply)
     const offsetsTopicId = this.options.image.topics.byName(OFFSETS_TOPIC)?.id ?? NO_UUID
     const completed = this.stateChanges.run(reply, { ...noStateVersion, offsetsTopicId, offsetsPartition, ...position })
@@ -214,13 +217,18 @@ export class GroupCoordinator implements GroupCoordinatorPort {
     return responseOf(command, reply)
   }
 
-  private refuseIfOverBudget(groupId: string, command: GroupCommand): GroupReply | null {
+  private refuseIfOverBudget(groupId: string, command: GroupCommand): Promise<GroupReply> | null {
     const { clientState, clock } = this.options
     const stateMachine = this.partitions.get(this.partitionFor(groupId))?.stateMachine
     if (!(stateMachine instanceof GroupStateMachine && 'context' in command)) return null
     const growth = stateMachine.growthOf(groupId, command)
     if (growth === null || this.budget.admit(growth, clientState.limitOf('groups'), clock.mono())) return null
-    return overBudgetReply(command, clientState.refuse('groups', groupId, command.context))
+    const reply = overBudgetReply(command, clientState.refuse('groups', groupId, command.context))
+    return this.confirmLeadership(groupId).then((error) => (error === null ? reply : refusedReply(command, error)))
+  }
+
+  private confirmLeadership(groupId: string): Promise<ErrorName | null> {
+    return this.partitions.get(this.partitionFor(groupId))?.confirmLeadership() ?? Promise.resolve('NOT_COORDINATOR')
   }
 
   /** The estimated memory of all groups. */
@@ -250,7 +258,8 @@ export class GroupCoordinator implements GroupCoordinatorPort {
     await Promise.all(
       (readers() ?? []).map((memberId) => this.submitTo(groupId, { api: 'endSession', groupId, memberId, reason: 'truncated' })),
     )
-    return readers()?.length === 0 ? ErrorCode.NONE : ErrorCode.COORDINATOR_NOT_AVAILABLE
+    if (readers()?.length !== 0) return ErrorCode.COORDINATOR_NOT_AVAILABLE
+    return ErrorCode[(await this.confirmLeadership(groupId)) ?? 'NONE']
   }
 
   /** Stages the offsets of a deleted topic in the partitions that this broker coordinates. A partition that fails is left out. */
@@ -336,6 +345,19 @@ export class GroupCoordinator implements GroupCoordinatorPort {
 
 function submit<K extends GroupApi>(partition: Coordinated, command: ApiCommandOf<K>): Promise<GroupResponse<K>> {
   return replyTo((resolve) => partition.submit(asCommand(command), (reply) => resolve(responseOf(command, reply))))
+}
+
+/** An accepted heartbeat keeps its member consuming while replicas or controllers are down. The member's commits are still fenced. */
+function isAcceptedHeartbeat(reply: GroupReply): boolean {
+  switch (reply.api) {
+    case 'heartbeat':
+    case 'consumerGroupHeartbeat':
+    case 'shareGroupHeartbeat':
+    case 'streamsGroupHeartbeat':
+      return (reply.response.errorCode ?? ErrorCode.NONE) === ErrorCode.NONE
+    default:
+      return false
+  }
 }
 
 /** The groups whose share state an admin request may change. */

@@ -1,4 +1,5 @@
 import { DiskError } from '../../base/ports.ts'
+import { replyTo } from '../../base/reply-to.ts'
 import { type Millis, NEVER, type Offset } from '../../base/units.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { SHARE_STATE_TOPIC } from '../../protocol/internal-topics.ts'
@@ -126,7 +127,7 @@ export class ShareCoordinator implements ShareCoordinatorPort {
       for (const coordinated of this.partitions.all()) {
         const { stateMachine } = coordinated
         if (stateMachine instanceof ShareStateMachine && stateMachine.hasDeletedTopics)
-          coordinated.submit({ api: 'removeDeletedTopics' }, () => {})
+          coordinated.submitInternal({ api: 'removeDeletedTopics' })
       }
     })
   }
@@ -142,6 +143,7 @@ export class ShareCoordinator implements ShareCoordinatorPort {
         commitTimeoutMs: config.shareCoordinatorWriteTimeoutMs,
         loadChunkBytes: config.shareCoordinatorLoadBufferSize,
         leaseUntil: () => this.options.leaseUntil(),
+        confirmLeader: (done) => this.options.confirmLeader(hosted, done),
         onDiskError: (error) => this.options.onDiskError(hosted, error),
       },
     )
@@ -167,8 +169,6 @@ export class ShareCoordinator implements ShareCoordinatorPort {
       batchBytesMax,
       refuse: (_command, error) => refusal(error),
       isRead: ({ api }) => api === 'readSummary' || api === 'findPruneOffset',
-      // A successful write always appends a record, which a deposed leader cannot commit. The other requests may append nothing.
-      needsLease: ({ api }) => api === 'initialize' || api === 'read' || api === 'delete' || api === 'readSummary',
       activate: { api: 'removeDeletedTopics' },
     }
   }
@@ -200,7 +200,9 @@ async function moveLogStart(hosted: HostedPartition, coordinated: Coordinated): 
   const epoch = hosted.replica.leaderEpoch
   const isDue = (offset: Offset): boolean =>
     coordinated.isActive && hosted.replica.leaderEpoch === epoch && offset > hosted.log.logStartOffset
-  const { errorCode, pruneOffset } = await coordinated.request({ api: 'findPruneOffset' })
+  const { errorCode, pruneOffset } = await replyTo<ShareStateReply>((resolve) =>
+    coordinated.submitInternal({ api: 'findPruneOffset' }, resolve),
+  )
   if (errorCode !== ErrorCode.NONE || !isDue(pruneOffset)) return
   await hosted.flush()
   if (isDue(pruneOffset)) hosted.moveLogStart(pruneOffset)

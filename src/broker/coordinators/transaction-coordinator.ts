@@ -180,6 +180,12 @@ export class TransactionCoordinator implements TransactionCoordinatorPort {
     return false
   }
 
+  async confirmed(transactionalId: string, errorCode: ErrorCode): Promise<ErrorCode> {
+    const coordinated = this.coordinatorOf(transactionalId)
+    const error = coordinated === undefined ? 'NOT_COORDINATOR' : await coordinated.confirmLeadership()
+    return error === null ? errorCode : ErrorCode[error]
+  }
+
   /** The estimated memory of all transactional ids. */
   get usedBytes(): number {
     let bytes = 0
@@ -245,6 +251,7 @@ export class TransactionCoordinator implements TransactionCoordinatorPort {
         commitTimeoutMs,
         loadChunkBytes: config.transactionStateLogLoadBufferSize,
         leaseUntil: () => this.options.leaseUntil(),
+        confirmLeader: (done) => this.options.confirmLeader(hosted, done),
         onDiskError: (error) => this.options.onDiskError(hosted, error),
       },
     )
@@ -261,8 +268,6 @@ export class TransactionCoordinator implements TransactionCoordinatorPort {
       batchBytesMax: () => deps.settings.recordBatchBytesMax,
       refuse: (command, error) => errorReply(command, ErrorCode[error]),
       isRead,
-      // As in Kafka, verification needs no lease, so transactions continue while the controllers are down.
-      needsLease: ({ api }) => api === 'describeTransaction' || api === 'listTransactions' || api === 'listOwners',
       activate: { api: 'activate' },
     }
   }
@@ -272,7 +277,7 @@ export class TransactionCoordinator implements TransactionCoordinatorPort {
     let current: MarkerOwner | null = null
     const complete = (owner: MarkerOwner, transaction: PreparedTransaction): void => {
       if (owner !== current) return
-      coordinated().submit({ api: 'markersWritten', transaction }, (reply) => {
+      coordinated().submitInternal({ api: 'markersWritten', transaction }, (reply) => {
         const isComplete = reply.api === 'markersWritten' && reply.response.errorCode === ErrorCode.NONE
         if (isComplete) this.counts[transaction.committed ? 'commit' : 'abort'] += 1
         else this.context.ports.clock.after(completeRetryMs, () => complete(owner, transaction))

@@ -96,7 +96,7 @@ export class MetadataManager {
     return this.leaseUntil > this.context.ports.clock.mono()
   }
 
-  /** The lease for responses that clients rely on and that write nothing: committed offsets, and records for share groups. */
+  /** The lease for confirmations of leadership, and for deliveries to share groups. */
   get readLeaseUntil(): Millis {
     return Math.min(this.leaseUntil, this.lifecycle.readLeaseUntil)
   }

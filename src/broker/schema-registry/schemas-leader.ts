@@ -1,4 +1,5 @@
 import { DiskError, type Ports } from '../../base/ports.ts'
+import { replyTo } from '../../base/reply-to.ts'
 import { sleep } from '../../base/time-slices.ts'
 import type { Millis } from '../../base/units.ts'
 import { CorruptLogError } from '../../log/outcomes.ts'
@@ -10,6 +11,7 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import { SCHEMAS_TOPIC } from '../../protocol/internal-topics.ts'
 import { checkInPieces } from '../../protocol/records/leader-checks.ts'
 import type { Message } from '../../protocol/schema.ts'
+import type { Confirmation, ConfirmLeader } from '../coordinators/leader-confirmation.ts'
 import type { TopicSettingsCache } from '../metadata/topic-settings.ts'
 import type { HostedPartition, OnDiskError } from '../replicas/hosted-partition.ts'
 import type { HostedPartitions } from '../replicas/hosted-partitions.ts'
@@ -22,7 +24,7 @@ export interface SchemasLeaderDeps {
   readonly settings: TopicSettingsCache
   readonly hosted: HostedPartitions
   readonly appendQueues: AppendQueues
-  readonly leaseUntil: () => Millis
+  readonly confirmLeader: ConfirmLeader
   readonly onDiskError: OnDiskError
 }
 
@@ -69,10 +71,12 @@ export class SchemasLeader {
   }
 
   private async read(partition: HostedPartition, request: SyncRequest): Promise<SyncResponse> {
+    const confirmation = await replyTo<Confirmation>((resolve) => this.deps.confirmLeader(partition, resolve))
+    if (confirmation === 'deposed' || !partition.isLeader) return outcome(ErrorCode.NOT_LEADER_OR_FOLLOWER)
     const { log, replica } = partition
     const { highWatermark } = replica
-    // Without the lease, a successor may have acknowledged more. Before its epoch's start, the predecessor may have.
-    if (this.deps.leaseUntil() <= this.deps.ports.clock.mono() || highWatermark < replica.epochStartOffset)
+    // Without a confirmation, a successor may have acknowledged more. Before this epoch's start, the predecessor may have.
+    if (confirmation !== 'confirmed' || highWatermark < replica.epochStartOffset)
       return outcome(ErrorCode.OFFSET_NOT_AVAILABLE, 'the leader cannot yet confirm that it has the latest records')
     const generation = this.generationOf(partition)
     const offset = request.generation === generation ? request.offset : log.logStartOffset

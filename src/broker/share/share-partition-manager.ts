@@ -1,3 +1,4 @@
+import { replyTo } from '../../base/reply-to.ts'
 import type { Millis } from '../../base/units.ts'
 import { ResourceType } from '../../metadata/configs-image.ts'
 import { SHARE_VERSION } from '../../metadata/supported-features.ts'
@@ -9,11 +10,23 @@ import { type SessionRequest, type ShareSession, ShareSessions } from '../../coo
 import type { StateResult } from '../../coordinators/share/state/share-state.ts'
 import type { ConnectionContext } from '../../network/server/handlers.ts'
 import type { BrokerContext } from '../context/broker-context.ts'
+import type { Confirmation, ConfirmLeader } from '../coordinators/leader-confirmation.ts'
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
 import { HostedSharePartition, type SharePartitionDeps } from './hosted-share-partition.ts'
 import { type ShareSettings, shareSettingsOf } from './share-settings.ts'
 
 type Context = Pick<BrokerContext, 'ports' | 'view' | 'wakeQueue'>
+
+type ManagerDeps = Pick<SharePartitionDeps, 'persister' | 'deadLetters' | 'leaseUntil'> & { readonly confirmLeader: ConfirmLeader }
+
+const nothingAcquired = {
+  errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+  errorMessage: 'The group has acquired no records of this partition here.',
+}
+const unconfirmed = {
+  errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER,
+  errorMessage: 'This broker cannot confirm that it still leads the partition.',
+}
 
 const acknowledgeTypeNames = {
   Accept: AcknowledgeType.ACCEPT,
@@ -30,6 +43,7 @@ export class SharePartitionManager {
   readonly sessions: ShareSessions
   private readonly view: Context['view']
   private readonly deps: SharePartitionDeps
+  private readonly confirmLeader: ConfirmLeader
   private readonly byGroup = new Map<string, Map<HostedPartition, HostedSharePartition>>()
   private readonly byPartition = new Map<HostedPartition, Set<HostedSharePartition>>()
   /** For each session, the function that stops watching the connection that opened it. */
@@ -41,7 +55,8 @@ export class SharePartitionManager {
   private skippedMs: Millis = 0
   private isStopped = false
 
-  constructor({ ports, view, wakeQueue }: Context, deps: Pick<SharePartitionDeps, 'persister' | 'deadLetters' | 'leaseUntil'>) {
+  constructor({ ports, view, wakeQueue }: Context, { confirmLeader, ...deps }: ManagerDeps) {
+    this.confirmLeader = confirmLeader
     this.view = view
     this.sessions = new ShareSessions(view.config.sharePartitions.sessionsMax)
     this.deps = {
@@ -106,12 +121,12 @@ export class SharePartitionManager {
     return partition
   }
 
-  /** Applies the acknowledgements before it returns, and resolves when they are stored. */
+  /** Applies the acknowledgements before it returns, and resolves when they are stored. An outcome without a write needs a confirmed leader. */
   async acknowledge(session: ShareSession, hosted: HostedPartition, batches: readonly AcknowledgementBatch[]): Promise<StateResult> {
-    const partition = this.byGroup.get(session.groupId)?.get(hosted)
-    if (partition === undefined)
-      return { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, errorMessage: 'The group has acquired no records of this partition here.' }
-    const result = await partition.acknowledge(session.memberId, batches)
+    const outcome = this.byGroup.get(session.groupId)?.get(hosted)?.acknowledge(session.memberId, batches) ?? nothingAcquired
+    const isWritten = outcome instanceof Promise
+    if (!isWritten && (await replyTo<Confirmation>((resolve) => this.confirmLeader(hosted, resolve))) !== 'confirmed') return unconfirmed
+    const result = await outcome
     if (result.errorCode === ErrorCode.NONE) this.countAcknowledgements(batches)
     return result
   }

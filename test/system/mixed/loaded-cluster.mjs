@@ -32,8 +32,9 @@ export class LoadedCluster {
       const loaded = new LoadedCluster(t, cluster, workload)
       await loaded.waitHealthy()
       await steps(loaded)
-      const { sent, transactions, recoverableErrors } = await workload.verify()
+      const { sent, transactions, recoverableErrors, invalidTxnStates } = await workload.verify()
       t.diagnostic(`${sent} records per partition, ${transactions} transactions; recoverable errors: ${JSON.stringify(recoverableErrors)}`)
+      if (invalidTxnStates.length > 0) t.diagnostic(`Kafka nodes failed ${invalidTxnStates.length} commits with INVALID_TXN_STATE`)
       for (const node of cluster.nodes) assert.equal(faultLine.exec(node.logTail(Infinity))?.[0], undefined)
     } catch (error) {
       t.diagnostic(cluster.logTails())

@@ -1,4 +1,4 @@
-// A verified workload of stock Java clients that are never restarted: an idempotent producer, a transactional consume-transform-produce
+// A verified workload of stock Java clients: an idempotent producer, a transactional consume-transform-produce
 // loop and a consumer group. Pipeline.java holds the clients, and PipelineChecker.java the rules.
 import assert from 'node:assert/strict'
 import { Java } from '../../rig/java.mjs'
@@ -16,6 +16,7 @@ import { ask } from '../../rig/wire.mjs'
  * @property {number} offsetFetches
  * @property {{ produce: number, transaction: number, consume: number }} gapsMs the longest time between two successes in one partition
  * @property {string[]} violations
+ * @property {string[]} invalidTxnStates the fatal errors after which the transactional producer was replaced
  * @property {Record<string, number>} recoverableErrors errors after which a client aborted its transaction or repeated its call
  */
 
@@ -30,6 +31,8 @@ export const workloadProperties = {
 }
 
 const progressTimeoutMs = 90_000
+/** Only Kafka logs this, once for each EndTxn that it fails with INVALID_TXN_STATE. Its deposed coordinators do that to valid commits. */
+const kafkaRefusal = /TransactionalId: pipeline-transformer's state is \w+, but received transaction marker result/g
 const login = { user: 'pipeline', password: 'pipeline-secret' }
 const everyAcl = {
   resourceTypeFilter: 1,
@@ -88,6 +91,15 @@ export class Workload {
     return this.java.run('pipeline', { ...options, step })
   }
 
+  /** Runs a step. Each INVALID_TXN_STATE is a violation, unless a Kafka node's log shows that it sent one. @param {string} step */
+  async checked(step) {
+    /** @type {Status} */
+    const status = await this.run(step)
+    if (status.invalidTxnStates.length === 0) return status
+    const sentByKafka = this.cluster.nodes.flatMap((node) => node.logTail(Infinity).match(kafkaRefusal) ?? []).length
+    return { ...status, violations: [...status.violations, ...status.invalidTxnStates.slice(sentByKafka)] }
+  }
+
   /** A broker that has the ACLs has the user's credential too, which precedes them in the metadata log. @param {number} count */
   async waitForAcls(count) {
     for (const node of this.cluster.responsive) {
@@ -103,8 +115,7 @@ export class Workload {
     const status = await until(
       `the clients make progress after ${step}`,
       async () => {
-        /** @type {Status} */
-        const now = await this.run('status')
+        const now = await this.checked('status')
         if (now.violations.length > 0 || Math.min(now.acknowledged, now.transformed, now.consumed) >= count) return now
         throw new Error(`${count} values expected: ${JSON.stringify(now)}\n${this.java.stderr.slice(-3000)}`)
       },
@@ -131,7 +142,7 @@ export class Workload {
   async verify() {
     const { sent } = await this.run('stopProducer')
     await this.waitForValues(sent, 'the last record')
-    const status = await this.run('stop')
+    const status = await this.checked('stop')
     assert.deepEqual(status.violations, [])
     assert.ok(status.offsetFetches > 0, 'no committed offset was checked')
     return status

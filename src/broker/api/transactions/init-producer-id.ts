@@ -10,7 +10,7 @@ import type { TransactionCoordinatorPort } from '../../coordinators/coordinator-
  */
 export function initProducerIdHandler(
   broker: HandlerContext,
-  coordinator: Pick<TransactionCoordinatorPort, 'producerIds' | 'admitId' | 'submit'>,
+  coordinator: Pick<TransactionCoordinatorPort, 'producerIds' | 'admitId' | 'confirmed' | 'submit'>,
 ): Handler<'initProducerId'> {
   return (request, context) => {
     const { transactionalId } = request
@@ -20,7 +20,8 @@ export function initProducerIdHandler(
       return id instanceof Promise ? id.then(toResponse) : toResponse(id)
     }
     if (brokerWithoutTransactions(broker.image) !== undefined) return failed(ErrorCode.COORDINATOR_NOT_AVAILABLE)
-    if (!coordinator.admitId(transactionalId, context)) return failed(ErrorCode.POLICY_VIOLATION)
+    if (!coordinator.admitId(transactionalId, context))
+      return coordinator.confirmed(transactionalId, ErrorCode.POLICY_VIOLATION).then(failed)
     return coordinator.submit({ ...request, api: 'initProducerId', version: context.apiVersion, transactionalId })
   }
 }

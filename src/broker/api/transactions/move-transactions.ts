@@ -15,9 +15,11 @@ export function moveTransactionsHandler(coordinator: TransactionCoordinatorPort)
       )
       return { ...listing, errorCode: await firstError(aborts) }
     }
-    const stores = copies
-      .filter((it) => coordinator.admitId(it.transactionalId, context))
-      .map(({ transactionalId, ...owner }) => coordinator.submit({ api: 'copyOwner', transactionalId, owner, isFinal }))
+    const stores = copies.map(async ({ transactionalId, ...owner }) =>
+      coordinator.admitId(transactionalId, context)
+        ? coordinator.submit({ api: 'copyOwner', transactionalId, owner, isFinal })
+        : { errorCode: await coordinator.confirmed(transactionalId, ErrorCode.NONE) },
+    )
     return { errorCode: await firstError(stores), partitionCount: 0, partitions: [], owners: [] }
   }
 }

@@ -19,7 +19,8 @@ export function transactionHandlers(broker: GroupHandlersContext, coordinator: T
     },
     endTxn: async (request, context) => {
       // The abort of a moved producer creates its transactional id. Any other producer with an unknown id gets this error anyway.
-      if (!coordinator.admitId(request.transactionalId, context)) return { errorCode: ErrorCode.INVALID_PRODUCER_ID_MAPPING }
+      if (!coordinator.admitId(request.transactionalId, context))
+        return { errorCode: await coordinator.confirmed(request.transactionalId, ErrorCode.INVALID_PRODUCER_ID_MAPPING) }
       const response = await coordinator.submit({ ...request, api: 'endTxn', version: context.apiVersion })
       return { ...response, errorCode: forClient(response.errorCode, context) }
     },

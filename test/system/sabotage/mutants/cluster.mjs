@@ -118,18 +118,31 @@ export const clusterMutants = [
     detectors: [{ test: 'broker/coordinators/coordinated-partition.test.ts' }],
   },
   {
-    name: 'a coordinator serves reads without a lease',
+    name: 'a coordinator responds without a write or a confirmation of its leadership',
     history:
       'A paused broker returns offsets that its successor has replaced (like the stale NATS leader whose lease outlived an election)',
     rule: 'G-2',
     edits: [
       {
         file: coordinated,
-        find: 'if (this.kind.needsLease(command) && this.options.clock.mono() >= this.options.leaseUntil())',
-        replace: 'if (this.kind.needsLease(command) && this.options.clock.mono() < 0)',
+        find: 'if (this.kind.isProvisional?.(reply) === true) return respond(reply)',
+        replace: 'if (this.kind.isProvisional?.(reply) !== null) return respond(reply)',
       },
     ],
     detectors: [{ test: 'broker/coordinators/coordinated-partition.test.ts' }],
+  },
+  {
+    name: 'the lease alone confirms a leader',
+    history: 'After a planned move, the old coordinator keeps its session, and fails a valid commit with INVALID_TXN_STATE (Kafka 4.3.1)',
+    rule: 'G-2',
+    edits: [
+      {
+        file: 'broker/coordinators/leader-confirmation.ts',
+        find: 'if (hasLease && missing.length < minIsr && missing.length < followers.length)',
+        replace: 'if (hasLease)',
+      },
+    ],
+    detectors: [{ test: 'broker/cluster-tests/deposed-coordinators.test.ts' }],
   },
   {
     name: 'responses are sent in completion order',

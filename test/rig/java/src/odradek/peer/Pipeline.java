@@ -27,6 +27,7 @@ import org.apache.kafka.common.acl.AccessControlEntry;
 import org.apache.kafka.common.acl.AclBinding;
 import org.apache.kafka.common.acl.AclOperation;
 import org.apache.kafka.common.acl.AclPermissionType;
+import org.apache.kafka.common.errors.InvalidTxnStateException;
 import org.apache.kafka.common.errors.RebalanceInProgressException;
 import org.apache.kafka.common.errors.RetriableException;
 import org.apache.kafka.common.errors.TimeoutException;
@@ -38,7 +39,7 @@ import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 
 /**
- * The clients of test/system/mixed/workload.mjs. Each is created once and keeps the default timeouts.
+ * The clients of test/system/mixed/workload.mjs. They keep the default timeouts. Only {@link #transform} ever replaces one.
  *
  * <pre>idempotent producer -> pipeline-input -> transactional loop -> pipeline-output -> consumer group</pre>
  *
@@ -182,10 +183,28 @@ final class Pipeline {
     }
   }
 
+  /** A deposed Kafka coordinator can fail a valid commit with INVALID_TXN_STATE. workload.mjs rejects that error from any other node. */
   private void transform() throws InterruptedException {
-    try (var client = newProducer(Map.of("transactional.id", PREFIX + "transformer")); var consumer = newConsumer(Map.of("group.id", TRANSFORMERS))) {
-      retryTimeouts(client::initTransactions);
+    try (var consumer = newConsumer(Map.of("group.id", TRANSFORMERS))) {
       consumer.subscribe(List.of(INPUT));
+      while (isRunning) {
+        try {
+          transformWithNewProducer(consumer);
+        } catch (KafkaException e) {
+          if (!isInvalidTxnState(e)) throw e;
+          checker.onInvalidTxnState(describe(e));
+        }
+      }
+    }
+  }
+
+  private static boolean isInvalidTxnState(Throwable e) {
+    return e != null && (e instanceof InvalidTxnStateException || isInvalidTxnState(e.getCause()));
+  }
+
+  private void transformWithNewProducer(KafkaConsumer<String, String> consumer) throws InterruptedException {
+    try (var client = newProducer(Map.of("transactional.id", PREFIX + "transformer"))) {
+      retryTimeouts(client::initTransactions);
       for (int count = 1; isRunning; Thread.sleep(PAUSE_MS)) {
         var records = consumer.poll(POLL);
         if (records.isEmpty()) continue;
@@ -193,9 +212,9 @@ final class Pipeline {
         if (tryToCommit(client, consumer, records, count++ % ABORT_EVERY == 0)) {
           checker.onTransactionCommitted(offsetsOf(records.nextOffsets()));
         } else {
+          for (var partition : records.partitions()) consumer.seek(partition, records.records(partition).get(0).offset());
           // This throws if the producer's error was fatal.
           retryTimeouts(client::abortTransaction);
-          for (var partition : records.partitions()) consumer.seek(partition, records.records(partition).get(0).offset());
         }
       }
     }

@@ -27,6 +27,7 @@ final class PipelineChecker {
   /** The offset of each delivered value, by partition. */
   private final List<List<Long>> delivered = new ArrayList<>();
   private final List<String> violations = new ArrayList<>();
+  private final List<String> invalidTxnStates = new ArrayList<>();
   private final Map<String, Integer> recoverableErrors = new TreeMap<>();
   /** The time of the last success, by client and partition. */
   private final Map<String, Map<Integer, Long>> lastSuccessMs = new HashMap<>();
@@ -52,6 +53,10 @@ final class PipelineChecker {
 
   synchronized void violation(String message) {
     if (violations.size() < MESSAGES_MAX) violations.add(message);
+  }
+
+  synchronized void onInvalidTxnState(String message) {
+    invalidTxnStates.add(message);
   }
 
   synchronized void onRecoverableError(String message) {
@@ -131,6 +136,6 @@ final class PipelineChecker {
     return Map.of("sent", sent, "acknowledged", Arrays.stream(acknowledged).min().orElseThrow(),
         "transformed", Arrays.stream(transformerOffsets).min().orElseThrow(), "consumed", consumed, "transactions", transactions,
         "offsetFetches", offsetFetches, "gapsMs", new TreeMap<>(longestGapMs), "violations", List.copyOf(violations),
-        "recoverableErrors", new TreeMap<>(recoverableErrors));
+        "recoverableErrors", new TreeMap<>(recoverableErrors), "invalidTxnStates", List.copyOf(invalidTxnStates));
   }
 }
