@@ -218,6 +218,8 @@ export const logEvents = {
     'records-set-aside':
       'Records that may have been committed were set aside. See [set-aside records](../operations/recovery.md#set-aside-records).',
     'set-aside-erased': 'Set-aside records were erased. The line names the principal, or the replica that replaced them.',
+    'replica-starts-over':
+      'A follower copies a compacted partition again, because it [may have missed tombstones or transaction markers](guarantees.md#compacted-replicas).',
     'replica-set-aside': 'A corrupt replica was renamed to `-stray` and is fetched again.',
     'replica-irreplaceable': 'A corrupt or incomplete replica cannot be replaced, because no other replica is in sync.',
     'index-rotten': 'An index does not match its log and is discarded.',

@@ -4,9 +4,11 @@ import { parentOf } from '../base/parent-path.ts'
 import { DiskError, isOutOfFiles, isOutOfSpace } from '../base/ports.ts'
 import { sleep } from '../base/time-slices.ts'
 import type { Millis, Offset, Timestamp, Uuid } from '../base/units.ts'
+import type { CompactionHistory } from '../protocol/compaction-history.ts'
 import type { IncrementalCrcCheck } from '../protocol/records/incremental-crc.ts'
 import { type AppendPlan, maxTimestampOf } from './append-plan.ts'
 import { formatEpochs, formatPartitionMetadata } from './checkpoints.ts'
+import { encodeHistory, historyFileName, neverCompacted } from './compaction/history.ts'
 import { CorruptRanges } from './corrupt-ranges.ts'
 import { type EpochStart, LeaderEpochCache } from './leader-epoch-cache.ts'
 import type { LogConfig } from './log-config.ts'
@@ -71,6 +73,7 @@ interface UnsyncedFiles {
  * 5. `generation` changes whenever bytes that a read in progress may need are removed.
  * 6. The tail is empty or ends at the log end offset. It holds only batches that were appended as the leader.
  * 7. `prefix` is set while retained records exist only in remote storage. Its file is durable before their segments are deleted.
+ * 8. `history` covers everything that compaction has removed, here or in the logs that this one was copied from. Its file changes first.
  */
 export class LocalLog {
   readonly ports: LogPorts
@@ -89,6 +92,7 @@ export class LocalLog {
   private end: Offset
   private flushed: Offset
   private cleanedUpTo: Offset | null
+  private storedHistory: CompactionHistory
   private removals = 0
   private failedWith: DiskError | null = null
   private isClosed = false
@@ -123,7 +127,8 @@ export class LocalLog {
     this.flushed = Math.min(Math.max(loaded.recoveryPoint, this.localLogStartOffset), this.end)
     this.savedEpochs = this.epochs.checkpointEntries(this.end)
     this.directoryUnsynced = !loaded.isDirectoryDurable
-    this.cleanedUpTo = options.cleanedOffset ?? null
+    this.storedHistory = loaded.history
+    this.cleanedUpTo = options.cleanedOffset ?? (loaded.history.cleanedBelow > 0 ? 0 : null)
     for (const [i, segment] of this.segments.entries()) {
       segment.unsynced = this.segmentEnd(i) > this.flushed
       segment.indexesUnsynced = segment.unsynced
@@ -512,6 +517,10 @@ export class LocalLog {
     this.tail.clear()
     this.removeSegmentsFrom(0)
     this.snapshots.removeAbove(-1)
+    // A replay of the old records must not continue with the new ones.
+    this.markTombstonesRemoved(this.end + 1)
+    if (this.storedHistory !== neverCompacted && this.ports.disk.exists(this.historyPath)) this.ports.disk.remove(this.historyPath)
+    this.storedHistory = neverCompacted
   }
 
   private startEmptyAt(offset: Offset): void {
@@ -680,6 +689,59 @@ export class LocalLog {
     this.tail.dropBelow(this.segments[at + 1]?.baseOffset ?? 0)
     this.directoryUnsynced = true
     this.replacementsUnsynced = true
+  }
+
+  get history(): CompactionHistory {
+    return this.storedHistory
+  }
+
+  get historyPath(): string {
+    return `${this.directory}/${historyFileName}`
+  }
+
+  /** Durably replaces the history. It blocks, so that an append can follow. Throws DiskError, with nothing changed. */
+  saveHistory(history: CompactionHistory): void {
+    this.ports.disk.replaceSmallSync(this.historyPath, encodeHistory(history))
+    this.storedHistory = history
+    this.cleanedUpTo ??= 0
+  }
+
+  /** Like `saveHistory`, for a caller that cannot wait for a disk. If the write fails, the cleaner or the scrubber repeats it. */
+  trySaveHistory(history: CompactionHistory): void {
+    this.storedHistory = history
+    try {
+      this.saveHistory(history)
+    } catch (error) {
+      if (!(error instanceof DiskError)) throw error
+    }
+  }
+
+  /**
+   * Applies the cleaner's `change` to the history, and then calls `onChanged` in the same event-loop iteration. The file is fsynced under
+   * another name, as in `savePrefix`, so its rename becomes durable before those of `replaceSegments`. Rejects with DiskError, or with the
+   * error of `checkAborted`.
+   */
+  async changeHistory(
+    change: (history: CompactionHistory) => CompactionHistory,
+    checkAborted: () => void,
+    onChanged = () => {},
+  ): Promise<void> {
+    const { disk } = this.ports
+    const staged = `${this.historyPath}.cleaner.tmp`
+    for (;;) {
+      checkAborted()
+      const before = this.storedHistory
+      const after = change(before)
+      await disk.replaceSmall(staged, encodeHistory(after))
+      checkAborted()
+      // A follower may have inherited more of its leader's history meanwhile.
+      if (this.storedHistory !== before) continue
+      disk.rename(staged, this.historyPath)
+      this.storedHistory = after
+      this.directoryUnsynced = true
+      this.replacementsUnsynced = true
+      return onChanged()
+    }
   }
 
   get tombstoneRemovals(): TombstoneRemovals {
@@ -1001,6 +1063,7 @@ export class LocalLog {
       suspectedCorruption: null,
       corruptRanges: [],
       isDirectoryDurable: false,
+      history: this.history,
     }
     const { onCorruption } = current.options
     const promoted = new LocalLog(ports, { ...options, directory, cleanedOffset: this.cleanedUpTo, onCorruption }, loaded)

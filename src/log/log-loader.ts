@@ -3,6 +3,8 @@ import { type Epoch, NO_EPOCH, type Offset, type Timestamp } from '../base/units
 import { formatEpochs, parseEpochs } from './checkpoints.ts'
 import { CheckpointError } from './checkpoints.ts'
 import type { BatchHeader } from '../protocol/records/batch-header.ts'
+import type { CompactionHistory } from '../protocol/compaction-history.ts'
+import { historyFileName, loadHistory } from './compaction/history.ts'
 import { corruptMarkerOf, type CorruptRange, markCorrupt } from './corrupt-ranges.ts'
 import { headerAt, nextValidBatch } from './segments/next-valid-batch.ts'
 import { producerAppendOf } from './producers/producer-append.ts'
@@ -39,10 +41,11 @@ export interface LoadedLog {
   readonly corruptRanges: readonly CorruptRange[]
   /** A clean shutdown has fsynced the directory, and loading has changed nothing in it. */
   readonly isDirectoryDurable: boolean
+  readonly history: CompactionHistory
 }
 
 /** The mutable state of one recovery. */
-interface Recovery extends LoadedLog {
+interface Recovery extends Omit<LoadedLog, 'history'> {
   readonly ports: LogPorts
   readonly options: PartitionLogOptions
   readonly now: Timestamp
@@ -97,7 +100,9 @@ async function loadInto(producers: ProducerState, ports: LogPorts, stored: Parti
   const names = isNew ? new Set<string>() : cleanUpLeftovers(disk, files, directory)
   const segments = segmentBases(names).map((base) => Segment.load(files, disk, directory, base, names, now))
   const epochs = readEpochs(ports, stored, names)
-  const options = withVerifiedLogStart(ports, stored, epochs)
+  const hasHistory = names.has(historyFileName)
+  // A copy of a compacted log has offset gaps before its own cleaner has run, even if its topic is no longer compacted.
+  const options = withVerifiedLogStart(ports, hasHistory ? { ...stored, cleanedOffset: stored.cleanedOffset ?? 0 } : stored, epochs)
   const snapshots = new ProducerSnapshots(disk, directory, names)
   const hasPrefix = names.has(prefixFileName) || names.has(prefixMarkerName)
   const isMarked = (segment: Segment): boolean => names.has(corruptMarkerOf(segment.logPath).slice(directory.length + 1))
@@ -141,7 +146,8 @@ async function loadInto(producers: ProducerState, ports: LogPorts, stored: Parti
   await completeEpochs(recovery)
   reconcileEpochs(recovery, epochs)
   recovery.isDirectoryDurable &&= disk.list(directory).join() === namesBefore
-  return recovery
+  const offsets = { logStartOffset: recovery.logStartOffset, activeBaseOffset: segments.at(-1)?.baseOffset ?? 0 }
+  return { ...recovery, history: loadHistory(ports, options, { hasFile: hasHistory, ...offsets }) }
 }
 
 /**

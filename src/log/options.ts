@@ -1,4 +1,4 @@
-import type { Clock, Disk, DiskError, Log } from '../base/ports.ts'
+import type { Clock, Disk, DiskError, Entropy, Log } from '../base/ports.ts'
 import type { Millis, Offset, Uuid } from '../base/units.ts'
 import type { LogConfig } from './log-config.ts'
 import type { OpenFiles } from './open-files.ts'
@@ -15,6 +15,8 @@ export const NONE_STORED: Offset = -1
 export interface LogPorts {
   readonly clock: Clock
   readonly disk: Disk
+  /** Replicas need it. Without it, the ids of compaction histories are unique only within this process. */
+  readonly entropy?: Pick<Entropy, 'uint32'>
   readonly log: Log
 }
 

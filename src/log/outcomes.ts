@@ -3,7 +3,7 @@ import type { Int64 } from '../base/int64.ts'
 import type { Epoch, Offset, Timestamp } from '../base/units.ts'
 import type { ErrorCode } from '../protocol/errors.ts'
 
-/** The cleaner's removals of expired tombstones and transaction markers since the log was opened. */
+/** The removals of tombstones and transaction markers since the log was opened: by the cleaner, or with all records. */
 export interface TombstoneRemovals {
   readonly count: number
   /** All removed tombstones and markers were below this offset. */

@@ -3,6 +3,7 @@ import { FatalError } from '../base/containment.ts'
 import type { Int64 } from '../base/int64.ts'
 import type { DiskError } from '../base/ports.ts'
 import { type Epoch, type Millis, type Offset, partitionName, type Timestamp, type Uuid } from '../base/units.ts'
+import type { CompactionHistory } from '../protocol/compaction-history.ts'
 import { IncrementalCrcCheck } from '../protocol/records/incremental-crc.ts'
 import {
   type FollowerPlan,
@@ -16,6 +17,7 @@ import {
 import { type CleaningPlan, planCleaning } from './compaction/cleaning-plan.ts'
 import type { CleanerOptions } from './compaction/cleaning-run.ts'
 import { type CleaningOutcome, cleanLog } from './compaction/cleaner.ts'
+import { historyEnd, unknownHistory } from './compaction/history.ts'
 import type { Corruption } from './corrupt-ranges.ts'
 import { renameForDeletion } from './directory-names.ts'
 import type { EpochStart } from './leader-epoch-cache.ts'
@@ -137,6 +139,10 @@ export class PartitionLog {
 
   get tombstoneRemovals(): TombstoneRemovals {
     return this.local.tombstoneRemovals
+  }
+
+  get compactionHistory(): CompactionHistory {
+    return this.local.history
   }
 
   get sizeBytes(): number {
@@ -542,6 +548,37 @@ export class PartitionLog {
   /** Call this before copying from a log that is compacted below `offset`, so that offset gaps do not count as corruption. */
   markCopyOfCompactedLog(offset: Offset): void {
     if (this.cleanedOffset === null) this.local.markCleaned(offset)
+  }
+
+  /** Call this before appending records that were read from a log with the history `source`, and that continue this log. */
+  inheritHistory(source: CompactionHistory): void {
+    const { compactionHistory: own, logEndOffset } = this
+    const { cleanedBelow, cleanedEpoch } = source
+    if (this.localLogStartOffset < logEndOffset) {
+      if (cleanedBelow > Math.max(own.cleanedBelow, logEndOffset)) this.setCompactionHistory({ ...own, cleanedBelow, cleanedEpoch })
+      return
+    }
+    const isSame = own.id === source.id && own.cleanedBelow === cleanedBelow
+    if (isSame || Math.max(historyEnd(own), historyEnd(source)) <= logEndOffset) return
+    // The deleted records may have left a transaction open, whose marker the source has removed.
+    if (this.prefix === null && this.oldestTransaction() !== undefined && logEndOffset < source.removedBelow)
+      this.truncateFullyAndStartAt(logEndOffset)
+    this.setCompactionHistory(source)
+  }
+
+  setCompactionHistory(history: CompactionHistory): void {
+    this.local.guarded(() => this.local.saveHistory(history))
+  }
+
+  /**
+   * Call this when the replica becomes the leader. An incomplete copy of a compacted log lacks records that other replicas still have, and
+   * the records that replaced them will never come. The new history makes every log that reaches only this far start over.
+   */
+  maybeEndHistory(): void {
+    const { local, logEndOffset, compactionHistory: own } = this
+    if (local.closed || local.failure !== null || (own.cleanedBelow <= logEndOffset && own.removedBelow <= logEndOffset + 1)) return
+    const history = unknownHistory(local.ports, logEndOffset, this.epochForOffset(logEndOffset - 1))
+    local.trySaveHistory({ ...history, removedBelow: logEndOffset + 1 })
   }
 
   /** Verifies every batch and every other file of the log. Calls must not overlap. Rejects with DiskError. */

@@ -1,3 +1,4 @@
+import { type Borrowed, viewBytes } from '../base/borrowed.ts'
 import { decode, encode } from './codec.ts'
 import { MalformedError } from './reader.ts'
 import { type Draft, type Fields, message, type Message, type Schema, type Tagged } from './schema.ts'
@@ -16,6 +17,13 @@ export class PrivateField<F extends Fields> {
   write(value: Draft<Schema<F>>, others: Tagged = {}): Tagged {
     const own = { tag: this.tag, bytes: encode(this.schema, 0, value) }
     return { unknownTags: [...(others.unknownTags?.filter((it) => it.tag !== this.tag) ?? []), own].sort((a, b) => a.tag - b.tag) }
+  }
+
+  /** Like `read`, from a message that was decoded in place. The field must hold no bytes, because they would outlive that message. */
+  readBorrowed({ unknownTags }: Borrowed<Tagged>): Message<Schema<F>> | null {
+    return unknownTags === undefined
+      ? null
+      : this.read({ unknownTags: unknownTags.map(({ tag, bytes }) => ({ tag, bytes: viewBytes(bytes) })) })
   }
 
   /** Null if the field is missing or malformed. */

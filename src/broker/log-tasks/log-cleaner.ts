@@ -144,7 +144,8 @@ export class LogCleaner {
   private async clean(partition: HostedPartition): Promise<boolean> {
     const { log, replica, directory } = partition
     const started = this.clock.mono()
-    const outcome = await log.clean(this.cleaningDeps(), replica.highWatermark, this.clock.wall())
+    const options = { ...this.cleaningDeps(), removalLimit: () => partition.laggingFollowers.removalLimit() }
+    const outcome = await log.clean(options, replica.highWatermark, this.clock.wall())
     if (outcome.kind !== 'cleaned') {
       this.logFailure(partition, log, outcome)
       return false

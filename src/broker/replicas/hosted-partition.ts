@@ -24,6 +24,7 @@ import {
 import type { BrokerTraffic, Traffic } from '../context/traffic.ts'
 import { CopyFlushes } from './copy-flushes.ts'
 import { type DurableCallback, GroupCommit } from './group-commit.ts'
+import { LaggingFollowers } from './lagging-followers.ts'
 import type { RemoteLog } from '../../log/remote/remote-log.ts'
 import { type AbortedBySeal, MirrorReplica } from './mirror-replica.ts'
 import { followsSource } from './mirror-rules.ts'
@@ -85,6 +86,8 @@ export class HostedPartition implements Sleeper {
   leaderHighWatermark: Offset | null = null
   /** The last leader epoch in which this log was the leader's or a prefix of it; NO_EPOCH if there was none since the log was opened. */
   matchedEpoch: Epoch = NO_EPOCH
+  /** The leader epoch in which this follower began with an empty log; NO_EPOCH once it has caught up. See `inheritHistory`. */
+  copiesFromStartIn: Epoch = NO_EPOCH
   /** The monotonic time of the last append, as leader or follower. */
   lastAppendAt: Millis = -Infinity
   /** The running move to another log directory, if any. */
@@ -102,6 +105,7 @@ export class HostedPartition implements Sleeper {
   private readonly produces = new TurnoverMap<number, ProduceDone>()
   private readonly lowWatermarkWaiters = new Set<() => void>()
   private verificationGuards: VerificationGuards | null = null
+  private lagging: LaggingFollowers | null = null
   private mirrorReplica: MirrorReplica | null = null
   private nextTicket = 1
   /** The leader to fetch from. It stays set while fetching is paused. */
@@ -170,6 +174,11 @@ export class HostedPartition implements Sleeper {
   /** Created on first use, because most partitions have no transactions. */
   get guards(): VerificationGuards {
     return (this.verificationGuards ??= new VerificationGuards(this))
+  }
+
+  /** Created on first use, because most partitions are not compacted. */
+  get laggingFollowers(): LaggingFollowers {
+    return (this.lagging ??= new LaggingFollowers(this.deps.clock))
   }
 
   /** The offset up to which the log satisfies `flush.messages`; see `GroupCommit`. */
@@ -373,8 +382,10 @@ export class HostedPartition implements Sleeper {
     const start = this.startInsideBatch(records)
     if (start === null) return append()
     this.directory.requireFreeSpace(records.length + truncationBytes)
+    const history = this.log.compactionHistory
     this.restartLogAt(baseOffsetAt(records, 0))
     try {
+      this.log.inheritHistory(history)
       return append()
     } finally {
       // If the batch was not appended, the log must end where the state machine knows it to end.
@@ -530,6 +541,7 @@ export class HostedPartition implements Sleeper {
         return this.deps.isrChanged(this, effect.isr)
       case 'becameLeader':
         this.following = null
+        this.log.maybeEndHistory()
         if (!followsSource(this.mirror)) this.log.assignEpochStart(effect.epoch, effect.epochStartOffset)
         this.deps.unfollow(this)
         this.deps.touched(this, 'state')

@@ -2,6 +2,7 @@ import type { Borrowed } from '../../base/borrowed.ts'
 import { assert } from '../../base/assert.ts'
 import { addTo } from '../../base/grouped.ts'
 import type { Millis, Uuid } from '../../base/units.ts'
+import { compactionHistoryField } from '../../protocol/compaction-history.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { FetchRequestDraft, FetchResponse } from '../../protocol/messages/fetch.ts'
 import type { FetchedPartition } from './fetched-partition.ts'
@@ -135,14 +136,16 @@ export class ClientFetchSession {
     for (const partition of partitions) {
       partition.sent(now, this.requests)
       this.known.add(partition.name)
-      addTo(topics, partition.topicId, {
+      const position = {
         partition: partition.partition,
         currentLeaderEpoch: partition.leaderEpoch,
         fetchOffset: partition.logEndOffset,
         lastFetchedEpoch: partition.lastEpoch,
         logStartOffset: partition.logStartOffset,
         partitionMaxBytes: partition.bytesMax ?? partitionMaxBytes,
-      })
+      }
+      const { history } = partition
+      addTo(topics, partition.topicId, history === undefined ? position : { ...position, ...compactionHistoryField.write(history) })
     }
     return [...topics].map(([topicId, ofTopic]) => ({ topicId, partitions: ofTopic }))
   }

@@ -2,6 +2,7 @@ import { backoffMs } from '../../base/backoff.ts'
 import type { Borrowed, BorrowedBytes } from '../../base/borrowed.ts'
 import { assert } from '../../base/assert.ts'
 import { NEVER, type Epoch, type Millis, type NodeId, type Offset, type Uuid } from '../../base/units.ts'
+import { type CompactionHistory, compactionHistoryField } from '../../protocol/compaction-history.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { FetchRequestDraft, FetchResponse } from '../../protocol/messages/fetch.ts'
 import { ClientFetchSession } from './client-fetch-session.ts'
@@ -41,12 +42,19 @@ export interface LogPosition {
   readonly logStartOffset: Offset
   /** The last epoch in the leader epoch cache; -1 if the cache is empty. */
   readonly lastEpoch: Epoch
+  /** Set while the log is an incomplete copy of a compacted log. */
+  readonly history?: CompactionHistory | undefined
 }
 
 export interface PartitionToFetch extends LogPosition {
   readonly topicId: Uuid
   readonly partition: number
   readonly leaderEpoch: Epoch
+}
+
+interface WithHistory {
+  /** The leader's compaction history. Kafka and earlier releases never send it. */
+  readonly history?: CompactionHistory
 }
 
 interface OnPartition {
@@ -66,14 +74,15 @@ export type FetchAction<Bytes extends BorrowedBytes = BorrowedBytes> =
    * Append complete batches at the log end, and stop before a batch whose partition leader epoch is above `leaderEpoch` (KAFKA-18723). Then
    * proceed as for `advance`.
    */
-  | (OnPartition & { readonly type: 'append'; readonly records: Bytes; readonly highWatermark: Offset; readonly logStartOffset: Offset })
+  | (OnPartition &
+      WithHistory & { readonly type: 'append'; readonly records: Bytes; readonly highWatermark: Offset; readonly logStartOffset: Offset })
   /** There are no records. Apply the leader's high watermark and log start offset. */
   | (OnPartition & { readonly type: 'advance'; readonly highWatermark: Offset; readonly logStartOffset: Offset })
   /**
    * The logs diverge. `epoch` is the leader's largest epoch that is at most the follower's last, and it ends at `endOffset`. See
-   * `truncationOffset`.
+   * `truncationOffset`. With `history`, compaction is the cause, and the follower must start over.
    */
-  | (OnPartition & { readonly type: 'truncate'; readonly epoch: Epoch; readonly endOffset: Offset })
+  | (OnPartition & WithHistory & { readonly type: 'truncate'; readonly epoch: Epoch; readonly endOffset: Offset })
   /** The leader's log ends before the local log, and the epochs show no divergence. Only an unclean election causes this. */
   | (OnPartition & { readonly type: 'truncateTo'; readonly offset: Offset })
   /** The leader has deleted the records that the follower needs. Drop the whole log and restart at the leader's log start offset. */
@@ -363,13 +372,16 @@ export class ReplicaFetcher {
     partition.refusals = 0
     const { topicId, partition: index, leaderEpoch } = partition
     const { highWatermark, logStartOffset, divergingEpoch, records } = data
+    const history = compactionHistoryField.readBorrowed(data)
     if (divergingEpoch.epoch >= 0) {
       this.becomeBusy(partition)
-      return { type: 'truncate', topicId, partition: index, leaderEpoch, epoch: divergingEpoch.epoch, endOffset: divergingEpoch.endOffset }
+      const { epoch, endOffset } = divergingEpoch
+      return { type: 'truncate', topicId, partition: index, leaderEpoch, epoch, endOffset, ...(history && { history }) }
     }
     if (records === null || records.length === 0) return this.advance(partition, data)
     this.becomeBusy(partition)
-    return { type: 'append', topicId, partition: index, leaderEpoch, records, highWatermark, logStartOffset }
+    const append = { type: 'append', topicId, partition: index, leaderEpoch, records, highWatermark, logStartOffset } as const
+    return history === null ? append : { ...append, history }
   }
 
   /** The leader's offsets are valid even in a response to an outdated position. */

@@ -37,6 +37,8 @@ export interface RecordFilterRules {
 export interface BatchRetention {
   /** No record is retained: the batch was aborted, or it is an expired transaction marker. */
   readonly discardRecords: boolean
+  /** The batch is past its delete horizon, and no follower delays its removal. */
+  readonly isExpired: boolean
   /** The batch is a marker whose transaction has no batches left. Like a tombstone, it is kept for delete.retention.ms from now. */
   readonly markerOfEmptyTransaction: boolean
   /**
@@ -66,6 +68,8 @@ const attributesWithoutRecords = ~(codecMask | deleteHorizonBit)
  * @throws MalformedError, CodecUnavailableError
  */
 export class BatchFilter {
+  /** A tombstone was removed that no later record replaces. */
+  hasRemovedTombstone = false
   private readonly header: BatchHeader
   private readonly batch: Buffer
   private readonly retention: BatchRetention
@@ -132,7 +136,9 @@ export class BatchFilter {
     if (offset > rules.map.latestOffset) return true
     if (cursor.keyLength < 0) return false
     if (offset < rules.map.lastOffsetOf(this.plain, cursor.keyAt, cursor.keyLength)) return false
-    return cursor.valueLength >= 0 || !header.hasDeleteHorizon || rules.now < header.baseTimestamp
+    if (cursor.valueLength >= 0 || !this.retention.isExpired) return true
+    this.hasRemovedTombstone = true
+    return false
   }
 
   private *rewritten(newHorizon: Timestamp | null, budget: WorkBudget): Sliced<FilterResult> {

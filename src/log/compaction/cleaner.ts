@@ -4,9 +4,11 @@ import { CodecUnavailableError, DecompressedTooLargeError } from '../../protocol
 import { MalformedError } from '../../protocol/reader.ts'
 import type { LocalLog } from '../local-log.ts'
 import { CorruptLogError } from '../outcomes.ts'
+import type { Segment } from '../segments/segment.ts'
 import { type CleaningPlan, planCleaning, segmentsBetween, segmentStart } from './cleaning-plan.ts'
 import { CleaningAborted, type CleanerOptions, CleaningRun } from './cleaning-run.ts'
 import { buildOffsetMap } from './build-offset-map.ts'
+import { newHistoryId } from './history.ts'
 import { OffsetMap } from './offset-map.ts'
 import { type CleanerStats, SegmentRewriter } from './segment-rewriter.ts'
 import { groupSegments } from './segment-groups.ts'
@@ -70,16 +72,17 @@ async function clean(run: CleaningRun, plan: CleaningPlan, highWatermark: Offset
   const map = new OffsetMap(size, options.hashSecret)
   await buildOffsetMap(run, map, ends, from, until)
   const cleanedOffset = map.latestOffset + 1
-  const rewriter = new SegmentRewriter(run, { map, ends, now, deleteRetentionMs: log.config.deleteRetentionMs, endOfPass: until })
+  const cleaned = { cleanedBelow: cleanedOffset, cleanedEpoch: log.epochs.epochForOffset(cleanedOffset - 1) }
+  await log.changeHistory(
+    (history) => (history.cleanedBelow < cleanedOffset ? { ...history, ...cleaned } : history),
+    () => run.checkAborted(),
+  )
+  const { deleteRetentionMs } = log.config
+  const rewriter = new SegmentRewriter(run, { map, ends, now, deleteRetentionMs, endOfPass: until, highWatermark })
   const segments = segmentsBetween(log, 0, cleanedOffset)
   for (const group of groupSegments(segments, until, log.config)) {
-    const cleaned = await rewriter.rewrite(group)
-    if (cleaned === null) continue
-    if (run.isAborted) rewriter.discard(cleaned)
-    run.checkAborted()
-    log.replaceSegments(cleaned, group)
-    if (rewriter.expiredEndOffset !== null) log.markTombstonesRemoved(rewriter.expiredEndOffset)
-    run.acceptOwnChanges()
+    const rewritten = await rewriter.rewrite(group)
+    if (rewritten !== null) await replaceGroup(run, rewriter, rewritten, group)
   }
   // The cleaned offset may rise only after the renames are durable. Otherwise a power failure could restore values whose tombstones a later
   // pass has already removed.
@@ -87,4 +90,29 @@ async function clean(run: CleaningRun, plan: CleaningPlan, highWatermark: Offset
   run.checkAborted()
   log.markCleaned(cleanedOffset)
   return { kind: 'cleaned', cleanedOffset, bytesRead: run.bytesRead, ...rewriter.stats }
+}
+
+/** A removal changes the history and the segments in one step, so that a follower's records always come with their history. */
+async function replaceGroup(run: CleaningRun, rewriter: SegmentRewriter, rewritten: Segment, group: readonly Segment[]): Promise<void> {
+  const { log } = run
+  const { expiredEndOffset } = rewriter
+  let isReplacing = false
+  const replace = (): void => {
+    run.checkAborted()
+    isReplacing = true
+    log.replaceSegments(rewritten, group)
+    if (expiredEndOffset !== null) log.markTombstonesRemoved(expiredEndOffset)
+    run.acceptOwnChanges()
+  }
+  try {
+    if (expiredEndOffset === null) return replace()
+    await log.changeHistory(
+      (history) => ({ ...history, id: newHistoryId(log.ports), removedBelow: Math.max(history.removedBelow, expiredEndOffset) }),
+      () => run.checkAborted(),
+      replace,
+    )
+  } catch (error) {
+    if (!isReplacing) rewriter.discard(rewritten)
+    throw error
+  }
 }

@@ -1,6 +1,6 @@
 import type { Clock } from '../../base/ports.ts'
 import { sleep } from '../../base/time-slices.ts'
-import type { Millis } from '../../base/units.ts'
+import type { Millis, Offset } from '../../base/units.ts'
 import { type Sliced, WorkBudget } from '../../protocol/compression/work-budget.ts'
 import type { LocalLog } from '../local-log.ts'
 import { CorruptLogError } from '../outcomes.ts'
@@ -53,6 +53,8 @@ export interface CleanerOptions {
   readonly bytesPerSecondMax: number
   /** The 16-byte key of `KeyHash`. */
   readonly hashSecret: Buffer
+  /** The lowest log end offset of the copies that must be able to continue. No removal may affect them. Without it, there are none. */
+  readonly removalLimit?: () => Offset
   /** Returns true to abort the pass. */
   readonly isStopped: () => boolean
 }

@@ -97,7 +97,7 @@ function timestampsIn(batch: Buffer): readonly bigint[] {
 function withoutFirstRecord(batch: Buffer, deleteRetentionMs: number): Buffer {
   const map = new OffsetMap({ bytesMax: 1024, loadFactor: 0.9, keysMax: 10 }, Buffer.alloc(16))
   map.put(Buffer.from([0]), 0, 1, 100)
-  const retention = { discardRecords: false, markerOfEmptyTransaction: false, remainder: 'nothing' } as const
+  const retention = { discardRecords: false, isExpired: false, markerOfEmptyTransaction: false, remainder: 'nothing' } as const
   const filter = new BatchFilter(readBatchHeader(batch, 0), batch, batch.subarray(batchHeaderBytes), retention, {
     map,
     now: start,

@@ -34,6 +34,7 @@ export interface RewriteRules {
   readonly deleteRetentionMs: Millis
   /** The end offset of the pass. As in Kafka, the last batch below it is always kept with its sequence. */
   readonly endOfPass: Offset
+  readonly highWatermark: Offset
 }
 
 /**
@@ -42,7 +43,7 @@ export interface RewriteRules {
  */
 export class SegmentRewriter {
   readonly stats: CleanerStats = { bytesBefore: 0, bytesAfter: 0, recordsBefore: 0, batchesRewritten: 0, batchesInFallbackCodec: 0 }
-  /** The end of the last batch that lost records after its delete horizon, in the latest group. Null if there is none. */
+  /** The end of the last batch that lost an expired tombstone or marker, in the latest group. Null if there is none. */
   expiredEndOffset: Offset | null = null
   private readonly run: CleaningRun
   private readonly rules: RewriteRules
@@ -132,7 +133,6 @@ export class SegmentRewriter {
       const result = await this.filterBatch(found, this.shouldDiscard(found, cleaned), isLast && found.endPosition === segment.size)
       this.epoch = header.leaderEpoch
       this.updateStats(header, result)
-      if (result.kind !== 'kept' && this.isExpired(header)) this.expiredEndOffset = header.lastOffset + 1
       if (result.kind === 'kept') this.put(header, Buffer.from(batch))
       else if (result.kind === 'rewritten') this.put(readBatchHeader(result.batch, 0), result.batch)
       if (this.outputBytes >= outputBytesMax) await this.write(cleaned)
@@ -141,13 +141,19 @@ export class SegmentRewriter {
     await this.write(cleaned)
   }
 
+  /** Any removal changes the id of the history, which affects every copy that ends below `removedBelow`, and this log if it is one. */
   private isExpired(header: BatchHeader): boolean {
-    return header.hasDeleteHorizon && header.baseTimestamp <= this.rules.now
+    if (!header.hasDeleteHorizon || header.baseTimestamp > this.rules.now) return false
+    const { log, options } = this.run
+    const limit = Math.min(this.rules.highWatermark, options.removalLimit?.() ?? Infinity)
+    return Math.max(header.lastOffset + 1, log.history.removedBelow) <= limit
   }
 
   private async filterBatch({ header, batch }: BatchInSegment, shouldDiscard: boolean, isLastBatch: boolean): Promise<FilterResult> {
+    const isExpired = this.isExpired(header)
     const retention = {
-      discardRecords: header.isControl ? shouldDiscard && this.isExpired(header) : shouldDiscard,
+      discardRecords: header.isControl ? shouldDiscard && isExpired : shouldDiscard,
+      isExpired,
       markerOfEmptyTransaction: header.isControl && shouldDiscard,
       remainder: this.remainderOf(header, isLastBatch),
     }
@@ -156,6 +162,7 @@ export class SegmentRewriter {
       : await this.run.inSlices((budget) => recordBytesInSlices(batch, 0, header, budget))
     const filter = new BatchFilter(header, batch, plain, retention, this.rules)
     while (!filter.walk(recordsPerTimeCheck)) if (this.run.shouldYield) await this.run.yieldNow()
+    if (filter.hasRemovedTombstone || (header.isControl && retention.discardRecords)) this.expiredEndOffset = header.lastOffset + 1
     return this.run.inSlices((budget) => filter.result(budget))
   }
 

@@ -83,13 +83,25 @@ export class SetAsideLogs {
    * The files are collected under a `-delete` name, which every release and Kafka erase after a crash. A crash between the rename and the
    * truncation leaves the records in both places.
    */
-  addSuffix(log: PartitionLog, offset: Offset, isWanted: () => boolean, drop: () => void): Promise<boolean> {
-    const added = this.storing.then(() => isWanted() && this.addSuffixNow(log, offset, isWanted, drop))
+  addSuffix(
+    log: PartitionLog,
+    offset: Offset,
+    isWanted: () => boolean,
+    drop: () => void,
+    reason: SetAsideReason = 'truncated',
+  ): Promise<boolean> {
+    const added = this.storing.then(() => isWanted() && this.addSuffixNow(log, offset, isWanted, drop, reason))
     this.storing = added.catch(() => undefined)
     return added
   }
 
-  private async addSuffixNow(log: PartitionLog, offset: Offset, isWanted: () => boolean, drop: () => void): Promise<boolean> {
+  private async addSuffixNow(
+    log: PartitionLog,
+    offset: Offset,
+    isWanted: () => boolean,
+    drop: () => void,
+    reason: SetAsideReason,
+  ): Promise<boolean> {
     const { disk } = this.ports
     const suffix = log.suffixFrom(offset)
     const [first] = suffix.parts
@@ -108,13 +120,13 @@ export class SetAsideLogs {
       if (isValid()) await disk.replaceSmall(`${path}/${setAsideManifestName}`, encodeSetAsideManifest({ ...range, replacedAt: 0 }))
       if (!isValid()) return false
       const staged = path
-      const committed = this.newPath(log, 'truncated')
+      const committed = this.newPath(log, reason)
       disk.rename(staged, committed)
       path = committed
     } finally {
       if (!isStrayName(path)) this.deleteLater(path)
     }
-    this.onAdded(path, range, 'truncated')
+    this.onAdded(path, range, reason)
     // It blocks, so that the log cannot change before `drop`.
     disk.syncDirectoryNow(this.root)
     drop()

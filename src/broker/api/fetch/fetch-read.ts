@@ -1,9 +1,12 @@
 import type { DiskError } from '../../../base/ports.ts'
 import type { NodeId, Offset } from '../../../base/units.ts'
 import { isOnlyRemote } from '../../../log/both-tiers.ts'
+import { historyEnd } from '../../../log/compaction/history.ts'
 import { OldFormatError } from '../../../log/old-format.ts'
 import { type AbortedTransaction, CorruptLogError, RemoteUnreadableError } from '../../../log/outcomes.ts'
+import { type CompactionHistory, compactionHistoryField } from '../../../protocol/compaction-history.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
+import type { Tagged } from '../../../protocol/schema.ts'
 import { divergence } from '../../replication/truncation.ts'
 import type { ResponseDraftOf, ResponseMemory } from '../../../network/server/handlers.ts'
 import type { HostedPartition } from '../../replicas/hosted-partition.ts'
@@ -24,6 +27,8 @@ export interface PartitionFetch {
   /** Only followers send it. */
   readonly logStartOffset: Offset
   readonly partitionMaxBytes: number
+  /** Only a follower with an incomplete copy of a compacted log sends it. */
+  readonly history?: CompactionHistory | null
 }
 
 /** The consumer or follower that sent the fetch. */
@@ -74,7 +79,9 @@ export function admitFetch(
   if (isFollower(fetcher) && isOnlyRemote(log, requested.fetchOffset)) (hosted.rebuildingFollowers ??= new Set()).add(fetcher.replicaId)
   const startOffset = isFollower(fetcher) ? log.localLogStartOffset : log.logStartOffset
   if (requested.fetchOffset < startOffset || requested.fetchOffset > log.logEndOffset) return outOfRange(hosted, requested)
-  if (acknowledges && isFollower(fetcher)) {
+  const isOutdated = isFollower(fetcher) && !mayContinue(hosted, requested, fetcher)
+  // The offset of an outdated log must not bring it into the ISR. A lower one takes it out.
+  if (acknowledges && isFollower(fetcher) && (!isOutdated || requested.fetchOffset < replica.highWatermark)) {
     hosted.step({
       type: 'followerFetched',
       replica: fetcher.replicaId,
@@ -84,7 +91,30 @@ export function admitFetch(
       logStartOffset: requested.logStartOffset,
     })
   }
-  return null
+  return isOutdated ? startOver(hosted, requested, fetcher) : null
+}
+
+/** False if compaction has made the follower's log unusable (decision 0160). */
+function mayContinue(hosted: HostedPartition, requested: PartitionFetch, { replicaId, replicaEpoch }: Fetcher): boolean {
+  const { log, replica } = hosted
+  const { fetchOffset, logStartOffset, lastFetchedEpoch, history = null } = requested
+  if (history === null && !log.config.cleanupCompact && historyEnd(log.compactionHistory) === 0) return true
+  const fetch = { replicaId, brokerEpoch: replicaEpoch, leaderEpoch: replica.leaderEpoch, fetchOffset, logStartOffset, history }
+  // A follower before Kafka 2.7 sends no epoch, and cannot be told to truncate.
+  return hosted.laggingFollowers.admit(log, replica.highWatermark, fetch) || lastFetchedEpoch < 0
+}
+
+/** A divergence at offset 0 makes every follower, Kafka's too, empty its log. It keeps the log for as long as it counts as in sync. */
+function startOver(hosted: HostedPartition, { partition, lastFetchedEpoch }: PartitionFetch, { replicaId }: Fetcher): FetchedPartition {
+  if (hosted.replica.maximalIsr.includes(replicaId)) return withoutRecords(partition, ErrorCode.REPLICA_NOT_AVAILABLE)
+  const response = withLogOffsets(hosted, withoutRecords(partition, ErrorCode.NONE))
+  return { ...response, divergingEpoch: { epoch: lastFetchedEpoch, endOffset: 0 }, ...historyFieldOf(hosted) }
+}
+
+/** The epoch comes from the leader's own epochs, with which it compares the field when a follower sends it back. */
+function historyFieldOf({ log }: HostedPartition): Tagged {
+  const history = log.compactionHistory
+  return compactionHistoryField.write({ ...history, cleanedEpoch: log.epochForOffset(history.cleanedBelow - 1) })
 }
 
 /** A follower does not copy remote records. It rebuilds its state from the remote tier instead (KIP-405). */
@@ -175,7 +205,7 @@ export function fetched(
   read: CommittedRead | null,
 ): FetchedPartition {
   const { highWatermark } = hosted.replica
-  return {
+  const response = {
     partitionIndex: requested.partition,
     errorCode: ErrorCode.NONE,
     highWatermark,
@@ -184,6 +214,9 @@ export function fetched(
     abortedTransactions: fetcher.readCommitted ? (read?.aborted ?? noTransactions) : null,
     records: read?.range === undefined ? (read?.records ?? []) : [read.range],
   }
+  if (read === null || !isFollower(fetcher)) return response
+  const isCatchingUp = requested.fetchOffset < Math.max(highWatermark, historyEnd(hosted.log.compactionHistory))
+  return isCatchingUp ? { ...response, ...historyFieldOf(hosted) } : response
 }
 
 /**

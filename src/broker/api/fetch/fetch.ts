@@ -448,7 +448,11 @@ class FetchOperation implements FetchWaiter, Sleeper {
   ): Found | Promise<Found> {
     const maxBytes = Math.max(0, Math.min(bytesMax, budget.left))
     const tiered = isFollower(this.fetcher) ? null : TieredRead.of(hosted, requested.fetchOffset, this.connection, hosted)
+    const historyId = hosted.log.compactionHistory.id
     const digest = (read: ReadOutcome): Found => {
+      // The cleaner has removed tombstones or markers during the read, so the follower must be admitted again.
+      if (isFollower(this.fetcher) && hosted.log.compactionHistory.id !== historyId)
+        return found(requested, fetched(hosted, requested, this.fetcher, null), Infinity, true)
       if (read.kind === 'out-of-range') return found(requested, outOfRange(hosted, requested))
       if (tiered?.isPending === true) return this.awaitingDownload(hosted, requested)
       // The next batch may be larger than the remaining space.

@@ -1,10 +1,11 @@
 import { type Clock, DiskError } from '../../../base/ports.ts'
 import { type Epoch, type Millis, NO_EPOCH, type Offset, type Timestamp, type Uuid } from '../../../base/units.ts'
+import { hasMissingOffsets } from '../../../log/compaction/history.ts'
 import { CorruptLogError, type FollowerAppended, type Refused } from '../../../log/outcomes.ts'
 import { isFetching, type MirrorProblem, type TopicMirror } from '../../../metadata/mirrors.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { MalformedError } from '../../../protocol/reader.ts'
-import { batchHeaders, readBatchHeader } from '../../../protocol/records/batch-header.ts'
+import { readBatchHeader } from '../../../protocol/records/batch-header.ts'
 import type { HostedPartition, OnDiskError } from '../../replicas/hosted-partition.ts'
 import type { LogPosition } from '../../replication/replica-fetcher.ts'
 import type { FetchStatus } from '../describe-mirrors.ts'
@@ -283,13 +284,4 @@ export class MirrorPartition {
     if (error instanceof DiskError) this.onDiskError(this.hosted, error)
     throw error instanceof DiskError || error instanceof CorruptLogError ? new SourceError('local-error', error.message) : error
   }
-}
-
-function hasMissingOffsets(records: Buffer, fetchOffset: Offset): boolean {
-  let next = fetchOffset
-  for (const { header } of batchHeaders(records)) {
-    if (header.baseOffset > next || header.recordCount <= header.lastOffsetDelta) return true
-    next = header.lastOffset + 1
-  }
-  return false
 }

@@ -1,13 +1,15 @@
 import { viewBytes } from '../../../base/borrowed.ts'
 import { DiskError, isOutOfSpace, type Ports, type Timer } from '../../../base/ports.ts'
 import { TimeSlices } from '../../../base/time-slices.ts'
-import { type Epoch, type Millis, NEVER, type NodeId, type Offset } from '../../../base/units.ts'
+import { type Epoch, type Millis, NEVER, NO_EPOCH, type NodeId, type Offset } from '../../../base/units.ts'
 import { Peer, PeerError } from '../../../network/client/peer.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { WorkBudget } from '../../../protocol/compression/work-budget.ts'
 import { ErrorCode, errorName } from '../../../protocol/errors.ts'
 import { superUsersRemedy } from '../../../network/security/acls/acl.ts'
 import type { FetchRequestDraft } from '../../../protocol/messages/fetch.ts'
+import type { SetAsideReason } from '../../../protocol/set-aside.ts'
+import { historyEnd } from '../../../log/compaction/history.ts'
 import { CorruptLogError } from '../../../log/outcomes.ts'
 import { largeFrames, retainBytes } from '../../../protocol/frame-memory.ts'
 import { MalformedError } from '../../../protocol/reader.ts'
@@ -22,12 +24,19 @@ import { type AppendQueues, appendSliceMs, discardWriteAhead, writeAhead } from 
 import type { PeerContacts } from '../../metadata/peer-contacts.ts'
 import { FetchLogger } from './fetch-logger.ts'
 import type { FollowerThrottle } from './follower-throttle.ts'
+import { inheritHistory } from './inherited-history.ts'
 import { LeaderLookups, type PrefixFinder, type Rebuild } from './leader-lookups.ts'
 import { findCommonEnd } from './reused-epochs.ts'
 import { leaderLog, leaderOffsets, type RequestOptions } from './leader-offsets.ts'
 import { mayBeCommitted, mayOutliveLeader } from '../lost-history.ts'
 
 const setAsideRetryMs: Millis = 10_000
+
+/** The records from `offset` on are set aside before they are dropped. */
+interface Kept {
+  readonly offset: Offset
+  readonly reason: SetAsideReason
+}
 
 export interface FetchLoopOptions extends ReplicaFetcherOptions {
   /**
@@ -309,6 +318,7 @@ export class FetchLoop {
         }
         return
       case 'truncate': {
+        if (action.history !== undefined) return this.startOver(partition, action)
         const offset = truncationOffset(action, partition.log.endOffsetForEpoch(action.epoch), partition.log.logEndOffset)
         this.truncate(partition, action, offset)
         return
@@ -348,7 +358,28 @@ export class FetchLoop {
     this.dropAllRecords(partition, action, () => partition.truncateFullyAndStartAt(offset))
   }
 
+  /**
+   * Replaces a log that compaction has made unusable (decision 0160). The old log stays as a spare copy until the replica is in sync. A copy
+   * that was never complete is dropped, so that repeated attempts do not fill the disk.
+   */
+  private startOver(partition: HostedPartition, action: FetchAction): void {
+    const { log, name } = partition
+    const { logStartOffset, logEndOffset } = log
+    const isNeeded = logEndOffset >= log.compactionHistory.removedBelow || mayOutliveLeader(this.deps.hosted.image, partition)
+    this.dropRecords(partition, action, isNeeded ? { offset: 0, reason: 'duplicate' } : null, () => {
+      partition.truncateFullyAndStartAt(logStartOffset)
+      const message =
+        `${name}: Truncating fully and copying the log again from leader ${this.leader}. The local log ends at offset ${logEndOffset}, and ` +
+        'compaction may have removed tombstones, transaction markers or other records that it needs.'
+      this.deps.ports.log.write('warn', 'replica-starts-over', message, { logEndOffset })
+    })
+  }
+
   private append(partition: HostedPartition, action: Extract<FetchAction, { type: 'append' }>): void {
+    if (!inheritHistory(this.deps.ports, partition, action, viewBytes(action.records))) {
+      if (!partition.replica.isInSyncFollower) return this.startOver(partition, action)
+      return this.fetcher.failed(this.deps.ports.clock.mono(), action.topicId, action.partition, action.leaderEpoch)
+    }
     const outcome = partition.appendAsFollower(viewBytes(action.records), action.leaderEpoch)
     this.deps.throttle.onFetched(partition, action.records.length, action.highWatermark)
     if (outcome.kind === 'refused') {
@@ -366,6 +397,7 @@ export class FetchLoop {
   ): void {
     partition.leaderHighWatermark = offsets.highWatermark
     partition.matchedEpoch = offsets.leaderEpoch
+    if (partition.log.logEndOffset >= offsets.highWatermark) partition.copiesFromStartIn = NO_EPOCH
     partition.step({ type: 'leaderResponded', leaderEpoch: offsets.leaderEpoch, highWatermark: offsets.highWatermark })
     // Follow the leader's log start offset, up to the local log end. The next fetch reports it, which advances the leader's low watermark.
     if (offsets.logStartOffset <= partition.log.logStartOffset) return
@@ -382,25 +414,35 @@ export class FetchLoop {
         `Truncating from offset ${log.logEndOffset} to ${offset} to match leader ${this.leader} in epoch ${action.leaderEpoch}${below}`,
       )
     }
+    // The truncated records may have replaced earlier ones, which the leader still has.
+    if (offset < Math.min(log.logEndOffset, log.compactionHistory.cleanedBelow)) {
+      const start = Math.min(offset, log.logStartOffset)
+      return this.dropRecords(partition, action, truncatedFrom(0), () => partition.truncateFullyAndStartAt(start))
+    }
     // Truncate even if no record is removed. An epoch in which this broker led but wrote nothing must leave the epoch cache, or the logs
     // would diverge forever.
     const keepFrom = mayBeCommitted(this.deps.hosted.image, partition, offset) ? offset : null
-    this.dropRecords(partition, action, keepFrom, () => partition.truncateTo(offset))
+    this.dropRecords(partition, action, truncatedFrom(keepFrom), () => partition.truncateTo(offset))
   }
 
   private dropAllRecords(partition: HostedPartition, action: FetchAction, drop: () => void, keepFrom: Offset | null = null): void {
-    this.dropRecords(partition, action, mayOutliveLeader(this.deps.hosted.image, partition) ? 0 : keepFrom, drop)
+    this.dropRecords(partition, action, truncatedFrom(mayOutliveLeader(this.deps.hosted.image, partition) ? 0 : keepFrom), drop)
   }
 
-  /** Every record that a follower drops to match its leader passes here. Those from `keepFrom` on are set aside first. */
-  private dropRecords(partition: HostedPartition, action: FetchAction, keepFrom: Offset | null, drop: () => void): void {
-    if (keepFrom !== null) return void this.setAsideAndDrop(partition, action, keepFrom, drop)
+  /** Every record that a follower drops to match its leader passes here. */
+  private dropRecords(partition: HostedPartition, action: FetchAction, kept: Kept | null, drop: () => void): void {
+    if (kept !== null) return void this.setAsideAndDrop(partition, action, kept, drop)
     drop()
     this.updatePosition(partition, action.leaderEpoch)
   }
 
   /** The partition does not fetch meanwhile. If the records cannot be set aside, they stay in the log and the replica stays out of sync. */
-  private async setAsideAndDrop(partition: HostedPartition, action: FetchAction, offset: Offset, drop: () => void): Promise<void> {
+  private async setAsideAndDrop(
+    partition: HostedPartition,
+    action: FetchAction,
+    { offset, reason }: Kept,
+    drop: () => void,
+  ): Promise<void> {
     const { topicId, partition: index, leaderEpoch } = action
     const { clock } = this.deps.ports
     const { log, directory } = partition
@@ -408,7 +450,7 @@ export class FetchLoop {
     this.settingAside.set(partition, action)
     this.fetcher.suspend(NEVER, topicId, index, leaderEpoch)
     try {
-      const isDropped = await directory.setAside.addSuffix(log, offset, () => isWanted() && partition.log === log, drop)
+      const isDropped = await directory.setAside.addSuffix(log, offset, () => isWanted() && partition.log === log, drop, reason)
       if (!isWanted()) return
       if (isDropped) this.updatePosition(partition, leaderEpoch)
       else {
@@ -552,6 +594,10 @@ export class FetchLoop {
   }
 }
 
+function truncatedFrom(offset: Offset | null): Kept | null {
+  return offset === null ? null : { offset, reason: 'truncated' }
+}
+
 function recordBytesOf(actions: readonly FetchAction[]): number {
   return actions.reduce((bytes, action) => bytes + (action.type === 'append' ? action.records.length : 0), 0)
 }
@@ -563,5 +609,7 @@ function retainRecords(action: FetchAction): FetchAction<Buffer> {
 
 function positionOf(partition: HostedPartition): LogPosition {
   const { log } = partition
-  return { logEndOffset: log.logEndOffset, logStartOffset: log.logStartOffset, lastEpoch: log.latestEpoch }
+  const { logEndOffset, logStartOffset, compactionHistory } = log
+  const history = logEndOffset < historyEnd(compactionHistory) ? compactionHistory : undefined
+  return { logEndOffset, logStartOffset, lastEpoch: log.latestEpoch, history }
 }

@@ -1,5 +1,6 @@
 import { assert } from '../../../base/assert.ts'
 import type { Offset } from '../../../base/units.ts'
+import { mayMissRemovals } from '../../../log/compaction/history.ts'
 import type { PartitionLog } from '../../../log/partition-log.ts'
 import type { Read, ReadOutcome } from '../../../log/outcomes.ts'
 import { baseOffsetAt } from '../../../protocol/records/batch-header.ts'
@@ -16,6 +17,7 @@ export class CopyError extends Error {
  *  1. The copy is always a prefix of the current source. A truncation of the source is applied to the copy synchronously (`truncated`), and
  *     batches that were read before a truncation are discarded.
  *  2. A copy found at startup is first truncated to its common prefix with the source (`align`), because it may have missed a truncation.
+ *  3. A copy that may have missed a removed tombstone or marker starts over, like a follower (decision 0160).
  *
  * Every method may throw or reject with DiskError. The caller finds the failed disk by checking both directories.
  */
@@ -64,8 +66,9 @@ export class ReplicaCopy {
     const { truncations } = this
     this.followStart()
     if (this.log.logEndOffset >= this.source.logEndOffset) return 0
+    const history = this.source.compactionHistory
     const outcome = await this.read(maxBytes)
-    return truncations === this.truncations ? this.appendRead(outcome) : 1
+    return truncations === this.truncations && history === this.source.compactionHistory ? this.appendRead(outcome) : 1
   }
 
   /** Catches up synchronously. Returns false if the missing batches are not all in memory or exceed `maxBytes`. */
@@ -105,6 +108,7 @@ export class ReplicaCopy {
     const { log } = this
     // The log start offset is inside this batch, which is copied whole.
     if (log.logStartOffset === log.logEndOffset && base < log.logEndOffset) log.truncateFullyAndStartAt(base)
+    log.inheritHistory(this.source.compactionHistory)
     const outcome = log.appendAsFollower(records, this.source.latestEpoch)
     if (outcome.kind === 'refused') throw new CopyError(`the future log rejected the batch at offset ${base}: ${outcome.message}`)
     if (outcome.skippedBatches > 0) throw new CopyError(`the batch at offset ${base} has a later leader epoch than the log`)
@@ -114,7 +118,9 @@ export class ReplicaCopy {
   private followStart(): void {
     const { source, log } = this
     const start = source.logStartOffset
-    if (source.localLogStartOffset > log.logEndOffset || start < log.logStartOffset) this.restart()
+    const hasRecords = log.localLogStartOffset < log.logEndOffset
+    const isOutdated = hasRecords && mayMissRemovals(source.compactionHistory, log.compactionHistory.id, log.logEndOffset)
+    if (isOutdated || source.localLogStartOffset > log.logEndOffset || start < log.logStartOffset) this.restart()
     else if (start > log.logStartOffset) log.advanceLogStartOffset(start)
   }
 
@@ -127,7 +133,7 @@ export class ReplicaCopy {
   }
 
   private truncateTo(offset: Offset): void {
-    if (offset <= this.log.localLogStartOffset) this.restart()
+    if (offset <= this.log.localLogStartOffset || offset < this.log.compactionHistory.cleanedBelow) this.restart()
     else this.log.truncateTo(offset)
   }
 }

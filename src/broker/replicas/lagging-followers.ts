@@ -1,0 +1,71 @@
+import type { Clock } from '../../base/ports.ts'
+import { type Epoch, type Millis, NO_EPOCH, type NodeId, type Offset } from '../../base/units.ts'
+import { historyEnd, mayMissRemovals } from '../../log/compaction/history.ts'
+import type { PartitionLog } from '../../log/partition-log.ts'
+import type { CompactionHistory } from '../../protocol/compaction-history.ts'
+
+/** A follower that has not advanced for this long no longer delays removals, so a dead replica cannot make the log grow. */
+export const removalHoldMsMax: Millis = 300_000
+
+export interface FollowerFetch {
+  readonly replicaId: NodeId
+  readonly brokerEpoch: number
+  readonly leaderEpoch: Epoch
+  readonly fetchOffset: Offset
+  readonly logStartOffset: Offset
+  /** Null from Kafka, from an earlier release, and from a follower whose log has passed the end of its history. */
+  readonly history: CompactionHistory | null
+}
+
+interface Progress {
+  readonly fetch: FollowerFetch
+  readonly advancedAt: Millis
+  /** The id of the leader's history when this follower last fetched with an empty log. */
+  readonly startedUnder: number | undefined
+}
+
+/**
+ * The leader's view of the followers that are catching up with a compacted log (decision 0160). It decides which of them must start over,
+ * and delays the removals that would make the others start over.
+ */
+export class LaggingFollowers {
+  private readonly clock: Clock
+  private readonly followers = new Map<NodeId, Progress>()
+
+  constructor(clock: Clock) {
+    this.clock = clock
+  }
+
+  /** Returns false if the follower must discard its log. The fetch must not have diverged from `log`. */
+  admit(log: PartitionLog, highWatermark: Offset, fetch: FollowerFetch): boolean {
+    const { replicaId, fetchOffset, history } = fetch
+    const own = log.compactionHistory
+    const before = this.followers.get(replicaId)
+    // A follower that continues after remote storage has no local records either.
+    const isEmpty = fetchOffset <= fetch.logStartOffset || (log.prefix !== null && fetchOffset === log.localLogStartOffset)
+    const startedUnder = isEmpty ? own.id : before !== undefined && continues(before.fetch, fetch) ? before.startedUnder : undefined
+    if (!isEmpty && (mayMissRemovals(own, history?.id ?? startedUnder, fetchOffset) || reliesOnLostRecords(log, history))) return false
+    const advancedAt = before?.fetch.fetchOffset === fetchOffset ? before.advancedAt : this.clock.mono()
+    if (fetchOffset >= Math.max(highWatermark, historyEnd(own))) this.followers.delete(replicaId)
+    else this.followers.set(replicaId, { fetch, advancedAt, startedUnder })
+    return true
+  }
+
+  /** The lowest log end offset of the followers that are making progress; Infinity if there is none. */
+  removalLimit(): Offset {
+    const since = this.clock.mono() - removalHoldMsMax
+    return Math.min(...[...this.followers.values()].map((it) => (it.advancedAt > since ? it.fetch.fetchOffset : Infinity)))
+  }
+}
+
+/** Whether both fetches come from the same log, which has copied only from this leader in between. */
+function continues(earlier: FollowerFetch, later: FollowerFetch): boolean {
+  return earlier.brokerEpoch === later.brokerEpoch && earlier.leaderEpoch === later.leaderEpoch && earlier.fetchOffset <= later.fetchOffset
+}
+
+/** After an unclean election, the leader may lack the records that made compaction remove earlier ones from the follower's log. */
+function reliesOnLostRecords(log: PartitionLog, history: CompactionHistory | null): boolean {
+  if (history === null || history.cleanedBelow <= log.logStartOffset) return false
+  const { cleanedBelow, cleanedEpoch } = history
+  return cleanedBelow > log.logEndOffset || (cleanedEpoch !== NO_EPOCH && log.epochForOffset(cleanedBelow - 1) !== cleanedEpoch)
+}
