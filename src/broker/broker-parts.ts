@@ -128,7 +128,8 @@ export function createParts(nodePorts: Ports, config: ServerConfig, options: Bro
   })
 
   // Share groups and the coordinators.
-  const confirmerChannel = new BrokerChannel(context, `broker-${config.nodeId}-leader-confirmer`)
+  // Every release knows this client id as a node's, and admits it beyond `max.connections`.
+  const confirmerChannel = new BrokerChannel(context, `broker-${config.nodeId}`)
   const confirmer = new LeaderConfirmer({
     clock,
     brokerId: config.nodeId,

@@ -19,10 +19,15 @@ const groupId = 'g'
 const retriable = /^(NOT_COORDINATOR|COORDINATOR_NOT_AVAILABLE|COORDINATOR_LOAD_IN_PROGRESS)$/
 
 /** Three brokers. `old` leads every partition, and is not the active controller. */
-async function startCluster(options: ClusterWorldOptions = {}) {
+async function startCluster(options: ClusterWorldOptions = {}, properties: Readonly<Record<string, string>> = {}) {
   const lagging = new Set<NodeId>()
   const nodes = options.hasSeparateRoles === true ? 4 : 3
-  const world = new ClusterWorld(nodes, 1, registryProperties, { ...options, metadataDelayMs: (id) => (lagging.has(id) ? 60_000 : 0) })
+  const world = new ClusterWorld(
+    nodes,
+    1,
+    { ...registryProperties, ...properties },
+    { ...options, metadataDelayMs: (id) => (lagging.has(id) ? 60_000 : 0) },
+  )
   await world.startAll()
   const controller = world.activeController()
   const [old = 0, successor = 0, third = 0] = world.brokerIds.toSorted((a, b) => Number(a === controller) - Number(b === controller))
@@ -128,9 +133,10 @@ for (const [quorum, move] of [
   })
 }
 
-test('a leader gives final responses without a write, and without waiting for a stalled follower', async () => {
-  const cluster = await startCluster()
-  const { world, old, successor } = cluster
+test('a leader gives final responses without a write, although one follower is stalled and the other has no client slot', async () => {
+  const cluster = await startCluster({}, { 'max.connections': '3' })
+  const { world, old, successor, third } = cluster
+  for (let client = 0; client < 3; client += 1) await world.run(world.peer(third).request(apis.apiVersions, 0, {}, { timeoutMs: 1_000 }))
   const logBytes = () => topics.map((it) => world.bytesOf(old, it, 0).length)
   const before = logBytes()
   const started = world.clock.mono()

@@ -3,7 +3,9 @@ import { type Epoch, NO_EPOCH, type Offset } from '../../../base/units.ts'
 import { batchChecksumAt } from '../../../log/batch-checksum.ts'
 import { CorruptLogError, type EpochEnd } from '../../../log/outcomes.ts'
 import { batchBeforeField, batchChecksumField } from '../../../protocol/messages/recover-metadata.ts'
+import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
+import { accessOf } from '../../../network/server/authorization/access.ts'
 import type { Handler, RequestOf, ResponseDraftOf } from '../../../network/server/handlers.ts'
 import type { HandlerContext, ServedPartition } from '../context.ts'
 import { leaderPartition } from './partition-access.ts'
@@ -15,7 +17,9 @@ type Result = NonNullable<TopicResult['partitions']>[number]
 
 /** OffsetForLeaderEpoch (23), versions 2–4: the end offset of an epoch in the leader's log (KIP-101, KIP-279), or (-1, -1) if unknown. */
 export function offsetForLeaderEpochHandler(broker: HandlerContext): Handler<'offsetForLeaderEpoch'> {
-  return (request) => {
+  return (request, context) => {
+    // A coordinator confirms its leadership with this request, and the Produce requests that hold the memory may wait for that coordinator.
+    if (request.replicaId >= 0 && accessOf(context).has(apis.offsetForLeaderEpoch.rules.cluster)) context.connection.exemptFromBudget()
     // A follower compares one partition in a request, so that a request reads at most one batch.
     const [first] = request.topics
     const asked = first?.partitions[0]
