@@ -17,7 +17,7 @@ import {
 import { type CleaningPlan, planCleaning } from './compaction/cleaning-plan.ts'
 import type { CleanerOptions } from './compaction/cleaning-run.ts'
 import { type CleaningOutcome, cleanLog } from './compaction/cleaner.ts'
-import { historyEnd, unknownHistory } from './compaction/history.ts'
+import { historyEnd, newHistoryId, unknownHistory } from './compaction/history.ts'
 import type { Corruption } from './corrupt-ranges.ts'
 import { renameForDeletion } from './directory-names.ts'
 import type { EpochStart } from './leader-epoch-cache.ts'
@@ -555,7 +555,9 @@ export class PartitionLog {
     const { compactionHistory: own, logEndOffset } = this
     const { cleanedBelow, cleanedEpoch } = source
     if (this.localLogStartOffset < logEndOffset) {
-      if (cleanedBelow > Math.max(own.cleanedBelow, logEndOffset)) this.setCompactionHistory({ ...own, cleanedBelow, cleanedEpoch })
+      if (source.id !== own.id) this.maybeLeaveHistory()
+      if (cleanedBelow > Math.max(own.cleanedBelow, logEndOffset))
+        this.setCompactionHistory({ ...this.compactionHistory, cleanedBelow, cleanedEpoch })
       return
     }
     const isSame = own.id === source.id && own.cleanedBelow === cleanedBelow
@@ -564,6 +566,16 @@ export class PartitionLog {
     if (this.prefix === null && this.oldestTransaction() !== undefined && logEndOffset < source.removedBelow)
       this.truncateFullyAndStartAt(logEndOffset)
     this.setCompactionHistory(source)
+  }
+
+  /**
+   * Call this before an incomplete copy continues from a log with another history. That log may still have records that the first source
+   * has removed together with their tombstones, so the copy must not return to the first source under its id.
+   */
+  maybeLeaveHistory(): void {
+    const { compactionHistory: own, logEndOffset } = this
+    if (logEndOffset < own.removedBelow)
+      this.setCompactionHistory({ ...own, id: newHistoryId(this.local.ports), removedBelow: logEndOffset })
   }
 
   setCompactionHistory(history: CompactionHistory): void {

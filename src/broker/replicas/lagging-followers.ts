@@ -20,7 +20,7 @@ export interface FollowerFetch {
 interface Progress {
   readonly fetch: FollowerFetch
   readonly advancedAt: Millis
-  /** The id of the leader's history when this follower last fetched with an empty log. */
+  /** The id of the leader's history when this follower began with an empty log. */
   readonly startedUnder: number | undefined
 }
 
@@ -43,8 +43,13 @@ export class LaggingFollowers {
     const before = this.followers.get(replicaId)
     // A follower that continues after remote storage has no local records either.
     const isEmpty = fetchOffset <= fetch.logStartOffset || (log.prefix !== null && fetchOffset === log.localLogStartOffset)
-    const startedUnder = isEmpty ? own.id : before !== undefined && continues(before.fetch, fetch) ? before.startedUnder : undefined
-    if (!isEmpty && (mayMissRemovals(own, history?.id ?? startedUnder, fetchOffset) || reliesOnLostRecords(log, history))) return false
+    // The response to an earlier fetch from the empty log may still be on its way, so the first id counts.
+    const known = before !== undefined && continues(before.fetch, fetch) ? before.startedUnder : undefined
+    const startedUnder = known ?? (isEmpty ? own.id : undefined)
+    if (!isEmpty && (mayMissRemovals(own, history?.id ?? startedUnder, fetchOffset) || reliesOnLostRecords(log, history))) {
+      this.followers.delete(replicaId)
+      return false
+    }
     const advancedAt = before?.fetch.fetchOffset === fetchOffset ? before.advancedAt : this.clock.mono()
     if (fetchOffset >= Math.max(highWatermark, historyEnd(own))) this.followers.delete(replicaId)
     else this.followers.set(replicaId, { fetch, advancedAt, startedUnder })

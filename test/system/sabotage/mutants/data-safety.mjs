@@ -31,6 +31,19 @@ export const dataSafetyMutants = [
     detectors: [{ simulation: 'cluster', seeds: 30 }],
   },
   {
+    name: 'a returning replica continues although it has missed a removed tombstone or marker',
+    history: 'Release 0.4.0 brought deleted keys back, served aborted records, and stopped its last stable offset',
+    rule: 'D-1',
+    edits: [
+      {
+        file: 'log/compaction/history.ts',
+        find: 'return copyEndOffset < source.removedBelow && copyId !== source.id',
+        replace: 'return false',
+      },
+    ],
+    detectors: [{ test: 'broker/cluster-tests/compacted-replicas.test.ts' }],
+  },
+  {
     name: 'a moved replica joins the ISR before it has flushed its copy',
     history: 'found by the restore simulation',
     rule: 'D-1',
