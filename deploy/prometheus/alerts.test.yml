@@ -693,6 +693,22 @@ tests:
               summary: The certificate of CN=a for listener SSL on n1 has expired
               runbook: docs/operations/alerts.md#kafkacertificateexpired
 
+  - name: KafkaCertificateRefused fires until the stores are adopted
+    interval: 1m
+    input_series:
+      - series: 'odradek_tls_reload_refused{job="odradek",instance="n1",owner="listener SSL"}'
+        values: 0x5 1x9 0x5
+    alert_rule_test:
+      - { eval_time: 8m, alertname: KafkaCertificateRefused, exp_alerts: [] }
+      - eval_time: 12m
+        alertname: KafkaCertificateRefused
+        exp_alerts:
+          - exp_labels: { severity: warning, job: odradek, instance: n1, owner: listener SSL }
+            exp_annotations:
+              summary: n1 refuses the changed TLS stores of listener SSL; do not restart it
+              runbook: docs/operations/alerts.md#kafkacertificaterefused
+      - { eval_time: 18m, alertname: KafkaCertificateRefused, exp_alerts: [] }
+
   - name: KafkaMirrorLag reports the slowest topic
     interval: 1m
     input_series:

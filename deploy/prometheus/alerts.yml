@@ -322,6 +322,13 @@ groups:
         annotations:
           summary: 'The certificate of {{ $labels.subject }} for {{ $labels.owner }} on {{ $labels.instance }} has expired'
           runbook: docs/operations/alerts.md#kafkacertificateexpired
+      - alert: KafkaCertificateRefused
+        expr: odradek_tls_reload_refused == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} refuses the changed TLS stores of {{ $labels.owner }}; do not restart it'
+          runbook: docs/operations/alerts.md#kafkacertificaterefused
 
   - name: kafka-mirroring
     rules:

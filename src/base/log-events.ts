@@ -46,7 +46,9 @@ export const logEvents = {
     'malformed-request': 'A connection was closed because of an invalid request. Check its `security.protocol`.',
     'tls-handshake-failed': 'A connection was closed during its TLS handshake. The line gives the cause.',
     'tls-reloaded': 'New connections use a changed key store or trust store.',
-    'tls-reload-failed': 'A changed key store or trust store is unusable, so the previous one stays in use. Correct the named setting.',
+    'tls-reload-failed':
+      'A changed key store or trust store is unusable or would cut the node off, so the previous one stays in use. Correct it before a restart.',
+    'tls-certificate-unusable': 'The node uses a certificate that its peers refuse. The line gives the remedy.',
     'tls-certificate-expiring': "One of this node's certificates expires soon or has expired. Replace it.",
     'peer-authentication-failed':
       'The TLS handshake or SASL login to another node failed, and is retried. Apply the remedy in the message.',

@@ -3,7 +3,7 @@ import type { FileRange, Piece, RangeVerification } from './file-range.ts'
 import type { LogEvent } from './log-events.ts'
 import type { LogLevels } from './log-levels.ts'
 import type { ObjectStore, ObjectStoreSettings } from './object-store.ts'
-import type { CertificateStatus, TlsChangeRules, TlsSettings } from './tls-settings.ts'
+import type { CertificateStatus, StoreProblem, TlsChangeRules, TlsSettings, TlsUse } from './tls-settings.ts'
 import type { Millis, Timestamp, Uuid } from './units.ts'
 
 /**
@@ -37,10 +37,17 @@ export interface Ports {
 export interface TlsStores {
   /** Loads the certificates ahead of their first use. Rejects with TlsSettingError. */
   load(initial: TlsSettings): Promise<void>
+  /** From now on, a change of the stores is refused if it would break `use`. */
+  protect(initial: TlsSettings, use: TlsUse): void
   /** The reason why `next` cannot replace the loaded settings, or null. */
-  problemOf(initial: TlsSettings, next: TlsSettings, rules: TlsChangeRules): string | null
-  /** New connections use `next`. If it cannot be loaded, they keep the previous certificates, and the cause is logged. */
+  problemOf(initial: TlsSettings, next: TlsSettings, rules: TlsChangeRules): Promise<string | null>
+  /** New connections use `next` once it has passed the checks. Until then they keep the previous certificates, and `problems` says why. */
   update(initial: TlsSettings, next: TlsSettings): void
+  /** Reports invalid dynamic settings, until the next `update`. */
+  refuse(initial: TlsSettings, problem: string): void
+  problems(): readonly StoreProblem[]
+  /** The certificates in use, as inline settings. Another thread or process must get these, because the files may have been refused. */
+  snapshotOf(initial: TlsSettings): TlsSettings
   /** The settings that new connections use. */
   currentOf(initial: TlsSettings): TlsSettings
   /** The certificates that this thread has loaded. */

@@ -75,8 +75,42 @@ export interface CertificateStatus {
 export interface TlsChangeRules {
   readonly allowsDnChanges: boolean
   readonly allowsSanChanges: boolean
-  /** Nodes connect to each other with these settings. */
-  readonly connectsNodes: boolean
+}
+
+/** A server whose stores must keep working with this node's. */
+export interface TlsPeer {
+  /** Such as `node 2`. */
+  readonly name: string
+  readonly host: string
+  readonly port: number
+  /** A broker that connects to this node's controller listener. The address is that of one of the broker's own listeners. */
+  readonly isControllerClient: boolean
+}
+
+/** What depends on one set of stores. It decides which mistakes would cut the node off. */
+export interface TlsUse {
+  /** This node binds the listener. */
+  readonly accepts: boolean
+  /** `itself` includes other nodes. `future-nodes`: the configuration names no other node, but one may join. */
+  readonly connectsTo: 'nobody' | 'future-nodes' | 'nodes' | 'itself' | 'zookeeper'
+  readonly isControllerListener: boolean
+  /** The node's requests come before the ACLs are loaded. */
+  readonly needsSuperUser: boolean
+  /** The names by which others reach this node's listener. */
+  readonly hosts: readonly string[]
+  /** Null if certificates do not determine principals. `name` is null if no mapping rule matches the subject. */
+  readonly principalOf:
+    ((subject: string) => { readonly name: string | null; readonly rights: 'no-authorizer' | 'super-user' | 'acls' | 'none' }) | null
+  peers(): readonly TlsPeer[]
+}
+
+export interface StoreProblem {
+  /** As in `TlsSettings`. */
+  readonly owner: string
+  /** True: a changed store is not in use. False: the store in use has a mistake. */
+  readonly isRefusal: boolean
+  /** Names the setting, the file, the reason and the remedy. It contains no secret. */
+  readonly message: string
 }
 
 /** The TLS settings cannot be used. The message starts with the name of the setting at fault, and contains no secret. */

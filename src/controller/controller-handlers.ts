@@ -20,6 +20,7 @@ import { apiByKey, apiNames, apis, type ApiServedBy } from '../protocol/apis.ts'
 import { committedOffsetField } from '../protocol/envelope-offset.ts'
 import { ErrorCode } from '../protocol/errors.ts'
 import { frameSizeBytes, readRequestHeader } from '../protocol/frames.ts'
+import { healthRequestField, type NodeFinding } from '../protocol/health-fields.ts'
 import { addressText } from '../protocol/inet-address.ts'
 import { historyPositionField } from '../protocol/metadata-history-fields.ts'
 import { within } from '../protocol/schema.ts'
@@ -49,6 +50,7 @@ export interface ControllerHandlerDeps {
   readonly config: ServerConfig
   readonly log: Log
   readonly tlsStores?: TlsStores | undefined
+  standbyFindings?(): Promise<readonly NodeFinding[]>
   image(): ClusterImage
   /** Null while this node is not the active controller. */
   activeEpoch(): Epoch | null
@@ -78,6 +80,7 @@ export function controllerHandlers(deps: ControllerHandlerDeps, node: Authorizin
     ),
     describeAcls: describeAclsHandler(deps.image, hasAuthorizer(deps.config)),
     describeUserScramCredentials: describeUserScramCredentialsHandler(deps.image),
+    describeTls: () => ({ errorCode: ErrorCode.NONE, problems: deps.tlsStores?.problems() ?? [] }),
     ...delegationTokenHandlers,
     listPartitionReassignments: listReassignmentsHandler(deps),
     brokerHeartbeat: heartbeatHandler(deps),
@@ -139,9 +142,13 @@ function updateFeaturesHandler(deps: ControllerHandlerDeps): Handler<'updateFeat
 
 function listReassignmentsHandler(deps: ControllerHandlerDeps): Handler<'listPartitionReassignments'> {
   const list = stateMachineHandler(deps, 'listPartitionReassignments')
-  const findings = () => znodeFindings(deps.quorum.ignoredZnodes?.() ?? [])
-  return async (request, context) =>
-    withHealthReport(request, await list(request, context), { image: deps.image(), tlsStores: deps.tlsStores, findings })
+  return async (request, context) => {
+    const response = await list(request, context)
+    const wantsHealth = healthRequestField.read(request) !== null && deps.activeEpoch() !== null
+    const ofStandbys = wantsHealth ? ((await deps.standbyFindings?.()) ?? []) : []
+    const findings = () => [...znodeFindings(deps.quorum.ignoredZnodes?.() ?? []), ...ofStandbys]
+    return withHealthReport(request, response, { config: deps.config, image: deps.image(), tlsStores: deps.tlsStores, findings })
+  }
 }
 
 function heartbeatHandler(deps: ControllerHandlerDeps): Handler<'brokerHeartbeat'> {

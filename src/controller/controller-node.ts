@@ -29,6 +29,7 @@ import { type Server, serve } from '../network/server/serve.ts'
 import { NodeQuotas } from '../network/server/throttling/request-throttle.ts'
 import { readBootstrap } from '../metadata/quorum/bootstrap.ts'
 import { BrokerWatch, type WatchedBroker } from '../metadata/quorum/broker-watch.ts'
+import { standbyTlsFindings } from './standby-tls.ts'
 import { controllerConnectionLimits } from './controller-config.ts'
 import { ControllerCredentials } from '../metadata/quorum/controller-credentials.ts'
 import { controllerHandlers } from './controller-handlers.ts'
@@ -111,7 +112,10 @@ export class ControllerNode {
     this.options = options
     this.containedErrors = new ContainedErrors(ports.log)
     const { config, identity, rules } = options
-    this.followTlsSettings = followerOfTlsSettings(ports, config)
+    this.followTlsSettings = followerOfTlsSettings(ports, config, {
+      image: () => this.image,
+      isNode: (peer) => mayActAsNode(this.acls?.authorizer, peer),
+    })
     this.acls = aclLoaderFor(config)
     this.ballast = new Ballast(ports, config.metadataLogDir, config.metadataBallastBytes)
     this.quorum = options.quorum ?? this.createRaftNode()
@@ -243,6 +247,7 @@ export class ControllerNode {
       repair: host.isActive ? (this.stateMachine.repair?.status ?? null) : null,
       degradations: host.isActive ? this.stateMachine.degradations : [],
       certificates: this.ports.tlsStores?.certificates() ?? [],
+      storeProblems: this.ports.tlsStores?.problems() ?? [],
       counts: stats.counts(),
       unreachableFailovers: quorum.brokerSessions?.takeovers() ?? this.reachability.resignations,
       extendedTimeoutsMs: {
@@ -270,6 +275,7 @@ export class ControllerNode {
         config: this.options.config,
         log: this.ports.log,
         tlsStores: this.ports.tlsStores,
+        standbyFindings: () => standbyTlsFindings(this.ports, this.options.config, this.image),
         image: () => this.image,
         activeEpoch: () => (this.host.isActive ? this.epoch : null),
         submit: (command, respond) => this.submit(command, respond),

@@ -4,8 +4,9 @@ import { TlsSettingError } from '../base/tls-settings.ts'
 import type { Environment } from '../config/environment.ts'
 import { withoutEffect } from '../config/parse-server-config.ts'
 import type { ServerConfig } from '../config/server-config.ts'
-import { tlsListenersOf } from '../network/server/listener-tls.ts'
+import { protectTlsListeners, tlsListenersOf } from '../network/server/listener-tls.ts'
 import { checkLayout } from './brokers/layout.ts'
+import { ensembleUse } from './ensemble-dialer.ts'
 import { StartProblem } from './exit-codes.ts'
 import { jaasFileOf } from './jaas-file.ts'
 import { environmentName, type PlacedProblem, readServerConfig } from './server-properties.ts'
@@ -14,7 +15,7 @@ import { SystemClock } from './system/clock.ts'
 import { SystemTlsStores } from './tls/tls-stores.ts'
 
 export interface ConfigFinding {
-  /** An error prevents a start. A note names a Kafka property that has no effect in Odradek. */
+  /** An error prevents a start, or cuts the node off. A note names a Kafka property that has no effect in Odradek. */
   readonly level: 'error' | 'warning' | 'note'
   /** The file and line, or the environment variable. */
   readonly place: string
@@ -56,19 +57,24 @@ function layoutProblems(config: ServerConfig): readonly string[] {
   }
 }
 
-/** Listeners often share a store, so each problem is returned once. */
+/** Listeners often share a store, so each problem is returned once. A set-up that works in some clusters is logged as a warning. */
 async function storeProblems(config: ServerConfig, log: Log): Promise<ReadonlySet<string>> {
   const stores = new SystemTlsStores({ clock: new SystemClock(), log })
   const problems = new Set<string>()
+  const warnings = new Set<string>()
   const ensemble = config.zookeeper?.tls ?? null
+  protectTlsListeners(stores, config, null)
+  if (ensemble !== null) stores.protect(ensemble, ensembleUse(config.zookeeper?.connect ?? ''))
   for (const settings of [...tlsListenersOf(config).map(({ initial }) => initial), ...(ensemble === null ? [] : [ensemble])]) {
     try {
-      await stores.load(settings)
+      const credentials = await stores.credentialsOf(settings)
+      credentials.close()
+      for (const { message, isCertain } of await credentials.mistakes()) (isCertain ? problems : warnings).add(message)
     } catch (error) {
       if (!(error instanceof TlsSettingError)) throw error
       problems.add(error.message)
     }
   }
-  stores.close()
+  for (const message of warnings) if (!problems.has(message)) log.write('warn', 'tls-certificate-unusable', message)
   return problems
 }

@@ -12,6 +12,7 @@ import { beforeLoadingPackages } from '../base/lazy-package.ts'
 import { largeFrames } from '../protocol/frame-memory.ts'
 import type { ControllerStatus } from '../metadata/quorum/controller-status.ts'
 import { DescriptorBudget } from '../network/server/descriptor-budget.ts'
+import { protectTlsListeners } from '../network/server/listener-tls.ts'
 import { saveCodeCacheWhenWarm } from './bundle/bundle-loader.ts'
 import { ControllerWorker } from './controller-worker.ts'
 import { exitCodes, StartProblem } from './exit-codes.ts'
@@ -67,6 +68,8 @@ export class NodeRun {
     const { httpListener } = this.config
     if (httpListener === null) return null
     const [{ httpsCertificate, serveHttp }, { HealthSource }] = await Promise.all([import('./serve-http.ts'), import('./health-source.ts')])
+    // Without a broker, nothing else protects the stores with which this thread serves HTTPS and probes the controller.
+    if (!this.config.processRoles.includes('broker')) protectTlsListeners(this.ports.tlsStores, this.config, null)
     const health = new HealthSource(this.ports, this.config, this)
     const certificate = this.config.httpSslEnable ? await httpsCertificate(this.ports, this.config) : {}
     // A broker that is held at start-up serves admin requests, so the console can show the conflict.
@@ -139,8 +142,11 @@ export class NodeRun {
     this.scraper ??= import('./metrics/scraper.ts').then(({ Scraper }) => new Scraper(this.ports.log))
     const scraper = await this.scraper
     const parts = [this.broker, this.watchdog, this.controller].filter((part) => part !== null)
-    const collectMetrics = async (writer: MetricWriter): Promise<void> =>
-      writeCertificateMetrics(writer, [...this.ports.tlsStores.certificates(), ...((await this.controllerStatus())?.certificates ?? [])])
+    const collectMetrics = async (writer: MetricWriter): Promise<void> => {
+      const { tlsStores } = this.ports
+      const { certificates = [], storeProblems = [] } = (await this.controllerStatus()) ?? {}
+      writeCertificateMetrics(writer, [...tlsStores.certificates(), ...certificates], [...tlsStores.problems(), ...storeProblems])
+    }
     return scraper.scrape([...parts, { collectMetrics }], options)
   }
 

@@ -89,6 +89,7 @@ import {
   updateBucketOwnershipRequest,
   updateBucketOwnershipResponse,
 } from './messages/bucket-ownership.ts'
+import { describeTlsRequest, describeTlsResponse } from './messages/describe-tls.ts'
 import { checkRemoteStorageRequest, checkRemoteStorageResponse } from './messages/check-remote-storage.ts'
 import { offsetCommitRequest, offsetCommitResponse } from './messages/offset-commit.ts'
 import { offsetDeleteRequest, offsetDeleteResponse } from './messages/offset-delete.ts'
@@ -443,6 +444,7 @@ export const apis = {
     ),
   }),
   syncSchemas: api(syncSchemasRequest, syncSchemasResponse, 'broker', betweenNodes),
+  describeTls: api(describeTlsRequest, describeTlsResponse, 'controller', betweenNodes),
   reserveSchemaId: api(reserveSchemaIdRequest, reserveSchemaIdResponse, 'controller', betweenNodes),
 } as const
 

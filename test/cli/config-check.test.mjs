@@ -2,6 +2,8 @@ import assert from 'node:assert/strict'
 import { existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
+import { pathToFileURL } from 'node:url'
+import { dist } from '../rig/build.mjs'
 import { runCli, spawnCli } from '../rig/cli.mjs'
 import { escapePath, removeDirectory, temporaryDirectory } from '../rig/processes.mjs'
 
@@ -76,4 +78,20 @@ test('a missing file or argument gives one message', async () => {
     const { status, stderr } = await runCli(['config', 'check', ...args])
     assert.deepEqual([status, stderr.split('\n').length], [64, 2])
   }
+})
+
+test('a certificate that other nodes would refuse is an error', async () => {
+  const { TestAuthority } = await import(pathToFileURL(join(dist, 'node', 'tls', 'test-authority.js')).href)
+  const { key, certificate } = new TestAuthority('CN=other').issue({ subject: 'CN=node', hosts: ['elsewhere'], usage: 'server' })
+  const stores = Object.entries({ keystore: key + certificate, truststore: new TestAuthority().certificate }).flatMap(([name, pem]) => {
+    writeFileSync(join(directory, name), pem)
+    return [`ssl.${name}.type=PEM`, `ssl.${name}.location=${escapePath(join(directory, name))}`]
+  })
+  const protocols = 'listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:SSL'
+  const { status, stdout } = await check([protocols, 'ssl.client.auth=required', ...stores])
+  assert.equal(status, 1)
+  assert.match(
+    stdout,
+    /^error .*lacks its issuer "CN=other".*\nerror .*clientAuth.*\nerror .*does not name 127\.0\.0\.1.*\nfailed +3 errors/,
+  )
 })

@@ -120,7 +120,7 @@ void test('a dynamic change is validated before it is stored', async () => {
   const refusals = /** @type {const} */ ([
     [join(directory, 'missing.pem'), /cannot be read/],
     [writeKeystore('renamed.pem', oldCa, 'CN=renamed'), /ssl\.allow\.dn\.changes/],
-    [writeKeystore('early.pem', newCa), /the current trust store does not trust/],
+    [writeKeystore('early.pem', newCa), /is not trusted by ssl\.truststore\.location/],
   ])
   for (const [path, message] of refusals) {
     const { errorCode, errorMessage } = await alter(2, name, path)

@@ -37,6 +37,8 @@ export const problemKinds = [
   'quorum-majority',
   'certificate-expired',
   'certificate-expiring',
+  'certificate-refused',
+  'certificate-unusable',
   'maintenance',
   'schemas-lost',
   ...clientFindingKinds,

@@ -17,8 +17,9 @@ export function nodeFindings(state: HealthState, { isWarning }: { readonly isWar
   }))
 }
 
-/** The duration in the message about a hung directory can differ between the brokers that report it. */
+/** The duration in the message about a hung directory can differ between the brokers that report it. A node's threads name different listeners. */
 function identityOf({ kind, nodes, message }: NodeFinding): string {
+  if (kind.startsWith('certificate-')) return message.replace(/\(.*?\)/, '')
   return kind === 'directory-hung' ? `${kind} ${nodes.join()}` : message
 }
 

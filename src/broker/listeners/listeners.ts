@@ -58,7 +58,7 @@ export class Listeners {
     })
     const rates = new ConnectionRates(quotas, () => view.config.quotas.connectionRates)
     const own = listeners.filter(({ name }) => !controllerListenerNames.includes(name))
-    await this.followTlsSettings()
+    await this.followTlsSettings(isNode)
     this.servers = await Promise.all(
       own.map((listener) => {
         const { name, protocol, host, port } = listener
@@ -91,12 +91,12 @@ export class Listeners {
   }
 
   /** Covers the controller listener too, because the broker connects to it. */
-  private async followTlsSettings(): Promise<void> {
+  private async followTlsSettings(isNode: (peer: Requester) => boolean): Promise<void> {
     const { ports, view } = this.context
     const listeners = tlsListenersOf(view.config)
     if (listeners.length === 0) return
     for (const { initial } of listeners) await ports.tlsStores?.load(initial)
-    const follow = followerOfTlsSettings(ports, view.config)
+    const follow = followerOfTlsSettings(ports, view.config, { image: () => view.image, isNode })
     follow(view.image)
     view.subscribe(() => follow(view.image))
   }

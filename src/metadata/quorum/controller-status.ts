@@ -1,4 +1,4 @@
-import type { CertificateStatus } from '../../base/tls-settings.ts'
+import type { CertificateStatus, StoreProblem } from '../../base/tls-settings.ts'
 import type { Epoch, Millis, NodeId, Offset } from '../../base/units.ts'
 import type { Role } from '../raft/roles.ts'
 import type { ControllerCounts } from './controller-stats.ts'
@@ -22,6 +22,7 @@ export interface ControllerStatus {
   readonly degradations?: readonly Degradation[]
   readonly counts: ControllerCounts
   readonly certificates: readonly CertificateStatus[]
+  readonly storeProblems?: readonly StoreProblem[]
   /** This node's resignations because brokers did not reach it (KRaft), or its takeovers (ZooKeeper). */
   readonly unreachableFailovers: number
   /** The quorum's fetch timeout and the longest broker session while slowness extends them; otherwise 0. */

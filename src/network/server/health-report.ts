@@ -1,11 +1,14 @@
 import type { TlsStores } from '../../base/ports.ts'
+import type { NodeId } from '../../base/units.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
 import { brokersInMaintenance } from '../../metadata/maintenance.ts'
 import { recoveryOffsetKey, recoveryOffsetOf } from '../../metadata/quorum-recovery.ts'
 import { findingsField, healthReportField, healthRequestField, type NodeFinding } from '../../protocol/health-fields.ts'
 import type { Tagged } from '../../protocol/schema.ts'
+import { tlsFindings } from './tls-findings.ts'
 
 export interface HealthSources {
+  readonly config: { readonly nodeId: NodeId }
   readonly image: ClusterImage
   readonly tlsStores?: TlsStores | undefined
   /** The conditions that this node's parts have found. */
@@ -22,6 +25,7 @@ export function withHealthReport<R extends Tagged>(request: Tagged, response: R,
   const certificates = sources.tlsStores?.certificates().filter((it) => it.needsRenewal) ?? []
   const report = healthReportField.write({ brokersInMaintenance: brokersInMaintenance(image), certificates }, response)
   const findings = [...(findingsField.read(response)?.findings ?? []), ...metadataFindings(image), ...(sources.findings?.() ?? [])]
+  findings.push(...tlsFindings(sources.config.nodeId, sources.tlsStores?.problems() ?? []))
   if (findings.length === 0) return { ...response, ...report }
   const bounded = findings.map((it) => ({ ...it, message: it.message.slice(0, messageLengthMax) }))
   return { ...response, ...findingsField.write({ findings: bounded }, report) }

@@ -10,6 +10,7 @@ import type { ServerConfig } from '../../config/server-config.ts'
 import { checkTls, type NamedListener, tlsSettingsOf } from '../../config/tls-configs.ts'
 import { ResourceType } from '../../metadata/configs-image.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
+import { type ClusterView, tlsUseOf } from './tls-uses.ts'
 
 export interface ListenerTls {
   readonly settings: TlsSettings
@@ -45,13 +46,21 @@ export function tlsListenersOf(config: ServerConfig): readonly TlsListener[] {
   })
 }
 
+/** Makes `stores` refuse a change that would cut this node off. */
+export function protectTlsListeners(stores: TlsStores, config: ServerConfig, cluster: ClusterView | null): void {
+  for (const { listener, initial } of tlsListenersOf(config))
+    stores.protect(initial, tlsUseOf(config, listener.name, listenerTlsOf(config, listener)?.userOf ?? null, cluster))
+}
+
 /** Returns a function to call after each change of the metadata. It applies the node's dynamic settings to this thread's certificates. */
 export function followerOfTlsSettings(
   { tlsStores: stores, log }: Pick<Ports, 'tlsStores' | 'log'>,
   config: ServerConfig,
+  cluster: ClusterView,
 ): (image: ClusterImage) => void {
   const listeners = tlsListenersOf(config)
   if (stores === undefined || listeners.length === 0) return () => {}
+  protectTlsListeners(stores, config, cluster)
   let applied: string | null = null
   return (image) => {
     const dynamicBroker = image.configs.of(ResourceType.BROKER, String(config.nodeId))
@@ -63,7 +72,10 @@ export function followerOfTlsSettings(
       // A controller stores settings that no broker has validated.
       const problem = settingsProblem(layer, listener, initial)
       if (problem === null) stores.update(initial, tlsSettingsOf(layer, listener) ?? initial)
-      else log.write('error', 'tls-reload-failed', `Ignoring the dynamic TLS settings of listener ${listener.name}. ${problem}.`)
+      else {
+        stores.refuse(initial, problem)
+        log.write('error', 'tls-reload-failed', `Ignoring the dynamic TLS settings of listener ${listener.name}. ${problem}.`)
+      }
     }
   }
 }
@@ -75,13 +87,13 @@ function settingsProblem(layer: ConfigLayer, listener: NamedListener, initial: T
 }
 
 /** The reason to refuse a change of the dynamic per-broker configuration from `before` to `after`, or null. */
-export function tlsChangeProblem(
+export async function tlsChangeProblem(
   stores: TlsStores | undefined,
   config: ServerConfig,
   before: ConfigLayer,
   after: ConfigLayer,
   altered: readonly string[],
-): string | null {
+): Promise<string | null> {
   const layer = layerOf(config, after)
   for (const { listener, initial } of tlsListenersOf(config)) {
     const next = tlsSettingsOf(layer, listener) ?? initial
@@ -94,9 +106,8 @@ export function tlsChangeProblem(
     const rules = {
       allowsDnChanges: values.boolean('ssl.allow.dn.changes'),
       allowsSanChanges: values.boolean('ssl.allow.san.changes'),
-      connectsNodes: listener.name === config.interBrokerListenerName || config.controllerListenerNames.includes(listener.name),
     }
-    const problem = settingsProblem(layer, listener, initial) ?? stores?.problemOf(initial, next, rules) ?? null
+    const problem = settingsProblem(layer, listener, initial) ?? (await stores?.problemOf(initial, next, rules)) ?? null
     if (problem !== null) return `Validation of dynamic config update of listener ${listener.name} failed: ${problem}`
     // The metadata will not change, and the next poll would load the file anyway.
     if (isSame) stores?.update(initial, next)

@@ -19,7 +19,7 @@ export interface BackupHeartbeatStart extends BackupHeartbeatOptions {
   readonly security: ClientSecurity
 }
 
-/** Null deactivates the backup heartbeat. `tls` includes dynamic changes, because the thread does not read the metadata. */
+/** Null deactivates the backup heartbeat. `tls` holds the certificates that the broker uses, so the thread reads no file. */
 export type ToBackupHeartbeat = (HeartbeatTarget & { readonly tls: TlsSettings | undefined }) | null
 
 /**
@@ -49,7 +49,7 @@ export class BackupHeartbeatWorker {
 
   private currentTls(): TlsSettings | undefined {
     const { tls } = controllerSecurity(this.config)
-    return tls && this.ports.tlsStores?.currentOf(tls)
+    return tls && this.ports.tlsStores?.snapshotOf(tls)
   }
 
   private send(message: ToBackupHeartbeat): void {

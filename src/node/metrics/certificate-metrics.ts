@@ -1,9 +1,15 @@
 import { connectionFamilies } from '../../base/metrics/families/requests.ts'
 import { labels, type MetricWriter } from '../../base/metrics/writer.ts'
-import type { CertificateStatus } from '../../base/tls-settings.ts'
+import type { CertificateStatus, StoreProblem } from '../../base/tls-settings.ts'
 
 /** Threads and key entries can repeat a subject. Its series then shows the earliest expiry. */
-export function writeCertificateMetrics(writer: MetricWriter, certificates: readonly CertificateStatus[]): void {
+export function writeCertificateMetrics(
+  writer: MetricWriter,
+  certificates: readonly CertificateStatus[],
+  problems: readonly StoreProblem[],
+): void {
+  for (const owner of new Set([...certificates, ...problems].map((it) => it.owner)))
+    writer.add(connectionFamilies.reloadRefused, Number(problems.some((it) => it.owner === owner && it.isRefusal)), labels({ owner }))
   const series = certificates
     .toSorted((a, b) => b.expiresAt - a.expiresAt)
     .map((it) => [labels({ owner: it.owner, store: it.isTrustAnchor ? 'trust' : 'key', subject: it.subject }), it] as const)

@@ -153,7 +153,8 @@ export class SystemNetwork implements Network {
     let acceptor: TlsAcceptor | null = null
     const useTls = async (settings: TlsSettings): Promise<void> => {
       const [{ TlsAcceptor }, credentials] = await Promise.all([import('../tls/tls-acceptor.ts'), this.tlsStores.credentialsOf(settings)])
-      acceptor = new TlsAcceptor({ clock: this.clock, credentials, shared: this.shared })
+      const controllerCredentials = () => this.tlsStores.ofControllerListener()?.current
+      acceptor = new TlsAcceptor({ clock: this.clock, credentials, controllerCredentials, shared: this.shared })
     }
     if (tls !== undefined) await useTls(tls)
     const binding = await this.bindingOf(host, port)

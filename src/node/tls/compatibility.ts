@@ -1,11 +1,10 @@
 import type { X509Certificate } from 'node:crypto'
 import { type TlsChangeRules, TlsSettingError } from '../../base/tls-settings.ts'
-import { describe, leadsTo } from './certificates.ts'
 import type { Credentials } from './credentials.ts'
 import { subjectOf } from './distinguished-name.ts'
 import { settingOf } from './stores.ts'
 
-/** Refuses a dynamic change that could lock out clients or other nodes (SslFactory.validateReconfiguration). @throws TlsSettingError */
+/** Kafka's further rules for a dynamic change (SslFactory.validateReconfiguration). @throws TlsSettingError */
 export function checkCompatible(current: Credentials, next: Credentials, rules: TlsChangeRules): void {
   const { keystore, truststore } = next.settings
   if (truststore !== null && current.trusted === null) {
@@ -31,19 +30,6 @@ export function checkCompatible(current: Credentials, next: Credentials, rules: 
       `the new certificate lacks the SubjectAltNames ${lost.join(', ')}; keep them, or set ssl.allow.san.changes`,
     )
   }
-  if (!rules.connectsNodes || truststore === null) return
-  // Nodes change one at a time, so the old and the new settings must work with each other.
-  const untrusted = untrustedCertificate(next, current)
-  if (untrusted !== null) {
-    throw new TlsSettingError(
-      setting,
-      `the current trust store does not trust ${untrusted}; add its CA to the trust store of every node first`,
-    )
-  }
-  const dropped = untrustedCertificate(current, next) ?? untrustedCertificate(next, next)
-  if (dropped !== null) {
-    throw new TlsSettingError(settingOf(truststore), `the new trust store does not trust ${dropped}; keep its CA while any node uses it`)
-  }
 }
 
 export function subjectsOf({ entries }: Credentials): string {
@@ -53,9 +39,4 @@ export function subjectsOf({ entries }: Credentials): string {
 /** Node.js escapes commas within a name. */
 function alternativeNamesOf(certificate: X509Certificate): readonly string[] {
   return certificate.subjectAltName?.split(', ') ?? []
-}
-
-function untrustedCertificate({ entries }: Credentials, { trusted }: Credentials): string | null {
-  const [first] = entries
-  return first === undefined || trusted === null || entries.some((it) => leadsTo(it.chain, trusted)) ? null : describe(first.certificate)
 }

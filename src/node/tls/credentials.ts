@@ -5,7 +5,7 @@ import { TlsSettingError, type TlsSettings } from '../../base/tls-settings.ts'
 import type { Timestamp } from '../../base/units.ts'
 import { chainOf, extendedKeyUsages, leadsTo } from './certificates.ts'
 import { negotiableOf } from './cipher-suites.ts'
-import { type KeyEntry, loadKeystore, loadTruststore, settingOf } from './stores.ts'
+import { type KeyEntry, loadKeystore, loadTruststore, settingOf, sourceOf, type Store } from './stores.ts'
 import { trustAnchorsOf } from './trust-anchors.ts'
 
 /** The loaded form of TLS settings. It never changes; a reload creates a new one. */
@@ -24,17 +24,35 @@ export interface Credentials {
 
 /** @throws TlsSettingError */
 export function loadCredentials(settings: TlsSettings, now: Timestamp): Credentials {
-  const { keystore, truststore } = settings
-  const entries = keystore === null ? [] : loadKeystore(keystore, settings.keyPassword, now)
-  const trusted = truststore === null ? null : loadTruststore(truststore)
+  return createCredentials(settings, { entries: loadEntries(settings, now), trusted: loadTrusted(settings) }, now)
+}
+
+/** @throws TlsSettingError */
+export function loadEntries({ keystore, keyPassword }: TlsSettings, now: Timestamp): Credentials['entries'] {
+  return keystore === null ? [] : loadKeystore(keystore, keyPassword, now)
+}
+
+/** @throws TlsSettingError */
+export function loadTrusted({ truststore }: TlsSettings): Credentials['trusted'] {
+  return truststore === null ? null : loadTruststore(truststore)
+}
+
+/** Unlike those of the trust store, `extraAnchors` keep their key usage and expiry. @throws TlsSettingError */
+export function createCredentials(
+  settings: TlsSettings,
+  { entries, trusted }: Pick<Credentials, 'entries' | 'trusted'>,
+  now: Timestamp,
+  extraAnchors: readonly X509Certificate[] = [],
+): Credentials {
+  const { keystore } = settings
   const trustedIssuers = entries.flatMap((it) => chainOf(it.chain.at(-1) ?? it.certificate, trusted ?? []).slice(1))
   const ownIssuers = settings.trustsOwnIssuers === true ? entries.flatMap((it) => it.chain.slice(1)) : []
-  const anchors = [...trustAnchorsOf(trusted ?? [], now), ...ownIssuers.map(String)]
+  const anchors = [...trustAnchorsOf(trusted ?? [], now), ...[...ownIssuers, ...extraAnchors].map(String)]
   const shared = {
     ...negotiableOf(settings),
     ...(anchors.length === 0 ? {} : { ca: trusted === null ? [...rootCertificates, ...anchors] : anchors }),
     // In Java, every certificate of a trust store is a trust anchor, even if it is not self-signed.
-    allowPartialTrustChain: trusted !== null,
+    allowPartialTrustChain: trusted !== null || extraAnchors.length > 0,
     secureOptions: constants.SSL_OP_NO_RENEGOTIATION,
   }
   const serverOptions = { ...shared, ...identityOf(entries, trusted, 'server'), honorCipherOrder: true }
@@ -45,7 +63,35 @@ export function loadCredentials(settings: TlsSettings, now: Timestamp): Credenti
     return { settings, entries, trusted, trustedIssuers, serverOptions, serverContext, clientContext }
   } catch (error) {
     const setting = keystore === null ? settings.cipherSuites : settingOf(keystore)
-    throw new TlsSettingError(setting, `is rejected by OpenSSL (${messageOf(error)})`)
+    throw new TlsSettingError(
+      setting,
+      `${keystore === null ? 'is' : `${sourceOf(keystore)} is`} rejected by OpenSSL (${messageOf(error)}); replace it`,
+    )
+  }
+}
+
+export function hasSameKeys(a: Pick<Credentials, 'entries'>, b: Pick<Credentials, 'entries'>): boolean {
+  return fingerprintsOf(a.entries.flatMap((it) => it.chain)) === fingerprintsOf(b.entries.flatMap((it) => it.chain))
+}
+
+export function hasSameTrust(a: Pick<Credentials, 'trusted'>, b: Pick<Credentials, 'trusted'>): boolean {
+  return fingerprintsOf(a.trusted ?? []) === fingerprintsOf(b.trusted ?? [])
+}
+
+function fingerprintsOf(certificates: readonly X509Certificate[]): string {
+  return certificates.map((it) => it.fingerprint256).join()
+}
+
+/** Settings that load the same credentials without reading a file. */
+export function inlineSettingsOf({ settings, entries, trusted }: Credentials): TlsSettings {
+  const { keystore, truststore } = settings
+  const pem = (store: Store, parts: readonly unknown[]) => ({ name: settingOf(store).name, value: parts.map(String).join('') })
+  const keys = entries.map((it) => it.key.export({ type: 'pkcs8', format: 'pem' }))
+  const chains = entries.flatMap((it) => it.chain)
+  return {
+    ...settings,
+    keystore: keystore && { kind: 'inline', certificates: pem(keystore, chains), key: pem(keystore, keys) },
+    truststore: truststore && { kind: 'inline', certificates: pem(truststore, trusted ?? []), key: null },
   }
 }
 

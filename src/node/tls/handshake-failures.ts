@@ -1,12 +1,18 @@
+export const untrustedCode = 'UNABLE_TO_GET_ISSUER_CERT_LOCALLY'
+export const hostMismatchCode = 'HOSTNAME_MISMATCH'
+export const noCertificateCode = 'NO_CERTIFICATE'
+
 const certificateProblems: ReadonlyMap<string, string> = new Map([
   ['CERT_HAS_EXPIRED', 'has expired'],
   ['CERT_NOT_YET_VALID', 'is not valid yet'],
   ['INVALID_PURPOSE', 'has an extended key usage that does not allow this use'],
+  [hostMismatchCode, 'does not name the host'],
+  [noCertificateCode, 'is missing'],
   ...[
     'DEPTH_ZERO_SELF_SIGNED_CERT',
     'SELF_SIGNED_CERT_IN_CHAIN',
     'UNABLE_TO_GET_ISSUER_CERT',
-    'UNABLE_TO_GET_ISSUER_CERT_LOCALLY',
+    untrustedCode,
     'UNABLE_TO_VERIFY_LEAF_SIGNATURE',
     'CERT_SIGNATURE_FAILURE',
   ].map((code) => [code, 'is not issued by a CA in the trust store'] as const),
@@ -20,20 +26,26 @@ const causes: readonly (readonly [code: RegExp, cause: string])[] = [
   [/UNSUPPORTED_PROTOCOL|PROTOCOL_VERSION/, 'the peer supports none of the versions in ssl.enabled.protocols'],
   [/NO_SHARED_CIPHER/, 'the peer supports none of the cipher suites (ssl.cipher.suites)'],
   [/WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG/, 'the peer does not use TLS on this port'],
-  [
-    /^ECONNRESET$|^EPIPE$/,
-    "the peer closed the connection; it may have timed out, not use TLS on this port, or not trust this node's certificate",
-  ],
 ]
 
+/** A peer that is busy, has timed out or is stopping does this, so it says nothing about a certificate. */
+export function isClosedByPeer({ code }: NodeJS.ErrnoException): boolean {
+  return code === 'ECONNRESET' || code === 'EPIPE'
+}
+
 /** `code` is one of OpenSSL's verification results. */
+export function certificateProblem(code: string): string {
+  return `${certificateProblems.get(code) ?? 'is invalid'} (${code})`
+}
+
 export function certificateFailure(peer: 'client' | 'server', code: string): string {
-  return `the ${peer}'s certificate ${certificateProblems.get(code) ?? 'is invalid'} (${code})`
+  return `the ${peer}'s certificate ${certificateProblem(code)}`
 }
 
 /** The cause of a failed handshake, as one line for the log. */
 export function handshakeFailure(error: NodeJS.ErrnoException): string {
   const code = error.code ?? 'EUNKNOWN'
+  if (isClosedByPeer(error)) return `the peer closed the connection during the handshake, and gave no reason (${code})`
   if (certificateProblems.has(code)) return certificateFailure('server', code)
   // OpenSSL's full message has several lines, with source locations.
   const reason = 'reason' in error && typeof error.reason === 'string' ? error.reason : error.message

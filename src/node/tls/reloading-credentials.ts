@@ -1,17 +1,39 @@
 import type { X509Certificate } from 'node:crypto'
 import { statSync } from 'node:fs'
+import { type Backoff, backoffMs } from '../../base/backoff.ts'
+import { messageOf } from '../../base/log-text.ts'
 import type { Clock, Log, Timer } from '../../base/ports.ts'
-import { type CertificateStatus, type TlsChangeRules, TlsSettingError, type TlsSettings } from '../../base/tls-settings.ts'
+import {
+  type CertificateStatus,
+  type StoreProblem,
+  type TlsChangeRules,
+  TlsSettingError,
+  type TlsSettings,
+  type TlsUse,
+} from '../../base/tls-settings.ts'
 import type { Millis, Timestamp } from '../../base/units.ts'
 import { describe, expiryOf } from './certificates.ts'
+import { changeProblem } from './change-check.ts'
 import { checkCompatible, subjectsOf } from './compatibility.ts'
-import { type Credentials, loadCredentials } from './credentials.ts'
+import {
+  createCredentials,
+  type Credentials,
+  hasSameKeys,
+  hasSameTrust,
+  inlineSettingsOf,
+  loadCredentials,
+  loadEntries,
+  loadTrusted,
+} from './credentials.ts'
 import { subjectOf } from './distinguished-name.ts'
+import { findMistakes, type Mistake } from './store-mistakes.ts'
 import { settingOf } from './stores.ts'
 
 const pollIntervalMs: Millis = 1_000
-/** A failed load is repeated even if no file changes: the process may have been out of descriptors, or a certificate not yet valid. */
-const retryIntervalMs: Millis = 30_000
+/** A refused change is tried again even if no file changes: a peer may trust it by now, or a certificate may have become valid. */
+const retryBackoff: Backoff = { firstMs: 2_000, maxMs: 10_000 }
+/** After this time, a peer that does not respond to trial handshakes counts as stopped. */
+const peerWaitMsMax: Millis = 120_000
 const dayMs: Millis = 24 * 60 * 60 * 1000
 /** A short-lived certificate is reported only in the last quarter of its life, because it is normally renewed before that. */
 const expiryWarningMsMax: Millis = 30 * dayMs
@@ -21,46 +43,94 @@ export interface CredentialPorts {
   readonly log: Log
 }
 
+/** The place of one set of credentials in its node. */
+export interface CredentialContext {
+  /** Null: every store that loads is adopted. */
+  use(): TlsUse | null
+  /** The credentials of this thread with which nodes connect to each other. */
+  betweenNodes(): readonly ReloadingCredentials[]
+}
+
+const unprotected: CredentialContext = { use: () => null, betweenNodes: () => [] }
+
+interface Refusal {
+  readonly message: string
+  readonly since: Millis
+  readonly retries: number
+  readonly retryAt: Millis
+}
+
 /**
  * The current credentials of one listener or client in one thread. New connections use them; open connections keep theirs.
  *
  * Invariants:
- *  1. `current` has always loaded completely. A failed load changes nothing, and is logged once for each cause.
- *  2. Changed files are loaded when two consecutive polls find them the same, so a file that is being written is not read.
+ *  1. `current` is replaced only by credentials that have loaded completely and have passed `changeProblem`, one change at a time.
+ *  2. While `current` differs from the wanted stores, `refusal` says why, and the change is retried. Each cause is logged once.
+ *  3. Changed files are loaded when two consecutive polls find them the same, so a file that is being written is not read.
  *
  * Polling follows symbolic links, so it sees the directory swap of a Kubernetes volume, which a watch on the file would miss.
  */
 export class ReloadingCredentials {
   current: Credentials
   private readonly ports: CredentialPorts
-  /** Differs from `current.settings` after a failed load. */
+  private readonly context: CredentialContext
+  /** Differs from `current.settings` after a refusal. */
   private wanted: TlsSettings
   private attemptedVersion: string
   private polledVersion: string
-  private failure: { readonly message: string; readonly retryAt: Millis } | null = null
+  private refusal: Refusal | null = null
+  private reloading: Promise<void> | null = null
+  private review: { readonly credentials: Credentials; mistakes: readonly Mistake[] } | null = null
+  private snapshot: { readonly credentials: Credentials; readonly settings: TlsSettings } | null = null
   private warnAt: Millis = -Infinity
   private timer: Timer | null = null
 
   /** @throws TlsSettingError */
-  constructor(ports: CredentialPorts, settings: TlsSettings) {
+  constructor(ports: CredentialPorts, settings: TlsSettings, context = unprotected) {
     this.ports = ports
+    this.context = context
     this.wanted = settings
-    this.attemptedVersion = this.polledVersion = versionOfFiles(settings)
+    this.attemptedVersion = this.polledVersion = versionOf(settings)
     this.current = loadCredentials(settings, ports.clock.wall())
     this.maybeWarnOfExpiry()
     this.pollLater()
   }
 
-  /** @throws TlsSettingError if `next` cannot replace the current settings */
-  validate(next: TlsSettings, rules: TlsChangeRules): void {
-    checkCompatible(this.current, loadCredentials(next, this.ports.clock.wall()), rules)
+  /** The reason to refuse a request that changes the settings to `next`, or null. */
+  async problemOf(next: TlsSettings, rules: TlsChangeRules): Promise<string | null> {
+    try {
+      const credentials = loadCredentials(next, this.ports.clock.wall())
+      checkCompatible(this.current, credentials, rules)
+      return await this.changeProblem(credentials, false)
+    } catch (error) {
+      if (error instanceof TlsSettingError) return error.message
+      throw error
+    }
   }
 
-  /** Loads `next` if it or its files have changed. */
-  update(next: TlsSettings): void {
-    const isSame = JSON.stringify(next) === JSON.stringify(this.wanted)
+  /** Tries `next` if it or its files have changed. Resolves when it is adopted or refused. */
+  async update(next = this.wanted): Promise<void> {
     this.wanted = next
-    if (!isSame || versionOfFiles(next) !== this.attemptedVersion) this.reload()
+    while (this.reloading !== null) await this.reloading
+    if (versionOf(this.wanted) !== this.attemptedVersion) await this.reload()
+  }
+
+  /** The mistakes of the credentials in use. */
+  async mistakes(): Promise<readonly Mistake[]> {
+    const use = this.context.use()
+    return use === null ? [] : findMistakes(this.current, use, this.ports.clock.wall())
+  }
+
+  problems(): StoreProblem[] {
+    const { owner } = this.wanted
+    const refusals = this.refusal === null ? [] : [{ owner, isRefusal: true, message: this.refusal.message }]
+    return [...refusals, ...(this.review?.mistakes ?? []).map(({ message }) => ({ owner, isRefusal: false, message }))]
+  }
+
+  inlineSettings(): TlsSettings {
+    const credentials = this.current
+    if (this.snapshot?.credentials !== credentials) this.snapshot = { credentials, settings: inlineSettingsOf(credentials) }
+    return this.snapshot.settings
   }
 
   certificates(): CertificateStatus[] {
@@ -86,33 +156,108 @@ export class ReloadingCredentials {
 
   private poll(): void {
     this.pollLater()
-    const version = versionOfFiles(this.wanted)
+    const version = versionOf(this.wanted)
     const isStable = version === this.polledVersion
     this.polledVersion = version
-    const isRetryDue = this.failure !== null && this.ports.clock.mono() >= this.failure.retryAt
-    if (isStable && (version !== this.attemptedVersion || isRetryDue)) this.reload()
+    const isRetryDue = this.refusal !== null && this.ports.clock.mono() >= this.refusal.retryAt
+    if (this.reloading === null && isStable && (version !== this.attemptedVersion || isRetryDue)) void this.reload()
     this.maybeWarnOfExpiry()
+    if (this.review?.credentials !== this.current && this.context.use() !== null) void this.reviewCurrent()
   }
 
-  private reload(): void {
+  /** A node that starts has no working stores to keep, so it reports their mistakes and goes on. */
+  private async reviewCurrent(): Promise<void> {
+    const review: NonNullable<typeof this.review> = { credentials: this.current, mistakes: [] }
+    this.review = review
+    // OpenSSL has accepted these stores before, so only a lack of memory can fail here.
+    review.mistakes = (await this.mistakes().catch(() => [])).filter((it) => it.isCertain)
+    for (const { message } of review.mistakes)
+      this.ports.log.write('error', 'tls-certificate-unusable', `Peers will refuse the certificate of ${this.wanted.owner}. ${message}.`)
+  }
+
+  /** Never rejects. */
+  private reload(): Promise<void> {
     const { clock, log } = this.ports
-    const { owner } = this.wanted
-    const before = subjectsOf(this.current)
-    this.attemptedVersion = versionOfFiles(this.wanted)
-    try {
-      this.current = loadCredentials(this.wanted, clock.wall())
-    } catch (error) {
-      if (!(error instanceof TlsSettingError)) throw error
-      const message = `Failed to reload the TLS certificates of ${owner}, so the previous ones stay in use. ${error.message}.`
-      if (message !== this.failure?.message) log.write('error', 'tls-reload-failed', message)
-      this.failure = { message, retryAt: clock.mono() + retryIntervalMs }
-      return
+    const { wanted } = this
+    const version = versionOf(wanted)
+    const earlier = version === this.attemptedVersion ? this.refusal : null
+    const since = earlier?.since ?? clock.mono()
+    this.attemptedVersion = version
+    const onOutcome = (message: string | null): void => {
+      this.reloading = null
+      if (message !== null && message !== earlier?.message) {
+        const outcome = 'so the previous ones stay in use'
+        const restart = 'A restart would load the refused file.'
+        log.write(
+          'error',
+          'tls-reload-failed',
+          `Failed to reload the TLS certificates of ${wanted.owner}, ${outcome}. ${message}. ${restart}`,
+        )
+      }
+      const retries = earlier === null ? 0 : earlier.retries + 1
+      this.refusal = message === null ? null : { message, since, retries, retryAt: clock.mono() + backoffMs(retryBackoff, retries) }
     }
-    this.failure = null
+    this.reloading = this.adoptWhatWorks(wanted, clock.mono() - since < peerWaitMsMax)
+      .catch(messageOf)
+      .then(onOutcome)
+    return this.reloading
+  }
+
+  /**
+   * Resolves with the reason why `wanted` is not fully in use, or null. If both stores have changed and fail together, either may be adopted
+   * alone. Otherwise nodes that each got a new CA and its certificate at once would wait for each other forever.
+   */
+  private async adoptWhatWorks(wanted: TlsSettings, waitsForPeers: boolean): Promise<string | null> {
+    const { current } = this
+    const now = this.ports.clock.wall()
+    const entries = orProblem(() => loadEntries(wanted, now))
+    const trusted = orProblem(() => loadTrusted(wanted))
+    const adopt = async (settings: TlsSettings, stores: Pick<Credentials, 'entries' | 'trusted'>): Promise<string | null> => {
+      const next = orProblem(() => createCredentials(settings, stores, now))
+      if (typeof next === 'string') return next
+      const problem = (await this.sharedKeystoreProblem(next)) ?? (await this.changeProblem(next, waitsForPeers))
+      if (problem === null) this.adopt(next)
+      return problem
+    }
+    let problem
+    if (typeof entries === 'string') problem = entries
+    else problem = typeof trusted === 'string' ? trusted : await adopt(wanted, { entries, trusted })
+    if (problem === null) return null
+    const hasNewKeys = typeof entries === 'string' || !hasSameKeys(current, { entries })
+    const hasNewTrust = typeof trusted === 'string' || !hasSameTrust(current, { trusted })
+    if (!hasNewKeys || !hasNewTrust) return problem
+    const { keystore, keyPassword, truststore } = current.settings
+    if (typeof trusted !== 'string') await adopt({ ...wanted, keystore, keyPassword }, { ...current, trusted })
+    if (typeof entries !== 'string' && this.current === current) await adopt({ ...wanted, truststore }, { ...current, entries })
+    return problem
+  }
+
+  private async changeProblem(next: Credentials, waitsForPeers: boolean): Promise<string | null> {
+    const use = this.context.use()
+    return use === null ? null : changeProblem({ current: this.current, next, use, now: this.ports.clock.wall(), waitsForPeers })
+  }
+
+  /** Clients cannot be asked. If the nodes refuse a key store that a client listener shares with them, its clients probably would too. */
+  private async sharedKeystoreProblem(next: Credentials): Promise<string | null> {
+    const path = keystorePathOf(next.settings)
+    if (this.context.use()?.connectsTo !== 'nobody' || path === null || hasSameKeys(this.current, next)) return null
+    for (const other of this.context.betweenNodes().filter((it) => keystorePathOf(it.wanted) === path)) {
+      await other.update()
+      if (other.refusal !== null && !hasSameKeys(other.current, next)) return other.refusal.message
+    }
+    return null
+  }
+
+  private adopt(next: Credentials): void {
+    const [before, after] = [subjectsOf(this.current), subjectsOf(next)]
+    this.current = next
     this.warnAt = -Infinity
-    const after = subjectsOf(this.current)
     const change = after === before ? '' : ` The subject changed from ${before} to ${after}; check the ACLs and super.users that name it.`
-    log.write(change === '' ? 'info' : 'warn', 'tls-reloaded', `Reloaded the TLS certificates of ${owner}.${change}`)
+    this.ports.log.write(
+      change === '' ? 'info' : 'warn',
+      'tls-reloaded',
+      `Reloaded the TLS certificates of ${next.settings.owner}.${change}`,
+    )
   }
 
   private maybeWarnOfExpiry(): void {
@@ -141,9 +286,23 @@ function needsRenewal(certificate: X509Certificate, now: Timestamp): boolean {
   return expiry - now <= Math.min(expiryWarningMsMax, (expiry - Date.parse(certificate.validFrom)) / 4)
 }
 
-/** Changes whenever one of the stores' files is written, replaced or removed. */
-function versionOfFiles({ keystore, truststore }: TlsSettings): string {
-  return [keystore, truststore].map((store) => (store?.kind === 'file' ? versionOfFile(store.location.value) : '')).join()
+function orProblem<T>(load: () => T): T | string {
+  try {
+    return load()
+  } catch (error) {
+    if (error instanceof TlsSettingError) return error.message
+    throw error
+  }
+}
+
+function keystorePathOf({ keystore }: TlsSettings): string | null {
+  return keystore?.kind === 'file' ? keystore.location.value : null
+}
+
+/** Changes with the settings, and whenever one of the stores' files is written, replaced or removed. */
+function versionOf(settings: TlsSettings): string {
+  const files = [settings.keystore, settings.truststore].map((store) => (store?.kind === 'file' ? versionOfFile(store.location.value) : ''))
+  return JSON.stringify([settings, files])
 }
 
 function versionOfFile(path: string): string {

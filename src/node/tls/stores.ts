@@ -29,6 +29,13 @@ export function settingOf(store: Store): Setting<string> {
   return store.kind === 'file' ? store.location : store.certificates
 }
 
+/** The setting, with its file if it has one. */
+export function nameOf(store: Store): string {
+  return store.kind === 'file' && store.location.isHidden !== true
+    ? `${store.location.name} (${store.location.value})`
+    : settingOf(store).name
+}
+
 /** The keys whose certificates are valid now: at least one. @throws TlsSettingError */
 export function loadKeystore(store: Store, keyPassword: Setting<string | null>, now: Timestamp): readonly KeyEntry[] {
   const { keys, certificates } = contentsOf(store)
@@ -67,7 +74,7 @@ export function loadTruststore(store: Store): readonly X509Certificate[] {
   )
 }
 
-function sourceOf(store: Store): string {
+export function sourceOf(store: Store): string {
   return store.kind === 'file' ? shownPath(store.location) : 'this setting'
 }
 

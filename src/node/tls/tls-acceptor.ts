@@ -11,6 +11,7 @@ import type { Credentials } from './credentials.ts'
 import { peerOf } from './client-certificate.ts'
 import { certificateFailure, handshakeFailure } from './handshake-failures.ts'
 import { TlsConnection } from './tls-connection.ts'
+import { serveTrial, type TrialKind, trialKindOf } from './trial-handshake.ts'
 
 export interface HandshakeLimits {
   /** From accepting a connection to the end of its handshake. */
@@ -25,6 +26,8 @@ const handshakeRecordType = 0x16
 export interface AcceptorDeps {
   readonly clock: Pick<Clock, 'after'>
   readonly credentials: { readonly current: Credentials }
+  /** For a controller's trial handshake with a broker. */
+  readonly controllerCredentials?: () => Credentials | undefined
   readonly shared: SocketBuffers
 }
 
@@ -90,6 +93,7 @@ class AcceptedConnection implements Connection {
   private secure: TlsConnection | null = null
   private deadline: Timer | null = null
   private isSilent = true
+  private isTrial = false
   private isPaused = false
   private hasFailed = false
 
@@ -120,9 +124,20 @@ class AcceptedConnection implements Connection {
     this.isSilent = false
     if (bytes[0] === handshakeRecordType) {
       this.tcp.pause().unshift(bytes)
-      this.acceptor.server.emit('connection', this.tcp)
+      const trial = trialKindOf(bytes)
+      if (trial === null) this.acceptor.server.emit('connection', this.tcp)
+      else this.onTrial(trial)
     } else if (protocolOfFirstBytes(bytes) === 'http') this.fail('the client sent an HTTP request, but this port serves the Kafka protocol')
     else this.fail("the client sent plaintext, but this listener uses TLS; set the client's security.protocol to SSL or SASL_SSL")
+  }
+
+  /** A trial never becomes secure, so it delivers no request. Its end is not a failure, and the handshake's limits apply to it. */
+  private onTrial(kind: TrialKind): void {
+    const { credentials, controllerCredentials } = this.acceptor.deps
+    const tried = kind === 'listener' ? credentials.current : controllerCredentials?.()
+    this.isTrial = true
+    if (tried === undefined) this.tcp.destroy()
+    else serveTrial(this.tcp, kind, tried)
   }
 
   onSecure(socket: TLSSocket, clientAuth: ClientAuth): void {
@@ -142,15 +157,15 @@ class AcceptedConnection implements Connection {
 
   fail(cause: string): void {
     if (!this.leaveHandshake()) return
-    this.hasFailed = true
-    if (!this.isSilent) this.events?.onHandshakeFailed?.(cause)
+    this.hasFailed = !this.isSilent && !this.isTrial
+    if (this.hasFailed) this.events?.onHandshakeFailed?.(cause)
     this.tcp.destroy()
   }
 
   private onTcpClosed(): void {
     if (this.secure !== null) return
     this.fail('the client closed the connection')
-    this.events?.onClose(this.hasFailed && !this.isSilent ? tlsFailedCode : null)
+    this.events?.onClose(this.hasFailed ? tlsFailedCode : null)
   }
 
   /** Returns false if the handshake has already ended. */

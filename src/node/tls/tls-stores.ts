@@ -1,5 +1,5 @@
 import type { TlsStores } from '../../base/ports.ts'
-import { type CertificateStatus, type TlsChangeRules, TlsSettingError, type TlsSettings } from '../../base/tls-settings.ts'
+import type { CertificateStatus, StoreProblem, TlsChangeRules, TlsSettings, TlsUse } from '../../base/tls-settings.ts'
 import type { CredentialPorts, ReloadingCredentials } from './reloading-credentials.ts'
 
 /** The credentials of one thread, by the settings with which the node started. The TLS code is loaded on first use. */
@@ -8,6 +8,8 @@ export class SystemTlsStores implements TlsStores {
   private readonly loaded = new Map<string, ReloadingCredentials>()
   /** Dynamic settings, which may arrive before the first use of the credentials. */
   private readonly updates = new Map<string, TlsSettings>()
+  private readonly uses = new Map<string, TlsUse>()
+  private readonly invalidUpdates = new Map<string, StoreProblem>()
   private isClosed = false
 
   constructor(ports: CredentialPorts) {
@@ -18,7 +20,11 @@ export class SystemTlsStores implements TlsStores {
   async credentialsOf(initial: TlsSettings): Promise<ReloadingCredentials> {
     const { ReloadingCredentials } = await import('./reloading-credentials.ts')
     const key = JSON.stringify(initial)
-    const credentials = this.loaded.get(key) ?? new ReloadingCredentials(this.ports, this.updates.get(key) ?? initial)
+    const context = {
+      use: () => this.uses.get(key) ?? null,
+      betweenNodes: () => this.usedAs((it) => it.connectsTo !== 'nobody' && it.connectsTo !== 'zookeeper'),
+    }
+    const credentials = this.loaded.get(key) ?? new ReloadingCredentials(this.ports, this.updates.get(key) ?? initial, context)
     this.loaded.set(key, credentials)
     if (this.isClosed) credentials.close()
     return credentials
@@ -28,20 +34,40 @@ export class SystemTlsStores implements TlsStores {
     await this.credentialsOf(initial)
   }
 
-  problemOf(initial: TlsSettings, next: TlsSettings, rules: TlsChangeRules): string | null {
-    try {
-      this.loaded.get(JSON.stringify(initial))?.validate(next, rules)
-      return null
-    } catch (error) {
-      if (error instanceof TlsSettingError) return error.message
-      throw error
-    }
+  protect(initial: TlsSettings, use: TlsUse): void {
+    this.uses.set(JSON.stringify(initial), use)
+  }
+
+  /** The credentials with which this thread connects to controllers, if they are loaded. */
+  ofControllerListener(): ReloadingCredentials | undefined {
+    return this.usedAs((it) => it.isControllerListener)[0]
+  }
+
+  private usedAs(matches: (use: TlsUse) => boolean): ReloadingCredentials[] {
+    return [...this.uses].flatMap(([key, use]) => (matches(use) ? (this.loaded.get(key) ?? []) : []))
+  }
+
+  async problemOf(initial: TlsSettings, next: TlsSettings, rules: TlsChangeRules): Promise<string | null> {
+    return (await this.loaded.get(JSON.stringify(initial))?.problemOf(next, rules)) ?? null
   }
 
   update(initial: TlsSettings, next: TlsSettings): void {
     const key = JSON.stringify(initial)
     this.updates.set(key, next)
-    this.loaded.get(key)?.update(next)
+    this.invalidUpdates.delete(key)
+    void this.loaded.get(key)?.update(next)
+  }
+
+  refuse(initial: TlsSettings, message: string): void {
+    this.invalidUpdates.set(JSON.stringify(initial), { owner: initial.owner, isRefusal: true, message })
+  }
+
+  problems(): readonly StoreProblem[] {
+    return [...this.invalidUpdates.values(), ...[...this.loaded.values()].flatMap((it) => it.problems())]
+  }
+
+  snapshotOf(initial: TlsSettings): TlsSettings {
+    return this.loaded.get(JSON.stringify(initial))?.inlineSettings() ?? initial
   }
 
   currentOf(initial: TlsSettings): TlsSettings {

@@ -77,7 +77,7 @@ export class Watchdog implements MetricCollector {
       clusterId,
       backlog: config.socketListenBacklogSize,
       peers: others.flatMap(({ endpoints }) => endpoints.filter(({ name }) => name === config.interBrokerListenerName)),
-      security: { ...security, tls: security.tls && this.ports.tlsStores.currentOf(security.tls) },
+      security: { ...security, tls: security.tls && this.ports.tlsStores.snapshotOf(security.tls) },
     }
   }
 

@@ -55,6 +55,7 @@ export const connectionFamilies = {
     '1 from 30 days before the expiry, or from the last quarter of a shorter life.',
     certificate,
   ),
+  reloadRefused: gauge('odradek_tls_reload_refused', '1 while a changed key store or trust store is refused.', ['owner']),
   authenticated: counter(`${sockets}_successful_authentication_total`, 'SASL logins, or TLS handshakes on an SSL listener.', processor),
   authenticationFailed: counter(`${sockets}_failed_authentication_total`, 'Failed SASL logins and TLS handshakes.', processor),
   paused: gauge('odradek_connections_paused', 'Connections that are not read because of a quota or a limit.', ['listener']),

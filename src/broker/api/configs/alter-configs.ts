@@ -13,6 +13,8 @@ import { failureMessage } from '../controller-requests.ts'
 import { forward } from '../../channels/forwarding.ts'
 
 type Refusal = { readonly error: ErrorCode; readonly message: string }
+/** A change of TLS stores is tried with other nodes. */
+type Validation = Refusal | null | Promise<Refusal | null>
 type Result = NonNullable<ResponseDraftOf<'incrementalAlterConfigs'>['responses']>[number]
 interface Resource {
   readonly resourceType: number
@@ -26,7 +28,7 @@ interface Resource {
  */
 export function incrementalAlterConfigsHandler(broker: HandlerContext): Handler<'incrementalAlterConfigs'> {
   return withBrokerLoggers({ nodeId: broker.brokerId, log: broker.log }, async (request, context) => {
-    const refusals = refusalsOf(request.resources, (resource) => incrementalRefusal(broker, resource))
+    const refusals = await refusalsOf(request.resources, (resource) => incrementalRefusal(broker, resource))
     const resources = request.resources.filter((resource) => !refusals.has(resource))
     const results: readonly Result[] =
       resources.length === 0
@@ -38,7 +40,7 @@ export function incrementalAlterConfigsHandler(broker: HandlerContext): Handler<
 
 export function alterConfigsHandler(broker: HandlerContext): Handler<'alterConfigs'> {
   return async (request, context) => {
-    const refusals = refusalsOf(request.resources, (resource) => legacyRefusal(broker, resource))
+    const refusals = await refusalsOf(request.resources, (resource) => legacyRefusal(broker, resource))
     const resources = request.resources.filter((resource) => !refusals.has(resource))
     const results: readonly Result[] =
       resources.length === 0 ? [] : resultsOf(await forward(broker, apis.alterConfigs, { ...request, resources }, context), resources)
@@ -62,15 +64,15 @@ function keyOf(resource: { readonly resourceType: number; readonly resourceName:
   return `${resource.resourceType}:${resource.resourceName}`
 }
 
-function refusalsOf<R extends Resource>(
+async function refusalsOf<R extends Resource>(
   resources: readonly R[],
-  validate: (resource: R) => Refusal | null,
-): ReadonlyMap<Resource, Refusal> {
+  validate: (resource: R) => Validation,
+): Promise<ReadonlyMap<Resource, Refusal>> {
   const counts = countBy(resources, keyOf)
   const refusals = new Map<Resource, Refusal>()
   for (const resource of resources) {
     const twice = (counts.get(keyOf(resource)) ?? 0) > 1
-    const refusal = twice ? invalidRequest('Each resource must appear at most once.') : validate(resource)
+    const refusal = twice ? invalidRequest('Each resource must appear at most once.') : await validate(resource)
     if (refusal !== null) refusals.set(resource, refusal)
   }
   return refusals
@@ -113,7 +115,7 @@ function shapeRefusal(broker: HandlerContext, resource: Resource, mayBeNull: (in
 
 type IncrementalResource = RequestOf<'incrementalAlterConfigs'>['resources'][number]
 
-function incrementalRefusal(broker: HandlerContext, resource: IncrementalResource): Refusal | null {
+function incrementalRefusal(broker: HandlerContext, resource: IncrementalResource): Validation {
   const { configs, resourceType, resourceName } = resource
   const unknown = configs.find((it) => !isAlterOp(it.configOperation))
   if (unknown !== undefined) return invalidRequest(`Unknown operation ${unknown.configOperation} of ${unknown.name}`)
@@ -131,20 +133,25 @@ function incrementalRefusal(broker: HandlerContext, resource: IncrementalResourc
 }
 
 /** AlterConfigs replaces all configs of a resource, so the request alone is validated. */
-function legacyRefusal(broker: HandlerContext, resource: Resource): Refusal | null {
+function legacyRefusal(broker: HandlerContext, resource: Resource): Validation {
   const shape = shapeRefusal(broker, resource, () => false)
   if (shape !== null || resource.resourceType !== ResourceType.BROKER) return shape
   return brokerRefusal(broker, new Map(resource.configs.map((it) => [it.name, it.value ?? ''])), resource)
 }
 
-function brokerRefusal(broker: HandlerContext, after: ReadonlyMap<string, string>, { resourceName, configs }: Resource): Refusal | null {
+async function brokerRefusal(
+  broker: HandlerContext,
+  after: ReadonlyMap<string, string>,
+  { resourceName, configs }: Resource,
+): Promise<Refusal | null> {
   const { layers } = broker
   const level = resourceName === '' ? 'dynamicDefault' : 'dynamicBroker'
   const problem =
     validateBrokerConfigs(after, resourceName !== '', { stored: layers[level] }) ?? reconfigurationProblem(layers, level, after)
   if (problem !== null) return invalidRequest(problem)
   const altered = configs.map((it) => it.name)
-  const tlsProblem = resourceName === '' ? null : tlsChangeProblem(broker.tlsStores, broker.config, layers.dynamicBroker, after, altered)
+  const tlsProblem =
+    resourceName === '' ? null : await tlsChangeProblem(broker.tlsStores, broker.config, layers.dynamicBroker, after, altered)
   if (tlsProblem !== null) return invalidRequest(tlsProblem)
   // A stored value that names a directory since removed from `log.dirs` must not block changes to other keys.
   const cordoned = after.get(CORDONED_LOG_DIRS)
