@@ -88,6 +88,9 @@ export const logEvents = {
       'The metadata lacks changes that a broker has acted on, and the broker is held. Run `odradek health` for the remedy.',
     'metadata-conflict-ended': 'A held broker resumes.',
     'metadata-position-failed': 'The file that records the last applied metadata cannot be read or written. Check the disk.',
+    'settings-copy-failed': "The broker's copy of the topics' settings cannot be read or written. Check the disk.",
+    'settings-restored': 'After a loss of metadata, the broker has returned its copy of the settings. The controller logs each change.',
+    'settings-not-restored': 'The controller has not restored the settings that the metadata lost. The message gives the reason.',
     'heartbeat-unanswered': 'No controller responds to heartbeats. Check the quorum and the network.',
     'heartbeat-answered': 'A controller responds to heartbeats again.',
     'broker-isolated':

@@ -49,6 +49,8 @@ import { forwardableVersions } from './channels/forwarding.ts'
 import { HungPeers } from './fitness/hung-peers.ts'
 import { isolatedHandlers } from './fitness/isolated-handlers.ts'
 import { storedLogsOf } from './log-dirs/stored-logs.ts'
+import { pausedCleanupFindings } from './log-tasks/paused-cleanup.ts'
+import { untieredRecordFindings } from './replicas/untiered-records.ts'
 import { corruptReplicaFindings } from './replicas/corrupt-replica-findings.ts'
 import { lostSchemasFindings } from './schema-registry/lost-schemas.ts'
 import { callSchemaRegistryHandler } from './schema-registry/registry-service.ts'
@@ -176,6 +178,9 @@ function handlerContext(
       // Without a session, the list may be outdated.
       ...(metadata.hasSession ? metadata.degradations : []).map(degradationFinding),
       ...setAside.findings(),
+      ...metadata.settingsBackup.findings(),
+      ...pausedCleanupFindings({ ports, view, settings }, hosted.all(), (it, limits) => tiering()?.partitionOf(it)?.retainedStart(limits)),
+      ...untieredRecordFindings(view.config.nodeId, hosted.all()),
       ...lostSchemasFindings(view),
       ...corruptReplicaFindings(view.config.nodeId, hosted.all()),
     ],

@@ -30,6 +30,8 @@ export interface LogConfig extends TopicTiering {
   /** Messages after which a flush is due; Number.MAX_SAFE_INTEGER: never. */
   readonly flushMessages: number
   readonly flushMs: Millis
+  /** An operator has switched tiering off. A topic that merely lacks `remote.storage.enable` may have lost the setting. */
+  readonly isTieringSwitchedOff?: boolean
 }
 
 export type CompressionSetting = 'producer' | 'uncompressed' | 'gzip' | 'snappy' | 'lz4' | 'zstd'

@@ -495,9 +495,9 @@ export class PartitionLog {
   }
 
   /** The segments below this offset breach local.retention.ms or local.retention.bytes. They may include the active segment. */
-  localRetentionOffset(now: Timestamp): Offset {
+  localRetentionOffset(now: Timestamp, limits: Pick<LogConfig, 'localRetentionMs' | 'localRetentionBytes'> = this.config): Offset {
     const { local } = this
-    const { localRetentionBytes, localRetentionMs } = local.config
+    const { localRetentionBytes, localRetentionMs } = limits
     return local.guarded(() => {
       let excessBytes = localRetentionBytes < 0 ? 0 : local.sizeBytes - localRetentionBytes
       for (const segment of local.segments) {

@@ -10,6 +10,8 @@ import { recoveryOffsetOf } from './quorum-recovery.ts'
  */
 export const timelineResource: ConfigResource = { type: ResourceType.BROKER, name: '-1' }
 const timelineKey = 'odradek.timeline'
+/** Names the latest copy of the settings that a broker has returned (decision 0161). */
+export const restoredCopyKey = 'odradek.timeline.settings'
 const heldKeyPrefix = 'odradek.timeline.held.'
 
 /** A broker that misses more controller elections cannot be verified. A term takes about 40 of the 32,767 bytes of a config value. */
@@ -77,7 +79,7 @@ const noBrokers: ReadonlyMap<NodeId, HeldBroker> = new Map()
 const parsed = new WeakMap<ClusterImage, Parsed>()
 
 export function isTimelineKey(name: string): boolean {
-  return name === timelineKey || isHeldBrokerKey(name)
+  return name === timelineKey || name === restoredCopyKey || isHeldBrokerKey(name)
 }
 
 export function isHeldBrokerKey(name: string): boolean {

@@ -123,6 +123,7 @@ import { writeShareGroupStateRequest, writeShareGroupStateResponse } from './mes
 import { writeTxnMarkersRequest, writeTxnMarkersResponse } from './messages/write-txn-markers.ts'
 import type { Schema } from './schema.ts'
 import { recoverMetadataRequest, recoverMetadataResponse } from './messages/recover-metadata.ts'
+import { restoreSettingsRequest, restoreSettingsResponse } from './messages/restore-settings.ts'
 import { updateRemoteDeletionRequest, updateRemoteDeletionResponse } from './messages/update-remote-deletion.ts'
 
 export type ListenerKind = 'broker' | 'controller'
@@ -432,6 +433,7 @@ export const apis = {
   checkRemoteStorage: api(checkRemoteStorageRequest, checkRemoteStorageResponse, 'broker', altersCluster),
   updateRemoteDeletion: api(updateRemoteDeletionRequest, updateRemoteDeletionResponse, 'controller', betweenNodes),
   recoverMetadata: api(recoverMetadataRequest, recoverMetadataResponse, 'forwarded', altersCluster),
+  restoreSettings: api(restoreSettingsRequest, restoreSettingsResponse, 'controller', betweenNodes),
   updateBucketOwnership: api(updateBucketOwnershipRequest, updateBucketOwnershipResponse, 'controller', betweenNodes),
   resolveRemoteHistory: api(resolveRemoteHistoryRequest, resolveRemoteHistoryResponse, 'broker', altersCluster),
   moveTransactions: api(moveTransactionsRequest, moveTransactionsResponse, 'broker', altersCluster),

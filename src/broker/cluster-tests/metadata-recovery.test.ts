@@ -236,19 +236,21 @@ test('a recovery waits for a broker that is starting', async () => {
   assert.equal(cluster.world.partition('later', 0)?.isr.length, 2)
 })
 
-test('a retention that has reverted deletes nothing until the recovery is ended', async () => {
+test('retention deletes nothing until the recovery is ended', async () => {
   const cluster = await started(1)
   const { world } = cluster
   const change = (resource: { type: 'topic' | 'broker'; name: string }, name: string) =>
     cluster.admin((client) => alterConfigs(client, [{ ...resource, changes: [{ name, operation: 'delete' }] }]))
-  await createTopic(world, 't', 1, { 'retention.ms': '1000' })
+  await createTopic(world, 't', 1, { 'retention.ms': '5000' })
   const restore = cluster.backUp()
-  await change({ type: 'topic', name: 't' }, 'retention.ms')
+  await createTopic(world, 'later', 1)
   await cluster.write('t', 0, 'kept')
   await restore()
   await cluster.recover()
   await world.clock.advance(10_000)
   assert.equal(await cluster.values('t'), 'kept')
+  const { warnings } = await cluster.health()
+  assert.ok(warnings.some((it) => /^Topic t .* deletes up to 1 records \(retention.ms=5000/.test(it.message)))
   await change({ type: 'broker', name: '' }, recoveryOffsetKey)
   await world.clock.advance(10_000)
   assert.equal(await cluster.values('t'), '')

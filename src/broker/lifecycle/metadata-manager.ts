@@ -11,6 +11,8 @@ import { ControllerChannel } from '../channels/controller-channel.ts'
 import { HistoryCheck } from './history-check.ts'
 import { BrokerLifecycle, type LifecycleOptions } from './lifecycle.ts'
 import { type MetadataSubscribers, MetadataPublisher } from './metadata-publisher.ts'
+import { SettingsBackup } from './settings-backup.ts'
+import { apis } from '../../protocol/apis.ts'
 import { aliveBroker, isUnfenced, lacksDirectories, registrationOf, sessionTimesOf, storedTopicsOf } from '../metadata/registration.ts'
 import { createIncarnationId } from '../log-dirs/directories.ts'
 import { positionOf } from '../../metadata/timeline.ts'
@@ -19,7 +21,7 @@ import { type Degradation, degradationsOf, isSlowness } from '../../protocol/deg
 import { excludedBrokersOf } from '../../protocol/excluded-brokers.ts'
 import type { Tagged } from '../../protocol/schema.ts'
 
-type Context = Pick<BrokerContext, 'ports' | 'config' | 'options' | 'identity' | 'directories' | 'view' | 'history'>
+type Context = Pick<BrokerContext, 'ports' | 'config' | 'options' | 'identity' | 'directories' | 'view' | 'history' | 'settings'>
 
 const heartbeatTimeoutMs: Millis = 1_000
 const controlledShutdownTimeoutMs: Millis = 10_000
@@ -39,6 +41,7 @@ export class MetadataManager {
   /** Carries all requests to the controller except registrations and heartbeats. */
   readonly channel: ControllerChannel
   readonly lifecycle: BrokerLifecycle
+  readonly settingsBackup: SettingsBackup
   private readonly context: Context
   private readonly subscribers: () => Subscribers
   private readonly quorum: MetadataObserver
@@ -69,7 +72,12 @@ export class MetadataManager {
     this.heartbeatChannel = createChannel()
     this.channel = createChannel()
     this.lifecycle = this.createLifecycle()
-    this.publisher = new MetadataPublisher(context, this.lifecycle, this.historyCheck, subscribers, options)
+    this.settingsBackup = new SettingsBackup(context, {
+      controller: this.channel,
+      isUnsupported: () => this.controllerVersions !== null && this.controllerVersions.best(apis.restoreSettings) === undefined,
+      onGivenUp: () => this.publisher.maybeStartReplicas(),
+    })
+    this.publisher = new MetadataPublisher(context, this.lifecycle, this.historyCheck, this.settingsBackup, subscribers, options)
   }
 
   /** The active controller's API versions, from the connection that is always open; null between controllers. */
@@ -105,6 +113,7 @@ export class MetadataManager {
   async start(previousBrokerEpoch: Offset, incarnationId: Uuid): Promise<void> {
     this.incarnationId = incarnationId
     this.historyCheck.load(previousBrokerEpoch)
+    this.settingsBackup.load()
     await this.quorum.start({
       onCommitted: (batch) => this.publisher.onCommitted(batch),
       onSnapshot: (snapshot) => this.publisher.onSnapshot(snapshot),
@@ -130,7 +139,7 @@ export class MetadataManager {
     this.publisher.stop()
     this.heartbeatChannel.close()
     this.channel.close()
-    await this.historyCheck.close()
+    await Promise.all([this.historyCheck.close(), this.settingsBackup.close()])
   }
 
   /** Null until the metadata has caught up, because it may hold a dynamic `cordoned.log.dirs`. Also null below the `metadata.version` of cordoning, where the controller may lack the field. */

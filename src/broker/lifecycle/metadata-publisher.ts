@@ -13,6 +13,7 @@ import { advancesFailover, startsFailover } from './failover-progress.ts'
 import type { HistoryCheck } from './history-check.ts'
 import type { HistoryRecorder } from '../metadata/history-recorder.ts'
 import type { BrokerLifecycle } from './lifecycle.ts'
+import type { SettingsBackup } from './settings-backup.ts'
 import { type MetadataLoaderOptions, MetadataLoader } from './metadata-loader.ts'
 import type { MetadataView } from '../metadata/metadata-view.ts'
 import { hasRegistration } from '../metadata/registration.ts'
@@ -40,7 +41,7 @@ export interface MetadataSubscribers {
  * Applies committed metadata to the view, then publishes the changes to the other subsystems (Kafka's BrokerMetadataPublisher). The replicas
  * see only metadata that continues the history which they have acted on:
  *
- *   waiting             --the view has this registration, and passes the history check-->   starting
+ *   waiting             --the view has this registration, the history and the settings-->   starting
  *   starting            --all replicas are open-->                                          started
  *   starting or started --the metadata went back, or has another history-->                 waiting
  */
@@ -52,6 +53,7 @@ export class MetadataPublisher {
   private readonly subscribers: () => MetadataSubscribers
   private readonly loader: MetadataLoader
   private readonly check: HistoryCheck
+  private readonly backup: SettingsBackup
   private replicasState: 'waiting' | 'starting' | 'started' = 'waiting'
   private suspensions = 0
 
@@ -59,6 +61,7 @@ export class MetadataPublisher {
     { ports: { clock, log }, view, history }: Pick<BrokerContext, 'ports' | 'view' | 'history'>,
     lifecycle: BrokerLifecycle,
     check: HistoryCheck,
+    backup: SettingsBackup,
     subscribers: () => MetadataSubscribers,
     options: MetadataLoaderOptions,
   ) {
@@ -67,6 +70,7 @@ export class MetadataPublisher {
     this.history = history
     this.lifecycle = lifecycle
     this.check = check
+    this.backup = backup
     this.subscribers = subscribers
     this.loader = new MetadataLoader(clock, (batch, records) => this.apply(batch, records), options)
   }
@@ -92,11 +96,13 @@ export class MetadataPublisher {
     const isRewind =
       view.appliedOffset >= 0 && locate(timelineOf(image), positionOf(imageBefore, view.appliedOffset), snapshot.endOffset) === 'outside'
     if (isRewind) gate.close()
-    if (!view.isHeld && (isRewind || !this.check.admits(image, snapshot.endOffset))) this.suspend()
+    const isAdmitted = (): boolean => this.check.admits(image, snapshot.endOffset) && !this.backup.isMissingFrom(image, snapshot.endOffset)
+    if (!view.isHeld && (isRewind || !isAdmitted())) this.suspend()
     view.replaceWith(snapshot, image, isRewind)
     this.history.onSnapshot(snapshot, imageBefore, view.image)
     groups.onMetadataReplaced(namesBefore)
     if (this.replicasState !== 'waiting') this.check.storeAround(() => replicas.hosted.resync())
+    if (!view.isHeld) this.backup.onMetadata(null)
     this.maybeStartReplicas()
     lifecycle.onMetadataApplied(false)
   }
@@ -117,7 +123,9 @@ export class MetadataPublisher {
       return this.serveWithoutReplicas()
     }
     check.setHold(null)
+    if (!this.backup.admitsView()) return
     view.isHeld = false
+    this.backup.onMetadata(null)
     this.replicasState = 'starting'
     if (view.acls !== null) view.acls.authorizer.isLoaded = true
     void this.startReplicas()
@@ -155,6 +163,7 @@ export class MetadataPublisher {
     if (startsFailover(changes)) lifecycle.onFailoverStarted()
     if (lifecycle.state === 'shutting-down' && advancesFailover(changes, view.image)) lifecycle.onShutdownProgress()
     if (this.replicasState !== 'waiting') {
+      this.backup.onMetadata(changes)
       replicas.hosted.apply(changes)
       warnAboutIneffectiveConfigs(this.log, view.config.nodeId, records)
       for (const id of changes.brokers.keys()) replicas.fetchers.onBrokerChanged(id)

@@ -7,6 +7,7 @@ import { CorruptLogError } from '../../log/outcomes.ts'
 import type { PartitionLog } from '../../log/partition-log.ts'
 import type { ListedReplica, Reservation, ReservedReplica } from '../../protocol/deleted-topics.ts'
 import type { ControllerRequests } from '../channels/controller-channel.ts'
+import { recoveryOffsetOf } from '../../metadata/quorum-recovery.ts'
 import type { BrokerContext } from '../context/broker-context.ts'
 import { selectExpired } from './deleted-log-expiry.ts'
 import { lowWatermark } from './free-space-state.ts'
@@ -57,7 +58,9 @@ export class DeletedLogs {
     const now = ports.clock.wall()
     const kept = this.restorable(directory).filter((it) => !it.isStray && it.reserving === null && !isRecentlyReserved(it, now))
     if (kept.length === 0) return
-    const deletedUntil = now - view.config.deletedTopicRetentionMs
+    // Outdated metadata may have a shorter retention, or the deletion of a topic that was restored since.
+    const isPaused = view.isHeld || recoveryOffsetOf(view.image) !== null
+    const deletedUntil = isPaused ? -Infinity : now - view.config.deletedTopicRetentionMs
     for (const { logs, reason } of selectExpired(kept, deletedUntil, this.missingBytes(directory))) {
       const reserved = logs.filter((it) => directory.kept.isReserved(it.path))
       // The next call erases the logs whose restore could be cancelled.

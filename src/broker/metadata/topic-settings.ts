@@ -1,7 +1,7 @@
 import { type BrokerLayers, mergeLayers } from '../../config/layers.ts'
 import type { ConfigLayer } from '../../config/primitives.ts'
 import type { ServerConfig, TopicConfig } from '../../config/server-config.ts'
-import { logSettings, topicConfigOf } from '../../config/effective-topic-config.ts'
+import { logSettings, remoteFolderKey, topicConfigOf } from '../../config/effective-topic-config.ts'
 import type { LogConfig } from '../../log/log-config.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
 import { ResourceType } from '../../metadata/configs-image.ts'
@@ -96,8 +96,10 @@ export class TopicSettingsCache {
   }
 }
 
-function withAllowedCleanup(image: ClusterImage, topic: string, config: LogConfig): LogConfig {
-  if (recoveryOffsetOf(image) !== null) return withoutCleanup(config)
+function withAllowedCleanup(image: ClusterImage, topic: string, stated: LogConfig): LogConfig {
+  if (recoveryOffsetOf(image) !== null) return withoutCleanup(stated)
+  const isTieringSwitchedOff = !stated.remoteStorageEnable && image.configs.ofTopic(topic).has(remoteFolderKey)
+  const config = { ...stated, isTieringSwitchedOff }
   return followsSourceStart(image, topic) ? { ...config, retentionMs: -1, retentionBytes: -1 } : config
 }
 

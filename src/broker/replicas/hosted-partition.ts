@@ -221,7 +221,7 @@ export class HostedPartition implements Sleeper {
   }
 
   private maybeDropRemoteRecords(): void {
-    if (!this.log.config.remoteStorageEnable) this.dropRemoteRecords()
+    if (this.log.config.isTieringSwitchedOff === true) this.dropRemoteRecords()
   }
 
   /** After tiering was switched off, the log starts with its first local record. */

@@ -7,6 +7,7 @@ import { Slots } from '../../log/descriptors/slots.ts'
 import { partitionFolder } from '../../log/remote/object-names.ts'
 import { RemoteReader } from '../../log/remote/remote-reader.ts'
 import { topicFolder } from '../../log/remote/topic-object.ts'
+import { recoveryOffsetOf } from '../../metadata/quorum-recovery.ts'
 import { remoteFolderOf } from '../../metadata/tiered-topics.ts'
 import type { TieredTopicHealth } from '../../protocol/health-fields.ts'
 import { OFFSETS_TOPIC } from '../../protocol/internal-topics.ts'
@@ -180,8 +181,8 @@ export class RemoteLogManager {
     const folder = remoteFolderOf(view.image, hosted.topic)
     if (folder === null || hosted.log.failure !== null || !isCurrent()) return undefined
     const path = partitionFolder(topicFolder(identity.clusterId, folder), hosted.partition)
-    // A metadata snapshot can hide that tiering was turned off and on again.
-    if ((this.lastFolders.get(hosted) ?? path) !== path) hosted.dropRemoteRecords()
+    // A metadata snapshot can hide that tiering was turned off and on again. A recovery changes the folder without deleting one.
+    if ((this.lastFolders.get(hosted) ?? path) !== path && recoveryOffsetOf(view.image) === null) hosted.dropRemoteRecords()
     this.lastFolders.set(hosted, path)
     const partition = new TieredPartition(this.context, hosted, path, isCurrent)
     this.partitions.set(hosted, partition)

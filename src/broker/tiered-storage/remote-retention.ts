@@ -6,6 +6,8 @@ import type { TieredReplica } from './context.ts'
 import { markLostHistory } from './deletion-guards.ts'
 import { type Extent, impliedLogStart, retainedFrom } from './tiering-rules.ts'
 
+export type RetentionLimits = Parameters<typeof retainedFrom>[2]
+
 /** The data and indexes of these segments fit into one S3 request. */
 const segmentsPerDeletion = 500
 /** Later remote segments count as one that has not expired, so that a long history does not block the event loop. */
@@ -20,10 +22,17 @@ export function raiseLogStart(tiered: TieredReplica): void {
   hosted.moveLogStart(Math.min(impliedLogStart(listing.contents.logStarts, log), highWatermark))
   const { config, logStartOffset } = log
   if (!config.cleanupDelete || (config.retentionMs < 0 && config.retentionBytes < 0)) return
-  const start = retainedFrom(extentsOf(tiered), { logStartOffset, highWatermark }, config, context.ports.clock.wall())
+  const start = retainedStart(tiered, config)
   if (start <= logStartOffset) return
   hosted.moveLogStart(start)
   context.ports.log.write('info', 'remote-log-start-raised', `${hosted.name}: incremented log start offset to ${start} due to retention`)
+}
+
+/** The log start offset that these limits lead to. */
+export function retainedStart(tiered: TieredReplica, limits: RetentionLimits): Offset {
+  const { log, replica } = tiered.hosted
+  const range = { logStartOffset: log.logStartOffset, highWatermark: replica.highWatermark }
+  return retainedFrom(extentsOf(tiered), range, limits, tiered.context.ports.clock.wall())
 }
 
 function remoteExtents({ hosted: { log }, listing }: TieredReplica): Extent[] {

@@ -19,7 +19,15 @@ import { isDamage, PartitionListing } from './partition-listing.ts'
 import { RebuildCheck } from './rebuild-check.ts'
 import { RebuildHold } from './rebuild-hold.ts'
 import { RemoteDamage } from './remote-damage.ts'
-import { deleteExpiredSegments, deleteOrphans, hasLaterLeader, missingRange, raiseLogStart } from './remote-retention.ts'
+import {
+  deleteExpiredSegments,
+  deleteOrphans,
+  hasLaterLeader,
+  missingRange,
+  raiseLogStart,
+  retainedStart,
+  type RetentionLimits,
+} from './remote-retention.ts'
 import { RemoteScrubber } from './remote-scrubber.ts'
 import { SegmentRoller } from './segment-roller.ts'
 import { SegmentUploader } from './segment-uploader.ts'
@@ -136,6 +144,10 @@ export class TieredPartition implements TieredReplica {
 
   chain(): Chain | null {
     return this.listing.isComplete ? this.damage.view.readableChain : null
+  }
+
+  retainedStart(limits: RetentionLimits): Offset {
+    return retainedStart(this, limits)
   }
 
   listedAt(): Millis {

@@ -12,8 +12,9 @@ export interface RecoverMetadataFlags {
 }
 
 const changeTexts: Readonly<Record<TopicChange, string>> = {
-  created: 'returns with its records and unlimited retention; its other settings are lost',
-  replaced: 'returns in place of an empty topic of that name, with unlimited retention; its other settings are lost',
+  created: 'returns with its records and unlimited retention; only its cleanup, tiering and mirror settings return',
+  replaced:
+    'returns in place of an empty topic of that name, with unlimited retention; only its cleanup, tiering and mirror settings return',
   extended: 'gets back the partitions that were added',
   reassigned: 'is assigned to the brokers that hold its logs',
   empty: 'has no logs; delete it if it was deleted before',
@@ -35,7 +36,7 @@ export async function recover(context: Context, { excludeBroker: excludedBrokers
     'Next:',
     `  1. ${context.commandLine('health --wait')}`,
     '  2. Repeat the lost changes of ACLs, users, quotas and settings, starting with revoked access.',
-    `  3. Resume retention and compaction: ${context.commandLine('config delete --cluster', recoveryOffsetKey)}`,
+    `  3. Check which records health says would be deleted. Then resume retention and compaction: ${context.commandLine('config delete --cluster', recoveryOffsetKey)}`,
   ])
 }
 

@@ -44,6 +44,7 @@ import { deleteTopics } from './topics/delete-topics.ts'
 import { OpenRestores } from './topics/open-restores.ts'
 import { ReportedLogs } from './unclean-recovery/reported-logs.ts'
 import { UncleanRecovery } from './unclean-recovery/unclean-recovery.ts'
+import { restoreSettings } from './recovery/restore-settings.ts'
 import { updateRemoteDeletion } from './tiering/remote-folders.ts'
 import { reserveSchemaId } from './reserve-schema-id.ts'
 import { updateBucketOwnership } from './tiering/update-ownership.ts'
@@ -365,6 +366,8 @@ function handle(state: ControllerState, now: Millis, command: ApiCommand, out: R
       return { api, response: reserveSchemaId(state, command.request, out) }
     case 'updateBucketOwnership':
       return { api, response: updateBucketOwnership(state, command.request, out) }
+    case 'restoreSettings':
+      return { api, response: restoreSettings(state, command.request, out) }
     case 'updateRemoteDeletion':
       return { api, response: updateRemoteDeletion(state, command.request, out) }
     case 'updateMirrorTopics':
@@ -384,6 +387,7 @@ type NodeApi =
   | 'unregisterController'
   | 'assignReplicasToDirs'
   | 'updateMirrorTopics'
+  | 'restoreSettings'
   | 'updateRemoteDeletion'
   | 'updateBucketOwnership'
   | 'reserveSchemaId'

@@ -69,6 +69,7 @@ export function failedReply(command: ApiCommand, error: ErrorName, message: stri
     case 'unregisterBroker':
     case 'unregisterController':
     case 'controllerRegistration':
+    case 'restoreSettings':
     case 'updateRemoteDeletion':
       return { api: command.api, response: outcome }
     case 'reserveSchemaId':

@@ -37,5 +37,9 @@ function metadataFindings(image: ClusterImage): readonly NodeFinding[] {
   const message =
     'A recovery of the metadata is in progress, so retention and compaction are paused. When all brokers are back and the lost changes ' +
     `are repeated, end it with "odradek config delete --cluster ${recoveryOffsetKey}".`
-  return [{ kind: 'recovery-in-progress', message, nodes: [], partitions: [], isWarning: true }]
+  const absent = [...image.brokers.all()].filter((it) => it.fenced).map((it) => it.id)
+  const risk = ` Broker ${absent.join(', ')} is not back, and may know a longer retention or a later cleanup.policy than the others.`
+  return [
+    { kind: 'recovery-in-progress', message: absent.length === 0 ? message : message + risk, nodes: [], partitions: [], isWarning: true },
+  ]
 }

@@ -2,6 +2,7 @@ import { type ObjectPage, type ObjectStore, pagesOf, StoreError, uploadMaxMs } f
 import type { Millis, Timestamp, Uuid } from '../../../base/units.ts'
 import { parseObjectKey } from '../../../log/remote/object-names.ts'
 import { deletionMarkerKey, topicFolder } from '../../../log/remote/topic-object.ts'
+import { recoveryOffsetOf } from '../../../metadata/quorum-recovery.ts'
 import type { RemoteDeletion } from '../../../metadata/tiered-topics.ts'
 import { check } from '../../../network/client/admin-error.ts'
 import { apis } from '../../../protocol/apis.ts'
@@ -37,6 +38,8 @@ export class FolderDeleter {
     if (since < 0) return this.report(deletion, 'schedule')
     const now = ports.clock.wall()
     const ageMs = now - since
+    // Recovered metadata may lack the restore of the topic, until a broker returns its settings.
+    if (!isStarted && recoveryOffsetOf(view.image) !== null) return
     if (!isStarted) return ageMs >= view.config.deletedTopicRetentionMs ? this.report(deletion, 'start') : undefined
     if (now < (this.nextPassAt.get(folderId) ?? 0)) return
     const folder = topicFolder(identity.clusterId, deletion)

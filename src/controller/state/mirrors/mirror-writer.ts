@@ -10,7 +10,7 @@ import type { Transition } from './transitions.ts'
 
 /** A source's epoch leaves room for a switch, and a switch leaves room for elections, within 31 bits. */
 export const sourceEpochMax: Epoch = 2_000_000_000
-const promotionEpochMax: Epoch = 2_100_000_000
+export const promotionEpochMax: Epoch = 2_100_000_000
 /** Leaves room for the link's own record. */
 const topicBytesMax = recordBytesPerRequestMax - 64 * 1024
 
@@ -81,9 +81,15 @@ export function sourceEpochRefusal(epoch: Epoch): Outcome {
   return refused('POLICY_VIOLATION', `The source's leader epoch ${epoch} exceeds ${sourceEpochMax}.`)
 }
 
-export function writeMirror(state: ControllerState, topic: string, mirror: TopicMirror | null, out: RecordBatch): void {
+export function writeMirror(
+  state: ControllerState,
+  topic: string,
+  mirror: TopicMirror | null,
+  out: RecordBatch,
+  { keepsVersion = false } = {},
+): void {
   const stored = state.image.configs.ofTopic(topic)
-  const isFirst = !stored.has(topicMirrorKey)
+  const isFirst = !keepsVersion && !stored.has(topicMirrorKey)
   const values = new Map<string, string | null>(mirror && mirrorConfigs(isFirst ? { ...mirror, version: firstVersion(state) } : mirror))
   for (const name of stored.keys()) if (name.startsWith(topicMirrorKey) && !values.has(name)) values.set(name, null)
   for (const [name, value] of values) out.add('config', { resourceType: ResourceType.TOPIC, resourceName: topic, name, value })

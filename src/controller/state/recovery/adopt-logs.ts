@@ -93,7 +93,7 @@ export function partitionCountOf({ partitions }: StoredTopic): number {
   return partitions.reduce((count, it) => Math.max(count, it.partition + 1), 0)
 }
 
-/** The topic's settings are lost, and the defaults might delete its records. */
+/** The defaults might delete the topic's records. A broker's copy of the settings may change the policy afterwards (decision 0161). */
 function addTopic({ name: topic, topicId }: Identity, out: RecordBatch): void {
   const configs =
     topic === OFFSETS_TOPIC || topic === TRANSACTIONS_TOPIC

@@ -41,14 +41,28 @@ export function restoredFolder(
   )
 }
 
-export function assignFolder({ image }: ControllerState, name: string, { topic, topicId }: RemoteFolder, out: RecordBatch): void {
-  if (remoteDeletionOf(image, topicId) !== null) writeDeletion(topicId, null, out)
+export function assignFolder({ image }: ControllerState, name: string, folder: RemoteFolder, out: RecordBatch): void {
+  if (remoteDeletionOf(image, folder.topicId) !== null) cancelDeletion(folder, out)
+  writeFolder(name, folder, out)
+}
+
+function writeFolder(name: string, { topic, topicId }: RemoteFolder, out: RecordBatch): void {
   out.add('config', {
     resourceType: ResourceType.TOPIC,
     resourceName: name,
     name: remoteFolderKey,
     value: JSON.stringify({ topic, topicId }),
   })
+}
+
+export function cancelDeletion({ topicId }: RemoteFolder, out: RecordBatch): void {
+  writeDeletion(topicId, null, out)
+}
+
+/** For a restored topic that does without its tiering. The key shows its replicas that their remote segments were given up. */
+export function maybeKeepFolderKey({ name, configs }: ControllerRequest<'createTopics'>['topics'][number], out: RecordBatch): void {
+  const folder = parseRemoteFolder(configs.find((it) => it.name === remoteFolderKey)?.value ?? '')
+  if (folder !== null) writeFolder(name, folder, out)
 }
 
 /** Does nothing unless the topic is tiered. */

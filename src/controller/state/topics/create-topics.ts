@@ -15,7 +15,7 @@ import { restoreStateField, restoreTopicField, type TopicRestore } from '../../.
 import { manualAssignmentProblem } from './manual-assignment.ts'
 import { chargeMutations } from './mutation-quota.ts'
 import { placeReplicas, usableBrokers } from './placement.ts'
-import { assignFolder, releaseFolder, restoredFolder } from '../tiering/remote-folders.ts'
+import { assignFolder, maybeKeepFolderKey, releaseFolder, restoredFolder } from '../tiering/remote-folders.ts'
 import { tieringProblem } from '../tiering/tiering-rules.ts'
 import { enablesTiering } from '../../../config/effective-topic-config.ts'
 
@@ -129,6 +129,7 @@ function createTopic(state: ControllerState, topic: Topic, context: RequestConte
       releaseFolder(state, replaced, { isPurged: false }, out)
     }
     if (enablesTiering(configs)) assignFolder(state, topic.name, folder ?? { topic: topic.name, topicId }, out)
+    else if (restore !== null) maybeKeepFolderKey(topic, out)
     for (const [name, value] of [...configs, ...mirror.configs])
       out.add('config', { resourceType: ResourceType.TOPIC, resourceName: topic.name, name, value })
     out.add('topic', { name: topic.name, topicId })

@@ -44,6 +44,20 @@ export const dataSafetyMutants = [
     detectors: [{ test: 'broker/cluster-tests/compacted-replicas.test.ts' }],
   },
   {
+    name: 'a broker obeys recovered metadata that has lost settings',
+    history: 'The end of a recovery resumed an older retention, and a topic that had lost its tiering hid its remote records',
+    rule: 'D-1',
+    edits: [
+      { file: 'broker/lifecycle/metadata-publisher.ts', find: '    if (!this.backup.admitsView()) return\n', replace: '' },
+      {
+        file: 'broker/replicas/hosted-partition.ts',
+        find: 'this.log.config.isTieringSwitchedOff === true',
+        replace: '!this.log.config.remoteStorageEnable',
+      },
+    ],
+    detectors: [{ test: 'broker/cluster-tests/lost-settings.test.ts' }],
+  },
+  {
     name: 'a moved replica joins the ISR before it has flushed its copy',
     history: 'found by the restore simulation',
     rule: 'D-1',

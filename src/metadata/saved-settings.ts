@@ -1,0 +1,76 @@
+// The settings that decide which records a topic keeps. Brokers save a copy, and return it after a loss of metadata (decision 0161).
+import { remoteFolderKey } from '../config/effective-topic-config.ts'
+import { NO_UUID, type Offset } from '../base/units.ts'
+import { parseStruct } from '../protocol/json-struct.ts'
+import { type CopyId, copyIdFields, type SavedResource } from '../protocol/messages/restore-settings.ts'
+import { bool } from '../protocol/schema.ts'
+import { type ConfigResource, ResourceType } from './configs-image.ts'
+import type { ClusterImage } from './image.ts'
+import { isMirrorKey } from './mirrors.ts'
+import { recoveryGaps, recoveryOffsetOf } from './quorum-recovery.ts'
+import { type HistoryPosition, locate, restoredCopyKey, timelineOf, timelineResource } from './timeline.ts'
+
+/** A higher value keeps records longer, and a negative one keeps them for ever. */
+export const topicLimitKeys: readonly string[] = ['retention.ms', 'retention.bytes', 'delete.retention.ms', 'min.compaction.lag.ms']
+export const brokerLimitKeys: readonly string[] = [
+  'log.retention.ms',
+  'log.retention.bytes',
+  'log.cleaner.delete.retention.ms',
+  'log.cleaner.min.compaction.lag.ms',
+  'odradek.deleted.topic.retention.ms',
+]
+export const topicPolicyKeys: readonly string[] = ['cleanup.policy', 'unclean.leader.election.enable']
+export const brokerPolicyKeys: readonly string[] = ['log.cleanup.policy', 'unclean.leader.election.enable']
+export const tieringKeys: readonly string[] = [
+  remoteFolderKey,
+  'remote.storage.enable',
+  'remote.log.copy.disable',
+  'remote.log.delete.on.disable',
+  'local.retention.ms',
+  'local.retention.bytes',
+  'remote.copy.lag.ms',
+  'remote.copy.lag.bytes',
+  'odradek.remote.upload.max.delay.ms',
+  'odradek.remote.recovery.enable',
+]
+
+const savedKeys = new Set([...topicLimitKeys, ...brokerLimitKeys, ...topicPolicyKeys, ...brokerPolicyKeys, ...tieringKeys])
+
+/** Null for a topic that does not exist. */
+export function savedResourceOf(image: ClusterImage, { type, name }: ConfigResource): SavedResource | null {
+  const topicId = type === ResourceType.TOPIC ? image.topics.byName(name)?.id : NO_UUID
+  if (topicId === undefined) return null
+  const configs = [...image.configs.of(type, name)].filter(([key]) => savedKeys.has(key) || isMirrorKey(key))
+  return { type, name, topicId, configs: configs.sort(([a], [b]) => (a < b ? -1 : 1)).map(([key, value]) => ({ name: key, value })) }
+}
+
+/** Whether metadata that ends before `endOffset` lacks the records up to the position. */
+export function isLost(image: ClusterImage, position: HistoryPosition, endOffset: Offset): boolean {
+  const timeline = timelineOf(image)
+  const place = locate(timeline, position, endOffset)
+  if (place !== 'inside') return place === 'outside'
+  // `quorum recover` skips offsets, so the term that it ended seems to contain the lost records.
+  const nextStart = timeline.terms.find((it) => it.start > position.offset)?.start ?? endOffset
+  const recoveredAt = recoveryOffsetOf(image) ?? Infinity
+  const skippedTo = recoveredAt > position.offset ? Math.min(recoveredAt, nextStart) : nextStart
+  const survivorEnd = skippedTo - recoveryGaps.offsets
+  const isRecovered = position.generation < timeline.generation || recoveredAt === skippedTo
+  return isRecovered && survivorEnd >= position.termStart && position.offset >= survivorEnd
+}
+
+const restoredCopyFields = { ...copyIdFields, isComplete: bool('0+') }
+
+/** Whether the controller has applied this copy, or has begun to apply a later one. */
+export function isRestored(image: ClusterImage, copy: CopyId): boolean {
+  const text = image.configs.of(timelineResource.type, timelineResource.name).get(restoredCopyKey) ?? ''
+  const restored = parseStruct(restoredCopyFields, text) as (CopyId & { readonly isComplete: boolean }) | null
+  if (restored === null) return false
+  if (restored.generation !== copy.generation) return restored.generation > copy.generation
+  return restored.checksum === copy.checksum ? restored.isComplete : restored.offset >= copy.offset
+}
+
+/** The ConfigRecord that names the latest copy. */
+export function restoredCopyRecord({ generation, offset, checksum }: CopyId, isComplete: boolean) {
+  const value = JSON.stringify({ generation, offset, checksum, isComplete })
+  return { resourceType: timelineResource.type, resourceName: timelineResource.name, name: restoredCopyKey, value }
+}
