@@ -249,7 +249,8 @@ for (const elections of [0, 3]) {
 
 /** Three controllers with `kraft.version` 1. All nodes find them through bootstrap servers. */
 async function startDynamicWorld(): Promise<ClusterWorld> {
-  const world = await startWorld({ ...separate, controllers: 3 })
+  // All nodes lose power below, which only flushed records are sure to survive.
+  const world = await startWorld({ ...separate, controllers: 3 }, { 'log.flush.interval.messages': '1' })
   await world.clock.advance(1_000)
   const featureUpdates = [{ feature: 'kraft.version', maxVersionLevel: 1, upgradeType: 1 }]
   assert.equal((await ask(world, 4, apis.updateFeatures, { featureUpdates, timeoutMs: requestMs })).errorCode, ErrorCode.NONE)
