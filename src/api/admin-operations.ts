@@ -7,6 +7,8 @@ import { describeGroupWithLag } from '../admin/groups/group-lag.ts'
 import { applyReset, planReset } from '../admin/groups/reset-offsets.ts'
 import { evaluateHealth } from '../admin/health/evaluate.ts'
 import { readHealthState, readMirrors } from '../admin/health/read-state.ts'
+import { countSettingLoss } from '../admin/loss/setting-loss.ts'
+import { countTopicLoss, recountDeleted } from '../admin/loss/topic-loss.ts'
 import { endMaintenance } from '../admin/maintenance.ts'
 import { changeConfigs } from '../admin/propagation.ts'
 import * as topicChanges from '../admin/topic-changes.ts'
@@ -16,7 +18,7 @@ import { AdminClient } from '../network/client/admin-client.ts'
 import { hasCode } from '../network/client/admin-error.ts'
 import type { ConfigChange } from '../network/client/configs.ts'
 import { check } from './arguments.ts'
-import type { DrainResult, GroupDescription, Health, OffsetChange, TopicDescription, TopicSummary } from './index.ts'
+import type { DrainResult, GroupDescription, Health, OffsetChange, RecordLoss, TopicDescription, TopicSummary } from './index.ts'
 
 export { listGroups } from '../admin/groups/list-groups.ts'
 
@@ -46,14 +48,34 @@ export async function createPartitions(client: AdminClient, name: unknown, count
   await topicChanges.createPartitions(client, check.string('name', name), check.integer('count', count, ...ranges.partitionCount))
 }
 
-export async function alterTopicConfig(client: AdminClient, name: unknown, changes: unknown): Promise<void> {
+export async function alterTopicConfig(
+  client: AdminClient,
+  name: unknown,
+  changes: unknown,
+  options?: unknown,
+): Promise<RecordLoss | undefined> {
   const changeOf = ([key, value]: [string, unknown]): ConfigChange =>
     value === null ? { name: check.string('A key in changes', key), operation: 'delete' } : check.setting('changes', key, value)
-  await changeConfigs(client, { type: 'topic', name: check.string('name', name), changes: check.entries('changes', changes).map(changeOf) })
+  const resource = { type: 'topic', name: check.string('name', name), changes: check.entries('changes', changes).map(changeOf) } as const
+  const dryRun = dryRunOf('alterTopicConfig', options)
+  const loss = dryRun === null ? undefined : await countSettingLoss(client, resource)
+  await changeConfigs(client, resource, { validateOnly: dryRun === true })
+  return loss
 }
 
-export async function deleteTopic(client: AdminClient, name: unknown): Promise<void> {
-  for (const topic of await describeTopics(client, [check.string('name', name)])) await topicChanges.deleteTopic(client, topic)
+export async function deleteTopic(client: AdminClient, name: unknown, options?: unknown): Promise<RecordLoss | undefined> {
+  const dryRun = dryRunOf('deleteTopic', options)
+  const topics = await describeTopics(client, [check.string('name', name)])
+  const loss = dryRun === null ? undefined : await countTopicLoss(client, topics)
+  if (dryRun === true) return loss
+  for (const topic of topics) await topicChanges.deleteTopic(client, topic)
+  return loss && recountDeleted(client, topics, loss)
+}
+
+/** Null without options. A number is the index that `names.map(admin.deleteTopic)` passes. */
+function dryRunOf(method: string, options: unknown): boolean | null {
+  if (options === undefined || typeof options === 'number') return null
+  return check.flag('options.dryRun', check.options(`the options of ${method}`, options, ['dryRun']).dryRun)
 }
 
 export async function describeGroup(client: AdminClient, groupId: unknown): Promise<GroupDescription> {

@@ -44,8 +44,9 @@ export async function openAdmin(options: AdminOptions): Promise<Admin> {
     describeTopic: bound(operations.describeTopic),
     createTopic: bound(operations.createTopic),
     createPartitions: bound(operations.createPartitions),
-    alterTopicConfig: bound(operations.alterTopicConfig),
-    deleteTopic: bound(operations.deleteTopic),
+    // The types cannot show that the options select the overload.
+    alterTopicConfig: bound(operations.alterTopicConfig) as Admin['alterTopicConfig'],
+    deleteTopic: bound(operations.deleteTopic) as Admin['deleteTopic'],
     listGroups: bound(operations.listGroups),
     describeGroup: bound(operations.describeGroup),
     resetOffsets: bound(operations.resetOffsets),

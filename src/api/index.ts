@@ -86,6 +86,23 @@ export interface AdminOptions {
   readonly timeoutMs?: Duration | undefined
 }
 
+/** With these options, even if they are empty, a method returns the count of the records that it destroys. */
+export interface LossOptions {
+  /** Only counts. */
+  readonly dryRun?: boolean | undefined
+}
+
+export interface RecordLoss {
+  /** An upper bound, from the offsets. It omits `uncounted`. */
+  readonly records: number
+  /** Further records that stay for now, but expire sooner than before. */
+  readonly laterRecords: number
+  /** The partitions that may lose records but cannot be counted, such as offline ones. */
+  readonly uncounted: readonly string[]
+  readonly topics: readonly { readonly topic: string; readonly records: number }[]
+  readonly message: string
+}
+
 /** The operations of the command line. They reject with an {@link OdradekError}. */
 export interface Admin {
   health(): Promise<Health>
@@ -97,7 +114,13 @@ export interface Admin {
   /** Raises the number of partitions to `count`. */
   createPartitions(name: string, count: number): Promise<void>
   /** Changes only the given keys. Null restores a key's default. */
+  alterTopicConfig(
+    name: string,
+    changes: Readonly<Record<string, string | number | boolean | null>>,
+    options: LossOptions,
+  ): Promise<RecordLoss>
   alterTopicConfig(name: string, changes: Readonly<Record<string, string | number | boolean | null>>): Promise<void>
+  deleteTopic(name: string, options: LossOptions): Promise<RecordLoss>
   deleteTopic(name: string): Promise<void>
 
   /** Ordered by id. */

@@ -67,7 +67,8 @@ function addDevCommand(program: Command, mainPath: string): void {
     .option('--no-schema-registry', 'do not serve a schema registry')
     .option('--data <directory>', 'data directory', './data')
     .option('--memory', 'keep the data in a temporary directory (in /dev/shm, if it exists) and delete it on exit', false)
-    .option('--fresh', 'delete the data of an earlier run before starting', false)
+    .option('--fresh', 'delete the data of an earlier run before starting; asks in a terminal if it has records', false)
+    .option('-y, --yes', 'do not ask for confirmation')
     .option('--secure', 'use SASL_SSL and an authorizer, with generated certificates and a SCRAM user, and write client settings', false)
     .option('--tiered', 'enable tiered storage, with a store in the data directory; it stays enabled until --fresh', false)
     .addOption(
@@ -84,8 +85,12 @@ function addDevCommand(program: Command, mainPath: string): void {
     .option('--topic <name[:partitions]>', 'create a topic at start, or add its missing partitions (repeatable)', parseDeclaredTopics)
     .addOption(repeated('--set <name=value>', 'set a Kafka configuration property on every node (repeatable)'))
     .action(async (options: DevFlags) => {
+      const { withZookeeper, topic = [], yes = false, ...others } = options
+      if (options.fresh && !options.memory) {
+        const status = await (await import('./dev/fresh-start.ts')).confirmFreshStart(processTerminal, options.data, yes)
+        if (status !== exitCodes.ok) return processTerminal.exit(status)
+      }
       const { runDev } = await import('./dev/dev-command.ts')
-      const { withZookeeper, topic = [], ...others } = options
       const servers = withZookeeper === true ? 3 : withZookeeper
       await runDev({ ...others, ...(servers === undefined ? {} : { withZookeeper: servers }) }, topic, mainPath)
     })
@@ -94,6 +99,7 @@ function addDevCommand(program: Command, mainPath: string): void {
 interface DevFlags extends Omit<LayoutOptions, 'withZookeeper'> {
   readonly topic?: readonly DeclaredTopic[]
   readonly withZookeeper?: number | true
+  readonly yes?: boolean
 }
 
 function addServerCommand(program: Command): void {

@@ -23,7 +23,13 @@ export const topicConfigsField = structs('0+', { name: string('0+'), value: stri
 
 /** In a DescribeLogDirs request, an empty list asks for the list in the response. `expiresAt` is -1 for a stray log. */
 export const deletedReplicasField = new PrivateField('DeletedReplicas', 20_420, {
-  replicas: structs('0+', { ...deletedReplicaFields, expiresAt: int64('0+') }),
+  replicas: structs('0+', {
+    ...deletedReplicaFields,
+    expiresAt: int64('0+'),
+    /** The log's range; -1 from an older release. Both are 0 for a stray log. */
+    logStartOffset: int64('0+', { tag: 0, default: -1 }),
+    logEndOffset: int64('0+', { tag: 1, default: -1 }),
+  }),
 })
 export type ListedReplica = Message<typeof deletedReplicasField.schema>['replicas'][number]
 

@@ -30,7 +30,7 @@ test('an unclean election warns and asks, and a preferred one fails until its re
   await until('the partition is offline', isOffline)
 
   const unconfirmed = await cli.run('leader elect --unclean --topic t')
-  assert.match(unconfirmed.stderr, /loses the acknowledged records[^]*pass --yes/)
+  assert.match(unconfirmed.stderr, /loses the acknowledged records[^]*unknown number of records of t-0[^]*pass --yes/)
   assert.match(await cli.ok('leader elect --unclean --topic t --dry-run'), /Would request 1 unclean election/)
   assert.ok(await isOffline())
   assert.match(await cli.ok('leader elect --unclean --topic t -p 0 -y'), /^t +0 +none +3 +-$/m)

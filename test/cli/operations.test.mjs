@@ -158,7 +158,7 @@ test('a transaction that its coordinator owns is aborted only as a whole, also i
   await fails('transaction abort owned', 64, /pass --yes/)
   await fails('transaction abort owned -p 0 -y', 64, /either/)
   await fails('transaction abort missing -y', 1, /TRANSACTIONAL_ID_NOT_FOUND/)
-  await cli.ok('transaction abort owned --dry-run')
+  assert.equal((await cli.json('transaction abort owned --dry-run')).loss.records, 2)
   assert.deepEqual(await openIn('owned'), [0, 1])
   await cli.ok('transaction abort owned -y')
   assert.deepEqual([await openIn('owned'), await owned.commit(), await committedIn('owned')], [[], producerFenced, ''])

@@ -56,7 +56,8 @@ test('health names the conflict after a rollback, and an operator takes over and
   await untilHealth(2, new RegExp(histories[0]))
   assert.match((await cli.run(`restore --from ${url} --history x`)).stderr, new RegExp(`no history x.*${histories[0]}`))
   assert.match((await cli.run('tiering discard other --yes')).stderr, /no tiered topic other/)
-  assert.deepEqual((await cli.json('tiering discard --yes')).histories, histories)
+  const discarded = await cli.json('tiering discard --yes')
+  assert.deepEqual([discarded.histories, discarded.loss.records], [histories, 1])
   await untilHealth(0, /healthy/)
   assert.equal(await cli.ok('consume events --from start -n 2'), 'shared\nnew\n')
 

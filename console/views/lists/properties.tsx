@@ -2,6 +2,7 @@
 import type { ConfigAlteration } from '../../../src/admin/http/api/config-changes.ts'
 import { bytes, duration } from '../../lib/format.ts'
 import { Table, Text, Warnings } from '../../ui/index.ts'
+import { LossNotice } from './loss-notice.tsx'
 
 export const sourceLabels: Readonly<Record<string, string>> = {
   DYNAMIC_TOPIC_CONFIG: 'Topic',
@@ -31,7 +32,7 @@ export function Value({ name, value }: { readonly name: string; readonly value: 
   )
 }
 
-export function PropertyChanges({ changes, warnings }: ConfigAlteration) {
+export function PropertyChanges({ changes, warnings, loss }: ConfigAlteration) {
   return (
     <>
       <Table
@@ -44,6 +45,7 @@ export function PropertyChanges({ changes, warnings }: ConfigAlteration) {
           { header: 'New', cell: (it) => (it.newValue === null ? 'The default' : <Value name={it.name} value={it.newValue} />) },
         ]}
       />
+      <LossNotice loss={loss} />
       <Warnings warnings={warnings} />
     </>
   )

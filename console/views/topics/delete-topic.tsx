@@ -4,6 +4,7 @@ import { bytes, count, plural } from '../../lib/format.ts'
 import { href, navigate } from '../../lib/router.ts'
 import { ConfirmDialog, Facts } from '../../ui/index.ts'
 import { known } from '../lists/known.tsx'
+import { LossNotice } from '../lists/loss-notice.tsx'
 import { AffectedGroups } from './affected-groups.tsx'
 
 export function DeleteTopic({ topic, onClose }: { readonly topic: string; readonly onClose: () => void }) {
@@ -30,6 +31,7 @@ export function DeleteTopic({ topic, onClose }: { readonly topic: string; readon
               ['Groups', count(it.groupCount)],
             ]}
           />
+          {it.records === null && <LossNotice loss={it.loss} />}
           <AffectedGroups title={`Deletes the committed offsets of ${plural(it.groupCount, 'group')}:`} of={it} />
         </>
       )}

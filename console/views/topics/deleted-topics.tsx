@@ -20,6 +20,7 @@ import {
   Warnings,
 } from '../../ui/index.ts'
 import { FormDialog } from '../lists/form-dialog.tsx'
+import { LossNotice } from '../lists/loss-notice.tsx'
 
 type DeletedTopic = DeletedTopicList['topics'][number]
 
@@ -47,7 +48,14 @@ export function DeletedTopics() {
         <>
           <Notice tone="ok">
             Restored topic <a href={href(['topics', restored.name])}>{restored.name}</a>.
+            {restored.keptAs !== null && (
+              <>
+                {' '}
+                Kept the replaced topic as <a href={href(['topics', restored.keptAs])}>{restored.keptAs}</a>.
+              </>
+            )}
           </Notice>
+          <LossNotice loss={restored.loss} />
           <Warnings warnings={restored.warnings} />
         </>
       )}
@@ -100,17 +108,33 @@ function RestoreTopic({
 }) {
   const [name, setName] = useState(topic.name)
   const [replace, setReplace] = useState(false)
+  const [keepAs, setKeepAs] = useState('')
   const [allowDataLoss, setAllowDataLoss] = useState(false)
   const [isReviewing, setReviewing] = useState(false)
   const title = `Restore topic ${topic.name}`
   const path = apiPath('deleted-topics', topic.name, 'restore')
-  const body = { id: topic.id, as: name === topic.name ? undefined : name, replace, allowDataLoss }
+  const body = {
+    id: topic.id,
+    as: name === topic.name ? undefined : name,
+    replace,
+    keepAs: (replace && keepAs) || undefined,
+    allowDataLoss,
+  }
   // The labels name the command's options, because the reasons for a refusal refer to them.
   return (
     <>
       <FormDialog title={title} isValid={name !== ''} onReview={() => setReviewing(true)} onClose={onClose}>
         <TextField label="Restore as" value={name} onValue={setName} mono autofocus />
         <Checkbox label="Delete an existing topic of this name (--replace)" checked={replace} onValue={setReplace} />
+        {replace && (
+          <TextField
+            label="Keep its records in topic (--keep-as)"
+            value={keepAs}
+            onValue={setKeepAs}
+            hint="Leave empty to delete them."
+            mono
+          />
+        )}
         <Checkbox label="Accept missing records (--allow-data-loss)" checked={allowDataLoss} onValue={setAllowDataLoss} />
       </FormDialog>
       {isReviewing && (
@@ -135,13 +159,17 @@ function RestoreTopic({
                     ['Partitions', count(it.partitions)],
                     ['Size', bytes(topic.sizeBytes)],
                     ['Groups', <Text value={it.groups.join(', ') || 'None'} />],
+                    ...(it.replacedId === null
+                      ? []
+                      : [['Existing topic', it.keptAs === null ? 'Is deleted' : <Text value={`Is kept as ${it.keptAs}`} />] as const]),
                   ]}
                 />
-                <Warnings warnings={[...(replace ? [`If topic ${name} exists, it is deleted with its records.`] : []), ...it.warnings]} />
+                <LossNotice loss={it.loss} />
+                <Warnings warnings={it.warnings} />
               </>
             )
           }
-          apply={() => api<TopicRestore>('POST', path, { body }).then(onRestored)}
+          apply={({ replacedId }) => api<TopicRestore>('POST', path, { body: { ...body, replacedId } }).then(onRestored)}
           onClose={() => setReviewing(false)}
         />
       )}

@@ -23,6 +23,8 @@ export interface TruncationPlan {
 export interface TruncationOptions extends WaitOptions {
   /** Deletes the diverging records without a copy. */
   readonly discard?: boolean | undefined
+  /** Gets the final offsets, once no client can write. A rejection ends the truncation before it has begun. */
+  readonly onCompared?: (topics: readonly TopicDivergence[]) => Promise<void>
   readonly onSetAside?: (topic: SetAsideTopic) => void
 }
 
@@ -121,6 +123,7 @@ async function truncate(
     all.topics.flatMap((it) => unfinishedWrites(it, state)),
   )
   const diverged = await findDivergence(client, link, local.topics)
+  await options.onCompared?.(diverged)
   const results: SetAsideTopic[] = []
   for (const topic of diverged) {
     const result = options.discard === true ? { name: topic.name, records: 0, savedTo: null } : await setAside(client, topic, options)

@@ -25,6 +25,8 @@ export interface DeletedTopic {
   /** Null if only stray logs are left. */
   readonly expiresAt: Timestamp | null
   readonly replicas: readonly { readonly broker: NodeId; readonly partition: number }[]
+  /** An upper bound for each partition that has a log; null if a log does not list its offsets. */
+  readonly recordCounts: readonly { readonly partition: number; readonly records: number | null }[]
 }
 
 export interface DeletedTopics {
@@ -78,7 +80,13 @@ function summarize(id: Uuid, replicas: readonly BrokerReplica[]): DeletedTopic {
     deletedAt: first.deletedAt,
     expiresAt: first.expiresAt < 0 ? null : first.expiresAt,
     replicas: byPartition.flatMap(([partition, own]) => [...new Set(own.map((it) => it.broker))].map((broker) => ({ broker, partition }))),
+    recordCounts: byPartition.map(([partition, own]) => ({ partition, records: recordCountOf(own) })),
   }
+}
+
+function recordCountOf(replicas: readonly ListedReplica[]): number | null {
+  if (replicas.some((it) => it.logEndOffset <= 0 && (it.sizeBytes > 0 || it.logEndOffset < 0))) return null
+  return Math.max(...replicas.map((it) => it.logEndOffset - it.logStartOffset))
 }
 
 /** Erases the listed replicas of a topic that is already deleted. A restore that has not yet created its topic then fails. */

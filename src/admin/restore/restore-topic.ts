@@ -32,6 +32,8 @@ export interface RestoreOptions {
   readonly as?: string | undefined
   /** Deletes an existing topic of that name in the same step, so that no client can create it again in between. */
   readonly replace?: boolean
+  /** The existing topic whose records the user has seen counted, or null for none. Another topic is not replaced. */
+  readonly replacedId?: Uuid | null | undefined
   readonly allowDataLoss?: boolean
   /** Override the topic's own settings. */
   readonly configs?: Configs
@@ -42,6 +44,8 @@ export interface RestoredTopic {
   readonly name: string
   /** Null if the topic was restored before, and `id` was not given. */
   readonly deletedId: Uuid | null
+  /** The existing topic that this run deletes. */
+  readonly replacedId: Uuid | null
   /** An earlier run has restored the topic, so this one has changed nothing. The other fields describe the topic as it is now. */
   readonly alreadyRestored: boolean
   /** The other deleted topics of the same name. */
@@ -85,8 +89,13 @@ export async function restoreTopic(client: AdminClient, deletedName: string, opt
     throw new AdminError('UNKNOWN_TOPIC_OR_PARTITION', `Cannot restore topic ${deletedName}: no broker keeps such a deleted topic.${hint}`)
   const replacedTopicId = existing?.topicId ?? NO_UUID
   if (replacedTopicId !== NO_UUID && options.replace !== true) {
-    const remedy = 'Pass --as with another name, or --replace to delete the existing topic.'
+    const remedy =
+      'Pass --keep-as to move it to another name, --replace to delete it with its records, or --as to restore under another name.'
     throw new AdminError('TOPIC_ALREADY_EXISTS', `Cannot restore topic ${deletedName}: topic ${name} already exists. ${remedy}`)
+  }
+  if (replacedTopicId !== NO_UUID && options.replacedId !== undefined && options.replacedId !== replacedTopicId) {
+    const reason = `topic ${name} was created after its records were counted. Nothing was changed. Review the restore again`
+    throw new AdminError('INCONSISTENT_TOPIC_ID', `Cannot restore topic ${deletedName}: ${reason}.`)
   }
   const restore = new Restore(client, deleted, name, await openRestore(client, deleted, name), dryRun)
   const copies = await restore.reserveAll()
@@ -110,6 +119,7 @@ export async function restoreTopic(client: AdminClient, deletedName: string, opt
   return {
     name,
     deletedId: deleted.id,
+    replacedId: existing?.topicId ?? null,
     alreadyRestored: false,
     otherIds: named.filter((it) => it !== deleted).map((it) => it.id),
     groups: staged.groups,
@@ -138,6 +148,7 @@ async function repeated(
   return {
     name,
     deletedId: id ?? null,
+    replacedId: null,
     alreadyRestored: true,
     otherIds: named.filter((it) => !isRestoredFrom(topic.topicId, it.name, it.id)).map((it) => it.id),
     groups: [],
@@ -194,7 +205,7 @@ function merged(stored: Configs, overrides: Configs): Configs {
   return [...stored.filter(isKept), ...overrides]
 }
 
-async function existingTopic(client: AdminClient, name: string): Promise<ExistingTopic | undefined> {
+export async function existingTopic(client: AdminClient, name: string): Promise<ExistingTopic | undefined> {
   return (await client.metadata([name])).topics.find((it) => it.errorCode === ErrorCode.NONE)
 }
 

@@ -18,12 +18,20 @@ export interface PartitionProducer extends TopicPartition {
 
 type Marker = Pick<PartitionProducer, 'producerId' | 'producerEpoch' | 'coordinatorEpoch'> & { readonly committed: boolean }
 
-export async function describeProducers(client: AdminClient, partitions: readonly TopicPartition[]): Promise<PartitionProducer[]> {
-  const results = await client.toLeaders(partitions, async (leader, own, attempt) => {
-    const topics = partitionsByTopic(own).map((it) => ({ name: it.topic, partitionIndexes: it.partitions }))
-    const response = await client.toBroker(leader, apis.describeProducers, { topics }, attempt)
-    return response.topics.flatMap((topic) => topic.partitions.map((it) => ({ ...it, topic: topic.name, partition: it.partitionIndex })))
-  })
+export async function describeProducers(
+  client: AdminClient,
+  partitions: readonly TopicPartition[],
+  options: { readonly waitForLeaders?: boolean } = {},
+): Promise<PartitionProducer[]> {
+  const results = await client.toLeaders(
+    partitions,
+    async (leader, own, attempt) => {
+      const topics = partitionsByTopic(own).map((it) => ({ name: it.topic, partitionIndexes: it.partitions }))
+      const response = await client.toBroker(leader, apis.describeProducers, { topics }, attempt)
+      return response.topics.flatMap((topic) => topic.partitions.map((it) => ({ ...it, topic: topic.name, partition: it.partitionIndex })))
+    },
+    options,
+  )
   return results.flatMap((result) => {
     check(result.errorCode, `describe the producers of ${nameOf(result)}`)
     return ('activeProducers' in result ? result.activeProducers : []).map((it) => ({

@@ -503,7 +503,8 @@ test('the history of a partition that lost every disk outlasts retention and a r
   assert.deepEqual((await other.run(runRestore(client, store, plan), 120_000)).failed, [])
   assert.deepEqual(other.bytesOf(1, 't', 0, 3), oldBytes)
 
-  assert.deepEqual(await world.run(discardRemoteHistories(world.admin(), { topic: 't' })), [`t-0 before leader epoch ${lostHistory}`])
+  const { names, records } = await world.run(discardRemoteHistories(world.admin(), { topic: 't' }))
+  assert.deepEqual([names, (records ?? 0) > 0], [[`t-0 before leader epoch ${lostHistory}`], true])
   await until(() => status().problem === '' && !oldKeys.some((key) => bucket.objects.has(key)))
 })
 

@@ -8,7 +8,7 @@ import {
   resourceLabel,
 } from '../../network/client/configs.ts'
 import { closestName } from '../../base/spelling.ts'
-import { changeLines, deletionsOf, settingsOf } from './config-changes.ts'
+import { changeLines, confirmSettings, deletionsOf, settingsOf } from './config-changes.ts'
 import { CommandError, type Context, usageError } from './context.ts'
 import { table } from './output.ts'
 
@@ -57,8 +57,10 @@ export async function remove(context: Context, names: readonly string[], flags: 
 
 async function change(context: Context, changes: readonly ConfigChange[], flags: ChangeFlags): Promise<void> {
   const resource = resourceOf(flags)
-  await alterConfigs(context.client, [{ ...resource, changes }], { validateOnly: flags.dryRun })
-  context.print({ ...resource, configs: changes.map((it) => it.name), altered: !flags.dryRun }, () =>
+  await alterConfigs(context.client, [{ ...resource, changes }], { validateOnly: true })
+  const loss = await confirmSettings(context, { ...resource, changes }, flags.dryRun)
+  if (!flags.dryRun) await alterConfigs(context.client, [{ ...resource, changes }])
+  context.print({ ...resource, configs: changes.map((it) => it.name), altered: !flags.dryRun, loss }, () =>
     changeLines({ ...resource, changes }, flags.dryRun),
   )
 }

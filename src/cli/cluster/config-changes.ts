@@ -1,7 +1,10 @@
 // Configuration changes as the `topic` and `config` commands take and report them.
 import { settingOf } from '../../admin/arguments/values.ts'
+import type { RecordLoss } from '../../admin/loss/record-loss.ts'
+import { countSettingLoss } from '../../admin/loss/setting-loss.ts'
 import { unitProblem } from '../../config/value-units.ts'
 import { type ConfigChange, type ResourceChanges, resourceLabel } from '../../network/client/configs.ts'
+import { confirmLoss } from './confirm-loss.ts'
 import { type Context, usageError } from './context.ts'
 
 /** Parses `name=value` arguments. The value may contain `=` and `,`; brackets around it, which kafka-configs.sh needs, are removed. */
@@ -21,6 +24,12 @@ export function deletionsOf(names: readonly string[]): ConfigChange[] {
     if (name.includes('=')) throw usageError(`Pass only the name of the property to delete: ${name.slice(0, name.indexOf('='))}.`)
     return { name, operation: 'delete' }
   })
+}
+
+/** Asks only if the changes, which must be valid, delete records. */
+export function confirmSettings(context: Context, resource: ResourceChanges, dryRun: boolean): Promise<RecordLoss> {
+  const question = `Change the settings of ${resourceLabel(resource)}?`
+  return confirmLoss(context, () => countSettingLoss(context.client, resource), { question, dryRun, optional: true, onlyForLoss: true })
 }
 
 /** Values are left out, because they may be passwords. */

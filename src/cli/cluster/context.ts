@@ -131,10 +131,19 @@ export class Context {
     }
   }
 
+  /** Whether `confirm` waits for the user. */
+  get asks(): boolean {
+    return this.flags.yes !== true && this.terminal.stdin.isTTY === true
+  }
+
   /** Returns if the user agrees or passed `--yes`, and throws otherwise. Without a terminal, `--yes` is required unless `optional`. The `preview` lines precede the question. */
   async confirm(
     question: string,
-    { optional = false, preview = [] }: { readonly optional?: boolean; readonly preview?: readonly string[] } = {},
+    {
+      optional = false,
+      preview = [],
+      declined = 'Nothing was changed.',
+    }: { readonly optional?: boolean; readonly preview?: readonly string[]; readonly declined?: string } = {},
   ): Promise<void> {
     if (this.flags.yes === true) return
     if (this.terminal.stdin.isTTY !== true) {
@@ -145,7 +154,7 @@ export class Context {
     for (const line of preview) this.note(line)
     const { ask } = await import('./prompt.ts')
     const reply = await ask(this.terminal, `${escapeText(question)} [y/N] `, { signal: this.signal })
-    if (!/^y(?:es)?$/i.test(reply.trim())) throw new CommandError('Not confirmed. Nothing was changed.')
+    if (!/^y(?:es)?$/i.test(reply.trim())) throw new CommandError(`Not confirmed. ${declined}`)
   }
 
   close(): void {

@@ -1,7 +1,9 @@
 import { awaitElections, electLeaders, listLeaders, needsElection } from '../../admin/elections.ts'
+import { uncleanElectionLoss } from '../../admin/loss/other-losses.ts'
 import { describePartitions, nameOf, type PartitionScope } from '../../admin/topics.ts'
 import { exitCodes } from '../../node/exit-codes.ts'
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
+import { confirmLoss } from './confirm-loss.ts'
 import type { Context } from './context.ts'
 import { counted, table } from './output.ts'
 
@@ -27,7 +29,8 @@ export async function elect(context: Context, flags: ElectFlags): Promise<number
   const { client } = context
   const type = flags.unclean === true ? 'unclean' : 'preferred'
   const due = (await describePartitions(client, flags)).filter((it) => needsElection(type, it))
-  const plan = { type, partitions: due, applied: false }
+  const loss = uncleanElectionLoss(type === 'unclean' ? due : [])
+  const plan = { type, partitions: due, applied: false, loss }
   if (due.length === 0)
     return context.print(plan, () => [`Every selected partition has ${type === 'unclean' ? 'a' : 'its preferred'} leader.`])
   const preview = table(
@@ -36,8 +39,13 @@ export async function elect(context: Context, flags: ElectFlags): Promise<number
   )
   const subject = counted(due.length, `${type} election`)
   if (type === 'unclean') context.note(uncleanWarning)
+  await confirmLoss(context, loss, {
+    question: `Accept the loss, and request ${subject}?`,
+    dryRun: flags.dryRun,
+    onlyForLoss: true,
+    preview,
+  })
   if (flags.dryRun) return context.print(plan, () => [...preview, `Would request ${subject}.`])
-  if (type === 'unclean') await context.confirm(`Accept the loss, and request ${subject}?`, { preview })
 
   const failures = (await electLeaders(client, type, due)).filter(
     (it) => it.errorCode !== ErrorCode.NONE && it.errorCode !== ErrorCode.ELECTION_NOT_NEEDED,
@@ -52,7 +60,7 @@ export async function elect(context: Context, flags: ElectFlags): Promise<number
     error: errors.get(nameOf(it)) ?? null,
   }))
   const rows = partitions.map((it) => [it.topic, it.partition, it.previousLeader ?? 'none', it.leader ?? 'none', it.error])
-  context.print({ type, partitions, applied: true }, () => [
+  context.print({ type, partitions, applied: true, loss }, () => [
     ...table(['TOPIC', 'PARTITION', 'PREVIOUS', 'LEADER', 'ERROR'], rows),
     `Elected ${elected.length} of ${counted(due.length, 'leader')}.`,
   ])

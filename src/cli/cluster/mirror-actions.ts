@@ -1,5 +1,7 @@
 import { abbreviated } from '../../admin/abbreviated.ts'
 import { redirectText } from '../../admin/health/mirror-findings.ts'
+import { countUnkeptLoss, truncationLoss } from '../../admin/loss/other-losses.ts'
+import { exceeds, type RecordLoss } from '../../admin/loss/record-loss.ts'
 import { describeMirrors, type MirrorsDescription, selectLink } from '../../admin/mirrors/describe-mirrors.ts'
 import * as truncation from '../../admin/mirrors/failback.ts'
 import { changeLink, createLink, type LinkChanges, type SavedLink, unfenceTopics, updateLink } from '../../admin/mirrors/links.ts'
@@ -7,6 +9,7 @@ import { checkPromotion, type PromotionChoices, refusalOf } from '../../admin/mi
 import { endRedirect, fenceOldSource } from '../../admin/mirrors/redirects.ts'
 import * as switchOver from '../../admin/mirrors/switch-over.ts'
 import type { Millis } from '../../base/units.ts'
+import { confirmLoss, noteFinalLoss } from './confirm-loss.ts'
 import { type Context, usageError } from './context.ts'
 import {
   divergenceLines,
@@ -54,7 +57,15 @@ export async function create(context: Context, name: string, flags: MirrorFlags)
 export async function update(context: Context, name: string, flags: MirrorFlags): Promise<void> {
   const changes = changesOf(flags)
   if (Object.values(changes).every((it) => it === undefined)) throw usageError('Pass a setting to change, such as --topics or --throttle.')
-  printSaved(context, 'Updated', await updateLink(context.client, name, changes))
+  const loss = flags.keepDeletedRecords === false ? await confirmUnkept(context, name) : undefined
+  printSaved(context, 'Updated', { ...(await updateLink(context.client, name, changes)), ...(loss && { loss }) })
+}
+
+async function confirmUnkept(context: Context, name: string): Promise<RecordLoss> {
+  const { link, topics } = selectLink(await read(context), name)
+  const loss = await countUnkeptLoss(context.client, link.keepsDeletedRecords ? topics : [])
+  const question = `Delete the records of link ${name} that its source no longer has?`
+  return confirmLoss(context, loss, { question, dryRun: false, optional: true, onlyForLoss: true })
 }
 
 export async function list(context: Context): Promise<void> {
@@ -183,20 +194,27 @@ async function applyPlan(
   apply: typeof truncation.failback,
 ): Promise<void> {
   const { name, bootstrapServers } = plan.link
-  if (flags.dryRun === true) return context.print({ link: name, divergence: plan.topics }, () => divergenceLines(context, plan.topics))
-  if (plan.topics.length > 0) {
-    for (const line of divergenceLines(context, plan.topics)) context.note(line)
-    const effect = flags.discard === true ? 'deleted without a copy' : 'moved to other topics'
-    await context.confirm(
-      `Diverging records will be ${effect}. Make ${abbreviated(plan.topics.map((it) => it.name))} read-only, and mirror ${bootstrapServers.join()}?`,
-    )
+  const { dryRun = false } = flags
+  if (plan.topics.length > 0 && !dryRun) for (const line of divergenceLines(context, plan.topics)) context.note(line)
+  const effect = flags.discard === true ? 'deleted without a copy' : 'moved to other topics'
+  const question = `Diverging records will be ${effect}. Make ${abbreviated(plan.topics.map((it) => it.name))} read-only, and mirror ${bootstrapServers.join()}?`
+  let loss = await confirmLoss(context, truncationLoss(plan.topics, flags), { question, dryRun, onlyForLoss: plan.topics.length === 0 })
+  if (dryRun) return context.print({ link: name, divergence: plan.topics, loss }, () => divergenceLines(context, plan.topics))
+  // Clients can write until the topics are fenced. Nothing is deleted before this second count.
+  const onCompared = async (diverged: truncation.TruncationPlan['topics']): Promise<void> => {
+    const final = truncationLoss(diverged, flags)
+    const asksAgain = flags.discard === true && context.asks && exceeds(final, loss)
+    loss = noteFinalLoss(context, loss, final)
+    if (asksAgain)
+      await context.confirm('Delete these records too?', { declined: 'No records were deleted, and the topics stay read-only.' })
   }
   const topics = await apply(context.client, plan, {
     ...waitOptions(context, flags),
     discard: flags.discard,
+    onCompared,
     onSetAside: (it) => context.note(`Copied ${counted(it.records, 'record')} of ${it.name} to ${it.savedTo}.`),
   })
-  context.print({ link: name, topics }, () => setAsideLines(name, topics))
+  context.print({ link: name, topics, loss }, () => setAsideLines(name, topics))
 }
 
 async function read(context: Context): Promise<MirrorsDescription> {
@@ -207,7 +225,7 @@ async function read(context: Context): Promise<MirrorsDescription> {
   return mirrors
 }
 
-function printSaved(context: Context, verb: string, link: SavedLink): void {
+function printSaved(context: Context, verb: string, link: SavedLink & { readonly loss?: RecordLoss }): void {
   const { name, matchedTopics, conflictingTopics } = link
   if (matchedTopics.length === 0)
     context.note("No topic matches yet. --topics takes a regular expression for the whole name, such as 'orders.*'.")

@@ -59,6 +59,7 @@ export function addMirrorCommands(program: Command, run: Run): void {
     ...settingOptions(),
     new Option('--no-acls', 'stop copying ACLs'),
     new Option('--no-keep-deleted-records', 'delete the records that the source has deleted, now and in future'),
+    yesOption(),
   ])
   clusterCommand(mirror, 'list', 'show each link with its state and lag').action((_flags: unknown, command: Command) =>
     run(command, async (context) => (await actions()).list(context)),

@@ -1,7 +1,9 @@
+import { setAsideLoss } from '../../admin/loss/other-losses.ts'
 import { discardSetAside } from '../../admin/set-aside/discard.ts'
 import { listSetAside, type SetAsideEntry } from '../../admin/set-aside/list.ts'
 import { recoverSetAside, undecidedHeader } from '../../admin/set-aside/recover.ts'
 import { exitCodes } from '../../node/exit-codes.ts'
+import { confirmLoss } from './confirm-loss.ts'
 import { type Context, usageError } from './context.ts'
 import { counted, formatBytes, table } from './output.ts'
 
@@ -48,11 +50,15 @@ export async function recover(context: Context, topic: string, { into, id, dryRu
 export async function discard(context: Context, topic: string | undefined, { id, all = false, dryRun }: DiscardFlags): Promise<void> {
   if (all === (topic !== undefined || id !== undefined)) throw usageError('Name a topic or --id, or pass --all.')
   const entries = await select(context, topic, id)
-  if (entries.length > 0 && !dryRun) {
-    await context.confirm(`Erase ${counted(entries.length, 'set-aside range')} for good?`, { preview: rows(entries) })
-    await discardSetAside(context.client, entries)
-  }
-  context.print({ entries, dryRun }, () =>
+  const question = `Erase ${counted(entries.length, 'set-aside range')} for good?`
+  const loss = await confirmLoss(context, setAsideLoss(entries), {
+    question,
+    dryRun,
+    onlyForLoss: entries.length === 0,
+    preview: rows(entries),
+  })
+  if (!dryRun) await discardSetAside(context.client, entries)
+  context.print({ entries, dryRun, loss }, () =>
     entries.length === 0 ? [nothing] : [dryRun ? 'Would discard:' : 'Discarded:', ...rows(entries)],
   )
 }

@@ -1,5 +1,7 @@
+import { remoteHistoryLoss } from '../../admin/loss/other-losses.ts'
 import { discardRemoteHistories, takeOverRemoteStore } from '../../admin/remote-history.ts'
-import type { Context } from './context.ts'
+import { confirmLoss } from './confirm-loss.ts'
+import { CommandError, type Context } from './context.ts'
 
 export interface TieringFlags {
   readonly dryRun: boolean
@@ -22,13 +24,17 @@ export async function takeOver(context: Context, { dryRun }: TieringFlags): Prom
 }
 
 export async function discard(context: Context, topic: string | undefined, { dryRun }: TieringFlags): Promise<void> {
-  const histories = await discardRemoteHistories(context.client, { topic, validateOnly: true })
-  const subject = `the remote records of ${topic === undefined ? 'history ' : ''}${histories.join(', ')}`
-  if (histories.length > 0 && !dryRun) {
-    await context.confirm(`Discard ${subject} for good?`)
-    await discardRemoteHistories(context.client, { topic })
-  }
-  context.print({ histories, dryRun }, () => [
+  const preview = () => discardRemoteHistories(context.client, { topic, validateOnly: true })
+  const found = await preview()
+  const histories = found.names
+  const place = `${topic === undefined ? 'history ' : ''}${histories.join(', ')}`
+  const subject = `the remote records of ${place}`
+  const count = remoteHistoryLoss(place, histories.length === 0 ? { ...found, records: 0 } : found)
+  const loss = await confirmLoss(context, count, { question: `Discard ${subject} for good?`, dryRun, onlyForLoss: histories.length === 0 })
+  if (!dryRun && context.asks && (await preview()).names.join() !== histories.join())
+    throw new CommandError('The histories in the remote store have changed meanwhile. Nothing was changed. Repeat the command.')
+  if (histories.length > 0 && !dryRun) await discardRemoteHistories(context.client, { topic })
+  context.print({ histories, dryRun, loss }, () => [
     histories.length === 0 ? 'The remote store keeps no such history.' : `${dryRun ? 'Would discard' : 'Discarded'} ${subject}.`,
   ])
 }

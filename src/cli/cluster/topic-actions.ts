@@ -1,3 +1,4 @@
+import { countTopicLoss, deletionEffect, recountDeleted } from '../../admin/loss/topic-loss.ts'
 import { changeConfigs } from '../../admin/propagation.ts'
 import { hasCode } from '../../network/client/admin-error.ts'
 import { createPartitions, createTopic, deleteTopic } from '../../admin/topic-changes.ts'
@@ -5,7 +6,8 @@ import { describeTopicDetails, type RemoteTier, summarizeTopic, topicSizes } fro
 import { describeTopic, describeTopics, type TopicDescription } from '../../admin/topics.ts'
 import { type DeletedTopic, listDeletedTopics, purgeDeletedTopic } from '../../admin/restore/deleted-topics.ts'
 import { SCHEMAS_TOPIC } from '../../protocol/internal-topics.ts'
-import { changeLines, deletionsOf, settingsOf } from './config-changes.ts'
+import { changeLines, confirmSettings, deletionsOf, settingsOf } from './config-changes.ts'
+import { confirmLoss, noteFinalLoss } from './confirm-loss.ts'
 import { CommandError, type Context, usageError } from './context.ts'
 import { counted, formatBytes, table } from './output.ts'
 
@@ -135,6 +137,7 @@ export async function alter(context: Context, name: string, flags: AlterFlags): 
   }
   // Validating first keeps a bad value from leaving the topic half changed. New partitions get the replication factor of the others.
   await apply(true)
+  const loss = await confirmSettings(context, resource, dryRun)
   const isReassigned =
     flags.replicationFactor !== undefined &&
     (await (await import('./topic-replication.ts')).changeReplicationFactor(context, name, replicationFactor, flags))
@@ -143,7 +146,7 @@ export async function alter(context: Context, name: string, flags: AlterFlags): 
   if (isReassigned) lines.push(`${dryRun ? 'Would change' : 'Changed'} the replication factor of topic ${name} to ${replicationFactor}.`)
   if (partitions > before.partitions)
     lines.push(`${dryRun ? 'Would increase' : 'Increased'} the partitions of topic ${name} from ${before.partitions} to ${partitions}.`)
-  context.print({ name, partitions, replicationFactor, altered: !dryRun && lines.length > 0 }, () =>
+  context.print({ name, partitions, replicationFactor, altered: !dryRun && lines.length > 0, loss }, () =>
     lines.length > 0 ? lines : [`Topic ${name} is unchanged.`],
   )
 }
@@ -159,8 +162,10 @@ export async function remove(context: Context, names: readonly string[], flags: 
   const found = [...new Set([...topics, ...kept].map((it) => it.name))]
   if (topics.some((it) => it.name === SCHEMAS_TOPIC))
     context.note(`Warning: ${SCHEMAS_TOPIC} stores the schema registry. Without it, consumers cannot decode records that have a schema id.`)
+  const count = () => countTopicLoss(context.client, topics, { kept, effect: purge ? 'The purge permanently erases' : deletionEffect })
+  const question = `Delete ${found.length === 1 ? 'topic' : 'topics'} ${found.join(', ')} with all records?`
+  let loss = await confirmLoss(context, count, { question, dryRun: flags.dryRun, optional: true, onlyForLoss: found.length === 0 })
   if (!flags.dryRun && found.length > 0) {
-    await context.confirm(`Delete ${found.length === 1 ? 'topic' : 'topics'} ${found.join(', ')} with all records?`, { optional: true })
     for (const [at, topic] of topics.entries()) {
       await deleteTopic(context.client, topic, { purge }).catch((error: unknown) => {
         if (at > 0) context.note(`Deleted before the failure: ${found.slice(0, at).join(', ')}.`)
@@ -168,8 +173,9 @@ export async function remove(context: Context, names: readonly string[], flags: 
       })
     }
     for (const topic of kept) await purgeDeletedTopic(context.client, topic)
+    if (!purge) loss = noteFinalLoss(context, loss, await recountDeleted(context.client, topics, loss))
   }
-  context.print({ topics: found, deleted: !flags.dryRun }, () =>
+  context.print({ topics: found, deleted: !flags.dryRun, loss }, () =>
     found.map((it) => `${flags.dryRun ? 'Would delete' : 'Deleted'} topic ${it}.`),
   )
 }

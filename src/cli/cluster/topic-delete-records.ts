@@ -1,6 +1,9 @@
+import { deleteRecordsLoss } from '../../admin/loss/other-losses.ts'
 import { deleteRecords, planDeletion } from '../../admin/records/delete-records.ts'
+import { describeTopic } from '../../admin/topics.ts'
 import { type Position, selectPartitions } from '../../network/client/records/positions.ts'
-import { type Context, usageError } from './context.ts'
+import { confirmLoss } from './confirm-loss.ts'
+import { CommandError, type Context, usageError } from './context.ts'
 import { counted, table } from './output.ts'
 
 export interface DeleteRecordsFlags {
@@ -12,6 +15,7 @@ export interface DeleteRecordsFlags {
 export async function removeRecords(context: Context, topic: string, { before, partition, dryRun }: DeleteRecordsFlags): Promise<void> {
   if (before.type === 'offset' && partition === undefined && (await selectPartitions(context.client, topic)).length > 1)
     throw usageError(`Topic ${topic} has several partitions, each with its own offsets. Pass --partition.`)
+  const { id } = await describeTopic(context.client, topic)
   const plan = await planDeletion(context.client, { topic, partitions: partition }, before)
   const partitions = plan.map((it) => ({
     partition: it.partition,
@@ -19,21 +23,20 @@ export async function removeRecords(context: Context, topic: string, { before, p
     newStartOffset: it.offset,
     endOffset: it.endOffset,
   }))
-  const offsetCount = plan.reduce((sum, it) => sum + it.offset - it.logStartOffset, 0)
-  if (offsetCount === 0)
-    return context.print({ topic, partitions, deleted: false }, () => [`Topic ${topic} has no records before that position.`])
+  const loss = deleteRecordsLoss(plan)
+  if (loss.records === 0)
+    return context.print({ topic, partitions, deleted: false, loss }, () => [`Topic ${topic} has no records before that position.`])
   const preview = table(
     ['PARTITION', 'START-OFFSET', 'NEW-START-OFFSET', 'END-OFFSET'],
     partitions.map((it) => [it.partition, it.startOffset, it.newStartOffset, it.endOffset]),
   )
-  // Transaction markers and compacted records also take offsets.
-  const records = `up to ${counted(offsetCount, 'record')} of topic ${topic}`
-  if (!dryRun) {
-    await context.confirm(`Permanently delete ${records}?`, { preview })
-    await deleteRecords(context.client, plan)
-  }
+  const records = `up to ${counted(loss.records, 'record')} of topic ${topic}`
+  await confirmLoss(context, loss, { question: `Permanently delete ${records}?`, dryRun, preview })
+  if ((await describeTopic(context.client, topic)).id !== id)
+    throw new CommandError(`Topic ${topic} was created again after its records were counted. Nothing was changed.`)
+  if (!dryRun) await deleteRecords(context.client, plan)
   const wasPreviewed = !dryRun && context.flags.yes !== true
-  context.print({ topic, partitions, deleted: !dryRun }, () => [
+  context.print({ topic, partitions, deleted: !dryRun, loss }, () => [
     ...(wasPreviewed ? [] : preview),
     `${dryRun ? 'Would delete' : 'Deleted'} ${records}.`,
   ])

@@ -1,11 +1,13 @@
+import { isHarmless, type RecordLoss } from '../../admin/loss/record-loss.ts'
 import { listDeletedTopics } from '../../admin/restore/deleted-topics.ts'
-import { type RestoredTopic, type RestoreOptions, restoreTopic } from '../../admin/restore/restore-topic.ts'
+import { type Replacement, type ReplaceOptions, restoreAndCount } from '../../admin/restore/replace-topic.ts'
 import { restoreWarnings } from '../../admin/restore/warnings.ts'
 import { settingsOf } from './config-changes.ts'
+import { confirmLoss, noteFinalLoss } from './confirm-loss.ts'
 import type { Context } from './context.ts'
 import { counted, formatBytes, table } from './output.ts'
 
-export interface RestoreFlags extends Omit<RestoreOptions, 'configs'> {
+export interface RestoreFlags extends Omit<ReplaceOptions, 'configs'> {
   readonly config?: readonly string[]
   readonly dryRun: boolean
 }
@@ -13,9 +15,10 @@ export interface RestoreFlags extends Omit<RestoreOptions, 'configs'> {
 export async function restore(context: Context, name: string | undefined, flags: RestoreFlags): Promise<void> {
   if (name === undefined) return list(context)
   const { dryRun } = flags
-  if (flags.replace === true && !dryRun)
-    await context.confirm(`Delete the existing topic ${flags.as ?? name}, and restore the deleted one in its place?`, { optional: true })
-  const topic = await restoreTopic(context.client, name, { ...flags, configs: settingsOf(context, flags.config ?? []) })
+  const options = { ...flags, configs: settingsOf(context, flags.config ?? []) }
+  const confirmed = flags.replace === true || flags.keepAs !== undefined ? await confirmReplacement(context, name, options) : null
+  const topic = await restoreAndCount(context.client, name, { ...options, replacedId: confirmed?.replacedId })
+  if (confirmed !== null) noteFinalLoss(context, confirmed.loss, topic.loss)
   if (topic.alreadyRestored) return printRepeat(context, topic)
   const { partitions, otherIds } = topic
   if (otherIds.length > 0)
@@ -23,6 +26,7 @@ export async function restore(context: Context, name: string | undefined, flags:
   for (const warning of restoreWarnings(topic)) context.note(warning)
   context.print({ ...topic, restored: !dryRun }, () => [
     `${dryRun ? 'Would restore' : 'Restored'} topic ${topic.name} with ${counted(partitions.length, 'partition')}.`,
+    ...replacedLines(context, topic, dryRun),
     topic.groups.length === 0
       ? 'No committed offsets were found. A consumer group starts where its auto.offset.reset says.'
       : `Groups that continue at their committed offsets: ${topic.groups.join(', ')}.`,
@@ -30,15 +34,43 @@ export async function restore(context: Context, name: string | undefined, flags:
     '',
     ...table(
       ['PARTITION', 'REPLICAS', 'END-OFFSET', 'DATA-LOSS'],
-      partitions.map((it) => [it.partition, it.replicas, it.endOffset, it.mayLoseRecords ? 'possible' : 'no']),
+      partitions.map((it) => [it.partition, it.replicas, it.endOffset, dataLoss(it.mayLoseRecords, topic.loss)]),
     ),
   ])
 }
 
-function printRepeat(context: Context, topic: RestoredTopic): void {
+/** Returns the id of the topic that the user has agreed to replace, which is null if none exists. */
+async function confirmReplacement(context: Context, name: string, options: ReplaceOptions) {
+  const preview = () => restoreAndCount(context.client, name, { ...options, dryRun: true })
+  const { name: target, replacedId, loss } = await preview()
+  if (replacedId === null) return { replacedId, loss }
+  const fate =
+    options.keepAs === undefined ? `Delete the existing topic ${target}` : `Move the existing topic ${target} to ${options.keepAs}`
+  const question = `${fate}, and restore the deleted one in its place?`
+  const counts = [loss]
+  const count = async () => counts.pop() ?? (await preview()).loss
+  return { replacedId, loss: await confirmLoss(context, count, { question, dryRun: options.dryRun === true, optional: true }) }
+}
+
+function replacedLines(context: Context, { name, replacedId, keptAs, loss }: Replacement, dryRun: boolean): string[] {
+  if (keptAs !== null) return [`${dryRun ? 'Would keep' : 'Kept'} the replaced topic as ${keptAs}.`]
+  if (replacedId === null || isHarmless(loss)) return []
+  if (dryRun) return [loss.message, 'To keep them in another topic, pass --keep-as <name>.']
+  const command = context.commandLine('topic restore', name, `--id=${replacedId}`, '--as', `${name}-replaced`)
+  return [loss.message, `To get them back while the brokers keep the files (by default one hour), run: ${command}`]
+}
+
+function dataLoss(mayLoseRecords: boolean, replaced: RecordLoss): string {
+  if (isHarmless(replaced)) return mayLoseRecords ? 'possible' : 'no'
+  return mayLoseRecords ? 'possible, replaced records' : 'replaced records'
+}
+
+function printRepeat(context: Context, topic: Replacement): void {
   if (topic.otherIds.length > 0)
     context.note(`To replace it with another deleted topic, pass --replace and --id: ${topic.otherIds.join(', ')}.`)
-  context.print({ ...topic, restored: false }, () => [`Topic ${topic.name} is already restored. Nothing was changed.`])
+  context.print({ ...topic, restored: false }, () => [
+    `Topic ${topic.name} is already restored. ${topic.keptAs === null ? 'Nothing was changed.' : `The replaced topic is kept as ${topic.keptAs}.`}`,
+  ])
 }
 
 async function list(context: Context): Promise<void> {

@@ -1,3 +1,4 @@
+import { countAbortLoss, countTransactionLoss } from '../../admin/loss/other-losses.ts'
 import { describePartitions, nameOf, type PartitionScope } from '../../admin/topics.ts'
 import {
   abortableTransaction,
@@ -9,6 +10,7 @@ import {
 import { abortHanging, type AbortRequest, findHanging, planAbort, producerToFence } from '../../admin/transactions/hanging.ts'
 import { describeProducers, type PartitionProducer } from '../../admin/transactions/producers.ts'
 import type { Timestamp } from '../../base/units.ts'
+import { confirmLoss } from './confirm-loss.ts'
 import { CommandError, type Context, usageError } from './context.ts'
 import { type Cell, table } from './output.ts'
 
@@ -56,13 +58,14 @@ async function abortWhole(context: Context, id: string, dryRun: boolean): Promis
   const transaction = await abortableTransaction(context.client, id)
   if (transaction === null) return context.print({ transaction, aborted: false }, () => [`Producer ${id} has no open transaction.`])
   const preview = transactionLines(transaction)
+  const question = `Abort the transaction of ${id}? Its producer is fenced, and must be restarted.`
+  const loss = await confirmLoss(context, () => countTransactionLoss(context.client, transaction), { question, dryRun, preview })
   if (dryRun)
-    return context.print({ transaction, aborted: false }, () => [...preview, `Would fence producer ${id} and abort its transaction.`])
-  await context.confirm(`Abort the transaction of ${id}? Its producer is fenced, and must be restarted.`, { preview })
+    return context.print({ transaction, aborted: false, loss }, () => [...preview, `Would fence producer ${id} and abort its transaction.`])
   if ((await abortableTransaction(context.client, id))?.startedAt !== transaction.startedAt)
     throw new CommandError(`The transaction of ${id} has ended meanwhile. Nothing was changed.`)
   await fenceProducer(context.client, transaction)
-  context.print({ transaction, aborted: true }, () => [`Fenced producer ${id}, which aborts its open transaction.`])
+  context.print({ transaction, aborted: true, loss }, () => [`Fenced producer ${id}, which aborts its open transaction.`])
 }
 
 async function abortInPartition(context: Context, request: AbortRequest, dryRun: boolean): Promise<void> {
@@ -71,11 +74,14 @@ async function abortInPartition(context: Context, request: AbortRequest, dryRun:
   const fenced = producerToFence(transaction)
   context.note('Warning: after the abort, read_committed consumers never receive these records, even if the producer once committed them.')
   if (fenced !== null) context.note(`The abort also fences producer ${fenced.transactionalId}. If it is running, it must be restarted.`)
-  if (!dryRun) {
-    await context.confirm(`Abort ${subject}?`, { preview: table(producerColumns, [producerCells(transaction)]) })
-    await abortHanging(context.client, request)
-  }
-  context.print({ transaction, aborted: !dryRun }, () => [`${dryRun ? 'Would abort' : 'Aborted'} ${subject}.`])
+  const preview = table(producerColumns, [producerCells(transaction)])
+  const loss = await confirmLoss(context, await countAbortLoss(context.client, [request]), {
+    question: `Abort ${subject}?`,
+    dryRun,
+    preview,
+  })
+  if (!dryRun) await abortHanging(context.client, request)
+  context.print({ transaction, aborted: !dryRun, loss }, () => [`${dryRun ? 'Would abort' : 'Aborted'} ${subject}.`])
 }
 
 function transactionLines(transaction: Transaction): string[] {

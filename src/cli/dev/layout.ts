@@ -24,7 +24,7 @@ import { escapeProperty, type SecureFiles, securityDirectory, writePrivateFile, 
 /** The offset of a node's controller port from its broker port. */
 const controllerPortDistance = 1_000
 const httpPortDefault = 9644
-const storeDirectory = 'remote-storage'
+export const storeDirectory = 'remote-storage'
 const registryListenerKey = 'odradek.schema.registry.listener'
 const storeUrlKey = 'odradek.remote.storage.url'
 

@@ -16,13 +16,14 @@ const autoCreateMsMax: Millis = 5_000
 
 export async function perform(context: Context, action: ToolAction): Promise<void> {
   await waitForBroker(context)
-  const lines = await outputOf(context.client, action)
+  const lines = await outputOf(context, action)
   await context.write(lines.map((fields) => `${fields.map(escapeText).join('\t')}\n`).join(''))
 }
 
 /** Returns the lines to print, each as its tab-separated fields. */
-async function outputOf(client: AdminClient, action: ToolAction): Promise<string[][]> {
-  if (action.kind === 'topics') return topicsOutput(client, action.verb, action.flags)
+async function outputOf(context: Context, action: ToolAction): Promise<string[][]> {
+  const { client } = context
+  if (action.kind === 'topics') return topicsOutput(context, action.verb, action.flags)
   if (action.kind === 'records') return autoCreate(client, action.topic).then(() => [])
   return action.kind === 'cluster-id' ? [[`Cluster ID: ${(await describeCluster(client)).clusterId}`]] : apiVersionsOutput(client)
 }

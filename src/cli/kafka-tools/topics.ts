@@ -1,14 +1,17 @@
 // kafka-topics.
+import { isHarmless } from '../../admin/loss/record-loss.ts'
+import { countTopicLoss } from '../../admin/loss/topic-loss.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { hasCode } from '../../network/client/admin-error.ts'
 import { describeConfigs } from '../../network/client/configs.ts'
 import { createPartitions, createTopic, deleteTopic } from '../../admin/topic-changes.ts'
 import { describeTopics, type TopicDescription } from '../../admin/topics.ts'
-import { CommandError, usageError } from '../cluster/context.ts'
+import { CommandError, type Context, usageError } from '../cluster/context.ts'
 import type { TopicsFlags, TopicVerb } from './parse-tool.ts'
 
 /** Returns the lines to print, each as its tab-separated fields. */
-export async function topicsOutput(client: AdminClient, verb: TopicVerb, flags: TopicsFlags): Promise<string[][]> {
+export async function topicsOutput(context: Context, verb: TopicVerb, flags: TopicsFlags): Promise<string[][]> {
+  const { client } = context
   if (verb === 'create') return create(client, flags)
   const pattern = topicPattern(flags.topic ?? '.*')
   const all = await describeTopics(client, null)
@@ -17,6 +20,9 @@ export async function topicsOutput(client: AdminClient, verb: TopicVerb, flags: 
   if (topics.length === 0 && flags.topic !== undefined && flags.ifExists !== true)
     throw new CommandError(`Topic '${flags.topic}' does not exist.`)
   if (verb === 'describe') return describe(client, topics, flags)
+  // Kafka's tool has no option to skip a question, so this one only reports.
+  const loss = await countTopicLoss(client, verb === 'delete' ? topics : [])
+  if (!isHarmless(loss)) context.note(loss.message)
   for (const topic of topics)
     await (verb === 'delete' ? deleteTopic(client, topic) : createPartitions(client, topic.name, flags.partitions ?? 0))
   return []

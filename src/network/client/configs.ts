@@ -44,6 +44,8 @@ export interface ConfigEntry {
   readonly source: ConfigSource
   readonly isReadOnly: boolean
   readonly isSensitive: boolean
+  /** With `includeSynonyms`: the values in each layer, highest precedence first. */
+  readonly synonyms?: readonly Pick<ConfigEntry, 'name' | 'value' | 'source'>[]
 }
 
 export interface ResourceConfigs extends ConfigResource {
@@ -66,27 +68,38 @@ export function resourceLabel({ type, name }: ConfigResource): string {
   return type === 'broker' && name === '' ? 'the cluster defaults' : `${type} ${name}`
 }
 
-/** In the given order. `keys` limits the entries. `ignoreMissing` omits topics that do not exist, instead of rejecting. */
+interface DescribeOptions extends RetryOptions {
+  /** Limits the entries. */
+  readonly keys?: readonly string[]
+  /** Omits topics that do not exist, instead of rejecting. */
+  readonly ignoreMissing?: boolean
+  readonly includeSynonyms?: boolean
+}
+
+/** In the given order. */
 export async function describeConfigs(
   client: AdminClient,
   resources: readonly ConfigResource[],
-  { keys, ignoreMissing = false }: { readonly keys?: readonly string[]; readonly ignoreMissing?: boolean } = {},
+  { keys, ignoreMissing = false, includeSynonyms = false, ...retry }: DescribeOptions = {},
 ): Promise<ResourceConfigs[]> {
   const described = new Map<ConfigResource, ResourceConfigs>()
   await inBatches(resources, async (broker, batch) => {
-    const body = { resources: batch.map((it) => ({ ...wireResource(it), configurationKeys: keys ?? null })) }
+    const body = { resources: batch.map((it) => ({ ...wireResource(it), configurationKeys: keys ?? null })), includeSynonyms }
     const { results } = await (broker === null
-      ? client.toAny(apis.describeConfigs, body)
-      : client.toNode(broker, apis.describeConfigs, body))
+      ? client.toAny(apis.describeConfigs, body, retry)
+      : client.toNode(broker, apis.describeConfigs, body, retry))
     for (const [resource, result] of matched(batch, results)) {
       if (ignoreMissing && result.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) continue
       check(result.errorCode, `describe the configuration of ${resourceLabel(resource)}`, result.errorMessage)
-      const configs = result.configs.map(({ name, value, configSource, readOnly, isSensitive }) => ({
+      const configs = result.configs.map(({ name, value, configSource, readOnly, isSensitive, synonyms }) => ({
         name,
         value,
         source: sources[configSource] ?? 'UNKNOWN',
         isReadOnly: readOnly,
         isSensitive,
+        ...(includeSynonyms && {
+          synonyms: synonyms.map((it) => ({ name: it.name, value: it.value, source: sources[it.source] ?? 'UNKNOWN' })),
+        }),
       }))
       described.set(resource, { type: resource.type, name: resource.name, configs: configs.sort((a, b) => (a.name < b.name ? -1 : 1)) })
     }

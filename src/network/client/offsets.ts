@@ -6,7 +6,7 @@ import type { AdminClient, RetryOptions } from './admin-client.ts'
 
 export const earliestTimestamp = -2
 export const latestTimestamp = -1
-const earliestLocalTimestamp = -4
+export const earliestLocalTimestamp = -4
 
 export interface ListedOffset extends TopicPartition {
   /** Null after an error, or if no record has the timestamp or a later one. */

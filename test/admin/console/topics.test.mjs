@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
 import { apiOf } from '../../rig/api.mjs'
 import { assertNoSidewaysScroll, startBrowser, withoutChromium } from '../../rig/browser.mjs'
+import { cliFor } from '../../rig/cli.mjs'
 import { startCluster } from '../../rig/cluster.mjs'
 
 describe('the topic views', { skip: withoutChromium }, () => {
@@ -15,6 +16,25 @@ describe('the topic views', { skip: withoutChromium }, () => {
     api = apiOf(url)
   })
   after(() => Promise.all([browser?.stop(), cluster?.stop()]))
+
+  test('a restore counts the records of the topic that it replaces, and can keep them', async (t) => {
+    const cli = cliFor(`127.0.0.1:${cluster.nodes[0].port}`)
+    for (const words of ['topic create sales', 'topic delete sales', 'topic create sales']) await cli.ok(words)
+    await cli.ok('produce sales', { input: 'a\nb\nc\n' })
+    const page = await browser.open(t, `${url}/topics?deleted=true`)
+    const press = (name) => page.getByRole('button', { name, exact: true }).last().click()
+    await press('Restore sales')
+    await page.getByLabel('--replace').check()
+    await press('Review')
+    await page.getByText('removes up to 3 records of topic sales').waitFor()
+    await press('Cancel')
+    await page.getByLabel('--keep-as').fill('sales-new')
+    await press('Review')
+    await page.getByLabel('to confirm').fill('sales')
+    await press('Restore topic')
+    await page.getByRole('link', { name: 'sales-new' }).waitFor()
+    await cli.ok('topic delete sales sales-new --purge')
+  })
 
   test('a topic is created, altered and deleted, each time after a preview', async (t) => {
     const page = await browser.open(t, `${url}/topics`)

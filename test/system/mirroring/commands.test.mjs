@@ -141,6 +141,8 @@ test('a source that is restored from an older copy fails the truncated topic, un
   await waitForProblem('truncated', 'source-truncated')
   assert.deepEqual(await valuesOf(west, 'truncated'), [['first', 'only on the mirror']])
 
+  const { stderr } = await west.cli.run('mirror resume east --topic truncated --truncate --discard')
+  assert.match(stderr, /permanently deletes up to 1 record of topic truncated[^]*pass --yes/)
   const [savedTo] = /truncated\.diverged-\w+/.exec(await mirror(west, 'resume east --topic truncated --truncate --yes'))
   assert.deepEqual(await valuesOf(west, savedTo), [['only on the mirror']])
   await write(east, 'truncated', 'after the restore')

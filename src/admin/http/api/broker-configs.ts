@@ -2,12 +2,14 @@ import * as v from 'valibot'
 import type { NodeId } from '../../../base/units.ts'
 import type { ResourceChanges } from '../../../network/client/configs.ts'
 import { describeBrokerSettings, liveBrokers, mayBeSecret, previewBrokerChanges } from '../../broker-settings.ts'
+import { countSettingLoss } from '../../loss/setting-loss.ts'
 import { changeConfigs } from '../../propagation.ts'
 import { commandLine } from './command.ts'
 import { changesOf, configAlteration, configChanges } from './config-changes.ts'
 import type { RequestContext } from './context.ts'
 import { ApiError } from './errors.ts'
 import { requireLoginIfSecured } from './permissions.ts'
+import { recordLoss } from './record-loss.ts'
 import { change, described, integerParam, route, type Shape } from './route.ts'
 
 const brokerConfigs = v.object({
@@ -81,14 +83,17 @@ export const brokerConfigRoutes = [
       ].join(', '),
     guard: requireLoginIfSecured,
     impact: configAlteration,
-    response: v.object({ broker: scope }),
+    response: v.object({ broker: scope, loss: recordLoss }),
     async preview(context, { body }) {
-      const impact = await previewBrokerChanges(context.admin, await resourceOf(context, body))
-      return { command: commandOf(context, body), ...impact }
+      const resource = await resourceOf(context, body)
+      const impact = await previewBrokerChanges(context.admin, resource)
+      return { command: commandOf(context, body), ...impact, loss: await countSettingLoss(context.admin, resource) }
     },
     async apply(context, { body }) {
-      await changeConfigs(context.admin, await resourceOf(context, body))
-      return { broker: body.broker }
+      const resource = await resourceOf(context, body)
+      const loss = await countSettingLoss(context.admin, resource)
+      await changeConfigs(context.admin, resource)
+      return { broker: body.broker, loss }
     },
   }),
 ]

@@ -3,6 +3,7 @@ import * as v from 'valibot'
 import { AdminError } from '../../../network/client/admin-error.ts'
 import type { ConfigChange } from '../../../network/client/configs.ts'
 import { settingOf } from '../../arguments/values.ts'
+import { recordLoss } from './record-loss.ts'
 import { protocolText, type Shape } from './route.ts'
 
 export const settings = v.optional(v.array(v.object({ name: protocolText, value: v.union([protocolText, v.number(), v.boolean()]) })), [])
@@ -18,6 +19,7 @@ export const configAlteration = v.object({
     }),
   ),
   warnings: v.array(v.string()),
+  loss: recordLoss,
 })
 export type ConfigAlteration = Shape<typeof configAlteration>
 

@@ -1,9 +1,10 @@
 // The deleted topics whose logs the brokers still keep.
 import * as v from 'valibot'
 import { listDeletedTopics } from '../../restore/deleted-topics.ts'
-import { type RestoredTopic, restoreTopic } from '../../restore/restore-topic.ts'
+import { type Replacement, restoreAndCount } from '../../restore/replace-topic.ts'
 import { restoreWarnings } from '../../restore/warnings.ts'
 import { commandLine, withOperand } from './command.ts'
+import { recordLoss } from './record-loss.ts'
 import { change, described, route, type Route, type Shape } from './route.ts'
 import { topicName, topicParams } from './topics.ts'
 
@@ -22,10 +23,13 @@ const deletedTopicList = v.object({
 })
 export type DeletedTopicList = Shape<typeof deletedTopicList>
 
+const topicId = v.pipe(v.string(), v.regex(/^[\w-]{22}$/, 'It must be a topic id'))
 const restoreRequest = v.strictObject({
-  id: described(v.optional(v.pipe(v.string(), v.regex(/^[\w-]{22}$/, 'It must be a topic id'))), 'Default: the latest that has records.'),
+  id: described(v.optional(topicId), 'Default: the latest that has records.'),
   as: described(v.optional(topicName), 'Default: the old name.'),
   replace: described(v.optional(v.boolean(), false), 'Deletes an existing topic of that name in the same step.'),
+  keepAs: described(v.optional(topicName), 'Replaces an existing topic, and keeps its records in a topic of this name.'),
+  replacedId: described(v.optional(v.nullable(topicId)), "The preview's id. Another existing topic is not replaced."),
   allowDataLoss: v.optional(v.boolean(), false),
 })
 
@@ -35,21 +39,34 @@ const restoredTopic = v.object({
   partitions: v.number(),
   groups: described(v.array(v.string()), 'The groups whose committed offsets are restored.'),
   warnings: v.array(v.string()),
+  replacedId: described(v.nullable(v.string()), 'The existing topic that is replaced.'),
+  keptAs: described(v.nullable(v.string()), "The topic that has the replaced topic's records."),
+  loss: recordLoss,
 })
 export type TopicRestore = Shape<typeof restoredTopic>
 
-function summaryOf(topic: RestoredTopic): TopicRestore {
-  const { name, alreadyRestored, partitions, groups } = topic
+function summaryOf(topic: Replacement): TopicRestore {
+  const { name, alreadyRestored, partitions, groups, replacedId, keptAs, loss } = topic
   const incomplete = partitions.filter((it) => it.mayLoseRecords).map((it) => it.partition)
   const losses = incomplete.length === 0 ? [] : [`Partition(s) ${incomplete.join(', ')} may lack acknowledged records.`]
-  return { name, alreadyRestored, partitions: partitions.length, groups, warnings: [...losses, ...restoreWarnings(topic)] }
+  return {
+    name,
+    alreadyRestored,
+    partitions: partitions.length,
+    groups,
+    warnings: [...losses, ...restoreWarnings(topic)],
+    replacedId,
+    keptAs,
+    loss,
+  }
 }
 
-function optionsOf({ id, as, replace, allowDataLoss }: Shape<typeof restoreRequest>): string[] {
+function optionsOf({ id, as, replace, keepAs, allowDataLoss }: Shape<typeof restoreRequest>): string[] {
   return [
     ...(id === undefined ? [] : ['--id', id]),
     ...(as === undefined ? [] : ['--as', as]),
     ...(replace ? ['--replace'] : []),
+    ...(keepAs === undefined ? [] : ['--keep-as', keepAs]),
     ...(allowDataLoss ? ['--allow-data-loss'] : []),
   ]
 }
@@ -88,8 +105,8 @@ export const deletedTopicRoutes: readonly Route[] = [
     response: restoredTopic,
     preview: async (context, { params: { topic }, body }) => ({
       command: commandLine(context, ['topic', 'restore', ...withOperand(topic, optionsOf(body))]),
-      ...summaryOf(await restoreTopic(context.admin, topic, { ...body, dryRun: true })),
+      ...summaryOf(await restoreAndCount(context.admin, topic, { ...body, dryRun: true })),
     }),
-    apply: async ({ admin }, { params, body }) => summaryOf(await restoreTopic(admin, params.topic, body)),
+    apply: async ({ admin }, { params, body }) => summaryOf(await restoreAndCount(admin, params.topic, body)),
   }),
 ]

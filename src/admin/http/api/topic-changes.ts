@@ -4,7 +4,9 @@ import { AdminError, hasCode } from '../../../network/client/admin-error.ts'
 import { alterConfigs, describeConfigs, type ResourceChanges } from '../../../network/client/configs.ts'
 import { ranges } from '../../arguments/values.ts'
 import { listGroupPage } from '../../groups/group-page.ts'
-import { totalOf } from '../../paging.ts'
+import { deleteRecordsLoss } from '../../loss/other-losses.ts'
+import { countSettingLoss } from '../../loss/setting-loss.ts'
+import { countTopicLoss, recountDeleted } from '../../loss/topic-loss.ts'
 import { changeConfigs } from '../../propagation.ts'
 import { deleteRecords, planDeletion } from '../../records/delete-records.ts'
 import { createPartitions, createTopic, deleteTopic, previewTopic } from '../../topic-changes.ts'
@@ -14,6 +16,7 @@ import { describeTopic } from '../../topics.ts'
 import { commandLine, withOperand } from './command.ts'
 import { changesOf, configAlteration, configChanges, settings, settingsOf } from './config-changes.ts'
 import { requireOnTopic } from './permissions.ts'
+import { recordLoss } from './record-loss.ts'
 import { change, described, integerField, type Shape } from './route.ts'
 import { remoteSize, topicName, topicParams } from './topics.ts'
 
@@ -49,6 +52,7 @@ const topicDeletion = v.object({
   topicId: v.string(),
   partitions: v.number(),
   records: v.pipe(v.nullable(v.number()), v.description('An upper bound, from the offsets.')),
+  loss: recordLoss,
   sizeBytes: v.nullable(v.number()),
   remoteSizeBytes: remoteSize,
   groupCount: v.pipe(v.number(), v.description('The groups with committed offsets for the topic.')),
@@ -60,7 +64,7 @@ const topicDeletion = v.object({
 })
 export type TopicDeletion = Shape<typeof topicDeletion>
 
-const deletedRecords = v.object({ records: described(v.number(), 'An upper bound, from the offsets.') })
+const deletedRecords = v.object({ records: described(v.number(), 'An upper bound, from the offsets.'), loss: recordLoss })
 const endOffsets = v.array(integerField(0, Number.MAX_SAFE_INTEGER))
 const topicEmptying = v.object({
   ...v.pick(topicDeletion, ['command', 'topicId', 'groupCount', 'groups', 'unavailableBrokers']).entries,
@@ -105,7 +109,8 @@ async function requireDeletePolicy(admin: AdminClient, name: string): Promise<vo
 async function planEmptying(admin: AdminClient, topic: string, limits?: readonly number[]) {
   const ends = await planDeletion(admin, { topic, partitions: undefined }, { type: 'end' })
   const plan = limits === undefined ? ends : ends.map((it) => ({ ...it, offset: Math.min(it.offset, limits[it.partition] ?? 0) }))
-  return { plan, records: plan.reduce((sum, it) => sum + Math.max(0, it.offset - it.logStartOffset), 0) }
+  const loss = deleteRecordsLoss(plan)
+  return { plan, records: loss.records, loss }
 }
 
 export const topicChangeRoutes = [
@@ -148,7 +153,7 @@ export const topicChangeRoutes = [
     body: configChanges,
     audit: ({ body }) => [...body.set.map((it) => `set ${it.name}=${it.value}`), ...body.delete.map((it) => `delete ${it}`)].join(', '),
     impact: configAlteration,
-    response: v.object({ name: v.string() }),
+    response: v.object({ name: v.string(), loss: recordLoss }),
     preview: async (context, { params: { topic }, body }) => {
       const { admin } = context
       const resource = resourceOf(topic, body)
@@ -165,11 +170,13 @@ export const topicChangeRoutes = [
         command: commandLine(context, ['topic', 'alter', ...withOperand(topic, options)]),
         changes,
         warnings: changes.flatMap((it) => configWarning(it, replicationFactor) ?? []),
+        loss: await countSettingLoss(admin, resource),
       }
     },
     apply: async ({ admin }, { params: { topic }, body }) => {
+      const loss = await countSettingLoss(admin, resourceOf(topic, body))
       await changeConfigs(admin, resourceOf(topic, body))
-      return { name: topic }
+      return { name: topic, loss }
     },
   }),
   change({
@@ -210,15 +217,15 @@ export const topicChangeRoutes = [
       requireOnTopic(context, 'DELETE', topic, 'delete the records')
       const { id } = await previewedTopic(admin, 'empty', topic, body.topicId)
       await requireDeletePolicy(admin, topic)
-      const { plan, records } = await planEmptying(admin, topic, body.endOffsets)
+      const { plan, records, loss } = await planEmptying(admin, topic, body.endOffsets)
       const command = commandLine(context, ['topic', 'delete-records', ...withOperand(topic, ['--before', 'end'])])
-      return { command, topicId: id, records, endOffsets: plan.map((it) => it.offset), ...(await readersOf(admin, topic)) }
+      return { command, topicId: id, records, loss, endOffsets: plan.map((it) => it.offset), ...(await readersOf(admin, topic)) }
     },
     apply: async ({ admin }, { params: { topic }, body }) => {
-      const { plan, records } = await planEmptying(admin, topic, body.endOffsets)
+      const { plan, records, loss } = await planEmptying(admin, topic, body.endOffsets)
       await previewedTopic(admin, 'empty', topic, body.topicId)
       await deleteRecords(admin, plan)
-      return { records }
+      return { records, loss }
     },
   }),
   change({
@@ -231,22 +238,26 @@ export const topicChangeRoutes = [
       topicId: v.optional(v.pipe(v.string(), v.description("The preview's id. A topic with another id is not deleted."))),
     }),
     impact: topicDeletion,
-    response: v.object({ name: v.string(), topicId: v.string() }),
+    response: v.object({ name: v.string(), topicId: v.string(), loss: recordLoss }),
     preview: async (context, { params: { topic } }) => {
-      const [{ id, partitions }, readers] = await Promise.all([describeTopicDetails(context.admin, topic), readersOf(context.admin, topic)])
+      const { admin } = context
+      const count = async () => countTopicLoss(admin, [await describeTopic(admin, topic)])
+      const [{ id, partitions }, readers, loss] = await Promise.all([describeTopicDetails(admin, topic), readersOf(admin, topic), count()])
       return {
         command: commandLine(context, ['topic', 'delete', ...withOperand(topic)]),
         topicId: id,
         partitions: partitions.length,
-        records: totalOf(partitions.map(({ startOffset: start, endOffset: end }) => (start === null || end === null ? null : end - start))),
+        records: loss.uncounted.length > 0 ? null : loss.records,
+        loss,
         ...topicSizes(partitions),
         ...readers,
       }
     },
     apply: async ({ admin }, { params, query }) => {
-      const { name, id } = await previewedTopic(admin, 'delete', params.topic, query.topicId)
-      await deleteTopic(admin, { name, id })
-      return { name, topicId: id }
+      const topic = await previewedTopic(admin, 'delete', params.topic, query.topicId)
+      const before = await countTopicLoss(admin, [topic])
+      await deleteTopic(admin, topic)
+      return { name: topic.name, topicId: topic.id, loss: await recountDeleted(admin, [topic], before) }
     },
   }),
 ]

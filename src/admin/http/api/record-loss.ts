@@ -1,0 +1,11 @@
+import * as v from 'valibot'
+import { described } from './route.ts'
+
+/** In the preview and the response of every change that can destroy records. */
+export const recordLoss = v.object({
+  records: described(v.number(), 'An upper bound, from the offsets. It omits `uncounted`.'),
+  laterRecords: described(v.number(), 'Further records that stay for now, but expire sooner than before.'),
+  uncounted: described(v.array(v.string()), 'The partitions, or other parts, that may lose records but cannot be counted.'),
+  topics: v.array(v.object({ topic: v.string(), records: v.number() })),
+  message: v.string(),
+})

@@ -1,0 +1,37 @@
+// The records that go with the deletion of topics.
+import type { AdminClient } from '../../network/client/admin-client.ts'
+import { type DeletedTopic, listDeletedTopics } from '../restore/deleted-topics.ts'
+import type { TopicDescription } from '../topics.ts'
+import { lossOf, type RecordLoss } from './record-loss.ts'
+import { keptParts, orReason, partitionsOf, storedParts } from './stored-records.ts'
+
+export const deletionEffect = 'The deletion removes'
+
+/** `kept` has the topics that are already deleted, and whose logs a purge erases. */
+export async function countTopicLoss(
+  client: AdminClient,
+  topics: readonly TopicDescription[],
+  { effect = deletionEffect, kept = [] }: { readonly effect?: string; readonly kept?: readonly DeletedTopic[] } = {},
+): Promise<RecordLoss> {
+  return lossOf(effect, [...(await storedParts(client, partitionsOf(topics))), ...kept.flatMap(keptParts)])
+}
+
+/**
+ * A producer can write between a count and the deletion, so this counts again in the logs that the brokers have kept. `before` stands if
+ * they keep none, as with Kafka, or if the user may not list them.
+ */
+export async function recountDeleted(
+  client: AdminClient,
+  topics: readonly TopicDescription[],
+  before: RecordLoss,
+  effect = deletionEffect,
+): Promise<RecordLoss> {
+  const listed = await orReason(listDeletedTopics(client))
+  if ('reason' in listed) return before
+  const kept = listed.topics.filter(({ id }) => topics.some((it) => it.id === id))
+  const parts = kept.flatMap(keptParts)
+  const isWhole = parts.length === partitionsOf(topics).length && parts.every((it) => it.records !== null)
+  const after = lossOf(effect, parts)
+  // A partition that could not be counted may be missing its latest replica here too.
+  return isWhole && before.uncounted.length === 0 && after.records > before.records ? after : before
+}

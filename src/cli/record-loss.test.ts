@@ -1,0 +1,62 @@
+// A new command or changing route fails here until it is listed. One that can destroy records must count them (decision 0162).
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { Command } from 'commander'
+import { recordLoss } from '../admin/http/api/record-loss.ts'
+import { apiRoutes } from '../admin/http/api/routes.ts'
+import { createProgram } from './program.ts'
+
+const list = (text: string): string[] => text.split(',').map((it) => it.trim())
+
+/** They call `confirmLoss`. */
+const destructiveCommands = list(`dev, topic alter, topic delete, topic delete-records, topic restore, config set, config delete,
+  transaction abort, leader elect, mirror update, mirror resume, mirror failback, set-aside discard, tiering discard`)
+/** They set aside the records that they take out of service, and report them in their own plans. */
+const recoveryCommands = list('quorum recover, metadata recover, mirror failover, mirror promote, tiering take-over')
+const otherCommands =
+  list(`server, produce, consume, health, doctor, restore, completion, complete, topic create, topic list, topic describe,
+  schema list, schema show, schema sample, schema register, schema check, schema delete, schema compatibility, schema mode, schema import,
+  group list, group describe, group reset, group delete, config describe, config check, acl list, acl create, acl delete,
+  user list, user create, user delete, quota list, quota set, quota delete,
+  transaction list, transaction describe, transaction producers, transaction find-hanging, leader list,
+  feature list, feature upgrade, feature downgrade,
+  node list, node drain, node undrain, node wait-in-sync, node log-dirs, node move-replicas, node remove,
+  rebalance plan, rebalance apply, rebalance status, rebalance cancel, quorum status, quorum add, quorum remove, quorum unregister,
+  mirror create, mirror list, mirror describe, mirror pause, mirror unfence, mirror delete, set-aside list, set-aside recover,
+  storage random-uuid, storage format, storage dump, storage version-mapping, storage feature-dependencies, storage downgrade, storage info,
+  migrate check, migrate from-zookeeper, migrate to-zookeeper`)
+
+const otherRoutes = list(`applyPlan, cancelReassignments, controlDevLoad, controlDevNode, copyRecord, createAcls, createPartitions,
+  createTopic, deleteAcl, deleteGroup, deleteUser, drainBroker, holdBroker, produceRecord, removeLeftoverThrottle, resetGroupOffsets,
+  restoreLeaders, setPassword, setReassignmentThrottle, undrainBroker`)
+
+function leavesOf(command: Command, path: readonly string[] = []): [string, Command][] {
+  if (command.commands.length === 0) return [[path.join(' '), command]]
+  return command.commands.flatMap((it) => leavesOf(it, [...path, it.name()]))
+}
+
+function hasLoss(schema: unknown): boolean {
+  return (
+    schema instanceof Object &&
+    'entries' in schema &&
+    schema.entries instanceof Object &&
+    'loss' in schema.entries &&
+    schema.entries.loss === recordLoss
+  )
+}
+
+test('every command is classified, and a destructive one takes --yes', () => {
+  const commands = new Map(leavesOf(createProgram('')))
+  const listed = [...destructiveCommands, ...recoveryCommands, ...otherCommands]
+  assert.deepEqual([...commands.keys()].sort(), listed.sort(), 'List a new command here. If it destroys records, it must call confirmLoss.')
+  for (const name of [...destructiveCommands, ...recoveryCommands])
+    assert.ok(
+      commands.get(name)?.options.some((it) => it.long === '--yes'),
+      name,
+    )
+})
+
+test('every changing route has the count in its preview and response, or is listed as harmless', () => {
+  const uncounted = apiRoutes.filter((it) => it.impact !== undefined && !(hasLoss(it.impact) && hasLoss(it.response)))
+  assert.deepEqual(uncounted.map((it) => it.id).sort(), otherRoutes.sort())
+})
