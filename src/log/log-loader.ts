@@ -102,7 +102,12 @@ async function loadInto(producers: ProducerState, ports: LogPorts, stored: Parti
   const epochs = readEpochs(ports, stored, names)
   const hasHistory = names.has(historyFileName)
   // A copy of a compacted log has offset gaps before its own cleaner has run, even if its topic is no longer compacted.
-  const options = withVerifiedLogStart(ports, hasHistory ? { ...stored, cleanedOffset: stored.cleanedOffset ?? 0 } : stored, epochs)
+  const options = withVerifiedLogStart(
+    ports,
+    hasHistory ? { ...stored, cleanedOffset: stored.cleanedOffset ?? 0 } : stored,
+    epochs,
+    segments,
+  )
   const snapshots = new ProducerSnapshots(disk, directory, names)
   const hasPrefix = names.has(prefixFileName) || names.has(prefixMarkerName)
   const isMarked = (segment: Segment): boolean => names.has(corruptMarkerOf(segment.logPath).slice(directory.length + 1))
@@ -181,12 +186,18 @@ function readEpochs(ports: LogPorts, options: PartitionLogOptions, names: Readon
  * The log start offset checkpoint has no checksum, and a digit that raises it would delete records. Its copy confirms it. Kafka and
  * earlier releases write no copy, but the first leader epoch starts at the log start offset too.
  */
-function withVerifiedLogStart(ports: LogPorts, options: PartitionLogOptions, epochs: readonly EpochStart[] | null): PartitionLogOptions {
+function withVerifiedLogStart(
+  ports: LogPorts,
+  options: PartitionLogOptions,
+  epochs: readonly EpochStart[] | null,
+  segments: readonly Segment[],
+): PartitionLogOptions {
   const { logStartOffset, directory } = options
   const confirmed = Math.max(options.copiedLogStart ?? logStartOffset, epochs?.[0]?.startOffset ?? 0)
   if (confirmed >= logStartOffset) return options
   const message = `The checkpointed log start offset ${logStartOffset} of ${directory} does not match its ${epochFileName}. Keeping the records from offset ${confirmed} on.`
-  ports.log.write('warn', 'checkpoint-unreadable', message)
+  // An emptied log has no epochs, and a crash may precede the write of the copy. Its segment confirms the offset then.
+  if (segments[0]?.baseOffset !== logStartOffset) ports.log.write('warn', 'checkpoint-unreadable', message)
   return { ...options, logStartOffset: confirmed }
 }
 
@@ -649,7 +660,7 @@ async function completeEpochs(recovery: Recovery): Promise<void> {
     await options.shared.files.pinned(segment.logPath, (file) => run(scan, file))
   }
   if (earlier.length === 0) return
-  warnOfEpochMismatch(recovery)
+  if (options.cleanShutdown) warnOfEpochMismatch(recovery)
   epochs.prepend(earlier)
 }
 

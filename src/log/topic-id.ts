@@ -5,7 +5,7 @@ import { withFile } from '../base/with-file.ts'
 import { CheckpointError, formatPartitionMetadata, parsePartitionMetadata } from './checkpoints.ts'
 import { type LogPorts, partitionMetadataName, type PartitionLogOptions } from './options.ts'
 
-/** Reads the topic id from partition.metadata, or writes it for a new partition. Returns null if the file is missing or malformed. */
+/** Reads the topic id from partition.metadata, or writes it for a new partition. Returns null if the file is missing, empty or malformed. */
 export function initTopicId(ports: LogPorts, options: PartitionLogOptions, isNew: boolean): Uuid | null {
   const path = `${options.directory}/${partitionMetadataName}`
   if (isNew && options.topicId !== null) {
@@ -15,7 +15,9 @@ export function initTopicId(ports: LogPorts, options: PartitionLogOptions, isNew
     return options.topicId
   }
   try {
-    return parsePartitionMetadata(ports.disk.readSmall(path).toString())
+    const text = ports.disk.readSmall(path).toString()
+    // A crash between the creation of the file and its write leaves it empty.
+    return text === '' ? null : parsePartitionMetadata(text)
   } catch (error) {
     if (error instanceof DiskError && error.code === 'ENOENT') return null
     if (!(error instanceof CheckpointError)) throw error

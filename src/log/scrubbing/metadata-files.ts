@@ -12,7 +12,8 @@ import { partitionMetadataName } from '../options.ts'
  * Rejects with DiskError.
  */
 export async function repairMetadataFiles(log: LocalLog, topicId: Uuid | null, pause: () => Promise<void>): Promise<void> {
-  if (log.logEndOffset > 0 && !log.epochsAreUnsaved) await repair(log, log.epochPath, log.epochsText())
+  // A log without epochs, such as one that was emptied, may have no file for them.
+  if (log.logEndOffset > 0 && log.epochs.list().length > 0 && !log.epochsAreUnsaved) await repair(log, log.epochPath, log.epochsText())
   if (topicId !== null) await repair(log, `${log.directory}/${partitionMetadataName}`, formatPartitionMetadata(topicId))
   if (log.prefix !== null && reportIfDifferent(log, log.prefixPath, encodePrefix(log.prefix))) await log.savePrefix(log.prefix)
   const isStored = log.history !== neverCompacted && !log.closed && log.ports.disk.exists(log.historyPath)
