@@ -1,7 +1,7 @@
 // @needs own-process
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { DiskCallPublisher, DiskCallSampler } from './blocked-call.ts'
+import { DiskCallPublisher, DiskCallSampler, isMainThreadRunnable } from './blocked-call.ts'
 import { diskActivity } from './disk-activity.ts'
 import { runBlocking } from './disk-errors.ts'
 
@@ -25,8 +25,20 @@ test('consecutive calls are timed separately, and a nested call is part of the o
   runBlocking('write', '/d/f', () => {
     assert.equal(sampler.sample(1_000)?.blockedMs, 0)
     runBlocking('close', '/other', () => {})
-    assert.deepEqual(sampler.sample(4_000), { path: '/d', blockedMs: 3_000 })
+    assert.deepEqual(sampler.sample(1_250), { path: '/d', blockedMs: 250 })
   })
+})
+
+test('a pause of the whole process during a call is not a hung disk', () => {
+  const sampler = watch('/d')
+  runBlocking('write', '/d/f', () => {
+    sampler.sample(0)
+    assert.equal(sampler.sample(9_000)?.blockedMs, 500)
+  })
+})
+
+test('a thread that runs is not blocked by the disk', { skip: process.platform !== 'linux' }, () => {
+  assert.equal(isMainThreadRunnable(), true)
 })
 
 test('a thread that hangs after a call has failed is not blocked by the disk', () => {

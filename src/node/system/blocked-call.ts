@@ -1,9 +1,12 @@
 // Lets another thread find the log directory in which a thread is blocked (decision 0073).
+import { readFileSync } from 'node:fs'
 import type { Millis } from '../../base/units.ts'
 
 /** The indexes of `SharedDiskCall.slots`. `directory` is an index of `directories`, or `none`. */
 const slotAt = { sequence: 0, directory: 1 } as const
 const none = -1
+/** A longer time between two samples is a pause of the whole process, which says nothing about the disk. */
+const sampleGapMsMax: Millis = 500
 
 export interface SharedDiskCall {
   readonly slots: Int32Array
@@ -46,7 +49,8 @@ function contains(directory: string, path: string): boolean {
 export class DiskCallSampler {
   private readonly shared: SharedDiskCall
   private sequence: number | null = null
-  private firstSeenAt: Millis = 0
+  private sampledAt: Millis = 0
+  private blockedMs: Millis = 0
 
   constructor(shared: SharedDiskCall) {
     this.shared = shared
@@ -58,8 +62,19 @@ export class DiskCallSampler {
     // In this order, a call that begins between the two reads cannot inherit the duration of an earlier one.
     const path = directories[Atomics.load(slots, slotAt.directory)]
     const sequence = Atomics.load(slots, slotAt.sequence)
-    if (sequence !== this.sequence) this.firstSeenAt = now
+    this.blockedMs = sequence === this.sequence ? this.blockedMs + Math.min(now - this.sampledAt, sampleGapMsMax) : 0
+    this.sampledAt = now
     this.sequence = sequence
-    return path === undefined ? null : { path, blockedMs: Math.round(now - this.firstSeenAt) }
+    return path === undefined ? null : { path, blockedMs: Math.round(this.blockedMs) }
+  }
+}
+
+/** A thread that is runnable during a disk call waits for the CPU, not for the disk. False if the state is unknown. Linux only. */
+export function isMainThreadRunnable(): boolean {
+  try {
+    const stat = readFileSync(`/proc/self/task/${process.pid}/stat`, 'latin1')
+    return stat.startsWith(') R', stat.lastIndexOf(')'))
+  } catch {
+    return false
   }
 }

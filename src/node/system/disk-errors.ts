@@ -19,8 +19,10 @@ export function runBlocking<T>(action: string, path: string, run: () => T): T {
   } catch (error) {
     throw diskError(error, action, path)
   } finally {
-    diskActivity.blockedMs += performance.now() - startedAt
-    if (Atomics.sub(diskActivity.calls, 0, 1) === 1) diskActivity.publisher?.end()
+    if (Atomics.sub(diskActivity.calls, 0, 1) === 1) {
+      diskActivity.blockedMs += performance.now() - startedAt
+      diskActivity.publisher?.end()
+    }
   }
 }
 

@@ -131,6 +131,16 @@ test('a port in use and a port without a listener fail with the system error cod
   assert.equal(await probe(ports.network, '127.0.0.1', listener.port, 1_000), 'refused')
 })
 
+test('a connection that the kernel completes while the thread is paused does not time out', async (t) => {
+  const listener = await ports.network.listen('127.0.0.1', 0, (connection) => connection.destroy())
+  t.after(() => listener.close())
+  await new Promise(setImmediate)
+  const dialled = ports.network.dial('127.0.0.1', listener.port, { timeoutMs: 20 })
+  await new Promise((resolve) => process.nextTick(resolve))
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 60)
+  await assert.doesNotReject(dialled.then((connection) => connection.destroy()))
+})
+
 test('a server responds to a pipelining peer over real sockets, including large responses', async (t) => {
   const body = Buffer.alloc(3_000_000, 5)
   const handlers = handlerTable({

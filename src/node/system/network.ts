@@ -121,10 +121,11 @@ export class SystemNetwork implements Network {
         socket.destroy()
         reject(this.maybeFreeDescriptors(dialError(error, `dial ${host}:${port}`, resolved)))
       }
-      const timer = setTimeout(
-        () => refuse(new NetworkError('ETIMEDOUT', `dial ${host}:${port}: no connection within ${timeoutMs} ms`)),
-        timeoutMs,
-      )
+      const expire = (): void => {
+        if (socket.pending) refuse(new NetworkError('ETIMEDOUT', `dial ${host}:${port}: no connection within ${timeoutMs} ms`))
+      }
+      // After a pause of this thread, timers run before sockets are polled. The kernel may have completed the connection long ago.
+      const timer = setTimeout(() => setImmediate(expire), timeoutMs)
       timer.unref()
       socket.once('error', refuse)
       socket.once('connect', () => {

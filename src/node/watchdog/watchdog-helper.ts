@@ -18,6 +18,7 @@ import { identityOf } from './listener-sockets.ts'
 import { helperOutputFd, type HelperStart } from './messages.ts'
 
 const pollMs: Millis = 25
+const startTimeoutMs: Millis = 10_000
 const ignore = (): void => {}
 
 // A blocked output may be the cause of the hang. The stream writes asynchronously, and blocks only one thread of the pool.
@@ -64,4 +65,11 @@ function resetNewConnections(fd: number, backlog: number): void {
 
 // The node has exited, and its successor needs the ports. `process.exit` would wait for a blocked write or name lookup.
 process.on('disconnect', () => process.kill(process.pid, 'SIGKILL'))
-if (process.connected) process.once('message', (start: HelperStart) => void run(start))
+if (process.connected) {
+  // The spawn's own pipe may have taken the number of a socket that was just closed. The watchdog thread then waits until this process ends.
+  const timer = setTimeout(() => process.kill(process.pid, 'SIGKILL'), startTimeoutMs)
+  process.once('message', (start: HelperStart) => {
+    clearTimeout(timer)
+    void run(start)
+  })
+}

@@ -1,13 +1,14 @@
 // The entry point of the watchdog thread. It runs the helper process for as long as the broker's event loop counts no tick.
-import { type ChildProcess, fork } from 'node:child_process'
+import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parentPort, workerData } from 'node:worker_threads'
 import { assert } from '../../base/assert.ts'
 import type { Millis } from '../../base/units.ts'
-import { DiskCallSampler } from '../system/blocked-call.ts'
+import { DiskCallSampler, isMainThreadRunnable } from '../system/blocked-call.ts'
+import { forkHelper } from './helper-process.ts'
 import { listenerSockets } from './listener-sockets.ts'
-import { counterAt, helperOutputFd, type HelperStart, tickMs, type WatchdogStart, type WatchedBroker } from './messages.ts'
+import { counterAt, type HelperStart, tickMs, type WatchdogStart, type WatchedBroker } from './messages.ts'
 
 /** The helper competes for new connections with a broker that has resumed, so it must end quickly. */
 const resumePollMs: Millis = 10
@@ -31,19 +32,11 @@ async function waitForHang(): Promise<number> {
   return last
 }
 
-/** The helper inherits each socket under the same descriptor number, which needs no spare descriptors. */
-function startHelper(broker: WatchedBroker): ChildProcess {
+function startHelper(broker: WatchedBroker): ChildProcess | null {
   const sockets = listenerSockets(listenerPorts)
-  const length = sockets.reduce((highest, { fd }) => Math.max(highest, fd), helperOutputFd) + 1
-  const stdio = Array.from({ length }, (): 'ignore' | 'ipc' | number => 'ignore')
-  stdio[0] = 'ipc'
-  stdio[helperOutputFd] = 1
-  for (const { fd } of sockets) stdio[fd] = fd
-  // The node's debugger, preloaded agents and event channel are not meant for the helper.
-  const env = { ...process.env, NODE_OPTIONS: undefined, ODRADEK_EVENTS: undefined }
-  const helper = fork(new URL('./watchdog-helper.js', import.meta.url), { stdio, env, execArgv: [], serialization: 'advanced' })
-  helper.once('spawn', () => helper.send({ ...broker, sockets } satisfies HelperStart, () => {}))
-  helper.once('message', () => Atomics.add(counters, counterAt.hangs, 1))
+  const helper = forkHelper(sockets)
+  helper?.once('spawn', () => helper.send({ ...broker, sockets } satisfies HelperStart, () => {}))
+  helper?.once('message', () => Atomics.add(counters, counterAt.hangs, 1))
   return helper
 }
 
@@ -54,7 +47,7 @@ async function reportBlockedCalls(helper: ChildProcess, lastTick: number): Promi
     await sleep(resumePollMs)
     const now = performance.now()
     const call = diskCalls.sample(now)
-    if (call === null || call.blockedMs < reportIntervalMs || now < reportAt) continue
+    if (call === null || call.blockedMs < reportIntervalMs || now < reportAt || isMainThreadRunnable()) continue
     reportAt = now + reportIntervalMs
     helper.send(call, () => {})
   }
@@ -69,6 +62,7 @@ parentPort.postMessage('started')
 for (;;) {
   const last = await waitForHang()
   const helper = startHelper(watched)
+  if (helper === null) continue
   await reportBlockedCalls(helper, last)
   helper.kill('SIGKILL')
 }
