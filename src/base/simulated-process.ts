@@ -11,6 +11,8 @@ import type {
   Log,
   Network,
   Ports,
+  Thread,
+  ThreadTimes,
   Timer,
 } from './ports.ts'
 import type { Millis } from './units.ts'
@@ -27,7 +29,7 @@ type Phase = 'endOfIteration' | 'timer' | 'io'
  * bytes, dial results) passes through `dispatch`. A dead process drops events. A frozen process queues them until it is thawed, while its
  * kernel keeps accepting connections and bytes. A process on the ports of another one is a thread, which can block on its own.
  */
-export class SimulatedProcess implements Clock, Network {
+export class SimulatedProcess implements Clock, Network, Thread {
   private readonly world: SimulatedWorld
   /** Receives an exception from the program, which kills the process. If null, the exception propagates. */
   private readonly onCrash: ((error: unknown) => void) | null
@@ -39,6 +41,7 @@ export class SimulatedProcess implements Clock, Network {
   private backlog: Record<Phase, (() => void)[]> | null = null
   /** The rest of the backlog's current iteration. Later timers wait for it, so they cannot starve the sockets. */
   private iteration: (() => void)[] = []
+  private diskMs: Millis = 0
   private readonly output: (() => void)[] = []
   private readonly connections = new Set<Connection>()
   private readonly listeners = new Set<Listener>()
@@ -58,7 +61,7 @@ export class SimulatedProcess implements Clock, Network {
   }
 
   ports(own: { readonly disk: Disk; readonly entropy: Entropy; readonly log: Log }): Ports {
-    return { ...own, clock: this, network: this }
+    return { ...own, clock: this, network: this, thread: this }
   }
 
   kill(): void {
@@ -84,8 +87,21 @@ export class SimulatedProcess implements Clock, Network {
     return this.backlog !== null
   }
 
-  /** Simulates a blocking call. The program's clock jumps ahead, and its output and its events wait until the world has caught up. */
+  times(): ThreadTimes {
+    return { cpuMs: 0, diskMs: this.diskMs }
+  }
+
+  /** A simulated program needs no CPU time, so it never reaches a limit. */
+  spin(): void {}
+
+  /** Simulates a blocking disk call. */
   block(durationMs: Millis): void {
+    this.diskMs += Math.max(0, durationMs)
+    this.deschedule(durationMs)
+  }
+
+  /** Simulates a wait for the CPU. The program's clock jumps ahead, and its output and its events wait until the world has caught up. */
+  deschedule(durationMs: Millis): void {
     if (durationMs <= 0) return
     this.blockedUntil = this.mono() + durationMs
     if (this.backlog !== null) return

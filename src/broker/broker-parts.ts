@@ -185,7 +185,7 @@ export function createParts(nodePorts: Ports, config: ServerConfig, options: Bro
   // Background work, monitors and optional features.
   const logDirs = new LogDirManager(context, metadata, replicas)
   const fitness = new FitnessMonitor(context, () => hosted.all(), logDirs.createWithdrawals())
-  const isolation = new IsolationMonitor(context, metadata, () => {
+  const isolation = new IsolationMonitor(context, metadata, fitness, () => {
     for (const partition of hosted.all()) partition.expireProduces()
     listeners.disconnectClients()
   })

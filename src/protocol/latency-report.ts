@@ -7,6 +7,19 @@ import { array, bool, float64, int32, type Message, string, structs } from './sc
 export const samplePeriodMs: Millis = 750
 export const samplesPerSeries = 5
 
+/** The level that at most one sample exceeds. */
+export function high(samples: readonly Millis[]): Millis {
+  return samples.toSorted((a, b) => b - a)[1] ?? samples[0] ?? Infinity
+}
+
+/** Like `high`, but the latest sample always counts, because it may be the first of a lasting delay. */
+export function highOrRising(samples: readonly Millis[]): Millis {
+  return Math.max(high(samples), samples.at(-1) ?? 0)
+}
+
+/** A broker whose work waits for the CPU for longer is short of CPU time. */
+export const cpuWaitMsMax: Millis = 15
+
 const series = array('0+', 'float64')
 
 /** In every BrokerHeartbeat request. It holds a report only if the controller has not received that one yet. */

@@ -80,7 +80,7 @@ export interface NodeHealth {
 
 const starting: Reason = { code: 'starting', message: 'The node is loading its logs, or waiting for the metadata quorum. See its log.' }
 const shuttingDown: Reason = { code: 'shutting-down', message: 'The node is shutting down.' }
-const unresponsive: Reason = { code: 'controller-unresponsive', message: 'The controller thread does not respond. Check its disk.' }
+const unresponsive: Reason = { code: 'controller-unresponsive', message: 'The controller thread does not respond. Check its disk and CPU.' }
 const isolated: Reason = {
   code: 'broker-isolated',
   message: 'The broker is cut off from the cluster, and sends its clients to other brokers. Check the network between the nodes.',

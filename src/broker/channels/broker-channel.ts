@@ -2,6 +2,7 @@ import type { Millis, NodeId, Offset } from '../../base/units.ts'
 import { Peer, PeerError, type PeerPorts } from '../../network/client/peer.ts'
 import type { Api } from '../../protocol/apis.ts'
 import type { Draft, Message, Schema } from '../../protocol/schema.ts'
+import type { LoopDelay } from '../../protocol/loop-delays.ts'
 import type { UnreachableBroker } from '../../protocol/unreachable-brokers.ts'
 import type { MetadataView } from '../metadata/metadata-view.ts'
 
@@ -23,6 +24,8 @@ export interface BrokerLinks {
   readonly unreachable: readonly UnreachableBroker[]
   watch<T>(broker: NodeId, expectedWaitMs: Millis, response: Promise<T>): Promise<T>
   onUnreachable(listener: (broker: NodeId) => void): void
+  /** Takes the current delays of the brokers' event loops, including this broker's. */
+  onLoopDelays(delays: readonly LoopDelay[]): void
 }
 
 interface BrokerChannelDeps {

@@ -82,6 +82,17 @@ test('stalled brokers and a short loss of packets are not broken links', async (
   assert.deepEqual([logged('link-broken'), world.partition('t', 0)?.partitionEpoch], [0, 0])
 })
 
+for (const starved of ['prober', 'probed'] as const) {
+  test(`responses that a starved ${starved} broker delays beyond the probe timeout are not a broken link`, async () => {
+    const { world, leader, second, logged } = await cluster({ 'broker.session.timeout.ms': '9000' })
+    for (let round = 0; round < 12; round += 1) {
+      world.node(starved === 'prober' ? second : leader).incarnation?.process.deschedule(4_500)
+      await world.clock.advance(4_501)
+    }
+    assert.equal(logged('link-broken'), 0)
+  })
+}
+
 test('odradek.link.check.enable=false leaves an unreachable leader in place', async () => {
   const { world, leader, second, block } = await cluster({ 'odradek.link.check.enable': 'false' })
   block(second, leader, 'reject')

@@ -6,6 +6,7 @@ import { sleep } from '../../base/time-slices.ts'
 import type { Millis, NodeId } from '../../base/units.ts'
 import { ResourceType } from '../../metadata/configs-image.ts'
 import { apis } from '../../protocol/apis.ts'
+import { starveNode } from '../../sim/campaign/slow/fault.ts'
 import { ask, createTopic } from '../../sim/cluster-requests.ts'
 import { ClusterWorld, type ClusterWorldOptions, placeOf } from '../../sim/cluster-world.ts'
 
@@ -39,7 +40,7 @@ const lossyLink = delayedPackets(({ prng }) => (prng.chance(0.2) ? 200 : 0))
 
 const starvedCpu: Fault = (world, id) => {
   const throttle = (): void => {
-    world.node(id).incarnation?.process.block(90)
+    world.node(id).incarnation?.process.deschedule(90)
     timer = world.clock.after(100, throttle)
   }
   let timer = world.clock.after(0, throttle)
@@ -128,6 +129,18 @@ for (const [name, fault, cause, setup] of faults) {
     assert.equal(findings(), '')
   })
 }
+
+test('a starved broker is named although its appends are slow too, and brokers that starve one after another are not', async () => {
+  for (const count of [1, 3]) {
+    const { world, victim, findings } = await loadedCluster()
+    for (const id of count === 1 ? [victim] : world.brokerIds) {
+      starveNode(world, world.prng, id, 700)
+      await world.clock.advance(1_800)
+    }
+    await world.clock.advance(25_000)
+    assert.match(findings(), count === 1 ? /^.*short of CPU.*$/ : /^$/)
+  }
+})
 
 test('a broker that has always been far away is not demoted', async () => {
   const { staysUnchanged, findings } = await loadedCluster({ beforeStart: (world) => slowLink(world, 3) })

@@ -1,7 +1,7 @@
 import { DiskError, type File, type Ports } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
 import type { LogDirectory } from '../../log/log-directory.ts'
-import type { DirectoryLatency } from '../../protocol/latency-report.ts'
+import { cpuWaitMsMax, type DirectoryLatency } from '../../protocol/latency-report.ts'
 import { DiskLatencyState } from './disk-latency-state.ts'
 import { SampleSeries } from './sample-series.ts'
 
@@ -11,13 +11,22 @@ const pageBytes = 4096
 const probeFileName = '.odradek-pace'
 /** A large append takes time on any disk. The time that this rate explains does not count. */
 const copiedBytesPerMs = 50_000
+/** The waits for the CPU that one call can include. An fsync queues behind others, each of which needs a pool thread and the event loop. */
+const cpuWaitsPer = { append: 2, sync: 10 } as const
+/** A call that is this quick shows a fast disk, whatever else it has waited for. */
+const quickMs: Millis = 5
+
+type MeasuredDirectory = Pick<LogDirectory, 'path' | 'appended' | 'failure' | 'isFull'>
 
 /**
  * Measures one log directory: the time that appends block the event loop, and the fsync of a small probe file. The file is overwritten in
  * place, because creating and deleting it would wait for the file system journal. An idle directory is probed only while it counts as slow.
+ *
+ * A duration includes any time in which the thread was not running. While the broker is short of CPU time, a duration that this can explain
+ * is discarded. It shows neither a slow disk nor a fast one.
  */
-export class DiskMeter {
-  readonly directory: LogDirectory
+export class DiskMeter<Directory extends MeasuredDirectory = LogDirectory> {
+  readonly directory: Directory
   /** Producers wait for fsyncs in this directory (`flush.messages`). */
   isDurable = false
   private readonly ports: Pick<Ports, 'clock' | 'disk' | 'log'>
@@ -31,9 +40,11 @@ export class DiskMeter {
   /** The start of the last probe, or the last time that a running one was counted. */
   private probedAt: Millis
   private hasProbeFailed = false
+  /** The probe durations of this period. They are assessed at its end, when its CPU wait is known. */
+  private readonly probesMs: Millis[] = []
 
   /** @param slowMs `odradek.log.dir.slow.sync.ms` */
-  constructor(ports: Pick<Ports, 'clock' | 'disk' | 'log'>, directory: LogDirectory, slowMs: Millis) {
+  constructor(ports: Pick<Ports, 'clock' | 'disk' | 'log'>, directory: Directory, slowMs: Millis) {
     this.ports = ports
     this.directory = directory
     this.latency = new DiskLatencyState(slowMs)
@@ -46,7 +57,7 @@ export class DiskMeter {
   }
 
   /** Null if the directory is out of service. `isSuspect`: the controller has found it slow. */
-  endPeriod(now: Millis, elapsedMs: Millis, isSuspect: boolean): DirectoryLatency | null {
+  endPeriod(now: Millis, elapsedMs: Millis, isSuspect: boolean, cpuWaitMs: Millis): DirectoryLatency | null {
     const { path, appended, failure, isFull } = this.directory
     const [count, bytes, ms] = [appended.count - this.counted.count, appended.bytes - this.counted.bytes, appended.ms - this.counted.ms]
     this.counted = { ...appended }
@@ -54,15 +65,18 @@ export class DiskMeter {
     if (count > 0) this.appends.add(Math.max(0, ms - bytes / copiedBytesPerMs) / count)
     this.load.add(((bytes + count * pageBytes) * 1000) / elapsedMs)
     this.load.endPeriod(now)
+    const isCpuWait = (call: keyof typeof cpuWaitsPer, tookMs: Millis): boolean =>
+      cpuWaitMs > cpuWaitMsMax && tookMs > quickMs && tookMs <= cpuWaitsPer[call] * cpuWaitMs
     this.maybeProbe(now, isSuspect, count === 0)
+    for (const tookMs of this.probesMs.splice(0)) if (!isCpuWait('sync', tookMs)) this.onProbed(tookMs)
     const { isDurable, isSlow } = this
     return {
       path,
       isDurable,
       isSlow,
       bytesPerSecond: this.load.mean,
-      appendMs: this.appends.endPeriod(now),
-      syncMs: this.syncs.endPeriod(now),
+      appendMs: this.appends.endPeriod(now, (it) => isCpuWait('append', it)),
+      syncMs: this.syncs.endPeriod(now, (it) => isCpuWait('sync', it)),
     }
   }
 
@@ -72,7 +86,7 @@ export class DiskMeter {
       this.syncs.add(now - this.runningSince)
       if (!isDue) return
       this.probedAt = now
-      return this.onProbed(now - this.runningSince)
+      return void this.probesMs.push(now - this.runningSince)
     }
     const isWanted = isSuspect || this.isSlow || this.counted.count !== this.appendsAtProbe
     const isUrgent = (isSuspect || this.isDurable) && !this.hasProbeFailed
@@ -93,7 +107,7 @@ export class DiskMeter {
         if (countsAsAppend) this.appends.add(clock.mono() - startedAt)
         await file.sync()
         this.syncs.add(clock.mono() - startedAt)
-        this.onProbed(clock.mono() - startedAt)
+        this.probesMs.push(clock.mono() - startedAt)
         this.hasProbeFailed = false
       } finally {
         this.runningSince = null

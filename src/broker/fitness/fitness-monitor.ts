@@ -2,7 +2,8 @@ import type { Timer } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
 import type { LogDirectory } from '../../log/log-directory.ts'
 import { type Degradation, degradationsField, degradationsOf, describeDegradation, isSlowness } from '../../protocol/degradations.ts'
-import { type LatencyReport, latencyReportField, latencyRequestField, samplePeriodMs } from '../../protocol/latency-report.ts'
+import { cpuWaitMsMax, type LatencyReport, latencyReportField, latencyRequestField, samplePeriodMs } from '../../protocol/latency-report.ts'
+import { cpuProbeRequestField, type LoopDelay, loopDelaysField, loopDelaysOf, notableDelayMs } from '../../protocol/loop-delays.ts'
 import type { Tagged } from '../../protocol/schema.ts'
 import { unreachableBrokersField } from '../../protocol/unreachable-brokers.ts'
 import type { BrokerContext } from '../context/broker-context.ts'
@@ -19,7 +20,6 @@ const tickMs = { idle: samplePeriodMs, normal: samplePeriodMs / 2, detailed: 25 
 /** Lets an idle tick share its wake-up with a heartbeat. */
 const idleSlackMs: Millis = 200
 const idleAfterMs: Millis = 30_000
-const notableDelayMs: Millis = 20
 const detailedForMs: Millis = 5_000
 /** Between two scans of the partitions for `flush.messages`. */
 const scanIntervalMs: Millis = 3_000
@@ -33,7 +33,8 @@ const scanIntervalMs: Millis = 3_000
  *   detailed --nothing is late for `detailedForMs`-->                                       normal
  *   any      --no record for `idleAfterMs` and no slow broker, or no reports are wanted-->  idle
  *
- * A cluster's only broker stays idle. A broker decides by itself only where no controller can: see `IsolationMonitor` and `SlowDiskFallback`.
+ * A cluster's only broker stays idle. An idle broker sends no report, but still notices long delays of its event loop.
+ * A broker decides by itself only where no controller can: see `IsolationMonitor` and `SlowDiskFallback`.
  */
 export class FitnessMonitor {
   private readonly context: Context
@@ -41,10 +42,12 @@ export class FitnessMonitor {
   private readonly disks: readonly DiskMeter[]
   private readonly roundTrips: RoundTripMeter
   private readonly fallback: SlowDiskFallback
-  /** Null while idle. */
-  private loop: LoopMeter | null = null
+  private readonly loop: LoopMeter
+  private isIdle = true
   private timer: Timer | null = null
   private isRequested = false
+  private isCpuProbeRequested = false
+  private peerDelays: readonly LoopDelay[] = []
   private slowBrokers: readonly Degradation[] = []
   private report: LatencyReport | null = null
   private reportInFlight: LatencyReport | null = null
@@ -58,6 +61,7 @@ export class FitnessMonitor {
     this.context = context
     this.partitions = partitions
     this.disks = config.logDirSlowSyncMs > 0 ? directories.map((it) => new DiskMeter(ports, it, config.logDirSlowSyncMs)) : []
+    this.loop = new LoopMeter(ports)
     this.roundTrips = new RoundTripMeter(ports, view, (ms) => this.onDelay(ms))
     this.fallback = new SlowDiskFallback(context, withdrawals)
   }
@@ -72,6 +76,10 @@ export class FitnessMonitor {
     this.roundTrips.disconnect()
   }
 
+  get isShortOfCpu(): boolean {
+    return this.loop.recent.cpuWaitMs > cpuWaitMsMax
+  }
+
   isSlow(directory: LogDirectory): boolean {
     return this.own?.subject === directory.path || this.disks.some((it) => it.directory === directory && it.isSlow)
   }
@@ -80,13 +88,16 @@ export class FitnessMonitor {
   heartbeatFields(): Tagged {
     this.reportInFlight = this.report
     const fields = degradationsField(this.slowBrokers, unreachableBrokersField(this.context.links.unreachable))
-    return latencyReportField.write({ reports: this.report === null ? [] : [this.report] }, fields)
+    return latencyReportField.write({ reports: this.report === null ? [] : [this.report] }, loopDelaysField([this.ownDelay], fields))
   }
 
   onHeartbeatResponse(fields: Tagged): void {
     const before = this.own
     if (this.report === this.reportInFlight) this.report = null
     this.isRequested = latencyRequestField.read(fields) !== null
+    this.isCpuProbeRequested = cpuProbeRequestField.read(fields) !== null
+    this.peerDelays = loopDelaysOf(fields).filter((it) => it.broker !== this.context.config.nodeId)
+    this.context.links.onLoopDelays([this.ownDelay, ...this.peerDelays])
     this.slowBrokers = degradationsOf(fields).filter(isSlowness)
     const { own } = this
     if (own !== undefined && own.cause !== before?.cause) this.context.ports.log.write('warn', 'broker-is-slow', describeDegradation(own))
@@ -94,6 +105,10 @@ export class FitnessMonitor {
 
   private get own(): Degradation | undefined {
     return this.slowBrokers.find((it) => it.broker === this.context.config.nodeId)
+  }
+
+  private get ownDelay(): LoopDelay {
+    return { broker: this.context.config.nodeId, ...this.loop.recent }
   }
 
   private onDelay(ms: Millis): void {
@@ -104,27 +119,30 @@ export class FitnessMonitor {
     const { clock } = this.context.ports
     const from = clock.mono()
     const activeMs = from < this.detailedUntil || this.own !== undefined ? tickMs.detailed : tickMs.normal
-    const intervalMs = this.loop === null ? tickMs.idle : activeMs
+    const [intervalMs, slackMs] = this.isIdle ? [tickMs.idle, idleSlackMs] : [activeMs, 0]
     const tick = (): void => {
       const now = clock.mono()
-      if (this.loop !== null) {
-        this.loop.onTick(intervalMs, Math.max(0, now - from - intervalMs))
-        this.onDelay(now - from - intervalMs)
-      }
+      const lateMs = Math.max(0, now - from - intervalMs - slackMs)
+      this.loop.onTick(intervalMs, lateMs)
+      this.onDelay(lateMs)
       if (Math.round(now - this.periodStartedAt) >= samplePeriodMs) this.endPeriod(now)
       this.roundTrips.onTick(now)
       this.scheduleTick()
     }
-    this.timer = clock.after(intervalMs, tick, this.loop === null ? idleSlackMs : 0)
+    this.timer = clock.after(intervalMs, tick, slackMs)
   }
 
   private endPeriod(now: Millis): void {
     const { own } = this
-    if (this.loop !== null && now >= this.scannedAt + scanIntervalMs) this.findDurableDirectories(now)
-    const loop = this.loop?.endPeriod(now, own?.cause === 'starved-cpu' && own.outcome === 'demoted')
-    const directories = this.disks.flatMap((it) => it.endPeriod(now, now - this.periodStartedAt, own?.subject === it.directory.path) ?? [])
+    if (!this.isIdle && now >= this.scannedAt + scanIntervalMs) this.findDurableDirectories(now)
+    const loop = this.loop.endPeriod(now, this.isCpuProbeRequested || (own?.cause === 'starved-cpu' && own.outcome === 'demoted'))
+    this.isCpuProbeRequested = false
+    this.context.links.onLoopDelays([this.ownDelay, ...this.peerDelays])
+    const directories = this.disks.flatMap(
+      (it) => it.endPeriod(now, now - this.periodStartedAt, own?.subject === it.directory.path, this.loop.recent.cpuWaitMs) ?? [],
+    )
     const links = this.roundTrips.endPeriod(now)
-    this.report = loop === undefined ? null : { ...loop, directories, links }
+    this.report = this.isIdle ? null : { ...loop, directories, links }
     this.periodStartedAt = now
     const unhandled = this.disks.filter((it) => it.isSlow && !this.isRequested).map((it) => it.directory)
     this.fallback.update(now, unhandled, this.partitions)
@@ -135,9 +153,8 @@ export class FitnessMonitor {
     const count = this.context.directories.reduce((sum, it) => sum + it.appended.count, 0)
     if (count !== this.lastAppend.count) this.lastAppend = { count, at: now }
     const isAlone = [...this.context.view.image.brokers.all()].length < 2
-    const isIdle = !this.isRequested || isAlone || (now >= this.lastAppend.at + idleAfterMs && this.slowBrokers.length === 0)
-    this.loop = isIdle ? null : (this.loop ?? new LoopMeter(this.context.ports))
-    if (this.isRequested) this.roundTrips.chooseTargets(isIdle)
+    this.isIdle = !this.isRequested || isAlone || (now >= this.lastAppend.at + idleAfterMs && this.slowBrokers.length === 0)
+    if (this.isRequested) this.roundTrips.chooseTargets(this.isIdle)
     else this.roundTrips.disconnect()
   }
 

@@ -6,6 +6,7 @@ import type { MetricWriter } from '../../base/metrics/writer.ts'
 import type { BrokerContext } from '../context/broker-context.ts'
 import type { MetadataManager } from '../lifecycle/metadata-manager.ts'
 import { sessionTimesOf } from '../metadata/registration.ts'
+import type { FitnessMonitor } from './fitness-monitor.ts'
 import { type IsolationCause, IsolationState, type PeerObservation } from './isolation-state.ts'
 import { PeerProbe } from './peer-probe.ts'
 
@@ -25,6 +26,7 @@ interface Outage {
 }
 
 type Session = Pick<MetadataManager, 'leaseUntil' | 'voters'>
+type Cpu = Pick<FitnessMonitor, 'isShortOfCpu'>
 
 /** Drives `IsolationState`. It probes the other brokers only while this broker's heartbeats are overdue. */
 export class IsolationMonitor {
@@ -32,6 +34,7 @@ export class IsolationMonitor {
   isolatedSince: Millis | null = null
   private readonly context: Context
   private readonly session: Session
+  private readonly cpu: Cpu
   private readonly onIsolated: () => void
   /** Probing starts this long before the lease ends: halfway from the first missed heartbeat. */
   private readonly leadMs: Millis
@@ -39,10 +42,11 @@ export class IsolationMonitor {
   private timer: Timer | null = null
   private lastSplit: { readonly key: string; readonly splitsIsr: boolean } | null = null
 
-  constructor(context: Context, session: Session, onIsolated: () => void) {
+  constructor(context: Context, session: Session, cpu: Cpu, onIsolated: () => void) {
     const { sessionTimeoutMs, heartbeatIntervalMs } = sessionTimesOf(context.config)
     this.context = context
     this.session = session
+    this.cpu = cpu
     this.onIsolated = onIsolated
     this.leadMs = Math.max(0, sessionTimeoutMs - heartbeatIntervalMs) / 2
   }
@@ -142,7 +146,10 @@ export class IsolationMonitor {
         cause.kind === 'fenced'
           ? `broker ${cause.reportedBy} reports it as fenced`
           : `these brokers are unreachable: ${cause.unreachable.join(', ')}`
-      const action = 'Sending clients to other brokers. Check the network between the nodes; recovery is automatic.'
+      const remedy = this.cpu.isShortOfCpu
+        ? 'It is short of CPU time, so check its CPU limit and the other processes on its machine first'
+        : 'Check the network between the nodes, and whether the others are running'
+      const action = `Sending clients to other brokers. ${remedy}; recovery is automatic.`
       log.write('warn', 'broker-isolated', `This broker is isolated: it has no controller session, and ${evidence}. ${action}`)
       this.context.history.onIsolated()
       this.onIsolated()

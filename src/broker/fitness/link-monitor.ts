@@ -4,6 +4,7 @@ import { type Millis, NEVER, type NodeId } from '../../base/units.ts'
 import type { Endpoint } from '../../network/client/connections.ts'
 import { Peer, PeerError } from '../../network/client/peer.ts'
 import { apis } from '../../protocol/apis.ts'
+import { type LoopDelay, notableDelayMs } from '../../protocol/loop-delays.ts'
 import type { UnreachableBroker } from '../../protocol/unreachable-brokers.ts'
 import type { BrokerLinks } from '../channels/broker-channel.ts'
 import { LinkState, type ProbeResult } from './link-state.ts'
@@ -16,6 +17,10 @@ const dialTimeoutMs: Millis = 500
 const probeTimeoutMs: Millis = 2_000
 /** A timeout that fires this late shows that this broker stalled, and may have missed the connection. */
 const stallMsMin: Millis = 150
+/** An event loop accepts one connection in each iteration, so a probe waits behind the clients' connections, and then for its handshakes. */
+const iterationsPerProbe = 100
+/** With event loops that need more, a missing response shows nothing about the link. */
+const allowanceMsMax: Millis = 20_000
 const localErrorCodes: ReadonlySet<string> = new Set(['EMFILE', 'ENFILE', 'ENOBUFS', 'ENOMEM'])
 
 interface PendingRequest {
@@ -34,6 +39,7 @@ export class LinkMonitor implements BrokerLinks {
   private readonly pending = new Set<PendingRequest>()
   private readonly probes = new Set<Peer>()
   private readonly listeners: ((broker: NodeId) => void)[] = []
+  private loopDelays: readonly LoopDelay[] = []
   private timer: Timer | null = null
   private timerAt: Millis = NEVER
   private isRunning: boolean
@@ -54,6 +60,10 @@ export class LinkMonitor implements BrokerLinks {
 
   onUnreachable(listener: (broker: NodeId) => void): void {
     this.listeners.push(listener)
+  }
+
+  onLoopDelays(delays: readonly LoopDelay[]): void {
+    this.loopDelays = delays
   }
 
   /** Observes a request that the broker may hold for `waitMs`. Returns `response`. */
@@ -94,6 +104,13 @@ export class LinkMonitor implements BrokerLinks {
     return this.hasSession() && this.view.image.brokers.isActive(broker) ? this.view.interBrokerEndpoint(broker) : undefined
   }
 
+  /** The time that the event loops at both ends may add to a probe. */
+  private allowanceMs(broker: NodeId): Millis {
+    const ends = this.loopDelays.filter((it) => it.broker === broker || it.broker === this.view.config.nodeId)
+    const delayMs = Math.max(0, ...ends.map((it) => it.delayMs))
+    return delayMs < notableDelayMs ? 0 : Math.min(allowanceMsMax, iterationsPerProbe * delayMs)
+  }
+
   private wakeBy(at: Millis): void {
     if (at >= this.timerAt || !this.isRunning) return
     const { clock } = this.ports
@@ -124,9 +141,9 @@ export class LinkMonitor implements BrokerLinks {
     const { hasFailedProbe, isUnreachable } = link
     const endpoint = this.endpointToProbe(broker)
     link.onProbeStarted(clock.mono())
-    const result = endpoint === undefined ? 'inconclusive' : await this.probe(endpoint, isUnreachable)
+    const result = endpoint === undefined ? 'inconclusive' : await this.probe(broker, endpoint, link)
     if (!this.isRunning) return
-    link.onProbeResult(clock.mono(), result)
+    link.onProbeResult(clock.mono(), result, this.allowanceMs(broker))
     this.wakeBy(link.nextProbeAt())
     if (link.hasFailedProbe && !hasFailedProbe) this.suspectAll()
     if (link.isUnreachable && !isUnreachable) for (const listener of this.listeners) listener(broker)
@@ -139,23 +156,26 @@ export class LinkMonitor implements BrokerLinks {
     this.wakeBy(this.ports.clock.mono())
   }
 
-  private async probe({ host, port }: Endpoint, isConfirmed: boolean): Promise<ProbeResult> {
+  private async probe(broker: NodeId, { host, port }: Endpoint, link: LinkState): Promise<ProbeResult> {
     const { clock } = this.ports
     const lateAt = clock.mono() + dialTimeoutMs + stallMsMin
     let failure: ProbeResult = 'no response'
     const onDialFailed = (code: string): void => {
       if (code === tlsFailedCode) return
-      const mayBeLocal = localErrorCodes.has(code) || (code === 'ETIMEDOUT' && clock.mono() > lateAt)
-      failure = mayBeLocal && !isConfirmed ? 'inconclusive' : 'no connection'
+      // The kernel drops new connections while the accept queue of a late broker is full.
+      const mayBeBacklog = link.hasResponded && this.allowanceMs(broker) > 0
+      const hasOtherCause = localErrorCodes.has(code) || (code === 'ETIMEDOUT' && (clock.mono() > lateAt || mayBeBacklog))
+      failure = hasOtherCause && !link.isUnreachable ? 'inconclusive' : 'no connection'
     }
     const peer = new Peer(this.ports, { host, port, clientId: `broker-${this.view.config.nodeId}-link-check`, dialTimeoutMs, onDialFailed })
     this.probes.add(peer)
     try {
-      await peer.request(apis.apiVersions, 0, {}, { timeoutMs: probeTimeoutMs })
+      await peer.request(apis.apiVersions, 0, {}, { timeoutMs: probeTimeoutMs + this.allowanceMs(broker) })
       return 'responded'
     } catch (error) {
       if (!(error instanceof PeerError)) throw error
-      return failure
+      const isExplained = this.allowanceMs(broker) === allowanceMsMax || this.endpointToProbe(broker) === undefined
+      return failure === 'no response' && isExplained ? 'inconclusive' : failure
     } finally {
       this.probes.delete(peer)
       peer.close()
@@ -170,7 +190,7 @@ export class LinkMonitor implements BrokerLinks {
     this.logged.add(broker)
     const remedy =
       result === 'no response'
-        ? 'It accepts connections, so check its disks and CPU first.'
+        ? 'It accepts connections, so check any proxy between the brokers, and its disks and CPU.'
         : 'Check the network, the firewall and advertised.listeners.'
     log.write('warn', 'link-broken', `Unable to reach ${target} (${result}); reporting it to the controller. ${remedy}`)
   }

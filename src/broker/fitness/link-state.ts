@@ -2,7 +2,7 @@ import { type Millis, NEVER } from '../../base/units.ts'
 
 /**
  * The result of one request on a new connection. The kernel of a busy broker still accepts connections, so `no connection` is much stronger
- * evidence than `no response`. A probe is `inconclusive` if the cause may be local, or if either broker has no session.
+ * evidence than `no response`. A probe is `inconclusive` if the cause may be local or a late event loop, or if either broker has no session.
  */
 export type ProbeResult = 'responded' | 'no connection' | 'no response' | 'inconclusive'
 
@@ -28,6 +28,8 @@ const probeIntervalMs: Millis = 500
  *  3. After a failure, responses on older connections prove nothing: a firewall may block only new ones.
  */
 export class LinkState {
+  /** A request on an older connection has had a response since the latest probe began. */
+  hasResponded = false
   private state: 'reachable' | 'overdue' | 'failing' | 'unreachable' = 'reachable'
   /** The current series of failed probes. */
   private failures: { readonly result: ProbeResult; readonly since: Millis } | null = null
@@ -51,6 +53,7 @@ export class LinkState {
   }
 
   onResponse(): void {
+    this.hasResponded = true
     if (this.state === 'overdue') this.becomeReachable()
   }
 
@@ -61,17 +64,19 @@ export class LinkState {
 
   onProbeStarted(now: Millis): void {
     this.isProbing = true
+    this.hasResponded = false
     this.probedAt = now
   }
 
-  onProbeResult(now: Millis, result: ProbeResult): void {
+  /** `allowanceMs`: the time that late event loops may add to a response. The kernel accepts a connection without them. */
+  onProbeResult(now: Millis, result: ProbeResult, allowanceMs: Millis = 0): void {
     this.isProbing = false
     if (result === 'responded' || this.state === 'reachable') return this.becomeReachable()
     if (result === 'inconclusive') {
       this.failures = null
       if (this.isUnreachable) this.state = 'failing'
     } else if (this.failures?.result !== result) this.failures = { result, since: this.probedAt }
-    else if (now - this.failures.since >= confirmationMs[result]) this.state = 'unreachable'
+    else if (now - this.failures.since >= confirmationMs[result] + (result === 'no response' ? allowanceMs : 0)) this.state = 'unreachable'
   }
 
   private becomeReachable(): void {

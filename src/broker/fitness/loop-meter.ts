@@ -1,6 +1,6 @@
 import type { Ports, ThreadTimes } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
-import type { LatencyReport } from '../../protocol/latency-report.ts'
+import { highOrRising, type LatencyReport } from '../../protocol/latency-report.ts'
 import { SampleSeries } from './sample-series.ts'
 
 /** A millisecond of CPU time explains this many of delay. A process that gets a third of a core is busy, not starved. */
@@ -10,6 +10,8 @@ const noTimes: ThreadTimes = { cpuMs: 0, diskMs: 0 }
 
 /** Measures the delay of the event loop from the lateness of a timer, and how much of it is a wait for CPU time. */
 export class LoopMeter {
+  /** As of the last period. */
+  recent = { delayMs: 0, cpuWaitMs: 0 }
   private readonly ports: Pick<Ports, 'clock' | 'thread'>
   private readonly delays = new SampleSeries()
   private readonly cpuWaits = new SampleSeries()
@@ -28,7 +30,7 @@ export class LoopMeter {
     this.period.weightedLateness += lateMs * (intervalMs + lateMs)
   }
 
-  /** A broker without load stays below any CPU limit, so a demoted one needs `isProbing` to find out whether the limit is still there. */
+  /** A broker without load stays below any CPU limit, so it needs `isProbing` to find out whether there is one. */
   endPeriod(now: Millis, isProbing: boolean): Pick<LatencyReport, 'loopDelayMs' | 'cpuWaitMs' | 'cpuCores'> {
     const { times, elapsedMs, lateMs, weightedLateness } = this.period
     const { cpuMs, diskMs } = this.times()
@@ -39,7 +41,9 @@ export class LoopMeter {
     this.cores.add((cpuMs - times.cpuMs) / elapsedMs)
     this.cores.endPeriod(now)
     this.period = this.newPeriod()
-    return { loopDelayMs: this.delays.endPeriod(now), cpuWaitMs: this.cpuWaits.endPeriod(now), cpuCores: this.cores.mean }
+    const [loopDelayMs, cpuWaitMs] = [this.delays.endPeriod(now), this.cpuWaits.endPeriod(now)]
+    this.recent = { delayMs: highOrRising(loopDelayMs), cpuWaitMs: highOrRising(cpuWaitMs) }
+    return { loopDelayMs, cpuWaitMs, cpuCores: this.cores.mean }
   }
 
   private probe(): Millis {

@@ -18,10 +18,11 @@ export class SampleSeries {
     this.count += 1
   }
 
-  /** Returns the samples, oldest first. */
-  endPeriod(now: Millis): readonly number[] {
+  /** Returns the samples, oldest first. An inconclusive one empties the series, because the earlier ones may no longer hold. */
+  endPeriod(now: Millis, isInconclusive: (value: number) => boolean = () => false): readonly number[] {
     const latest = this.count === 0 ? [] : [{ at: now, value: this.sum / this.count }]
-    this.samples = [...this.samples, ...latest].filter((it) => now - it.at <= sampleAgeMsMax).slice(-samplesPerSeries)
+    const all = latest.some((it) => isInconclusive(it.value)) ? [] : [...this.samples, ...latest]
+    this.samples = all.filter((it) => now - it.at <= sampleAgeMsMax).slice(-samplesPerSeries)
     this.sum = 0
     this.count = 0
     return this.samples.map((it) => it.value)

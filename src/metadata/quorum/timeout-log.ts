@@ -16,7 +16,7 @@ export class TimeoutLog {
   }
 
   onSlowWrite(directory: string, delayMs: Millis): void {
-    this.cause = `a write to ${directory} took ${Math.round(delayMs)} ms. Check that disk`
+    this.cause = `a write to ${directory} took ${Math.round(delayMs)} ms. Check that disk, and whether this node is short of CPU time`
   }
 
   onSlowResponse(peerName: string, delayMs: Millis): void {

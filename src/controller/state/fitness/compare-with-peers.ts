@@ -3,15 +3,24 @@
 //  1. It lasts: four of the five latest samples exceed a floor, so a pause does not count.
 //  2. It is several times the peers' figure, which is taken from their worse samples. A shared fault does not count.
 //  3. Those peers have a similar load or a higher one, so a busier broker does not count.
+//
+// A wait for the CPU is a cause of its own. Brokers discard the disk samples that it explains, and it is subtracted from round trips.
 import type { Millis, NodeId } from '../../../base/units.ts'
 import type { Degradation } from '../../../protocol/degradations.ts'
-import { type DirectoryLatency, type LatencyReport, samplesPerSeries } from '../../../protocol/latency-report.ts'
+import {
+  cpuWaitMsMax,
+  type DirectoryLatency,
+  high,
+  highOrRising,
+  type LatencyReport,
+  samplesPerSeries,
+} from '../../../protocol/latency-report.ts'
 import { intMax } from '../../../config/config-key.ts'
 
 export type Reports = ReadonlyMap<NodeId, LatencyReport>
 export type Finding = Omit<Degradation, 'broker' | 'outcome'>
 
-const floorsMs = { append: 5, sync: 20, cpu: 15, link: 25 } as const
+const floorsMs = { append: 5, sync: 20, cpu: cpuWaitMsMax, link: 25 } as const
 const slowRatio = 4
 /** Recovery needs this share of the floor or of the ratio, so that a figure near the limit does not flap. */
 const recoveredShare = 1 / 2
@@ -23,6 +32,13 @@ const similarLoads = {
 } as const
 /** A request waits for up to this many iterations of a busy event loop. */
 const loopDelaysPerRequest = 2
+/** A peer whose work waits this long for the CPU could take over no load, even if another broker waits far longer. */
+const starvedMs: Millis = 40
+
+/** Whether at least half of the peers are starved of CPU time. Takes the CPU wait of each. */
+export function isShortageShared(peersMs: readonly Millis[]): boolean {
+  return (median(peersMs) ?? 0) >= starvedMs
+}
 
 /** The order gives the root cause: a slow disk blocks the event loop, and a delayed event loop lengthens round trips. */
 export function findSlowness(broker: NodeId, own: LatencyReport, reports: Reports): Finding | undefined {
@@ -37,10 +53,13 @@ export function hasRecovered({ broker, cause, subject }: Degradation, own: Laten
   const isGood = (ms: Millis, floorMs: Millis, peersMs: readonly Millis[]): boolean =>
     ms <= recoveredShare * Math.max(floorMs, slowRatio * (median(peersMs) ?? 0))
   if (cause === 'starved-cpu')
-    return isGood(
-      high(own.cpuWaitMs),
-      floorsMs.cpu,
-      peers.map((it) => sustained(it.cpuWaitMs)),
+    return (
+      isShortageShared(peers.map((it) => sustained(it.cpuWaitMs))) ||
+      isGood(
+        high(own.cpuWaitMs),
+        floorsMs.cpu,
+        peers.map((it) => sustained(it.cpuWaitMs)),
+      )
     )
   if (cause === 'slow-link') {
     const links = linksOf(reports)
@@ -67,7 +86,7 @@ export function hasRecovered({ broker, cause, subject }: Degradation, own: Laten
 function slowDisk(directory: DirectoryLatency, own: LatencyReport, peers: readonly LatencyReport[]): Finding | undefined {
   const { path, bytesPerSecond, appendMs, syncMs, isDurable, isSlow } = directory
   const asBusy = peers.flatMap((it) => it.directories).filter((it) => isSlow || isAsBusy('disk', bytesPerSecond, it.bytesPerSecond))
-  const peerAppends = asBusy.filter((it) => it.appendMs.length > 0).map((it) => high(it.appendMs))
+  const peerAppends = asBusy.filter((it) => it.appendMs.length > 0).map((it) => highOrRising(it.appendMs))
   // A peer without durable topics probes rarely, so its first slow fsync must count.
   const peerSyncs = asBusy.filter((it) => it.syncMs.length > 0).map((it) => Math.max(...it.syncMs))
   const awaitedSyncMs = isDurable ? sustained(syncMs) - loopWaitMs(own) : 0
@@ -78,6 +97,7 @@ function slowDisk(directory: DirectoryLatency, own: LatencyReport, peers: readon
 }
 
 function starvedCpu({ cpuCores, cpuWaitMs, loopDelayMs }: LatencyReport, peers: readonly LatencyReport[]): Finding | undefined {
+  if (isShortageShared(peers.map((it) => highOrRising(it.cpuWaitMs)))) return undefined
   const peersMs = peers.filter((it) => isAsBusy('cpu', cpuCores, it.cpuCores)).map((it) => high(it.loopDelayMs))
   return isOutlier(sustained(cpuWaitMs), floorsMs.cpu, peersMs) ? findingOf('starved-cpu', '', loopDelayMs, peersMs) : undefined
 }
@@ -148,18 +168,15 @@ function peersOf(broker: NodeId, reports: Reports): readonly LatencyReport[] {
   return [...reports].filter(([id]) => id !== broker).map(([, report]) => report)
 }
 
-function loopWaitMs({ loopDelayMs }: LatencyReport): Millis {
-  return loopDelaysPerRequest * high(loopDelayMs)
+/** A timer waits for only a part of each pause of a starved broker, so the CPU wait counts again. */
+function loopWaitMs({ loopDelayMs, cpuWaitMs }: LatencyReport): Millis {
+  const pausedMs = highOrRising(cpuWaitMs)
+  return loopDelaysPerRequest * (high(loopDelayMs) + (pausedMs > cpuWaitMsMax ? pausedMs : 0))
 }
 
 /** The level that all samples of a full series but one reach. */
 function sustained(samples: readonly Millis[]): Millis {
   return descending(samples)[samplesPerSeries - 2] ?? 0
-}
-
-/** The level that at most one sample exceeds. */
-function high(samples: readonly Millis[]): Millis {
-  return descending(samples)[1] ?? samples[0] ?? Infinity
 }
 
 /** The higher of two middle values. */

@@ -4,6 +4,7 @@ import { demotionKey } from '../../../config/tables/demotion.ts'
 import { type Degradation, degradationsField, degradationsOf, describeDegradation, isSlowness } from '../../../protocol/degradations.ts'
 import { excludedBrokersField } from '../../../protocol/excluded-brokers.ts'
 import { latencyReportField, latencyRequestField } from '../../../protocol/latency-report.ts'
+import { cpuProbeRequestField, loopDelaysField, loopDelaysOf } from '../../../protocol/loop-delays.ts'
 import type { Tagged } from '../../../protocol/schema.ts'
 import { unreachableBrokersOf } from '../../../protocol/unreachable-brokers.ts'
 import type { ControllerRequest } from '../commands.ts'
@@ -12,6 +13,7 @@ import { clusterSetting, type ControllerState, type RecordBatch } from '../state
 import { avoidBrokenLinks } from './avoid-broken-links.ts'
 import { BrokenLinks } from './broken-links.ts'
 import { awaitingLeader, type Changes, demote, restoreLeaderships } from './demotion.ts'
+import { LateBrokers } from './late-brokers.ts'
 import { SlowBrokers } from './slow-brokers.ts'
 import { Stalls } from './stalls.ts'
 
@@ -54,6 +56,7 @@ export class Fitness {
   private readonly state: () => ControllerState
   private readonly log: Log | undefined
   private readonly slow: SlowBrokers
+  private readonly late: LateBrokers
   private demoted: NodeId = NO_NODE
   private readonly returning = new Set<NodeId>()
   /** The epochs of the brokers whose heartbeats show that they know of demotion. */
@@ -64,7 +67,12 @@ export class Fitness {
   constructor(state: () => ControllerState, stallExclusionMaxMs: Millis, observer?: FitnessObserver) {
     this.state = state
     this.log = observer?.log
-    this.stalls = new Stalls(stallExclusionMaxMs, (broker, forMs) => observer?.onBrokerExcluded(broker, forMs))
+    this.late = new LateBrokers((broker) => state().image.brokers.isActive(broker))
+    this.stalls = new Stalls(
+      stallExclusionMaxMs,
+      (broker, forMs) => observer?.onBrokerExcluded(broker, forMs),
+      (broker) => this.late.arePeersStarved(broker),
+    )
     this.links = new BrokenLinks((broker) => state().image.brokers.isActive(broker))
     this.slow = new SlowBrokers({
       probationMsMax: stallExclusionMaxMs,
@@ -74,7 +82,7 @@ export class Fitness {
   }
 
   beginTerm(now: Millis): void {
-    for (const it of [this.stalls, this.links, this.slow, this.returning, this.reporters]) it.clear()
+    for (const it of [this.stalls, this.links, this.slow, this.late, this.returning, this.reporters]) it.clear()
     this.degradations = []
     this.demoted = NO_NODE
     this.nextRoundAt = NEVER
@@ -110,8 +118,9 @@ export class Fitness {
     else if (this.roundInputs(now) !== this.lastRound.inputs)
       this.nextRoundAt = Math.min(this.nextRoundAt, Math.max(now, this.lastRound.at + roundIntervalMs))
     const excluded = this.degradations.map((it) => it.broker).filter((id) => this.isExcluded(id) && this.areExclusionsSafe())
-    const fields = degradationsField(this.degradations, excludedBrokersField(excluded))
-    return wantsReports ? latencyRequestField.write({}, fields) : fields
+    const fields = degradationsField(this.degradations, loopDelaysField(this.late.delays(now), excludedBrokersField(excluded)))
+    if (!wantsReports) return fields
+    return latencyRequestField.write({}, this.slow.wantsCpuProbe(now, request.brokerId) ? cpuProbeRequestField.write({}, fields) : fields)
   }
 
   /** One decision must not change a partition twice, so a round ends with the first step that changes anything. */
@@ -148,6 +157,7 @@ export class Fitness {
   private readLatencies(now: Millis, request: ControllerRequest<'brokerHeartbeat'>): boolean {
     const field = latencyReportField.read(request)
     if (field === null) return false
+    this.late.onHeartbeat(now, request.brokerId, loopDelaysOf(request)[0])
     if (clusterSetting(this.state(), demotionKey) !== true) {
       this.slow.clear()
       return false

@@ -1,7 +1,7 @@
 import { type Millis, NEVER, type NodeId, type Offset } from '../../../base/units.ts'
 import type { Degradation, DegradationOutcome } from '../../../protocol/degradations.ts'
-import type { LatencyReport } from '../../../protocol/latency-report.ts'
-import { findSlowness, hasRecovered } from './compare-with-peers.ts'
+import { type LatencyReport, samplePeriodMs } from '../../../protocol/latency-report.ts'
+import { type Finding, findSlowness, hasRecovered } from './compare-with-peers.ts'
 
 const reportAgeMsMax: Millis = 4_000
 /** A slow broker without a report for this long is down, and must not prevent the demotion of another. */
@@ -10,6 +10,8 @@ const silenceMsMax: Millis = 60_000
 const probationMsMin: Millis = 5_000
 const relapseFactor = 6
 const relapseWindowMs: Millis = 600_000
+/** A peer may be just below the same CPU limit, or about to report its own wait. It needs this long to probe for a limit and to report. */
+const cpuConfirmationMs: Millis = 3 * samplePeriodMs
 
 interface Slowness {
   degradation: Degradation
@@ -21,6 +23,8 @@ interface Slowness {
 interface Incarnation {
   readonly epoch: Offset
   latest: { readonly at: Millis; readonly report: LatencyReport } | null
+  /** Since when the broker has seemed to be the only one that is short of CPU time. */
+  starvedSince: Millis
   slowness: Slowness | null
   recovery: { readonly at: Millis; readonly probationMs: Millis } | null
 }
@@ -46,6 +50,13 @@ export class SlowBrokers {
 
   get degradations(): readonly Degradation[] {
     return [...this.slow].flatMap((id) => this.incarnationOf(id)?.slowness?.degradation ?? [])
+  }
+
+  /** Whether the broker should probe for a CPU limit, to confirm that another one is worse off. */
+  wantsCpuProbe(now: Millis, id: NodeId): boolean {
+    for (const [peer, { starvedSince }] of this.brokers)
+      if (peer !== id && starvedSince <= now && now < starvedSince + cpuConfirmationMs) return true
+    return false
   }
 
   clear(): void {
@@ -77,7 +88,7 @@ export class SlowBrokers {
     const reports = new Map<NodeId, LatencyReport>()
     for (const [peer, { latest }] of this.brokers)
       if (latest !== null && now - latest.at <= reportAgeMsMax) reports.set(peer, latest.report)
-    const finding = findSlowness(id, report, reports)
+    const finding = confirmed(now, broker, findSlowness(id, report, reports))
     const { slowness } = broker
     if (slowness === null) {
       if (finding !== undefined) this.becomeSlow(now, broker, { broker: id, ...finding, outcome: this.outcomeFor(id) })
@@ -119,8 +130,15 @@ export class SlowBrokers {
     if (this.brokers.get(id)?.epoch !== epoch) {
       this.slow.delete(id)
       if (epoch === undefined) this.brokers.delete(id)
-      else this.brokers.set(id, { epoch, latest: null, slowness: null, recovery: null })
+      else this.brokers.set(id, { epoch, latest: null, starvedSince: NEVER, slowness: null, recovery: null })
     }
     return this.brokers.get(id)
   }
+}
+
+/** Withholds a new finding of a starved CPU until it has lasted for `cpuConfirmationMs`. */
+function confirmed(now: Millis, broker: Incarnation, finding: Finding | undefined): Finding | undefined {
+  const isNew = finding?.cause === 'starved-cpu' && broker.slowness === null
+  broker.starvedSince = isNew ? Math.min(broker.starvedSince, now) : NEVER
+  return isNew && now < broker.starvedSince + cpuConfirmationMs ? undefined : finding
 }

@@ -4,6 +4,8 @@ import { defaultSessionTimes } from '../../../config/session-times.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { excludedBrokersOf } from '../../../protocol/excluded-brokers.ts'
 import { TestController } from '../fixture.test.ts'
+import { LateBrokers } from './late-brokers.ts'
+import { Stalls } from './stalls.ts'
 
 const excluded = (controller: TestController) => excludedBrokersOf(controller.heartbeat(2))
 
@@ -113,4 +115,18 @@ test('one long lag counts once, however many ISRs it shrinks', () => {
     assert.equal(controller.alterIsr(topic, [1, 2]).errorCode, ErrorCode.NONE)
   }
   assert.deepEqual(excluded(controller), [])
+})
+
+test('stalls do not count while the other brokers are starved of CPU time', () => {
+  for (const cpuWaitMs of [0, 300]) {
+    const late = new LateBrokers(() => true)
+    const stalls = new Stalls(
+      30_000,
+      () => {},
+      (broker) => late.arePeersStarved(broker),
+    )
+    for (const broker of [1, 2, 3]) late.onHeartbeat(0, broker, { broker, delayMs: 300, cpuWaitMs: broker === 1 ? 300 : cpuWaitMs })
+    for (let count = 0; count < 3; count += 1) stalls.onSessionExpired({ id: 1, epoch: 1 })
+    assert.equal(stalls.isExcluded(1), cpuWaitMs === 0)
+  }
 })

@@ -30,15 +30,18 @@ interface StallHistory {
 
 /**
  * Counts each broker's stalls, and excludes a broker that keeps stalling from ISRs and leadership (decision 0072). A stall is an expired
- * session, or a removal from an ISR for lag. Each further stall doubles the exclusion, and a restart ends it.
+ * session, or a removal from an ISR for lag. Each further stall doubles the exclusion, and a restart ends it. A stall does not count
+ * while the other brokers are starved of CPU time.
  */
 export class Stalls {
   private readonly exclusionMaxMs: Millis
   private readonly onExcluded: (broker: NodeId, forMs: Millis) => void
+  private readonly arePeersStarved: (broker: NodeId) => boolean
   private readonly histories = new Map<NodeId, StallHistory>()
   private now: Millis = 0
 
-  constructor(exclusionMaxMs: Millis, onExcluded: (broker: NodeId, forMs: Millis) => void) {
+  constructor(exclusionMaxMs: Millis, onExcluded: (broker: NodeId, forMs: Millis) => void, arePeersStarved: (broker: NodeId) => boolean) {
+    this.arePeersStarved = arePeersStarved
     this.exclusionMaxMs = exclusionMaxMs
     this.onExcluded = onExcluded
   }
@@ -101,7 +104,7 @@ export class Stalls {
   }
 
   private record({ id, epoch }: Incarnation, resumedAt: Millis): void {
-    if (this.exclusionMaxMs === 0) return
+    if (this.exclusionMaxMs === 0 || this.arePeersStarved(id)) return
     // The count stops where the exclusion time does, which bounds the time that it takes to decay.
     const doublingsMax = Math.max(0, Math.ceil(Math.log2(this.exclusionMaxMs / firstExclusionMs)))
     const count = Math.min(this.recentStalls(id), toleratedStalls + doublingsMax) + 1

@@ -34,12 +34,20 @@ export function beginSlowFault(
     case 'loss':
       return [slowLinks(deps, ids, { lossProbability })]
     case 'cpu':
-      return ids.map((id) => starve(world.clock, prng, () => Object.values(world.node(id).incarnation?.threads ?? {}), delayMs))
+      return ids.map((id) => starveNode(world, prng, id, delayMs))
   }
 }
 
 function isMetadata(path: string): boolean {
   return path.includes(metadataTopic)
+}
+
+/** Returns the function that ends the fault. */
+export function starveNode(world: ClusterWorld, prng: Prng, id: NodeId, pauseMs: Millis): () => void {
+  const node = world.node(id)
+  const threads = () => Object.values(node.incarnation?.threads ?? {})
+  const appenderOf = (path: string) => (path.endsWith('.log') && !isMetadata(path) ? node.incarnation?.threads.broker : undefined)
+  return starve(world.clock, prng, threads, pauseMs, { disk: node.disk, appenderOf })
 }
 
 function slowDisk(world: ClusterWorld, id: NodeId, delayMs: (path: string) => Millis): () => void {

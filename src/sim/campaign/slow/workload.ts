@@ -4,6 +4,7 @@ import { checkRule } from '../../violation.ts'
 import type { ClientContext } from '../clients/client.ts'
 import type { Nodes } from '../nodes.ts'
 import type { TopicClients } from '../partial/partition-clients.ts'
+import { DiagnosisChecker } from './diagnosis-checker.ts'
 import { beginSlowFault, type SlowFaultDeps } from './fault.ts'
 import type { SlowFaultOptions, SlowPart } from './options.ts'
 
@@ -18,6 +19,8 @@ const outageMsMax: Millis = 10_000
 const delaysPerOutage: Readonly<Record<SlowPart, number>> = { metadataDisk: 20, disk: 30, link: 60, loss: 60, cpu: 40 }
 /** The shortest time without elections and fencings that counts as stable. */
 const stableMsMin: Millis = 6_000
+/** The time within which the controller must name the only starved broker. */
+const namingMsMax: Millis = 25_000
 const checkIntervalMs: Millis = 250
 
 /**
@@ -25,6 +28,7 @@ const checkIntervalMs: Millis = 250
  * - LIVE-3: on no partition do writes or reads pause for longer than the limit of a recovery.
  * - LIVE-4: within twice that limit after each step, the cluster is stable. It has a controller, elects none, fences no broker, and
  *   serves every partition. A restarted node has started. The only slow broker may be fenced while all others run.
+ * - LIVE-5: every diagnosis is true (`DiagnosisChecker`), and the only starved broker is named.
  */
 export class SlowFaultWorkload {
   private readonly options: SlowFaultOptions
@@ -32,6 +36,7 @@ export class SlowFaultWorkload {
   private readonly clients: TopicClients
   private readonly deps: SlowWorkloadDeps
   private slowIds: readonly NodeId[] = []
+  private diagnoses: DiagnosisChecker | null = null
   private lastChange: Pick<LogLine, 'at' | 'message'> = { at: 0, message: '' }
 
   constructor(options: SlowFaultOptions, context: ClientContext, clients: TopicClients, deps: SlowWorkloadDeps) {
@@ -42,6 +47,7 @@ export class SlowFaultWorkload {
   }
 
   onLine(line: LogLine): void {
+    this.diagnoses?.onLine(line)
     const isSpare = this.slowIds.length === 1 && this.deps.nodes.absent.size === 0 && line.message.startsWith(`Broker ${this.slowIds[0]} `)
     if (line.event === 'controller-elected' || (line.event === 'broker-fenced' && !isSpare)) this.lastChange = line
   }
@@ -56,12 +62,22 @@ export class SlowFaultWorkload {
     const first = prng.below(nodes.ids.length)
     const ids = [...nodes.ids, ...nodes.ids].slice(first, first + slowNodes)
     this.slowIds = ids
+    const diagnoses = (this.diagnoses = new DiagnosisChecker(part, ids, nodes.ids.length))
     this.recordStep(`${part} of nodes ${ids.join(', ')}: delays of up to ${delayMs} ms`)
     const ends = beginSlowFault(this.deps, this.options, ids)
     if (victim === 'none' || prng.chance(0.4)) await this.untilStable()
     else await pass(prng.below(3_000))
     if (victim !== 'none') await this.failNode(this.pickVictim())
+    else if (part === 'cpu' && slowNodes === 1) await this.untilNamed(diagnoses)
+    diagnoses.check()
     for (const end of ends) end()
+  }
+
+  private async untilNamed(diagnoses: DiagnosisChecker): Promise<void> {
+    for (let waitedMs = 0; !diagnoses.isNamed; waitedMs += checkIntervalMs) {
+      checkRule(waitedMs < namingMsMax, 'LIVE-5', () => `node ${this.slowIds.join()} is the only starved one, but is not named`)
+      await this.deps.pass(checkIntervalMs)
+    }
   }
 
   private pickVictim(): NodeId {
