@@ -171,7 +171,7 @@ function peersOf(broker: NodeId, reports: Reports): readonly LatencyReport[] {
 /** A timer waits for only a part of each pause of a starved broker, so the CPU wait counts again. */
 function loopWaitMs({ loopDelayMs, cpuWaitMs }: LatencyReport): Millis {
   const pausedMs = highOrRising(cpuWaitMs)
-  return loopDelaysPerRequest * (high(loopDelayMs) + (pausedMs > cpuWaitMsMax ? pausedMs : 0))
+  return loopDelaysPerRequest * (high(loopDelayMs) + (pausedMs >= starvedMs ? pausedMs : 0))
 }
 
 /** The level that all samples of a full series but one reach. */
