@@ -7,6 +7,7 @@ import { catalogue } from '../../base/metrics/catalogue.ts'
 import { MetricWriter } from '../../base/metrics/writer.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
+import { OFFSETS_TOPIC } from '../../protocol/internal-topics.ts'
 import { softwareSeriesMax } from '../../network/server/collect-metrics.ts'
 import { ask, batchOf, createTopic, fetchOver, fetchRaw, produceRaw } from '../../sim/cluster-requests.ts'
 import { ClusterWorld } from '../../sim/cluster-world.ts'
@@ -260,4 +261,20 @@ test('a failed log directory and its replicas count as offline', async () => {
     'kafka_log_dir_total_bytes{dir="/b"}': undefined,
     'odradek_log_dir_full{dir="/a"}': 0,
   })
+})
+
+test("a follower counts no error for a confirmation of its leader, but counts a client's unknown leader epoch", async () => {
+  const world = await started(2, { 'offsets.topic.replication.factor': '2', 'offsets.topic.num.partitions': '1' })
+  await ask(world, 1, apis.findCoordinator, { keyType: 0, coordinatorKeys: ['g'] })
+  await world.clock.advance(1_000)
+  const leader = world.leaderOf(OFFSETS_TOPIC, 0) === 1 ? 1 : 2
+  const follower = 3 - leader
+  const { groups } = await ask(world, leader, apis.offsetFetch, { groups: [{ groupId: 'g', topics: null }] }, 8)
+  assert.equal(groups[0]?.errorCode, ErrorCode.NONE)
+  const series = (error: string) => `${requests}_errors_total{request="OffsetForLeaderEpoch",error="${error}"}`
+  await expectValues(world, follower, { [series('NONE')]: 1, [series('UNKNOWN_LEADER_EPOCH')]: undefined })
+
+  const topics = [{ topic: OFFSETS_TOPIC, partitions: [{ partition: 0, currentLeaderEpoch: 9, leaderEpoch: 0 }] }]
+  await ask(world, follower, apis.offsetForLeaderEpoch, { replicaId: -1, topics })
+  await expectValues(world, follower, { [series('UNKNOWN_LEADER_EPOCH')]: 1 })
 })

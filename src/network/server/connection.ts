@@ -204,7 +204,7 @@ export class ServerConnection implements ConnectionContext {
   }
 
   countResponse(apiKey: number, response: object): void {
-    this.host.metrics.of(apiKey, this.isFollower).onResponse(apiKey, response, this.lastActivity)
+    this.host.metrics.of(apiKey, this.isFollower).onResponse(apiKey, response, this.isFollower, this.lastActivity)
   }
 
   get responseMemory(): ResponseMemory {

@@ -46,7 +46,7 @@ export class ApiMetrics {
   }
 
   /** Counts the errors and the throttle time of a response before it is encoded. */
-  onResponse(apiKey: number, response: object, now: Millis): void {
+  onResponse(apiKey: number, response: object, isToNode: boolean, now: Millis): void {
     const throttleMs = 'throttleTimeMs' in response && typeof response.throttleTimeMs === 'number' ? response.throttleTimeMs : 0
     this.throttle.record(throttleMs, now)
     if (throttleMs > 0) this.throttled += 1
@@ -55,6 +55,8 @@ export class ApiMetrics {
     if (apiKey === apis.produce.key) found = this.countInProduce(response as ResponseDraftOf<'produce'>)
     else if (apiKey === apis.fetch.key) found = this.countInFetch(response as ResponseDraftOf<'fetch'>)
     else if (apiKey === apis.metadata.key) found = this.countInMetadata(response as ResponseDraftOf<'metadata'>)
+    else if (apiKey === apis.offsetForLeaderEpoch.key && isToNode)
+      found = this.countInEpochsOfNode(response as ResponseDraftOf<'offsetForLeaderEpoch'>)
     else found = this.countInAny(response)
     if (found === 0) this.withoutError += 1
   }
@@ -78,6 +80,14 @@ export class ApiMetrics {
       found += this.count(topic.errorCode)
       for (const { errorCode } of topic.partitions ?? []) found += this.count(errorCode)
     }
+    return found
+  }
+
+  /** A follower confirms its leader with UNKNOWN_LEADER_EPOCH (decision 0012), so a healthy cluster sends that code all the time. */
+  private countInEpochsOfNode(response: ResponseDraftOf<'offsetForLeaderEpoch'>): number {
+    let found = 0
+    for (const { partitions = [] } of response.topics ?? [])
+      for (const { errorCode } of partitions) if (errorCode !== ErrorCode.UNKNOWN_LEADER_EPOCH) found += this.count(errorCode)
     return found
   }
 
