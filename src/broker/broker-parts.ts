@@ -135,7 +135,7 @@ export function createParts(nodePorts: Ports, config: ServerConfig, options: Bro
     brokerId: config.nodeId,
     brokers: confirmerChannel,
     leaseUntil: readLeaseUntil,
-    minInsyncReplicas: (topic) => settings.of(topic).topic.minInsyncReplicas,
+    configOf: (topic) => settings.of(topic).topic,
     isFenced: (brokerId) => view.image.brokers.byId(brokerId)?.fenced ?? true,
   })
   const confirmLeader = confirmer.confirm

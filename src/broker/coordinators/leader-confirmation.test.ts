@@ -15,13 +15,15 @@ interface Scenario {
   readonly isr?: readonly NodeId[]
   readonly minIsr?: number
   readonly hasLease?: boolean
+  readonly allowsUnclean?: boolean
   readonly fenced?: readonly NodeId[]
 }
 
 const agrees = 'UNKNOWN_LEADER_EPOCH'
 const roundTripMs = 2
 
-function setUp({ followers, isr = [1, ...followers.map((_, at) => at + 2)], minIsr = 2, hasLease = true, fenced = [] }: Scenario) {
+function setUp(scenario: Scenario) {
+  const { followers, isr = [1, ...followers.map((_, at) => at + 2)], minIsr = 2, hasLease = true, fenced = [] } = scenario
   const clock = new ManualClock()
   const requests: NodeId[] = []
   const request = (brokerId: NodeId) => {
@@ -40,7 +42,7 @@ function setUp({ followers, isr = [1, ...followers.map((_, at) => at + 2)], minI
     brokerId: 1,
     brokers: { request } as BrokerRequests,
     leaseUntil: () => (hasLease ? NEVER : -Infinity),
-    minInsyncReplicas: () => minIsr,
+    configOf: () => ({ minInsyncReplicas: minIsr, uncleanLeaderElectionEnable: scenario.allowsUnclean ?? false }),
     isFenced: (id) => fenced.includes(id),
   })
   const progress = followers.map((_, at) => ({ brokerId: at + 2, inMaximalIsr: isr.includes(at + 2) }))
@@ -59,12 +61,19 @@ const scenarios: readonly (readonly [string, Scenario, Confirmation | 'waiting']
   ['the followers no longer have the replica', { followers: ['NOT_LEADER_OR_FOLLOWER', 'UNKNOWN_TOPIC_OR_PARTITION'] }, 'waiting'],
   ['the silent follower is outside the ISR', { followers: ['silent'], isr: [1], minIsr: 1 }, 'confirmed'],
   ['an eligible leader replica has taken over', { followers: ['NONE', 'down'], isr: [1] }, 'deposed'],
+  ['the links to the eligible leader replicas are broken', { followers: ['down', 'down'], isr: [1] }, 'waiting'],
+  ['the ISR is too small, and the other replica is offline', { followers: ['KAFKA_STORAGE_ERROR'], isr: [1] }, 'confirmed'],
   ['the ISR is too small, and the other brokers are fenced', { followers: ['silent', 'silent'], isr: [1], fenced: [2, 3] }, 'confirmed'],
   ['without a lease, all followers agree', { followers: [agrees, agrees], hasLease: false }, 'confirmed'],
   ['without a lease, an ISR member is down', { followers: [agrees, 'down'], hasLease: false }, 'unknown'],
   ['without a lease, a replica outside the ISR is down', { followers: [agrees, 'down'], isr: [1, 2], hasLease: false }, 'confirmed'],
   ['without a lease, an eligible leader replica is down', { followers: [agrees, 'down'], isr: [1], hasLease: false }, 'unknown'],
   ['without a lease, an unclean election has happened', { followers: ['NONE'], isr: [1], minIsr: 1, hasLease: false }, 'deposed'],
+  [
+    'without a lease, an unreachable replica can be elected uncleanly',
+    { followers: ['down'], isr: [1], minIsr: 1, hasLease: false, allowsUnclean: true },
+    'unknown',
+  ],
 ]
 
 for (const [name, scenario, expected] of scenarios) {
@@ -77,6 +86,13 @@ for (const [name, scenario, expected] of scenarios) {
     assert.deepEqual(results, [expected === 'waiting' ? 'unknown' : expected])
   })
 }
+
+test('without a lease, a stalled replica outside the ISR delays a confirmation only briefly', async () => {
+  const { clock, confirm, results } = setUp({ followers: [agrees, 'silent'], isr: [1, 2], hasLease: false })
+  confirm()
+  await clock.advance(300)
+  assert.deepEqual(results, ['confirmed'])
+})
 
 test('callers share a request, but not one that was sent before they arrived', async () => {
   const followers: Behaviour[] = [agrees]

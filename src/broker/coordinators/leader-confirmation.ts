@@ -1,6 +1,7 @@
 import { grouped } from '../../base/grouped.ts'
 import type { Clock, Timer } from '../../base/ports.ts'
 import type { Epoch, Millis, NodeId } from '../../base/units.ts'
+import type { TopicConfig } from '../../config/server-config.ts'
 import { PeerError } from '../../network/client/peer.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
@@ -30,18 +31,18 @@ export interface LeaderConfirmerDeps {
   readonly brokers: BrokerRequests
   /** Until this time, the controller cannot have fenced this broker. It can still have moved a leadership. */
   leaseUntil(): Millis
-  minInsyncReplicas(topic: string): number
+  configOf(topic: string): Pick<TopicConfig, 'minInsyncReplicas' | 'uncleanLeaderElectionEnable'>
   isFenced(brokerId: NodeId): boolean
 }
 
-/** `failed`: the broker did not respond, or its response proves nothing. */
-type Vote = 'pending' | 'agreed' | 'failed' | 'refuted'
+/** `failed`: the broker did not respond. `inconclusive`: it does not lead the partition, but may follow a successor. */
+type Vote = 'pending' | 'agreed' | 'failed' | 'inconclusive' | 'refuted'
 
 /** The callers that arrived for one partition before its first request was sent. */
 interface Round {
   readonly partition: LeaderReplica
   readonly epoch: Epoch
-  readonly deadline: Millis
+  readonly startedAt: Millis
   readonly votes: Map<NodeId, Vote>
   readonly callers: ((result: Confirmation) => void)[]
 }
@@ -55,6 +56,8 @@ interface Follower {
 /** The same as the default commit timeouts of the coordinators. */
 const confirmationTimeoutMs: Millis = 5_000
 const requestTimeoutMs: Millis = 2_000
+/** A stalled replica outside the ISR delays no write, so it delays a confirmation that does not need it only for this long. */
+const outOfSyncWaitMs: Millis = 250
 /** The interval at which unfinished rounds repeat failed requests, and notice changes of the ISR and the lease. */
 const retryMs: Millis = 25
 
@@ -84,7 +87,7 @@ export class LeaderConfirmer {
     if (followers.length === 0) return done('confirmed')
     const unsent = this.unsent.get(partition)
     if (unsent?.epoch === epoch) return void unsent.callers.push(done)
-    const round: Round = { partition, epoch, deadline: this.deps.clock.mono() + confirmationTimeoutMs, votes: new Map(), callers: [done] }
+    const round: Round = { partition, epoch, startedAt: this.deps.clock.mono(), votes: new Map(), callers: [done] }
     this.rounds.add(round)
     this.unsent.set(partition, round)
     this.advance(round)
@@ -100,31 +103,35 @@ export class LeaderConfirmer {
     if (!this.rounds.has(round)) return
     const next = this.evaluate(round)
     if (typeof next === 'string') return this.finish(round, next)
-    if (this.deps.clock.mono() >= round.deadline) return this.finish(round, 'unknown')
+    if (this.deps.clock.mono() >= round.startedAt + confirmationTimeoutMs) return this.finish(round, 'unknown')
     for (const brokerId of next) if (!round.votes.has(brokerId)) this.enqueue(round, brokerId)
     this.retryTimer ??= this.deps.clock.after(retryMs, () => this.retry())
   }
 
   /** Returns the result, or the followers whose votes are still needed. */
-  private evaluate({ partition, epoch, votes }: Round): Confirmation | readonly NodeId[] {
+  private evaluate({ partition, epoch, startedAt, votes }: Round): Confirmation | readonly NodeId[] {
     const { deps } = this
     const { leaderEpoch, followers, isr } = partition.replica
     if (!partition.isLeader || leaderEpoch !== epoch || [...votes.values()].includes('refuted')) return 'deposed'
     const missing = followers.filter((it) => votes.get(it.brokerId) !== 'agreed')
     if (missing.length === 0) return 'confirmed'
     const hasLease = deps.clock.mono() < deps.leaseUntil()
-    const minIsr = Math.min(deps.minInsyncReplicas(partition.topic), followers.length + 1)
+    const { minInsyncReplicas, uncleanLeaderElectionEnable } = deps.configOf(partition.topic)
+    const minIsr = Math.min(minInsyncReplicas, followers.length + 1)
     // A successor commits only with `minIsr` replicas. Without the lease, the known replicas and minimum may be long outdated.
     if (hasLease && missing.length < minIsr && missing.length < followers.length) return 'confirmed'
-    // Below the minimum, the successor can be an eligible leader replica. After a fencing, an unclean election can choose any replica.
-    const isIsrComplete = isr.length >= minIsr
-    const candidates = missing.filter((it) => it.inMaximalIsr || !hasLease || (!isIsrComplete && !deps.isFenced(it.brokerId)))
-    const isRequired = (it: (typeof missing)[number]): boolean => it.inMaximalIsr || (!hasLease && !isIsrComplete)
-    const hasFailed = (it: (typeof missing)[number]): boolean => votes.get(it.brokerId) === 'failed'
-    // Under the lease, the controller soon removes a dead follower from the ISR.
-    if (!hasLease && candidates.some((it) => isRequired(it) && hasFailed(it))) return 'unknown'
-    const awaited = candidates.filter((it) => isRequired(it) || !hasFailed(it))
-    return awaited.length === 0 ? 'confirmed' : awaited.map((it) => it.brokerId)
+    const isBelowMinimum = isr.length < minIsr
+    const voteFrom = (it: { readonly brokerId: NodeId }): Vote => votes.get(it.brokerId) ?? 'pending'
+    const awaiting = (awaited: typeof missing) => (awaited.length === 0 ? 'confirmed' : awaited.map((it) => it.brokerId))
+    if (hasLease) {
+      // The controller soon fences a dead follower. If only its link is broken, it can be elected as an eligible leader replica.
+      const mayLead = (it: (typeof missing)[number]): boolean => !deps.isFenced(it.brokerId) && voteFrom(it) !== 'inconclusive'
+      return awaiting(missing.filter((it) => it.inMaximalIsr || (isBelowMinimum && mayLead(it))))
+    }
+    const required = isBelowMinimum || uncleanLeaderElectionEnable ? missing : missing.filter((it) => it.inMaximalIsr)
+    if (required.some((it) => voteFrom(it) !== 'pending')) return 'unknown'
+    // Only an operator's unclean election can choose one of the other replicas.
+    return awaiting(deps.clock.mono() < startedAt + outOfSyncWaitMs ? missing.filter((it) => voteFrom(it) === 'pending') : required)
   }
 
   private finish(round: Round, result: Confirmation): void {
@@ -137,8 +144,10 @@ export class LeaderConfirmer {
   private retry(): void {
     this.retryTimer = null
     for (const round of Array.from(this.rounds)) {
-      for (const { brokerId, inMaximalIsr } of round.partition.replica.followers)
-        if (inMaximalIsr && round.votes.get(brokerId) === 'failed') round.votes.delete(brokerId)
+      for (const { brokerId, inMaximalIsr } of round.partition.replica.followers) {
+        const vote = round.votes.get(brokerId)
+        if (vote === 'failed' || (vote === 'inconclusive' && inMaximalIsr)) round.votes.delete(brokerId)
+      }
       this.advance(round)
     }
   }
@@ -202,6 +211,7 @@ export class LeaderConfirmer {
 
 /** NOT_LEADER_OR_FOLLOWER is ambiguous: the broker follows in the next epoch, or has not opened the replica. */
 function voteOf(errorCode: number | undefined): Vote {
+  if (errorCode === undefined) return 'failed'
   if (errorCode === ErrorCode.UNKNOWN_LEADER_EPOCH) return 'agreed'
-  return errorCode === ErrorCode.NONE || errorCode === ErrorCode.FENCED_LEADER_EPOCH ? 'refuted' : 'failed'
+  return errorCode === ErrorCode.NONE || errorCode === ErrorCode.FENCED_LEADER_EPOCH ? 'refuted' : 'inconclusive'
 }
