@@ -1,8 +1,22 @@
 import type { X509Certificate } from 'node:crypto'
 import type { Timestamp } from '../../base/units.ts'
+import { bytesOf, childAt, childrenOf, decode, isUniversal, oidOf, tagOf } from './der.ts'
 import { subjectOf } from './distinguished-name.ts'
 
 export const extendedKeyUsages = { server: '1.3.6.1.5.5.7.3.1', client: '1.3.6.1.5.5.7.3.2' } as const
+
+export const keyUsageExtension = '2.5.29.15'
+const extensionsTag = 3
+const digitalSignatureBit = 0x80
+
+/** Whether the key usage, if there is one, includes digitalSignature. `X509Certificate.keyUsage` holds only the extended key usage. */
+export function allowsSigning({ raw }: X509Certificate): boolean {
+  const field = childrenOf(childAt(decode(raw), 0)).find((it) => !isUniversal(it) && tagOf(it) === extensionsTag)
+  const extension = childrenOf(childrenOf(field)[0]).find((it) => oidOf(childAt(it, 0)) === keyUsageExtension)
+  const value = childrenOf(extension).at(-1)
+  // The value is a bit string: its tag, its length, the number of unused bits, and the bits.
+  return value === undefined || ((bytesOf(value)[3] ?? 0) & digitalSignatureBit) !== 0
+}
 
 export function expiryOf(certificate: X509Certificate): Timestamp {
   return Date.parse(certificate.validTo)

@@ -8,7 +8,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test, type TestContext } from 'node:test'
 import { createServer as createTlsServer } from 'node:tls'
+import { evaluateHealth } from '../../admin/health/evaluate.ts'
 import type { TlsPeer, TlsUse } from '../../base/tls-settings.ts'
+import { tlsFindings } from '../../network/server/tls-findings.ts'
 import { ManualClock } from '../../sim/manual-clock.ts'
 import { SendBuffers } from '../system/send-buffers.ts'
 import { SocketReader } from '../system/socket-reader.ts'
@@ -104,6 +106,7 @@ test('a node keeps its stores through each mistake, and a start finds the same o
   const cases = [
     [{ keys: keystore(oldCa, { usage: 'server' }) }, /node\.pem.*does not allow clientAuth/],
     [{ keys: keystore(oldCa, { usage: 'client' }) }, /does not allow serverAuth/],
+    [{ keys: keystore(oldCa, { forbidsSigning: true }) }, /key usage without digitalSignature/],
     [{ keys: keystore(intermediate({ usage: 'server' })) }, /does not allow clientAuth/],
     [{ keys: keystore(intermediate({ days: -1 })) }, /has expired/],
     [{ keys: keystore(newCa) }, /not trusted by .*ca\.pem.*"CN=new"/],
@@ -125,6 +128,29 @@ test('a node keeps its stores through each mistake, and a start finds the same o
   }
   assert.equal(await node.change({ keys: keystore(intermediate(), { subject: 'CN=admin' }), trust: oldCa.certificate }), 'adopted')
   assert.ok(!hasSameKeys(node.credentials.current, working))
+})
+
+test('a weak key is refused', async (t) => {
+  const node = await startNode(t)
+  // From Node.js 24, OpenSSL itself rejects the key.
+  assert.match(await node.change({ keys: keystore(oldCa, { keyType: 'rsa', rsaBits: 1024 }) }), /has a key of 1024 bits|key too small/)
+})
+
+test('health warns of a mistake in the stores with which a node started, until they are replaced', async (t) => {
+  const node = await startNode(t, { keys: keystore(oldCa, { usage: 'server' }) })
+  const kindsAfterPoll = async (): Promise<string[][]> => {
+    await node.clock.advance(1_000)
+    // The review that the poll has started takes the same steps, and so ends first.
+    await node.credentials.mistakes()
+    const controllerReport = { brokersInMaintenance: [], certificates: [], findings: tlsFindings(1, node.credentials.problems()) }
+    const quorum = { kind: 'zookeeper', leader: 1 } as const
+    const health = evaluateHealth({ clusterId: '', brokers: [], partitions: [], minIsr: new Map(), quorum, controllerReport })
+    return [health.problems, health.warnings].map((list) => list.map((it) => it.kind))
+  }
+  assert.deepEqual(await kindsAfterPoll(), [[], ['certificate-unusable']])
+  assert.equal(await node.change({ keys: keystore() }), 'adopted')
+  assert.deepEqual(await kindsAfterPoll(), [[], []])
+  assert.deepEqual(node.events, ['tls-certificate-unusable', 'tls-reloaded'])
 })
 
 test('a node that depends on ACLs changes only to a principal that has them', async (t) => {

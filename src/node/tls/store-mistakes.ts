@@ -4,7 +4,7 @@ import { Duplex } from 'node:stream'
 import { checkServerIdentity } from 'node:tls'
 import type { TlsUse } from '../../base/tls-settings.ts'
 import type { Timestamp } from '../../base/units.ts'
-import { describe, leadsTo } from './certificates.ts'
+import { allowsSigning, describe, leadsTo } from './certificates.ts'
 import { type Credentials, createCredentials } from './credentials.ts'
 import { subjectOf } from './distinguished-name.ts'
 import { certificateProblem } from './handshake-failures.ts'
@@ -34,6 +34,9 @@ export async function findMistakes(credentials: Credentials, use: TlsUse, now: T
   await checkHandshake(credentials, use, now, add)
   checkHosts(credentials, use, add)
   checkPrincipal(credentials, use, add)
+  // OpenSSL also accepts a key that is only for key agreement or encryption.
+  if (!credentials.entries.some((it) => allowsSigning(it.certificate)))
+    add('signing', false, 'has a key usage without digitalSignature, which Java peers refuse; issue it with digitalSignature')
   const bits = Math.min(...credentials.entries.map((it) => it.key.asymmetricKeyDetails?.modulusLength ?? Infinity))
   if (bits < rsaBitsMin) add('key size', false, `has a key of ${bits} bits, which some peers refuse; use at least ${rsaBitsMin} bits`)
   return mistakes

@@ -2,7 +2,7 @@ import { generateKeyPairSync, type KeyObject, randomBytes, sign, X509Certificate
 import { isIP } from 'node:net'
 import forge from 'node-forge'
 import { assert } from '../../base/assert.ts'
-import { extendedKeyUsages } from './certificates.ts'
+import { extendedKeyUsages, keyUsageExtension } from './certificates.ts'
 import { type Asn1, contextSpecific, decode, encode, oid, sequence, Tag, universal } from './der.ts'
 import { keywordsByOid } from './distinguished-name.ts'
 
@@ -16,6 +16,9 @@ export interface CertificateRequest {
   /** The only extended key usage. By default the certificate is valid for both servers and clients. */
   readonly usage?: keyof typeof extendedKeyUsages
   readonly keyType?: 'ec' | 'rsa'
+  readonly rsaBits?: number
+  /** The only key usage is keyAgreement, so the key cannot sign a handshake. */
+  readonly forbidsSigning?: boolean
 }
 
 /** In PEM. The key is unencrypted PKCS #8, and the certificate is followed by those of intermediate CAs. */
@@ -28,7 +31,7 @@ const dayMs = 24 * 60 * 60 * 1000
 const ecdsaWithSha256 = '1.2.840.10045.4.3.2'
 const Extension = {
   subjectKeyId: '2.5.29.14',
-  keyUsage: '2.5.29.15',
+  keyUsage: keyUsageExtension,
   alternativeNames: '2.5.29.17',
   basicConstraints: '2.5.29.19',
   authorityKeyId: '2.5.29.35',
@@ -36,6 +39,7 @@ const Extension = {
 } as const
 /** A bit string with keyCertSign and cRLSign. */
 const signsCertificates = Buffer.from([1, 0b110])
+const agreesOnKeys = Buffer.from([3, 0b1000])
 const derTrue = universal(Tag.boolean, Buffer.from([0xff]))
 
 /** A certificate authority for development clusters and tests. Its key exists only in memory. */
@@ -59,13 +63,17 @@ export class TestAuthority {
   }
 
   issue(request: CertificateRequest): IssuedCertificate {
+    const { hosts = [], rsaBits = 2048, forbidsSigning = false } = request
     const { publicKey, privateKey } =
-      request.keyType === 'rsa' ? generateKeyPairSync('rsa', { modulusLength: 2048 }) : generateKeyPairSync('ec', { namedCurve: 'P-256' })
-    const { hosts = [] } = request
+      request.keyType === 'rsa'
+        ? generateKeyPairSync('rsa', { modulusLength: rsaBits })
+        : generateKeyPairSync('ec', { namedCurve: 'P-256' })
     const names = hosts.length === 0 ? [] : [extension(Extension.alternativeNames, sequence(...hosts.map(alternativeName)))]
+    const usages = forbidsSigning ? [extension(Extension.keyUsage, universal(Tag.bitString, agreesOnKeys), true)] : []
     return {
       key: privateKey.export({ type: 'pkcs8', format: 'pem' }).toString(),
-      certificate: this.sign(request, publicKey, [extension(Extension.basicConstraints, sequence()), ...names]) + this.intermediates,
+      certificate:
+        this.sign(request, publicKey, [extension(Extension.basicConstraints, sequence()), ...names, ...usages]) + this.intermediates,
     }
   }
 
