@@ -43,6 +43,8 @@ export interface TlsStores {
   problemOf(initial: TlsSettings, next: TlsSettings, rules: TlsChangeRules): Promise<string | null>
   /** New connections use `next` once it has passed the checks. Until then they keep the previous certificates, and `problems` says why. */
   update(initial: TlsSettings, next: TlsSettings): void
+  /** Like `update`, for dynamic settings that a starting node finds in the metadata. They only have to load. */
+  restore(initial: TlsSettings, stored: TlsSettings): void
   /** Reports invalid dynamic settings, until the next `update`. */
   refuse(initial: TlsSettings, problem: string): void
   problems(): readonly StoreProblem[]

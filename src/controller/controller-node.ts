@@ -81,7 +81,7 @@ export class ControllerNode {
   readonly containedErrors: ContainedErrors
   private readonly ports: Ports
   private readonly options: ControllerNodeOptions
-  private readonly followTlsSettings: (image: ClusterImage) => void
+  private readonly followTlsSettings: (image: ClusterImage, isCaughtUp: boolean) => void
   private readonly ballast: Ballast
   private readonly quorum: ControllerQuorum
   private readonly host: StateMachineHost<ControllerCommand, MetadataRecord, ControllerReply>
@@ -411,7 +411,7 @@ export class ControllerNode {
     this.armTimer()
     this.snapshots.onCommitted()
     this.registration.onMetadataChange()
-    this.followTlsSettings(this.image)
+    this.followTlsSettings(this.image, this.reachesHighWatermark(batch.lastOffset + 1))
     this.options.onCommitted?.()
   }
 
@@ -419,8 +419,12 @@ export class ControllerNode {
   private onAclsApplied(endOffset: Offset): void {
     if (this.acls === null) return
     const { authorizer } = this.acls
+    authorizer.isLoaded = endOffset > 0 && (authorizer.isLoaded || this.reachesHighWatermark(endOffset))
+  }
+
+  private reachesHighWatermark(endOffset: Offset): boolean {
     const { highWatermark } = this.quorum
-    authorizer.isLoaded = endOffset > 0 && (authorizer.isLoaded || (highWatermark > 0 && endOffset >= highWatermark))
+    return highWatermark > 0 && endOffset >= highWatermark
   }
 
   private onSnapshot(snapshot: MetadataSnapshot): void {
@@ -428,7 +432,7 @@ export class ControllerNode {
     this.onAclsApplied(snapshot.endOffset)
     this.host.onSnapshot(snapshot.endOffset, recordsOf(snapshot))
     this.registration.onMetadataChange()
-    this.followTlsSettings(this.image)
+    this.followTlsSettings(this.image, this.reachesHighWatermark(snapshot.endOffset))
   }
 
   private onLeader(epoch: Epoch): void {

@@ -97,8 +97,8 @@ export class Listeners {
     if (listeners.length === 0) return
     for (const { initial } of listeners) await ports.tlsStores?.load(initial)
     const follow = followerOfTlsSettings(ports, view.config, { image: () => view.image, isNode })
-    follow(view.image)
-    view.subscribe(() => follow(view.image))
+    follow(view.image, false)
+    view.subscribe(() => follow(view.image, this.gate.isOpen))
   }
 
   connections(): ServerConnection[] {

@@ -52,17 +52,23 @@ export function protectTlsListeners(stores: TlsStores, config: ServerConfig, clu
     stores.protect(initial, tlsUseOf(config, listener.name, listenerTlsOf(config, listener)?.userOf ?? null, cluster))
 }
 
-/** Returns a function to call after each change of the metadata. It applies the node's dynamic settings to this thread's certificates. */
+/**
+ * Returns a function to call after each change of the metadata. It applies the node's dynamic settings to this thread's certificates.
+ * The calls up to the first one with `isCaughtUp` replay the metadata from before the node's start.
+ */
 export function followerOfTlsSettings(
   { tlsStores: stores, log }: Pick<Ports, 'tlsStores' | 'log'>,
   config: ServerConfig,
   cluster: ClusterView,
-): (image: ClusterImage) => void {
+): (image: ClusterImage, isCaughtUp: boolean) => void {
   const listeners = tlsListenersOf(config)
   if (stores === undefined || listeners.length === 0) return () => {}
   protectTlsListeners(stores, config, cluster)
   let applied: string | null = null
-  return (image) => {
+  let hasCaughtUp = false
+  return (image, isCaughtUp) => {
+    const method = hasCaughtUp ? 'update' : 'restore'
+    hasCaughtUp ||= isCaughtUp
     const dynamicBroker = image.configs.of(ResourceType.BROKER, String(config.nodeId))
     const version = JSON.stringify([...dynamicBroker])
     if (version === applied) return
@@ -71,7 +77,7 @@ export function followerOfTlsSettings(
     for (const { listener, initial } of listeners) {
       // A controller stores settings that no broker has validated.
       const problem = settingsProblem(layer, listener, initial)
-      if (problem === null) stores.update(initial, tlsSettingsOf(layer, listener) ?? initial)
+      if (problem === null) stores[method](initial, tlsSettingsOf(layer, listener) ?? initial)
       else {
         stores.refuse(initial, problem)
         log.write('error', 'tls-reload-failed', `Ignoring the dynamic TLS settings of listener ${listener.name}. ${problem}.`)

@@ -64,7 +64,7 @@ interface Refusal {
  * The current credentials of one listener or client in one thread. New connections use them; open connections keep theirs.
  *
  * Invariants:
- *  1. `current` is replaced only by credentials that have loaded completely and have passed `changeProblem`, one change at a time.
+ *  1. `current` is replaced only by credentials that have loaded completely and have passed `changeProblem` or are exempt, one at a time.
  *  2. While `current` differs from the wanted stores, `refusal` says why, and the change is retried. Each cause is logged once.
  *  3. Changed files are loaded when two consecutive polls find them the same, so a file that is being written is not read.
  *
@@ -78,6 +78,7 @@ export class ReloadingCredentials {
   private wanted: TlsSettings
   private attemptedVersion: string
   private polledVersion: string
+  private exemptVersion: string | null = null
   private refusal: Refusal | null = null
   private reloading: Promise<void> | null = null
   private review: { readonly credentials: Credentials; mistakes: readonly Mistake[] } | null = null
@@ -113,6 +114,14 @@ export class ReloadingCredentials {
     this.wanted = next
     while (this.reloading !== null) await this.reloading
     if (versionOf(this.wanted) !== this.attemptedVersion) await this.reload()
+  }
+
+  /**
+   * Lets the next `update` adopt `stored` without checks. A node starts with its static settings, which may be several changes of CA behind
+   * its dynamic ones. After a restart of all nodes, each would otherwise keep the static stores for the sake of the others.
+   */
+  exempt(stored: TlsSettings): void {
+    if (JSON.stringify(stored) !== JSON.stringify(this.wanted)) this.exemptVersion = versionOf(stored)
   }
 
   /** The mistakes of the credentials in use. */
@@ -182,6 +191,8 @@ export class ReloadingCredentials {
     const version = versionOf(wanted)
     const earlier = version === this.attemptedVersion ? this.refusal : null
     const since = earlier?.since ?? clock.mono()
+    const isExempt = version === this.exemptVersion
+    this.exemptVersion = null
     this.attemptedVersion = version
     const onOutcome = (message: string | null): void => {
       this.reloading = null
@@ -197,10 +208,15 @@ export class ReloadingCredentials {
       const retries = earlier === null ? 0 : earlier.retries + 1
       this.refusal = message === null ? null : { message, since, retries, retryAt: clock.mono() + backoffMs(retryBackoff, retries) }
     }
-    this.reloading = this.adoptWhatWorks(wanted, clock.mono() - since < peerWaitMsMax)
+    this.reloading = (isExempt ? this.adoptUnchecked(wanted) : this.adoptWhatWorks(wanted, clock.mono() - since < peerWaitMsMax))
       .catch(messageOf)
       .then(onOutcome)
     return this.reloading
+  }
+
+  private async adoptUnchecked(wanted: TlsSettings): Promise<null> {
+    this.adopt(loadCredentials(wanted, this.ports.clock.wall()))
+    return null
   }
 
   /**

@@ -58,6 +58,11 @@ export class SystemTlsStores implements TlsStores {
     void this.loaded.get(key)?.update(next)
   }
 
+  restore(initial: TlsSettings, stored: TlsSettings): void {
+    this.loaded.get(JSON.stringify(initial))?.exempt(stored)
+    this.update(initial, stored)
+  }
+
   refuse(initial: TlsSettings, message: string): void {
     this.invalidUpdates.set(JSON.stringify(initial), { owner: initial.owner, isRefusal: true, message })
   }
