@@ -89,9 +89,13 @@ export async function listInLogDirs<Item>(
   client: AdminClient,
   broker: NodeId,
   { action, field, read }: { action: string; field: (version: number) => Tagged; read: (response: Tagged) => readonly Item[] | undefined },
+  options: RetryOptions = {},
 ): Promise<{ items: (Item & { broker: NodeId })[]; isWhole: boolean }> {
   try {
-    const response = await client.toBroker(broker, apis.describeLogDirs, (version) => ({ topics: [], ...field(version) }), { retry: false })
+    const response = await client.toBroker(broker, apis.describeLogDirs, (version) => ({ topics: [], ...field(version) }), {
+      ...options,
+      retry: false,
+    })
     check(response.errorCode, action)
     const items = read(response)
     return {

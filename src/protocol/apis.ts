@@ -240,7 +240,7 @@ export const apis = {
     topic: conditional('CREATE', 'Topic', 'Instead, for each topic.'),
     configs: conditional('DESCRIBE_CONFIGS', 'Topic', "To see the new topic's configs, partition count and replication factor."),
     restore: conditional('ALTER', 'Cluster', 'In addition, for `topic restore`.'),
-    replace: conditional('DELETE', 'Topic', 'In addition, for `topic restore --replace`.'),
+    replace: conditional('DELETE', 'Topic', 'In addition, for `topic restore --keep-as` or `--replace`.'),
     rename: conditional('READ', 'Topic', "In addition, on a tiered topic's first name, to restore it under another."),
     checkRestore: conditional('CLUSTER_ACTION', 'Cluster', 'Instead, to check or cancel a restore, which only brokers do.'),
   }),

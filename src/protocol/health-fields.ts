@@ -31,6 +31,14 @@ export const findingsField = new PrivateField('Findings', 21_110, {
 })
 export type NodeFinding = Message<typeof findingsField.schema>['findings'][number]
 
+/**
+ * In a `recovery-in-progress` finding: the most records that retention and compaction delete when the recovery ends. The general finding has
+ * an empty list, which distinguishes a broker with nothing to delete from an older release.
+ */
+export const pausedCleanupField = new PrivateField('PausedCleanup', 21_111, {
+  partitions: structs('0+', { name: string('0+'), records: int64('0+') }),
+})
+
 export type HealthReport = Message<typeof healthReportField.schema> & { readonly findings?: readonly NodeFinding[] }
 
 export function healthReportOf(response: Tagged): HealthReport | null {

@@ -62,7 +62,7 @@ for (const [at, [command, scriptStatus]] of [
 test('a replacement never reports no loss, and names the command that brings the records back', async () => {
   await recreate('orders')
   const output = await cli.ok('topic restore orders --replace --yes')
-  assert.match(output, /removes up to 7 records of topic orders[^]* 2 +replaced records\n$/)
+  assert.match(output, /removes up to 7 records of topic orders.*erase them permanently.*one hour[^]* 2 +replaced records\n$/)
   await cli.ok(/run: odradek (.*) -b /.exec(output)[1])
   assert.deepEqual([await endOf('orders'), await endOf('orders-replaced')], [2, 7])
 })

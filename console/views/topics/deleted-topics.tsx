@@ -116,8 +116,8 @@ function RestoreTopic({
   const body = {
     id: topic.id,
     as: name === topic.name ? undefined : name,
-    replace,
-    keepAs: (replace && keepAs) || undefined,
+    replace: replace && keepAs === '',
+    keepAs: keepAs || undefined,
     allowDataLoss,
   }
   // The labels name the command's options, because the reasons for a refusal refer to them.
@@ -125,24 +125,16 @@ function RestoreTopic({
     <>
       <FormDialog title={title} isValid={name !== ''} onReview={() => setReviewing(true)} onClose={onClose}>
         <TextField label="Restore as" value={name} onValue={setName} mono autofocus />
-        <Checkbox label="Delete an existing topic of this name (--replace)" checked={replace} onValue={setReplace} />
-        {replace && (
-          <TextField
-            label="Keep its records in topic (--keep-as)"
-            value={keepAs}
-            onValue={setKeepAs}
-            hint="Leave empty to delete them."
-            mono
-          />
-        )}
+        <TextField label="Move an existing topic of this name to (--keep-as)" value={keepAs} onValue={setKeepAs} mono />
+        {keepAs === '' && <Checkbox label="Delete an existing topic of this name (--replace)" checked={replace} onValue={setReplace} />}
         <Checkbox label="Accept missing records (--allow-data-loss)" checked={allowDataLoss} onValue={setAllowDataLoss} />
       </FormDialog>
       {isReviewing && (
         <ConfirmDialog<TopicRestore & { command: string }>
           title={title}
           confirmLabel="Restore topic"
-          danger={replace || allowDataLoss}
-          typeToConfirm={replace ? name : undefined}
+          danger={body.replace || allowDataLoss}
+          typeToConfirm={replace || keepAs !== '' ? name : undefined}
           preview={() => api('POST', path, { query: { dryRun: true }, body })}
           impact={(it) =>
             it.alreadyRestored ? (

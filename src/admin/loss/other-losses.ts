@@ -10,7 +10,7 @@ import type { Transaction } from '../transactions/coordinators.ts'
 import { describeProducers } from '../transactions/producers.ts'
 import { lossOf, type RecordLoss } from './record-loss.ts'
 import { uncleanReason } from './setting-loss.ts'
-import { orReason, partOf, storedParts, storedRanges } from './stored-records.ts'
+import { orReason, partOf, storedRanges, unkeptParts } from './stored-records.ts'
 
 export function deleteRecordsLoss(plan: readonly ResolvedPosition[]): RecordLoss {
   return lossOf(
@@ -53,12 +53,8 @@ export function truncationLoss(
   )
 }
 
-/** Only the brokers of a link know the source's start offsets, so the bound is the whole mirror. */
-export async function countUnkeptLoss(client: AdminClient, topics: readonly MirrorTopic[]): Promise<RecordLoss> {
-  const partitions = topics
-    .filter((it) => it.state !== 'stopped' && it.state !== 'fenced')
-    .flatMap((it) => it.partitions.map(({ partition }) => ({ topic: it.name, partition })))
-  return lossOf('Following the deletions of the source permanently deletes', await storedParts(client, partitions))
+export function unkeptLoss(topics: readonly MirrorTopic[]): RecordLoss {
+  return lossOf('Following the deletions of the source permanently deletes', unkeptParts(topics))
 }
 
 const abortEffect = 'The abort discards'

@@ -4,6 +4,7 @@ import type { NodeId, Offset, TopicPartition } from '../../base/units.ts'
 import { brokerText, type BrokerLayers, mergeLayers, noLayer } from '../../config/layers.ts'
 import type { ConfigLayer } from '../../config/primitives.ts'
 import { topicSynonyms } from '../../config/topic-configs.ts'
+import { recoveryOffsetKey } from '../../metadata/quorum-recovery.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { type ConfigChange, type ConfigSource, describeConfigs, type ResourceChanges } from '../../network/client/configs.ts'
 import { earliestLocalTimestamp } from '../../network/client/offsets.ts'
@@ -12,6 +13,7 @@ import { listDeletedTopics } from '../restore/deleted-topics.ts'
 import { leaderSizes } from '../topic-details.ts'
 import { describeTopics, nameOf, type PartitionDescription, type TopicDescription } from '../topics.ts'
 import { lossOf, type LossPart, type RecordLoss } from './record-loss.ts'
+import { recoveryEndParts } from './recovery-loss.ts'
 import { deletingKeys, type DeletionRule, newDeletionRules } from './setting-rules.ts'
 import { keptParts, offsetsAt, orReason, storedRanges } from './stored-records.ts'
 
@@ -28,12 +30,24 @@ interface Affected extends TopicPartition, Pick<PartitionDescription, 'leader'> 
 export async function countSettingLoss(client: AdminClient, resource: ResourceChanges): Promise<RecordLoss> {
   const keys = resource.type === 'topic' ? deletingKeys : resource.type === 'broker' ? brokerKeys : []
   const changes = resource.changes.filter((it) => keys.includes(it.name))
-  if (changes.length === 0) return lossOf('The change deletes', [])
-  const isTopic = resource.type === 'topic'
-  const parts = await orReason((isTopic ? topicParts : brokerParts)(client, { ...resource, changes }))
-  const place = isTopic ? `topic ${resource.name}` : 'the topics that use the default'
-  const effect = `The change of ${changes.map((it) => it.name).join(' and ')} permanently deletes`
-  return lossOf(effect, 'reason' in parts ? [{ place, records: null, ...parts }] : parts)
+  const causes: string[] = []
+  const parts: LossPart[][] = []
+  const add = async (cause: string, place: string, count: Promise<LossPart[]>): Promise<void> => {
+    const result = await orReason(count)
+    causes.push(cause)
+    parts.push('reason' in result ? [{ place, records: null, ...result }] : result)
+  }
+  if (changes.length > 0) {
+    const cause = `change of ${changes.map((it) => it.name).join(' and ')}`
+    if (resource.type === 'topic') await add(cause, `topic ${resource.name}`, topicParts(client, { ...resource, changes }))
+    else await add(cause, 'the topics that use the default', brokerParts(client, { ...resource, changes }))
+  }
+  if (endsRecovery(resource)) await add('end of the recovery', 'the cluster', recoveryEndParts(client))
+  return lossOf(causes.length === 0 ? 'The change deletes' : `The ${causes.join(' with the ')} permanently deletes`, parts.flat())
+}
+
+function endsRecovery({ type, name, changes }: ResourceChanges): boolean {
+  return type === 'broker' && name === '' && changes.some((it) => it.name === recoveryOffsetKey && it.operation === 'delete')
 }
 
 async function topicParts(client: AdminClient, resource: ResourceChanges): Promise<LossPart[]> {
@@ -82,7 +96,7 @@ async function brokerParts(client: AdminClient, { name, changes }: ResourceChang
 /** The logs of deleted topics, under a shorter retention. */
 async function expiringParts(client: AdminClient, retentionMs: number): Promise<LossPart[]> {
   const now = client.ports.clock.wall()
-  const { topics } = await listDeletedTopics(client)
+  const { topics } = await listDeletedTopics(client, undefined, briefWait(client))
   return topics
     .filter((it) => it.expiresAt !== null)
     .flatMap((topic) =>

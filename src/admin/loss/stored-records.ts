@@ -4,6 +4,7 @@ import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
 import { earliestTimestamp, latestTimestamp, type ListedOffset, listOffsets } from '../../network/client/offsets.ts'
 import { briefWait } from '../brief-wait.ts'
+import type { MirrorTopic } from '../mirrors/describe-mirrors.ts'
 import type { DeletedTopic } from '../restore/deleted-topics.ts'
 import type { TopicDescription } from '../topics.ts'
 import type { LossPart } from './record-loss.ts'
@@ -52,6 +53,19 @@ export function partitionsOf(topics: readonly TopicDescription[]): TopicPartitio
 
 export async function storedParts(client: AdminClient, partitions: readonly TopicPartition[]): Promise<LossPart[]> {
   return (await storedRanges(client, partitions)).map((it) => partOf(it))
+}
+
+/** The records that mirrors delete when they follow the start of their source. Until a fetch has shown that start, all records count. */
+export function unkeptParts(topics: readonly MirrorTopic[]): LossPart[] {
+  return topics
+    .filter((it) => it.state !== 'stopped' && it.state !== 'fenced')
+    .flatMap(({ name: topic, partitions }) =>
+      partitions.map(({ partition, logStartOffset: start, logEndOffset: end, sourceLogStartOffset }): LossPart => {
+        if (start === null || end === null) return { topic, partition, records: null, reason: 'LEADER_NOT_AVAILABLE' }
+        const limit = Math.min(end, Math.max(start, sourceLogStartOffset ?? end))
+        return { topic, partition, records: limit - start, laterRecords: end - limit }
+      }),
+    )
 }
 
 /** The logs that the available brokers keep of a deleted topic. */

@@ -1,5 +1,6 @@
 // The records that go with the deletion of topics.
 import type { AdminClient } from '../../network/client/admin-client.ts'
+import { briefWait } from '../brief-wait.ts'
 import { type DeletedTopic, listDeletedTopics } from '../restore/deleted-topics.ts'
 import type { TopicDescription } from '../topics.ts'
 import { lossOf, type RecordLoss } from './record-loss.ts'
@@ -26,7 +27,8 @@ export async function recountDeleted(
   before: RecordLoss,
   effect = deletionEffect,
 ): Promise<RecordLoss> {
-  const listed = await orReason(listDeletedTopics(client))
+  if (topics.length === 0) return before
+  const listed = await orReason(listDeletedTopics(client, undefined, briefWait(client)))
   if ('reason' in listed) return before
   const kept = listed.topics.filter(({ id }) => topics.some((it) => it.id === id))
   const parts = kept.flatMap(keptParts)

@@ -28,6 +28,7 @@ export interface MirrorPartition extends Lag, Pick<MirrorReplicaStatus, 'partiti
   readonly logEndOffset: Offset | null
   readonly highWatermark: Offset | null
   readonly lastStableOffset: Offset | null
+  readonly sourceLogStartOffset: Offset | null
   readonly sourceHighWatermark: Offset | null
   /** The end of the mirrored records of a stopped topic. Requires `includeEpochs`. */
   readonly switchOffset: Offset | null
@@ -141,6 +142,7 @@ function mergeTopic(copies: readonly TopicView[]): MirrorTopic {
       logEndOffset: known(leader?.logEndOffset),
       highWatermark: known(leader?.highWatermark),
       lastStableOffset: known(leader?.lastStableOffset),
+      sourceLogStartOffset: known(leader?.sourceLogStartOffset),
       sourceHighWatermark: known(leader?.sourceHighWatermark),
       switchOffset: known(switchEpoch?.startOffset),
       ...lagOf(topic.state, leader),

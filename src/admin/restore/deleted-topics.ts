@@ -1,6 +1,6 @@
 import { grouped } from '../../base/grouped.ts'
 import type { NodeId, Timestamp, Uuid } from '../../base/units.ts'
-import type { AdminClient } from '../../network/client/admin-client.ts'
+import type { AdminClient, RetryOptions } from '../../network/client/admin-client.ts'
 import { AdminError, check, hasCode } from '../../network/client/admin-error.ts'
 import { apis } from '../../protocol/apis.ts'
 import {
@@ -41,9 +41,9 @@ export interface DeletedTopics {
 type BrokerReplica = ListedReplica & { readonly broker: NodeId }
 
 /** Omits the topics that the user may not describe. Rejects if the user lacks the right for `intended`. */
-export async function listDeletedTopics(client: AdminClient, intended?: IntendedUse): Promise<DeletedTopics> {
+export async function listDeletedTopics(client: AdminClient, intended?: IntendedUse, options: RetryOptions = {}): Promise<DeletedTopics> {
   const brokers = (await describeCluster(client)).brokers.map((it) => it.id)
-  const lists = await Promise.all(brokers.map((it) => listOnBroker(client, it, intended)))
+  const lists = await Promise.all(brokers.map((it) => listOnBroker(client, it, intended, options)))
   const byTopic = grouped(
     lists.flatMap((it) => it.items),
     (it) => it.topicId,
@@ -55,12 +55,17 @@ export async function listDeletedTopics(client: AdminClient, intended?: Intended
   }
 }
 
-function listOnBroker(client: AdminClient, broker: NodeId, intended?: IntendedUse) {
-  return listInLogDirs(client, broker, {
-    action: intended === undefined ? 'list deleted topics' : actionOf(intended),
-    field: () => deletedReplicasField.write({ replicas: [] }, intended && intendedUseField.write(intended)),
-    read: (response) => deletedReplicasField.read(response)?.replicas,
-  })
+function listOnBroker(client: AdminClient, broker: NodeId, intended: IntendedUse | undefined, options: RetryOptions) {
+  return listInLogDirs(
+    client,
+    broker,
+    {
+      action: intended === undefined ? 'list deleted topics' : actionOf(intended),
+      field: () => deletedReplicasField.write({ replicas: [] }, intended && intendedUseField.write(intended)),
+      read: (response) => deletedReplicasField.read(response)?.replicas,
+    },
+    options,
+  )
 }
 
 function actionOf({ topics, use }: IntendedUse): string {

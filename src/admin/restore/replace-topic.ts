@@ -5,7 +5,7 @@ import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
 import { isRestoredFrom } from '../../protocol/restored-topic-id.ts'
 import { briefWait } from '../brief-wait.ts'
-import { lossOf, type RecordLoss } from '../loss/record-loss.ts'
+import { isHarmless, lossOf, type RecordLoss } from '../loss/record-loss.ts'
 import { brokerLayers, deletedRetentionKey } from '../loss/setting-loss.ts'
 import { orReason } from '../loss/stored-records.ts'
 import { countTopicLoss, recountDeleted } from '../loss/topic-loss.ts'
@@ -27,6 +27,7 @@ export interface Replacement extends RestoredTopic {
 }
 
 const effect = 'Replacing the existing topic removes'
+const erasure = `The brokers erase them permanently after ${deletedRetentionKey} (by default one hour), or sooner if a disk runs low.`
 /** The brokers must keep the replaced topic's logs until its own restore has reserved them. */
 const keptMsMin: Millis = 60_000
 
@@ -46,7 +47,8 @@ export async function restoreAndCount(client: AdminClient, deletedName: string, 
   const restored = await restoreTopic(client, deletedName, { ...options, replace, ...(replace && { replacedId }) })
   if (keepAs !== undefined) return { ...restored, loss: before, keptAs: await keep(client, restored, replaced[0], keepAs, options) }
   if (restored.replacedId === null) return { ...restored, loss: lossOf(effect, []), keptAs: null }
-  return { ...restored, loss: dryRun ? before : await recountDeleted(client, replaced, before, effect), keptAs: null }
+  const loss = dryRun ? before : await recountDeleted(client, replaced, before, effect)
+  return { ...restored, loss: isHarmless(loss) ? loss : { ...loss, message: `${loss.message} ${erasure}` }, keptAs: null }
 }
 
 async function checkCanKeep(client: AdminClient, name: string, keepAs: string): Promise<void> {

@@ -3,6 +3,7 @@
 // A mirror keeps the records that its source keeps, and reports every difference (M-13).
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { countSettingLoss } from '../../admin/loss/setting-loss.ts'
 import { mirrorWarnings } from '../../admin/health/mirror-findings.ts'
 import { describeMirrors } from '../../admin/mirrors/describe-mirrors.ts'
 import { changeLink, createLink, type LinkChanges, updateLink } from '../../admin/mirrors/links.ts'
@@ -141,7 +142,9 @@ test('a mirror keeps deleted records until a quorum recovery ends', async () => 
   assert.deepEqual(await status(west), [0, 4])
   await restart(west)
   assert.deepEqual(await status(west), [0, 4])
-  await west.run(alterConfigs(west.admin(), [{ type: 'broker', name: '', changes: [{ name: recoveryOffsetKey, operation: 'delete' }] }]))
+  const end = { type: 'broker', name: '', changes: [{ name: recoveryOffsetKey, operation: 'delete' }] } as const
+  assert.equal((await west.run(countSettingLoss(west.admin(), end))).records, 2)
+  await west.run(alterConfigs(west.admin(), [end]))
   assert.deepEqual(await status(west), [2, 4])
 })
 

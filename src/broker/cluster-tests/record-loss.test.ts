@@ -9,6 +9,7 @@ import { listDeletedTopics } from '../../admin/restore/deleted-topics.ts'
 import { type ReplaceOptions, restoreAndCount } from '../../admin/restore/replace-topic.ts'
 import { deleteTopic } from '../../admin/topic-changes.ts'
 import { describeTopic } from '../../admin/topics.ts'
+import { recoveryOffsetKey } from '../../metadata/quorum-recovery.ts'
 import { AdminClient } from '../../network/client/admin-client.ts'
 import type { ResourceChanges } from '../../network/client/configs.ts'
 import { buildBatch } from '../../protocol/records/batch-builder.ts'
@@ -139,6 +140,39 @@ test('the count after a deletion includes the records that were written after th
   await write('t', ['late'])
   await remove('t')
   assert.deepEqual([before.records, (await world.run(recountDeleted(client, topics, before))).records], [2, 3])
+})
+
+test('a hung broker delays the count after a deletion only briefly', async () => {
+  const { world, client, describe, remove } = await recreated(3)
+  const topics = [await describe('t')]
+  const before = await world.run(countTopicLoss(client, topics))
+  await remove('t')
+  const patient = new AdminClient(world.clientPorts(), { bootstrap: [world.endpoint(1)], timeoutMs: 30_000 })
+  await world.run(patient.metadata([]))
+  world.freeze(3)
+  const start = world.clock.mono()
+  assert.equal((await world.run(recountDeleted(patient, topics, before))).records, 2)
+  assert.ok(world.clock.mono() - start < 4_000)
+})
+
+test('the end of a recovery counts retention, compaction and expired deleted topics, and names an offline partition', async () => {
+  const { world, write, count, lossOf, set, remove } = await cluster(3, { 'odradek.deleted.topic.retention.ms': '1000' })
+  await set('', `${recoveryOffsetKey}=0`)
+  const topics = { expired: { 'retention.ms': '1000' }, table: { 'cleanup.policy': 'compact', 'segment.ms': '1000' }, gone: {}, kept: {} }
+  for (const [name, configs] of Object.entries(topics)) {
+    await createTopic(world, name, 1, configs)
+    await write(name, ['x', 'x'])
+  }
+  await remove('gone')
+  await world.clock.advance(5_000)
+  await write('table', ['x'])
+  const { message } = await lossOf('', recoveryOffsetKey)
+  assert.equal(message, 'The end of the recovery permanently deletes up to 6 records of topics expired (2), table (2), gone (2).')
+  await world.stop(world.leaderOf('kept', 0))
+  await world.clock.advance(5_000)
+  assert.ok((await lossOf('', recoveryOffsetKey)).uncounted.includes('kept-0'))
+  await set('', recoveryOffsetKey)
+  assert.deepEqual([await count('', recoveryOffsetKey), (await lossOf('', recoveryOffsetKey)).uncounted], [[0, 0], []])
 })
 
 test('a replacement counts the replaced records, spares a topic that was not counted, and can be repeated', async () => {

@@ -4,7 +4,7 @@ import type { Offset } from '../../base/units.ts'
 import type { TopicConfig } from '../../config/server-config.ts'
 import { followsSourceStart } from '../../metadata/mirror-settings.ts'
 import { recoveryOffsetOf } from '../../metadata/quorum-recovery.ts'
-import type { NodeFinding } from '../../protocol/health-fields.ts'
+import { type NodeFinding, pausedCleanupField } from '../../protocol/health-fields.ts'
 import type { BrokerContext } from '../context/broker-context.ts'
 import { DiskError } from '../../base/ports.ts'
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
@@ -20,12 +20,14 @@ export function pausedCleanupFindings(context: Context, partitions: Iterable<Hos
   return [...grouped(leaders, (it) => it.topic)].flatMap(([topic, ofTopic]) => {
     const config = settings.of(topic).topic
     const expires = config.cleanupPolicy.includes('delete') && !followsSourceStart(view.image, topic)
-    const count = expires
-      ? ofTopic.reduce((sum, it) => sum + Math.max(0, retainedFrom(context, it, config, tieredStart) - it.log.logStartOffset), 0)
-      : 0
-    const compacts =
-      config.cleanupPolicy.includes('compact') &&
-      ofTopic.some(({ log }) => log.activeBaseOffset > (log.cleanedOffset ?? log.logStartOffset))
+    const counts = ofTopic.map((it) => {
+      const { logStartOffset: start, activeBaseOffset, cleanedOffset } = it.log
+      const isDirty = config.cleanupPolicy.includes('compact') && activeBaseOffset > (cleanedOffset ?? start)
+      const expired = expires ? Math.max(0, retainedFrom(context, it, config, tieredStart) - start) : 0
+      return { name: it.name, expired, isDirty, records: Math.max(expired, isDirty ? activeBaseOffset - start : 0) }
+    })
+    const count = counts.reduce((sum, it) => sum + it.expired, 0)
+    const compacts = counts.some((it) => it.isDirty)
     const effects = [
       ...(count > 0
         ? [`deletes up to ${count} records (retention.ms=${config.retentionMs}, retention.bytes=${config.retentionBytes})`]
@@ -35,7 +37,8 @@ export function pausedCleanupFindings(context: Context, partitions: Iterable<Hos
     if (effects.length === 0) return []
     const { nodeId } = view.config
     const message = `Topic ${topic} on broker ${nodeId}: the end of the recovery ${effects.join(', and ')}. If that setting is outdated, change it first.`
-    return [{ kind: 'recovery-in-progress', message, nodes: [nodeId], partitions: ofTopic.map((it) => it.name), isWarning: true }]
+    const field = pausedCleanupField.write({ partitions: counts })
+    return [{ kind: 'recovery-in-progress', message, nodes: [nodeId], partitions: ofTopic.map((it) => it.name), isWarning: true, ...field }]
   })
 }
 

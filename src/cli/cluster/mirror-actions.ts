@@ -1,6 +1,6 @@
 import { abbreviated } from '../../admin/abbreviated.ts'
 import { redirectText } from '../../admin/health/mirror-findings.ts'
-import { countUnkeptLoss, truncationLoss } from '../../admin/loss/other-losses.ts'
+import { truncationLoss, unkeptLoss } from '../../admin/loss/other-losses.ts'
 import { exceeds, type RecordLoss } from '../../admin/loss/record-loss.ts'
 import { describeMirrors, type MirrorsDescription, selectLink } from '../../admin/mirrors/describe-mirrors.ts'
 import * as truncation from '../../admin/mirrors/failback.ts'
@@ -63,7 +63,7 @@ export async function update(context: Context, name: string, flags: MirrorFlags)
 
 async function confirmUnkept(context: Context, name: string): Promise<RecordLoss> {
   const { link, topics } = selectLink(await read(context), name)
-  const loss = await countUnkeptLoss(context.client, link.keepsDeletedRecords ? topics : [])
+  const loss = unkeptLoss(link.keepsDeletedRecords ? topics : [])
   const question = `Delete the records of link ${name} that its source no longer has?`
   return confirmLoss(context, loss, { question, dryRun: false, optional: true, onlyForLoss: true })
 }

@@ -12,6 +12,8 @@ export interface RestoreFlags extends Omit<ReplaceOptions, 'configs'> {
   readonly dryRun: boolean
 }
 
+const keepHint = 'To keep them in another topic, pass --keep-as <name>.'
+
 export async function restore(context: Context, name: string | undefined, flags: RestoreFlags): Promise<void> {
   if (name === undefined) return list(context)
   const { dryRun } = flags
@@ -46,7 +48,8 @@ async function confirmReplacement(context: Context, name: string, options: Repla
   if (replacedId === null) return { replacedId, loss }
   const fate =
     options.keepAs === undefined ? `Delete the existing topic ${target}` : `Move the existing topic ${target} to ${options.keepAs}`
-  const question = `${fate}, and restore the deleted one in its place?`
+  const hint = isHarmless(loss) ? '' : `${keepHint} `
+  const question = `${hint}${fate}, and restore the deleted one in its place?`
   const counts = [loss]
   const count = async () => counts.pop() ?? (await preview()).loss
   return { replacedId, loss: await confirmLoss(context, count, { question, dryRun: options.dryRun === true, optional: true }) }
@@ -55,9 +58,9 @@ async function confirmReplacement(context: Context, name: string, options: Repla
 function replacedLines(context: Context, { name, replacedId, keptAs, loss }: Replacement, dryRun: boolean): string[] {
   if (keptAs !== null) return [`${dryRun ? 'Would keep' : 'Kept'} the replaced topic as ${keptAs}.`]
   if (replacedId === null || isHarmless(loss)) return []
-  if (dryRun) return [loss.message, 'To keep them in another topic, pass --keep-as <name>.']
+  if (dryRun) return [loss.message, keepHint]
   const command = context.commandLine('topic restore', name, `--id=${replacedId}`, '--as', `${name}-replaced`)
-  return [loss.message, `To get them back while the brokers keep the files (by default one hour), run: ${command}`]
+  return [loss.message, `To get them back before then, run: ${command}`]
 }
 
 function dataLoss(mayLoseRecords: boolean, replaced: RecordLoss): string {
@@ -67,7 +70,7 @@ function dataLoss(mayLoseRecords: boolean, replaced: RecordLoss): string {
 
 function printRepeat(context: Context, topic: Replacement): void {
   if (topic.otherIds.length > 0)
-    context.note(`To replace it with another deleted topic, pass --replace and --id: ${topic.otherIds.join(', ')}.`)
+    context.note(`To replace it with another deleted topic, pass --keep-as <name> and --id: ${topic.otherIds.join(', ')}.`)
   context.print({ ...topic, restored: false }, () => [
     `Topic ${topic.name} is already restored. ${topic.keptAs === null ? 'Nothing was changed.' : `The replaced topic is kept as ${topic.keptAs}.`}`,
   ])

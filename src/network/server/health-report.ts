@@ -3,7 +3,7 @@ import type { NodeId } from '../../base/units.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
 import { brokersInMaintenance } from '../../metadata/maintenance.ts'
 import { recoveryOffsetKey, recoveryOffsetOf } from '../../metadata/quorum-recovery.ts'
-import { findingsField, healthReportField, healthRequestField, type NodeFinding } from '../../protocol/health-fields.ts'
+import { findingsField, healthReportField, healthRequestField, type NodeFinding, pausedCleanupField } from '../../protocol/health-fields.ts'
 import type { Tagged } from '../../protocol/schema.ts'
 import { tlsFindings } from './tls-findings.ts'
 
@@ -40,6 +40,13 @@ function metadataFindings(image: ClusterImage): readonly NodeFinding[] {
   const absent = [...image.brokers.all()].filter((it) => it.fenced).map((it) => it.id)
   const risk = ` Broker ${absent.join(', ')} is not back, and may know a longer retention or a later cleanup.policy than the others.`
   return [
-    { kind: 'recovery-in-progress', message: absent.length === 0 ? message : message + risk, nodes: [], partitions: [], isWarning: true },
+    {
+      kind: 'recovery-in-progress',
+      message: absent.length === 0 ? message : message + risk,
+      nodes: [],
+      partitions: [],
+      isWarning: true,
+      ...pausedCleanupField.write({ partitions: [] }),
+    },
   ]
 }

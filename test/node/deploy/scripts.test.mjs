@@ -83,7 +83,9 @@ describe("the image's scripts", { concurrency: true, skip: process.platform !== 
     ])
     await tool('kafka-topics --alter --topic orders --partitions 3')
     assert.match(await tool('kafka-topics --describe --topic orders'), /PartitionCount: 3/)
-    await tool('kafka-topics --delete --topic orders')
+    const deleted = await attempt('kafka-topics --delete --topic orders')
+    assert.deepEqual([deleted.status, deleted.stdout], [0, ''])
+    assert.match(deleted.stderr, /removes up to 2 records of topic orders/)
     const [missing] = await Promise.all([
       attempt('kafka-topics --delete --topic orders'),
       tool('kafka-topics --delete --topic orders --if-exists'),

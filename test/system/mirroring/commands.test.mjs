@@ -118,6 +118,20 @@ test('a link in the opposite direction reports the loop', async () => {
   await mirror(east, 'delete west --yes')
 })
 
+test('a link counts the records that its source has deleted, and asks before it follows', async () => {
+  await mirror(west, 'update east --keep-deleted-records')
+  for (const value of ['a', 'b', 'c']) await write(east, 'later', value)
+  await waitForEqualLogs(east, west, 'later')
+  await east.cli.ok('topic delete-records later --before 2 --yes')
+  await waitForOutput(west, 'mirror describe east -o json', /"sourceLogStartOffset": ?2/)
+  const words = 'mirror update east --no-keep-deleted-records'
+  const declined = await west.cli.run(words, { isTTY: true, input: 'n\n' })
+  assert.match(declined.stderr, /deletes up to 2 records of topic later at present[^]*Not confirmed/)
+  assert.deepEqual(await valuesOf(west, 'later'), [['a', 'b', 'c']])
+  assert.equal((await west.cli.json(words)).loss.records, 2)
+  await waitForOutput(west, 'consume later -e', /^c\n$/)
+})
+
 test('a deleted or re-created source topic fails, and its mirror keeps the data', async () => {
   await mirror(west, 'pause east')
   await east.cli.ok('topic delete deleted recreated')
