@@ -259,6 +259,21 @@ test('a restored older disk starts over', async () => {
   await cluster.assertInSync([1, 2, 3], [])
 })
 
+test('a replica starts over on a disk that cannot hold both the old log and the new one', async () => {
+  const cluster = await setUp()
+  const { world } = cluster
+  for (let key = 0; key < 10; key += 1) await cluster.put(`filler${key}=${'x'.repeat(100_000)}`)
+  await cluster.missTombstone()
+  await cluster.throttle(200_000)
+  world.start(3)
+  // The simulated disk counts a hard link as a copy, so it is limited only once the old log is set aside.
+  await world.until(() => cluster.startsOver === 1, 30_000)
+  const { disk } = world.node(3)
+  disk.spaceBytes = disk.usedSpace() + 800_000
+  await cluster.assertInSync([1, 2, 3], ['kept=1'])
+  assert.equal(cluster.startsOver, 1)
+})
+
 test('a slow copy finishes without starting over, also across its restart, and the tombstone goes afterwards', async () => {
   const cluster = await setUp({}, [1, 2])
   await cluster.beginSlowCopy()

@@ -6,6 +6,7 @@ import { test } from 'node:test'
 import { countSettingLoss } from '../../admin/loss/setting-loss.ts'
 import { mirrorWarnings } from '../../admin/health/mirror-findings.ts'
 import { describeMirrors } from '../../admin/mirrors/describe-mirrors.ts'
+import { failback, planFailback } from '../../admin/mirrors/failback.ts'
 import { changeLink, createLink, type LinkChanges, updateLink } from '../../admin/mirrors/links.ts'
 import { failover, promote } from '../../admin/mirrors/switch-over.ts'
 import { divergedTopicName } from '../../metadata/mirror-patterns.ts'
@@ -198,3 +199,16 @@ for (const { name, ageMs, upMs, downMs, problem } of outages) {
     assert.equal(mirrorOf(west.image(), 't')?.problem, problem)
   })
 }
+
+test('a failback restores the records that diverging ones have replaced, although the topic is no longer compacted', async () => {
+  const { east, west } = await mirrored()
+  await west.run(failover(west.admin(), 'east'))
+  const compacted = { 'segment.ms': '1', 'min.cleanable.dirty.ratio': '0', 'cleanup.policy': 'compact' }
+  for (const [name, value] of Object.entries(compacted)) await set(east, name, value)
+  await write(east, 3)
+  await east.until(() => east.recordsOf(1, 't', 0).every((it) => it.offset >= 3), 60_000)
+  await set(east, 'cleanup.policy', 'delete')
+  await east.run(failback(east.admin(), await east.run(planFailback(east.admin(), 'west', { bootstrapServers: bootstrapServersOf(west) }))))
+  await east.clock.advance(syncMs)
+  assert.deepEqual(east.recordsOf(1, 't', 0), west.recordsOf(1, 't', 0))
+})

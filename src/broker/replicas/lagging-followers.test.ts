@@ -46,6 +46,18 @@ test('a follower that does not advance delays a removal only for a while, and mu
   assert.ok(!followers.admit(log, log.logEndOffset, fetch))
 })
 
+test('a follower that must start over delays the next removal before its first fetch from the empty log', async () => {
+  const { world, log, pass } = await withExpiredTombstone()
+  const fetch = fetchOf({ logEndOffset: 2, compactionHistory: log.compactionHistory })
+  append(log, ['kept'])
+  await pass()
+  const followers = new LaggingFollowers(new ManualClock())
+  assert.ok(!followers.admit(log, log.logEndOffset, fetch))
+  world.clock.now += 1_000
+  await pass(() => followers.removalLimit())
+  assert.ok((await recordsOf(log)).includes('4 kept'))
+})
+
 test('a copy cannot return to its first leader after it got a deleted key from a second one', async () => {
   const { log: first, pass } = await withExpiredTombstone()
   await pass()

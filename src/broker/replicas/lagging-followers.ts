@@ -46,11 +46,12 @@ export class LaggingFollowers {
     // The response to an earlier fetch from the empty log may still be on its way, so the first id counts.
     const known = before !== undefined && continues(before.fetch, fetch) ? before.startedUnder : undefined
     const startedUnder = known ?? (isEmpty ? own.id : undefined)
+    const advancedAt = before?.fetch.fetchOffset === fetchOffset ? before.advancedAt : this.clock.mono()
     if (!isEmpty && (mayMissRemovals(own, history?.id ?? startedUnder, fetchOffset) || reliesOnLostRecords(log, history))) {
-      this.followers.delete(replicaId)
+      // It still delays removals. One that the cleaner began while the follower empties its log would make the next copy start over too.
+      this.followers.set(replicaId, { fetch, advancedAt, startedUnder: undefined })
       return false
     }
-    const advancedAt = before?.fetch.fetchOffset === fetchOffset ? before.advancedAt : this.clock.mono()
     if (fetchOffset >= Math.max(highWatermark, historyEnd(own))) this.followers.delete(replicaId)
     else this.followers.set(replicaId, { fetch, advancedAt, startedUnder })
     return true

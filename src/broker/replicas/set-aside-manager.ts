@@ -21,6 +21,7 @@ const replacedRetentionMs: Millis = 7 * 24 * 3_600_000
  *
  *   set aside --an operator recovers or discards it-->              erased
  *   set aside --it is empty, or a complete replica replaces it-->   replaced
+ *   duplicate --disk space is low, and the leader has its records--> erased
  *   replaced  --its partition may have lost records since-->        set aside
  *   replaced  --its retention passes, or disk space is low-->       erased
  *   replaced  --its topic is deleted (`LogDisposal`)-->             erased
@@ -76,13 +77,26 @@ export class SetAsideManager {
     return this.erase(directory, log, cause)
   }
 
-  /** Erases replaced copies. All others wait for an operator, even on a full disk. Throws DiskError. */
+  /**
+   * Erases spare copies. All others wait for an operator, even on a full disk. The old log of a replica that starts over cannot wait until
+   * it is replaced, because it may take the space that the new one needs. Throws DiskError.
+   */
   expire(directory: LogDirectory): void {
     this.markReplaced(directory)
-    const replaced = directory.setAside.replaced()
-    if (replaced.length === 0 || this.context.view.isHeld) return
-    const replacedUntil = this.deletedLogs.missingBytes(directory) > 0 ? Infinity : this.context.ports.clock.wall() - replacedRetentionMs
-    for (const log of replaced) if (log.replacedAt <= replacedUntil) this.erase(directory, log, 'other replicas have its records')
+    const spare = directory.setAside.all().filter((it) => it.replacedAt > 0 || (it.reason === 'duplicate' && this.isWithLeader(it)))
+    if (spare.length === 0 || this.context.view.isHeld) return
+    const isSpaceLow = this.deletedLogs.missingBytes(directory) > 0
+    const replacedUntil = this.context.ports.clock.wall() - replacedRetentionMs
+    for (const log of spare) {
+      const isExpired = log.replacedAt > 0 && log.replacedAt <= replacedUntil
+      if (isSpaceLow || isExpired) this.erase(directory, log, 'other replicas have its records')
+    }
+  }
+
+  /** Whether the partition has a leader with every committed record of the log. */
+  private isWithLeader({ topicId, partition, lastEpoch }: SetAsideLog): boolean {
+    const { image } = this.context.view
+    return (image.partition(topicId, partition)?.leader ?? -1) >= 0 && !mayHaveLostRecords(image, topicId, partition, lastEpoch)
   }
 
   private erase(directory: LogDirectory, { path, topic, partition, startOffset, endOffset }: SetAsideLog, cause: string): boolean {

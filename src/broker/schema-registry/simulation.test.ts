@@ -100,6 +100,32 @@ for (const quorum of ['kraft', 'zookeeper'] as const) {
   })
 }
 
+test('a replica of _schemas that missed a tombstone starts over, and does not bring the subject back as the leader', async () => {
+  const { world, call } = await startRegistry(3, 1, { 'log.cleaner.backoff.ms': '500' })
+  for (const name of ['Kept', 'Gone']) await call(`POST /subjects/${name}/versions`, avro(name))
+  const settings = { 'segment.ms': '100', 'delete.retention.ms': '100', 'min.cleanable.dirty.ratio': '0' }
+  const configs = Object.entries(settings).map(([name, value]) => ({ name, value, configOperation: 0 }))
+  await ask(world, 1, apis.incrementalAlterConfigs, {
+    resources: [{ resourceType: 2, resourceName: '_schemas', configs }],
+    validateOnly: false,
+  })
+  await world.stop(3)
+  for (const path of ['Gone', 'Gone/versions/1?permanent=true']) await world.run(send(world, 1, `DELETE /subjects/${path}`))
+  for (let round = 0; round < 8; round += 1) {
+    await world.run(send(world, 1, 'PUT /config', { compatibility: 'FULL' }))
+    await world.clock.advance(1_000)
+  }
+  world.start(3)
+  await world.untilAllServe()
+  await world.until(() => world.partition('_schemas', 0)?.isr.length === 3, 30_000)
+  assert.ok(world.lines.some((it) => it.includes('_schemas-0: Truncating fully and copying')))
+  const topics = [{ name: '_schemas', partitions: [{ partitionIndex: 0, replicas: [3] }] }]
+  await ask(world, 1, apis.alterPartitionReassignments, { timeoutMs: 5_000, topics })
+  await world.until(() => world.leaderOf('_schemas', 0) === 3, 10_000)
+  await loadRegistries(world)
+  for (let node = 0; node < 3; node += 1) assert.deepEqual(await call('GET /subjects?deleted=true'), ['Kept'])
+})
+
 test('a deletion whose response is lost removes one version', async () => {
   const { world, call } = await startRegistry()
   for (const field of ['x', 'y']) await call('POST /subjects/a/versions', avro('A', field))
