@@ -202,6 +202,10 @@ for (const { name, ageMs, upMs, downMs, problem } of outages) {
 
 test('a failback restores the records that diverging ones have replaced, although the topic is no longer compacted', async () => {
   const { east, west } = await mirrored()
+  // Without a shared record that stays, the truncation would empty the log anyway.
+  const kept = buildBatch({ timestamp: Math.floor(east.clock.wall()) - hourMs }, [{ key: Buffer.from('kept'), value: Buffer.from('v') }])
+  await produceRaw(east, 1, { topic: 't', partition: 0 }, kept)
+  await west.clock.advance(1_000)
   await west.run(failover(west.admin(), 'east'))
   const compacted = { 'segment.ms': '1', 'min.cleanable.dirty.ratio': '0', 'cleanup.policy': 'compact' }
   for (const [name, value] of Object.entries(compacted)) await set(east, name, value)
