@@ -60,17 +60,36 @@ export function isLost(image: ClusterImage, position: HistoryPosition, endOffset
 
 const restoredCopyFields = { ...copyIdFields, isComplete: bool('0+') }
 
-/** Whether the controller has applied this copy, or has begun to apply a later one. */
-export function isRestored(image: ClusterImage, copy: CopyId): boolean {
+type RestoredCopy = CopyId & { readonly isComplete: boolean }
+
+function restoredCopyOf(image: ClusterImage): RestoredCopy | null {
   const text = image.configs.of(timelineResource.type, timelineResource.name).get(restoredCopyKey) ?? ''
-  const restored = parseStruct(restoredCopyFields, text) as (CopyId & { readonly isComplete: boolean }) | null
+  return parseStruct(restoredCopyFields, text) as RestoredCopy | null
+}
+
+/** The latest copy, if it has the same settings. */
+function equalCopyOf(image: ClusterImage, { generation, checksum }: CopyId): RestoredCopy | null {
+  const restored = restoredCopyOf(image)
+  return restored?.generation === generation && restored.checksum === checksum ? restored : null
+}
+
+/** Whether the controller has applied a copy with the same settings. */
+export function isApplied(image: ClusterImage, copy: CopyId): boolean {
+  return equalCopyOf(image, copy)?.isComplete === true
+}
+
+/** Whether the controller has applied this copy, or has begun to apply a later one. An equal copy still has to report a later offset. */
+export function isRestored(image: ClusterImage, copy: CopyId): boolean {
+  const restored = restoredCopyOf(image)
   if (restored === null) return false
   if (restored.generation !== copy.generation) return restored.generation > copy.generation
-  return restored.checksum === copy.checksum ? restored.isComplete : restored.offset >= copy.offset
+  return restored.offset >= copy.offset && (restored.checksum !== copy.checksum || restored.isComplete)
 }
 
 /** The ConfigRecord that names the latest copy. */
-export function restoredCopyRecord({ generation, offset, checksum }: CopyId, isComplete: boolean) {
-  const value = JSON.stringify({ generation, offset, checksum, isComplete })
+export function restoredCopyRecord(image: ClusterImage, copy: CopyId, isLast: boolean) {
+  const { generation, checksum } = copy
+  const offset = Math.max(copy.offset, equalCopyOf(image, copy)?.offset ?? 0)
+  const value = JSON.stringify({ generation, offset, checksum, isComplete: isLast || isApplied(image, copy) })
   return { resourceType: timelineResource.type, resourceName: timelineResource.name, name: restoredCopyKey, value }
 }

@@ -103,6 +103,11 @@ class Site {
     await this.world.clock.advance(200)
   }
 
+  async warnings(): Promise<string> {
+    const { warnings } = evaluateHealth(await this.world.run(readHealthState(this.world.admin())))
+    return warnings.map((it) => it.message).join('\n')
+  }
+
   async problems(): Promise<string[]> {
     return evaluateHealth(await this.world.run(readHealthState(this.world.admin()))).problems.map((it) => it.kind)
   }
@@ -224,6 +229,48 @@ for (const method of methods) {
     for (const id of world.brokerIds) assert.equal(textsOf(world.recordsOf(id, 't', 0)).join(''), 'abc', `broker ${id}`)
   })
 }
+
+for (const method of ['metadata recover', 'quorum recover'] as const) {
+  test(`${method}: a later copy that arrives after the end of the recovery pauses the cleanup again`, async () => {
+    const site = await started(method, 3)
+    const { world } = site
+    await createTopic(world, 't', 3)
+    await site.backUp()
+    await createTopic(world, 'lost', 1)
+    await world.clock.advance(500)
+    // Only broker 3 saves the next change.
+    const copies = [1, 2].map((id) => {
+      const { disk, config } = world.node(id)
+      const path = `${config.logDirs[0]}/${settingsFileName}`
+      const content = disk.readSmall(path)
+      return () => disk.replaceSmallSync(path, content)
+    })
+    await site.set('t', { 'cleanup.policy': 'compact' })
+    await site.recover({ absent: [3], whileStopped: () => copies.forEach((restore) => restore()) })
+    await site.set('t', { 'cleanup.policy': 'delete', 'min.cleanable.dirty.ratio': '0' })
+    assert.equal(await write(world, 't', 'abc'), ErrorCode.NONE)
+    world.start(3)
+    await world.clock.advance(8_000)
+    assert.equal(await read(world, 't'), 'abc')
+    assert.match(await site.warnings(), /Topic t on broker \d: the end of the recovery resumes compaction/)
+    await site.set('t', { 'cleanup.policy': 'delete' })
+    await site.set('', { [recoveryOffsetKey]: null })
+    await world.stop(3)
+    world.start(3)
+    await world.clock.advance(5_000)
+    assert.equal(await read(world, 't'), 'abc')
+    assert.doesNotMatch(await site.warnings(), /recovery of the metadata/)
+  })
+}
+
+test('during a recovery, health names a deleted topic whose remote segments remain', async () => {
+  const site = await started('metadata recover')
+  const id = await createTopic(site.world, 't', 1, tiered)
+  await writeToBucket(site.world, 't')
+  await site.world.run(deleteTopic(site.world.admin(), { name: 't', id }))
+  await site.set('', { [recoveryOffsetKey]: '0' })
+  assert.match(await site.warnings(), /Deleted topic t: the end of the recovery resumes the deletion/)
+})
 
 test('topics that a recovery adopts get back their tiering, their policy and their link, and keep unlimited retention', async () => {
   const sites = new Sites()

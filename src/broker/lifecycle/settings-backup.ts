@@ -124,10 +124,9 @@ export class SettingsBackup {
     if (view.isHeld || !this.isChanged) return NEVER
     const text = this.encode()
     const position = positionOf(view.image, view.appliedOffset)
-    if (this.copy?.text !== text || this.copy.position.generation !== position.generation || this.lost !== null) {
+    if (this.copy?.text !== text || this.copy.position.generation !== position.generation || this.lost !== null)
       this.copy = { position, text }
-      this.nextSaveAt = ports.clock.mono() + Math.max(pauseMsMin, text.length / pauseBytesPerMs)
-    }
+    this.nextSaveAt = ports.clock.mono() + Math.max(pauseMsMin, text.length / pauseBytesPerMs)
     this.lost = null
     this.isChanged = false
     for (const file of this.files) file.write(this.copy)

@@ -3,6 +3,7 @@ import type { NodeId } from '../../base/units.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
 import { brokersInMaintenance } from '../../metadata/maintenance.ts'
 import { recoveryOffsetKey, recoveryOffsetOf } from '../../metadata/quorum-recovery.ts'
+import { remoteDeletionsOf } from '../../metadata/tiered-topics.ts'
 import { findingsField, healthReportField, healthRequestField, type NodeFinding, pausedCleanupField } from '../../protocol/health-fields.ts'
 import type { Tagged } from '../../protocol/schema.ts'
 import { tlsFindings } from './tls-findings.ts'
@@ -39,14 +40,20 @@ function metadataFindings(image: ClusterImage): readonly NodeFinding[] {
     `are repeated, end it with "odradek config delete --cluster ${recoveryOffsetKey}".`
   const absent = [...image.brokers.all()].filter((it) => it.fenced).map((it) => it.id)
   const risk = ` Broker ${absent.join(', ')} is not back, and may know a longer retention or a later cleanup.policy than the others.`
-  return [
-    {
-      kind: 'recovery-in-progress',
-      message: absent.length === 0 ? message : message + risk,
-      nodes: [],
-      partitions: [],
-      isWarning: true,
-      ...pausedCleanupField.write({ partitions: [] }),
-    },
-  ]
+  const deletions = remoteDeletionsOf(image)
+    .filter((it) => !it.isStarted)
+    .map(
+      ({ topic }) =>
+        `Deleted topic ${topic}: the end of the recovery resumes the deletion of its remote segments. If the topic was restored ` +
+        `since, copy its records first with "odradek restore ${topic}" against another cluster.`,
+    )
+  const texts = [absent.length === 0 ? message : message + risk, ...deletions]
+  return texts.map((text) => ({
+    kind: 'recovery-in-progress',
+    message: text,
+    nodes: [],
+    partitions: [],
+    isWarning: true,
+    ...pausedCleanupField.write({ partitions: [] }),
+  }))
 }

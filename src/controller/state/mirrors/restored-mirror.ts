@@ -17,7 +17,7 @@ import type { ControllerRequest } from '../commands.ts'
 import type { ControllerState } from '../state.ts'
 import { tieredMirrorProblem } from '../tiering/tiering-rules.ts'
 import { firstVersion, sourceEpochMax } from './mirror-writer.ts'
-import { enter } from './transitions.ts'
+import { enter, withoutTruncation } from './transitions.ts'
 
 /** Leaves room in the config value for the gaps. */
 const storedBytesMax = 4000
@@ -55,8 +55,7 @@ function isWithinLimits(mirror: TopicMirror): boolean {
 /** A mirror returns paused. Without its link it returns stopped, so that its logs are sealed before the first write. */
 function restoredState(image: ClusterImage, topic: string, stored: TopicMirror, highestEpoch: Epoch): TopicMirror {
   if (isSwitched(stored) || isRestoring(stored)) return enter(stored, stored.state, { fencedBy: stored.fencedBy })
-  // Some replicas may still have the diverging records, so the failback must be repeated.
-  if (stored.state === 'truncating') return enter(stored, 'fenced', { fencedBy: 'restore' })
+  if (stored.state === 'truncating') return withoutTruncation(stored)
   const link = linkOf(image, stored.link)
   if (link?.sourceClusterId === stored.sourceClusterId && mayMirrorTopic(link, topic)) return enter(stored, 'paused')
   return enter(stored, 'stopped', { promotionEpoch: highestEpoch + promotionEpochGap })

@@ -36,6 +36,11 @@ export function enter(mirror: TopicMirror, state: MirrorState, fields: Partial<T
   return { ...mirror, ...cleared, ...fields, state, version: mirror.version + 1 }
 }
 
+/** An interrupted truncation becomes a fence. Some replicas may still have the diverging records, so the failback must be repeated. */
+export function withoutTruncation(mirror: TopicMirror): TopicMirror {
+  return mirror.state === 'truncating' ? enter(mirror, 'fenced', { fencedBy: 'restore' }) : mirror
+}
+
 export function afterOperation(operation: LinkOperation, mirror: TopicMirror, isSourceStopped: boolean): Transition {
   const { from, to } = rules[operation]
   const next = enter(mirror, to, { isSourceStopped: operation === 'promote' && isSourceStopped })

@@ -3,11 +3,12 @@ import { enablesTiering, isTieredTopic, remoteFolderKey } from '../../../config/
 import type { ConfigLayer } from '../../../config/primitives.ts'
 import { type ConfigResource, ResourceType } from '../../../metadata/configs-image.ts'
 import { linkKeyPrefix, mirrorOf, parseMirror, topicMirrorKey } from '../../../metadata/mirrors.ts'
-import { recoveryGaps, recoveryOffsetOf } from '../../../metadata/quorum-recovery.ts'
+import { recoveryGaps, recoveryOffsetKey, recoveryOffsetOf } from '../../../metadata/quorum-recovery.ts'
 import { redirectKey } from '../../../metadata/redirect.ts'
 import {
   brokerLimitKeys,
   brokerPolicyKeys,
+  isApplied,
   isRestored,
   restoredCopyRecord,
   tieringKeys,
@@ -21,22 +22,36 @@ import type { SavedResource } from '../../../protocol/messages/restore-settings.
 import { leaveProducerIdRange } from '../cluster/producer-ids.ts'
 import type { ControllerRequest } from '../commands.ts'
 import { promotionEpochMax, raiseEpoch, writeMirror } from '../mirrors/mirror-writer.ts'
+import { withoutTruncation } from '../mirrors/transitions.ts'
 import { done, type Outcome } from '../outcome.ts'
 import type { ControllerState, RecordBatch } from '../state.ts'
 import { cancelDeletion } from '../tiering/remote-folders.ts'
 
-/** RestoreSettings (20031) v0. A copy is applied once, so a broker that returns late does not undo the operator's changes. */
+/** The recovery offset after a late copy. It pauses the cleanup, but accepts no broker's lost position. */
+const reopenedOffset = 0
+
+/** RestoreSettings (20031) v0. A copy is applied once, so a broker that returns late with the same settings changes nothing. */
 export function restoreSettings(state: ControllerState, request: ControllerRequest<'restoreSettings'>, out: RecordBatch): Outcome {
-  if (isRestored(state.image, request)) return done
+  const { image } = state
+  if (isRestored(image, request)) return done
   const inherited = layerOf(request.inherited)
-  for (const resource of request.resources) {
+  const sizeBefore = out.size
+  for (const resource of isApplied(image, request) ? [] : request.resources) {
     if (resource.type === ResourceType.TOPIC) restoreTopic(state, resource, inherited, out)
     else if (resource.type === ResourceType.BROKER && resource.name !== timelineResource.name) restoreBroker(state, resource, out)
   }
+  // The copy may have undone a change that the operator made after the recovery, so the operator must confirm the settings again.
+  if (out.size > sizeBefore && recoveryOffsetOf(image) === null)
+    out.add('config', { resourceType: ResourceType.BROKER, resourceName: '', name: recoveryOffsetKey, value: String(reopenedOffset) })
   // The lost history has moved to this range for a link, and has used an unknown part of it.
-  if (state.image.nextProducerId < request.producerIdRange) leaveProducerIdRange(state, request.producerIdRange, out)
-  out.add('config', restoredCopyRecord(request, request.isLast))
+  if (image.nextProducerId < request.producerIdRange) leaveProducerIdRange(state, request.producerIdRange, out)
+  out.add('config', restoredCopyRecord(image, request, request.isLast))
   return done
+}
+
+/** Whether the operator has already ended the recovery, so that the cluster has run on its present links and folders. */
+function isLate({ image }: ControllerState): boolean {
+  return (recoveryOffsetOf(image) ?? reopenedOffset) === reopenedOffset
 }
 
 function layerOf(configs: SavedResource['configs']): ConfigLayer {
@@ -45,9 +60,10 @@ function layerOf(configs: SavedResource['configs']): ConfigLayer {
 
 function restoreBroker(state: ControllerState, resource: SavedResource, out: RecordBatch): void {
   const saved = layerOf(resource.configs)
-  const links = [...saved.keys()].filter((it) => it.startsWith(linkKeyPrefix))
-  const redirect = recoveryOffsetOf(state.image) === null ? [] : [redirectKey]
-  const limits = limitsToRestore(brokerLimitKeys, state.image.configs.of(resource.type, resource.name), saved, new Map())
+  const current = state.image.configs.of(resource.type, resource.name)
+  const links = [...saved.keys()].filter((it) => it.startsWith(linkKeyPrefix) && !(isLate(state) && current.has(it)))
+  const redirect = isLate(state) ? [] : [redirectKey]
+  const limits = limitsToRestore(brokerLimitKeys, current, saved, new Map())
   copyKeys(state, resource, [...limits, ...brokerPolicyKeys, ...links, ...redirect], saved, out)
 }
 
@@ -62,7 +78,8 @@ function restoreTopic(state: ControllerState, resource: SavedResource, inherited
   if (topic?.name !== resource.name) return
   const current = image.configs.ofTopic(topic.name)
   const limits = limitsToRestore(topicLimitKeys, current, saved, inherited)
-  copyKeys(state, resource, [...limits, ...topicPolicyKeys, ...(restoresTiering(current, saved) ? tieringKeys : [])], saved, out)
+  const tiering = restoresTiering(current, saved) && !(isLate(state) && current.has(remoteFolderKey)) ? tieringKeys : []
+  copyKeys(state, resource, [...limits, ...topicPolicyKeys, ...tiering], saved, out)
   maybeRestoreMirror(state, topic, saved, out)
 }
 
@@ -93,9 +110,9 @@ function maybeRestoreMirror(state: ControllerState, topic: TopicImage, saved: Co
   // Both histories count versions, but only an operator's switch raises the promotion epoch.
   if (mirror === null || (current !== null && (mirror.promotionEpoch - current.promotionEpoch || mirror.version - current.version) <= 0))
     return
-  writeMirror(state, topic.name, { ...mirror, version: Math.max(mirror.version, (current?.version ?? -1) + 1) }, out, {
-    keepsVersion: true,
-  })
+  // The lost history may have completed the truncation after this copy, and appended records.
+  const version = Math.max(mirror.version, (current?.version ?? -1) + 1)
+  writeMirror(state, topic.name, { ...withoutTruncation(mirror), version }, out, { keepsVersion: true })
   for (const partition of topic.partitions) {
     if (partition === undefined) continue
     const epoch = Math.min(Math.max(partition.leaderEpoch, mirror.promotionEpoch) + recoveryGaps.epochs, promotionEpochMax)
