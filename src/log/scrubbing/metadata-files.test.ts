@@ -58,6 +58,17 @@ test('the scrubber restores any corrupt index or metadata file, and deletes a co
   }
 })
 
+test('the scrubber accepts a missing epoch file of an emptied log, and repairs a corrupt one', async () => {
+  const world = new LogWorld()
+  const log = await world.open({ logStartOffset: 50 })
+  await log.scrub(options)
+  assert.equal(world.warnings.length, 0)
+  const path = `${directory}/leader-epoch-checkpoint`
+  world.disk.replaceSmallSync(path, '0\n1\n7 3\n')
+  await log.scrub(options)
+  assert.deepEqual([world.disk.readSmall(path).toString(), world.warnings.length], ['0\n0\n', 1])
+})
+
 test('the scrubber rebuilds a time index that was truncated while the broker was down', async () => {
   const { world, log } = await filled()
   await log.close()

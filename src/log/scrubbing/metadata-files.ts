@@ -12,8 +12,7 @@ import { partitionMetadataName } from '../options.ts'
  * Rejects with DiskError.
  */
 export async function repairMetadataFiles(log: LocalLog, topicId: Uuid | null, pause: () => Promise<void>): Promise<void> {
-  // A log without epochs, such as one that was emptied, may have no file for them.
-  if (log.logEndOffset > 0 && log.epochs.list().length > 0 && !log.epochsAreUnsaved) await repair(log, log.epochPath, log.epochsText())
+  if (log.logEndOffset > 0 && !log.epochsAreUnsaved && hasEpochsToVerify(log)) await repair(log, log.epochPath, log.epochsText())
   if (topicId !== null) await repair(log, `${log.directory}/${partitionMetadataName}`, formatPartitionMetadata(topicId))
   if (log.prefix !== null && reportIfDifferent(log, log.prefixPath, encodePrefix(log.prefix))) await log.savePrefix(log.prefix)
   const isStored = log.history !== neverCompacted && !log.closed && log.ports.disk.exists(log.historyPath)
@@ -29,6 +28,11 @@ export async function repairMetadataFiles(log: LocalLog, topicId: Uuid | null, p
       `Deleted corrupt producer snapshot ${path}. The state can be rebuilt from an earlier snapshot and the log.`,
     )
   }
+}
+
+/** A log without epochs, such as one that was emptied, may have no file for them or an empty one. */
+function hasEpochsToVerify(log: LocalLog): boolean {
+  return log.epochs.list().length > 0 || (read(log, log.epochPath)?.length ?? 0) > 0
 }
 
 async function repair(log: LocalLog, path: string, content: string): Promise<void> {
