@@ -1,6 +1,8 @@
 import type { Log } from '../../../base/ports.ts'
 import { type Millis, NEVER, NO_NODE, type NodeId } from '../../../base/units.ts'
+import { defaultSessionTimes } from '../../../config/session-times.ts'
 import { demotionKey } from '../../../config/tables/demotion.ts'
+import { declaredSessionTimes } from '../../../metadata/session-times.ts'
 import { type Degradation, degradationsField, degradationsOf, describeDegradation, isSlowness } from '../../../protocol/degradations.ts'
 import { excludedBrokersField } from '../../../protocol/excluded-brokers.ts'
 import { latencyReportField, latencyRequestField } from '../../../protocol/latency-report.ts'
@@ -157,7 +159,8 @@ export class Fitness {
   private readLatencies(now: Millis, request: ControllerRequest<'brokerHeartbeat'>): boolean {
     const field = latencyReportField.read(request)
     if (field === null) return false
-    this.late.onHeartbeat(now, request.brokerId, loopDelaysOf(request)[0])
+    const times = declaredSessionTimes(this.state().image.brokers.byId(request.brokerId)?.features ?? []) ?? defaultSessionTimes
+    this.late.onHeartbeat(now, request.brokerId, times.heartbeatIntervalMs, loopDelaysOf(request)[0])
     if (clusterSetting(this.state(), demotionKey) !== true) {
       this.slow.clear()
       return false

@@ -2,15 +2,15 @@ import type { Millis, NodeId } from '../../../base/units.ts'
 import type { LoopDelay } from '../../../protocol/loop-delays.ts'
 import { isShortageShared } from './compare-with-peers.ts'
 
-/** A longer time without a heartbeat counts as a delay of the event loop, which the broker cannot report until it resumes. */
-const silenceMsMin: Millis = 1_500
+/** A heartbeat that is this late counts as a delay of the event loop, which the broker cannot report until it resumes. */
+const overdueMsMin: Millis = 1_300
 /** A broker that is silent for longer is down. */
 const silenceMsMax: Millis = 30_000
 
 /** The delays of the brokers' event loops, from their latest heartbeats. */
 export class LateBrokers {
   private readonly isActive: (broker: NodeId) => boolean
-  private readonly latest = new Map<NodeId, LoopDelay & { readonly at: Millis }>()
+  private readonly latest = new Map<NodeId, LoopDelay & { readonly dueAt: Millis }>()
 
   constructor(isActive: (broker: NodeId) => boolean) {
     this.isActive = isActive
@@ -20,16 +20,17 @@ export class LateBrokers {
     this.latest.clear()
   }
 
-  onHeartbeat(now: Millis, broker: NodeId, reported: LoopDelay | undefined): void {
-    this.latest.set(broker, { broker, delayMs: reported?.delayMs ?? 0, cpuWaitMs: reported?.cpuWaitMs ?? 0, at: now })
-    for (const [id, { at }] of this.latest) if (now - at > silenceMsMax) this.latest.delete(id)
+  /** `intervalMs`: the broker's heartbeat interval. */
+  onHeartbeat(now: Millis, broker: NodeId, intervalMs: Millis, reported: LoopDelay | undefined): void {
+    this.latest.set(broker, { broker, delayMs: reported?.delayMs ?? 0, cpuWaitMs: reported?.cpuWaitMs ?? 0, dueAt: now + intervalMs })
+    for (const [id, { dueAt }] of this.latest) if (now - dueAt > silenceMsMax) this.latest.delete(id)
   }
 
   /** For the unfenced brokers only, because no other broker is probed. */
   delays(now: Millis): readonly LoopDelay[] {
     return [...this.latest.values()]
       .filter((it) => this.isActive(it.broker))
-      .map(({ at, ...it }) => (now - at < silenceMsMin ? it : { ...it, delayMs: Math.max(it.delayMs, now - at) }))
+      .map(({ dueAt, ...it }) => (now - dueAt < overdueMsMin ? it : { ...it, delayMs: Math.max(it.delayMs, now - dueAt) }))
   }
 
   arePeersStarved(broker: NodeId): boolean {

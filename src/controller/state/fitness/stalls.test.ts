@@ -125,7 +125,7 @@ test('stalls do not count while the other brokers are starved of CPU time', () =
       () => {},
       (broker) => late.arePeersStarved(broker),
     )
-    for (const broker of [1, 2, 3]) late.onHeartbeat(0, broker, { broker, delayMs: 300, cpuWaitMs: broker === 1 ? 300 : cpuWaitMs })
+    for (const broker of [1, 2, 3]) late.onHeartbeat(0, broker, 200, { broker, delayMs: 300, cpuWaitMs: broker === 1 ? 300 : cpuWaitMs })
     for (let count = 0; count < 3; count += 1) stalls.onSessionExpired({ id: 1, epoch: 1 })
     assert.equal(stalls.isExcluded(1), cpuWaitMs === 0)
   }
