@@ -10,7 +10,7 @@ import type { BrokerContext } from '../context/broker-context.ts'
 import type { IsrWithdrawals } from '../log-dirs/isr-withdrawals.ts'
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
 import { DiskMeter } from './disk-meter.ts'
-import { LoopMeter } from './loop-meter.ts'
+import { LoopMeter, type ProbeReason } from './loop-meter.ts'
 import { RoundTripMeter } from './round-trip-meter.ts'
 import { SlowDiskFallback, waitsForSync } from './slow-disk-fallback.ts'
 
@@ -107,6 +107,11 @@ export class FitnessMonitor {
     return this.slowBrokers.find((it) => it.broker === this.context.config.nodeId)
   }
 
+  private get probeReason(): ProbeReason | null {
+    if (this.own?.cause === 'starved-cpu' && this.own.outcome === 'demoted') return 'demoted'
+    return this.isCpuProbeRequested ? 'requested' : null
+  }
+
   private get ownDelay(): LoopDelay {
     return { broker: this.context.config.nodeId, ...this.loop.recent }
   }
@@ -135,8 +140,7 @@ export class FitnessMonitor {
   private endPeriod(now: Millis): void {
     const { own } = this
     if (!this.isIdle && now >= this.scannedAt + scanIntervalMs) this.findDurableDirectories(now)
-    const loop = this.loop.endPeriod(now, this.isCpuProbeRequested || (own?.cause === 'starved-cpu' && own.outcome === 'demoted'))
-    this.isCpuProbeRequested = false
+    const loop = this.loop.endPeriod(now, this.probeReason)
     this.context.links.onLoopDelays([this.ownDelay, ...this.peerDelays])
     const directories = this.disks.flatMap(
       (it) => it.endPeriod(now, now - this.periodStartedAt, own?.subject === it.directory.path, this.loop.recent.cpuWaitMs) ?? [],
