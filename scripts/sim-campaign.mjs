@@ -11,7 +11,7 @@ const progressMs = 10_000
 /** Each worker repeats one in this many seeds, to check determinism. */
 const repeatEvery = 100
 /** Each has its own directory in src/sim, and no fault plan. */
-export const scenarioWorkloads = ['mirroring', 'tiered-storage', 'restores']
+export const scenarioWorkloads = ['mirroring', 'tiered-storage', 'restores', 'combined']
 
 function load(dist, name, directory = 'campaign') {
   return import(pathToFileURL(join(dist, 'sim', directory, `${name}.js`)).href)

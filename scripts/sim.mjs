@@ -14,6 +14,7 @@
 //   … --workload mirroring                                           run two clusters through mirroring, switches and failbacks
 //   … --workload tiered-storage                                      tier a topic to a faulty store, and restore it into a new cluster
 //   … --workload restores                                            restore older disks and metadata, unmount volumes, and cut all power
+//   … --workload combined                                            run all features in one cluster, through long absences and recoveries
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { optionsOf } from './options.mjs'
@@ -45,7 +46,7 @@ if (quorum !== 'kraft' && quorum !== 'zookeeper') {
   process.exit(64)
 }
 if (!['mixed', 'share', 'partial', 'slow', 'repair', ...scenarioWorkloads].includes(workload)) {
-  process.stderr.write('--workload takes mixed, share, partial, slow, repair, mirroring, tiered-storage or restores\n')
+  process.stderr.write('--workload takes mixed, share, partial, slow, repair, mirroring, tiered-storage, restores or combined\n')
   process.exit(64)
 }
 if (scenarioWorkloads.includes(workload) && values.shrink) {

@@ -3,11 +3,11 @@ import { Prng } from '../../base/prng.ts'
 import type { Millis, NodeId } from '../../base/units.ts'
 import { createTopic } from '../cluster-requests.ts'
 import { ClusterWorld, type LogLine } from '../cluster-world.ts'
-import { examine } from '../history/checker.ts'
 import { HistoryRecorder } from '../history/recorder.ts'
 import { defaultLink } from '../network-links.ts'
-import { checkRule, Violation } from '../violation.ts'
+import { checkRule } from '../violation.ts'
 import { drawBrokerSettings, drawLosslessTopicSettings } from './boundary-settings.ts'
+import { checkHistory } from './check-history.ts'
 import type { ClientContext } from './clients/client.ts'
 import { CorruptionTracker } from './corruption-tracker.ts'
 import { Digest } from './digest.ts'
@@ -368,7 +368,7 @@ export class CampaignRun {
     this.replicaChecker.checkAtEnd()
     if (this.quorumChecker instanceof EnsembleChecker) this.quorumChecker.checkAtEnd()
     else this.quorumChecker.check((id) => this.nodes.isStopping(id))
-    this.checkHistory()
+    checkHistory(this.recorder.history, { copies: this.transactions?.copies ?? [] })
     await checkNothingIsSetAside(world)
   }
 
@@ -382,14 +382,6 @@ export class CampaignRun {
       const undelivered = this.quorumChecker instanceof EnsembleChecker ? this.quorumChecker.undelivered() : []
       return [...obstacles(world, this.nodes.ids), ...laggingNodes(world, this.nodes.ids), ...undelivered, ...this.corruption.describe()]
     }, healMsMax + scrubMsMax)
-  }
-
-  private checkHistory(): void {
-    const verdict = examine(this.recorder.history, { copies: this.transactions?.copies ?? [] })
-    const [first] = verdict.errors
-    if (first === undefined) return
-    const counts = [...verdict.errorCounts].map(([kind, count]) => `${count} ${kind}`).join(', ')
-    throw new Violation(first.kind, `${counts}; first anomaly: ${JSON.stringify(first, null, 1).slice(0, 3_000)}`)
   }
 }
 

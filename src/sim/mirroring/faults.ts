@@ -104,7 +104,12 @@ export class PairFaults {
   }
 }
 
-export function beginNodeFault(kind: MirroringFaultKind, { nodes, world }: ObservedSite, id: NodeId, network: NetworkFaults): Fault {
+export function beginNodeFault(
+  kind: MirroringFaultKind,
+  { nodes, world }: Pick<ObservedSite, 'nodes' | 'world'>,
+  id: NodeId,
+  network: NetworkFaults,
+): Fault {
   const description = `${kind} of ${world.placeOf(id)}`
   if (kind === 'isolate') {
     const others = [...nodes.places, ...(world.ensemble?.places ?? [])]

@@ -1,11 +1,10 @@
 import { electPreferredLeaders, reassign } from '../../admin/rebalance/reassignments.ts'
 import { createPartitions, createTopic, deleteTopic } from '../../admin/topic-changes.ts'
 import type { TopicDescription } from '../../admin/topics.ts'
-import type { NodeId } from '../../base/units.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { sleep } from '../campaign/clients/client.ts'
 import { type Applications, topicNames } from './applications.ts'
-import { command, type RunContext, shuffled, waitFor } from './context.ts'
+import { command, type RunContext, shuffled, stopNode } from './context.ts'
 import type { RecordChecker } from './record-checker.ts'
 
 const partitionsMax = 3
@@ -102,18 +101,8 @@ export class Changes {
   private async stopOrStartNode(): Promise<void> {
     const { nodes, prng, eventLog } = this.context
     const down = nodes.ids.find((id) => nodes.incarnationOf(id) === null)
-    if (down === undefined) return this.stopNode(prng.pick(nodes.ids))
+    if (down === undefined) return stopNode(this.context, prng.pick(nodes.ids))
     eventLog.record('cluster', `starting node ${down}`)
     nodes.start(down)
-  }
-
-  /** With SIGTERM or SIGKILL. Resolves when the process has exited. */
-  async stopNode(id: NodeId): Promise<void> {
-    const { nodes, prng, eventLog } = this.context
-    const isClean = prng.chance(0.5) && nodes.incarnationOf(id)?.started === true
-    eventLog.record('cluster', `${isClean ? 'stopping' : 'killing'} node ${id}`)
-    if (isClean) nodes.stop(id)
-    await waitFor(this.context, () => !nodes.isStopping(id), 3_000)
-    nodes.kill(id)
   }
 }

@@ -1,5 +1,5 @@
 import type { Prng } from '../../base/prng.ts'
-import type { Millis } from '../../base/units.ts'
+import type { Millis, NodeId } from '../../base/units.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
 import { sleep } from '../campaign/clients/client.ts'
@@ -10,7 +10,7 @@ import type { RestoresOptions } from './options.ts'
 
 /** The parts of a run that the clients, the faults and the operator share. */
 export interface RunContext {
-  readonly options: RestoresOptions
+  readonly options: Pick<RestoresOptions, 'hasBlockImages'>
   readonly world: ClusterWorld
   readonly nodes: Nodes
   readonly eventLog: EventLog
@@ -42,6 +42,20 @@ export async function waitFor({ world }: RunContext, isDone: () => boolean, limi
   const deadline = world.clock.mono() + limitMs
   while (!isDone() && world.clock.mono() < deadline) await sleep(world, 20)
   return isDone()
+}
+
+/** With SIGTERM or SIGKILL. Resolves when the process has exited. */
+export async function stopNode(context: RunContext, id: NodeId): Promise<void> {
+  const { nodes, prng, eventLog } = context
+  const isClean = prng.chance(0.5) && nodes.incarnationOf(id)?.started === true
+  eventLog.record('cluster', `${isClean ? 'stopping' : 'killing'} node ${id}`)
+  if (isClean) nodes.stop(id)
+  await waitFor(context, () => !nodes.isStopping(id), 3_000)
+  nodes.kill(id)
+}
+
+export function increment(counts: Map<string, number>, name: string, by = 1): void {
+  counts.set(name, (counts.get(name) ?? 0) + by)
 }
 
 export function shuffled<T>(prng: Prng, items: readonly T[]): T[] {

@@ -6,7 +6,7 @@ import { readStoredMetadata } from '../../metadata/quorum/recovery/stored-metada
 import { sleep } from '../campaign/clients/client.ts'
 import type { Applications } from './applications.ts'
 import type { Changes } from './changes.ts'
-import { type RunContext, shuffled, someOf, waitFor } from './context.ts'
+import { type RunContext, shuffled, someOf, stopNode, waitFor } from './context.ts'
 import { type Medium, Volume } from './media.ts'
 import type { Operator } from './operator.ts'
 import type { RestoreFault } from './options.ts'
@@ -17,9 +17,9 @@ type Backup = ReadonlyMap<Medium, () => void>
 
 export interface FaultDeps {
   readonly media: readonly Medium[]
-  readonly checker: RecordChecker
-  readonly applications: Applications
-  readonly changes: Changes
+  readonly checker: Pick<RecordChecker, 'destroying'>
+  readonly applications: Pick<Applications, 'start' | 'stop' | 'listTopics'>
+  readonly changes: Pick<Changes, 'changeTopic'>
   readonly operator: Operator
 }
 
@@ -146,9 +146,9 @@ export class RestoreFaults {
 
   private async startWithoutVolumes(): Promise<void> {
     const { world, nodes, prng, eventLog } = this.context
-    const { media, checker, changes } = this.deps
+    const { media, checker } = this.deps
     if (nodes.allServe && prng.chance(0.5)) {
-      await changes.stopNode(prng.pick(world.brokerIds))
+      await stopNode(this.context, prng.pick(world.brokerIds))
       await sleep(world, prng.between(300, 1_000))
     }
     const running = nodes.ids.filter((id) => nodes.incarnationOf(id) !== null)
@@ -197,8 +197,8 @@ export class RestoreFaults {
   private async stopNodes(ids: readonly NodeId[]): Promise<void> {
     const { nodes, prng } = this.context
     const running = shuffled(prng, ids).filter((id) => nodes.incarnationOf(id) !== null)
-    if (prng.chance(0.5)) await Promise.all(running.map((id) => this.deps.changes.stopNode(id)))
-    else for (const id of running) await this.deps.changes.stopNode(id)
+    if (prng.chance(0.5)) await Promise.all(running.map((id) => stopNode(this.context, id)))
+    else for (const id of running) await stopNode(this.context, id)
     // Cancels the restart of a node that has exited by itself.
     for (const id of ids) nodes.kill(id)
   }

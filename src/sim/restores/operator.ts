@@ -22,16 +22,21 @@ const patienceMs: Millis = 6_000
 const recoveryMsMax: Millis = 60_000
 const uncleanElection = 1
 
+/** A remedy that needs knowledge of the applications, such as their settings. Resolves with whether it has acted. */
+export type OwnerRemedy = (report: Health) => Promise<boolean>
+
 /** Knows the cluster only through `health` and the nodes' exit messages, and applies the runbook's remedy for each cause that it names. */
 export class Operator {
   private readonly context: RunContext
   private readonly count: (remedy: string) => void
+  private readonly ownerRemedy: OwnerRemedy | null
   private readonly divergedVoters = new Set<NodeId>()
   private recoveredTopics = 0
   private lastFindings = ''
   private unchangedSince: Millis = 0
 
-  constructor(context: RunContext, count: (remedy: string) => void) {
+  constructor(context: RunContext, count: (remedy: string) => void, ownerRemedy: OwnerRemedy | null = null) {
+    this.ownerRemedy = ownerRemedy
     this.context = context
     this.count = count
   }
@@ -97,6 +102,7 @@ export class Operator {
     if (names('metadata-conflict')) return this.run('recover the metadata', 'metadata recoveries', recoverMetadata)
     if (names('offline') && hasWaited) return this.electUncleanly(partitionsOf('offline'))
     if (names('set-aside-data') && isServing) return this.recoverSetAside(partitionsOf('set-aside-data'))
+    if (this.ownerRemedy !== null && (await this.ownerRemedy(report))) return
     if (names('recovery-in-progress') && isServing) return this.endRecovery()
   }
 

@@ -12,15 +12,14 @@ import { ClusterWorld, type LogLine } from '../cluster-world.ts'
 import { checkRule } from '../violation.ts'
 import { Applications } from './applications.ts'
 import { Changes } from './changes.ts'
-import type { RunContext } from './context.ts'
+import { increment, type RunContext } from './context.ts'
+import { Driver } from './driver.ts'
 import { RestoreFaults } from './faults.ts'
 import { ensembleMedium, volumesOf } from './media.ts'
 import { Operator } from './operator.ts'
 import { propertiesOf, type RestoreFault, type RestoresOptions } from './options.ts'
 import { RecordChecker } from './record-checker.ts'
 
-/** Interval between checks for processes that have exited. */
-const tickMs: Millis = 25
 /** `health` can pass just before a node notices the fault. The final checks then start again. */
 const verificationsMax = 4
 
@@ -34,11 +33,11 @@ export class RestoresRun {
   private readonly changes: Changes
   private readonly operator: Operator
   private readonly faults: RestoreFaults
+  private readonly driver: Driver
   private readonly digest = new Digest()
   private readonly faultCounts = new Map<string, number>()
   private readonly outcomes = new Map<string, number>()
   private healedMs: Millis = 0
-  private failure: Error | null = null
 
   constructor(options: RestoresOptions) {
     this.options = options
@@ -47,6 +46,7 @@ export class RestoresRun {
     const world = this.createWorld(prng)
     const nodes = new Nodes(world, new NetworkFaults(world.network), eventLog, [], new CorruptionTracker(world))
     this.context = { options, world, nodes, eventLog, prng }
+    this.driver = new Driver(world.clock, () => nodes.reapExited())
     const media = [...volumesOf(world, options.hasBlockImages), ...(world.ensemble === null ? [] : [ensembleMedium(world.ensemble)])]
     this.checker = new RecordChecker(media, () => world.clock.mono())
     this.applications = new Applications(this.context, this.checker)
@@ -76,7 +76,8 @@ export class RestoresRun {
   private onLine(line: LogLine): void {
     this.eventLog.onLine(line)
     if (line.event === 'unclean-recovery') increment(this.outcomes, 'unclean recoveries')
-    this.failure ??= falseAlarmIn(line, { hasOlderMetadata: this.mayHaveOlderMetadata, hasEndangeredRecords: this.faultCounts.size > 0 })
+    const alarm = falseAlarmIn(line, { hasOlderMetadata: this.mayHaveOlderMetadata, hasEndangeredRecords: this.faultCounts.size > 0 })
+    if (alarm !== null) this.driver.fail(alarm)
   }
 
   /** Metadata is fsynced, and the runbook's backup takes it last. */
@@ -85,23 +86,13 @@ export class RestoresRun {
   }
 
   onUncaught(error: unknown): void {
-    this.failure ??= error instanceof Error ? error : new Error(String(error))
+    this.driver.fail(error)
   }
 
   /** @throws Violation */
   async run(): Promise<RunReport> {
-    const { world, nodes } = this.context
-    await world.startAll(20_000)
-    const scenario = { isDone: false }
-    this.runScenario().then(
-      () => (scenario.isDone = true),
-      (error: unknown) => this.onUncaught(error),
-    )
-    while (!scenario.isDone) {
-      await world.clock.advance(tickMs)
-      if (this.failure !== null) throw this.failure
-      nodes.reapExited()
-    }
+    await this.context.world.startAll(20_000)
+    await this.driver.run(this.runScenario())
     return this.report()
   }
 
@@ -183,8 +174,4 @@ export class RestoresRun {
       healedMs: this.healedMs,
     }
   }
-}
-
-function increment(counts: Map<string, number>, name: string): void {
-  counts.set(name, (counts.get(name) ?? 0) + 1)
 }

@@ -70,15 +70,21 @@ export function isUnclean(options: TieringOptions): boolean {
 export const storeUrl = 'file:///bucket'
 export const remoteFetchWaitMs: Millis = 100
 
+export const tieringProperties = {
+  'remote.log.storage.system.enable': 'true',
+  'odradek.remote.storage.url': storeUrl,
+  'remote.log.manager.task.interval.ms': '250',
+  'remote.log.manager.task.retry.backoff.ms': '100',
+  'remote.log.manager.task.retry.backoff.max.ms': '500',
+  'remote.fetch.max.wait.ms': String(remoteFetchWaitMs),
+  'remote.list.offsets.request.timeout.ms': '500',
+}
+/** As in production, the grace period exceeds the longest upload, including a late write. */
+export const tieringTiming = { orphanGraceMs: 6_000, fullListingIntervalMs: 2_000 }
+
 export function brokerPropertiesOf(options: TieringOptions): Record<string, string> {
   return {
-    'remote.log.storage.system.enable': 'true',
-    'odradek.remote.storage.url': storeUrl,
-    'remote.log.manager.task.interval.ms': '250',
-    'remote.log.manager.task.retry.backoff.ms': '100',
-    'remote.log.manager.task.retry.backoff.max.ms': '500',
-    'remote.fetch.max.wait.ms': String(remoteFetchWaitMs),
-    'remote.list.offsets.request.timeout.ms': '500',
+    ...tieringProperties,
     'follower.fetch.last.tiered.offset.enable': String(options.followsFromLastTiered),
     'log.initial.task.delay.ms': '0',
     'log.retention.check.interval.ms': '300',

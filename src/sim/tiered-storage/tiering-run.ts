@@ -14,7 +14,7 @@ import { checkRule } from '../violation.ts'
 import { TieringChecker } from './checker.ts'
 import { TieringFaults } from './faults.ts'
 import { seesRival } from './histories/history.ts'
-import { brokerPropertiesOf, isUnclean, remoteFetchWaitMs, type TieringOptions, topicConfigsOf } from './options.ts'
+import { brokerPropertiesOf, isUnclean, remoteFetchWaitMs, type TieringOptions, tieringTiming, topicConfigsOf } from './options.ts'
 import { Reader } from './reader.ts'
 import { checkRestore } from './restore-check.ts'
 
@@ -22,8 +22,6 @@ const stepMs: Millis = 20
 const stepsPerCheck = 5
 /** The time limit for anything that must happen. */
 const waitMsMax: Millis = 45_000
-/** As in production, the grace period exceeds the longest upload, including a late write. */
-const tieringTiming = { orphanGraceMs: 6_000, fullListingIntervalMs: 2_000 }
 
 /** One seed's scenario: write and read under faults, let the cluster finish its work, read everything, and restore the bucket. */
 export class TieringRun {

@@ -3,6 +3,7 @@
 import { violatedRule, simulateGroups } from '../../../src/sim/groups/simulate-groups.ts'
 import { drawOptions as drawGroups } from '../../../src/sim/groups/options.ts'
 import { runSeed } from '../../../src/sim/campaign/run-seed.ts'
+import { runSeed as runCombined } from '../../../src/sim/combined/run-seed.ts'
 import { simulateLogCrash } from '../../../src/sim/log-crash.ts'
 import { runSeed as runPair } from '../../../src/sim/mirroring/run-seed.ts'
 import { simulateQuorumPowerLoss } from '../../../src/sim/quorum-power-loss.ts'
@@ -66,6 +67,7 @@ const simulations = {
   mirroring: async (seed, overrides) => findingOfSeed(await runPair(seed, { overrides })),
   'tiered storage': async (seed, overrides) => findingOfSeed(await runTiered(seed, { overrides })),
   restores: async (seed, overrides) => findingOfSeed(await runRestores(seed, { overrides })),
+  combined: async (seed, overrides) => findingOfSeed(await runCombined(seed, { overrides })),
 }
 
 /** @returns {Promise<Finding | null>} */

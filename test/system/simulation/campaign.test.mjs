@@ -52,6 +52,18 @@ for (const [quorum, count] of [
   })
 }
 
+// In the integration tier, src/sim/combined/simulation.test.ts runs the only seeds.
+for (const [quorum, count] of [
+  ['kraft', Math.floor(seeds / 16)],
+  ['zookeeper', Math.floor(seeds / 32)],
+].filter(([, runs]) => runs > 0)) {
+  test(`${count} ${quorum} clusters run all features through absences, reassignments and recoveries`, async (t) => {
+    const { status, out } = await simulate('--workload', 'combined', '--quorum', quorum, '--seeds', String(count))
+    t.diagnostic(out.trimEnd().split('\n').at(-1) ?? '')
+    assert.equal(status, 0, out)
+  })
+}
+
 test('--explain prints a description of the run, a legend and the timeline', async () => {
   const { status, out } = await simulate('--seed', '1', '--explain')
   assert.equal(status, 0, out)

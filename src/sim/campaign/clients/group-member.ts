@@ -271,7 +271,7 @@ export class GroupMember implements CampaignClient {
       }
       await current.poll()
       if (prng.chance(0.15)) await current.commitSome()
-      await sleep(world, prng.between(1, 60))
+      await sleep(world, prng.between(1, this.pauseMsMax))
       if (!this.staysUp && prng.chance(1 / meanPollsPerProcess)) return
     }
   }
@@ -283,6 +283,8 @@ export class GroupMember implements CampaignClient {
 
   /** When set, the member's process stops exiting at random. */
   staysUp = false
+  /** Between two polls. */
+  pauseMsMax: Millis = 60
 
   stop(): void {
     this.isStopped = true

@@ -2,7 +2,7 @@ import type { Millis, Offset } from '../../../base/units.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { batchHeaders } from '../../../protocol/records/batch-header.ts'
 import { readControlRecord } from '../../../protocol/records/control-batches.ts'
-import { decodeRecords } from '../../../protocol/records/records.ts'
+import { type DecodedRecord, decodeRecords } from '../../../protocol/records/records.ts'
 import { keyOf, transactionalTopic } from './context.ts'
 import type { TransactionJournal } from './journal.ts'
 import type { Router } from './router.ts'
@@ -18,6 +18,8 @@ export interface FetchedPartition {
 
 export interface Polled {
   readonly polls: readonly { readonly key: string; readonly value: string; readonly offset: Offset }[]
+  /** The records of `polls`, with their keys and headers. */
+  readonly records: readonly DecodedRecord[]
   /** The next position. It passes markers and aborted records. */
   readonly next: Offset
   readonly lastStableOffset: Offset
@@ -50,7 +52,7 @@ export function committedRecords(journal: TransactionJournal, key: string, from:
   const bytes = fetched.records ?? Buffer.alloc(0)
   let listed = fetched.abortedTransactions ?? []
   const aborting = new Set<number>()
-  const polls: Polled['polls'][number][] = []
+  const records: DecodedRecord[] = []
   let next = from
   for (const { at, header } of batchHeaders(bytes)) {
     next = Math.max(next, header.lastOffset + 1)
@@ -59,7 +61,7 @@ export function committedRecords(journal: TransactionJournal, key: string, from:
     if (!header.isControl && header.isTransactional && aborting.has(header.producerId)) continue
     for (const record of decodeRecords(bytes, at)) {
       if (header.isControl && readControlRecord(record).type === 'ABORT') aborting.delete(header.producerId)
-      if (!header.isControl && record.offset >= from) polls.push({ key, value: record.value?.toString() ?? '', offset: record.offset })
+      if (!header.isControl && record.offset >= from) records.push(record)
     }
   }
   if (lastStableOffset > highWatermark || (next > from && next > lastStableOffset))
@@ -67,5 +69,6 @@ export function committedRecords(journal: TransactionJournal, key: string, from:
       'T-4',
       `a fetch of ${key} ends at ${next}, with last stable offset ${lastStableOffset} and high watermark ${highWatermark}`,
     )
-  return { polls, next, lastStableOffset }
+  const polls = records.map(({ value, offset }) => ({ key, value: value?.toString() ?? '', offset }))
+  return { polls, records, next, lastStableOffset }
 }

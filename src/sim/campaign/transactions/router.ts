@@ -1,5 +1,5 @@
 import { type Backoff, backoffMs } from '../../../base/backoff.ts'
-import type { Millis, NodeId } from '../../../base/units.ts'
+import type { Millis, NodeId, TopicPartition } from '../../../base/units.ts'
 import { Peer, PeerError } from '../../../network/client/peer.ts'
 import { type Api, apis } from '../../../protocol/apis.ts'
 import { ErrorCode, isRetriable } from '../../../protocol/errors.ts'
@@ -17,8 +17,15 @@ const retryBackoff: Backoff = { firstMs: 40, maxMs: 320 }
 /** The broker that serves a request. A number names the leader of that partition of the transactional topic. */
 export type Target = number | 'any' | { readonly keyType: number; readonly key: string }
 
-export interface Call<Req extends Schema, Res extends Schema> {
-  readonly to: Target
+/** A call that may also go to the leader of another topic's partition. The router caches its targets by identity. */
+export type RoutedCall<Req extends Schema, Res extends Schema> = Call<Req, Res, Target | TopicPartition>
+
+export function partitionOf(to: number | TopicPartition): TopicPartition {
+  return typeof to === 'number' ? { topic: transactionalTopic, partition: to } : to
+}
+
+export interface Call<Req extends Schema, Res extends Schema, To = Target> {
+  readonly to: To
   readonly api: Api<Req, Res>
   readonly version: number
   readonly body: Draft<Req>
@@ -39,7 +46,7 @@ export class Router {
   private readonly world: ClusterWorld
   private readonly place: Place
   private readonly peers = new Map<NodeId, Peer>()
-  private readonly located = new Map<Target, NodeId>()
+  private readonly located = new Map<Target | TopicPartition, NodeId>()
   private nextNodeIndex: number
 
   constructor(world: ClusterWorld, place: Place, firstNodeIndex: number) {
@@ -49,7 +56,7 @@ export class Router {
   }
 
   /** Retries after retriable errors, for a limited time. */
-  async call<Req extends Schema, Res extends Schema>(call: Call<Req, Res>): Promise<Reply<Res>> {
+  async call<Req extends Schema, Res extends Schema>(call: RoutedCall<Req, Res>): Promise<Reply<Res>> {
     const deadline = this.world.clock.mono() + retryForMs
     for (let retries = 0; ; retries += 1) {
       const reply = await this.attempt(call)
@@ -59,7 +66,7 @@ export class Router {
     }
   }
 
-  async attempt<Req extends Schema, Res extends Schema>({ to, api, version, body, errorOf }: Call<Req, Res>): Promise<Reply<Res>> {
+  async attempt<Req extends Schema, Res extends Schema>({ to, api, version, body, errorOf }: RoutedCall<Req, Res>): Promise<Reply<Res>> {
     const node = this.located.get(to) ?? (await this.locate(to))
     if (node === null) return { error: ErrorCode.NETWORK_EXCEPTION, response: null }
     const response = await this.request(node, api, version, body, attemptTimeoutMs)
@@ -71,7 +78,7 @@ export class Router {
   }
 
   /** Delivers a request after a delay and over a new connection, as the network does with a request that its client has given up on. */
-  async deliverLate<Req extends Schema, Res extends Schema>(call: Call<Req, Res>, delayMs: Millis): Promise<Reply<Res>> {
+  async deliverLate<Req extends Schema, Res extends Schema>(call: RoutedCall<Req, Res>, delayMs: Millis): Promise<Reply<Res>> {
     await sleep(this.world, delayMs)
     const other = new Router(this.world, this.place, this.nextNodeIndex)
     const node = this.located.get(call.to)
@@ -86,15 +93,16 @@ export class Router {
     this.peers.clear()
   }
 
-  private async locate(to: Target): Promise<NodeId | null> {
+  private async locate(to: Target | TopicPartition): Promise<NodeId | null> {
     const ids = [...this.world.nodes.keys()]
     const node = ids[this.nextNodeIndex % ids.length] ?? 1
     this.nextNodeIndex += 1
     if (to === 'any') return node
-    if (typeof to === 'number') {
-      const body = { topics: [{ name: transactionalTopic }], allowAutoTopicCreation: false }
+    if (typeof to === 'number' || 'topic' in to) {
+      const { topic, partition } = partitionOf(to)
+      const body = { topics: [{ name: topic }], allowAutoTopicCreation: false }
       const response = await this.request(node, apis.metadata, apis.metadata.versionMax, body, lookupTimeoutMs)
-      const leader = response?.topics[0]?.partitions.find((it) => it.partitionIndex === to)?.leaderId ?? -1
+      const leader = response?.topics[0]?.partitions.find((it) => it.partitionIndex === partition)?.leaderId ?? -1
       return leader < 0 ? null : leader
     }
     const body = { keyType: to.keyType, coordinatorKeys: [to.key] }

@@ -1,12 +1,12 @@
 import type { Prng } from '../../../base/prng.ts'
-import type { Millis, Offset } from '../../../base/units.ts'
+import { type Millis, type Offset, partitionName, type TopicPartition } from '../../../base/units.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { errorName } from '../../../protocol/errors.ts'
-import { buildBatch } from '../../../protocol/records/batch-builder.ts'
+import { buildBatch, type NewRecord } from '../../../protocol/records/batch-builder.ts'
 import type { Schema } from '../../../protocol/schema.ts'
-import { copierGroup, keyOf, type TransactionContext, transactionalTopic } from './context.ts'
+import { copierGroup, type TransactionContext, transactionalTopic } from './context.ts'
 import { type ClientTransaction, describeTransaction, type ProducerIdentity } from './journal.ts'
-import { attemptTimeoutMs, type Call, type Reply, type Router, type Target } from './router.ts'
+import { attemptTimeoutMs, partitionOf, type Reply, type RoutedCall, type Router, type Target } from './router.ts'
 
 export const groupCoordinator: Target = { keyType: 0, key: copierGroup }
 /** Most late requests arrive around the end of their transaction or during the next one. */
@@ -36,9 +36,9 @@ export class TransactionalProducer {
   private identity: ProducerIdentity = { producerId: -1, producerEpoch: -1 }
   private isVersion2 = false
   private needsEpoch = true
-  private readonly sequences = new Map<number, number>()
+  private readonly sequences = new Map<string, number>()
   /** The partitions that the current transaction has added explicitly. */
-  private readonly added = new Set<number>()
+  private readonly added = new Set<string>()
 
   constructor(context: ProducerContext, router: Router, prng: Prng, transactionalId: string, process: string) {
     this.context = context
@@ -79,22 +79,29 @@ export class TransactionalProducer {
   }
 
   /** Returns the batch's base offset, or null if the send failed. With `isLate`, the client gives up before the request arrives. */
-  async send(transaction: ClientTransaction, partition: number, values: readonly string[], isLate: boolean): Promise<Offset | null> {
-    if (!this.isVersion2 && !this.added.has(partition) && !(await this.addPartition(transaction, partition))) return null
-    const baseSequence = this.sequences.get(partition) ?? 0
-    this.sequences.set(partition, baseSequence + values.length)
-    this.context.journal.sending(transaction, keyOf(partition), baseSequence)
+  async send(
+    transaction: ClientTransaction,
+    to: number | TopicPartition,
+    values: readonly (string | NewRecord)[],
+    isLate: boolean,
+  ): Promise<Offset | null> {
+    const { topic, partition } = partitionOf(to)
+    const name = partitionName(topic, partition)
+    if (!this.isVersion2 && !this.added.has(name) && !(await this.addPartition(transaction, { topic, partition }))) return null
+    const baseSequence = this.sequences.get(name) ?? 0
+    this.sequences.set(name, baseSequence + values.length)
+    this.context.journal.sending(transaction, name, baseSequence)
     const records = buildBatch(
       { ...this.identity, baseSequence, isTransactional: true, timestamp: this.context.world.clock.wall() },
-      values.map((value) => ({ value: Buffer.from(value) })),
+      values.map((value) => (typeof value === 'string' ? { value: Buffer.from(value) } : value)),
     )
-    const topicData = [{ name: transactionalTopic, partitionData: [{ index: partition, records }] }]
+    const topicData = [{ name: topic, partitionData: [{ index: partition, records }] }]
     const body = { transactionalId: this.transactionalId, acks: -1, timeoutMs: attemptTimeoutMs, topicData }
     const { response } = await this.call(
       transaction,
       'Produce',
       {
-        to: partition,
+        to,
         api: apis.produce,
         version: this.versions.produce,
         body,
@@ -103,7 +110,7 @@ export class TransactionalProducer {
       isLate,
     )
     const offset = response?.responses[0]?.partitionResponses[0]?.baseOffset ?? null
-    if (offset !== null) transaction.lastOffsets.set(keyOf(partition), offset + values.length - 1)
+    if (offset !== null) transaction.lastOffsets.set(name, offset + values.length - 1)
     return offset
   }
 
@@ -166,12 +173,12 @@ export class TransactionalProducer {
     this.sequences.clear()
   }
 
-  private async addPartition(transaction: ClientTransaction, partition: number): Promise<boolean> {
+  private async addPartition(transaction: ClientTransaction, { topic, partition }: TopicPartition): Promise<boolean> {
     const body = {
       v3AndBelowTransactionalId: this.transactionalId,
       v3AndBelowProducerId: this.identity.producerId,
       v3AndBelowProducerEpoch: this.identity.producerEpoch,
-      v3AndBelowTopics: [{ name: transactionalTopic, partitions: [partition] }],
+      v3AndBelowTopics: [{ name: topic, partitions: [partition] }],
     }
     const { response } = await this.call(transaction, 'AddPartitionsToTxn', {
       to: this.coordinator,
@@ -180,14 +187,14 @@ export class TransactionalProducer {
       body,
       errorOf: (it) => it.resultsByTopicV3AndBelow[0]?.resultsByPartition[0]?.partitionErrorCode,
     })
-    if (response !== null) this.added.add(partition)
+    if (response !== null) this.added.add(partitionName(topic, partition))
     return response !== null
   }
 
   private async call<Req extends Schema, Res extends Schema>(
     transaction: ClientTransaction,
     request: string,
-    call: Call<Req, Res>,
+    call: RoutedCall<Req, Res>,
     isLate = false,
   ): Promise<Pick<Reply<Res>, 'response'>> {
     const { journal, options, lateRequests } = this.context

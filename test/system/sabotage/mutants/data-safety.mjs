@@ -1,5 +1,6 @@
 // Bugs that destroy acknowledged records after a restore, or raise an alarm without one.
 const restores = (...faults) => ({ simulation: 'restores', seeds: 60, overrides: { faults } })
+const combined = { simulation: 'combined', seeds: 10 }
 
 /** @type {readonly import('../mutants.mjs').Mutant[]} */
 export const dataSafetyMutants = [
@@ -33,7 +34,7 @@ export const dataSafetyMutants = [
   {
     name: 'a returning replica continues although it has missed a removed tombstone or marker',
     history: 'Release 0.4.0 brought deleted keys back, served aborted records, and stopped its last stable offset',
-    rule: 'D-1',
+    rule: 'C-1',
     edits: [
       {
         file: 'log/compaction/history.ts',
@@ -41,12 +42,12 @@ export const dataSafetyMutants = [
         replace: 'return false',
       },
     ],
-    detectors: [{ test: 'broker/cluster-tests/compacted-replicas.test.ts' }],
+    detectors: [combined, { test: 'broker/cluster-tests/compacted-replicas.test.ts' }],
   },
   {
     name: 'a broker obeys recovered metadata that has lost settings',
     history: 'The end of a recovery resumed an older retention, and a topic that had lost its tiering hid its remote records',
-    rule: 'D-1',
+    rule: 'C-3',
     edits: [
       { file: 'broker/lifecycle/metadata-publisher.ts', find: '    if (!this.backup.admitsView()) return\n', replace: '' },
       {
@@ -55,7 +56,7 @@ export const dataSafetyMutants = [
         replace: '!this.log.config.remoteStorageEnable',
       },
     ],
-    detectors: [{ test: 'broker/cluster-tests/lost-settings.test.ts' }],
+    detectors: [combined, { test: 'broker/cluster-tests/lost-settings.test.ts' }],
   },
   {
     name: 'a moved replica joins the ISR before it has flushed its copy',

@@ -1,0 +1,130 @@
+import type { Prng } from '../../base/prng.ts'
+import type { Millis, Offset } from '../../base/units.ts'
+import { AdminError } from '../../network/client/admin-error.ts'
+import { prngFor, sleep } from '../campaign/clients/client.ts'
+import type { EventLog } from '../campaign/event-log.ts'
+import { type ClientTransaction, TransactionJournal } from '../campaign/transactions/journal.ts'
+import { Router } from '../campaign/transactions/router.ts'
+import { TransactionalProducer } from '../campaign/transactions/transactional-producer.ts'
+import type { ClusterWorld } from '../cluster-world.ts'
+import { transactionTimeoutMs } from './options.ts'
+import { idOf, type IsCommitted, type ReadResult, recordOf, type TopicModel, type Write } from './topic-model.ts'
+
+const pauseMsMax: Millis = 450
+const produceTimeoutMs: Millis = 1_500
+const abortProbability = 0.35
+/** After each transaction. The abandoned id expires, which writes a tombstone to `__transaction_state`. */
+const newIdProbability = 0.25
+
+export interface WrittenTopics {
+  /** Keeps every record. Each transaction writes here first, so this topic shows whether a commit without a response took effect. */
+  readonly transactional: TopicModel
+  /** The owner can add topics at any time. */
+  readonly others: TopicModel[]
+}
+
+/** The producers of one cluster: an idempotent one, and one for each transaction protocol. They write keyed records and tombstones. */
+export class Writers {
+  acknowledged = 0
+  readonly journal = new TransactionJournal()
+  /** The transactions that have committed an offset of the copier group. The offset is the index. */
+  readonly offsetCommits: ClientTransaction[] = []
+  private readonly world: ClusterWorld
+  private readonly topics: WrittenTopics
+  private readonly eventLog: EventLog
+  private readonly prng: Prng
+  private running: Promise<unknown> = Promise.resolve()
+  private isStopped = false
+  private sent = 0
+
+  constructor(world: ClusterWorld, topics: WrittenTopics, eventLog: EventLog, seed: number) {
+    this.world = world
+    this.topics = topics
+    this.eventLog = eventLog
+    this.prng = prngFor(seed, `${world.clusterId} writers`)
+  }
+
+  /** One transactional producer runs for each entry of `protocols`. With `commitsOffsets`, the first one commits group offsets too. */
+  start(protocols: readonly ('old' | 'version 2')[], { commitsOffsets }: { readonly commitsOffsets: boolean }): void {
+    const transactional = protocols.map((it, at) => this.runTransactional(it === 'version 2', commitsOffsets && at === 0))
+    this.running = Promise.all([this.runIdempotent(), ...transactional])
+  }
+
+  async stop(): Promise<void> {
+    this.isStopped = true
+    await this.running
+  }
+
+  /** Decides the commits without a response by the final content of `topics.transactional`. */
+  outcomesFrom({ records }: ReadResult): IsCommitted {
+    const ids = new Set(records.map(idOf))
+    const visible = new Set(this.topics.transactional.writes.filter((it) => ids.has(it.id)).map((it) => it.transaction))
+    return (it) => it.state === 'committed' || (it.state === 'committing' && visible.has(it))
+  }
+
+  private async runIdempotent(): Promise<void> {
+    const client = this.world.client('idempotent')
+    while (!this.isStopped) {
+      const topic = this.prng.pick(this.topics.others)
+      const writes = this.newWrites(topic, null)
+      try {
+        this.onAcknowledged(writes, await client.produce(topic, writes.map(recordOf), { timeoutMs: produceTimeoutMs }))
+      } catch (error) {
+        if (!(error instanceof AdminError)) throw error
+      }
+      await this.pause()
+    }
+    client.close()
+  }
+
+  private async runTransactional(isVersion2: boolean, commitsOffsets: boolean): Promise<void> {
+    const { world, eventLog, journal, prng } = this
+    const lateRequests: Promise<void>[] = []
+    const context = { world, eventLog, journal, lateRequests, options: { timeoutMs: transactionTimeoutMs, duplicateProbability: 0 } }
+    const router = new Router(world, 'transactional', 0)
+    for (let number = 1; !this.isStopped; number += 1) {
+      const id = `${world.clusterId}-${isVersion2 ? 'new' : 'old'}-${number}`
+      const producer = new TransactionalProducer(context, router, prng, id, id)
+      // The id is abandoned only when its last transaction has ended, so the offset commits take effect in their order.
+      for (let mayAbandon = false; !this.isStopped && !(mayAbandon && prng.chance(newIdProbability));) {
+        const isReady = producer.isReady(isVersion2) || (await producer.initialize(isVersion2, false))
+        if (isReady) mayAbandon = await this.runTransaction(producer, commitsOffsets)
+        else await this.pause()
+      }
+    }
+    router.close()
+  }
+
+  /** Resolves with whether the coordinator has acknowledged the end. The pauses are inside, so most faults find a transaction open. */
+  private async runTransaction(producer: TransactionalProducer, commitsOffsets: boolean): Promise<boolean> {
+    const { prng, topics } = this
+    const transaction = producer.begin()
+    let hasFailed = false
+    for (const topic of [topics.transactional, ...Array.from({ length: prng.between(1, 2) }, () => prng.pick(topics.others))]) {
+      const writes = this.newWrites(topic, transaction)
+      const base = await producer.send(transaction, topic, writes.map(recordOf), false)
+      if (base !== null) this.onAcknowledged(writes, base)
+      await this.pause()
+      hasFailed = base === null
+      if (hasFailed) break
+    }
+    if (commitsOffsets && !hasFailed)
+      hasFailed = !(await producer.sendOffset(transaction, 0, this.offsetCommits.push(transaction) - 1, false))
+    return producer.end(transaction, !hasFailed && !prng.chance(abortProbability))
+  }
+
+  private newWrites(topic: TopicModel, transaction: ClientTransaction | null): Write[] {
+    const { world, prng } = this
+    const newWrite = () => topic.newWrite(`${world.clusterId}-${(this.sent += 1)}`, prng, world.clock.mono(), transaction)
+    return Array.from({ length: prng.between(1, 4) }, newWrite)
+  }
+
+  private onAcknowledged(writes: readonly Write[], baseOffset: Offset): void {
+    for (const [at, write] of writes.entries()) write.offset = baseOffset + at
+    this.acknowledged += writes.length
+  }
+
+  private pause(): Promise<void> {
+    return sleep(this.world, this.prng.between(1, pauseMsMax))
+  }
+}
