@@ -4,7 +4,7 @@ import { int32, int64, type Message } from './schema.ts'
 
 /**
  * In a partition of a Fetch response: the leader's history, for a follower that is catching up. In the request: the follower's history,
- * while its log ends below one of the two offsets.
+ * while its log ends below one of the two offsets. A mirror sends an empty history to get its source's.
  */
 export const compactionHistoryField = new PrivateField('CompactionHistory', 21_650, {
   /** A random number that changes with every removal of tombstones or transaction markers. A copy of the log inherits it. */

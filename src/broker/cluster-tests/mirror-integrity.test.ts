@@ -216,3 +216,17 @@ test('a failback restores the records that diverging ones have replaced, althoug
   await east.clock.advance(syncMs)
   assert.deepEqual(east.recordsOf(1, 't', 0), west.recordsOf(1, 't', 0))
 })
+
+test('with compaction, a short outage fails a mirror whose source has removed a tombstone', async () => {
+  const configs = { 'cleanup.policy': 'compact', 'delete.retention.ms': '1000', 'segment.ms': '1', 'min.cleanable.dirty.ratio': '0' }
+  const { east, west } = await mirrored(configs)
+  await restart(west, async () => {
+    for (const key of ['k', 'a', 'b', 'c', 'd']) {
+      const batch = buildBatch({ timestamp: east.clock.wall() }, [{ key: Buffer.from(key), value: null }])
+      assert.equal((await produceRaw(east, 1, { topic: 't', partition: 0 }, batch)).errorCode, ErrorCode.NONE)
+      await east.clock.advance(1_000)
+    }
+  })
+  assert.ok(!east.recordsOf(1, 't', 0).some((it) => String(it.key) === 'k'))
+  assert.deepEqual(await status(west), [0, 3, 't missed-tombstones'])
+})

@@ -2,7 +2,10 @@
 // such a mirror needs for at least `delete.retention.ms` from that time.
 import type { Millis } from '../../base/units.ts'
 
-/** Without this minimum, a topic with a very short `delete.retention.ms` could never be copied. */
+/**
+ * Without this minimum, a topic with a very short `delete.retention.ms` could never be copied. Within it, the source's compaction history
+ * decides (decision 0160).
+ */
 const windowMsMin: Millis = 60_000
 const checkpointsPerWindow = 20
 const checkpointIntervalMsMin: Millis = 15_000

@@ -27,7 +27,7 @@ export interface PartitionFetch {
   /** Only followers send it. */
   readonly logStartOffset: Offset
   readonly partitionMaxBytes: number
-  /** Only a follower with an incomplete copy of a compacted log sends it. */
+  /** A follower with an incomplete copy of a compacted log sends it. A mirror sends it to ask for this log's history. */
   readonly history?: CompactionHistory | null
 }
 
@@ -109,6 +109,10 @@ function startOver(hosted: HostedPartition, { partition, lastFetchedEpoch }: Par
   if (hosted.replica.maximalIsr.includes(replicaId)) return withoutRecords(partition, ErrorCode.REPLICA_NOT_AVAILABLE)
   const response = withLogOffsets(hosted, withoutRecords(partition, ErrorCode.NONE))
   return { ...response, divergingEpoch: { epoch: lastFetchedEpoch, endOffset: 0 }, ...historyFieldOf(hosted) }
+}
+
+export function getsHistory({ history = null }: PartitionFetch, fetcher: Fetcher): boolean {
+  return isFollower(fetcher) || history !== null
 }
 
 /** The epoch comes from the leader's own epochs, with which it compares the field when a follower sends it back. */
@@ -214,7 +218,7 @@ export function fetched(
     abortedTransactions: fetcher.readCommitted ? (read?.aborted ?? noTransactions) : null,
     records: read?.range === undefined ? (read?.records ?? []) : [read.range],
   }
-  if (read === null || !isFollower(fetcher)) return response
+  if (read === null || !getsHistory(requested, fetcher)) return response
   const isCatchingUp = requested.fetchOffset < Math.max(highWatermark, historyEnd(hosted.log.compactionHistory))
   return isCatchingUp ? { ...response, ...historyFieldOf(hosted) } : response
 }

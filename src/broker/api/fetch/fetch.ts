@@ -18,6 +18,7 @@ import {
   fetched,
   type FetchedPartition,
   type Fetcher,
+  getsHistory,
   isFollower,
   offsetsFor,
   outOfRange,
@@ -450,8 +451,8 @@ class FetchOperation implements FetchWaiter, Sleeper {
     const tiered = isFollower(this.fetcher) ? null : TieredRead.of(hosted, requested.fetchOffset, this.connection, hosted)
     const historyId = hosted.log.compactionHistory.id
     const digest = (read: ReadOutcome): Found => {
-      // The cleaner has removed tombstones or markers during the read, so the follower must be admitted again.
-      if (isFollower(this.fetcher) && hosted.log.compactionHistory.id !== historyId)
+      // The cleaner has removed tombstones or markers during the read, so the history no longer describes these records.
+      if (getsHistory(requested, this.fetcher) && hosted.log.compactionHistory.id !== historyId)
         return found(requested, fetched(hosted, requested, this.fetcher, null), Infinity, true)
       if (read.kind === 'out-of-range') return found(requested, outOfRange(hosted, requested))
       if (tiered?.isPending === true) return this.awaitingDownload(hosted, requested)

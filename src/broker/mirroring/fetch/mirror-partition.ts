@@ -1,8 +1,9 @@
 import { type Clock, DiskError } from '../../../base/ports.ts'
 import { type Epoch, type Millis, NO_EPOCH, type Offset, type Timestamp, type Uuid } from '../../../base/units.ts'
-import { hasMissingOffsets } from '../../../log/compaction/history.ts'
+import { hasMissingOffsets, mayMissRemovals, neverCompacted } from '../../../log/compaction/history.ts'
 import { CorruptLogError, type FollowerAppended, type Refused } from '../../../log/outcomes.ts'
 import { isFetching, type MirrorProblem, type TopicMirror } from '../../../metadata/mirrors.ts'
+import type { CompactionHistory } from '../../../protocol/compaction-history.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { MalformedError } from '../../../protocol/reader.ts'
 import { readBatchHeader } from '../../../protocol/records/batch-header.ts'
@@ -49,6 +50,8 @@ export class MirrorPartition {
   private intactAt: Timestamp = -1
   /** The same for the committed records, which the next leader has too; and the time that waits for `offset` to be committed. */
   private committed = { intactAt: -1, next: { intactAt: -1, offset: 0 } }
+  /** The id of the source's compaction history when this leader began to fill an empty log. */
+  private startedUnder: number | undefined
   private window = { previousStart: 0, start: 0, bytes: 0 }
   private leaderSince: Timestamp | null = null
 
@@ -100,11 +103,14 @@ export class MirrorPartition {
 
   get position(): LogPosition {
     const { fetchOffset, hosted } = this
+    const { cleanupCompact, deleteRetentionMs } = hosted.log.config
+    const needsHistory = cleanupCompact && deleteRetentionMs < tombstoneWindowMs(deleteRetentionMs)
     const followsRecord = !this.isEmpty && fetchOffset === hosted.log.logEndOffset
     return {
       logEndOffset: fetchOffset,
       logStartOffset: -1,
       lastEpoch: followsRecord ? hosted.log.epochForOffset(fetchOffset - 1) : NO_EPOCH,
+      ...(needsHistory ? { history: neverCompacted } : {}),
     }
   }
 
@@ -148,6 +154,7 @@ export class MirrorPartition {
     if (this.hosted.isLeader) return
     this.source = { logStartOffset: -1, highWatermark: -1 }
     this.copiedUpTo = -1
+    this.startedUnder = undefined
     this.intactAt = this.committed.intactAt
     this.committed.next = { intactAt: -1, offset: 0 }
     this.unrecordedGap = null
@@ -172,10 +179,13 @@ export class MirrorPartition {
   }
 
   /** Appends the records that the source returned for `fetchOffset`. @throws SourceError if the fetch is to be retried */
-  append(records: Buffer): void {
+  append(records: Buffer, sourceHistory?: CompactionHistory): void {
     try {
-      if (this.isEmpty) this.onIntact(this.clock.wall())
-      if (this.mayMissTombstones() && hasMissingOffsets(records, this.fetchOffset))
+      if (this.isEmpty) {
+        this.onIntact(this.clock.wall())
+        this.startedUnder = sourceHistory?.id
+      }
+      if (this.mayMissTombstones(sourceHistory) && hasMissingOffsets(records, this.fetchOffset))
         return this.fail(
           'missed-tombstones',
           'the mirror is behind by more than delete.retention.ms, and the source has compacted records that were not copied',
@@ -251,9 +261,12 @@ export class MirrorPartition {
     committed.next = { intactAt: this.intactAt, offset: hosted.log.logEndOffset }
   }
 
-  private mayMissTombstones(): boolean {
+  /** Kafka and earlier releases send no history. */
+  private mayMissTombstones(sourceHistory: CompactionHistory | undefined): boolean {
     const { cleanupCompact, deleteRetentionMs } = this.hosted.log.config
-    return cleanupCompact && this.clock.wall() - Math.max(this.intactAt, this.checkpoint) > tombstoneWindowMs(deleteRetentionMs)
+    const hasRemovals = sourceHistory !== undefined && mayMissRemovals(sourceHistory, this.startedUnder, this.fetchOffset)
+    const windowMs = hasRemovals ? deleteRetentionMs : tombstoneWindowMs(deleteRetentionMs)
+    return cleanupCompact && this.clock.wall() - Math.max(this.intactAt, this.checkpoint) > windowMs
   }
 
   /** Runs after a successful fetch, so a source whose log has diverged deletes nothing here. An open transaction keeps its records. */
