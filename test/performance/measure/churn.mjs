@@ -38,6 +38,8 @@ const properties = {
   'transaction.remove.expired.transaction.cleanup.interval.ms': 10_000,
   'transaction.state.log.num.partitions': 3,
   'share.coordinator.state.topic.num.partitions': 3,
+  'share.coordinator.state.topic.prune.interval.ms': 20_000,
+  'share.coordinator.cold.partition.snapshot.interval.ms': 20_000,
   'group.initial.rebalance.delay.ms': 0,
   'metadata.log.max.snapshot.interval.ms': 60_000,
 }
