@@ -3,6 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { PassThrough } from 'node:stream'
+import { text } from 'node:stream/consumers'
 import { test } from 'node:test'
 import { segmentName } from '../../log/segments/segment.ts'
 import { stampBatch } from '../../protocol/records/batch-header.ts'
@@ -15,7 +16,7 @@ test('--fresh counts the longest replica of each partition, and asks only in a t
   const confirm = async (reply: string | null, yes = false) => {
     const [stdin, stderr] = [Object.assign(new PassThrough().end(reply ?? ''), { isTTY: reply !== null }), new PassThrough()]
     const status = await confirmFreshStart({ stdin, stdout: stderr, stderr, env: {}, onInterrupt() {}, exit() {} }, directory, yes)
-    return `${status} ${String(stderr.read() ?? '')}`
+    return `${status} ${await text(stderr.end())}`
   }
   assert.equal(await confirm('n\n'), '0 ')
   for (const [node, name, batches] of [
