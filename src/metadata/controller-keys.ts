@@ -1,4 +1,5 @@
 import type { ConfigLayer } from '../config/primitives.ts'
+import { isDeletedEpochsKey } from './deleted-epochs.ts'
 import { isMirrorKey } from './mirrors.ts'
 import { schemaIdsKey } from './schema-ids.ts'
 import { isTieringKey } from './tiered-topics.ts'
@@ -6,7 +7,7 @@ import { isTimelineKey } from './timeline.ts'
 
 /** Only the controller writes these config keys, and the config APIs do not show them. */
 export function isControllerKey(name: string): boolean {
-  return isMirrorKey(name) || isTieringKey(name) || isTimelineKey(name) || name === schemaIdsKey
+  return isMirrorKey(name) || isTieringKey(name) || isTimelineKey(name) || isDeletedEpochsKey(name) || name === schemaIdsKey
 }
 
 export function withoutControllerKeys(configs: ConfigLayer): ConfigLayer {

@@ -13,6 +13,7 @@ import { type NodeId, NO_UUID } from '../../base/units.ts'
 import { type ClientSecurity, interBrokerSecurity } from '../../config/client-security.ts'
 import { plaintext } from '../../config/plaintext.ts'
 import { bootstrapRecords } from '../../metadata/bootstrap-records.ts'
+import { firstEpochOf } from '../../metadata/deleted-epochs.ts'
 import { writeBootstrap } from '../../metadata/quorum/bootstrap.ts'
 import { ELR_VERSION, METADATA_VERSION } from '../../metadata/supported-features.ts'
 import { recoveryGaps, recoveryOffsetKey } from '../../metadata/quorum-recovery.ts'
@@ -146,6 +147,7 @@ test('one command brings back the topics, partitions, replicas and records that 
   assert.equal(await cluster.values('moved'), 'early,late')
   assert.equal(await cluster.values('created'), 'late')
   assert.equal(await cluster.values('renewed'), 'late')
+  assert.ok(firstEpochOf(world.image(), 'renewed') > 0, 'the replaced topic counts as deleted')
   assert.equal(await cluster.values('grown', 1), 'late')
   assert.deepEqual(world.partition('moved', 0)?.replicas, [4, 5])
   assert.ok(world.image().nextProducerId >= nextProducerId + recoveryGaps.producerIds / 2)

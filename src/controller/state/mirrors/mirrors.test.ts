@@ -243,7 +243,8 @@ test('a restored mirror is paused, or stopped if its link is gone', () => {
   assert.deepEqual(restore(), ['active paused', 7])
   site.apply('failover')
   site.apply('delete')
-  assert.deepEqual(restore(), ['none stopped', 1_000_007])
+  // The replaced topic has the promotion epoch 1,000,007.
+  assert.deepEqual(restore(), ['none stopped', 1_000_008])
 })
 
 test('an unreadable state fences its topic, and an unreadable link is ignored', () => {

@@ -1,8 +1,9 @@
 // Changes the topics and partitions of outdated metadata to fit the logs that the brokers hold (decision 0106).
 import { grouped } from '../../../base/grouped.ts'
 import { sameList } from '../../../base/lists.ts'
-import { NO_EPOCH, NO_NODE, type NodeId, type Uuid } from '../../../base/units.ts'
+import { type Epoch, NO_EPOCH, NO_NODE, type NodeId, type Uuid } from '../../../base/units.ts'
 import { ResourceType } from '../../../metadata/configs-image.ts'
+import { deletedEpochsRecords, firstEpochOf } from '../../../metadata/deleted-epochs.ts'
 import {
   DIRECTORY_LOST,
   DIRECTORY_UNASSIGNED,
@@ -69,6 +70,7 @@ export function adoptLogs(state: ControllerState, stored: StoredCluster, out: Re
     addPartitions(state, stored, chosen, [], out)
     report(chosen, partitionCountOf(chosen), existing === undefined ? 'created' : 'replaced')
   }
+  for (const record of deletedEpochsRecords(state.image, replaced)) out.add('config', record)
   for (const topic of topics.all()) {
     if (replaced.has(topic)) continue
     const logs = byId.get(topic.id) ?? { name: topic.name, topicId: topic.id, sizeBytes: 0, partitions: [] }
@@ -115,11 +117,13 @@ function addPartitions(
 ): readonly PartitionImage[] {
   const byIndex = new Map(logs.partitions.map((it) => [it.partition, it]))
   const count = Math.max(known.length, partitionCountOf(logs))
+  const existing = state.image.topics.byName(logs.name)
+  const firstEpoch = firstEpochOf(state.image, logs.name, existing?.id === logs.topicId ? undefined : existing)
   return Array.from({ length: count }, (_, index) => {
     const stored = byIndex.get(index) ?? { partition: index, latestEpoch: 0, holders: [] }
     // A partition between two stored ones needs replicas too. The rotation spreads the preferred leaders.
     const holders = stored.holders.length > 0 ? stored.holders : (logs.partitions[0]?.holders ?? [])
-    const before = known[index] ?? newPartition(logs.topicId, index, rotated(holders, index))
+    const before = known[index] ?? newPartition(logs.topicId, index, rotated(holders, index), firstEpoch)
     const after = recoveredPartition(state, cluster, before, stored)
     out.records.push(partitionToRecord(after, state.image.metadataVersion))
     return after
@@ -131,7 +135,7 @@ function rotated(brokers: readonly NodeId[], by: number): readonly NodeId[] {
   return [...brokers.slice(at), ...brokers.slice(0, at)]
 }
 
-function newPartition(topicId: Uuid, partition: number, replicas: readonly NodeId[]): PartitionImage {
+function newPartition(topicId: Uuid, partition: number, replicas: readonly NodeId[], leaderEpoch: Epoch): PartitionImage {
   return {
     topicId,
     partition,
@@ -139,7 +143,7 @@ function newPartition(topicId: Uuid, partition: number, replicas: readonly NodeI
     directories: replicas.map(() => DIRECTORY_UNASSIGNED),
     ...leaderless,
     lastKnownElr: [],
-    leaderEpoch: 0,
+    leaderEpoch,
     uncleanEpoch: NO_EPOCH,
     partitionEpoch: 0,
   }

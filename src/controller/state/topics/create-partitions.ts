@@ -1,4 +1,5 @@
 import { countBy } from '../../../base/grouped.ts'
+import { firstEpochOf } from '../../../metadata/deleted-epochs.ts'
 import { isWritable, mirrorOf } from '../../../metadata/mirrors.ts'
 import type { TopicImage } from '../../../metadata/topics-image.ts'
 import type { ControllerRequest, ControllerResponse, RequestContext } from '../commands.ts'
@@ -59,8 +60,8 @@ export function growTopic(
   if (out === null) return done
   const { configs } = state.image
   const minIsr = Number(state.rules.topicValue(MIN_ISR, configs.ofTopic(topic.name), configs.clusterDefaults()))
-  // Lower epochs mark the records that were mirrored.
-  const firstEpoch = Math.max(0, mirrorOf(state.image, topic.name)?.promotionEpoch ?? 0)
+  // Epochs below the promotion epoch mark the records that were mirrored.
+  const firstEpoch = Math.max(firstEpochOf(state.image, topic.name), mirrorOf(state.image, topic.name)?.promotionEpoch ?? 0)
   partitions.forEach((partition, at) =>
     addPartition(state, { name: topic.name, topicId: topic.id, minIsr, firstEpoch }, has + at, partition, out),
   )

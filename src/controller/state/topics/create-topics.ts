@@ -1,6 +1,7 @@
 import { type Epoch, type NodeId, NO_UUID, type Uuid } from '../../../base/units.ts'
 import { needsExcludedReplica } from '../../../config/stall-exclusion.ts'
 import { ResourceType } from '../../../metadata/configs-image.ts'
+import { deletedEpochsRecords, firstEpochOf } from '../../../metadata/deleted-epochs.ts'
 import { hasDirectories } from '../../../metadata/metadata-version.ts'
 import { isControllerKey } from '../../../metadata/controller-keys.ts'
 import { topicNameLengthMax } from '../../../protocol/topic-names.ts'
@@ -127,6 +128,7 @@ function createTopic(state: ControllerState, topic: Topic, context: RequestConte
     if (replaced !== undefined) {
       out.add('removeTopic', { topicId: replaced.id })
       releaseFolder(state, replaced, { isPurged: false }, out)
+      for (const record of deletedEpochsRecords(state.image, [replaced])) out.add('config', record)
     }
     if (enablesTiering(configs)) assignFolder(state, topic.name, folder ?? { topic: topic.name, topicId }, out)
     else if (restore !== null) maybeKeepFolderKey(topic, out)
@@ -134,9 +136,8 @@ function createTopic(state: ControllerState, topic: Topic, context: RequestConte
       out.add('config', { resourceType: ResourceType.TOPIC, resourceName: topic.name, name, value })
     out.add('topic', { name: topic.name, topicId })
     const minIsr = Number(state.rules.topicValue(MIN_ISR, configs, state.image.configs.clusterDefaults()))
-    partitions.forEach((partition, at) =>
-      addPartition(state, { name: topic.name, topicId, minIsr, firstEpoch: mirror.firstEpoch }, at, partition, out),
-    )
+    const firstEpoch = Math.max(mirror.firstEpoch, firstEpochOf(state.image, topic.name, replaced))
+    partitions.forEach((partition, at) => addPartition(state, { name: topic.name, topicId, minIsr, firstEpoch }, at, partition, out))
   }
   return {
     topicId: out === null ? NO_UUID : topicId,
@@ -275,7 +276,7 @@ export function placePartitions(state: ControllerState, partitions: number, repl
  */
 export function addPartition(
   state: ControllerState,
-  { name, topicId, minIsr, firstEpoch = 0 }: Readonly<{ name: string; topicId: Uuid; minIsr: number; firstEpoch?: Epoch }>,
+  { name, topicId, minIsr, firstEpoch }: Readonly<{ name: string; topicId: Uuid; minIsr: number; firstEpoch: Epoch }>,
   partitionId: number,
   { replicas, isr: active, leaderEpoch }: NewPartition,
   out: RecordBatch,

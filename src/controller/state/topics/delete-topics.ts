@@ -1,4 +1,5 @@
 import { NO_UUID, type Uuid } from '../../../base/units.ts'
+import { deletedEpochsRecords } from '../../../metadata/deleted-epochs.ts'
 import type { TopicImage } from '../../../metadata/topics-image.ts'
 import type { ControllerRequest, ControllerResponse, RequestContext } from '../commands.ts'
 import { mirrorDeletionRefusal } from '../mirrors/redirect.ts'
@@ -21,15 +22,18 @@ export function deleteTopics(state: ControllerState, request: Request, context: 
   const requested: readonly Named[] = context.version >= 6 ? request.topics : request.topicNames.map((name) => ({ name, topicId: NO_UUID }))
   const twice = duplicates(state, requested)
   const purge = purgeTopicField.read(request) && purgeTopicField.write({})
+  const deleted: TopicImage[] = []
   const responses = requested.map((named) => {
     const topic = find(state, named)
     const outcome = admitDeletion(state, named, topic, twice, context)
     if (outcome === done && topic !== undefined) {
       out.add('removeTopic', { topicId: topic.id, ...purge })
       releaseFolder(state, topic, { isPurged: purge !== null }, out)
+      deleted.push(topic)
     }
     return { name: named.name ?? (outcome === done ? (topic?.name ?? null) : null), topicId: idOf(named, topic, outcome), ...outcome }
   })
+  for (const record of deletedEpochsRecords(state.image, deleted)) out.add('config', record)
   return { responses }
 }
 
