@@ -1,6 +1,6 @@
 // npm run clients: runs the tested clients through broker faults, and prints the table of docs/reference/compatibility.md (test/broker/clients).
 // Results and logs stay in .build/clients, so the table can be measured in parts.
-// Exit status: 1 if a client lost a record on Odradek, or a measurement could not run.
+// Exit status: 1 if a client other than plain kafkajs lost a record on Odradek, or a measurement could not run.
 import { prepare } from './prepare.mjs'
 
 if (process.env.ODRADEK_DIST === undefined) prepare()
@@ -37,7 +37,8 @@ if (!options.print) {
         saveResult(kind, fault, client, outcomes)
         const records = Object.values(outcomes).reduce((sum, it) => sum + it.records, 0)
         process.stderr.write(`${kind}, ${fault}, ${client}, ${records} records: ${summarize(outcomes)}\n`)
-        if (kind === 'odradek' && Object.values(outcomes).some(({ lost }) => lost.length > 0)) process.exitCode = 1
+        const hasLost = Object.values(outcomes).some(({ lost }) => lost.length > 0)
+        if (kind === 'odradek' && hasLost && !clients[client].dropsRecords) process.exitCode = 1
       }
     }
   }

@@ -192,7 +192,7 @@ export function createParts(nodePorts: Ports, config: ServerConfig, options: Bro
   const mirrors = new MirrorService(context, { hosted, controller, onDiskError }, options.mirroring)
   const createTiering = () => loadTiering(context, { replicas, metadata, onDiskError, timing: options.tiering?.timing }, options.tiering)
   const exporterMetrics = new ExporterMetrics(context, hosted, groups, persister)
-  const workarounds = new ClientWorkarounds({ ...context, hosted, hasSession: () => metadata.hasSession })
+  const workarounds = new ClientWorkarounds({ ...context, hosted })
   const redirect = new RedirectStage(context, listeners, hosted)
   const schemasLeader = new SchemasLeader({ ports, settings, hosted, appendQueues, confirmLeader, onDiskError })
   const createAnalyzer = config.schemaRegistryListener && options.createSchemaAnalyzer

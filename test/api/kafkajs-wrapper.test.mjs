@@ -17,7 +17,7 @@ let topicCount = 0
 const producers = []
 
 before(async () => {
-  cluster = await startCluster({ brokers: 2, config: { 'odradek.kafkajs.producer.guard.enable': false } })
+  cluster = await startCluster({ brokers: 2 })
   const retry = { initialRetryTime: 20, maxRetryTime: 200, retries: 100 }
   kafka = new Kafka({ brokers: cluster.bootstrapServers, logLevel: logLevel.NOTHING, connectionTimeout: 10_000, retry })
   admin = kafka.admin()

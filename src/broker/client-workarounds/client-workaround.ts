@@ -6,10 +6,8 @@ import type { HostedPartitions } from '../replicas/hosted-partitions.ts'
 
 export type BrokerHandlers = HandlersOf<ApiServedBy<'broker'>>
 
-export interface WorkaroundContext extends Pick<BrokerContext, 'ports' | 'config' | 'view' | 'links' | 'history'> {
+export interface WorkaroundContext extends Pick<BrokerContext, 'ports' | 'config' | 'view' | 'links'> {
   readonly hosted: HostedPartitions
-  /** Whether a controller has confirmed this broker's session recently. Otherwise its metadata may be stale. */
-  readonly hasSession: () => boolean
 }
 
 /**

@@ -19,7 +19,8 @@ const workarounds: readonly WorkaroundEntry[] = [
   { create: librdkafkaMovedCoordinator, isEnabled: (config) => config.librdkafkaReconnectEnable },
   { create: kafkajsSingleMember, isEnabled: (config) => config.kafkajsRejoinEnable },
   { create: kafkajsRejoin, isEnabled: (config) => config.kafkajsRejoinEnable },
-  { create: (context) => new KafkajsProducerGuard(context), isEnabled: (config) => config.kafkajsProducerGuardEnable },
+  // The guard reads its own key, because `odradek doctor` needs its list of producers in any case.
+  { create: (context) => new KafkajsProducerGuard(context), isEnabled: () => true },
   { create: platformaticFailover, isEnabled: (config) => config.platformaticFailoverEnable },
 ]
 

@@ -5,13 +5,13 @@ import { LogWorld, buildTestBatch } from '../../sim/log-world.ts'
 import type { PartitionLog } from '../partition-log.ts'
 import { decodeProducers, encodeProducers, SnapshotError } from './producer-snapshots.ts'
 import type { ProducerEntry } from './producer-state.ts'
-import { addToSequence, fromClient } from './producer-state.ts'
+import { addToSequence } from './producer-state.ts'
 
 const sequenceMax = 0x7fff_ffff
 
-function send(log: PartitionLog, epoch: number, sequence: number, records = 1, origin = fromClient): string {
+function send(log: PartitionLog, epoch: number, sequence: number, records = 1): string {
   const batch = buildTestBatch({ producerId: 9, producerEpoch: epoch, baseSequence: sequence, records })
-  const outcome = log.appendAsLeader(batch, 1, 0, false, origin)
+  const outcome = log.appendAsLeader(batch, 1, 0)
   return outcome.kind === 'refused' ? errorName(outcome.error) : `${outcome.kind} ${outcome.baseOffset}-${outcome.lastOffset}`
 }
 
@@ -38,21 +38,6 @@ test('sequence and epoch validation of an idempotent producer', async () => {
   ]
   for (const [epoch, sequence, records, expected] of table) assert.equal(send(log, epoch, sequence, records), expected)
   assert.equal(log.logEndOffset, 11)
-})
-
-test('a client that reuses sequences may go back, but not leave a gap', async () => {
-  const log = await new LogWorld().open()
-  const table = [
-    [0, null, 'appended 0-0'],
-    [1, null, 'appended 1-1'],
-    [0, null, 'appended 2-2'],
-    [0, 2, 'duplicate 2-2'],
-    [0, 0, 'appended 3-3'], // only the latest batch with these numbers counts
-    [3, null, 'OUT_OF_ORDER_SEQUENCE_NUMBER'],
-    [2, null, 'appended 4-4'],
-  ] as const
-  for (const [sequence, copyEndsAt, expected] of table) assert.equal(send(log, 1, sequence, 1, { kind: 'client', copyEndsAt }), expected)
-  assert.equal(send(log, 0, 0, 1, { kind: 'client', copyEndsAt: null }), 'INVALID_PRODUCER_EPOCH')
 })
 
 test('sequences wrap to 0 after the largest int32', async () => {

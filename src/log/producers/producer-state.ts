@@ -42,14 +42,7 @@ export interface ProducerEntry {
 
 /** The writer of a leader's append. A coordinator's batches have no sequences, so only their epochs are checked. */
 export type AppendOrigin =
-  | {
-      readonly kind: 'client'
-      /**
-       * Set for a client that reuses sequence numbers for other records. It may go back in its sequence, and its batch is a duplicate only
-       * of the batch with this last offset, or of none if null.
-       */
-      readonly copyEndsAt?: Offset | null
-    }
+  | { readonly kind: 'client' }
   /** A client whose id another producer may have too. The caller has checked the order, and `copy` is the same batch in the log. */
   | { readonly kind: 'shared-id'; readonly copy: ProducerBatch | null }
   | { readonly kind: 'coordinator'; readonly transactionVersion: number }
@@ -159,9 +152,7 @@ export class ProducerState {
     const { control } = append
     const hasSequence = control === null && origin.kind === 'client'
     const duplicate = hasSequence ? findDuplicates(before, append).at(-1) : undefined
-    const reusesSequences = hasSequence && origin.copyEndsAt !== undefined
-    if (duplicate !== undefined && (!reusesSequences || origin.copyEndsAt === duplicate.lastOffset))
-      return { kind: 'duplicate', batch: duplicate }
+    if (duplicate !== undefined) return { kind: 'duplicate', batch: duplicate }
     if (append.producerEpoch < before.epoch) {
       return refuse(
         ErrorCode.INVALID_PRODUCER_EPOCH,
@@ -169,7 +160,7 @@ export class ProducerState {
       )
     }
     if (control !== null) return control.type === 'other' ? accept : checkMarker(append, control.coordinatorEpoch, before, origin)
-    if (hasSequence && !isInSequence(append, before) && !(reusesSequences && leavesNoGap(append, before))) return outOfOrder(append, before)
+    if (hasSequence && !isInSequence(append, before)) return outOfOrder(append, before)
     if (before.currentTxnFirstOffset >= 0 && !append.transactional) {
       return refuse(ErrorCode.INVALID_TXN_STATE, `producer ${append.producerId} has a transaction open and sent a batch outside it`)
     }
@@ -344,10 +335,6 @@ export function findDuplicates(
   if (append.producerEpoch !== entry?.epoch) return []
   const lastSequence = addToSequence(append.baseSequence, append.lastOffsetDelta)
   return entry.batches.filter((batch) => batch.lastSequence === lastSequence && firstSequence(batch) === append.baseSequence)
-}
-
-function leavesNoGap({ producerEpoch, baseSequence }: ProducerAppend, before: ProducerEntry): boolean {
-  return producerEpoch === before.epoch && before.batches.some((batch) => baseSequence <= batch.lastSequence + 1)
 }
 
 function isInSequence(append: ProducerAppend, before: ProducerEntry): boolean {

@@ -24,14 +24,14 @@ export const producerRoles = ['keyed', 'keyless']
 const allRoles = [...producerRoles, 'consumer', 'transactions']
 const script = (name) => join(import.meta.dirname, 'node', `${name}.mjs`)
 
-/** `needs` names tools of rig/peers.mjs. */
+/** `needs` names tools of rig/peers.mjs. `dropsRecords`: the client itself loses records when a leader moves, with Kafka too. */
 export const clients = {
   'confluent-js': {
     title: '@confluentinc/kafka-javascript',
     needs: ['nodeClients'],
     program: () => nodeClientProgram(script('confluent')),
   },
-  kafkajs: { title: 'kafkajs', needs: [], program: () => [process.execPath, script('kafkajs')] },
+  kafkajs: { title: 'kafkajs', dropsRecords: true, needs: [], program: () => [process.execPath, script('kafkajs')] },
   'kafkajs-safe': { title: 'kafkajs with `safeProducer`', needs: [], program: () => [process.execPath, script('kafkajs'), '--safe'] },
   platformatic: { title: '@platformatic/kafka', needs: ['nodeClients'], program: () => nodeClientProgram(script('platformatic')) },
   java: { title: 'Java', needs: ['java'], program: () => javaProgram('odradek.peer.FailoverApplication') },

@@ -6,10 +6,11 @@ import { safeProducer } from 'odradek/kafkajs'
 import { startCluster } from 'odradek/testing'
 
 const kills = Number(process.argv[2] ?? 10)
+const config = { 'odradek.kafkajs.producer.guard.enable': true }
 const setups = {
-  'guard off': { config: { 'odradek.kafkajs.producer.guard.enable': false } },
-  plaintext: {},
-  'TLS with an IPv4 address': { secure: true },
+  'guard off': {},
+  plaintext: { config },
+  'TLS with an IPv4 address': { config, secure: true },
 }
 
 /** Sends six keyed records in each call, without a break, so that a call is in flight at every kill. */

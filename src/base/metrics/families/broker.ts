@@ -21,10 +21,7 @@ export const brokerFamilies = {
     'odradek_librdkafka_reconnects_total',
     'Connections that were closed to send a transactional librdkafka producer to its group coordinator.',
   ),
-  kafkajsRefusals: counter(
-    'odradek_kafkajs_produce_refusals_total',
-    'Produce requests of kafkajs that were refused after a leader change.',
-  ),
+  kafkajsRefusals: counter('odradek_kafkajs_produce_refusals_total', 'Always 0. Kept for existing dashboards.'),
   kafkajsAliasResponses: counter(
     'odradek_kafkajs_alias_responses_total',
     'Metadata responses to kafkajs that named the leaders by aliases.',

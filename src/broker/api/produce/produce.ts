@@ -26,7 +26,7 @@ import { FirstBatchOrder } from './first-batch-order.ts'
 import { type AppendQueues, appendSliceMs, discardWriteAhead, writeAhead } from '../../replicas/long-appends.ts'
 import { produceRulesOf } from '../../replicas/produce-rules.ts'
 import { SharedProducerIds } from './shared-producer-ids.ts'
-import { clientOrigin, comparingDuplicates, type ProduceContext } from './stored-copies.ts'
+import { comparingDuplicates, type ProduceContext } from './stored-copies.ts'
 import { type AppendCheck, type BatchSource, type ProducedBatch, TransactionalAppends } from './transactional-appends.ts'
 import { type RequestRefusal, transactionalRefusal } from './transactional-request.ts'
 import type { ClientStateLimits } from '../../client-state/client-state-limits.ts'
@@ -403,7 +403,7 @@ class ProduceOperation implements BatchSource {
       // Java, librdkafka and kafkajs all retry this error, and know that the batch was not stored.
       if (refusal !== null) return refused(partition.partition, ErrorCode.NOT_ENOUGH_REPLICAS, refusal)
     }
-    const origin = mayBeShared ? this.sharedIds.admit(partition, header, this.context) : clientOrigin(partition, this.context)
+    const origin = mayBeShared ? this.sharedIds.admit(partition, header, this.context) : undefined
     if (origin !== undefined && 'error' in origin) return refusedBatch(partition, origin)
     try {
       const outcome = partition.appendAsLeader(viewBytes(records), now, isLent, origin)

@@ -51,8 +51,7 @@ export class SharedProducerIds {
     const last = known?.header.producerEpoch === header.producerEpoch ? known : undefined
     const entry = partition.log.producerEntry(header.producerId)
     const isInTransaction = (entry?.currentTxnFirstOffset ?? -1) >= 0
-    // kafkajs has one batch in flight, and a retry can duplicate the records of its other partitions.
-    const isNext = context.reusesSequences === true || isInOrder(partition, header, last, candidates.length > 0)
+    const isNext = isInOrder(partition, header, last, candidates.length > 0)
     const isAdmitted = copy !== null || (isNew && (isInTransaction ? header.isTransactional : isNext))
     if (known === undefined && batches.size >= producersPerPartitionMax) batches.clear()
     const lastOffset = copy?.lastOffset ?? partition.log.logEndOffset + header.lastOffsetDelta
@@ -64,9 +63,8 @@ export class SharedProducerIds {
       const message = `Producer ${header.producerId} may have moved from another cluster. Retry its batches in order.`
       return { error: ErrorCode.NOT_ENOUGH_REPLICAS, message }
     }
-    if (!isInTransaction || copy !== null) return { kind: 'shared-id', copy }
-    // A transaction has one producer, and must have no gap.
-    return candidates.length > 0 || context.reusesSequences === true ? { kind: 'client', copyEndsAt: null } : { kind: 'client' }
+    // A transaction has one producer, and must have no gap. A batch with the sequence numbers of a stored one leaves none.
+    return isInTransaction && candidates.length === 0 ? { kind: 'client' } : { kind: 'shared-id', copy }
   }
 
   /** Call this if the log has the batch that `admit` has just admitted. */

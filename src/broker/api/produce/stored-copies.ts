@@ -1,8 +1,8 @@
-// Equal sequence numbers do not prove a retry if two producers have the same id, or if the client reuses them. The records do.
+// Equal sequence numbers do not prove a retry if two producers have the same id. The records do.
 import { viewBytes } from '../../../base/borrowed.ts'
 import { FatalError } from '../../../base/containment.ts'
 import { NO_UUID, type Offset } from '../../../base/units.ts'
-import { type AppendOrigin, findDuplicates, type ProducerBatch } from '../../../log/producers/producer-state.ts'
+import { findDuplicates, type ProducerBatch } from '../../../log/producers/producer-state.ts'
 import { copiedIdOf } from '../../../log/producers/reset-marker.ts'
 import type { Site } from '../../../metadata/site.ts'
 import { headerOrProblem } from '../../../log/segments/batch.ts'
@@ -16,11 +16,6 @@ import type { HostedPartition } from '../../replicas/hosted-partition.ts'
 import type { HostedPartitions } from '../../replicas/hosted-partitions.ts'
 
 export interface ProduceContext extends RequestContext {
-  /**
-   * Set for kafkajs. After a failed request it takes its sequence numbers back, although the batch may have been stored. The next batch
-   * with those numbers can hold other records: those of another call, or records without keys that were partitioned again.
-   */
-  readonly reusesSequences?: boolean
   /** By the last offset of a stored batch: whether it has the records of the request's batch. */
   readonly compared?: ReadonlyMap<HostedPartition, ReadonlyMap<Offset, boolean>>
 }
@@ -50,8 +45,8 @@ export function comparingDuplicates(deps: Deps, produce: Handler<'produce'>): Ha
       for (const candidate of candidatesOf(deps, request, context)) {
         const results = new Map<Offset, boolean>()
         for (const stored of candidate.stored) {
-          // Without the records, the timestamp decides. kafkajs sets it at each attempt, so in doubt its batch is stored again.
-          const hasSameTime = context.reusesSequences !== true && stored.timestamp === candidate.header.exactMaxTimestamp
+          // Without the records, the timestamp decides.
+          const hasSameTime = stored.timestamp === candidate.header.exactMaxTimestamp
           results.set(stored.lastOffset, (await hasSameRecords(candidate, stored)) ?? hasSameTime)
         }
         compared.set(candidate.partition, results)
@@ -63,15 +58,9 @@ export function comparingDuplicates(deps: Deps, produce: Handler<'produce'>): Ha
     }
   }
   return (request, context: ProduceContext) =>
-    (context.reusesSequences === true || deps.view.site.isLinked) && candidatesOf(deps, request, context).length > 0
+    deps.view.site.isLinked && candidatesOf(deps, request, context).length > 0
       ? compareFirst(withCopiedRecords(request), context)
       : produce(request, context)
-}
-
-/** The origin of a batch whose producer id is not shared. */
-export function clientOrigin(partition: HostedPartition, { reusesSequences, compared }: ProduceContext): AppendOrigin | undefined {
-  if (reusesSequences !== true) return undefined
-  return { kind: 'client', copyEndsAt: [...(compared?.get(partition) ?? [])].findLast(([, isSame]) => isSame)?.[0] ?? null }
 }
 
 /** At most one for each partition. The results refer to the request's bytes. */
@@ -83,7 +72,7 @@ function candidatesOf({ hosted, view }: Deps, request: HandlerRequest<'produce'>
       if (borrowed === null || partition === undefined) continue
       const records = viewBytes(borrowed)
       const header = headerOrProblem(records, 0)
-      if (typeof header === 'string' || !(context.reusesSequences === true || view.site.mayBeShared(header.producerId))) continue
+      if (typeof header === 'string' || !view.site.mayBeShared(header.producerId)) continue
       const stored = possibleCopies(partition, header)
       if (stored.length > 0 && accessOf(context).has(apis.produce.rules.topic, partition.topic))
         candidates.set(partition, { partition, records, header, stored })

@@ -26,8 +26,7 @@ test('a kafkajs producer is recognized, and forgotten when its connection closes
   const { connections, closeListeners, produce } = setUp()
   const connection = produce()
   assert.ok(connection)
-  connection.checkedAt = 0
-  assert.deepEqual(connections.unwrappedProducers(), [connection.client])
+  assert.deepEqual(connections.unwrappedProducers(), [{ clientId: connection.clientId, host: connection.host }])
   for (const run of closeListeners) run()
   assert.deepEqual(connections.unwrappedProducers(), [])
 })

@@ -4,6 +4,7 @@
 import type { NodeId } from '../../../base/units.ts'
 import type { ResponseDraftOf } from '../../../network/server/handlers.ts'
 import { canonicalAddress, isIpAddress } from '../../../protocol/inet-address.ts'
+import { crc32c } from '../../../protocol/records/crc32c.ts'
 
 const firstAliasId: NodeId = 2 ** 30
 const brokersMax = 2 ** 10
@@ -13,29 +14,24 @@ const variedLettersMax = 4
 export interface AliasOptions {
   /** All registered brokers in ascending order, so that every broker assigns the same aliases. */
   readonly brokerIds: readonly NodeId[]
-  /** The leaders get aliases of the first generation. The others are listed too, because kafkajs disconnects an id that is missing. */
-  readonly generations: readonly [number, ...number[]]
   readonly isTls: boolean
 }
 
-/** Names each partition's leader by an alias. The real ids stay listed, for the coordinators. */
+/** Names each partition's leader by an alias. The real ids stay listed, for the coordinators. Equal leaders get equal aliases. */
 export function withLeaderAliases(response: ResponseDraftOf<'metadata'>, options: AliasOptions): ResponseDraftOf<'metadata'> {
-  const { brokerIds, generations, isTls } = options
+  const { brokerIds, isTls } = options
   if (brokerIds.length > brokersMax || brokerIds.some((id) => id >= firstAliasId)) return response
   const { brokers, topics } = response
+  const generation = generationOf(topics)
   const leaderAliases = new Map<NodeId, NodeId>()
   const aliases = brokers.flatMap((broker) => {
     const position = brokerIds.indexOf(broker.nodeId)
     const spellings = position < 0 ? [] : otherSpellings(broker.host, isTls)
-    const idsByHost = new Map<string, NodeId>()
-    for (const generation of generations) {
-      const host = spellings[generation % spellings.length]
-      if (host === undefined || idsByHost.has(host)) continue
-      const id = firstAliasId + (generation % generationsMax) * brokersMax + position
-      if (idsByHost.size === 0) leaderAliases.set(broker.nodeId, id)
-      idsByHost.set(host, id)
-    }
-    return Array.from(idsByHost, ([host, nodeId]) => ({ ...broker, nodeId, host }))
+    const host = spellings[generation % spellings.length]
+    if (host === undefined) return []
+    const nodeId = firstAliasId + generation * brokersMax + position
+    leaderAliases.set(broker.nodeId, nodeId)
+    return [{ ...broker, nodeId, host }]
   })
   return {
     ...response,
@@ -48,6 +44,12 @@ export function withLeaderAliases(response: ResponseDraftOf<'metadata'>, options
       }),
     })),
   }
+}
+
+/** A hash of the leaders. Any broker may get a retry's Metadata request, and each new generation stores the call once more. */
+function generationOf(topics: ResponseDraftOf<'metadata'>['topics']): number {
+  const leaders = topics.flatMap(({ name, partitions }) => partitions.map((it) => `${name} ${it.partitionIndex} ${it.leaderId}`))
+  return crc32c(Buffer.from(leaders.toSorted().join())) % generationsMax
 }
 
 /** Other strings that reach the same host and match its certificate. Under TLS, an IPv4 address has none. */

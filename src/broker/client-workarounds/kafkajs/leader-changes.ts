@@ -1,10 +1,6 @@
 import type { Millis } from '../../../base/units.ts'
 import { changedPartitions, type ClusterChanges } from '../../../metadata/changes.ts'
-import type { TopicImage } from '../../../metadata/topics-image.ts'
 import type { WorkaroundContext } from '../client-workaround.ts'
-
-/** A leader that is still listed this long after its replication connection broke has not failed. */
-const failoverMsMax: Millis = 20_000
 
 /** When the leaders of each topic last changed, by this broker's monotonic clock. */
 export class LeaderChanges {
@@ -31,17 +27,5 @@ export class LeaderChanges {
   /** -Infinity if no leader has changed. */
   changedAt(topic: string): Millis {
     return Math.max(this.snapshotAt, this.byTopic.get(topic) ?? -Infinity)
-  }
-
-  /** Like `changedAt` for several topics, but the present time while a change is due. Clients notice a dead leader before the controller does. */
-  unsettledAt(topics: readonly TopicImage[]): Millis {
-    const { ports, history, hasSession } = this.context
-    const leaders = new Set(topics.flatMap(({ partitions }) => partitions.flatMap((it) => it?.leader ?? [])))
-    const hasLostLeader = [...leaders].some((id) => {
-      const contact = history.contacts.contactWith(id, true)
-      return id < 0 || (contact?.kind === 'connectionLost' && contact.agoMs < failoverMsMax)
-    })
-    if (hasLostLeader || !hasSession()) return ports.clock.mono()
-    return topics.reduce((latest, { name }) => Math.max(latest, this.changedAt(name)), -Infinity)
   }
 }
