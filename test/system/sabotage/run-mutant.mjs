@@ -3,14 +3,15 @@ import { execFile, fork } from 'node:child_process'
 import { join } from 'node:path'
 import { bundle, bundleTest, root } from './bundle.mjs'
 
-/** A seed that takes longer counts as a hang, which also kills the mutant. */
 const seedMsMax = 120_000
 const testMsMax = 180_000
+/** A run that exceeds its time limit is a hang only if the unmodified product is this many times faster. Otherwise the machine is slow. */
+const hangFactor = 5
 
 /**
  * @typedef {{ outcome: 'killed' | 'survived' | 'stale' | 'broken' | 'inconclusive', found: object | null, why: string, wallMs: number }}
  * Result
- * `broken`: the mutant does not run at all. `inconclusive`: the unmodified product fails too.
+ * `broken`: the mutant does not run at all. `inconclusive`: the unmodified product fails too, or is too slow to prove a hang.
  */
 
 /** @returns {Promise<Result>} */
@@ -23,41 +24,64 @@ export async function runMutant(mutant, clean) {
     return { outcome: isStale ? 'stale' : 'broken', found: null, why: String(error).split('\n')[0], wallMs: 0 }
   }
   const simulations = mutant.detectors.filter(({ test }) => test === undefined)
-  const result = simulations.length === 0 ? survivedSoFar : verdict(await run(program, clean, simulations))
+  const result = simulations.length === 0 ? survivedSoFar : await bySimulations(program, clean, simulations)
   return result.outcome === 'survived' ? byTests(mutant, result) : result
 }
 
 const survivedSoFar = { outcome: 'survived', found: null, why: 'its tests pass', wallMs: 0 }
+
+/** `program` and `clean` are the bundles of the mutated and the unmodified product. @returns {Promise<Result>} */
+export async function bySimulations(program, clean, detectors, limitMs = seedMsMax) {
+  const result = await run(program, clean, detectors, limitMs)
+  const { died, hasTimedOut, last, tried, wallMs } = result
+  if (died === undefined) return verdict(result)
+  if (last === null) return { outcome: hasTimedOut ? 'inconclusive' : 'broken', found: null, why: died, wallMs }
+  const { simulation, overrides, seed } = last
+  const found = { simulation, overrides, seed, tried, rule: hasTimedOut ? 'hang' : 'crash', line: died }
+  const control = await run(clean, clean, [{ simulation, overrides, from: seed, seeds: 1 }], limitMs)
+  const doubt = control.died ?? control.found?.line ?? (hasTimedOut ? slowness(control.wallMs, limitMs) : null)
+  if (doubt !== null) return { outcome: 'inconclusive', found, why: `${simulation}, seed ${seed}: ${doubt}`, wallMs }
+  return { outcome: 'killed', found, why: '', wallMs }
+}
+
+/** Why a time-out of the mutant proves no hang, or null if it does. */
+export function slowness(cleanMs, limitMs) {
+  if (cleanMs * hangFactor <= limitMs) return null
+  return `the mutant exceeds ${limitMs / 1000} s, but the unmodified product takes ${Math.round(cleanMs / 1000)} s; repeat on an idle machine`
+}
 
 /** Runs the mutant's test files, after no simulation has killed it. */
 async function byTests(mutant, result) {
   let { wallMs } = result
   for (const { test } of mutant.detectors) {
     if (test === undefined) continue
-    const started = performance.now()
-    const failure = await failureOf(await bundleTest(mutant, test))
-    wallMs += performance.now() - started
+    const { failure, hasTimedOut, testMs } = await runTest(await bundleTest(mutant, test))
+    wallMs += testMs
     if (failure === null) continue
-    const alsoClean = await failureOf(await bundleTest(null, test))
+    const control = await runTest(await bundleTest(null, test))
+    const doubt = control.failure ?? (hasTimedOut ? slowness(control.testMs, testMsMax) : null)
     const found = { simulation: test.replace(/\.test\.ts$/, ''), seed: 0, tried: 0, rule: failure, line: failure }
-    if (alsoClean !== null) return { outcome: 'inconclusive', found, why: `${test}: ${alsoClean}`, wallMs }
+    if (doubt !== null) return { outcome: 'inconclusive', found, why: `${test}: ${doubt}`, wallMs }
     return { outcome: 'killed', found, why: '', wallMs }
   }
   return { ...result, wallMs }
 }
 
-/** The name of the first test that fails, or null. */
-function failureOf(program) {
+/** `failure` is the name of the first test that fails, or null. */
+function runTest(program) {
   return new Promise((resolve) => {
+    const started = performance.now()
     const options = { cwd: root, timeout: testMsMax, maxBuffer: 64 * 1024 * 1024, killSignal: 'SIGKILL' }
     execFile(process.execPath, ['--test-reporter=tap', program], options, (error, stdout) => {
-      if (error === null) return resolve(null)
-      resolve(/^ *not ok \d+ - (.*)$/m.exec(stdout)?.[1] ?? 'the tests time out or crash')
+      const failedTest = /^ *not ok \d+ - (.*)$/m.exec(stdout)?.[1]
+      const hasTimedOut = error?.signal === 'SIGKILL' && failedTest === undefined
+      const failure = error === null ? null : (failedTest ?? (hasTimedOut ? 'the tests time out' : 'the tests crash'))
+      resolve({ failure, hasTimedOut, testMs: performance.now() - started })
     })
   })
 }
 
-function run(program, clean, detectors) {
+function run(program, clean, detectors, limitMs) {
   return new Promise((resolve) => {
     const started = performance.now()
     const child = fork(join(root, 'test', 'system', 'sabotage', 'worker.mjs'), [program, clean, JSON.stringify(detectors)], {
@@ -69,11 +93,11 @@ function run(program, clean, detectors) {
     let tried = 0
     let done = null
     let output = ''
-    let watch = setTimeout(() => child.kill('SIGKILL'), seedMsMax)
+    let watch = setTimeout(() => child.kill('SIGKILL'), limitMs)
     child.stderr.setEncoding('utf8').on('data', (text) => (output = (output + text).slice(-4000)))
     child.on('message', (message) => {
       clearTimeout(watch)
-      watch = setTimeout(() => child.kill('SIGKILL'), seedMsMax)
+      watch = setTimeout(() => child.kill('SIGKILL'), limitMs)
       if (message.type === 'done') done = message
       else {
         last = message
@@ -83,24 +107,15 @@ function run(program, clean, detectors) {
     child.on('exit', (code, signal) => {
       clearTimeout(watch)
       const wallMs = performance.now() - started
-      if (done !== null) resolve(done)
-      else
-        resolve({
-          died: signal === 'SIGKILL' ? `a seed takes longer than ${seedMsMax / 1000} s` : `${signal ?? code}: ${output}`,
-          last,
-          tried,
-          wallMs,
-        })
+      if (done !== null) return resolve(done)
+      const hasTimedOut = signal === 'SIGKILL'
+      const crash = output.split('\n').find((it) => it.includes('Error')) ?? `${signal ?? code}: ${output}`
+      resolve({ died: hasTimedOut ? `a seed takes longer than ${limitMs / 1000} s` : crash, hasTimedOut, last, tried, wallMs })
     })
   })
 }
 
-function verdict({ died, last, tried, found, wallMs, alsoClean }) {
-  if (died !== undefined) {
-    const line = died.split('\n').find((it) => /Error|longer/.test(it)) ?? died
-    if (last === null) return { outcome: 'broken', found: null, why: line, wallMs }
-    return { outcome: 'killed', found: { ...last, tried, rule: 'crash or hang', line }, why: '', wallMs }
-  }
+function verdict({ found, wallMs, alsoClean }) {
   if (found === null) return { outcome: 'survived', found, why: 'all its seeds pass', wallMs }
   if (alsoClean !== null)
     return { outcome: 'inconclusive', found, why: `${found.simulation}, seed ${found.seed}: ${alsoClean.line}`, wallMs }

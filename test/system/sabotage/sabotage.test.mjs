@@ -1,9 +1,12 @@
 // @tier integration, full
 import assert from 'node:assert/strict'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { test } from 'node:test'
 import { runsAllVariants } from '../../rig/variants.mjs'
 import { bundle, editedSources } from './bundle.mjs'
-import { runMutant } from './run-mutant.mjs'
+import { bySimulations, runMutant, slowness } from './run-mutant.mjs'
 import { mutants } from './mutants.mjs'
 
 /** Mutants that are killed within a second or two. */
@@ -35,6 +38,21 @@ test('no mutant is stale: the text of each edit occurs exactly once in the produ
     }
   })
   assert.deepEqual(stale, [])
+})
+
+test('a crash or a time-out kills a mutant only if the unmodified product passes quickly', async (context) => {
+  const directory = mkdtempSync(join(tmpdir(), 'odradek-sabotage-'))
+  context.after(() => rmSync(directory, { recursive: true }))
+  const bodies = { passes: 'null', crashes: 'process.exit(1)', slow: 'new Promise((resolve) => setTimeout(resolve, 60_000, null))' }
+  const pathOf = (name) => join(directory, `${name}.mjs`)
+  for (const [name, body] of Object.entries(bodies)) writeFileSync(pathOf(name), `export const detect = () => ${body}`)
+  const outcomeOf = async (mutated, clean, limitMs) =>
+    (await bySimulations(pathOf(mutated), pathOf(clean), [{ simulation: 'any', seeds: 1 }], limitMs)).outcome
+  assert.equal(await outcomeOf('crashes', 'passes'), 'killed')
+  assert.equal(await outcomeOf('crashes', 'crashes'), 'inconclusive')
+  assert.equal(await outcomeOf('slow', 'slow', 1_000), 'inconclusive')
+  assert.equal(slowness(10_000, 120_000), null)
+  assert.match(slowness(100_000, 120_000), /takes 100 s/)
 })
 
 test('the simulations kill the quick mutants', { timeout: 240_000 }, async (context) => {

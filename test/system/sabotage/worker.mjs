@@ -12,7 +12,7 @@ async function first(detect) {
   for (const { simulation, overrides = {}, seeds, from = 1 } of JSON.parse(detectors)) {
     for (let seed = from; seed < from + seeds; seed += 1) {
       tried += 1
-      process.send({ type: 'trying', simulation, seed })
+      process.send({ type: 'trying', simulation, overrides, seed })
       const finding = await detect(simulation, seed, overrides)
       if (finding !== null) return { simulation, overrides, seed, tried, ...finding }
     }
