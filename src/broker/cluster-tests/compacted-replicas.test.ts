@@ -297,6 +297,24 @@ test('a slow copy starts over with a new leader that has removed more', async ()
   assert.equal(cluster.startsOver, 1)
 })
 
+test('health reports the old log of a replica that starts over only while no leader has its records', async () => {
+  const cluster = await setUp({}, [1, 3])
+  const { world } = cluster
+  await cluster.fill(30)
+  await cluster.missTombstone()
+  await cluster.throttle(500)
+  world.start(3)
+  await world.until(() => cluster.startsOver === 1, 60_000)
+  assert.ok(!(await cluster.problems()).includes('set-aside-data'))
+  const { entries } = await world.run(listSetAside(world.admin()))
+  assert.deepEqual(
+    entries.map((it) => [it.reason, it.isReplaced]),
+    [['duplicate', false]],
+  )
+  await cluster.stop(1)
+  assert.ok((await cluster.problems()).includes('set-aside-data'))
+})
+
 /** Elects broker 3, which is running and outside the ISR. Broker 2 is a controller without the partition. */
 async function electUncleanly(cluster: Cluster): Promise<void> {
   const { world } = cluster

@@ -46,7 +46,7 @@ export async function collectReplicas(writer: MetricWriter, context: Context, re
   writer.add(logFamilies.corruptReplicas, replicas.quarantine.found)
   writer.add(logFamilies.unreadableReplicas, unreadable)
   const setAside = replicas.setAside.list()
-  writer.add(logFamilies.setAsideLogs, setAside.filter((it) => !it.isReplaced && it.reason !== 'stray').length)
+  writer.add(logFamilies.setAsideLogs, replicas.setAside.undecided(setAside).filter((it) => it.reason !== 'stray').length)
   writer.add(
     logFamilies.setAsideBytes,
     setAside.reduce((sum, it) => sum + it.sizeBytes, 0),

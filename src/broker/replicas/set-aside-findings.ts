@@ -6,8 +6,7 @@ import { type ListedSetAside, reasonText } from '../../protocol/set-aside.ts'
 const rangesNamedMax = 5
 
 /** One finding for each reason. The stray logs of Kafka and older releases are a warning, because both create them routinely. */
-export function setAsideFindings(broker: NodeId, logs: readonly ListedSetAside[]): NodeFinding[] {
-  const undecided = logs.filter((it) => !it.isReplaced)
+export function setAsideFindings(broker: NodeId, undecided: readonly ListedSetAside[]): NodeFinding[] {
   return [...grouped(undecided, (it) => it.reason)].map(([reason, own]) => {
     const ranges = own.slice(0, rangesNamedMax).map(rangeText).join(', ')
     const more = own.length > rangesNamedMax ? ` and ${own.length - rangesNamedMax} more` : ''

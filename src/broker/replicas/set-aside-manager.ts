@@ -54,8 +54,13 @@ export class SetAsideManager {
     })
   }
 
+  /** The logs that need an operator. The old log of a replica that starts over needs none while the leader has its records. */
+  undecided(logs = this.list()): readonly ListedSetAside[] {
+    return logs.filter((it) => !it.isReplaced && (this.context.view.isHeld || !this.isSpareDuplicate(it)))
+  }
+
   findings(): readonly NodeFinding[] {
-    return setAsideFindings(this.context.config.nodeId, this.list())
+    return setAsideFindings(this.context.config.nodeId, this.undecided())
   }
 
   /** Null if the log is gone, and 'offline' if its directory is. Only a listed path is found, so a request cannot name other files. */
@@ -83,7 +88,7 @@ export class SetAsideManager {
    */
   expire(directory: LogDirectory): void {
     this.markReplaced(directory)
-    const spare = directory.setAside.all().filter((it) => it.replacedAt > 0 || (it.reason === 'duplicate' && this.isWithLeader(it)))
+    const spare = directory.setAside.all().filter((it) => it.replacedAt > 0 || this.isSpareDuplicate(it))
     if (spare.length === 0 || this.context.view.isHeld) return
     const isSpaceLow = this.deletedLogs.missingBytes(directory) > 0
     const replacedUntil = this.context.ports.clock.wall() - replacedRetentionMs
@@ -93,8 +98,9 @@ export class SetAsideManager {
     }
   }
 
-  /** Whether the partition has a leader with every committed record of the log. */
-  private isWithLeader({ topicId, partition, lastEpoch }: SetAsideLog): boolean {
+  /** Whether the log is a duplicate, and its partition has a leader with every committed record of it. */
+  private isSpareDuplicate({ reason, topicId, partition, lastEpoch }: SetAsideLog | ListedSetAside): boolean {
+    if (reason !== 'duplicate') return false
     const { image } = this.context.view
     return (image.partition(topicId, partition)?.leader ?? -1) >= 0 && !mayHaveLostRecords(image, topicId, partition, lastEpoch)
   }
