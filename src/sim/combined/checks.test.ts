@@ -47,6 +47,12 @@ test('replicas with other latest values or last stable offsets violate C-1', () 
     assert.throws(() => checkSameResults([resultOf([2]), other], true), { rule: 'C-1' })
 })
 
+test('a later log start offset excuses missing records only without compaction', () => {
+  const results = [resultOf([2]), resultOf([], { logStartOffset: 3 })]
+  checkSameResults(results, false)
+  assert.throws(() => checkSameResults(results, true), { rule: 'C-1' })
+})
+
 test('only the settings of its owner may remove a record', () => {
   const withoutStart = resultOf([2], { logStartOffset: 2 })
   check({ 'retention.ms': '100' }, withoutStart, 100)

@@ -68,9 +68,12 @@ async function readReplica(world: ClusterWorld, node: NodeId, topic: string): Pr
   }
 }
 
-/** Each replica applies retention and compaction on its own schedule, so only their common part and the latest values count. @throws Violation */
+/**
+ * Each replica applies retention and compaction on its own schedule, so only their common part or the latest values count. No compacted
+ * topic has retention, so a later log start offset excuses no missing key. @throws Violation
+ */
 export function checkSameResults(results: readonly ReadResult[], isCompacted: boolean): void {
-  const start = Math.max(...results.map((it) => it.logStartOffset))
+  const start = isCompacted ? 0 : Math.max(...results.map((it) => it.logStartOffset))
   const contentOf = ({ records }: ReadResult): ReadonlySet<string> => {
     const common = records.filter((it) => it.offset >= start)
     const latest = () => [...new Map(common.map((it) => [it.key?.toString('hex'), it])).values()].filter((it) => it.value !== null)
