@@ -14,6 +14,7 @@ const scripts: Record<string, Step[]> = {
   'a stale offset is ignored, and a later rewind is not': [[30, 2, '60/60'], [30, 2, '60/60'], [10, 2, '10/60']],
   'a second loss keeps the offset': [[30, 2, '60/60'], ['none', 4, '60/60']],
   'a restored offset is no longer lost': [['none', 2, '60/60'], [60, 2, '60/']],
+  'a group that was deleted just before an election is restored and deleted again': [['none', 2, '60/60'], [60, 2, '60/'], ['none', 2, '60/'], ['none', 2, '/']],
   'a group that restarts at the end can get its offset back': [[100, 2, '100/60']],
   'an election without a loss does not hide a later rewind': [[60, 2, '60/'], [10, 2, '10/']],
   'a lost offset expires': [['none', 2, '60/60'], ['none', 2, '60/60'], ['none', 2, '60/60'], ['none', 2, '60/'], ['none', 2, '/']],
