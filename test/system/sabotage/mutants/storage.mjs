@@ -190,8 +190,8 @@ export const storageMutants = [
     edits: [
       {
         file: filter,
-        find: 'return cursor.valueLength >= 0 || !header.hasDeleteHorizon || rules.now < header.baseTimestamp',
-        replace: 'return cursor.valueLength >= 0',
+        find: 'if (cursor.valueLength >= 0 || !this.retention.isExpired) return true',
+        replace: 'if (cursor.valueLength >= 0) return true',
       },
     ],
     detectors: compaction,
