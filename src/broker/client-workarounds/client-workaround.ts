@@ -11,7 +11,9 @@ export interface WorkaroundContext extends Pick<BrokerContext, 'ports' | 'config
 }
 
 /**
- * A deviation from Kafka's behaviour that avoids a bug in one client library. Requests of other clients must pass through unchanged.
+ * A deviation from Kafka's behaviour that avoids a bug in one client library. It may change only a call that would otherwise fail or
+ * lose records, and a wrong guess about the client must weaken no guarantee.
+ *
  * A disabled workaround is still created, so that its metrics exist. Creating one must therefore start no timers or I/O.
  */
 export interface ClientWorkaround {

@@ -10,19 +10,26 @@ import { partitionOfKey } from '../../metadata/partition-of-key.ts'
 import type { BrokerHandlers, ClientWorkaround, WorkaroundContext } from '../client-workaround.ts'
 import { librdkafkaVersion } from './librdkafka-version.ts'
 
-type TransactionHandlers = Pick<BrokerHandlers, 'addOffsetsToTxn' | 'endTxn'>
+type TransactionHandlers = Pick<BrokerHandlers, 'addOffsetsToTxn' | 'addPartitionsToTxn' | 'txnOffsetCommit' | 'endTxn'>
 type Registration = Pick<BrokerImage, 'id' | 'epoch' | 'fenced'>
 
 export interface LibrdkafkaReconnectDeps {
   readonly clock: Clock
   readonly log: Pick<Log, 'write'>
   hasCoordinator(groupId: string): boolean
+  /** The group's partition of `__consumer_offsets`. */
+  partitionOf(groupId: string): number
 }
 
 interface Producer {
   readonly connection: ConnectionContext
-  /** Set from a successful AddOffsetsToTxn until the transaction ends. */
-  wait: { readonly request: RequestOf<'addOffsetsToTxn'>; readonly timer: Timer } | null
+  readonly transactionalId: string
+  /** The group of the transaction's latest successful AddOffsetsToTxn. */
+  groupId: string | null
+  /** Runs while the group's offsets have not arrived. */
+  timer: Timer | null
+  /** The partitions of `__consumer_offsets` that this transaction has reached since a broker last stopped. Each is verified only once. */
+  readonly reached: Set<number>
 }
 
 /**
@@ -37,12 +44,12 @@ export const cacheLifetimeMs: Millis = 900_000
 
 /** Needed by librdkafka from 2.10.0 to at least 2.16.0, and by its bindings. */
 export function librdkafkaReconnect({ ports, view }: WorkaroundContext): ClientWorkaround {
+  const offsetsPartitions = () => view.image.topics.byName(OFFSETS_TOPIC)?.partitions ?? []
+  const partitionOf = (groupId: string): number => partitionOfKey(groupId, offsetsPartitions().length)
   const reconnect = new LibrdkafkaReconnect({
     ...ports,
-    hasCoordinator(groupId) {
-      const partitions = view.image.topics.byName(OFFSETS_TOPIC)?.partitions
-      return (partitions?.[partitionOfKey(groupId, partitions.length)]?.leader ?? NO_NODE) !== NO_NODE
-    },
+    partitionOf,
+    hasCoordinator: (groupId) => (offsetsPartitions()[partitionOf(groupId)]?.leader ?? NO_NODE) !== NO_NODE,
   })
   const update = (): void => reconnect.onBrokers([...view.image.brokers.all()])
   return {
@@ -58,13 +65,14 @@ export function librdkafkaReconnect({ ports, view }: WorkaroundContext): ClientW
 /**
  * Unblocks librdkafka's `send_offsets_to_transaction`. The client retires a broker that Metadata omits, but keeps it in its cache of group
  * coordinators. After AddOffsetsToTxn it waits for that broker, and repeats the lookup only when one of its connections opens or closes
- * (`rd_kafka_coord_req_fsm`). The transaction coordinator therefore closes the connection if no EndTxn follows. The transaction stays open.
+ * (`rd_kafka_coord_req_fsm`). The transaction coordinator therefore closes the connection if the offsets do not arrive. The transaction
+ * stays open. The offsets have arrived when this broker receives them, or when the group coordinator asks it to verify their partition.
  *
  * Listing fenced brokers in Metadata would also help, but every librdkafka client would then try to use them.
  */
 export class LibrdkafkaReconnect {
   private readonly deps: LibrdkafkaReconnectDeps
-  private readonly producers = new Map<ConnectionContext, Producer>()
+  private readonly producers = new Map<string, Producer>()
   private liveBrokers: ReadonlySet<string> = new Set()
   private brokerLeftAt: Millis = -Infinity
   private closedConnections = 0
@@ -73,20 +81,31 @@ export class LibrdkafkaReconnect {
     this.deps = deps
   }
 
-  wrap({ addOffsetsToTxn, endTxn }: TransactionHandlers): TransactionHandlers {
+  wrap({ addOffsetsToTxn, addPartitionsToTxn, txnOffsetCommit, endTxn }: TransactionHandlers): TransactionHandlers {
     return {
       addOffsetsToTxn: (request, context) => {
-        const producer = this.producerOf(context.connection)
-        if (producer === undefined) return addOffsetsToTxn(request, context)
-        endWait(producer)
+        if (librdkafkaVersion(context.connection) !== 'since-2.10') return addOffsetsToTxn(request, context)
         return Promise.resolve(addOffsetsToTxn(request, context)).then((response) => {
-          if (response !== noResponse && response.errorCode === ErrorCode.NONE) this.startWait(producer, request)
+          if (response !== noResponse && response.errorCode === ErrorCode.NONE) this.onOffsetsAdded(request, context.connection)
           return response
         })
       },
+      addPartitionsToTxn: (request, context) => {
+        for (const { transactionalId, topics } of request.transactions)
+          for (const { name, partitions } of topics) if (name === OFFSETS_TOPIC) this.onReached(transactionalId, partitions)
+        return addPartitionsToTxn(request, context)
+      },
+      txnOffsetCommit: (request, context) => {
+        if (this.producers.has(request.transactionalId)) this.onReached(request.transactionalId, [this.deps.partitionOf(request.groupId)])
+        return txnOffsetCommit(request, context)
+      },
       endTxn: (request, context) => {
-        const producer = this.producers.get(context.connection)
-        if (producer !== undefined) endWait(producer)
+        const producer = this.producers.get(request.transactionalId)
+        if (producer?.connection === context.connection) {
+          endWait(producer)
+          producer.groupId = null
+          producer.reached.clear()
+        }
         return endTxn(request, context)
       },
     }
@@ -99,7 +118,9 @@ export class LibrdkafkaReconnect {
     if (previous.every((it) => this.liveBrokers.has(it))) return
     this.brokerLeftAt = this.deps.clock.mono()
     for (const producer of this.producers.values()) {
-      if (producer.wait !== null) this.startWait(producer, producer.wait.request)
+      // The group coordinator may have stopped before it responded. The client's retry would then block.
+      producer.reached.clear()
+      if (producer.groupId !== null) this.startWait(producer, producer.groupId)
     }
   }
 
@@ -107,42 +128,59 @@ export class LibrdkafkaReconnect {
     writer.add(brokerFamilies.librdkafkaReconnects, this.closedConnections)
   }
 
-  /** Undefined for other clients. */
-  private producerOf(connection: ConnectionContext): Producer | undefined {
-    const known = this.producers.get(connection)
-    if (known !== undefined || librdkafkaVersion(connection) !== 'since-2.10') return known
-    const producer: Producer = { connection, wait: null }
-    this.producers.set(connection, producer)
+  private onOffsetsAdded({ transactionalId, groupId }: RequestOf<'addOffsetsToTxn'>, connection: ConnectionContext): void {
+    if (!connection.isOpen) return
+    const producer = this.producerOf(transactionalId, connection)
+    producer.groupId = groupId
+    if (producer.reached.has(this.deps.partitionOf(groupId))) endWait(producer)
+    else this.startWait(producer, groupId)
+  }
+
+  private onReached(transactionalId: string, partitions: readonly number[]): void {
+    const producer = this.producers.get(transactionalId)
+    if (producer === undefined || producer.groupId === null) return
+    const partition = this.deps.partitionOf(producer.groupId)
+    if (!partitions.includes(partition)) return
+    producer.reached.add(partition)
+    endWait(producer)
+  }
+
+  private producerOf(transactionalId: string, connection: ConnectionContext): Producer {
+    const known = this.producers.get(transactionalId)
+    if (known?.connection === connection) return known
+    if (known !== undefined) endWait(known)
+    const producer: Producer = { connection, transactionalId, groupId: null, timer: null, reached: new Set() }
+    this.producers.set(transactionalId, producer)
     connection.onClose(() => {
       endWait(producer)
-      this.producers.delete(connection)
+      if (this.producers.get(transactionalId) === producer) this.producers.delete(transactionalId)
     })
     return producer
   }
 
-  private startWait(producer: Producer, request: RequestOf<'addOffsetsToTxn'>): void {
+  private startWait(producer: Producer, groupId: string): void {
     endWait(producer)
     if (!producer.connection.isOpen) return
-    const hadCoordinator = this.deps.hasCoordinator(request.groupId)
+    const hadCoordinator = this.deps.hasCoordinator(groupId)
     const isAfterFailover = this.deps.clock.mono() - this.brokerLeftAt < cacheLifetimeMs
-    const timer = this.deps.clock.after(isAfterFailover ? waitAfterFailoverMs : waitMaxMs, () => {
+    producer.timer = this.deps.clock.after(isAfterFailover ? waitAfterFailoverMs : waitMaxMs, () => {
       // The client's lookup must succeed at any broker: its next connection is idle, so it cannot be recognized and closed again.
-      if (hadCoordinator && this.deps.hasCoordinator(request.groupId)) this.disconnect(producer, request)
-      else this.startWait(producer, request)
+      if (hadCoordinator && this.deps.hasCoordinator(groupId)) this.disconnect(producer, groupId)
+      else this.startWait(producer, groupId)
     })
-    producer.wait = { request, timer }
   }
 
-  private disconnect(producer: Producer, { transactionalId, groupId }: RequestOf<'addOffsetsToTxn'>): void {
+  private disconnect(producer: Producer, groupId: string): void {
     endWait(producer)
+    producer.groupId = null
     this.closedConnections += 1
-    const message = `Closing the connection of transactional id ${JSON.stringify(transactionalId)}, so that librdkafka finds the coordinator of group ${JSON.stringify(groupId)}`
+    const message = `Closing the connection of transactional id ${JSON.stringify(producer.transactionalId)}, so that librdkafka finds the coordinator of group ${JSON.stringify(groupId)}`
     this.deps.log.write('debug', 'librdkafka-reconnect', message)
     producer.connection.disconnect()
   }
 }
 
 function endWait(producer: Producer): void {
-  producer.wait?.timer.cancel()
-  producer.wait = null
+  producer.timer?.cancel()
+  producer.timer = null
 }
