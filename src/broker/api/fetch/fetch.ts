@@ -57,6 +57,11 @@ export interface FetchDeps {
   readonly fetchIdleMaxWaitMs?: Millis
 }
 
+export interface InterruptibleContext extends RequestContext {
+  /** Called when the fetch starts to wait. `endWait` makes it respond as at its deadline. Returns a function that unregisters it. */
+  readonly onWait?: (endWait: () => void) => () => void
+}
+
 type FetchResponse = ResponseDraftOf<'fetch'>
 
 /** The result of reading one partition. */
@@ -92,6 +97,7 @@ class FetchOperation implements FetchWaiter, Sleeper {
   private readonly deps: FetchDeps
   private readonly connection: RequestContext['connection']
   private readonly throttle: RequestContext['throttle']
+  private readonly onWait: InterruptibleContext['onWait']
   private readonly access: Access
   private readonly session: FetchContext
   private readonly fetcher: Fetcher
@@ -124,12 +130,13 @@ class FetchOperation implements FetchWaiter, Sleeper {
   /** The partitions whose remote records are lost. Their results are empty, and `respond` adds the error. */
   private unreadablePartitions: Set<SessionPartition> | null = null
 
-  constructor(deps: FetchDeps, selector: ReplicaSelector | null, request: RequestOf<'fetch'>, context: RequestContext) {
+  constructor(deps: FetchDeps, selector: ReplicaSelector | null, request: RequestOf<'fetch'>, context: InterruptibleContext) {
     const now = deps.clock.mono()
     const byReplicaState = context.apiVersion >= 15
     this.deps = deps
     this.connection = context.connection
     this.throttle = context.throttle
+    this.onWait = context.onWait
     this.apiVersion = context.apiVersion
     const replicaId = byReplicaState ? request.replicaState.replicaId : request.replicaId
     this.fetcher = {
@@ -231,6 +238,7 @@ class FetchOperation implements FetchWaiter, Sleeper {
     this.touched ||= this.session.isTouched
     this.session.watch(this)
     this.deps.wakeQueue.schedule(this)
+    const unregister = this.onWait?.(() => this.endWait())
     while (!this.isEnough(results)) {
       // Drop the results; they are read again with the new data.
       this.session.markRead(results)
@@ -245,16 +253,23 @@ class FetchOperation implements FetchWaiter, Sleeper {
         if (!this.superseded) results = await this.collectAgain()
       } catch (error) {
         this.deps.wakeQueue.cancel(this)
+        unregister?.()
         this.fail(error)
       }
     }
     this.deps.wakeQueue.cancel(this)
+    unregister?.()
     forget()
     if (!this.abandoned) return this.respond(results)
     this.permit?.close()
     this.hold(-this.heldBytes)
     this.session.abandon()
     return { responses: [] }
+  }
+
+  private endWait(): void {
+    this.deadline = Math.min(this.deadline, this.deps.clock.mono())
+    this.onTouched()
   }
 
   /** A wait for memory or an unreadable partition moves `respondBy`. */

@@ -10,10 +10,11 @@ import { ClusterWorld } from '../../../sim/cluster-world.ts'
 
 const options = { timeoutMs: requestMs }
 
-async function cluster(properties: Readonly<Record<string, string>> = {}) {
+/** With three partitions, every broker is a leader of the topic. */
+async function cluster(properties: Readonly<Record<string, string>> = {}, partitionCount = 3) {
   const world = new ClusterWorld(3, 1, properties)
   await world.startAll()
-  const topicId = await createTopic(world, 't', 3)
+  const topicId = await createTopic(world, 't', 3, {}, partitionCount)
   const leader = world.leaderOf('t', 0)
   const follower = (leader % 3) + 1
 
@@ -23,9 +24,9 @@ async function cluster(properties: Readonly<Record<string, string>> = {}) {
     return peer
   }
 
-  async function fetchErrors(peer: Peer, { rackId = '', currentLeaderEpoch = -1, maxWaitMs = 0, minBytes = 1 } = {}) {
+  async function fetchErrors(peer: Peer, { rackId = '', currentLeaderEpoch = -1, maxWaitMs = 0 } = {}) {
     const topics = [{ topicId, partitions: [{ partition: 0, currentLeaderEpoch, fetchOffset: 0, partitionMaxBytes: 1024 }] }]
-    const { responses } = await world.run(peer.request(apis.fetch, 17, { maxWaitMs, minBytes, rackId, topics }, options))
+    const { responses } = await world.run(peer.request(apis.fetch, 17, { maxWaitMs, minBytes: 1, rackId, topics }, options))
     return responses.flatMap(({ partitions }) => partitions.map((it) => it.errorCode))
   }
 
@@ -50,7 +51,7 @@ test('misdirected fetches alternate between an empty response and an error that 
   assert.deepEqual(await fetchErrors(peer, { currentLeaderEpoch: 0 }), [ErrorCode.NOT_LEADER_OR_FOLLOWER])
 })
 
-test('a fenced broker fails one fetch elsewhere, and has a live address for a minute', async () => {
+test('a fenced leader fails one fetch elsewhere, and has a live address for a minute', async () => {
   const { world, leader, connect, fetchErrors, listedFollower, killFollower } = await cluster()
   const peer = await connect(leader)
   assert.deepEqual(await fetchErrors(peer), [ErrorCode.NONE])
@@ -63,15 +64,15 @@ test('a fenced broker fails one fetch elsewhere, and has a live address for a mi
   assert.deepEqual(await listedFollower(peer), [])
 })
 
-test('an idle fetch waits one second, unless it asks for more than one byte', async () => {
-  const { world, leader, connect, fetchErrors } = await cluster()
+test('an idle fetch keeps its wait, and gets no error when a broker that leads none of its topics stops', async () => {
+  const { world, leader, follower, connect, fetchErrors } = await cluster({}, 1)
   const peer = await connect(leader)
-  const secondsWaited = async (minBytes: number) => {
-    const from = world.clock.mono()
-    await fetchErrors(peer, { maxWaitMs: 4000, minBytes })
-    return Math.round((world.clock.mono() - from) / 1000)
-  }
-  assert.deepEqual([await secondsWaited(1), await secondsWaited(2)], [1, 4])
+  const from = world.clock.mono()
+  world.kill(follower)
+  assert.deepEqual(await fetchErrors(peer, { maxWaitMs: 4000 }), [ErrorCode.NONE])
+  assert.equal(Math.round((world.clock.mono() - from) / 1000), 4)
+  assert.equal(world.image().brokers.byId(follower)?.fenced, true)
+  assert.deepEqual(await fetchErrors(peer), [ErrorCode.NONE])
 })
 
 test('an unnamed connection matches, unless its client id is that of a franz-go client', async () => {
@@ -84,18 +85,23 @@ test('an unnamed connection matches, unless its client id is that of a franz-go 
   assert.deepEqual(await listedFollower(world.peer(leader, 'another')), [world.endpoint(leader)])
 })
 
-test('an idle fetch session keeps its wait if its partitions had the epochs of another client', async () => {
-  const { world, leader, topicId } = await cluster()
-  const secondsWaited = async (lastFetchedEpoch: number) => {
+test('an idle fetch session ends when a leader stops, unless its partitions had the epochs of another client', async () => {
+  const { world, leader, follower, topicId } = await cluster()
+  const openSession = async (lastFetchedEpoch: number) => {
     const peer = world.peer(leader)
     const partitions = [{ partition: 0, currentLeaderEpoch: 0, lastFetchedEpoch, fetchOffset: 0, partitionMaxBytes: 1024 }]
     const full = { maxWaitMs: 0, minBytes: 1, sessionEpoch: 0, topics: [{ topicId, partitions }] }
     const { sessionId } = await world.run(peer.request(apis.fetch, 17, full, options))
-    const from = world.clock.mono()
-    await world.run(peer.request(apis.fetch, 17, { maxWaitMs: 4000, minBytes: 1, sessionId, sessionEpoch: 1, topics: [] }, options))
-    return Math.round((world.clock.mono() - from) / 1000)
+    return { peer, sessionId }
   }
-  assert.deepEqual([await secondsWaited(-1), await secondsWaited(0)], [4, 1])
+  const sessions = [await openSession(-1), await openSession(0)]
+  const from = world.clock.mono()
+  const endedEarly = sessions.map(async ({ peer, sessionId }) => {
+    await peer.request(apis.fetch, 17, { maxWaitMs: 4000, minBytes: 1, sessionId, sessionEpoch: 1, topics: [] }, options)
+    return world.clock.mono() - from < 3000
+  })
+  world.kill(follower)
+  assert.deepEqual(await world.run(Promise.all(endedEarly)), [false, true])
 })
 
 for (const [software, isEnabled] of [

@@ -14,6 +14,7 @@ import {
 } from '../../../network/server/handlers.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
+import type { InterruptibleContext } from '../../api/fetch/fetch.ts'
 import { withoutRecords } from '../../api/fetch/fetch-read.ts'
 import type { BrokerHandlers, ClientWorkaround, WorkaroundContext } from '../client-workaround.ts'
 import { PlatformaticRecognition } from './recognition.ts'
@@ -21,13 +22,16 @@ import { fetchWithoutHints, produceWithoutHints } from './without-hints.ts'
 
 /** Twice the client's request timeout, after which it retries a fetch at a vanished host. */
 const aliasDurationMs: Millis = 60_000
-/** The client gives up on a dead broker after 3 s. Its next fetch must arrive here before that, to refresh its metadata. */
-const fetchWaitMaxMs: Millis = 1000
 
-/** A connection's previous fetch. */
-interface LastFetch {
-  readonly unfenced: readonly NodeId[]
-  readonly wasEmptied: boolean
+/** A connection that fetches. */
+interface Reader {
+  /** The brokers that have led a partition of its topics. The client may be fetching from them too. */
+  readonly leaders: Set<NodeId>
+  /** The topics whose leaders at `appliedOffset` are in `leaders`. */
+  readonly scannedTopics: Set<Uuid>
+  appliedOffset: Offset
+  /** Its previous fetch got the empty response. */
+  wasEmptied: boolean
 }
 
 /**
@@ -37,13 +41,15 @@ interface LastFetch {
  * - Metadata lists a fenced broker with this broker's address, so that the retry reaches a live broker.
  * - A fetch at the wrong broker succeeds without partitions. That changes none of the client's offsets.
  * - FENCED_LEADER_EPOCH makes the client refresh its metadata. Version 1 does that for no other error, not even a refused connection.
+ * - A waiting fetch ends when a leader of its topics is fenced. The client gives up on that broker after 3 s, and must get the error first.
  */
 class PlatformaticFailover implements ClientWorkaround {
   private readonly nodeId: NodeId
   private readonly clock: Clock
   private readonly view: WorkaroundContext['view']
   private readonly recognition = new PlatformaticRecognition()
-  private readonly lastFetches = new WeakMap<ConnectionContext, LastFetch>()
+  private readonly readers = new WeakMap<ConnectionContext, Reader>()
+  private readonly waits = new Map<() => void, Reader>()
   private readonly aliases = new Map<NodeId, { readonly brokerEpoch: number; readonly expiresAt: Millis }>()
   private sourceTopics: { readonly appliedOffset: Offset; readonly byId: ReadonlyMap<Uuid | undefined, TopicImage> } | null = null
   private redirects = 0
@@ -72,11 +78,17 @@ class PlatformaticFailover implements ClientWorkaround {
       },
       fetch: (request, context) => {
         if (!this.recognition.matchesFetch(request, context)) return handlers.fetch(request, context)
-        // With a larger minBytes, the application has chosen its wait for batching.
-        const maxWaitMs = request.minBytes > 1 ? request.maxWaitMs : Math.min(request.maxWaitMs, fetchWaitMaxMs)
-        return this.maybeRedirect(request, context) ?? mapResponse(handlers.fetch({ ...request, maxWaitMs }, context), fetchWithoutHints)
+        const reader = this.readerOf(request, context.connection)
+        const interruptible: InterruptibleContext = { ...context, onWait: (endWait) => this.onWait(reader, endWait) }
+        return this.maybeRedirect(reader, request, context) ?? mapResponse(handlers.fetch(request, interruptible), fetchWithoutHints)
       },
     }
+  }
+
+  start(): void {
+    this.view.subscribe(() => {
+      for (const [endWait, reader] of this.waits) if (this.lostLeadersOf(reader).length > 0) endWait()
+    })
   }
 
   collectMetrics(writer: MetricWriter): void {
@@ -98,15 +110,45 @@ class PlatformaticFailover implements ClientWorkaround {
     return { ...response, brokers }
   }
 
+  private readerOf({ topics }: RequestOf<'fetch'>, connection: ConnectionContext): Reader {
+    const { image, appliedOffset } = this.view
+    const reader = this.readers.get(connection) ?? { leaders: new Set(), scannedTopics: new Set(), appliedOffset, wasEmptied: false }
+    this.readers.set(connection, reader)
+    if (reader.appliedOffset !== appliedOffset) reader.scannedTopics.clear()
+    reader.appliedOffset = appliedOffset
+    for (const { topicId } of topics) {
+      const topic = image.topics.byId(topicId)
+      if (topic === undefined || reader.scannedTopics.has(topicId)) continue
+      reader.scannedTopics.add(topicId)
+      for (const partition of topic.partitions)
+        if (partition !== undefined && this.isLive(partition.leader)) reader.leaders.add(partition.leader)
+    }
+    return reader
+  }
+
+  private isLive(broker: NodeId): boolean {
+    return this.view.image.brokers.byId(broker)?.fenced === false
+  }
+
+  private lostLeadersOf({ leaders }: Reader): readonly NodeId[] {
+    return [...leaders].filter((id) => !this.isLive(id))
+  }
+
+  private onWait(reader: Reader, endWait: () => void): () => void {
+    this.waits.set(endWait, reader)
+    if (this.lostLeadersOf(reader).length > 0) endWait()
+    return () => this.waits.delete(endWait)
+  }
+
   /** Misdirected fetches alternate between the empty response and the error, whose retry delay prevents a busy loop. */
-  private maybeRedirect(request: RequestOf<'fetch'>, context: RequestContext): ResponseDraftOf<'fetch'> | undefined {
-    const last = this.lastFetches.get(context.connection)
-    const unfenced = [...this.view.image.brokers.all()].filter((it) => !it.fenced).map((it) => it.id)
+  private maybeRedirect(reader: Reader, request: RequestOf<'fetch'>, context: RequestContext): ResponseDraftOf<'fetch'> | undefined {
     const isMisdirected = this.isMisdirected(request)
-    const wasEmptied = isMisdirected && last?.wasEmptied !== true
-    this.lastFetches.set(context.connection, { unfenced, wasEmptied })
+    const wasEmptied = isMisdirected && !reader.wasEmptied
+    reader.wasEmptied = wasEmptied
+    const lostLeaders = this.lostLeadersOf(reader)
+    for (const id of lostLeaders) reader.leaders.delete(id)
     // Version 2 uses fetch sessions, and refreshes its metadata when it loses a connection.
-    const hasLostBroker = request.sessionId === 0 && last !== undefined && last.unfenced.some((id) => !unfenced.includes(id))
+    const hasLostBroker = request.sessionId === 0 && lostLeaders.length > 0
     if (!(isMisdirected || hasLostBroker) || !this.mayReadAll(request, context)) return undefined
     this.redirects += 1
     return { errorCode: ErrorCode.NONE, sessionId: 0, responses: wasEmptied ? [] : fencedPartitions(request) }
