@@ -382,3 +382,13 @@ for (const copied of [['a', 'b', 'c'], []]) {
     assert.deepEqual([await late.fetch(50), await late.latest()], ['OFFSET_OUT_OF_RANGE', end])
   })
 }
+
+test('after a promotion, a commit with an old epoch is stored unchanged, and kafkajs need not rejoin', async () => {
+  const { west } = await mirrored()
+  await alter(west, 'promote')
+  await west.until(() => mirrorOf(west.image(), 't')?.state === 'stopped', syncMs)
+  await write(west, 'x', 'y', 'z')
+  assert.equal(await commit(west, 'old epoch', 5, 0), 'NONE')
+  assert.equal(await offsetOf(west, 'old epoch'), 5)
+  assert.equal(await consumerOf(west, 11).fetch(5), 'NONE')
+})

@@ -323,20 +323,43 @@ test('a failover fences the old source only on request, and only once', async ()
   assert.equal(mirrorOf(east.image(), 'orders'), null)
 })
 
+/** Returns a function that sends JoinGroup in kafkajs's version, always over the same connection. */
+async function joinerOf(world: ClusterWorld, assignor: string) {
+  await world.run(world.admin().toAny(apis.findCoordinator, { keyType: 0, coordinatorKeys: ['readers'] }))
+  await world.clock.advance(1_000)
+  const peer = world.peer(1, 'kafkajs')
+  const protocols = [{ name: assignor, metadata: Buffer.alloc(0) }]
+  const join = { groupId: 'readers', sessionTimeoutMs: 6_000, rebalanceTimeoutMs: 30_000, protocolType: 'consumer', protocols }
+  return { peer, joinAs: (memberId: string) => peer.request(apis.joinGroup, 5, { ...join, memberId }, patient) }
+}
+
+test('members on one connection get their own ids on a cluster without links, and with the assignor of another library', async () => {
+  const { east, west } = await mirroredSites()
+  for (const [world, assignor] of [
+    [east, 'RoundRobinAssigner'],
+    [west, 'range'],
+  ] as const) {
+    const { joinAs } = await joinerOf(world, assignor)
+    assert.equal((await world.run(joinAs('expired'))).errorCode, ErrorCode.UNKNOWN_MEMBER_ID)
+    const [first, second] = await world.run(Promise.all([joinAs(''), joinAs('')]))
+    assert.notEqual(first.memberId, second.memberId)
+  }
+})
+
 test('a moved kafkajs consumer that rejoins several times at once becomes one member', async () => {
   const { west } = await mirroredSites()
   await redirectTo(west, 'east')
-  await west.run(west.admin().toAny(apis.findCoordinator, { keyType: 0, coordinatorKeys: ['readers'] }))
-  const peer = west.peer(1, 'kafkajs')
-  const protocols = [{ name: 'range', metadata: Buffer.alloc(0) }]
-  const join = { groupId: 'readers', sessionTimeoutMs: 30_000, rebalanceTimeoutMs: 30_000, protocolType: 'consumer', protocols }
-  const joinAs = (memberId: string) => peer.request(apis.joinGroup, 5, { ...join, memberId }, patient)
+  const { peer, joinAs } = await joinerOf(west, 'RoundRobinAssigner')
   assert.equal((await west.run(joinAs('from-east'))).errorCode, ErrorCode.UNKNOWN_MEMBER_ID)
   const [{ memberId }, , second] = await west.run(Promise.all([joinAs(''), joinAs('from-east'), joinAs('')]))
   assert.equal(second.memberId, memberId)
   assert.equal((await west.run(joinAs(memberId))).members.length, 1)
 
   await west.run(peer.request(apis.leaveGroup, 2, { groupId: 'readers', memberId }, patient))
-  assert.equal((await west.run(joinAs(memberId))).errorCode, ErrorCode.UNKNOWN_MEMBER_ID)
   assert.notEqual((await west.run(joinAs(''))).memberId, memberId)
+
+  assert.equal((await west.run(joinAs(memberId))).errorCode, ErrorCode.UNKNOWN_MEMBER_ID)
+  const expiring = await west.run(joinAs(''))
+  await west.clock.advance(6_000)
+  assert.notEqual((await west.run(joinAs(''))).memberId, expiring.memberId)
 })

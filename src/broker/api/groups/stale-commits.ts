@@ -71,7 +71,9 @@ export class StaleCommits {
     const image = name === '' ? topics.byId(topicId) : topics.byName(name)
     if (image === undefined) return null
     const mirror = mirrorOf(this.broker.image, image.name)
-    return mirror !== null && isSwitchedHere(mirror) && partitions.some((it) => isSuspect(request, it, mirror)) ? { image, mirror } : null
+    // A promotion loses no records, so an old epoch can only be that of a client that never updates it.
+    if (mirror === null || !isSwitchedHere(mirror) || mirror.wasPromoted) return null
+    return partitions.some((it) => isSuspect(request, it, mirror)) ? { image, mirror } : null
   }
 
   /** Null if a leader is unavailable. */

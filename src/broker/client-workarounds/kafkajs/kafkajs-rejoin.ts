@@ -1,5 +1,6 @@
 import { type Backoff, backoffMs } from '../../../base/backoff.ts'
 import type { ContainedErrors } from '../../../base/containment.ts'
+import { grouped } from '../../../base/grouped.ts'
 import type { Clock, Log } from '../../../base/ports.ts'
 import { sleep } from '../../../base/time-slices.ts'
 import { type Millis, NO_NODE, type NodeId } from '../../../base/units.ts'
@@ -7,10 +8,11 @@ import { brokerFamilies } from '../../../base/metrics/families/broker.ts'
 import type { MetricWriter } from '../../../base/metrics/writer.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { OFFSETS_TOPIC } from '../../../protocol/internal-topics.ts'
-import type { Handler, RequestContext, RequestOf, ResponseDraftOf } from '../../../network/server/handlers.ts'
+import type { ConnectionContext, Handler, RequestContext, RequestOf, ResponseDraftOf } from '../../../network/server/handlers.ts'
 import { withoutRecords } from '../../api/fetch/fetch-read.ts'
 import { clientHostOf } from '../../api/groups/group-command.ts'
 import { BrokerChannel } from '../../channels/broker-channel.ts'
+import { partitionOfKey } from '../../metadata/partition-of-key.ts'
 import { recentSwitchOffset } from '../../replicas/recent-switch.ts'
 import type { ClientWorkaround, WorkaroundContext } from '../client-workaround.ts'
 import { kafkajsVersions } from './kafkajs-connections.ts'
@@ -20,16 +22,36 @@ export interface KafkajsRejoinDeps {
   readonly clock: Clock
   readonly log: Pick<Log, 'write'>
   readonly containedErrors: ContainedErrors
+  /** Whether the broker is registered and not fenced. */
+  isLive(broker: NodeId): boolean
   /** Resolves with null if the lookup must be repeated. */
-  findMembers(move: CoordinatorMove): Promise<readonly MovedMember[] | null>
+  findMembers(move: CoordinatorMove, groupIds?: readonly string[]): Promise<readonly MovedMember[] | null>
 }
 
 interface RecentMove extends CoordinatorMove {
   readonly expiresAt: Millis
   /** Started by the first fetch of kafkajs. Resolves when fetches stop waiting for the lookup. */
   lookup: Promise<void> | null
-  memberKeys: ReadonlySet<string>
+  /** The members that had not joined the new coordinator at the latest lookup, by `clientKeyOf`. */
+  members: Map<string, readonly MovedMember[]>
   readonly notifiedConnections: WeakSet<object>
+}
+
+/** A broker that has recently lost a partition of `__consumer_offsets`. Members may still be calling it. */
+interface FormerCoordinator {
+  readonly partition: number
+  readonly broker: NodeId
+  readonly expiresAt: Millis
+  /** The coordinator of the latest move that was recorded for it. */
+  successor: NodeId
+}
+
+type FetchTopics = RequestOf<'fetch'>['topics']
+
+interface LatestFetch {
+  readonly topics: FetchTopics
+  /** A consumer keeps its connection after a rebalance has taken its partitions. */
+  readonly expiresAt: Millis
 }
 
 /** Longer than a fetch from a vanished host blocks kafkajs (30 s). After that the consumer has restarted by itself. */
@@ -41,7 +63,11 @@ const lookupBackoff: Backoff = { firstMs: 25, maxMs: 2_000 }
 export function kafkajsRejoin(context: WorkaroundContext): ClientWorkaround {
   const { ports, config, view } = context
   const channel = new BrokerChannel(context, `broker-${config.nodeId}-kafkajs-rejoin`)
-  const rejoin = new KafkajsRejoin({ ...ports, findMembers: (move) => findMovedMembers(channel, move) })
+  const rejoin = new KafkajsRejoin({
+    ...ports,
+    isLive: (broker) => view.image.brokers.byId(broker)?.fenced === false,
+    findMembers: (move, groupIds) => findMovedMembers(channel, move, groupIds),
+  })
   const update = (): void => rejoin.onMetadata(view.image.topics.byName(OFFSETS_TOPIC)?.partitions ?? [])
   return {
     wrap: ({ fetch }) => ({ fetch: rejoin.guard(rejoinAfterSwitch(context, fetch)) }),
@@ -59,16 +85,23 @@ export function kafkajsRejoin(context: WorkaroundContext): ClientWorkaround {
 
 /**
  * Makes kafkajs consumers find their group's new coordinator (decision 0076). kafkajs looks up a coordinator only when it joins, and it
- * rejoins when a fetch fails with NOT_LEADER_OR_FOLLOWER. After a coordinator moves, one fetch of each member therefore gets that error.
+ * rejoins when a fetch fails with NOT_LEADER_OR_FOLLOWER. After a coordinator stops, one fetch of each member therefore gets that error.
+ * A rejoin discards the consumer's uncommitted positions, so a healthy consumer must not get it.
  *
- *  1. A connection gets at most one error per move.
- *  2. Only the fetch of a member's first partition fails, so that several brokers do not make it rejoin at once.
- *  3. A broker without kafkajs consumers sends no requests.
+ *  1. The old coordinator has stopped. A running one returns NOT_COORDINATOR, which makes kafkajs rejoin.
+ *  2. The new coordinator has just confirmed that the member has not joined there.
+ *  3. Every connection that matches the member belongs to such a member. Consumers of several groups can share a client id.
+ *  4. A connection gets at most one error per move.
+ *  5. Only the fetch of a member's first partition fails, so that several brokers do not make it rejoin at once.
+ *  6. A broker without kafkajs consumers sends no requests.
  */
 export class KafkajsRejoin {
   private readonly deps: KafkajsRejoinDeps
   /** The latest leader of each partition of `__consumer_offsets`. It stays while the partition is offline. */
   private readonly coordinators = new Map<number, NodeId>()
+  private formerCoordinators: readonly FormerCoordinator[] = []
+  /** The latest fetch of each open connection, by `clientKeyOf`. */
+  private readonly fetches = new Map<string, Map<ConnectionContext, LatestFetch>>()
   private readonly moves = new Set<RecentMove>()
   private failedFetches = 0
 
@@ -79,26 +112,37 @@ export class KafkajsRejoin {
   /** Takes the current partitions of `__consumer_offsets`. */
   onMetadata(offsetsPartitions: readonly ({ readonly leader: NodeId } | undefined)[]): void {
     this.expireMoves()
-    const moved = new Map<NodeId, readonly number[]>()
-    for (const [index, partition] of offsetsPartitions.entries()) {
-      const leader = partition?.leader ?? NO_NODE
+    const now = this.deps.clock.mono()
+    const expiresAt = now + moveRetentionMs
+    const formers = this.formerCoordinators.filter((it) => now < it.expiresAt)
+    for (const [partition, state] of offsetsPartitions.entries()) {
+      const leader = state?.leader ?? NO_NODE
       if (leader === NO_NODE) continue
-      if (leader !== (this.coordinators.get(index) ?? leader)) moved.set(leader, [...(moved.get(leader) ?? []), index])
-      this.coordinators.set(index, leader)
+      const broker = this.coordinators.get(partition) ?? leader
+      if (broker !== leader) formers.push({ partition, broker, expiresAt, successor: NO_NODE })
+      this.coordinators.set(partition, leader)
+    }
+    this.formerCoordinators = formers.filter((it) => it.broker !== this.coordinators.get(it.partition))
+    const moved = new Map<NodeId, Set<number>>()
+    for (const former of this.formerCoordinators) {
+      const coordinator = this.coordinators.get(former.partition) ?? NO_NODE
+      if (former.successor === coordinator || this.deps.isLive(former.broker)) continue
+      former.successor = coordinator
+      moved.set(coordinator, (moved.get(coordinator) ?? new Set<number>()).add(former.partition))
     }
     for (const [coordinator, partitions] of moved) {
-      const move = { coordinator, partitions, partitionCount: offsetsPartitions.length }
-      const expiresAt = this.deps.clock.mono() + moveRetentionMs
-      this.moves.add({ ...move, expiresAt, lookup: null, memberKeys: new Set(), notifiedConnections: new WeakSet() })
+      const move = { coordinator, partitions: [...partitions], partitionCount: offsetsPartitions.length }
+      this.moves.add({ ...move, expiresAt, lookup: null, members: new Map(), notifiedConnections: new WeakSet() })
     }
   }
 
   guard(fetch: Handler<'fetch'>): Handler<'fetch'> {
     return (request, context) => {
-      if (this.moves.size === 0 || !resemblesKafkajs(request, context)) return fetch(request, context)
+      if (!resemblesKafkajs(request, context)) return fetch(request, context)
+      this.remember(request.topics, context)
+      if (this.moves.size === 0) return fetch(request, context)
       this.expireMoves()
-      const lookups = [...this.moves].map((move) => (move.lookup ??= this.startLookup(move)))
-      return Promise.all(lookups).then(() => this.maybeFail(request, context) ?? fetch(request, context))
+      return this.maybeFail(request.topics, context).then((response) => response ?? fetch(request, context))
     }
   }
 
@@ -128,7 +172,7 @@ export class KafkajsRejoin {
       if (partitions.length === 0) return
       const members = await this.deps.findMembers({ ...move, partitions })
       if (members !== null) {
-        move.memberKeys = new Set(members.map(keyOf))
+        move.members = new Map(grouped(members, clientKeyOf))
         return
       }
       await sleep(this.deps.clock, backoffMs(lookupBackoff, retries))
@@ -136,14 +180,54 @@ export class KafkajsRejoin {
     }
   }
 
-  private maybeFail({ topics }: RequestOf<'fetch'>, { connection, clientId }: RequestContext): ResponseDraftOf<'fetch'> | null {
-    const clientHost = clientHostOf(connection.clientHost)
-    const isMemberOf = ({ memberKeys }: RecentMove): boolean =>
-      memberKeys.size > 0 &&
-      topics.some(({ topic, partitions }) =>
-        partitions.some(({ partition }) => memberKeys.has(keyOf({ clientHost, clientId, topic, partition }))),
-      )
-    const moves = [...this.moves].filter((move) => !move.notifiedConnections.has(connection) && isMemberOf(move))
+  private remember(topics: FetchTopics, context: RequestContext): void {
+    const { connection } = context
+    const key = clientKeyOfRequest(context)
+    const fetches = this.fetches.get(key) ?? new Map<ConnectionContext, LatestFetch>()
+    const isNew = !fetches.has(connection)
+    this.fetches.set(key, fetches.set(connection, { topics, expiresAt: this.deps.clock.mono() + moveRetentionMs }))
+    if (!isNew) return
+    connection.onClose(() => {
+      fetches.delete(connection)
+      if (fetches.size === 0) this.fetches.delete(key)
+    })
+  }
+
+  /** The moves that have left this fetch's consumer with a stopped coordinator. Empty if the fetch may be that of another consumer. */
+  private movesOf(topics: FetchTopics, context: RequestContext): readonly RecentMove[] {
+    const key = clientKeyOfRequest(context)
+    const membersOf = (move: RecentMove) => (move.members.get(key) ?? []).filter((it) => hasPartition(topics, it))
+    const moves = [...this.moves].filter((move) => !move.notifiedConnections.has(context.connection) && membersOf(move).length > 0)
+    if (moves.length === 0) return moves
+    const members = moves.flatMap(membersOf)
+    const candidates = [...(this.fetches.get(key) ?? [])].filter(
+      ([connection, fetched]) =>
+        this.deps.clock.mono() < fetched.expiresAt &&
+        !moves.some((move) => move.notifiedConnections.has(connection)) &&
+        members.some((it) => hasPartition(fetched.topics, it)),
+    )
+    return candidates.length <= members.length ? moves : []
+  }
+
+  /** Drops the client's members that have joined since the lookup, or whose coordinator has changed again. False if the lookup fails. */
+  private async refresh(move: RecentMove, key: string): Promise<boolean> {
+    const groupIds = [...new Set(move.members.get(key)?.map((it) => it.groupId))]
+    const isCurrent = (groupId: string): boolean => this.coordinators.get(partitionOfKey(groupId, move.partitionCount)) === move.coordinator
+    const current = groupIds.filter(isCurrent)
+    const members = current.length === 0 ? [] : await this.deps.findMembers(move, current)
+    if (members === null) return false
+    move.members.set(
+      key,
+      members.filter((it) => clientKeyOf(it) === key),
+    )
+    return true
+  }
+
+  private async maybeFail(topics: FetchTopics, context: RequestContext): Promise<ResponseDraftOf<'fetch'> | null> {
+    const { connection, clientId } = context
+    await Promise.all([...this.moves].map((move) => (move.lookup ??= this.startLookup(move))))
+    const refreshed = await Promise.all(this.movesOf(topics, context).map((move) => this.refresh(move, clientKeyOfRequest(context))))
+    const moves = refreshed.includes(true) ? this.movesOf(topics, context) : []
     if (moves.length === 0) return null
     for (const move of moves) move.notifiedConnections.add(connection)
     this.failedFetches += 1
@@ -156,7 +240,7 @@ export class KafkajsRejoin {
 /**
  * After a failover, kafkajs can fetch from its old position before a heartbeat makes it rejoin. If it is still processing those records
  * when it rejoins, it commits their offsets. A connection whose first fetch starts above a switch offset is therefore
- * made to rejoin first (decision 0142).
+ * made to rejoin first (decision 0142). A promotion loses no records, so every position is valid after it.
  */
 function rejoinAfterSwitch({ hosted, ports }: WorkaroundContext, fetch: Handler<'fetch'>): Handler<'fetch'> {
   const checked = new WeakSet<object>()
@@ -166,14 +250,15 @@ function rejoinAfterSwitch({ hosted, ports }: WorkaroundContext, fetch: Handler<
     const isAhead = request.topics.some(({ topic, partitions }) =>
       partitions.some(({ partition, fetchOffset }) => {
         const replica = hosted.byName(topic, partition)
-        return replica !== undefined && fetchOffset > (recentSwitchOffset(replica, ports.clock.wall()) ?? Infinity)
+        if (replica === undefined || replica.mirror?.wasPromoted === true) return false
+        return fetchOffset > (recentSwitchOffset(replica, ports.clock.wall()) ?? Infinity)
       }),
     )
     return isAhead ? rejoinResponse(request.topics) : fetch(request, context)
   }
 }
 
-function rejoinResponse(topics: RequestOf<'fetch'>['topics']): ResponseDraftOf<'fetch'> {
+function rejoinResponse(topics: FetchTopics): ResponseDraftOf<'fetch'> {
   const responses = topics.map(({ topic, partitions }) => ({
     topic,
     partitions: partitions.map(({ partition }) => withoutRecords(partition, ErrorCode.NOT_LEADER_OR_FOLLOWER)),
@@ -182,10 +267,19 @@ function rejoinResponse(topics: RequestOf<'fetch'>['topics']): ResponseDraftOf<'
 }
 
 /** kafkajs does not send its name. It uses neither fetch sessions nor leader epochs. */
-function resemblesKafkajs({ replicaId, sessionEpoch, topics }: RequestOf<'fetch'>, { apiVersion }: RequestContext): boolean {
-  return apiVersion === kafkajsVersions.fetch && replicaId < 0 && sessionEpoch === -1 && topics[0]?.partitions[0]?.currentLeaderEpoch === -1
+function resemblesKafkajs({ replicaId, sessionEpoch, topics }: RequestOf<'fetch'>, { apiVersion, connection }: RequestContext): boolean {
+  if (apiVersion !== kafkajsVersions.fetch || connection.softwareName !== '') return false
+  return replicaId < 0 && sessionEpoch === -1 && topics[0]?.partitions[0]?.currentLeaderEpoch === -1
 }
 
-function keyOf({ clientHost, clientId, topic, partition }: MovedMember): string {
-  return `${clientHost} ${topic} ${partition} ${clientId}`
+function hasPartition(topics: FetchTopics, { topic, partition }: MovedMember): boolean {
+  return topics.some((it) => it.topic === topic && it.partitions.some((fetched) => fetched.partition === partition))
+}
+
+function clientKeyOf({ clientHost, clientId }: Pick<MovedMember, 'clientHost' | 'clientId'>): string {
+  return `${clientHost} ${clientId}`
+}
+
+function clientKeyOfRequest({ connection, clientId }: RequestContext): string {
+  return clientKeyOf({ clientHost: clientHostOf(connection.clientHost), clientId })
 }

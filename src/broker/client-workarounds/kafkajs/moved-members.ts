@@ -7,7 +7,7 @@ import { onlyLoadedMembersField } from '../../../protocol/loaded-members.ts'
 import type { BrokerRequests } from '../../channels/broker-channel.ts'
 import { partitionOfKey } from '../../metadata/partition-of-key.ts'
 
-/** Partitions of `__consumer_offsets` that one metadata batch moved to one broker. */
+/** Partitions of `__consumer_offsets` that one broker has taken over from brokers that have stopped. */
 export interface CoordinatorMove {
   readonly coordinator: NodeId
   readonly partitions: readonly number[]
@@ -16,6 +16,7 @@ export interface CoordinatorMove {
 
 /** A Fetch request names no group, so a member is recognized by its client and by one of its partitions. */
 export interface MovedMember {
+  readonly groupId: string
   readonly clientHost: string
   readonly clientId: string
   readonly topic: string
@@ -24,18 +25,25 @@ export interface MovedMember {
 
 const timeoutMs: Millis = 2_000
 const groupsPerRequestMax = 100
-/** The assignors of clients that find a new coordinator by themselves. kafkajs names its own RoundRobinAssigner. */
-const standardAssignors: ReadonlySet<string> = new Set(['range', 'roundrobin', 'sticky', 'cooperative-sticky', 'stream'])
+/** The assignors of other clients. kafkajs names its own RoundRobinAssigner. */
+export const standardAssignors: ReadonlySet<string> = new Set(['range', 'roundrobin', 'sticky', 'cooperative-sticky', 'stream'])
 const notReady: ReadonlySet<number> = new Set([
   ErrorCode.NOT_COORDINATOR,
   ErrorCode.COORDINATOR_NOT_AVAILABLE,
   ErrorCode.COORDINATOR_LOAD_IN_PROGRESS,
 ])
 
-/** Asks the new coordinator for the members of the moved groups that may use kafkajs. Returns null if it is unreachable or not ready. */
-export async function findMovedMembers(brokers: BrokerRequests, move: CoordinatorMove): Promise<readonly MovedMember[] | null> {
+/**
+ * Asks the new coordinator for the members that may use kafkajs and have yet to join there, in the given groups or else in all moved ones.
+ * Returns null if it is unreachable or not ready.
+ */
+export async function findMovedMembers(
+  brokers: BrokerRequests,
+  move: CoordinatorMove,
+  knownGroupIds?: readonly string[],
+): Promise<readonly MovedMember[] | null> {
   try {
-    const groupIds = await listMovedGroups(brokers, move)
+    const groupIds = knownGroupIds ?? (await listMovedGroups(brokers, move))
     if (groupIds === null) return null
     const members: MovedMember[][] = []
     for (let at = 0; at < groupIds.length; at += groupsPerRequestMax) {
@@ -66,10 +74,10 @@ async function describeMembers(brokers: BrokerRequests, coordinator: NodeId, gro
   const { groups } = await brokers.request(coordinator, apis.describeGroups, request, { timeoutMs })
   if (groups.some((it) => notReady.has(it.errorCode))) return null
   return groups
-    .flatMap((it) => (standardAssignors.has(it.protocolData) ? [] : it.members))
-    .flatMap(({ clientHost, clientId, memberAssignment }) => {
+    .flatMap((it) => (standardAssignors.has(it.protocolData) ? [] : it.members.map((member) => ({ ...member, groupId: it.groupId }))))
+    .flatMap(({ groupId, clientHost, clientId, memberAssignment }) => {
       const first = parseAssignment(memberAssignment)?.assignedPartitions.find((it) => it.partitions.length > 0)
       const partition = first?.partitions[0]
-      return first === undefined || partition === undefined ? [] : [{ clientHost, clientId, topic: first.topic, partition }]
+      return first === undefined || partition === undefined ? [] : [{ groupId, clientHost, clientId, topic: first.topic, partition }]
     })
 }
