@@ -85,7 +85,7 @@ export const odradekRows: readonly ConfigKey[] = [
     does: 'Whether a broker [makes kafkajs producers resend a whole call](client-workarounds.md#kafkajs-producers) after a leader moves. Fewer records are lost, and more are duplicated.',
   }),
   boolean('odradek.kafkajs.rejoin.enable', true, 'low', {
-    does: 'Whether a broker fails one fetch of a kafkajs consumer whose group coordinator has moved, so that the consumer finds the new one.',
+    does: 'Whether a broker fails one fetch of a kafkajs consumer whose group coordinator has stopped, so that the consumer finds the new one.',
   }),
   boolean('odradek.platformatic.failover.enable', true, 'low', {
     does: 'Whether a broker adapts its Metadata, Fetch and Produce responses to @platformatic/kafka, so that the client finds a new leader.',
