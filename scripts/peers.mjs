@@ -1,4 +1,4 @@
-// Fetches and builds the stock clients for the integration tests: Kafka's jars (Maven), the Java programs (javac), the franz-go program
+// Fetches and builds the stock clients for the integration tests: Kafka's jars (Maven), the Java programs (javac), the Go programs
 // (Go), the Python clients (pip), Node clients (npm, g++), a schema registry (Maven), S3 servers and Kubernetes (micromamba), and a minimal
 // Debian (debootstrap). Exits 1 if any step fails.
 //   node scripts/peers.mjs
@@ -31,6 +31,8 @@ import {
   oldPythonRequirements,
   onPath,
   python,
+  python22Requirements,
+  saramaBinary,
   schemaPythonRequirements,
   seaweedBinary,
   streamsClassPath,
@@ -72,11 +74,15 @@ await step('the jars of Kafka Streams', () => {
   if (!streamsJarsComplete()) fetchStreamsJars()
 })
 await step('franz-go program of test/rig/go', () => franzBinary())
+await step('sarama program of test/rig/sarama', () => saramaBinary())
 await step('Python packages of test/rig/python', () => {
   if (python() === undefined) createPythonEnvironment()
 })
 await step('kafka-python 2.0.2', () => {
   if (python(oldPythonRequirements) === undefined) createPythonEnvironment(oldPythonRequirements)
+})
+await step('kafka-python 2.2', () => {
+  if (python(python22Requirements) === undefined) createPythonEnvironment(python22Requirements)
 })
 await step('MinIO, an S3 server', () => {
   if (!existsSync(minioBinary)) fetchMinio()

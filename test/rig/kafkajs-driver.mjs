@@ -5,9 +5,10 @@ import { until } from './processes.mjs'
 
 const fetchWaitMs = 20
 
-/** Sends one partition per call, because kafkajs can drop or duplicate records when it retries a call for several partitions. */
-async function send(sender, topic, records) {
+/** By default one partition per call, because kafkajs can drop or duplicate records when it retries a call for several partitions. */
+async function send(sender, topic, records, inOneCall = false) {
   const messages = records.map(([partition, value]) => ({ partition, value }))
+  if (inOneCall) return void (await sender.send({ topic, messages }))
   for (const partition of new Set(messages.map((it) => it.partition)))
     await sender.send({ topic, messages: messages.filter((it) => it.partition === partition) })
 }
@@ -50,7 +51,7 @@ export function kafkajsDriver(brokers) {
     async begin(_, producer) {
       producer.transaction = await producer.client.transaction()
     },
-    send: ({ topic, records }, { client, transaction }) => send(transaction ?? client, topic, records),
+    send: ({ topic, records, inOneCall }, { client, transaction }) => send(transaction ?? client, topic, records, inOneCall),
     commit: (_, { transaction }) => transaction.commit(),
     abort: (_, { transaction }) => transaction.abort(),
     close: (_, { client }) => client.disconnect(),

@@ -10,7 +10,6 @@ import { fileURLToPath } from 'node:url'
 export const root = dirname(dirname(dirname(fileURLToPath(import.meta.url))))
 export const kafkaVersion = '4.4.0'
 const javaDirectory = join(root, 'test', 'rig', 'java')
-const goDirectory = join(root, 'test', 'rig', 'go')
 const pythonDirectory = join(root, 'test', 'rig', 'python')
 const builds = join(root, '.build', 'peers')
 const cache = process.env.ODRADEK_PEERS ?? join(process.env.XDG_CACHE_HOME ?? join(homedir(), '.cache'), 'odradek-peers')
@@ -296,20 +295,35 @@ export function streamsClassPath() {
   return [jars, classes].join(delimiter)
 }
 
-/** Builds the franz-go program in test/rig/go if needed, and returns its path. */
-export function franzBinary() {
-  const sources = [...filesBelow(goDirectory, '.go'), join(goDirectory, 'go.mod'), join(goDirectory, 'go.sum')]
-  const directory = buildOnce('go', sources, (out) =>
-    runOrThrow('go', ['build', '-o', join(out, 'franz'), '.'], {
-      cwd: goDirectory,
-      env: { ...process.env, GOFLAGS: '-mod=readonly -buildvcs=false' },
-    }),
-  )
-  return join(directory, 'franz')
+/** Builds the Go module in a directory of test/rig if needed, and returns the program's path. @param {string} module @param {string} name */
+function goBinary(module, name) {
+  const cwd = join(root, 'test', 'rig', module)
+  const sources = [...filesBelow(cwd, '.go'), join(cwd, 'go.mod'), join(cwd, 'go.sum')]
+  const env = { ...process.env, GOFLAGS: '-mod=readonly -buildvcs=false' }
+  const directory = buildOnce(module, sources, (out) => runOrThrow('go', ['build', '-o', join(out, name), '.'], { cwd, env }))
+  return join(directory, name)
+}
+
+export const franzBinary = () => goBinary('go', 'franz')
+
+export const saramaBinary = () => goBinary('sarama', 'sarama')
+
+/** @param {string} client @param {() => string} build */
+function missingGoClient(client, build) {
+  if (onPath('go') === undefined) return `needs Go (for ${client})`
+  try {
+    build()
+    return undefined
+  } catch (error) {
+    return `needs ${client}'s modules; ${FETCH} (${String(error).split('\n').at(-2) ?? ''})`
+  }
 }
 
 /** Two versions of kafka-python cannot share a virtual environment, so the old one has its own requirements file. */
 export const oldPythonRequirements = 'requirements-old.txt'
+
+/** kafka-python 2.2 is idempotent, and uses the Produce version of kafkajs. */
+export const python22Requirements = 'requirements-2.2.txt'
 
 /** The Python of the virtual environment for a requirements file of test/rig/python; undefined if scripts/peers.mjs has not created it. */
 export function python(requirements = 'requirements.txt') {
@@ -355,6 +369,9 @@ const missing = {
   oldPython() {
     return python(oldPythonRequirements) === undefined ? `needs kafka-python 2.0.2; ${FETCH} (requires Python 3, pip and venv)` : undefined
   },
+  python22() {
+    return python(python22Requirements) === undefined ? `needs kafka-python 2.2; ${FETCH} (requires Python 3, pip and venv)` : undefined
+  },
   oldLibrdkafka() {
     const program = python(oldPythonRequirements)
     const isInstalled = program !== undefined && spawnSync(program, ['-c', 'import confluent_kafka']).status === 0
@@ -395,15 +412,8 @@ const missing = {
       ? undefined
       : 'needs ZooKeeper (Debian: apt-get install --no-install-recommends zookeeper)'
   },
-  franz() {
-    if (onPath('go') === undefined) return 'needs Go (for franz-go)'
-    try {
-      franzBinary()
-      return undefined
-    } catch (error) {
-      return `needs franz-go's modules; ${FETCH} (${String(error).split('\n').at(-2) ?? ''})`
-    }
-  },
+  franz: () => missingGoClient('franz-go', franzBinary),
+  sarama: () => missingGoClient('sarama', saramaBinary),
 }
 
 /** Why a tool is unavailable, or undefined if it is installed. @param {keyof typeof missing} tool */

@@ -1,8 +1,9 @@
 // The transaction tests that every client library runs. A driver executes these steps with its library:
 //   init {producer, transactionalId}           creates a producer with that name, and initializes its transactions
-//     With a null id the producer is only idempotent (Java, Python and kafkajs).
+//     With a null id the producer is only idempotent.
 //   begin, commit, abort, close {producer}
 //   send {producer, topic, records}            waits for the acknowledgements
+//     kafkajs makes one call for each partition, unless `inOneCall` is set.
 //   read {topic, partitions, isolation, count} returns at least `count` records from the start of the topic, and any that follow at once
 //   transform {transactionalId, group, from, to, count, commit}
 //     A new group member reads like `read`, with read_committed. One transaction writes the values in upper case and the consumed offsets.

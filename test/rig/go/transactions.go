@@ -51,7 +51,11 @@ func (c transactionClients) run(command transactionCommand) (any, error) {
 	producer := c.producers[command.Producer]
 	switch command.Step {
 	case "init":
-		producer = must(kgo.NewClient(c.options(kgo.TransactionalID(command.TransactionalID))...))
+		options := c.options()
+		if command.TransactionalID != "" {
+			options = append(options, kgo.TransactionalID(command.TransactionalID))
+		}
+		producer = must(kgo.NewClient(options...))
 		c.producers[command.Producer] = producer
 		_, _, err := producer.ProducerID(ctx)
 		return nil, err

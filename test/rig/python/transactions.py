@@ -70,7 +70,7 @@ class KafkaPython:
         self.bootstrap = bootstrap.split(",")
 
     def producer(self, transactional_id):
-        return self.kafka.KafkaProducer(bootstrap_servers=self.bootstrap, transactional_id=transactional_id)
+        return self.kafka.KafkaProducer(bootstrap_servers=self.bootstrap, transactional_id=transactional_id, enable_idempotence=True)
 
     def send(self, producer, topic, records):
         for sent in [producer.send(topic, value.encode(), partition=partition) for partition, value in records]:
