@@ -5,7 +5,7 @@ import { test } from 'node:test'
 import type { Peer } from '../../../network/client/peer.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { createTopic, requestMs } from '../../../sim/cluster-requests.ts'
+import { ask, createTopic, requestMs } from '../../../sim/cluster-requests.ts'
 import { ClusterWorld } from '../../../sim/cluster-world.ts'
 
 const options = { timeoutMs: requestMs }
@@ -64,7 +64,7 @@ test('a fenced leader fails one fetch elsewhere, and has a live address for a mi
   assert.deepEqual(await listedFollower(peer), [])
 })
 
-test('an idle fetch keeps its wait, and gets no error when a broker that leads none of its topics stops', async () => {
+test('an idle fetch keeps its wait, and gets no error when a broker that leads no partition stops', async () => {
   const { world, leader, follower, connect, fetchErrors } = await cluster({}, 1)
   const peer = await connect(leader)
   const from = world.clock.mono()
@@ -73,6 +73,20 @@ test('an idle fetch keeps its wait, and gets no error when a broker that leads n
   assert.equal(Math.round((world.clock.mono() - from) / 1000), 4)
   assert.equal(world.image().brokers.byId(follower)?.fenced, true)
   assert.deepEqual(await fetchErrors(peer), [ErrorCode.NONE])
+})
+
+test('a fetch fails once when the only leader of another topic stops, because the client may read that topic too', async () => {
+  const { world, leader, follower, connect, fetchErrors } = await cluster({}, 1)
+  const assignments = [{ partitionIndex: 0, brokerIds: [follower, leader] }]
+  const topics = [{ name: 'other', numPartitions: -1, replicationFactor: -1, assignments, configs: [] }]
+  await ask(world, leader, apis.createTopics, { topics, timeoutMs: 1_000 })
+  await world.clock.advance(1_000)
+  const peer = await connect(leader)
+  const from = world.clock.mono()
+  world.kill(follower)
+  assert.deepEqual(await fetchErrors(peer, { maxWaitMs: 4000 }), [ErrorCode.NONE])
+  assert.ok(world.clock.mono() - from < 3000)
+  assert.deepEqual([await fetchErrors(peer), await fetchErrors(peer)], [[ErrorCode.FENCED_LEADER_EPOCH], [ErrorCode.NONE]])
 })
 
 test('an unnamed connection matches, unless its client id is that of a franz-go client', async () => {

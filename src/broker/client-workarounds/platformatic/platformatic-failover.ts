@@ -2,6 +2,7 @@ import { brokerFamilies } from '../../../base/metrics/families/broker.ts'
 import type { MetricWriter } from '../../../base/metrics/writer.ts'
 import type { Clock } from '../../../base/ports.ts'
 import type { Millis, NodeId, Offset, Uuid } from '../../../base/units.ts'
+import type { ClusterImage } from '../../../metadata/image.ts'
 import { mirrorOf } from '../../../metadata/mirrors.ts'
 import type { TopicImage } from '../../../metadata/topics-image.ts'
 import { accessOf } from '../../../network/server/authorization/access.ts'
@@ -14,6 +15,7 @@ import {
 } from '../../../network/server/handlers.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
+import { isInternalTopic } from '../../../protocol/internal-topics.ts'
 import type { InterruptibleContext } from '../../api/fetch/fetch.ts'
 import { withoutRecords } from '../../api/fetch/fetch-read.ts'
 import type { BrokerHandlers, ClientWorkaround, WorkaroundContext } from '../client-workaround.ts'
@@ -25,11 +27,8 @@ const aliasDurationMs: Millis = 60_000
 
 /** A connection that fetches. */
 interface Reader {
-  /** The brokers that have led a partition of its topics. The client may be fetching from them too. */
+  /** The brokers that the client may be fetching from too. Its other topics are unknown here, so the leaders of all topics count. */
   readonly leaders: Set<NodeId>
-  /** The topics whose leaders at `appliedOffset` are in `leaders`. */
-  readonly scannedTopics: Set<Uuid>
-  appliedOffset: Offset
   /** Its previous fetch got the empty response. */
   wasEmptied: boolean
 }
@@ -41,7 +40,7 @@ interface Reader {
  * - Metadata lists a fenced broker with this broker's address, so that the retry reaches a live broker.
  * - A fetch at the wrong broker succeeds without partitions. That changes none of the client's offsets.
  * - FENCED_LEADER_EPOCH makes the client refresh its metadata. Version 1 does that for no other error, not even a refused connection.
- * - A waiting fetch ends when a leader of its topics is fenced. The client gives up on that broker after 3 s, and must get the error first.
+ * - A waiting fetch ends when a leader is fenced. The client gives up on that broker after 3 s, and must get the error first.
  */
 class PlatformaticFailover implements ClientWorkaround {
   private readonly nodeId: NodeId
@@ -52,6 +51,7 @@ class PlatformaticFailover implements ClientWorkaround {
   private readonly waits = new Map<() => void, Reader>()
   private readonly aliases = new Map<NodeId, { readonly brokerEpoch: number; readonly expiresAt: Millis }>()
   private sourceTopics: { readonly appliedOffset: Offset; readonly byId: ReadonlyMap<Uuid | undefined, TopicImage> } | null = null
+  private leaders: { readonly appliedOffset: Offset; readonly ids: ReadonlySet<NodeId> } | null = null
   private redirects = 0
 
   constructor({ config, ports, view }: WorkaroundContext) {
@@ -78,7 +78,7 @@ class PlatformaticFailover implements ClientWorkaround {
       },
       fetch: (request, context) => {
         if (!this.recognition.matchesFetch(request, context)) return handlers.fetch(request, context)
-        const reader = this.readerOf(request, context.connection)
+        const reader = this.readerOf(context.connection)
         const interruptible: InterruptibleContext = { ...context, onWait: (endWait) => this.onWait(reader, endWait) }
         return this.maybeRedirect(reader, request, context) ?? mapResponse(handlers.fetch(request, interruptible), fetchWithoutHints)
       },
@@ -110,19 +110,12 @@ class PlatformaticFailover implements ClientWorkaround {
     return { ...response, brokers }
   }
 
-  private readerOf({ topics }: RequestOf<'fetch'>, connection: ConnectionContext): Reader {
-    const { image, appliedOffset } = this.view
-    const reader = this.readers.get(connection) ?? { leaders: new Set(), scannedTopics: new Set(), appliedOffset, wasEmptied: false }
+  private readerOf(connection: ConnectionContext): Reader {
+    const reader = this.readers.get(connection) ?? { leaders: new Set(), wasEmptied: false }
     this.readers.set(connection, reader)
-    if (reader.appliedOffset !== appliedOffset) reader.scannedTopics.clear()
-    reader.appliedOffset = appliedOffset
-    for (const { topicId } of topics) {
-      const topic = image.topics.byId(topicId)
-      if (topic === undefined || reader.scannedTopics.has(topicId)) continue
-      reader.scannedTopics.add(topicId)
-      for (const partition of topic.partitions)
-        if (partition !== undefined && this.isLive(partition.leader)) reader.leaders.add(partition.leader)
-    }
+    const { image, appliedOffset } = this.view
+    if (this.leaders?.appliedOffset !== appliedOffset) this.leaders = { appliedOffset, ids: liveLeadersOf(image) }
+    for (const id of this.leaders.ids) reader.leaders.add(id)
     return reader
   }
 
@@ -184,6 +177,18 @@ class PlatformaticFailover implements ClientWorkaround {
       }),
     )
   }
+}
+
+/** The unfenced brokers that lead a partition of an application's topic. */
+function liveLeadersOf({ brokers, topics }: ClusterImage): ReadonlySet<NodeId> {
+  const unseen = new Set([...brokers.all()].filter((it) => !it.fenced).map((it) => it.id))
+  const leaders = new Set<NodeId>()
+  for (const { name, partitions } of topics.all()) {
+    if (unseen.size === 0) break
+    if (isInternalTopic(name)) continue
+    for (const it of partitions) if (it !== undefined && unseen.delete(it.leader)) leaders.add(it.leader)
+  }
+  return leaders
 }
 
 function fencedPartitions(request: RequestOf<'fetch'>): NonNullable<ResponseDraftOf<'fetch'>['responses']> {
