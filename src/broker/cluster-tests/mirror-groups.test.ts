@@ -112,14 +112,14 @@ function unverifiedGroups(world: ClusterWorld) {
 }
 
 /** One connection of a consumer that sends no leader epochs. Fetch version 11 is that of kafkajs. */
-function consumerOf(world: ClusterWorld, version: number) {
-  const peer = world.peer(1)
+function consumerOf(world: ClusterWorld, version: number, clientId?: string) {
+  const peer = world.peer(1, clientId)
   const options = { timeoutMs: requestMs }
   return {
     async fetch(fetchOffset: number) {
       const topics = [{ topic: 't', partitions: [{ partition: 0, fetchOffset, partitionMaxBytes: 1_000 }] }]
       const { responses } = await world.run(peer.request(apis.fetch, version, { maxWaitMs: 0, minBytes: 0, topics }, options))
-      return errorName(responses[0]?.partitions[0]?.errorCode ?? -1)
+      return responses.length === 0 ? 'empty' : errorName(responses[0]?.partitions[0]?.errorCode ?? -1)
     },
     async latest() {
       const topics = [{ name: 't', partitions: [{ partitionIndex: 0, timestamp: -1 }] }]
@@ -383,12 +383,38 @@ for (const copied of [['a', 'b', 'c'], []]) {
   })
 }
 
-test('after a promotion, a commit with an old epoch is stored unchanged, and kafkajs need not rejoin', async () => {
+/** Makes a consumer with the default client id the only member of group `classic`, with partition t-0. Returns its commit function. */
+async function joinAsOwner(world: ClusterWorld) {
+  await join(world, 'classic', 't', 'm')
+  const memberId = (await ask(world, 1, apis.describeGroups, { groups: ['classic'] })).groups[0]?.members[0]?.memberId ?? ''
+  return (committedOffset: number, committedLeaderEpoch: number) => {
+    const topics = [{ name: 't', partitions: [{ partitionIndex: 0, committedOffset, committedLeaderEpoch, committedMetadata: '' }] }]
+    return ask(world, 1, apis.offsetCommit, { groupId: 'classic', memberId, generationIdOrMemberEpoch: 1, topics }, 9)
+  }
+}
+
+test('after a promotion, only a member keeps a position above the switch offset', async () => {
   const { west } = await mirrored()
   await alter(west, 'promote')
   await west.until(() => mirrorOf(west.image(), 't')?.state === 'stopped', syncMs)
   await write(west, 'x', 'y', 'z')
   assert.equal(await commit(west, 'old epoch', 5, 0), 'NONE')
-  assert.equal(await offsetOf(west, 'old epoch'), 5)
-  assert.equal(await consumerOf(west, 11).fetch(5), 'NONE')
+  assert.equal(await offsetOf(west, 'old epoch'), 3)
+  assert.equal(await consumerOf(west, 11).fetch(5), 'NOT_LEADER_OR_FOLLOWER')
+  const commitAsMember = await joinAsOwner(west)
+  await commitAsMember(5, 0)
+  assert.equal(await offsetOf(west, 'classic'), 5)
+})
+
+test('after a failover, a kafkajs member of the new site rejoins only if it is ambiguous and has committed', async () => {
+  const { west } = await mirrored()
+  await alter(west, 'failover')
+  await write(west, 'x', 'y', 'z')
+  const commitAsMember = await joinAsOwner(west)
+  const member = consumerOf(west, 11)
+  assert.deepEqual([await member.fetch(5), await member.fetch(5)], ['empty', 'NONE'])
+  assert.equal(await consumerOf(west, 11, 'another client').fetch(5), 'NOT_LEADER_OR_FOLLOWER')
+  assert.equal(await consumerOf(west, 11).fetch(5), 'empty')
+  await commitAsMember(5, -1)
+  assert.equal(await consumerOf(west, 11).fetch(5), 'NOT_LEADER_OR_FOLLOWER')
 })

@@ -71,8 +71,10 @@ export class StaleCommits {
     const image = name === '' ? topics.byId(topicId) : topics.byName(name)
     if (image === undefined) return null
     const mirror = mirrorOf(this.broker.image, image.name)
-    // A promotion loses no records, so an old epoch can only be that of a client that never updates it.
-    if (mirror === null || !isSwitchedHere(mirror) || mirror.wasPromoted) return null
+    if (mirror === null || !isSwitchedHere(mirror)) return null
+    // A promotion loses no records, and a member has started from the offsets here. Its old epoch means that it never updates the epoch.
+    // Another consumer may have read past transaction markers that the fenced source appended after the switch.
+    if (mirror.wasPromoted && request.generationIdOrMemberEpoch >= 0) return null
     return partitions.some((it) => isSuspect(request, it, mirror)) ? { image, mirror } : null
   }
 

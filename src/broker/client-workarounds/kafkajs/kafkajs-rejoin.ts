@@ -11,12 +11,13 @@ import { OFFSETS_TOPIC } from '../../../protocol/internal-topics.ts'
 import type { ConnectionContext, Handler, RequestContext, RequestOf, ResponseDraftOf } from '../../../network/server/handlers.ts'
 import { withoutRecords } from '../../api/fetch/fetch-read.ts'
 import { clientHostOf } from '../../api/groups/group-command.ts'
-import { BrokerChannel } from '../../channels/broker-channel.ts'
+import { BrokerChannel, type BrokerRequests } from '../../channels/broker-channel.ts'
 import { partitionOfKey } from '../../metadata/partition-of-key.ts'
 import { recentSwitchOffset } from '../../replicas/recent-switch.ts'
 import type { ClientWorkaround, WorkaroundContext } from '../client-workaround.ts'
 import { kafkajsVersions } from './kafkajs-connections.ts'
-import { type CoordinatorMove, findMovedMembers, type MovedMember } from './moved-members.ts'
+import { type CoordinatorMove, findMovedMembers, hasCommitted, type MovedMember } from './moved-members.ts'
+import { siteMembers } from './site-members.ts'
 
 export interface KafkajsRejoinDeps {
   readonly clock: Clock
@@ -48,6 +49,8 @@ interface FormerCoordinator {
 
 type FetchTopics = RequestOf<'fetch'>['topics']
 
+type Partition = Pick<MovedMember, 'topic' | 'partition'>
+
 interface LatestFetch {
   readonly topics: FetchTopics
   /** A consumer keeps its connection after a rebalance has taken its partitions. */
@@ -70,7 +73,7 @@ export function kafkajsRejoin(context: WorkaroundContext): ClientWorkaround {
   })
   const update = (): void => rejoin.onMetadata(view.image.topics.byName(OFFSETS_TOPIC)?.partitions ?? [])
   return {
-    wrap: ({ fetch }) => ({ fetch: rejoin.guard(rejoinAfterSwitch(context, fetch)) }),
+    wrap: ({ fetch }) => ({ fetch: rejoin.guard(rejoinAfterSwitch(context, channel, rejoin, fetch)) }),
     start() {
       update()
       view.subscribe(update)
@@ -146,6 +149,14 @@ export class KafkajsRejoin {
     }
   }
 
+  /** The connections with the request's address and client id that have recently fetched one of the partitions. */
+  connectionsFetching(partitions: readonly Partition[], context: RequestContext): readonly ConnectionContext[] {
+    const now = this.deps.clock.mono()
+    return [...(this.fetches.get(clientKeyOfRequest(context)) ?? [])]
+      .filter(([, { topics, expiresAt }]) => now < expiresAt && partitions.some((it) => hasPartition(topics, it)))
+      .map(([connection]) => connection)
+  }
+
   collectMetrics(writer: MetricWriter): void {
     writer.add(brokerFamilies.kafkajsRejoins, this.failedFetches)
   }
@@ -200,12 +211,7 @@ export class KafkajsRejoin {
     const moves = [...this.moves].filter((move) => !move.notifiedConnections.has(context.connection) && membersOf(move).length > 0)
     if (moves.length === 0) return moves
     const members = moves.flatMap(membersOf)
-    const candidates = [...(this.fetches.get(key) ?? [])].filter(
-      ([connection, fetched]) =>
-        this.deps.clock.mono() < fetched.expiresAt &&
-        !moves.some((move) => move.notifiedConnections.has(connection)) &&
-        members.some((it) => hasPartition(fetched.topics, it)),
-    )
+    const candidates = this.connectionsFetching(members, context).filter((it) => !moves.some((move) => move.notifiedConnections.has(it)))
     return candidates.length <= members.length ? moves : []
   }
 
@@ -238,23 +244,43 @@ export class KafkajsRejoin {
 }
 
 /**
- * After a failover, kafkajs can fetch from its old position before a heartbeat makes it rejoin. If it is still processing those records
+ * After a switch, kafkajs can fetch from its old position before a heartbeat makes it rejoin. If it is still processing those records
  * when it rejoins, it commits their offsets. A connection whose first fetch starts above a switch offset is therefore
- * made to rejoin first (decision 0142). A promotion loses no records, so every position is valid after it.
+ * made to rejoin first, unless its consumer is already a member here (decision 0142).
  */
-function rejoinAfterSwitch({ hosted, ports }: WorkaroundContext, fetch: Handler<'fetch'>): Handler<'fetch'> {
+function rejoinAfterSwitch(
+  { hosted, ports, view }: WorkaroundContext,
+  brokers: BrokerRequests,
+  rejoin: KafkajsRejoin,
+  fetch: Handler<'fetch'>,
+): Handler<'fetch'> {
   const checked = new WeakSet<object>()
+  const listMembers = siteMembers(view, ports.clock, brokers)
+  const mustRejoin = async (ahead: Partition, context: RequestContext): Promise<boolean> => {
+    const members = await listMembers()
+    const owners = members.filter(
+      (member) =>
+        clientKeyOf(member) === clientKeyOfRequest(context) &&
+        member.partitions.some((it) => it.topic === ahead.topic && it.partition === ahead.partition),
+    )
+    if (owners.length === 0) return true
+    if (rejoin.connectionsFetching([ahead], context).length <= owners.length) return false
+    // The fetch may be that of an owner. A rebalance makes a group skip records only in a partition without a committed offset.
+    const partitionsOf = (groupId: string) => members.filter((it) => it.groupId === groupId).flatMap((it) => it.partitions)
+    return !(await Promise.all(owners.map((it) => hasCommitted(brokers, it, partitionsOf(it.groupId))))).includes(false)
+  }
   return (request, context) => {
     if (!resemblesKafkajs(request, context) || checked.has(context.connection)) return fetch(request, context)
     checked.add(context.connection)
-    const isAhead = request.topics.some(({ topic, partitions }) =>
-      partitions.some(({ partition, fetchOffset }) => {
+    const ahead = request.topics
+      .flatMap(({ topic, partitions }) => partitions.map(({ partition, fetchOffset }) => ({ topic, partition, fetchOffset })))
+      .find(({ topic, partition, fetchOffset }) => {
         const replica = hosted.byName(topic, partition)
-        if (replica === undefined || replica.mirror?.wasPromoted === true) return false
-        return fetchOffset > (recentSwitchOffset(replica, ports.clock.wall()) ?? Infinity)
-      }),
-    )
-    return isAhead ? rejoinResponse(request.topics) : fetch(request, context)
+        return replica !== undefined && fetchOffset > (recentSwitchOffset(replica, ports.clock.wall()) ?? Infinity)
+      })
+    if (ahead === undefined) return fetch(request, context)
+    // A member may have sent this fetch before it joined. An empty response, as for a throttled fetch, makes it send its current position.
+    return mustRejoin(ahead, context).then((isNeeded) => (isNeeded ? rejoinResponse(request.topics) : { responses: [] }))
   }
 }
 
@@ -272,7 +298,7 @@ function resemblesKafkajs({ replicaId, sessionEpoch, topics }: RequestOf<'fetch'
   return replicaId < 0 && sessionEpoch === -1 && topics[0]?.partitions[0]?.currentLeaderEpoch === -1
 }
 
-function hasPartition(topics: FetchTopics, { topic, partition }: MovedMember): boolean {
+function hasPartition(topics: FetchTopics, { topic, partition }: Partition): boolean {
   return topics.some((it) => it.topic === topic && it.partitions.some((fetched) => fetched.partition === partition))
 }
 

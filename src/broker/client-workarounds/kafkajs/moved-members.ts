@@ -1,9 +1,10 @@
-import type { Millis, NodeId } from '../../../base/units.ts'
+import { type Millis, type NodeId, partitionName } from '../../../base/units.ts'
 import { PeerError } from '../../../network/client/peer.ts'
 import { parseAssignment } from '../../../coordinators/groups/subscriptions/consumer-protocol.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { onlyLoadedMembersField } from '../../../protocol/loaded-members.ts'
+import type { Tagged } from '../../../protocol/schema.ts'
 import type { BrokerRequests } from '../../channels/broker-channel.ts'
 import { partitionOfKey } from '../../metadata/partition-of-key.ts'
 
@@ -23,7 +24,16 @@ export interface MovedMember {
   readonly partition: number
 }
 
+export interface GroupMember extends Pick<MovedMember, 'groupId' | 'clientHost' | 'clientId'> {
+  readonly coordinator: NodeId
+  /** Empty while the group rebalances. */
+  readonly assignor: string
+  readonly partitions: readonly Pick<MovedMember, 'topic' | 'partition'>[]
+}
+
 const timeoutMs: Millis = 2_000
+/** Version 10 has topic ids in place of names. */
+const offsetFetchByName = { ...apis.offsetFetch, versionMax: 9 }
 const groupsPerRequestMax = 100
 /** The assignors of other clients. kafkajs names its own RoundRobinAssigner. */
 export const standardAssignors: ReadonlySet<string> = new Set(['range', 'roundrobin', 'sticky', 'cooperative-sticky', 'stream'])
@@ -40,20 +50,51 @@ const notReady: ReadonlySet<number> = new Set([
 export async function findMovedMembers(
   brokers: BrokerRequests,
   move: CoordinatorMove,
-  knownGroupIds?: readonly string[],
+  groupIds?: readonly string[],
 ): Promise<readonly MovedMember[] | null> {
+  const members = await findMembers(brokers, move, onlyLoadedMembersField.write({}), groupIds)
+  if (members === null) return null
+  return members.flatMap(({ groupId, clientHost, clientId, assignor, partitions: [first] }) =>
+    first === undefined || standardAssignors.has(assignor) ? [] : [{ groupId, clientHost, clientId, ...first }],
+  )
+}
+
+/** The members of the classic groups in a coordinator's partitions. Null if it is unreachable or not ready. */
+export async function findMembers(
+  brokers: BrokerRequests,
+  move: CoordinatorMove,
+  tags: Tagged = {},
+  knownGroupIds?: readonly string[],
+): Promise<readonly GroupMember[] | null> {
   try {
     const groupIds = knownGroupIds ?? (await listMovedGroups(brokers, move))
     if (groupIds === null) return null
-    const members: MovedMember[][] = []
+    const members: GroupMember[][] = []
     for (let at = 0; at < groupIds.length; at += groupsPerRequestMax) {
-      const described = await describeMembers(brokers, move.coordinator, groupIds.slice(at, at + groupsPerRequestMax))
+      const described = await describeMembers(brokers, move.coordinator, groupIds.slice(at, at + groupsPerRequestMax), tags)
       if (described === null) return null
       members.push(described)
     }
     return members.flat()
   } catch (error) {
     if (error instanceof PeerError) return null
+    throw error
+  }
+}
+
+/** Whether the member's group has a committed offset in each of the partitions. False if its coordinator does not respond. */
+export async function hasCommitted(
+  brokers: BrokerRequests,
+  { coordinator, groupId }: GroupMember,
+  partitions: GroupMember['partitions'],
+): Promise<boolean> {
+  try {
+    const { groups } = await brokers.request(coordinator, offsetFetchByName, { groups: [{ groupId, topics: null }] }, { timeoutMs })
+    const offsets = (groups[0]?.topics ?? []).flatMap(({ name, partitions }) => partitions.map((it) => ({ name, ...it })))
+    const committed = new Set(offsets.filter((it) => it.committedOffset >= 0).map((it) => partitionName(it.name, it.partitionIndex)))
+    return partitions.every((it) => committed.has(partitionName(it.topic, it.partition)))
+  } catch (error) {
+    if (error instanceof PeerError) return false
     throw error
   }
 }
@@ -69,15 +110,19 @@ async function listMovedGroups(brokers: BrokerRequests, move: CoordinatorMove): 
   return groups.filter((it) => it.protocolType === 'consumer' && it.groupState !== 'Empty' && hasMoved(it.groupId)).map((it) => it.groupId)
 }
 
-async function describeMembers(brokers: BrokerRequests, coordinator: NodeId, groupIds: readonly string[]): Promise<MovedMember[] | null> {
-  const request = { groups: groupIds, ...onlyLoadedMembersField.write({}) }
-  const { groups } = await brokers.request(coordinator, apis.describeGroups, request, { timeoutMs })
+async function describeMembers(
+  brokers: BrokerRequests,
+  coordinator: NodeId,
+  groupIds: readonly string[],
+  tags: Tagged = {},
+): Promise<GroupMember[] | null> {
+  const { groups } = await brokers.request(coordinator, apis.describeGroups, { groups: groupIds, ...tags }, { timeoutMs })
   if (groups.some((it) => notReady.has(it.errorCode))) return null
-  return groups
-    .flatMap((it) => (standardAssignors.has(it.protocolData) ? [] : it.members.map((member) => ({ ...member, groupId: it.groupId }))))
-    .flatMap(({ groupId, clientHost, clientId, memberAssignment }) => {
-      const first = parseAssignment(memberAssignment)?.assignedPartitions.find((it) => it.partitions.length > 0)
-      const partition = first?.partitions[0]
-      return first === undefined || partition === undefined ? [] : [{ groupId, clientHost, clientId, topic: first.topic, partition }]
-    })
+  return groups.flatMap(({ groupId, protocolData: assignor, members }) =>
+    members.map(({ clientHost, clientId, memberAssignment }) => {
+      const assigned = parseAssignment(memberAssignment)?.assignedPartitions ?? []
+      const partitions = assigned.flatMap((it) => it.partitions.map((partition) => ({ topic: it.topic, partition })))
+      return { coordinator, groupId, assignor, clientHost, clientId, partitions }
+    }),
+  )
 }
