@@ -393,7 +393,7 @@ async function joinAsOwner(world: ClusterWorld) {
   }
 }
 
-test('after a promotion, only a member keeps a position above the switch offset', async () => {
+test('after a promotion, no consumer keeps a position of the old site above the switch offset', async () => {
   const { west } = await mirrored()
   await alter(west, 'promote')
   await west.until(() => mirrorOf(west.image(), 't')?.state === 'stopped', syncMs)
@@ -403,6 +403,8 @@ test('after a promotion, only a member keeps a position above the switch offset'
   assert.equal(await consumerOf(west, 11).fetch(5), 'NOT_LEADER_OR_FOLLOWER')
   const commitAsMember = await joinAsOwner(west)
   await commitAsMember(5, 0)
+  assert.equal(await offsetOf(west, 'classic'), 3)
+  await commitAsMember(5, -1)
   assert.equal(await offsetOf(west, 'classic'), 5)
 })
 

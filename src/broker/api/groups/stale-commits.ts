@@ -71,11 +71,7 @@ export class StaleCommits {
     const image = name === '' ? topics.byId(topicId) : topics.byName(name)
     if (image === undefined) return null
     const mirror = mirrorOf(this.broker.image, image.name)
-    if (mirror === null || !isSwitchedHere(mirror)) return null
-    // A promotion loses no records, and a member has started from the offsets here. Its old epoch means that it never updates the epoch.
-    // Another consumer may have read past transaction markers that the fenced source appended after the switch.
-    if (mirror.wasPromoted && request.generationIdOrMemberEpoch >= 0) return null
-    return partitions.some((it) => isSuspect(request, it, mirror)) ? { image, mirror } : null
+    return mirror !== null && isSwitchedHere(mirror) && partitions.some((it) => isSuspect(request, it, mirror)) ? { image, mirror } : null
   }
 
   /** Null if a leader is unavailable. */
