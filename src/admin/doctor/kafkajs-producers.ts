@@ -9,7 +9,7 @@ import type { Finding } from './findings.ts'
 export const producerGuardKey = 'odradek.kafkajs.producer.guard.enable'
 const namedProducersMax = 5
 
-/** Warns of the kafkajs producers that are connected to these brokers. Rejects with AdminError. */
+/** Warns of the producers at these brokers that resemble kafkajs, which sends no software name. Rejects with AdminError. */
 export async function kafkajsProducerFindings(client: AdminClient, brokerIds: readonly NodeId[]): Promise<readonly Finding[]> {
   const request = { topics: [], ...kafkajsProducersField.write({ producers: [] }) }
   const responses = await Promise.all(brokerIds.map((id) => client.toBroker(id, apis.describeLogDirs, request)))
@@ -18,7 +18,7 @@ export async function kafkajsProducerFindings(client: AdminClient, brokerIds: re
   const names = [...new Set(producers.map(({ clientId, host }) => `${quoted(clientId)} at ${host}`))].toSorted()
   if (names.length === 0) return []
   const list = names.slice(0, namedProducersMax).join(', ') + (names.length > namedProducersMax ? ' and others' : '')
-  const message = `kafkajs producers are connected: ${list}. When kafkajs retries a send() to several partitions, it can duplicate or lose records.`
-  const remedy = 'Create them with safeProducer() from odradek/kafkajs, or use @confluentinc/kafka-javascript.'
+  const message = `These producers probably use kafkajs, judging by their requests: ${list}. When kafkajs retries a send() to several partitions, it can lose or duplicate records.`
+  const remedy = 'If they do, create them with safeProducer() from odradek/kafkajs, or use @confluentinc/kafka-javascript.'
   return [{ level: 'warning', code: 'kafkajs-producers', brokerId: null, message, remedy }]
 }

@@ -175,5 +175,5 @@ void test('doctor names connected kafkajs producers, and no other client', async
   assert.doesNotMatch(await doctor(), /kafkajs/)
   const send = await connectProducer()
   await send(toBoth('first'))
-  assert.match(await doctor(), /kafkajs producers are connected: "shop" at 127\.0\.0\.1\. /)
+  assert.match(await doctor(), /probably use kafkajs, judging by their requests: "shop" at 127\.0\.0\.1\. .*safeProducer/s)
 })
