@@ -166,7 +166,9 @@ export async function assertTransactions(cluster, name) {
       await producer.connect()
       for (const outcome of ['abort', 'commit']) {
         const transaction = await producer.transaction()
-        await transaction.send({ topic: name, messages: partitions.map((partition) => ({ partition, value: `${outcome} ${ids[at]}` })) })
+        // One partition per call, because kafkajs can drop or duplicate records when it retries a call for several partitions.
+        for (const partition of partitions)
+          await transaction.send({ topic: name, messages: [{ partition, value: `${outcome} ${ids[at]}` }] })
         await transaction[outcome]()
       }
     }
