@@ -15,11 +15,13 @@ import { enableHeapSampling, sampleHeap } from './heap.mjs'
 
 const restartEveryMs = 75_000
 const sampleEveryMs = 10_000
+/** Only a few files of each partition get this old. The number of younger ones varies with the rate of the clients. */
+const oldFileMs = 300_000
 const cycleEveryMs = 4_000
 const value = Buffer.alloc(1024, 'x')
 
 /** A figure has levelled off if it grows by at most 5 % plus this amount. */
-const allowances = { 'resident MiB': 2, 'live MiB': 0.5, 'open files': 10, 'disk MiB': 2, files: 30 }
+const allowances = { 'resident MiB': 2, 'live MiB': 0.5, 'open files': 10, 'disk MiB': 2, 'old files': 10 }
 
 /** Every kind of state expires within about two minutes. */
 const properties = {
@@ -51,11 +53,11 @@ const topicOf = (topic, numPartitions, settings = {}) => ({
   configEntries: Object.entries(settings).map(([name, setting]) => ({ name, value: String(setting) })),
 })
 
-/** The sizes of the files at or below `path`. A node may delete any of them meanwhile. */
-function fileSizes(path) {
+/** The files at or below `path`. A node may delete any of them meanwhile. */
+function filesAt(path) {
   try {
     const stats = statSync(path)
-    return stats.isDirectory() ? readdirSync(path).flatMap((name) => fileSizes(join(path, name))) : [stats.size]
+    return stats.isDirectory() ? readdirSync(path).flatMap((name) => filesAt(join(path, name))) : [stats]
   } catch (error) {
     if (error.code === 'ENOENT') return []
     throw error
@@ -63,8 +65,11 @@ function fileSizes(path) {
 }
 
 function diskUse(directories) {
-  const sizes = directories.flatMap(fileSizes)
-  return { 'disk MiB': sizes.reduce((sum, bytes) => sum + bytes, 0) / 2 ** 20, files: sizes.length }
+  const files = directories.flatMap(filesAt)
+  return {
+    'disk MiB': files.reduce((sum, { size }) => sum + size, 0) / 2 ** 20,
+    'old files': files.filter(({ mtimeMs }) => Date.now() - mtimeMs > oldFileMs).length,
+  }
 }
 
 const options = optionsOf({
