@@ -4,9 +4,9 @@ import { hasAuthorizer } from '../../config/authorizer-configs.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import { cleanShutdownName } from '../../log/checkpoints.ts'
 import { yieldToEventLoop } from '../../base/time-slices.ts'
+import { isControllerKey } from '../../metadata/controller-keys.ts'
 import { encodeRecord } from '../../metadata/record-frame.ts'
 import { snapshotFileName, writeSnapshotFile } from '../../metadata/quorum/snapshot-file.ts'
-import { isTimelineKey } from '../../metadata/timeline.ts'
 import { readStoppedCluster, type StoppedCluster } from '../../metadata/zookeeper/quorum/stopped-cluster.ts'
 import { exitCodes, StartProblem, usageProblem } from '../exit-codes.ts'
 import { createDurably, lockExistingDirectories } from '../log-directories.ts'
@@ -79,7 +79,7 @@ export async function fromZooKeeper(ports: Ports, options: FromZooKeeperOptions,
 
 function describe({ kind, clusterId, records, position, leftOut }: StoppedCluster, print: (line: string) => void): void {
   const count = (type: string): number => records.filter((it) => it.type === type).length
-  const configs = records.filter((it) => it.type === 'config' && !isTimelineKey(it.message.name)).length
+  const configs = records.filter((it) => it.type === 'config' && !isControllerKey(it.message.name)).length
   print(`Cluster ${clusterId} (${kind}): ${count('topic')} topics, ${count('partition')} partitions, ${configs} configurations.`)
   print(`Metadata snapshot: ${snapshotFileName(position)}. The name must be the same on every node.`)
   if (leftOut.length > 0) print('Not migrated, because KRaft has no equivalent:')

@@ -72,6 +72,18 @@ test('a controller that has not started gets the current metadata, even if it wa
   assert.notEqual(stored().image.topics.byName('later'), undefined)
 })
 
+test('the epochs of deleted topics are migrated in each direction, and do not count as configurations', async () => {
+  const { world, migrate } = await stoppedNode()
+  await world.startAll()
+  await ask(world, 1, apis.deleteTopics, { topics: [{ name: 't' }], timeoutMs: 5_000 })
+  await world.stop(1)
+  await migrate(toZooKeeper)
+  assert.match(await migrate(fromZooKeeper), / 0 topics, 0 partitions, 1 configurations/)
+  await world.startAll()
+  await createTopic(world, 't', 1)
+  assert.ok((world.partition('t', 0)?.leaderEpoch ?? 0) > 0)
+})
+
 test('the broker proves the history of the metadata after a migration in each direction', async () => {
   const { world, disk, config, ensemble, migrate } = await stoppedNode()
   const overZooKeeper = new ClusterWorld(1, 1, { 'zookeeper.connect': ensemble.connect }, { quorum: 'zookeeper' }).node(1).config
