@@ -249,6 +249,18 @@ test('a start offset past the end of the log moves to the end', async () => {
   assert.equal(await queue.storedStartOffset(), 2)
 })
 
+test('a start offset past the end of a recreated topic moves to the end too', async () => {
+  const { world } = await Queue.start()
+  await ask(world, 1, apis.deleteTopics, { topics: [{ name: 't' }], timeoutMs: 5_000 })
+  const queue = new Queue(world, await createTopic(world, 't', 1))
+  await queue.produce(batchOf('old'))
+  await queue.initialize(1, 1000)
+  const member = queue.member('1')
+  assert.equal(await member.acquire(), '')
+  await queue.produce(batchOf('new'))
+  assert.deepEqual((await member.fetch()).values, ['new'])
+})
+
 test('the state of truncated offsets does not hide the records of a new leader', async () => {
   const queue = await Queue.start({ nodes: 3 })
   await queue.produce(batchOf('a', 'b'))

@@ -1,5 +1,6 @@
 // Decides whether records that a replica is about to drop may have been committed (decision 0108).
 import type { Epoch, Offset, Uuid } from '../../base/units.ts'
+import { firstEpochOf } from '../../metadata/deleted-epochs.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
 import { mirrorOf, promotionEpochGap, type TopicMirror } from '../../metadata/mirrors.ts'
 import { recoveryGaps, recoveryOffsetOf } from '../../metadata/quorum-recovery.ts'
@@ -15,6 +16,13 @@ export function mayHaveLostRecords(image: ClusterImage, topicId: Uuid, partition
   const state = topic?.partitions[partition]
   if (topic === undefined || state === undefined || recoveryOffsetOf(image) !== null) return true
   return epoch < state.uncleanEpoch || epoch > state.leaderEpoch || hasRecoveryGap(epoch, state.leaderEpoch, mirrorOf(image, topic.name))
+}
+
+/** Whether the partition was created in `epoch`. False if that is no longer known. */
+export function isFirstEpoch(image: ClusterImage, { topic, topicId, partition }: HostedPartition, epoch: Epoch): boolean {
+  if (epoch === 0) return true
+  // Kafka and older releases start a recreated topic at 0, so an unclean election may have led to this epoch.
+  return epoch === firstEpochOf(image, topic) && !mayHaveLostRecords(image, topicId, partition, epoch - 1)
 }
 
 /** A mirror's epochs have gaps of the same size without a recovery: those of its source, and that of its promotion. */

@@ -35,6 +35,7 @@ export interface SharePartitionDeps {
   leaseUntil(): Millis
   settingsOf(groupId: string): ShareSettings
   hasSessions(groupId: string): boolean
+  isFirstEpoch(hosted: HostedPartition, leaderEpoch: Epoch): boolean
   onDiscarded(partition: HostedSharePartition): void
 }
 
@@ -297,8 +298,9 @@ export class HostedSharePartition implements Sleeper {
     if (!this.hasLease()) return
     const { hosted, key } = this
     const { logEndOffset } = hosted.log
-    // If an election truncated the log, this leader's records reuse the lost offsets. In epoch 0 only an offset reset can be the cause.
-    const startOffset = Math.min(storedStart, this.leaderEpoch === 0 ? logEndOffset : hosted.replica.epochStartOffset)
+    // If an election truncated the log, this leader's records reuse the lost offsets. Otherwise an offset reset is the cause.
+    const hadElection = !this.deps.isFirstEpoch(hosted, this.leaderEpoch)
+    const startOffset = Math.min(storedStart, hadElection ? hosted.replica.epochStartOffset : logEndOffset)
     const { errorCode } = await this.deps.persister.initialize(key, {
       stateEpoch,
       startOffset,

@@ -12,6 +12,7 @@ import type { ConnectionContext } from '../../network/server/handlers.ts'
 import type { BrokerContext } from '../context/broker-context.ts'
 import type { Confirmation, ConfirmLeader } from '../coordinators/leader-confirmation.ts'
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
+import { isFirstEpoch } from '../replicas/lost-history.ts'
 import { HostedSharePartition, type SharePartitionDeps } from './hosted-share-partition.ts'
 import { type ShareSettings, shareSettingsOf } from './share-settings.ts'
 
@@ -68,6 +69,7 @@ export class SharePartitionManager {
       skippedMs: () => this.skippedMs,
       settingsOf: (groupId) => this.settingsOf(groupId),
       hasSessions: (groupId) => this.sessions.hasGroup(groupId),
+      isFirstEpoch: (hosted, leaderEpoch) => isFirstEpoch(view.image, hosted, leaderEpoch),
       onDiscarded: (partition) => this.remove(partition),
     }
     this.unsubscribe = view.subscribe(() => this.onMetadataChanged())
