@@ -1,7 +1,8 @@
 // The leader epochs of deleted topics. A topic that reuses a name starts above them, because clients keep epochs by topic name: they ignore
 // a leader with a lower epoch, and only a higher one makes them validate their position (KIP-320).
-import { createHash } from 'node:crypto'
+import { javaHashCode } from '../base/java-hash.ts'
 import type { Epoch } from '../base/units.ts'
+import { crc32c } from '../protocol/records/crc32c.ts'
 import type { ClusterImage } from './image.ts'
 import { timelineResource } from './timeline.ts'
 import type { TopicImage } from './topics-image.ts'
@@ -14,7 +15,6 @@ const keyPrefix = 'odradek.deleted.epochs.'
  */
 const shards = 64
 const namesPerShardMax = 32
-const hashBytes = 9
 /** A name starts at 0 again above this, which leaves room for elections, restores and switches of sites within 31 bits. */
 const firstEpochMax = 2 ** 29
 
@@ -46,13 +46,17 @@ export function deletedEpochsRecords(image: ClusterImage, deleted: Iterable<Topi
   })
 }
 
+/** Two names with the same 64 bits only share their highest epoch, so the hash need not resist collisions. */
 function placeOf(name: string): { readonly key: string; readonly hash: string } {
-  const digest = createHash('sha256').update(name).digest()
-  return { key: `${keyPrefix}${digest.readUInt8(hashBytes) % shards}`, hash: digest.toString('base64url', 0, hashBytes) }
+  const checksum = crc32c(Buffer.from(name))
+  const hash = Buffer.alloc(8)
+  hash.writeUInt32BE(checksum)
+  hash.writeInt32BE(javaHashCode(name), 4)
+  return { key: `${keyPrefix}${checksum % shards}`, hash: hash.toString('base64url') }
 }
 
 /** Skips malformed entries. */
 function entriesOf(image: ClusterImage, key: string): Map<string, Epoch> {
   const text = image.configs.of(timelineResource.type, timelineResource.name).get(key) ?? ''
-  return new Map(Array.from(text.matchAll(/([\w-]{12}):(\d{1,9})\b/g), ([, hash = '', epoch]) => [hash, Number(epoch)]))
+  return new Map(Array.from(text.matchAll(/([\w-]{11}):(\d{1,9})\b/g), ([, hash = '', epoch]) => [hash, Number(epoch)]))
 }
