@@ -9,6 +9,7 @@ import { describeMirrors } from '../../admin/mirrors/describe-mirrors.ts'
 import { failback, planFailback } from '../../admin/mirrors/failback.ts'
 import { changeLink, createLink, type LinkChanges, updateLink } from '../../admin/mirrors/links.ts'
 import { failover, promote } from '../../admin/mirrors/switch-over.ts'
+import { electPreferredLeaders } from '../../admin/rebalance/reassignments.ts'
 import { divergedTopicName } from '../../metadata/mirror-patterns.ts'
 import { linkOwnedKeys } from '../../metadata/mirror-settings.ts'
 import { linkOf, mirrorOf, parseLink } from '../../metadata/mirrors.ts'
@@ -26,6 +27,7 @@ import { ForeignWriter } from '../../sim/zookeeper/foreign-writer.ts'
 /** A round of every job. */
 const syncMs = 5_000
 const hourMs = 3_600_000
+const quicklyCompacted = { 'cleanup.policy': 'compact', 'delete.retention.ms': '1000', 'segment.ms': '1', 'min.cleanable.dirty.ratio': '0' }
 
 /** West mirrors topic t, which has three records. */
 async function mirrored(configs: Record<string, string> = {}, changes: LinkChanges = {}, options: SiteOptions = {}, ageMs = hourMs) {
@@ -190,8 +192,7 @@ const outages = [
 ]
 for (const { name, ageMs, upMs, downMs, problem } of outages) {
   test(`with compaction, ${name}`, async () => {
-    const configs = { 'cleanup.policy': 'compact', 'delete.retention.ms': '1000', 'segment.ms': '1', 'min.cleanable.dirty.ratio': '0' }
-    const { east, west } = await mirrored(configs, {}, {}, ageMs)
+    const { east, west } = await mirrored(quicklyCompacted, {}, {}, ageMs)
     await west.clock.advance(upMs)
     await restart(west, () => write(east, 4, ageMs).then(() => east.clock.advance(downMs)))
     assert.ok(!east.recordsOf(1, 't', 0).some((it) => it.offset === 3))
@@ -217,16 +218,57 @@ test('a failback restores the records that diverging ones have replaced, althoug
   assert.deepEqual(east.recordsOf(1, 't', 0), west.recordsOf(1, 't', 0))
 })
 
+/** The first record is the response to a waiting fetch. The source then removes key k together with its tombstone. */
+async function deleteKey(east: ClusterWorld) {
+  await write(east, 1)
+  for (const key of ['k', 'a', 'b', 'c', 'd']) {
+    const batch = buildBatch({ timestamp: east.clock.wall() }, [{ key: Buffer.from(key), value: null }])
+    assert.equal((await produceRaw(east, 1, { topic: 't', partition: 0 }, batch)).errorCode, ErrorCode.NONE)
+    await east.clock.advance(1_000)
+  }
+  assert.ok(!hasKey(east, 1))
+}
+
+function hasKey(world: ClusterWorld, node: number): boolean {
+  return world.recordsOf(node, 't', 0).some((it) => String(it.key) === 'k')
+}
+
 test('with compaction, a short outage fails a mirror whose source has removed a tombstone', async () => {
-  const configs = { 'cleanup.policy': 'compact', 'delete.retention.ms': '1000', 'segment.ms': '1', 'min.cleanable.dirty.ratio': '0' }
-  const { east, west } = await mirrored(configs)
-  await restart(west, async () => {
-    for (const key of ['k', 'a', 'b', 'c', 'd']) {
-      const batch = buildBatch({ timestamp: east.clock.wall() }, [{ key: Buffer.from(key), value: null }])
-      assert.equal((await produceRaw(east, 1, { topic: 't', partition: 0 }, batch)).errorCode, ErrorCode.NONE)
-      await east.clock.advance(1_000)
-    }
-  })
-  assert.ok(!east.recordsOf(1, 't', 0).some((it) => String(it.key) === 'k'))
+  const { east, west } = await mirrored(quicklyCompacted)
+  await restart(west, () => deleteKey(east))
   assert.deepEqual(await status(west), [0, 3, 't missed-tombstones'])
+})
+
+test('a response that has waited for a paused leader does not hide a removed tombstone', async () => {
+  const { east, west } = await mirrored(quicklyCompacted)
+  west.freeze(1)
+  await deleteKey(east)
+  west.thaw(1)
+  assert.deepEqual(await status(west), [0, 4, 't missed-tombstones'])
+})
+
+test('a leader that was replaced during a pause neither keeps a deleted key nor fails the mirror', async () => {
+  const properties = {
+    ...cleanupProperties,
+    'default.replication.factor': '3',
+    'broker.session.timeout.ms': '1500',
+    'broker.heartbeat.interval.ms': '300',
+  }
+  let uninformed = -1
+  const metadataDelayMs = (id: number) => (id === uninformed ? 2_000 : 0)
+  const { east, west } = await mirrored(quicklyCompacted, {}, { nodes: 3, properties, metadataDelayMs })
+  const paused = west.leaderOf('t', 0)
+  west.freeze(paused)
+  await write(east, 1)
+  await west.until(() => west.activeController() !== null && ![paused, -1].includes(west.leaderOf('t', 0)), 20_000)
+  await deleteKey(east)
+  uninformed = paused
+  west.thaw(paused)
+  await west.clock.advance(1_500)
+  uninformed = -1
+  assert.deepEqual(await status(west), [0, 10])
+  assert.equal(west.partition('t', 0)?.isr.length, 3)
+  assert.ok(!hasKey(west, paused))
+  await west.run(electPreferredLeaders(west.admin(), [{ topic: 't', partition: 0 }]))
+  assert.deepEqual([await status(west), west.leaderOf('t', 0)], [[0, 10], paused])
 })

@@ -145,7 +145,7 @@ export const updateMirrorTopicsRequest = message('UpdateMirrorTopicsRequest', 20
     configs: structs('0+', { name: string('0+'), value: string('0+') }),
     /** For `sync`; and for `truncated`, where it applies if every log is empty. */
     intactAt: int64('0+', { tag: 20, default: -1 }),
-    /** For `raise-epochs`: the source's epochs. */
+    /** For `raise-epochs`: the source's epochs. For `fail` and `gaps` from a leader: its own epochs, which earlier releases omit. */
     epochs: structs('0+', { partition: int32('0+'), leaderEpoch: int32('0+') }),
     /** For `gaps`. */
     gaps: structs('0+', gapFields),

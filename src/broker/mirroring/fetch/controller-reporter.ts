@@ -85,10 +85,11 @@ export class ControllerReporter {
 function nextUpdate(name: string, partitions: readonly MirrorPartition[]): TopicUpdate | null {
   const mirror = partitions[0]?.hosted.mirror ?? null
   if (mirror === null) return null
+  const epochs = partitions.map(({ hosted }) => ({ partition: hosted.partition, leaderEpoch: hosted.replica.leaderEpoch }))
   const [failure] = partitions.flatMap((it) => it.failure ?? [])
-  if (failure !== undefined) return { ...updateOf(name, mirror, 'fail'), problem: failure.problem, detail: failure.detail }
+  if (failure !== undefined) return { ...updateOf(name, mirror, 'fail'), epochs, problem: failure.problem, detail: failure.detail }
   const gaps = partitions.flatMap((it) => (it.unrecordedGap === null ? [] : [{ partition: it.hosted.partition, ...it.unrecordedGap }]))
-  if (gaps.length > 0) return { ...updateOf(name, mirror, 'gaps'), gaps }
+  if (gaps.length > 0) return { ...updateOf(name, mirror, 'gaps'), epochs, gaps }
   return {
     ...updateOf(name, mirror, 'raise-epochs'),
     epochs: partitions.map((it) => ({ partition: it.hosted.partition, leaderEpoch: it.sourceEpoch })),

@@ -9,6 +9,7 @@ import { blankMirror, type MirrorLink, type TopicMirror } from '../../../metadat
 import { AdminClient } from '../../../network/client/admin-client.ts'
 import { PeerVersions } from '../../../network/client/negotiation.ts'
 import { type Api, apis } from '../../../protocol/apis.ts'
+import { buildBatch } from '../../../protocol/records/batch-builder.ts'
 import { attributesAtByte, stampCrc, transactionalBit } from '../../../protocol/records/batch-header.ts'
 import { ask, batchOf, createTopic, produceRaw } from '../../../sim/cluster-requests.ts'
 import { ClusterWorld } from '../../../sim/cluster-world.ts'
@@ -279,3 +280,17 @@ for (const [name, laterHistory, lagMs, problem] of [
     assert.equal(partition.failure?.problem, problem)
   })
 }
+
+test('a delayed response dates an empty log, its first records and the lag by the request', async () => {
+  const { world, partition } = await setUp({ config: { cleanupCompact: true } })
+  const sentAt = Math.floor(world.clock.wall())
+  partition.pendingFetch = { sentAt, dueAt: sentAt + 400 }
+  await world.clock.advance(5_000)
+  assert.equal(partition.status().intactAt, sentAt)
+  partition.append(buildBatch({ timestamp: sentAt + 4_000 }, [{ key: Buffer.from('k'), value: null }]))
+  partition.onFetched({ logStartOffset: 0, highWatermark: 1 })
+  partition.onFetched()
+  const { intactAt, lagMs } = partition.status()
+  assert.equal(intactAt, sentAt)
+  assert.ok(lagMs >= 4_600, `${lagMs} ms`)
+})

@@ -19,6 +19,18 @@ export interface Gap {
   readonly to: Offset
 }
 
+/** A fetcher's request in flight. Both times are Infinity while it has none. */
+export interface PendingFetch {
+  /** The response shows the source's log at this time or later. A pause or a slow network can delay its arrival by any time. */
+  sentAt: Timestamp
+  /** The end of the source's wait for records. */
+  dueAt: Timestamp
+}
+
+export function noPendingFetch(): PendingFetch {
+  return { sentAt: Infinity, dueAt: Infinity }
+}
+
 /** A leader runs at most two such windows ahead of its high watermark, so that catching up does not shrink the ISR. */
 const windowBytes = 2 * 1024 * 1024
 
@@ -38,6 +50,8 @@ export class MirrorPartition {
   unrecordedGap: Gap | null = null
   /** Whether the log starts where the source's does. */
   followsStart = false
+  /** Shared by all partitions of a fetcher. */
+  pendingFetch: Readonly<PendingFetch> = noPendingFetch()
   private readonly clock: Clock
   private readonly onDiskError: OnDiskError
   private readonly promotionEpoch: Epoch
@@ -134,10 +148,20 @@ export class MirrorPartition {
     return this.hosted.log.logStartOffset === this.hosted.log.logEndOffset
   }
 
+  /** Every response that is still to be applied shows the source's log at this time or later. */
+  private get earliestReadAt(): Timestamp {
+    return Math.min(this.clock.wall(), this.pendingFetch.sentAt)
+  }
+
+  /** An estimate of when the source wrote the current response. */
+  private get respondedAt(): Timestamp {
+    return Math.min(this.clock.wall(), this.pendingFetch.dueAt)
+  }
+
   status(): FetchStatus {
     const { problem = '', detail = '' } = (this.isActive ? (this.failure ?? this.problem) : null) ?? {}
     const lagMs = this.copiedUpTo < 0 ? -1 : this.lagMsAtLeast
-    const intactAt = Math.floor(this.isEmpty ? this.clock.wall() : this.committed.intactAt)
+    const intactAt = Math.floor(this.isEmpty ? this.earliestReadAt : this.committed.intactAt)
     return {
       intactAt,
       sourceLogStartOffset: this.source.logStartOffset,
@@ -148,7 +172,10 @@ export class MirrorPartition {
     }
   }
 
-  /** A follower forgets the source's offsets, because they would understate the lag after its next election. */
+  /**
+   * A follower forgets the source's offsets, because they would understate the lag after its next election. It also forgets a failure,
+   * because its log follows another leader's from now on.
+   */
   onMetadataChanged(): void {
     this.leaderSince = this.hosted.isLeader ? (this.leaderSince ?? this.clock.wall()) : null
     if (this.hosted.isLeader) return
@@ -158,6 +185,7 @@ export class MirrorPartition {
     this.intactAt = this.committed.intactAt
     this.committed.next = { intactAt: -1, offset: 0 }
     this.unrecordedGap = null
+    this.failed = null
     this.problem = null
   }
 
@@ -174,7 +202,7 @@ export class MirrorPartition {
     this.source = { logStartOffset, highWatermark }
     this.problem = null
     this.retries = 0
-    if (highWatermark >= 0 && this.lagRecords === 0) this.onCopied(this.clock.wall())
+    if (highWatermark >= 0 && this.lagRecords === 0) this.onCopied(this.respondedAt)
     if (this.followsStart && logStartOffset > this.hosted.log.logStartOffset) this.maybeFollowStart(logStartOffset)
   }
 
@@ -182,7 +210,7 @@ export class MirrorPartition {
   append(records: Buffer, sourceHistory?: CompactionHistory): void {
     try {
       if (this.isEmpty) {
-        this.onIntact(this.clock.wall())
+        this.onIntact(this.earliestReadAt)
         this.startedUnder = sourceHistory?.id
       }
       if (this.mayMissTombstones(sourceHistory) && hasMissingOffsets(records, this.fetchOffset))
@@ -248,9 +276,9 @@ export class MirrorPartition {
 
   /** Producers choose timestamps, so one in the future says nothing about the lag. */
   private onCopied(timestamp: Timestamp): void {
-    if (timestamp > this.clock.wall()) return
+    if (timestamp > this.respondedAt) return
     this.copiedUpTo = Math.max(this.copiedUpTo, timestamp)
-    this.onIntact(timestamp)
+    this.onIntact(Math.min(timestamp, this.earliestReadAt))
   }
 
   private onIntact(timestamp: Timestamp): void {

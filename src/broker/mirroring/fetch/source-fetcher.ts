@@ -7,7 +7,7 @@ import { type FetchAction, ReplicaFetcher } from '../../replication/replica-fetc
 import type { MirrorContext } from '../context.ts'
 import type { ControllerReporter } from './controller-reporter.ts'
 import { fetchBytesMax, type LinkThrottle } from './link-throttle.ts'
-import type { MirrorPartition } from './mirror-partition.ts'
+import { type MirrorPartition, noPendingFetch } from './mirror-partition.ts'
 import { RepeatingTask } from '../../scheduling/repeating-task.ts'
 import type { SourceConnection, SourcePartition } from './source-connection.ts'
 import type { Route } from './source-routes.ts'
@@ -62,6 +62,7 @@ export class SourceFetcher {
   private readonly entries = new Map<string, Entry>()
   /** With the time at which each wait began. */
   private readonly waiting = new Map<Entry, Millis>()
+  private readonly pendingFetch = noPendingFetch()
   private busySince: Millis = Infinity
   private throttledUntil: Millis = -Infinity
   private scanAt: Millis = -Infinity
@@ -107,6 +108,7 @@ export class SourceFetcher {
     }
     this.connection.addTopic(topic, topicId, route.topicId)
     this.entries.set(entry.key, entry)
+    mirror.pendingFetch = this.pendingFetch
     this.suspend(entry)
     this.task.wake()
   }
@@ -133,6 +135,8 @@ export class SourceFetcher {
       const request = this.fetcher.nextRequest(this.now, -1)
       if (request === null) return waitMs
       const maxBytes = this.deps.throttle.fetchBytes(this.deps.fetchers.size)
+      this.pendingFetch.sentAt = this.deps.ports.clock.wall()
+      this.pendingFetch.dueAt = this.pendingFetch.sentAt + waitMs
       const { errorCode, outOfRange } = await this.connection.fetch({ ...request, maxWaitMs: waitMs, maxBytes }, (it) => ({
         errorCode: it.errorCode,
         outOfRange: this.onResponse(it),
@@ -146,6 +150,7 @@ export class SourceFetcher {
       )
     } finally {
       this.busySince = Infinity
+      Object.assign(this.pendingFetch, noPendingFetch())
     }
     return 0
   }

@@ -317,3 +317,14 @@ test('a mirror topic cannot be tiered, not even when it is restored', () => {
   const topics = [{ name: 'u', numPartitions: -1, replicationFactor: -1, assignments: [], configs, ...field }]
   assert.match(String(site.call('createTopics', { topics }).topics[0]?.errorMessage), /cannot be enabled for a mirror topic/)
 })
+
+test('a replaced leader neither fails a mirror nor records a gap', () => {
+  const site = new Destination()
+  site.update('raise-epochs', { epochs: [{ partition: 0, leaderEpoch: 5 }] })
+  const leaderEpoch = site.follower.topics.byName('t')?.partitions[0]?.leaderEpoch ?? assert.fail()
+  const report = { gaps: [{ partition: 0, from: 1, to: 2 }], problem: 'missed-tombstones' }
+  for (const update of ['gaps', 'fail']) {
+    assert.equal(site.update(update, { ...report, epochs: [{ partition: 0, leaderEpoch: leaderEpoch - 1 }] }), 'INVALID_UPDATE_VERSION')
+    assert.equal(site.update(update, { ...report, epochs: [{ partition: 0, leaderEpoch }] }), 'NONE')
+  }
+})

@@ -65,6 +65,8 @@ function updateTopic(state: ControllerState, link: MirrorLink, update: TopicUpda
     return syncMirrorTopic(state, topic, update, out)
   }
   if (update.update === 'raise-epochs') return raiseEpochs(state, topic, update, out)
+  // A replaced leader can still reach the source, but its log no longer says anything about the mirror.
+  if (update.epochs.some((it) => it.leaderEpoch < (topic.partitions[it.partition]?.leaderEpoch ?? Infinity))) return staleVersion
   return applyTransition(state, topic, afterUpdate(link, mirror, update), out)
 }
 
