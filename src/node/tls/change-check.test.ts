@@ -1,5 +1,5 @@
 // @needs own-process
-// Nodes here are listeners with real sockets and files. Their clocks stand still, so a test decides when each one reads its files.
+// Nodes here are listeners with real sockets and files. Their clocks are stopped, so a test decides when each one reads its files.
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
