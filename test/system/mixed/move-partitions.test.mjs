@@ -25,6 +25,19 @@ const timeoutMs = 30_000
 const coordinatorTopics = ['__transaction_state', '__share_group_state']
 const staticTopics = ['compacted', 'large', 'trimmed']
 
+/**
+ * A leader that applies a new leader epoch before its follower responds with FENCED_LEADER_EPOCH, as Kafka's does. Kafka's fetcher then
+ * logs that reason, and marks the partition as failed until its own metadata arrives. This removes one mark for each such reason.
+ */
+function withoutFencedFetches(log) {
+  const fenced = new Set()
+  return log.replace(/Partition (\S+) (has an older epoch|marked as failed)/g, (text, partition, event) => {
+    if (event === 'marked as failed') return fenced.delete(partition) ? '' : text
+    fenced.add(partition)
+    return text
+  })
+}
+
 describe('partitions move from Kafka to Odradek and back', { skip: without('java') }, () => {
   /** @type {Awaited<ReturnType<typeof startCluster>>} */
   let cluster
@@ -267,7 +280,7 @@ describe('partitions move from Kafka to Odradek and back', { skip: without('java
   test('Kafka could load every coordinator partition, and no replica fetcher failed', () => {
     // `diverge` makes Kafka truncate a file that it may still be sending to the paused follower. It then closes that connection.
     const interruptedSend = /Unexpected error from .*\n.*\/queue-0\/\d+\.log has been truncated during write/
-    const log = readFileSync(cluster.node(kafka).logFile, 'utf8').replace(interruptedSend, '')
+    const log = withoutFencedFetches(readFileSync(cluster.node(kafka).logFile, 'utf8')).replace(interruptedSend, '')
     assert.equal(log.match(/^.*(?:Failed to load metadata|Error loading transactions|marked as failed|Unexpected error).*\n.*/gm), null)
   })
 })
