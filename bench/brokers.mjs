@@ -5,7 +5,7 @@
 // The load generator shares the machine. With fewer cores than brokers plus one, compare the brokers' CPU time per MB instead of the throughput.
 import { once } from 'node:events'
 import { availableParallelism } from 'node:os'
-import { optionsOf } from '../scripts/options.mjs'
+import { optionsOf } from '../scripts/lib/options.mjs'
 import { cliFor } from '../test/rig/cli.mjs'
 import { programs } from '../test/rig/node.mjs'
 import { consecutivePorts, removeDirectory, spawnBound, temporaryDirectory, until } from '../test/rig/processes.mjs'

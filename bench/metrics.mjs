@@ -5,7 +5,7 @@
 //   --modes off                                  only without the listener; with ODRADEK_DIST, this measures another build
 // A broker counts requests and bytes in both modes, so only a build without metrics shows the cost of counting.
 import { setTimeout as sleep } from 'node:timers/promises'
-import { optionsOf } from '../scripts/options.mjs'
+import { optionsOf } from '../scripts/lib/options.mjs'
 import { startCluster } from '../test/rig/cluster.mjs'
 import { generate } from './generator/generator.mjs'
 import { properties, Subject } from './subject.mjs'

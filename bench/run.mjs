@@ -2,7 +2,7 @@
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
-import { optionsOf } from '../scripts/options.mjs'
+import { optionsOf } from '../scripts/lib/options.mjs'
 import { root, without } from '../test/rig/peers.mjs'
 import { baselineSupports, startBaseline } from './baseline/baseline.mjs'
 import { selectCases } from './cases.mjs'

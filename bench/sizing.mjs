@@ -5,7 +5,7 @@
 //   --consumers 2                the consumer groups that read every record
 //   --utilization 0.5            the share of its core that a broker may use
 import { fileURLToPath } from 'node:url'
-import { optionsOf } from '../scripts/options.mjs'
+import { optionsOf } from '../scripts/lib/options.mjs'
 import { figureText, table } from './report.mjs'
 import { readResults, summaryOf } from './results.mjs'
 import { replicas as replicationFactor } from './subject.mjs'

@@ -1,6 +1,6 @@
 // Measures the console's topic list on three Odradek brokers. It needs an idle machine.
 //   node bench/topic-list.mjs --topics 1000 --partitions 10 --replication-factor 1     --partitions is per topic
-import { optionsOf } from '../scripts/options.mjs'
+import { optionsOf } from '../scripts/lib/options.mjs'
 import { apiOf } from '../test/rig/api.mjs'
 import { startCluster, until } from '../test/rig/cluster.mjs'
 

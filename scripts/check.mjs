@@ -4,7 +4,8 @@ import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
-import { prepare, root } from './prepare.mjs'
+import { root } from './lib/paths.mjs'
+import { prepare } from './prepare.mjs'
 
 if (!process.argv.includes('--prepared')) prepare()
 

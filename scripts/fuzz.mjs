@@ -3,8 +3,9 @@
 // A failure reports its seed and iteration. The same seed fails at the same iteration again.
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { optionsOf } from './options.mjs'
-import { prepare, root } from './prepare.mjs'
+import { optionsOf } from './lib/options.mjs'
+import { root } from './lib/paths.mjs'
+import { prepare } from './prepare.mjs'
 
 const roundMs = 10_000
 const values = optionsOf({ minutes: { type: 'string', default: '1' }, seed: { type: 'string' } })

@@ -3,7 +3,8 @@
 // the target or reports an anomaly.
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { prepare, root } from './prepare.mjs'
+import { root } from './lib/paths.mjs'
+import { prepare } from './prepare.mjs'
 
 const goalMs = 30_000
 const goalBytes = 1.5e9

@@ -9,7 +9,8 @@ import { createReadStream } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { parseArgs } from 'node:util'
-import { prepare, root } from './prepare.mjs'
+import { root } from './lib/paths.mjs'
+import { prepare } from './prepare.mjs'
 
 const usage = 'usage: node scripts/judge.mjs [--expiring KEY] [--copy NAME=IN,IN:OUT,OUT] [--lag-max MS] [--told-max N] FILE.ndjson…\n'
 

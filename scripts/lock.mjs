@@ -4,20 +4,11 @@
 //   node scripts/lock.mjs
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
-import { root } from './prepare.mjs'
+import { missingPlatforms } from './lib/lock-file.mjs'
+import { root } from './lib/paths.mjs'
 
 const systems = ['aix', 'android', 'darwin', 'freebsd', 'linux', 'netbsd', 'openbsd', 'openharmony', 'sunos', 'win32']
 const architectures = ['arm64', 'arm', 'ia32', 'loong64', 'mips64el', 'ppc64', 'riscv64', 's390x', 'x64']
-
-/** @param {Record<string, any>} packages @returns {{ name: string, version: string, wantedBy: string }[]} */
-export function missingPlatforms(packages) {
-  return Object.entries(packages).flatMap(([wantedBy, entry]) =>
-    Object.entries(entry.optionalDependencies ?? {})
-      .filter(([name]) => packages[`node_modules/${name}`] === undefined && packages[`${wantedBy}/node_modules/${name}`] === undefined)
-      .map(([name, version]) => ({ name, version: String(version), wantedBy })),
-  )
-}
 
 /** @param {string} name */
 function platform(name) {
@@ -52,4 +43,4 @@ function complete() {
   if (missing.length > 0) writeFileSync(file, `${JSON.stringify(lock, null, 2)}\n`)
 }
 
-if (process.argv[1] === fileURLToPath(import.meta.url)) complete()
+complete()

@@ -3,7 +3,8 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { prepare, root } from './prepare.mjs'
+import { root } from './lib/paths.mjs'
+import { prepare } from './prepare.mjs'
 
 const check = process.argv.includes('--check')
 if (process.env.ODRADEK_DIST === undefined && !check) prepare()

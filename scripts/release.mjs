@@ -7,9 +7,9 @@ import { createHash } from 'node:crypto'
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join, relative } from 'node:path'
 import { installDirectory } from '../test/rig/processes.mjs'
-import { optionsOf } from './options.mjs'
-import { root } from './prepare.mjs'
-import { releaseProblems, versionOf } from './release-checks.mjs'
+import { optionsOf } from './lib/options.mjs'
+import { root } from './lib/paths.mjs'
+import { releaseProblems, versionOf } from './lib/release-checks.mjs'
 
 /** @param {string} reason */
 function refuse(reason) {

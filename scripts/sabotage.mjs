@@ -7,7 +7,7 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
-import { optionsOf } from './options.mjs'
+import { optionsOf } from './lib/options.mjs'
 import { bundle, root } from '../test/system/sabotage/bundle.mjs'
 import { mutants } from '../test/system/sabotage/mutants.mjs'
 import { formatReport } from '../test/system/sabotage/report.mjs'

@@ -8,7 +8,8 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { screenshots, startBrowser } from '../test/rig/browser.mjs'
 import { until } from '../test/rig/cluster.mjs'
-import { prepare, root } from './prepare.mjs'
+import { root } from './lib/paths.mjs'
+import { prepare } from './prepare.mjs'
 
 const PORT = Number(process.env.PORT ?? 22_092)
 const HTTP_PORT = PORT + 52

@@ -17,9 +17,10 @@
 //   … --workload combined                                            run all features in one cluster, through long absences and recoveries
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { optionsOf } from './options.mjs'
-import { prepare, root } from './prepare.mjs'
-import { runCampaign, runOne, scenarioWorkloads } from './sim-campaign.mjs'
+import { optionsOf } from './lib/options.mjs'
+import { root } from './lib/paths.mjs'
+import { runCampaign, runOne, scenarioWorkloads } from './lib/sim-campaign.mjs'
+import { prepare } from './prepare.mjs'
 
 const seedsPerRound = 200
 const values = optionsOf({

@@ -2,7 +2,8 @@
 import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { prepare, root } from './prepare.mjs'
+import { root } from './lib/paths.mjs'
+import { prepare } from './prepare.mjs'
 
 const parent = process.ppid
 if (process.env.ODRADEK_DIST === undefined) prepare()

@@ -13,10 +13,12 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { missingTool } from '../test/rig/peers.mjs'
-import { compile, prepare, root } from './prepare.mjs'
-import { runJobs } from './test-jobs.mjs'
-import { isBatch, jobsFor, shardsOf, zooKeeperJobsFor } from './test-plan.mjs'
-import { sourcePath, testFiles, tiers } from './test-tiers.mjs'
+import { compile } from './lib/compile.mjs'
+import { root } from './lib/paths.mjs'
+import { runJobs } from './lib/test-jobs.mjs'
+import { isBatch, jobsFor, shardsOf, zooKeeperJobsFor } from './lib/test-plan.mjs'
+import { sourcePath, testFiles, tiers } from './lib/test-tiers.mjs'
+import { prepare } from './prepare.mjs'
 
 function parseCommandLine() {
   try {
@@ -42,10 +44,10 @@ const newestNode = [process.execPath, ''].includes(process.env.ODRADEK_NEWEST_NO
 const fetchRetryDelaysMs = [5_000, 20_000]
 const slowestFilesListed = 20
 
-/** @type {import('./test-jobs.mjs').Outcome[]} */
+/** @type {import('./lib/test-jobs.mjs').Outcome[]} */
 const outcomes = []
 
-/** @param {import('./test-tiers.mjs').TestFile[]} files */
+/** @param {import('./lib/test-tiers.mjs').TestFile[]} files */
 function selectJobs(files) {
   const staysInTier = words.length === 0 || (namedTier !== undefined && files.some((file) => file.tiers.includes(tier)))
   const isSelected = (name) => !staysInTier || name === tier

@@ -3,11 +3,11 @@
 import { execFileSync } from 'node:child_process'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { dirname, join, relative, resolve, sep } from 'node:path'
-import { importCycles } from './import-cycles.mjs'
-import { missingPlatforms } from './lock.mjs'
-import { linksOf, proseOf } from './markdown-links.mjs'
-import { root } from './prepare.mjs'
-import { versionProblems } from './release-checks.mjs'
+import { importCycles } from './lib/import-cycles.mjs'
+import { missingPlatforms } from './lib/lock-file.mjs'
+import { linksOf, proseOf } from './lib/markdown-links.mjs'
+import { root } from './lib/paths.mjs'
+import { versionProblems } from './lib/release-checks.mjs'
 
 /**
  * The layer and I/O class of each directory of src/. A directory imports only from itself and lower layers; `mayImport` lists exceptions

@@ -4,7 +4,7 @@ import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { root } from '../../scripts/prepare.mjs'
+import { root } from '../../scripts/lib/paths.mjs'
 
 const commands = [
   'scripts/sim.mjs',

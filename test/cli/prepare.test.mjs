@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { test } from 'node:test'
-import { npmCommand } from '../../scripts/prepare.mjs'
+import { npmCommand } from '../../scripts/lib/compile.mjs'
 
 test('npm is started through a shell on Windows, where it is a batch file, and directly elsewhere', () => {
   assert.deepEqual(npmCommand(['ci', '--no-audit'], 'win32'), { command: 'npm ci --no-audit', args: [], shell: true })

@@ -7,7 +7,7 @@
 // keeps its page cache. If all nodes lose power, nothing is guaranteed and the script only reports the loss.
 import { pathToFileURL } from 'node:url'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { optionsOf } from '../../scripts/options.mjs'
+import { optionsOf } from '../../scripts/lib/options.mjs'
 import { startCluster } from '../rig/cluster.mjs'
 import { temporaryDirectory, until } from '../rig/processes.mjs'
 import { VerifyingProducers } from './verifying-producers.mjs'

@@ -5,7 +5,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { optionsOf } from '../../scripts/options.mjs'
+import { optionsOf } from '../../scripts/lib/options.mjs'
 import { startCluster, until } from '../rig/cluster.mjs'
 import { damage, kinds, seededRandom } from './corruption-faults.mjs'
 import { classifyDetection, isRepaired } from './corruption-checker.mjs'

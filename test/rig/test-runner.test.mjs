@@ -5,10 +5,10 @@ import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { root } from '../../scripts/prepare.mjs'
-import { withSourcePositions } from '../../scripts/test-jobs.mjs'
-import { jobsFor, shardsOf } from '../../scripts/test-plan.mjs'
-import { parseTestFile, testFiles } from '../../scripts/test-tiers.mjs'
+import { root } from '../../scripts/lib/paths.mjs'
+import { withSourcePositions } from '../../scripts/lib/test-jobs.mjs'
+import { jobsFor, shardsOf } from '../../scripts/lib/test-plan.mjs'
+import { parseTestFile, testFiles } from '../../scripts/lib/test-tiers.mjs'
 
 const run = (...args) =>
   spawnSync(process.execPath, ['scripts/test.mjs', ...args], {

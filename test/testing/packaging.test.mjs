@@ -9,7 +9,7 @@ import { test } from 'node:test'
 import { pathToFileURL } from 'node:url'
 import { compileFunction, createContext, runInContext } from 'node:vm'
 import kafkajs from 'kafkajs'
-import { root } from '../../scripts/prepare.mjs'
+import { root } from '../../scripts/lib/paths.mjs'
 
 const require = createRequire(import.meta.url)
 

@@ -1,4 +1,4 @@
-// Runs the bundle of a thread with V8's code cache (decision 0010). scripts/prepare.mjs keeps this module outside the bundles.
+// Runs the bundle of a thread with V8's code cache (decision 0010). scripts/lib/bundle.mjs keeps this module outside the bundles.
 import { createRequire } from 'node:module'
 import { dirname, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'

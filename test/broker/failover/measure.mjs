@@ -4,7 +4,7 @@
 // ODRADEK_QUORUM=zookeeper measures a cluster over a real ensemble, with the default session timeout.
 // Prints a table, and exits with 1 if a record was lost, duplicated or reordered.
 import { writeFileSync } from 'node:fs'
-import { optionsOf } from '../../../scripts/options.mjs'
+import { optionsOf } from '../../../scripts/lib/options.mjs'
 import { quorumMode, underTest } from '../../rig/cluster.mjs'
 import { violations, LoadedCluster } from './load.mjs'
 

@@ -3,7 +3,7 @@
 // CLUSTER=kafka measures Apache Kafka in the same way. The header of coordinator-failover.mjs defines the measurement. Prints a table, and
 // exits with status 1 if a commit was lost, an epoch decreased or a partition moved.
 import { writeFileSync } from 'node:fs'
-import { optionsOf } from '../../../scripts/options.mjs'
+import { optionsOf } from '../../../scripts/lib/options.mjs'
 import { underTest } from '../../rig/cluster.mjs'
 import { CoordinatedGroups, rawTimeoutMs, requestTimeoutMs } from './coordinator-failover.mjs'
 

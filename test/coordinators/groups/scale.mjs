@@ -1,7 +1,7 @@
 // Measures groups at scale: 1,000 members in one group, 1,000 groups, and rebalances of 100 members.
 //   node test/coordinators/groups/scale.mjs [--members 1000] [--groups 1000] [--rebalancing 100] [--rounds 10]
 // CLUSTER=kafka measures Apache Kafka in the same way. The header of large-groups.mjs defines the measurements.
-import { optionsOf } from '../../../scripts/options.mjs'
+import { optionsOf } from '../../../scripts/lib/options.mjs'
 import { startCluster, underTest } from '../../rig/cluster.mjs'
 import { LargeClassicGroup, LargeConsumerGroup, createTopic, ManyGroups } from './large-groups.mjs'
 

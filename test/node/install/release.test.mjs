@@ -5,8 +5,8 @@ import { spawnSync } from 'node:child_process'
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { test } from 'node:test'
-import { linksOf } from '../../../scripts/markdown-links.mjs'
-import { releaseProblems } from '../../../scripts/release-checks.mjs'
+import { linksOf } from '../../../scripts/lib/markdown-links.mjs'
+import { releaseProblems } from '../../../scripts/lib/release-checks.mjs'
 import { root, runOrThrow } from '../../rig/peers.mjs'
 import { temporaryDirectory } from '../../rig/processes.mjs'
 
@@ -68,12 +68,12 @@ test('refuses a version whose tag is on another commit', () => {
 })
 
 test('the command accepts a clean tree, refuses a changed one, and leaves no tarball after a failed build', () => {
-  const scripts = ['scripts/release', 'scripts/release-checks', 'scripts/options']
+  const scripts = ['scripts/release', 'scripts/lib/release-checks', 'scripts/lib/options', 'scripts/lib/paths']
   const tarball = '.build/release/odradek-1.10.0.tgz'
   const cwd = repository({
     ...Object.fromEntries(scripts.map((name) => [`${name}.mjs`, readFileSync(join(root, `${name}.mjs`), 'utf8')])),
     'scripts/prepare.mjs':
-      "export const root = process.cwd()\nif (process.argv[1].endsWith('prepare.mjs')) throw new Error('a type error')",
+      "throw new Error('a type error')",
     'test/rig/processes.mjs': `export * from '${import.meta.resolve('../../rig/processes.mjs')}'`,
     '.gitignore': '.build/',
     [tarball]: 'from an earlier run',

@@ -6,7 +6,7 @@ import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { startPeer } from '../../../bench/java.mjs'
-import { optionsOf } from '../../../scripts/options.mjs'
+import { optionsOf } from '../../../scripts/lib/options.mjs'
 import { clusterClient } from '../../log/cluster-client.mjs'
 import { startCluster } from '../../rig/cluster.mjs'
 

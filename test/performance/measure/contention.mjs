@@ -6,7 +6,7 @@ import { Worker } from 'node:worker_threads'
 import { generate } from '../../../bench/generator/generator.mjs'
 import { Subject } from '../../../bench/subject.mjs'
 import { million, producePlan, withTopic } from '../../../bench/workload-helpers.mjs'
-import { optionsOf } from '../../../scripts/options.mjs'
+import { optionsOf } from '../../../scripts/lib/options.mjs'
 
 const detectorEvents = [
   'broker-degraded',

@@ -3,7 +3,7 @@
 // The cleaner is off, so every commit stays in the log. The commits arrive at full speed; standbys catch up during --idle-seconds.
 import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { optionsOf } from '../../../scripts/options.mjs'
+import { optionsOf } from '../../../scripts/lib/options.mjs'
 import { ErrorCode } from '../../rig/build.mjs'
 import { startCluster } from '../../rig/cluster.mjs'
 import { connect } from '../../rig/wire.mjs'

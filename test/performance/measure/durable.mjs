@@ -8,7 +8,7 @@
 // The producers use Odradek's own client and run in this process, so they share the machine with the cluster.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
-import { optionsOf } from '../../../scripts/options.mjs'
+import { optionsOf } from '../../../scripts/lib/options.mjs'
 import { ascending, startCluster } from '../../rig/cluster.mjs'
 import { clusterClient } from '../../log/cluster-client.mjs'
 

@@ -2,7 +2,7 @@
 //   node test/performance/measure/footprint.mjs [--runs 3] [--settle 10]
 import { readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { optionsOf } from '../../../scripts/options.mjs'
+import { optionsOf } from '../../../scripts/lib/options.mjs'
 import { startCluster } from '../../rig/cluster.mjs'
 import { temporaryDirectory, until } from '../../rig/processes.mjs'
 

@@ -13,7 +13,7 @@ import { generate } from '../../../bench/generator/generator.mjs'
 import { Subject } from '../../../bench/subject.mjs'
 import { median } from '../../../bench/results.mjs'
 import { requireNoErrors } from '../../../bench/workload-helpers.mjs'
-import { optionsOf } from '../../../scripts/options.mjs'
+import { optionsOf } from '../../../scripts/lib/options.mjs'
 import { startCluster } from '../../rig/cluster.mjs'
 import { sampleHeap, enableHeapSampling } from './heap.mjs'
 

@@ -3,7 +3,7 @@
 //   node test/performance/measure/partition.mjs [--partitions 2000]
 import { readdirSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { optionsOf } from '../../../scripts/options.mjs'
+import { optionsOf } from '../../../scripts/lib/options.mjs'
 import { startCluster } from '../../rig/cluster.mjs'
 import { clusterClient } from '../../log/cluster-client.mjs'
 import { sampleHeap, enableHeapSampling } from './heap.mjs'

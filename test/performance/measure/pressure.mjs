@@ -8,7 +8,7 @@ import { fetchFrame } from '../../../bench/generator/frames.mjs'
 import { generate } from '../../../bench/generator/generator.mjs'
 import { Subject } from '../../../bench/subject.mjs'
 import { fill, limits, million, producePlan, withTopic } from '../../../bench/workload-helpers.mjs'
-import { optionsOf } from '../../../scripts/options.mjs'
+import { optionsOf } from '../../../scripts/lib/options.mjs'
 
 const connections = 500
 const window = 32

@@ -6,7 +6,7 @@
 // Needs free space in the temporary directory for the data (three copies for --killed), and removes the data afterwards.
 import { statfsSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { optionsOf } from '../../../scripts/options.mjs'
+import { optionsOf } from '../../../scripts/lib/options.mjs'
 import { startCluster, underTest } from '../../rig/cluster.mjs'
 import { buildBatch } from '../../rig/build.mjs'
 import { connect } from '../../rig/wire.mjs'

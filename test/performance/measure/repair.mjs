@@ -9,7 +9,7 @@ import { randomBytes } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { startPeer } from '../../../bench/java.mjs'
 import { percentiles } from '../../../bench/results.mjs'
-import { optionsOf } from '../../../scripts/options.mjs'
+import { optionsOf } from '../../../scripts/lib/options.mjs'
 import { clusterClient } from '../../log/cluster-client.mjs'
 import { startCluster, until } from '../../rig/cluster.mjs'
 

@@ -2,7 +2,7 @@
 //   node test/performance/measure/size.mjs [--partitions 1000] [--settle 10]
 // CLUSTER=kafka measures Apache Kafka. KAFKA_SERVER_HEAP defaults to 1g, as in Kafka's start script.
 import { setTimeout as sleep } from 'node:timers/promises'
-import { optionsOf } from '../../../scripts/options.mjs'
+import { optionsOf } from '../../../scripts/lib/options.mjs'
 import { startCluster, underTest } from '../../rig/cluster.mjs'
 import { Java } from '../../rig/java.mjs'
 

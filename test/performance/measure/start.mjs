@@ -3,7 +3,7 @@
 //   node test/performance/measure/start.mjs [--runs 5] [--npm-start]     --npm-start runs `npm start` with an empty data directory instead
 // CLUSTER=kafka measures Apache Kafka.
 import { join } from 'node:path'
-import { optionsOf } from '../../../scripts/options.mjs'
+import { optionsOf } from '../../../scripts/lib/options.mjs'
 import { startCluster, underTest } from '../../rig/cluster.mjs'
 import { Java } from '../../rig/java.mjs'
 import { root } from '../../rig/peers.mjs'

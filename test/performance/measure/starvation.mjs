@@ -4,7 +4,7 @@
 // Exits with 1 if a disk or a link is blamed, if a shared shortage demotes a broker, or if the only starved broker is not named.
 import { mkdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { optionsOf } from '../../../scripts/options.mjs'
+import { optionsOf } from '../../../scripts/lib/options.mjs'
 import { startCluster } from '../../rig/cluster.mjs'
 import { loadProperties, startLoad } from '../../rig/steady-load.mjs'
 

@@ -1,7 +1,7 @@
 // The implementation of `npm run chaos`. A cluster is reused for many rounds, and is replaced if it does not recover.
 import { rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { optionsOf } from '../../../scripts/options.mjs'
+import { optionsOf } from '../../../scripts/lib/options.mjs'
 import { root } from '../../rig/peers.mjs'
 import { quantile } from './outage.mjs'
 import { seededRandom } from './proxy.mjs'

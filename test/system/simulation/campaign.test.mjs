@@ -8,7 +8,7 @@ import { spawn } from 'node:child_process'
 import { constants, setPriority } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { root } from '../../../scripts/prepare.mjs'
+import { root } from '../../../scripts/lib/paths.mjs'
 
 const dist = process.env.ODRADEK_DIST ?? join(root, 'dist')
 const seeds = Number(process.env.ODRADEK_CLUSTERS ?? '200')

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join, relative, resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
-import { root } from '../prepare.mjs'
+import { root } from '../paths.mjs'
 
 /** Time limit for the whole demo. */
 const demoMaxMs = 240_000

@@ -3,7 +3,7 @@ import { compiledPath } from './test-tiers.mjs'
 
 /** @typedef {import('./test-jobs.mjs').Job} Job @typedef {import('./test-tiers.mjs').TestFile} TestFile */
 
-const batchScript = 'scripts/test-batch.mjs'
+const batchScript = 'scripts/lib/test-batch.mjs'
 
 /** @param {Job} job */
 export const isBatch = (job) => job.args[0] === batchScript

@@ -1,7 +1,7 @@
 // The tiers, and the tags with which a test file declares its tiers and needs. test/README.md explains the tags.
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { root } from './prepare.mjs'
+import { root } from './paths.mjs'
 
 /** The sizes of each tier. A variable that is already set wins. */
 export const tiers = {

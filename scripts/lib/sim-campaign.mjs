@@ -4,7 +4,7 @@ import { appendFileSync, existsSync, mkdirSync, readFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { root } from './prepare.mjs'
+import { root } from './paths.mjs'
 
 const resultsDirectory = join(root, '.build', 'sim')
 const progressMs = 10_000

@@ -6,7 +6,7 @@ import { SourceMap } from 'node:module'
 import { constants, setPriority, tmpdir } from 'node:os'
 import { join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { root } from './prepare.mjs'
+import { root } from './paths.mjs'
 
 /**
  * @typedef {object} Job one Node process

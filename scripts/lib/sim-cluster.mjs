@@ -1,4 +1,4 @@
-// A campaign worker (scripts/sim-campaign.mjs): runs each seed that its parent sends, and sends back the result.
+// A campaign worker (scripts/lib/sim-campaign.mjs): runs each seed that its parent sends, and sends back the result.
 import { loadRunner } from './sim-campaign.mjs'
 
 const [dist, quorum, workload] = process.argv.slice(2)

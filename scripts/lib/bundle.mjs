@@ -1,0 +1,99 @@
+// Bundles the compiled modules of dist/ into dist/app/.
+import { copyFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { basename, join } from 'node:path'
+import { esbuild } from './compile.mjs'
+import { dist, root } from './paths.mjs'
+
+/**
+ * Each is bundled alone. esbuild makes a chunk for every set of entry points and lazy imports that share code, so in a common bundle a thread
+ * would load some 90 chunks, and code that only others use.
+ */
+const programEntries = [
+  'cli/main.js',
+  'cli/embedded-node.js',
+  'node/bundle/bundle-loader.js',
+  'node/backup-heartbeat/backup-heartbeat-thread.js',
+  'node/watchdog/watchdog-thread.js',
+  'node/watchdog/watchdog-helper.js',
+  'admin/http/api/planner-thread.js',
+  'admin/schema-registry/codec-thread.js',
+]
+
+/** The entry points that run with V8's code cache (decision 0010), and their exports. */
+const cachedEntries = {
+  'cli/server-command.js': ['runServer', 'runEmbedded'],
+  'node/controller-thread.js': [],
+  'testing/cluster-thread.js': [],
+}
+
+/** Writes one script in the form that src/node/bundle/bundle-loader.ts expects, and a module that runs it. */
+function bundleForCodeCache(build, entry, exports) {
+  const name = basename(entry, '.js')
+  const { outputFiles } = build([], {
+    // With `require`, every module gets an initializer named after its file, which profiles and coverage reports show.
+    stdin: { contents: `module.exports = require('./${entry}')`, resolveDir: dist },
+    format: 'cjs',
+    external: ['*/bundle-loader.js'],
+    define: { 'import.meta.url': 'moduleUrl' },
+    // V8 keeps the source in memory. Names are kept for stack traces.
+    minifyWhitespace: true,
+    lineLimit: 200,
+    write: false,
+  })
+  const code = outputFiles[0].text
+    .replaceAll(/\bimport\((?=\s*")/g, 'importPackage(')
+    // esbuild does not escape regular expressions, and a single wide character would double the memory of the source.
+    .replaceAll(/[\u0080-\uffff]/g, (it) => `\\u${it.charCodeAt(0).toString(16).padStart(4, '0')}`)
+  writeFileSync(join(dist, 'app', `${name}-bundle.js`), `(function (module, require, importPackage, moduleUrl) {'use strict';${code}})\n`)
+  writeFileSync(
+    join(dist, 'app', `${name}.js`),
+    `import { runBundle } from './bundle-loader.js'\nexport const { ${exports.join(', ')} } = runBundle(import.meta.url, './${name}-bundle.js')\n`,
+  )
+}
+
+/** The directories of `odradek`, `odradek/kafkajs` and `odradek/testing`. */
+const libraries = ['api', 'kafkajs', 'testing']
+
+/** A library's declarations as one file, because CommonJS declarations cannot import those of an ES module. */
+function declarationsOf(library) {
+  const read = (name) => readFileSync(join(dist, library, `${name}.d.ts`), 'utf8')
+  return read('index').replaceAll(/^(import|export) type .* from '\.\/types\.[jt]s';$/gm, (_, kind) =>
+    kind === 'export' ? read('types') : '',
+  )
+}
+
+/**
+ * Bundles the program into a few files, because loading 250 modules one by one takes a third of a node's start-up time. Unit tests and
+ * profiles use the unbundled modules.
+ */
+export function bundle() {
+  const app = join(dist, 'app')
+  rmSync(app, { recursive: true, force: true })
+  mkdirSync(app)
+  for (const name of libraries) writeFileSync(join(app, `${name}.d.cts`), declarationsOf(name))
+  copyFileSync(join(app, 'testing.d.cts'), join(app, 'testing.d.ts'))
+  const build = (entries, options) =>
+    esbuild().buildSync({
+      absWorkingDir: root,
+      entryPoints: entries.map((name) => join(dist, name)),
+      bundle: true,
+      packages: 'external',
+      format: 'esm',
+      platform: 'node',
+      target: 'node20',
+      logLevel: 'silent',
+      ...options,
+    })
+  for (const entry of programEntries)
+    build([entry], { splitting: true, entryNames: '[name]', outdir: app, external: ['*/server-command.js'] })
+  for (const [entry, exports] of Object.entries(cachedEntries)) bundleForCodeCache(build, entry, exports)
+  // Jest's loader can neither require an ES module nor run import(), so the libraries are also compiled to CommonJS.
+  for (const name of libraries)
+    build([`${name}/index.js`], {
+      format: 'cjs',
+      supported: { 'dynamic-import': false },
+      define: { 'import.meta.url': 'moduleUrl' },
+      banner: { js: "'use strict'\nconst moduleUrl = require('node:url').pathToFileURL(__filename).href" },
+      outfile: join(app, `${name}.cjs`),
+    })
+}

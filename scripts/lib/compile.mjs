@@ -1,0 +1,105 @@
+// Installs the locked packages if they are missing, and compiles the changed files of src/ into dist/.
+import { spawnSync } from 'node:child_process'
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, utimesSync, writeFileSync } from 'node:fs'
+import { createRequire } from 'node:module'
+import { basename, dirname, join, relative } from 'node:path'
+import { dist, root } from './paths.mjs'
+
+const [major = 0, minor = 0] = process.versions.node.split('.').map(Number)
+
+// --ignore-scripts keeps npm from running this script again. The next flags override settings inherited from an npm that runs this script.
+const installArguments = [
+  'ci',
+  '--ignore-scripts',
+  '--include=dev',
+  '--global=false',
+  '--dry-run=false',
+  '--no-audit',
+  '--no-fund',
+  '--loglevel=error',
+]
+
+/** Loaded on first use, because the packages may not be installed yet. */
+export const esbuild = () => createRequire(import.meta.url)('esbuild')
+
+function installed() {
+  const marker = join(root, 'node_modules', '.package-lock.json')
+  if (!existsSync(marker)) return false
+  // npm's hidden lock file lists every installed package with its version.
+  const have = JSON.parse(readFileSync(marker, 'utf8')).packages
+  const want = JSON.parse(readFileSync(join(root, 'package-lock.json'), 'utf8')).packages
+  return Object.entries(want).every(([path, entry]) => path === '' || entry.optional === true || have[path]?.version === entry.version)
+}
+
+/**
+ * The arguments of `spawn` that run npm. On Windows npm is a batch file, which Node starts only through a shell, so `args` must need no
+ * quoting.
+ */
+export function npmCommand(args, platform = process.platform) {
+  return platform === 'win32' ? { command: ['npm', ...args].join(' '), args: [], shell: true } : { command: 'npm', args, shell: false }
+}
+
+export function runOrExit(what, { command, args, shell = false }) {
+  const started = Date.now()
+  process.stderr.write(`${what} …\n`)
+  const { status, error } = spawnSync(command, args, { cwd: root, shell, stdio: ['ignore', 'inherit', 'inherit'] })
+  if (status !== 0) {
+    process.stderr.write(
+      `${what} failed${error === undefined ? '' : `: ${error.message}`}. Fix the errors above and run the command again.\n`,
+    )
+    process.exit(1)
+  }
+  process.stderr.write(`${what}: ${((Date.now() - started) / 1000).toFixed(1)} s\n`)
+}
+
+/** The output of a deleted or renamed source could still be imported, and would be packed. @param {Set<string>} sources */
+function removeStaleOutput(sources) {
+  if (!existsSync(dist)) return
+  for (const name of readdirSync(dist, { recursive: true, encoding: 'utf8' })) {
+    const source = name.replace(/\.(js|js\.map|d\.ts)$/, '.ts')
+    if (source !== name && !/^(app|console)\b/.test(name) && !sources.has(source)) rmSync(join(dist, name))
+  }
+}
+
+function compileFile(source, output, tsconfigRaw) {
+  const sourcefile = relative(dirname(output), source).replaceAll('\\', '/')
+  const options = { loader: 'ts', target: 'node20', sourcemap: true, sourcesContent: false, sourcefile, tsconfigRaw }
+  const { code, map } = esbuild().transformSync(readFileSync(source, 'utf8'), options)
+  // esbuild keeps the extensions of imports. The replacement has the same length, so the source map stays right.
+  const rewritten = code.replaceAll(/((?:from |import |import\()\s*"\.[^"]*)\.ts"/g, '$1.js"')
+  mkdirSync(dirname(output), { recursive: true })
+  writeFileSync(`${output}.map`, map)
+  writeFileSync(output, `${rewritten}//# sourceMappingURL=${basename(output)}.map\n`)
+}
+
+/** An output carries the modification time of its source, or of the compiler's settings if they are newer. */
+function compileChangedSources() {
+  const mtimeOf = (path) => statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? -1
+  const settingsFile = join(root, 'tsconfig.json')
+  const [settings, settingsMs] = [readFileSync(settingsFile, 'utf8'), mtimeOf(settingsFile)]
+  const sources = new Set(readdirSync(join(root, 'src'), { recursive: true, encoding: 'utf8' }))
+  removeStaleOutput(sources)
+  for (const name of sources) {
+    if (!name.endsWith('.ts') || name.endsWith('.d.ts')) continue
+    const [source, output] = [join(root, 'src', name), join(dist, name.replace(/ts$/, 'js'))]
+    const mtimeMs = Math.max(mtimeOf(source), settingsMs)
+    if (Math.abs(mtimeOf(output) - mtimeMs) < 1) continue
+    try {
+      compileFile(source, output, settings)
+    } catch (error) {
+      process.stderr.write(`Compiling ${relative(root, source)} failed. ${error.message}\n`)
+      process.exit(1)
+    }
+    utimesSync(output, mtimeMs / 1000, mtimeMs / 1000)
+  }
+}
+
+/** The first steps of `prepare`, which are all that unit tests need. Types are not checked. */
+export function compile() {
+  if (major < 20 || (major === 20 && minor < 19)) {
+    process.stderr.write(`Odradek needs Node 20.19 or newer; this is ${process.version}.\n`)
+    process.exit(1)
+  }
+  if (!installed()) runOrExit('Installing packages', npmCommand(installArguments))
+  compileChangedSources()
+}
