@@ -19,7 +19,7 @@ import { FutureLogs } from './directory/future-logs.ts'
 import { type KeptLog, KeptLogs } from './directory/kept-logs.ts'
 import { ReplicaPaths } from './directory/replica-paths.ts'
 import { ShutdownMarkers } from './directory/shutdown-markers.ts'
-import { type CorruptLog, findPartitions, type FoundLog, StrayLogs, type UnopenedLog } from './directory/stray-logs.ts'
+import { type CorruptLog, findPartitions, type FoundLog, UnopenedLogs, type UnopenedLog } from './directory/unopened-logs.ts'
 import type { LogConfig } from './log-config.ts'
 import { type LogPorts, type LogShared, NONE_STORED, partitionMetadataName, type PartitionLogOptions } from './options.ts'
 import { CorruptLogError } from './outcomes.ts'
@@ -80,7 +80,7 @@ export class LogDirectory {
   /** Removed logs whose directory could not be renamed yet. Windows refuses that while a read or flush holds one of its files open. */
   private readonly pendingRenames = new Map<string, DeletionManifest | null>()
   private readonly paths: ReplicaPaths
-  private readonly strays: StrayLogs
+  private readonly unopened: UnopenedLogs
   private storedIdentity: DirectoryIdentity | null
   private failedWith: DiskError | null = null
   private readonly markers: ShutdownMarkers
@@ -106,7 +106,7 @@ export class LogDirectory {
       : null
     this.checkpoints = new DirectoryCheckpoints(ports, options.path, this.hasLog)
     this.checkpointMarker = new CheckpointMarker(ports.disk, options.path)
-    this.strays = new StrayLogs(ports, options.shared.files, this.paths)
+    this.unopened = new UnopenedLogs(ports, options.shared.files, this.paths)
     this.kept = new KeptLogs(ports, options)
     this.setAside = new SetAsideLogs(ports, options.path, (path) => this.pendingDeletions.push(path))
     this.futureLogs = new FutureLogs(ports)
@@ -178,7 +178,7 @@ export class LogDirectory {
 
   /** Intact logs that failed to open for lack of disk space. */
   get closed(): Map<string, TopicPartition> {
-    return this.strays.closed
+    return this.unopened.closed
   }
 
   /** Whether a log of that name exists, open or not. */
@@ -191,9 +191,9 @@ export class LogDirectory {
     return this.futureLogs.has(name)
   }
 
-  /** Logs that failed to open because of corruption. They stay in place until they are quarantined. */
+  /** Logs that failed to open because of corruption. They stay in place until they are set aside. */
   get corrupt(): ReadonlyMap<string, CorruptLog> {
-    return this.strays.corrupt
+    return this.unopened.corrupt
   }
 
   /** Writes meta.properties if it is missing. Throws CheckpointError if the directory belongs to another cluster or node. */
@@ -232,7 +232,7 @@ export class LogDirectory {
     )
     for (const it of found) if (!it.isFuture) this.paths.onFound(partitionName(it.topic, it.partition), it.path)
     const unopened = await this.openEach(found, configOf, onOpened)
-    this.strays.addUnopened(unopened)
+    this.unopened.add(unopened)
     this.opened = !this.abandoned
     if (this.opened) this.guardNow(() => this.checkpoints.markCorrupt([...this.corrupt.values()]))
     return { logs: [...this.open.values()], failed: unopened }
@@ -261,7 +261,7 @@ export class LogDirectory {
       this.keep(log)
       if (log.topicId === null || log.topicId === topicId) return log
       // The log failed to open earlier for lack of space, and its topic has since been deleted and recreated.
-      this.quarantine(topic, partition, 'unknown-topic')
+      this.setAsideLog(topic, partition, 'unknown-topic')
       return await this.create(topic, partition, topicId, config)
     } catch (error) {
       // The next startup would mistake a directory without a topic id for a log of another topic.
@@ -327,8 +327,8 @@ export class LogDirectory {
     this.queueDeletions(this.futureLogs.remove(partitionName(topic, partition)))
   }
 
-  /** Like `quarantine`, for a future log whose source is gone. One that failed to open is deleted. Throws DiskError. */
-  quarantineFuture(topic: string, partition: number): void {
+  /** Like `setAsideLog`, for a future log whose source is gone. One that failed to open is deleted. Throws DiskError. */
+  setAsideFuture(topic: string, partition: number): void {
     const log = this.futures.get(partitionName(topic, partition))
     if (log !== undefined) {
       log.abandon()
@@ -466,7 +466,7 @@ export class LogDirectory {
   }
 
   private renameForDeletion(name: string, log?: PartitionLog): void {
-    const path = log?.deleteOnDisk() ?? this.strays.discard(name)
+    const path = log?.deleteOnDisk() ?? this.unopened.discard(name)
     const manifest = this.pendingRenames.get(name) ?? null
     if (manifest === null) this.pendingDeletions.push(path)
     else this.kept.add(path, manifest)
@@ -474,7 +474,7 @@ export class LogDirectory {
   }
 
   /** Sets a partition's whole log aside, open or not, so that a new log can take its place. Throws DiskError. */
-  quarantine(topic: string, partition: number, reason: SetAsideReason = 'corrupt'): void {
+  setAsideLog(topic: string, partition: number, reason: SetAsideReason = 'corrupt'): void {
     const name = partitionName(topic, partition)
     const log = this.open.get(name)
     this.checkpointMarker.beforeRemoval()
@@ -482,7 +482,8 @@ export class LogDirectory {
       log.abandon()
       this.setAside.addLog(log.directory, log, log, reason)
       this.open.delete(name)
-    } else if (this.strays.has(name)) this.strays.moveAway(name, (path) => this.setAside.addLog(path, { topic, partition }, null, reason))
+    } else if (this.unopened.has(name))
+      this.unopened.moveAway(name, (path) => this.setAside.addLog(path, { topic, partition }, null, reason))
   }
 
   /** Deletes one queued directory. Returns false if there is none. Calls must not overlap. Rejects with DiskError. */

@@ -676,5 +676,5 @@ function reconcileEpochs(recovery: Recovery, found: ReturnType<typeof parseEpoch
   }
   // A snapshot of lost batches would be used as soon as the log has grown past its offset.
   snapshots.removeAbove(recovery.logEndOffset)
-  snapshots.removeStray(new Set(segments.map((segment) => segment.baseOffset)))
+  snapshots.removeOrphans(new Set(segments.map((segment) => segment.baseOffset)))
 }

@@ -9,7 +9,7 @@ const remedy =
 
 /**
  * A segment holds intact messages of format 0 or 1. They fail a read as corrupt bytes do, so every handler of CorruptLogError applies, but
- * the replica is never truncated, quarantined or fetched again for them.
+ * the replica is never truncated, set aside or fetched again for them.
  */
 export class OldFormatError extends CorruptLogError {}
 

@@ -502,7 +502,7 @@ test('a broker that was down since before the backup and starts first truncates 
 })
 
 /** Gives the last broker the directory that it had in a history which the rest of the cluster has given up. */
-async function withStrayBroker(): Promise<ClusterWorld> {
+async function withForeignBroker(): Promise<ClusterWorld> {
   const world = await startWorld(separate)
   const restoreMetadata = backUpMetadata(world)
   const disks = [2, 3].map((id) => ({ id, image: imageOf(world.node(id).disk, `/data/${id}`) }))
@@ -513,8 +513,8 @@ async function withStrayBroker(): Promise<ClusterWorld> {
   return world
 }
 
-test('running brokers outvote a stray broker, which keeps its logs until its operator accepts the loss', async () => {
-  const world = await withStrayBroker()
+test('running brokers outvote a foreign broker, which keeps its logs until its operator accepts the loss', async () => {
+  const world = await withForeignBroker()
   const sound = [1, 2, 3].map((id) => world.start(id))
   await world.until(() => sound.every((it) => it.started), 20_000)
   await world.clock.advance(1_000)
@@ -532,8 +532,8 @@ test('running brokers outvote a stray broker, which keeps its logs until its ope
   assert.equal(heldBrokers(world.image()).size, 0)
 })
 
-test('stopping a stray broker that has started first thaws the controller', async () => {
-  const world = await withStrayBroker()
+test('stopping a foreign broker that has started first thaws the controller', async () => {
+  const world = await withForeignBroker()
   for (const id of [1, 4]) world.start(id)
   await untilHeld(world, [4])
   const sound = [2, 3].map((id) => world.start(id))

@@ -150,7 +150,7 @@ export class DeletedLogs {
     return directory.kept.all().filter((it) => !this.isInUse(it))
   }
 
-  /** The log is a quarantined replica of an existing topic, or a restored replica is about to adopt it. */
+  /** The log is a set-aside replica of an existing topic, or a restored replica is about to adopt it. */
   private isInUse({ manifest, isStray }: KeptLog): boolean {
     const { image, config } = this.context.view
     if (isStray && image.topics.byId(manifest.topicId) !== undefined) return true

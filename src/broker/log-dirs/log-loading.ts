@@ -2,7 +2,7 @@ import { LogRateLimiter } from '../../base/log-rate-limiter.ts'
 import { DiskError, isOutOfSpace, type Log, type Ports } from '../../base/ports.ts'
 import { type Millis, type Offset, partitionName } from '../../base/units.ts'
 import type { LogConfig } from '../../log/log-config.ts'
-import { holdAnyPartition } from '../../log/directory/stray-logs.ts'
+import { holdAnyPartition } from '../../log/directory/unopened-logs.ts'
 import type { LogDirectory } from '../../log/log-directory.ts'
 
 /** Interval between progress lines while logs are loading. */
@@ -44,7 +44,7 @@ export async function openAllLogs(
   return hasLogs && allOpen.every(Boolean) ? commonEpoch(directories) : -1
 }
 
-/** Gives a remedy only for disk errors. For corruption, the quarantine logs what happens next. */
+/** Gives a remedy only for disk errors. For corruption, `CorruptReplicas` logs what happens next. */
 export function logOpenFailure(log: Log, name: string, error: Error): void {
   const remedy = isOutOfSpace(error) ? '. It will be opened once disk space is freed.' : '. Fix the cause, then restart this node.'
   const next = error instanceof DiskError ? remedy : ''

@@ -161,7 +161,7 @@ test('corruption below the recovery point is not truncated as a torn write at st
   assert.deepEqual(await allRecords(world), expected)
 })
 
-test('a log that cannot open is quarantined if its topic was deleted while the broker was down', async () => {
+test('a log that cannot open is set aside if its topic was deleted while the broker was down', async () => {
   const world = await setUp(6)
   const id = [1, 2, 3].find((it) => it !== world.leaderOf('t', 0)) ?? 1
   const { incarnation } = world.node(id)
@@ -177,7 +177,7 @@ test('a log that cannot open is quarantined if its topic was deleted while the b
   assert.equal(world.node(id).disk.exists(`${rootOf(world, id)}/t-0`), false)
 })
 
-test('an only replica that cannot open is kept until its topic is deleted, and then quarantined', async () => {
+test('an only replica that cannot open is kept until its topic is deleted, and then set aside', async () => {
   const world = await setUp(8, 1)
   const id = world.leaderOf('t', 0)
   const { incarnation } = world.node(id)
@@ -236,7 +236,7 @@ test('the scrubber finds corruption in unread data on a follower, which replicat
   assert.deepEqual(
     [1, 2, 3].flatMap((it) => strays(world, it)),
     [],
-    'intact logs are not quarantined',
+    'intact logs are not set aside',
   )
   damage(world, id, files(world, id, '.log')[0] ?? '', (content) => content.fill(1, 500, 501))
   await world.until(() => strays(world, id).length === 1, 5_000)
@@ -256,7 +256,7 @@ test('a read error during scrubbing counts as corruption', async () => {
   assert.deepEqual(await allRecords(world), expected)
 })
 
-test('a segment in an old message format returns UNSUPPORTED_FOR_MESSAGE_FORMAT and is never quarantined, even if the log does not open', async () => {
+test('a segment in an old message format returns UNSUPPORTED_FOR_MESSAGE_FORMAT and is never set aside, even if the log does not open', async () => {
   const world = await setUp(9)
   const id = world.leaderOf('t', 0)
   const [path = ''] = files(world, id, '.log')

@@ -20,7 +20,7 @@ const firstRoundDelayMsMax: Millis = 60 * 60_000
 
 /**
  * Finds corruption in data that no client reads. It repeatedly verifies every segment of every log, at a limited rate and in time slices,
- * so that a corrupt replica is quarantined while other replicas still have the data.
+ * so that a corrupt replica is set aside while other replicas still have the data.
  */
 export class Scrubber {
   private readonly clock: Clock

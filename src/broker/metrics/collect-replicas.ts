@@ -43,7 +43,7 @@ export async function collectReplicas(writer: MetricWriter, context: Context, re
   writer.add(families.isrShrinks, replicas.isrChanges.shrunk)
   writer.add(families.isrExpands, replicas.isrChanges.expanded)
   writer.add(families.failedIsrUpdates, replicas.proposals.failures)
-  writer.add(logFamilies.corruptReplicas, replicas.quarantine.found)
+  writer.add(logFamilies.corruptReplicas, replicas.corruptReplicas.found)
   writer.add(logFamilies.unreadableReplicas, unreadable)
   const setAside = replicas.setAside.list()
   writer.add(logFamilies.setAsideLogs, replicas.setAside.undecided(setAside).filter((it) => it.reason !== 'stray').length)

@@ -19,15 +19,15 @@ import { AssignmentQueue } from './assignment-queue.ts'
 import { followsSource } from './mirror-rules.ts'
 import { OpenQueue } from './open-queue.ts'
 import { RemovalQueue } from './removal-queue.ts'
-import { quarantineUnopenedLog, discardOrphanedFutures } from './leftover-logs.ts'
+import { setAsideUnopenedLog, discardOrphanedFutures } from './leftover-logs.ts'
 import type { Evidence, LogDisposal } from './log-disposal.ts'
-import type { Quarantine, QuarantineStep } from './quarantine.ts'
+import type { CorruptReplicas, CorruptionStep } from './corrupt-replicas.ts'
 import type { ReplicaMoves } from './moves/replica-moves.ts'
 import { chooseDirectory, directoryToReport } from '../log-dirs/replica-placement.ts'
 import type { DeletedLogs } from '../log-dirs/deleted-logs.ts'
 import type { TopicSettingsCache } from '../metadata/topic-settings.ts'
 
-const quarantineCheckIntervalMs: Millis = 5_000
+const corruptionCheckIntervalMs: Millis = 5_000
 
 export interface HostedPartitionsOptions {
   readonly brokerId: NodeId
@@ -41,7 +41,7 @@ export interface HostedPartitionsOptions {
   readonly isCordoned: (directory: LogDirectory) => boolean
   readonly deps: PartitionDeps
   readonly assignments: Pick<DirectoryAssignments, 'report' | 'forget'>
-  readonly quarantine: Quarantine
+  readonly corruptReplicas: CorruptReplicas
   readonly moves: ReplicaMoves
   readonly deletedLogs: DeletedLogs
   readonly disposal: LogDisposal
@@ -66,7 +66,7 @@ export class HostedPartitions {
   private readonly resynced = new WeakSet<HostedPartition>()
   private started = false
   private stopped = false
-  private quarantineTimer: Timer | null = null
+  private corruptionTimer: Timer | null = null
   private readonly failedDirectories = new Set<LogDirectory>()
   private readonly openQueue: OpenQueue
   private readonly removals: RemovalQueue
@@ -85,7 +85,7 @@ export class HostedPartitions {
   /** Applies the replica's queued metadata change first, so that a request never sees a state older than the image. */
   get(topicId: Uuid, partition: number): HostedPartition | undefined {
     const hosted = this.peek(topicId, partition)
-    // The change may quarantine the replica.
+    // The change may set the replica's log aside.
     return hosted !== undefined && this.assignmentQueue.finishOne(hosted) ? this.peek(topicId, partition) : hosted
   }
 
@@ -249,25 +249,25 @@ export class HostedPartitions {
     const hosted = this.peekByName(topic, partition)
     if (hosted === undefined) return
     this.options.moves.onRemoved(hosted)
-    if (!this.options.quarantine.onCorruption(hosted, error)) return
+    if (!this.options.corruptReplicas.onCorruption(hosted, error)) return
     const state = this.assignedState(hosted.topicId, partition)
-    if (state !== undefined) this.quarantineStep(hosted, state)
+    if (state !== undefined) this.corruptionStep(hosted, state)
   }
 
   /** A reported replica is checked again periodically, because a Kafka controller may write no further change for its partition. */
-  private quarantineStep(hosted: HostedPartition, state: PartitionImage): QuarantineStep {
+  private corruptionStep(hosted: HostedPartition, state: PartitionImage): CorruptionStep {
     const { clock } = this.options.deps
-    const step = this.options.quarantine.nextStep(clock.mono(), hosted, state)
+    const step = this.options.corruptReplicas.nextStep(clock.mono(), hosted, state)
     if (step === 'report-lost' && !this.stopped)
-      this.quarantineTimer ??= clock.after(quarantineCheckIntervalMs, () => this.checkQuarantine())
+      this.corruptionTimer ??= clock.after(corruptionCheckIntervalMs, () => this.checkCorruptReplicas())
     return step
   }
 
-  private checkQuarantine(): void {
-    this.quarantineTimer = null
-    for (const hosted of [...this.all()].filter((it) => this.options.quarantine.isCorrupt(it))) {
+  private checkCorruptReplicas(): void {
+    this.corruptionTimer = null
+    for (const hosted of [...this.all()].filter((it) => this.options.corruptReplicas.isCorrupt(it))) {
       const state = this.assignedState(hosted.topicId, hosted.partition)
-      if (state !== undefined && this.quarantineStep(hosted, state) === 'quarantine') this.replaceLog(hosted, state)
+      if (state !== undefined && this.corruptionStep(hosted, state) === 'set-aside') this.replaceLog(hosted, state)
     }
   }
 
@@ -296,7 +296,7 @@ export class HostedPartitions {
   }
 
   private assign(hosted: HostedPartition, state: PartitionImage, uploadedOffset?: Offset): void {
-    if (this.quarantineStep(hosted, state) === 'quarantine') return this.replaceLog(hosted, state)
+    if (this.corruptionStep(hosted, state) === 'set-aside') return this.replaceLog(hosted, state)
     this.reportDirectory(hosted, state)
     const awaitsBucket = uploadedOffset === undefined && this.mustAwaitBucket(hosted, state)
     let storedHighWatermark = hosted.directory.checkpointedHighWatermark(hosted.topic, hosted.partition)
@@ -334,17 +334,17 @@ export class HostedPartitions {
     }
   }
 
-  /** Quarantines the replica's files and reopens it with an empty log. */
+  /** Sets the replica's files aside and reopens it with an empty log. */
   private replaceLog(hosted: HostedPartition, state: PartitionImage): void {
     const topic = this.options.image.topics.byId(hosted.topicId)
     this.options.moves.onRemoved(hosted)
     hosted.close()
     this.byTopic.get(hosted.topicId)?.delete(hosted.partition)
     try {
-      hosted.directory.quarantine(hosted.topic, hosted.partition)
+      hosted.directory.setAsideLog(hosted.topic, hosted.partition)
     } catch (error) {
       if (!(error instanceof DiskError)) throw error
-      this.options.log.write('error', 'partition-not-set-aside', `Failed to quarantine the log of ${hosted.name}: ${error.message}`)
+      this.options.log.write('error', 'partition-not-set-aside', `Failed to set aside the log of ${hosted.name}: ${error.message}`)
       return
     }
     this.options.log.write(
@@ -371,7 +371,7 @@ export class HostedPartitions {
     let log: PartitionLog
     let directory: LogDirectory | undefined
     try {
-      if (!quarantineUnopenedLog(this.options, topic, before)) return
+      if (!setAsideUnopenedLog(this.options, topic, before)) return
       directory = this.options.directories.find((it) => it.kept.reservedFor(topic.id, partition) !== undefined)
       if (directory !== undefined) await this.adoptReserved(directory, topic, partition)
       directory = this.directoryFor(topic.name, before)
@@ -406,7 +406,7 @@ export class HostedPartitions {
     assert(kept !== undefined, 'the directory has a reserved log')
     // The replica was created again while the reserved log's directory was offline.
     if (online.some((it) => it.logs.get(name)?.topicId === topic.id)) return directory.erase(kept.path)
-    for (const it of online) it.quarantine(topic.name, partition, 'unknown-topic')
+    for (const it of online) it.setAsideLog(topic.name, partition, 'unknown-topic')
     await directory.adopt(kept, topic.name, topic.id)
     this.options.log.write('info', 'deleted-log-restored', `Restored ${name} from ${kept.path}`)
   }
@@ -427,7 +427,7 @@ export class HostedPartitions {
       existing.config = this.options.settings.of(topic.name).log
       return existing
     }
-    if (existing !== undefined) directory.quarantine(topic.name, partition, existing.topicId === null ? 'corrupt' : 'unknown-topic')
+    if (existing !== undefined) directory.setAsideLog(topic.name, partition, existing.topicId === null ? 'corrupt' : 'unknown-topic')
     return await directory.create(topic.name, partition, topic.id, this.options.settings.of(topic.name).log)
   }
 
@@ -454,7 +454,7 @@ export class HostedPartitions {
       )
       return undefined
     }
-    for (const other of healthy) if (other !== choice && choice.logs.has(name)) other.quarantine(topic, state.partition, 'duplicate')
+    for (const other of healthy) if (other !== choice && choice.logs.has(name)) other.setAsideLog(topic, state.partition, 'duplicate')
     return choice
   }
 
@@ -529,7 +529,7 @@ export class HostedPartitions {
   stop(): void {
     // Metadata keeps arriving for a while, and a reopened replica would write to a log that is being closed.
     this.stopped = true
-    this.quarantineTimer?.cancel()
+    this.corruptionTimer?.cancel()
     this.assignmentQueue.clear()
     this.brokerChangeQueue.clear()
     this.options.moves.stop()

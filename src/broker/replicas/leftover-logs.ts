@@ -5,7 +5,7 @@ import { OldFormatError } from '../../log/old-format.ts'
 import { DIRECTORY_LOST, directoryOf, isInIsrOrElr, type PartitionImage } from '../../metadata/partition-image.ts'
 import type { TopicImage } from '../../metadata/topics-image.ts'
 import type { DirectoryAssignments } from '../log-dirs/directory-assignments.ts'
-import { corruptionFields, stepForUnopened } from './quarantine.ts'
+import { corruptionFields, stepForUnopened } from './corrupt-replicas.ts'
 
 export interface LeftoverLogDeps {
   readonly brokerId: NodeId
@@ -32,7 +32,7 @@ export function discardOrphanedFutures(deps: LeftoverLogDeps, topic: TopicImage,
     )
     return false
   }
-  for (const holder of holders) holder.quarantineFuture(topic.name, state.partition)
+  for (const holder of holders) holder.setAsideFuture(topic.name, state.partition)
   return true
 }
 
@@ -45,10 +45,10 @@ function reportLost(deps: LeftoverLogDeps, topic: TopicImage, state: PartitionIm
 }
 
 /**
- * Quarantines a log that is too corrupt to open, if other replicas have its data. Returns false if it must be kept; the replica then stays
+ * Sets aside a log that is too corrupt to open, if other replicas have its data. Returns false if it must be kept; the replica then stays
  * offline. Throws DiskError.
  */
-export function quarantineUnopenedLog(deps: LeftoverLogDeps, topic: TopicImage, state: PartitionImage): boolean {
+export function setAsideUnopenedLog(deps: LeftoverLogDeps, topic: TopicImage, state: PartitionImage): boolean {
   const { brokerId, assignments, directories, log } = deps
   const name = partitionName(topic.name, state.partition)
   const holder = directories.find((it) => it.corrupt.has(name))
@@ -62,7 +62,7 @@ export function quarantineUnopenedLog(deps: LeftoverLogDeps, topic: TopicImage, 
     log.write('error', 'replica-irreplaceable', `${name}: ${corruption.message}. ${unopenedRemedy}`, corruptionFields(corruption))
     return false
   }
-  holder.quarantine(topic.name, state.partition)
+  holder.setAsideLog(topic.name, state.partition)
   log.write(
     'warn',
     'replica-set-aside',

@@ -71,7 +71,7 @@ export class LogDisposal {
   /** A future log only copies its source. Without the source, it may hold the last copy of committed records. */
   private removeFuture(directory: LogDirectory, { topic, partition }: TopicPartition): void {
     if (this.online().some((it) => it.holds(partitionName(topic, partition)))) directory.removeFuture(topic, partition)
-    else directory.quarantineFuture(topic, partition)
+    else directory.setAsideFuture(topic, partition)
   }
 
   private removeFrom(directory: LogDirectory, at: TopicPartition, evidence: Evidence): void {
@@ -138,7 +138,7 @@ export class LogDisposal {
   }
 
   private setAside(directory: LogDirectory, { topic, partition }: TopicPartition, reason: SetAsideReason): void {
-    directory.quarantine(topic, partition, reason)
+    directory.setAsideLog(topic, partition, reason)
     if (recoveryOffsetOf(this.context.view.image) === null) return
     const message = `The recovered metadata does not assign ${partitionName(topic, partition)} to this broker. Keeping its log as -stray in ${directory.path}`
     this.context.ports.log.write('warn', 'partition-unknown-after-recovery', message)

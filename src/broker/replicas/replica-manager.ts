@@ -24,7 +24,7 @@ import { LeaderThrottle } from './leader-throttle.ts'
 import { LogDisposal } from './log-disposal.ts'
 import { IsrChangeLogger } from './isr-change-logger.ts'
 import { fetcherOptions, ReplicaFetcherManager } from './fetchers/replica-fetcher-manager.ts'
-import { Quarantine } from './quarantine.ts'
+import { CorruptReplicas } from './corrupt-replicas.ts'
 
 const isrRetryBackoffMs = 50
 const fetchSessionEvictionMs = 120_000
@@ -47,7 +47,7 @@ export class ReplicaManager {
   readonly moves: ReplicaMoves
   readonly deletedLogs: DeletedLogs
   readonly setAside: SetAsideManager
-  readonly quarantine: Quarantine
+  readonly corruptReplicas: CorruptReplicas
   readonly proposals: AlterPartitionManager
   readonly isrChanges: IsrChangeLogger
   readonly longAppends: LongAppendOptions
@@ -64,15 +64,15 @@ export class ReplicaManager {
     const isCordoned = ({ path }: LogDirectory): boolean => view.cordonedLogDirs.includes(path)
     this.longAppends = options.longAppends ?? longAppendDefaults
     this.assignments = new DirectoryAssignments(ports, metadata.channel, brokerId, brokerEpoch)
-    const quarantine = new Quarantine(brokerId, this.assignments, ports.log)
-    this.quarantine = quarantine
+    const corruptReplicas = new CorruptReplicas(brokerId, this.assignments, ports.log)
+    this.corruptReplicas = corruptReplicas
     this.proposals = new AlterPartitionManager(ports, metadata.channel, brokerId, brokerEpoch)
     this.isrChanges = new IsrChangeLogger(ports)
     this.moves = createReplicaMoves(ports, config, {
       directories,
       settings,
       assignments: this.assignments,
-      quarantine,
+      corruptReplicas,
       hosted: () => this.hosted,
       image: () => view.image,
       isCordoned,
@@ -102,7 +102,7 @@ export class ReplicaManager {
       hasUnknownDirectories: directories.length < config.logDirs.length,
       deps: this.createPartitionDeps(context, events),
       assignments: this.assignments,
-      quarantine,
+      corruptReplicas,
       moves: this.moves,
       deletedLogs: this.deletedLogs,
       disposal: new LogDisposal(context, this.deletedLogs),

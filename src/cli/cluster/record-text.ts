@@ -10,11 +10,13 @@ const nonAscii =
 /** A key or value as one line that is safe for a terminal. A byte that is not part of valid UTF-8 becomes `\xNN`. */
 export function recordText(bytes: Buffer): { readonly text: string; readonly isEscaped: boolean } {
   const isValid = isUtf8(bytes)
-  const decoded = isValid ? bytes.toString() : Buffer.from(bytes.toString('latin1').replace(nonAscii, escapeStrayByte), 'latin1').toString()
+  const decoded = isValid
+    ? bytes.toString()
+    : Buffer.from(bytes.toString('latin1').replace(nonAscii, escapeInvalidByte), 'latin1').toString()
   const text = decoded.replace(unsafe, escapeText)
   return { text, isEscaped: !isValid || text.length !== decoded.length }
 }
 
-function escapeStrayByte(sequence: string): string {
+function escapeInvalidByte(sequence: string): string {
   return sequence.length > 1 ? sequence : `\\x${sequence.charCodeAt(0).toString(16).toUpperCase()}`
 }

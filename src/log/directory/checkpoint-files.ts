@@ -3,7 +3,7 @@ import { type Millis, type Offset, partitionName, type TopicPartition } from '..
 import { byName, CheckpointError, type CheckpointedOffset, formatOffsets, parseOffsets } from '../checkpoints.ts'
 import type { LogPorts } from '../options.ts'
 import type { PartitionLog } from '../partition-log.ts'
-import type { CorruptLog } from './stray-logs.ts'
+import type { CorruptLog } from './unopened-logs.ts'
 
 const fileNames = {
   recoveryPoints: 'recovery-point-offset-checkpoint',

@@ -67,7 +67,7 @@ describe('topics whose names differ only in case', () => {
     assert.deepEqual(world.disk.list('data/__cluster_metadata-0'), [])
   })
 
-  test('a numbered directory beside the plain one is quarantined', async () => {
+  test('a numbered directory beside the plain one is set aside', async () => {
     const world = new World()
     for (const name of ['Orders-0', 'Orders-0+1']) world.disk.makeDirectory(`data/${name}`)
     await world.opened()

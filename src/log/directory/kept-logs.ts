@@ -153,7 +153,7 @@ export class KeptLogs {
         cleanedOffset: cleanedOffset < 0 ? null : cleanedOffset,
         cleanShutdown: false,
         onCorruption: 'refuse',
-        // A stray log may have been quarantined for corruption, which must not pass for a torn write.
+        // A stray log may have been set aside for corruption, which must not pass for a torn write.
         verifyAll: isStray && manifest.reservedFor.length === 0,
         pageCacheSurvived: isStray,
       })

@@ -181,7 +181,7 @@ export class ProducerSnapshots {
   }
 
   /** Deletes all snapshots except the newest and those at a segment's base offset. */
-  removeStray(segmentBases: ReadonlySet<Offset>): void {
+  removeOrphans(segmentBases: ReadonlySet<Offset>): void {
     const newest = this.latest
     this.removeWhere((known) => known !== newest && !segmentBases.has(known))
   }

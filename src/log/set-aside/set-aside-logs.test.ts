@@ -94,7 +94,7 @@ test('the log stays whole if the truncation is called off, the log grows, or the
 
 test('a whole log keeps its reason and offsets without its manifest, and reading skips only the corrupt batch', async () => {
   const { world, directory } = await withLog()
-  directory.quarantine('t', 0, 'unknown-topic')
+  directory.setAsideLog('t', 0, 'unknown-topic')
   const [before] = directory.setAside.all()
   assert.ok(before !== undefined)
   world.disk.remove(`${before.path}/${setAsideManifestName}`)

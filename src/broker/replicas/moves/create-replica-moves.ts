@@ -6,7 +6,7 @@ import { directoryOf } from '../../../metadata/partition-image.ts'
 import type { HostedPartitions } from '../hosted-partitions.ts'
 import { lowWatermark } from '../../log-dirs/free-space-state.ts'
 import type { DirectoryAssignments } from '../../log-dirs/directory-assignments.ts'
-import type { Quarantine } from '../quarantine.ts'
+import type { CorruptReplicas } from '../corrupt-replicas.ts'
 import { type TaskFailureDeps, TaskFailures } from '../../log-dirs/task-failures.ts'
 import type { TopicSettingsCache } from '../../metadata/topic-settings.ts'
 import { MoveThrottle } from './move-throttle.ts'
@@ -19,7 +19,7 @@ export interface ReplicaMovesDeps {
   readonly directories: readonly LogDirectory[]
   readonly settings: TopicSettingsCache
   readonly assignments: Pick<DirectoryAssignments, 'report'>
-  readonly quarantine: Quarantine
+  readonly corruptReplicas: CorruptReplicas
   hosted(): HostedPartitions
   image(): ClusterImage
   isCordoned(directory: LogDirectory): boolean
@@ -28,7 +28,7 @@ export interface ReplicaMovesDeps {
 }
 
 export function createReplicaMoves(ports: Ports & TaskFailureDeps, config: ServerConfig, broker: ReplicaMovesDeps): ReplicaMoves {
-  const { directories, settings, assignments, quarantine } = broker
+  const { directories, settings, assignments, corruptReplicas } = broker
   return new ReplicaMoves({
     log: ports.log,
     failures: new TaskFailures(ports, 'Moving the replica to another log directory'),
@@ -38,7 +38,7 @@ export function createReplicaMoves(ports: Ports & TaskFailureDeps, config: Serve
     partition: (topic, partition) => broker.hosted().byName(topic, partition),
     exists: (topic, partition) => broker.image().topics.byName(topic)?.partitions[partition] !== undefined,
     isCordoned: (directory) => broker.isCordoned(directory),
-    isCorrupt: (partition) => quarantine.isCorrupt(partition),
+    isCorrupt: (partition) => corruptReplicas.isCorrupt(partition),
     assignedDirectory: ({ topicId, partition }) => {
       const state = broker.image().partition(topicId, partition)
       return state === undefined ? undefined : directoryOf(state, config.nodeId)

@@ -11,7 +11,7 @@ export interface ReplicaMovesOptions extends Omit<MoveDeps, 'onEnded' | 'retry'>
   readonly paths: readonly string[]
   readonly log: Log
   partition(topic: string, partition: number): HostedPartition | undefined
-  /** Whether the replica's log is corrupt and is being quarantined. */
+  /** Whether the replica's log is corrupt and is being set aside. */
   isCorrupt(partition: HostedPartition): boolean
   isCordoned(directory: LogDirectory): boolean
   /** Whether the partition exists in the cluster. */
@@ -124,7 +124,7 @@ export class ReplicaMoves {
     }
   }
 
-  /** The replica leaves this broker or is quarantined. */
+  /** The replica leaves this broker or is set aside. */
   onRemoved(hosted: HostedPartition): void {
     this.next.delete(hosted)
     this.retries.delete(hosted)

@@ -30,7 +30,7 @@ export const commandsWhileFrozen: ReadonlySet<ControllerCommand['api']> = new Se
 export const frozenMessage =
   "The controller makes no changes, because its metadata lacks changes that brokers have acted on. Run 'odradek health' for the remedy."
 
-/** A held broker that is silent for this long is released, so that stopping a stray broker thaws the controller. */
+/** A held broker that is silent for this long is released, so that stopping a foreign broker thaws the controller. */
 export const heldSilenceMsMax: Millis = 10_000
 
 export interface HistoryConflict {

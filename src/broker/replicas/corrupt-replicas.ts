@@ -4,8 +4,8 @@ import type { CorruptLogError } from '../../log/outcomes.ts'
 import { DIRECTORY_LOST, directoryOf, isInIsrOrElr, type PartitionImage } from '../../metadata/partition-image.ts'
 import type { DirectoryAssignments } from '../log-dirs/directory-assignments.ts'
 
-/** The properties of a replica that the quarantine needs. */
-export interface QuarantinedReplica {
+/** The properties of a replica that `CorruptReplicas` needs. */
+export interface WatchedReplica {
   readonly name: string
   readonly topicId: Uuid
   readonly partition: number
@@ -14,7 +14,7 @@ export interface QuarantinedReplica {
 }
 
 /** The next step for a corrupt replica. */
-export type QuarantineStep = 'wait' | 'report-lost' | 'quarantine'
+export type CorruptionStep = 'wait' | 'report-lost' | 'set-aside'
 
 interface CorruptReplica {
   /** The leader epoch in which the replica was reported as LOST; null if it has not been. */
@@ -35,8 +35,8 @@ export const staleFetchMsMax: Millis = 30_000
  *   healthy     --corruption is found-->                         waiting
  *   waiting     --other replicas have all committed records-->   reported as LOST
  *   reported    --it is the last ISR member after all-->         waiting (`directoryToReport` withdraws the report)
- *   reported    --the metadata shows it as LOST-->               quarantined, with a new empty log
- *   quarantined --the new log catches up and joins the ISR-->    healthy (the metadata learns its directory again)
+ *   reported    --the metadata shows it as LOST-->               set aside, with a new empty log
+ *   set aside   --the new log catches up and joins the ISR-->    healthy (the metadata learns its directory again)
  *
  *  1. The files are touched only when the metadata shows the replica as LOST, outside the ISR and ELR, and with another leader. So the only
  *     copy of a record is never discarded. The last ISR member keeps serving its intact data and rejects reads of the rest.
@@ -51,8 +51,8 @@ export const staleFetchMsMax: Millis = 30_000
  * less, but it would rely on the rest of a disk that has just returned bad data, and the shortened log could be mistaken for a complete
  * one.
  */
-export class Quarantine {
-  private readonly corruptReplicas = new WeakMap<QuarantinedReplica, CorruptReplica>()
+export class CorruptReplicas {
+  private readonly replicas = new WeakMap<WatchedReplica, CorruptReplica>()
   private readonly brokerId: NodeId
   private readonly assignments: Pick<DirectoryAssignments, 'report'>
   private readonly log: Log
@@ -65,15 +65,15 @@ export class Quarantine {
     this.log = log
   }
 
-  isCorrupt(replica: QuarantinedReplica): boolean {
-    return this.corruptReplicas.has(replica)
+  isCorrupt(replica: WatchedReplica): boolean {
+    return this.replicas.has(replica)
   }
 
   /** Records corruption in a replica. Returns true the first time; the caller should then call `nextStep` with the current metadata. */
-  onCorruption(replica: QuarantinedReplica, error: CorruptLogError): boolean {
-    if (this.corruptReplicas.has(replica)) return false
+  onCorruption(replica: WatchedReplica, error: CorruptLogError): boolean {
+    if (this.replicas.has(replica)) return false
     this.found += 1
-    this.corruptReplicas.set(replica, { reportedInEpoch: null, reportedAt: -Infinity, lostSince: null, hasLogged: false })
+    this.replicas.set(replica, { reportedInEpoch: null, reportedAt: -Infinity, lostSince: null, hasLogged: false })
     this.log.write(
       'error',
       'replica-rotten',
@@ -85,13 +85,13 @@ export class Quarantine {
   }
 
   /** Returns the next step for a replica, given its current metadata, and reports the replica as LOST if that is the step. */
-  nextStep(now: Millis, replica: QuarantinedReplica, state: PartitionImage): QuarantineStep {
-    const found = this.corruptReplicas.get(replica)
+  nextStep(now: Millis, replica: WatchedReplica, state: PartitionImage): CorruptionStep {
+    const found = this.replicas.get(replica)
     if (found === undefined) return 'wait'
     found.lostSince = isLost(state, this.brokerId) ? (found.lostSince ?? now) : null
     const step = stepFor(state, this.brokerId, found.reportedInEpoch)
     const isOverdue = found.reportedInEpoch !== null && now >= Math.max(found.reportedAt, found.lostSince ?? -Infinity) + staleFetchMsMax
-    if (step === 'report-lost' && isOverdue && found.lostSince !== null) return 'quarantine'
+    if (step === 'report-lost' && isOverdue && found.lostSince !== null) return 'set-aside'
     if (step === 'report-lost' && (isOverdue || found.reportedInEpoch !== state.leaderEpoch)) {
       found.reportedInEpoch = state.leaderEpoch
       found.reportedAt = now
@@ -114,10 +114,10 @@ export function corruptionFields(error: CorruptLogError): Readonly<Record<string
 }
 
 /** `reportedInEpoch` is the leader epoch in which the replica was reported as LOST, or null. */
-function stepFor(state: PartitionImage, broker: NodeId, reportedInEpoch: Epoch | null): QuarantineStep {
+function stepFor(state: PartitionImage, broker: NodeId, reportedInEpoch: Epoch | null): CorruptionStep {
   if (state.isr.includes(broker)) return state.isr.length > 1 ? 'report-lost' : 'wait'
   if (state.leader < 0 || state.leader === broker) return 'wait'
-  return isLost(state, broker) && reportedInEpoch !== null && state.leaderEpoch > reportedInEpoch ? 'quarantine' : 'report-lost'
+  return isLost(state, broker) && reportedInEpoch !== null && state.leaderEpoch > reportedInEpoch ? 'set-aside' : 'report-lost'
 }
 
 function isLost(state: PartitionImage, broker: NodeId): boolean {
@@ -125,6 +125,6 @@ function isLost(state: PartitionImage, broker: NodeId): boolean {
 }
 
 /** The next step for a log that was too corrupt to open, and so was never served. */
-export function stepForUnopened(state: PartitionImage, broker: NodeId): QuarantineStep {
-  return !isInIsrOrElr(state, broker) && state.leader >= 0 && state.leader !== broker ? 'quarantine' : 'wait'
+export function stepForUnopened(state: PartitionImage, broker: NodeId): CorruptionStep {
+  return !isInIsrOrElr(state, broker) && state.leader >= 0 && state.leader !== broker ? 'set-aside' : 'wait'
 }

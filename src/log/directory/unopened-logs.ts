@@ -25,8 +25,8 @@ export interface CorruptLog {
 }
 
 /** The logs of one directory that failed to open. */
-export class StrayLogs {
-  /** Corrupt logs, by `topic-partition`. They stay in place until they are quarantined. */
+export class UnopenedLogs {
+  /** Corrupt logs, by `topic-partition`. They stay in place until they are set aside. */
   readonly corrupt = new Map<string, CorruptLog>()
   /** Intact logs that failed to open for lack of disk space. */
   readonly closed = new Map<string, TopicPartition>()
@@ -40,7 +40,7 @@ export class StrayLogs {
     this.files = files
   }
 
-  addUnopened(failed: readonly UnopenedLog[]): void {
+  add(failed: readonly UnopenedLog[]): void {
     for (const { topic, partition, error } of failed) {
       const at = { topic, partition }
       if (error instanceof CorruptLogError) this.corrupt.set(partitionName(topic, partition), { at, error })
