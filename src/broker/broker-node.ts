@@ -4,7 +4,7 @@ import type { MetricWriter } from '../base/metrics/writer.ts'
 import type { Ports } from '../base/ports.ts'
 import type { Millis, Offset } from '../base/units.ts'
 import type { ServerConfig } from '../config/server-config.ts'
-import type { ClusterHistory } from '../metadata/history-entry.ts'
+import type { RecentChanges } from '../metadata/recent-changes.ts'
 import type { ClusterImage } from '../metadata/image.ts'
 import { conflictSeenBy, type MetadataConflict } from '../metadata/timeline.ts'
 import type { Authorizer } from '../network/security/acls/authorizer.ts'
@@ -231,8 +231,8 @@ export class BrokerNode {
   }
 
   /** The latest fencings, elections and ISR changes in the metadata log. */
-  get history(): ClusterHistory {
-    return this.parts.context.history
+  get recentChanges(): RecentChanges {
+    return this.parts.context.recentChanges
   }
 
   /** The number of requests and partitions that wait for a deadline. Tests use it to detect leaks. */

@@ -30,7 +30,7 @@ import { MetadataManager } from './lifecycle/metadata-manager.ts'
 import { Listeners } from './listeners/listeners.ts'
 import { openDirectories } from './log-dirs/directories.ts'
 import { LogDirManager } from './log-tasks/log-dir-manager.ts'
-import { HistoryRecorder } from './metadata/history-recorder.ts'
+import { ChangeRecorder } from './metadata/change-recorder.ts'
 import { MetadataView } from './metadata/metadata-view.ts'
 import { TopicSettingsCache } from './metadata/topic-settings.ts'
 import { MirrorService, type MirroringModule } from './mirroring/mirror-service.ts'
@@ -254,8 +254,8 @@ function createContext(
   const wakeQueue = new WakeQueue(ports.clock)
   const brokerPorts = withDialer({ ...ports, containedErrors: new ContainedErrors(ports.log) }, interBrokerSecurity(config))
   const links = new LinkMonitor(brokerPorts, view, events.hasSession)
-  const history = new HistoryRecorder(ports.clock, config.nodeId)
-  links.onUnreachable((broker) => history.onUnreachable(broker))
+  const recentChanges = new ChangeRecorder(ports.clock, config.nodeId)
+  links.onUnreachable((broker) => recentChanges.onUnreachable(broker))
   return {
     ports: brokerPorts,
     links,
@@ -267,7 +267,7 @@ function createContext(
     view,
     settings,
     wakeQueue,
-    history,
+    recentChanges,
     traffic: new BrokerTraffic(ports.clock),
     flushTimes,
     clientState,

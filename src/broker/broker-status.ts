@@ -12,7 +12,7 @@ export interface BrokerStatus {
   readonly hasSession: boolean
   /** The broker is cut off from the cluster, and refuses clients. */
   readonly isIsolated: boolean
-  /** The broker serves no partitions, because of a conflict about the history of the metadata. */
+  /** The broker serves no partitions, because of a conflict about the timeline of the metadata. */
   readonly isHeld: boolean
   /** The replicas that have to rejoin their ISR. */
   readonly outOfSync: { readonly count: number; readonly partitions: readonly string[] }

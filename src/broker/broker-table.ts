@@ -58,7 +58,7 @@ import type { RemoteLogManager } from './tiered-storage/remote-log-manager.ts'
 
 /** The handler table of a broker's listeners. Requests wait at the gate until the broker is ready to serve. */
 export function brokerTable(parts: BrokerParts, tiering: () => RemoteLogManager | null): HandlerTable {
-  const { ports, identity, view, settings, wakeQueue, history, clientState } = parts.context
+  const { ports, identity, view, settings, wakeQueue, recentChanges, clientState } = parts.context
   const { wrapHandlers } = parts.context.options
   const { hosted, sessions, leaderThrottle, longAppends, appendQueues } = parts.replicas
   const { groups, transactions, shareState } = parts
@@ -72,7 +72,7 @@ export function brokerTable(parts: BrokerParts, tiering: () => RemoteLogManager 
     hosted,
     sessions,
     leaderThrottle,
-    contacts: history.contacts,
+    contacts: recentChanges.contacts,
     settings,
     deletedTopics: view.deletedTopics,
     longAppends,

@@ -22,7 +22,7 @@ import { ErrorCode } from '../protocol/errors.ts'
 import { frameSizeBytes, readRequestHeader } from '../protocol/frames.ts'
 import { healthRequestField, type NodeFinding } from '../protocol/health-fields.ts'
 import { addressText } from '../protocol/inet-address.ts'
-import { historyPositionField } from '../protocol/metadata-history-fields.ts'
+import { timelinePositionField } from '../protocol/timeline-fields.ts'
 import { within } from '../protocol/schema.ts'
 import { decodePrincipal } from '../network/security/principal.ts'
 import { apiVersionsHandler, type FeatureVersions } from '../network/server/api-versions.ts'
@@ -125,7 +125,7 @@ function stateMachineHandler<K extends ControllerApi>(
 function metadataFetchHandler(deps: ControllerHandlerDeps): Handler<'fetch'> {
   const { fetch } = metadataLogHandlers(deps.quorum)
   return (request, context) => {
-    const position = deps.activeEpoch() === null ? undefined : historyPositionField.read(request)?.positions[0]
+    const position = deps.activeEpoch() === null ? undefined : timelinePositionField.read(request)?.positions[0]
     const end = deps.quorum.highWatermark
     const isOutside = position !== undefined && position.offset < end && locate(timelineOf(deps.image()), position, end) === 'outside'
     return isOutside ? { errorCode: ErrorCode.POSITION_OUT_OF_RANGE, responses: [] } : fetch(request, context)

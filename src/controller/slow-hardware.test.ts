@@ -2,7 +2,7 @@
 // @needs only-cpu
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { readTimeline } from '../admin/history/timeline.ts'
+import { readTimeline } from '../admin/incidents/timeline.ts'
 import { ClusterWorld } from '../sim/cluster-world.ts'
 import { defaultLink } from '../sim/network-links.ts'
 
@@ -28,7 +28,7 @@ for (const quorum of ['kraft', 'zookeeper'] as const) {
     const extended = leader().controller.status()?.extendedTimeoutsMs
     assert.ok(extended !== undefined && extended.fetch > 0 && extended.session > 0, world.describe())
     assert.equal(count('broker-fenced'), 1)
-    const { incidents } = await world.run(readTimeline(leader().broker.history, world.clock))
+    const { incidents } = await world.run(readTimeline(leader().broker.recentChanges, world.clock))
     const types = incidents[0]?.events.map((it) => it.type) ?? []
     assert.equal(types.slice(types.lastIndexOf('controllerElected')).filter((it) => it === 'timeoutsExtended').length, 1, types.join())
 

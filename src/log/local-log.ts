@@ -4,11 +4,11 @@ import { parentOf } from '../base/parent-path.ts'
 import { DiskError, isOutOfFiles, isOutOfSpace } from '../base/ports.ts'
 import { sleep } from '../base/time-slices.ts'
 import type { Millis, Offset, Timestamp, Uuid } from '../base/units.ts'
-import type { CompactionHistory } from '../protocol/compaction-history.ts'
+import type { CompactionState } from '../protocol/compaction-state.ts'
 import type { IncrementalCrcCheck } from '../protocol/records/incremental-crc.ts'
 import { type AppendPlan, maxTimestampOf } from './append-plan.ts'
 import { formatEpochs, formatPartitionMetadata } from './checkpoints.ts'
-import { encodeHistory, historyFileName, neverCompacted } from './compaction/history.ts'
+import { encodeCompactionState, compactionFileName, neverCompacted } from './compaction/compaction-state.ts'
 import { CorruptRanges } from './corrupt-ranges.ts'
 import { type EpochStart, LeaderEpochCache } from './leader-epoch-cache.ts'
 import type { LogConfig } from './log-config.ts'
@@ -73,7 +73,7 @@ interface UnsyncedFiles {
  * 5. `generation` changes whenever bytes that a read in progress may need are removed.
  * 6. The tail is empty or ends at the log end offset. It holds only batches that were appended as the leader.
  * 7. `prefix` is set while retained records exist only in remote storage. Its file is durable before their segments are deleted.
- * 8. `history` covers everything that compaction has removed, here or in the logs that this one was copied from. Its file changes first.
+ * 8. `compaction` covers everything that compaction has removed, here or in the logs that this one was copied from. Its file changes first.
  */
 export class LocalLog {
   readonly ports: LogPorts
@@ -92,7 +92,7 @@ export class LocalLog {
   private end: Offset
   private flushed: Offset
   private cleanedUpTo: Offset | null
-  private storedHistory: CompactionHistory
+  private storedCompaction: CompactionState
   private removals = 0
   private failedWith: DiskError | null = null
   private isClosed = false
@@ -127,8 +127,8 @@ export class LocalLog {
     this.flushed = Math.min(Math.max(loaded.recoveryPoint, this.localLogStartOffset), this.end)
     this.savedEpochs = this.epochs.checkpointEntries(this.end)
     this.directoryUnsynced = !loaded.isDirectoryDurable
-    this.storedHistory = loaded.history
-    this.cleanedUpTo = options.cleanedOffset ?? (loaded.history.cleanedBelow > 0 ? 0 : null)
+    this.storedCompaction = loaded.compaction
+    this.cleanedUpTo = options.cleanedOffset ?? (loaded.compaction.cleanedBelow > 0 ? 0 : null)
     for (const [i, segment] of this.segments.entries()) {
       segment.unsynced = this.segmentEnd(i) > this.flushed
       segment.indexesUnsynced = segment.unsynced
@@ -428,7 +428,7 @@ export class LocalLog {
 
   /**
    * Removes everything at and above `offset`, and continues in a new segment. Truncated bytes are never overwritten in the same file:
-   * a power failure could then mix old and new sectors, and leave batches of two histories in one log, all with valid CRCs.
+   * a power failure could then mix old and new sectors, and leave batches from before and after the truncation in one log, all with valid CRCs.
    *
    * A crash at any step is safe:
    * 1. The stored recovery point is lowered below the new end, so that recovery scans the truncated segment.
@@ -519,8 +519,8 @@ export class LocalLog {
     this.snapshots.removeAbove(-1)
     // A replay of the old records must not continue with the new ones.
     this.markTombstonesRemoved(this.end + 1)
-    if (this.storedHistory !== neverCompacted && this.ports.disk.exists(this.historyPath)) this.ports.disk.remove(this.historyPath)
-    this.storedHistory = neverCompacted
+    if (this.storedCompaction !== neverCompacted && this.ports.disk.exists(this.compactionPath)) this.ports.disk.remove(this.compactionPath)
+    this.storedCompaction = neverCompacted
   }
 
   private startEmptyAt(offset: Offset): void {
@@ -691,53 +691,53 @@ export class LocalLog {
     this.replacementsUnsynced = true
   }
 
-  get history(): CompactionHistory {
-    return this.storedHistory
+  get compaction(): CompactionState {
+    return this.storedCompaction
   }
 
-  get historyPath(): string {
-    return `${this.directory}/${historyFileName}`
+  get compactionPath(): string {
+    return `${this.directory}/${compactionFileName}`
   }
 
-  /** Durably replaces the history. It blocks, so that an append can follow. Throws DiskError, with nothing changed. */
-  saveHistory(history: CompactionHistory): void {
-    this.ports.disk.replaceSmallSync(this.historyPath, encodeHistory(history))
-    this.storedHistory = history
+  /** Durably replaces the compaction state. It blocks, so that an append can follow. Throws DiskError, with nothing changed. */
+  saveCompactionState(compaction: CompactionState): void {
+    this.ports.disk.replaceSmallSync(this.compactionPath, encodeCompactionState(compaction))
+    this.storedCompaction = compaction
     this.cleanedUpTo ??= 0
   }
 
-  /** Like `saveHistory`, for a caller that cannot wait for a disk. If the write fails, the cleaner or the scrubber repeats it. */
-  trySaveHistory(history: CompactionHistory): void {
-    this.storedHistory = history
+  /** Like `saveCompactionState`, for a caller that cannot wait for a disk. If the write fails, the cleaner or the scrubber repeats it. */
+  trySaveCompactionState(compaction: CompactionState): void {
+    this.storedCompaction = compaction
     try {
-      this.saveHistory(history)
+      this.saveCompactionState(compaction)
     } catch (error) {
       if (!(error instanceof DiskError)) throw error
     }
   }
 
   /**
-   * Applies the cleaner's `change` to the history, and then calls `onChanged` in the same event-loop iteration. The file is fsynced under
+   * Applies the cleaner's `change` to the compaction state, and then calls `onChanged` in the same event-loop iteration. The file is fsynced under
    * another name, as in `savePrefix`, so its rename becomes durable before those of `replaceSegments`. Rejects with DiskError, or with the
    * error of `checkAborted`.
    */
-  async changeHistory(
-    change: (history: CompactionHistory) => CompactionHistory,
+  async changeCompactionState(
+    change: (compaction: CompactionState) => CompactionState,
     checkAborted: () => void,
     onChanged = () => {},
   ): Promise<void> {
     const { disk } = this.ports
-    const staged = `${this.historyPath}.cleaner.tmp`
+    const staged = `${this.compactionPath}.cleaner.tmp`
     for (;;) {
       checkAborted()
-      const before = this.storedHistory
+      const before = this.storedCompaction
       const after = change(before)
-      await disk.replaceSmall(staged, encodeHistory(after))
+      await disk.replaceSmall(staged, encodeCompactionState(after))
       checkAborted()
-      // A follower may have inherited more of its leader's history meanwhile.
-      if (this.storedHistory !== before) continue
-      disk.rename(staged, this.historyPath)
-      this.storedHistory = after
+      // A follower may have inherited more of its leader's compaction state meanwhile.
+      if (this.storedCompaction !== before) continue
+      disk.rename(staged, this.compactionPath)
+      this.storedCompaction = after
       this.directoryUnsynced = true
       this.replacementsUnsynced = true
       return onChanged()
@@ -1063,7 +1063,7 @@ export class LocalLog {
       suspectedCorruption: null,
       corruptRanges: [],
       isDirectoryDurable: false,
-      history: this.history,
+      compaction: this.compaction,
     }
     const { onCorruption } = current.options
     const promoted = new LocalLog(ports, { ...options, directory, cleanedOffset: this.cleanedUpTo, onCorruption }, loaded)

@@ -3,8 +3,8 @@ import { type Epoch, NO_EPOCH, type Offset, type Timestamp } from '../base/units
 import { formatEpochs, parseEpochs } from './checkpoints.ts'
 import { CheckpointError } from './checkpoints.ts'
 import type { BatchHeader } from '../protocol/records/batch-header.ts'
-import type { CompactionHistory } from '../protocol/compaction-history.ts'
-import { historyFileName, loadHistory } from './compaction/history.ts'
+import type { CompactionState } from '../protocol/compaction-state.ts'
+import { compactionFileName, loadCompactionState } from './compaction/compaction-state.ts'
 import { corruptMarkerOf, type CorruptRange, markCorrupt } from './corrupt-ranges.ts'
 import { headerAt, nextValidBatch } from './segments/next-valid-batch.ts'
 import { producerAppendOf } from './producers/producer-append.ts'
@@ -41,11 +41,11 @@ export interface LoadedLog {
   readonly corruptRanges: readonly CorruptRange[]
   /** A clean shutdown has fsynced the directory, and loading has changed nothing in it. */
   readonly isDirectoryDurable: boolean
-  readonly history: CompactionHistory
+  readonly compaction: CompactionState
 }
 
 /** The mutable state of one recovery. */
-interface Recovery extends Omit<LoadedLog, 'history'> {
+interface Recovery extends Omit<LoadedLog, 'compaction'> {
   readonly ports: LogPorts
   readonly options: PartitionLogOptions
   readonly now: Timestamp
@@ -100,11 +100,11 @@ async function loadInto(producers: ProducerState, ports: LogPorts, stored: Parti
   const names = isNew ? new Set<string>() : cleanUpLeftovers(disk, files, directory)
   const segments = segmentBases(names).map((base) => Segment.load(files, disk, directory, base, names, now))
   const epochs = readEpochs(ports, stored, names)
-  const hasHistory = names.has(historyFileName)
+  const hasCompactionFile = names.has(compactionFileName)
   // A copy of a compacted log has offset gaps before its own cleaner has run, even if its topic is no longer compacted.
   const options = withVerifiedLogStart(
     ports,
-    hasHistory ? { ...stored, cleanedOffset: stored.cleanedOffset ?? 0 } : stored,
+    hasCompactionFile ? { ...stored, cleanedOffset: stored.cleanedOffset ?? 0 } : stored,
     epochs,
     segments,
   )
@@ -152,7 +152,7 @@ async function loadInto(producers: ProducerState, ports: LogPorts, stored: Parti
   reconcileEpochs(recovery, epochs)
   recovery.isDirectoryDurable &&= disk.list(directory).join() === namesBefore
   const offsets = { logStartOffset: recovery.logStartOffset, activeBaseOffset: segments.at(-1)?.baseOffset ?? 0 }
-  return { ...recovery, history: loadHistory(ports, options, { hasFile: hasHistory, ...offsets }) }
+  return { ...recovery, compaction: loadCompactionState(ports, options, { hasFile: hasCompactionFile, ...offsets }) }
 }
 
 /**

@@ -15,7 +15,7 @@ export const NONE_STORED: Offset = -1
 export interface LogPorts {
   readonly clock: Clock
   readonly disk: Disk
-  /** Replicas need it. Without it, the ids of compaction histories are unique only within this process. */
+  /** Replicas need it. Without it, the ids of compaction states are unique only within this process. */
   readonly entropy?: Pick<Entropy, 'uint32'>
   readonly log: Log
 }

@@ -3,7 +3,7 @@ import { FatalError } from '../base/containment.ts'
 import type { Int64 } from '../base/int64.ts'
 import type { DiskError } from '../base/ports.ts'
 import { type Epoch, type Millis, type Offset, partitionName, type Timestamp, type Uuid } from '../base/units.ts'
-import type { CompactionHistory } from '../protocol/compaction-history.ts'
+import type { CompactionState } from '../protocol/compaction-state.ts'
 import { IncrementalCrcCheck } from '../protocol/records/incremental-crc.ts'
 import {
   type FollowerPlan,
@@ -17,7 +17,7 @@ import {
 import { type CleaningPlan, planCleaning } from './compaction/cleaning-plan.ts'
 import type { CleanerOptions } from './compaction/cleaning-run.ts'
 import { type CleaningOutcome, cleanLog } from './compaction/cleaner.ts'
-import { historyEnd, newHistoryId, unknownHistory } from './compaction/history.ts'
+import { compactionEnd, newCompactionId, unknownCompactionState } from './compaction/compaction-state.ts'
 import type { Corruption } from './corrupt-ranges.ts'
 import { renameForDeletion } from './directory-names.ts'
 import type { EpochStart } from './leader-epoch-cache.ts'
@@ -141,8 +141,8 @@ export class PartitionLog {
     return this.local.tombstoneRemovals
   }
 
-  get compactionHistory(): CompactionHistory {
-    return this.local.history
+  get compactionState(): CompactionState {
+    return this.local.compaction
   }
 
   get sizeBytes(): number {
@@ -550,47 +550,47 @@ export class PartitionLog {
     if (this.cleanedOffset === null) this.local.markCleaned(offset)
   }
 
-  /** Call this before appending records that were read from a log with the history `source`, and that continue this log. */
-  inheritHistory(source: CompactionHistory): void {
-    const { compactionHistory: own, logEndOffset } = this
+  /** Call this before appending records that were read from a log with the compaction state `source`, and that continue this log. */
+  inheritCompactionState(source: CompactionState): void {
+    const { compactionState: own, logEndOffset } = this
     const { cleanedBelow, cleanedEpoch } = source
     if (this.localLogStartOffset < logEndOffset) {
-      if (source.id !== own.id) this.maybeLeaveHistory()
+      if (source.id !== own.id) this.maybeLeaveCompactionState()
       if (cleanedBelow > Math.max(own.cleanedBelow, logEndOffset))
-        this.setCompactionHistory({ ...this.compactionHistory, cleanedBelow, cleanedEpoch })
+        this.setCompactionState({ ...this.compactionState, cleanedBelow, cleanedEpoch })
       return
     }
     const isSame = own.id === source.id && own.cleanedBelow === cleanedBelow
-    if (isSame || Math.max(historyEnd(own), historyEnd(source)) <= logEndOffset) return
+    if (isSame || Math.max(compactionEnd(own), compactionEnd(source)) <= logEndOffset) return
     // The deleted records may have left a transaction open, whose marker the source has removed.
     if (this.prefix === null && this.oldestTransaction() !== undefined && logEndOffset < source.removedBelow)
       this.truncateFullyAndStartAt(logEndOffset)
-    this.setCompactionHistory(source)
+    this.setCompactionState(source)
   }
 
   /**
-   * Call this before an incomplete copy continues from a log with another history. That log may still have records that the first source
+   * Call this before an incomplete copy continues from a log with another compaction state. That log may still have records that the first source
    * has removed together with their tombstones, so the copy must not return to the first source under its id.
    */
-  maybeLeaveHistory(): void {
-    const { compactionHistory: own, logEndOffset } = this
+  maybeLeaveCompactionState(): void {
+    const { compactionState: own, logEndOffset } = this
     if (logEndOffset < own.removedBelow)
-      this.setCompactionHistory({ ...own, id: newHistoryId(this.local.ports), removedBelow: logEndOffset })
+      this.setCompactionState({ ...own, id: newCompactionId(this.local.ports), removedBelow: logEndOffset })
   }
 
-  setCompactionHistory(history: CompactionHistory): void {
-    this.local.guarded(() => this.local.saveHistory(history))
+  setCompactionState(compaction: CompactionState): void {
+    this.local.guarded(() => this.local.saveCompactionState(compaction))
   }
 
   /**
    * Call this when the replica becomes the leader. An incomplete copy of a compacted log lacks records that other replicas still have, and
-   * the records that replaced them will never come. The new history makes every log that reaches only this far start over.
+   * the records that replaced them will never come. The new compaction state makes every log that reaches only this far start over.
    */
-  maybeEndHistory(): void {
-    const { local, logEndOffset, compactionHistory: own } = this
+  maybeEndCompactionState(): void {
+    const { local, logEndOffset, compactionState: own } = this
     if (local.closed || local.failure !== null || (own.cleanedBelow <= logEndOffset && own.removedBelow <= logEndOffset + 1)) return
-    const history = unknownHistory(local.ports, logEndOffset, this.epochForOffset(logEndOffset - 1))
-    local.trySaveHistory({ ...history, removedBelow: logEndOffset + 1 })
+    const compaction = unknownCompactionState(local.ports, logEndOffset, this.epochForOffset(logEndOffset - 1))
+    local.trySaveCompactionState({ ...compaction, removedBelow: logEndOffset + 1 })
   }
 
   /** Verifies every batch and every other file of the log. Calls must not overlap. Rejects with DiskError. */

@@ -8,7 +8,7 @@ import { type ConfigResource, ResourceType } from './configs-image.ts'
 import type { ClusterImage } from './image.ts'
 import { isMirrorKey } from './mirrors.ts'
 import { recoveryGaps, recoveryOffsetOf } from './quorum-recovery.ts'
-import { type HistoryPosition, locate, restoredCopyKey, timelineOf, timelineResource } from './timeline.ts'
+import { type TimelinePosition, locate, restoredCopyKey, timelineOf, timelineResource } from './timeline.ts'
 
 /** A higher value keeps records longer, and a negative one keeps them for ever. */
 export const topicLimitKeys: readonly string[] = ['retention.ms', 'retention.bytes', 'delete.retention.ms', 'min.compaction.lag.ms']
@@ -45,7 +45,7 @@ export function savedResourceOf(image: ClusterImage, { type, name }: ConfigResou
 }
 
 /** Whether metadata that ends before `endOffset` lacks the records up to the position. */
-export function isLost(image: ClusterImage, position: HistoryPosition, endOffset: Offset): boolean {
+export function isLost(image: ClusterImage, position: TimelinePosition, endOffset: Offset): boolean {
   const timeline = timelineOf(image)
   const place = locate(timeline, position, endOffset)
   if (place !== 'inside') return place === 'outside'

@@ -25,7 +25,7 @@ export function schemaIdsRecord(ids: SchemaIds) {
   return { resourceType: timelineResource.type, resourceName: timelineResource.name, name: schemaIdsKey, value: JSON.stringify(ids) }
 }
 
-/** The config records with which a recovery skips the ids of the lost history. None if the metadata knows of no registry. */
+/** The config records with which a recovery skips the ids of the lost timeline. None if the metadata knows of no registry. */
 export function skipSchemaIds(image: ClusterImage, count: number): ReturnType<typeof schemaIdsRecord>[] {
   const ids = schemaIdsOf(image)
   return ids.highestId === 0 ? [] : [schemaIdsRecord({ ...ids, highestId: Math.min(ids.highestId + count, schemaIdMax) })]

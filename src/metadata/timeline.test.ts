@@ -39,7 +39,7 @@ test('a position before the listed terms is unknown, unless it has another origi
   assert.equal(verify(imageWith(first), at(empty, 10), 500), 'conflict', 'the broker would have seen the first term')
 })
 
-test('an acceptance covers the lost history, but neither a second restore nor an unrelated cluster', () => {
+test('an acceptance covers the lost timeline, but neither a second restore nor an unrelated cluster', () => {
   const backup = elected(empty, 0)
   const [lost, adopted, unrelated] = [elected(backup, 200), elected(empty, 0), elected(empty, 0)]
   const accepted = withAccepted(elected(backup, 100), [at(backup, 150), at(adopted, 7)])

@@ -1,4 +1,4 @@
-// The identity of the metadata's history (decision 0106). Offsets and epochs repeat after a restore, but the random id of a term does not.
+// The identity of the metadata's timeline (decision 0106). Offsets and epochs repeat after a restore, but the random id of a term does not.
 import { NO_UUID, type NodeId, type Offset, type Uuid } from '../base/units.ts'
 import { type ConfigResource, ResourceType } from './configs-image.ts'
 import type { ClusterImage } from './image.ts'
@@ -31,12 +31,12 @@ export interface Timeline {
   readonly terms: readonly Term[]
   /** Rises whenever an operator accepts a loss of metadata. */
   readonly generation: number
-  /** The origins of the other histories whose loss was accepted. */
+  /** The origins of the other timelines whose loss was accepted. */
   readonly adoptedOrigins: readonly Uuid[]
 }
 
-/** One record in one history. */
-export interface HistoryPosition {
+/** One record in one timeline. */
+export interface TimelinePosition {
   readonly origin: Uuid
   /** NO_UUID before the first term. */
   readonly term: Uuid
@@ -58,7 +58,7 @@ export type Verdict = 'proven' | 'unknown' | 'accepted' | 'conflict'
 export interface HeldBroker {
   readonly reason: 'conflict' | 'outvoted' | 'waiting'
   /** Null if an older release wrote the broker's log directories. */
-  readonly position: HistoryPosition | null
+  readonly position: TimelinePosition | null
 }
 
 export interface MetadataConflict {
@@ -94,14 +94,14 @@ export function timelineOf(image: ClusterImage): Timeline {
 }
 
 /** The position of an image whose last record is at `offset`. */
-export function positionOf(image: ClusterImage, offset: Offset): HistoryPosition {
+export function positionOf(image: ClusterImage, offset: Offset): TimelinePosition {
   const { origin, terms, generation } = timelineOf(image)
   const { id, start } = terms.at(-1) ?? { id: NO_UUID, start: 0 }
   return { origin, term: id, termStart: start, offset, generation }
 }
 
-/** Whether a history that ends before `endOffset` contains the position. It is unknown for a position before the listed terms. */
-export function locate({ origin, terms }: Timeline, position: HistoryPosition, endOffset: Offset): 'inside' | 'outside' | 'unknown' {
+/** Whether a timeline that ends before `endOffset` contains the position. It is unknown for a position before the listed terms. */
+export function locate({ origin, terms }: Timeline, position: TimelinePosition, endOffset: Offset): 'inside' | 'outside' | 'unknown' {
   const at = terms.findIndex(({ id }) => id === position.term)
   if (at >= 0) return position.offset < Math.min(terms[at + 1]?.start ?? endOffset, endOffset) ? 'inside' : 'outside'
   const [first] = terms
@@ -109,7 +109,7 @@ export function locate({ origin, terms }: Timeline, position: HistoryPosition, e
   return mayBeEarlier && position.offset < Math.min(first?.start ?? endOffset, endOffset) ? 'unknown' : 'outside'
 }
 
-export function verify(image: ClusterImage, position: HistoryPosition, endOffset: Offset): Verdict {
+export function verify(image: ClusterImage, position: TimelinePosition, endOffset: Offset): Verdict {
   const timeline = timelineOf(image)
   const isRelated = [NO_UUID, timeline.origin, ...timeline.adoptedOrigins].includes(position.origin)
   if (isRelated && position.generation < timeline.generation) return 'accepted'
@@ -121,8 +121,8 @@ export function withTerm(timeline: Timeline, term: Term): Timeline {
   return { ...timeline, origin: timeline.terms.length === 0 ? term.id : timeline.origin, terms: [...timeline.terms, term].slice(-termsMax) }
 }
 
-/** Accepts the positions, and every other position that their histories or this one have had so far. */
-export function withAccepted(timeline: Timeline, positions: readonly HistoryPosition[]): Timeline {
+/** Accepts the positions, and every other position that their timelines or this one have had so far. */
+export function withAccepted(timeline: Timeline, positions: readonly TimelinePosition[]): Timeline {
   const origins = new Set([...timeline.adoptedOrigins, ...positions.map((it) => it.origin)])
   return {
     ...timeline,
@@ -175,18 +175,18 @@ export function heldBrokerRecord(id: NodeId, held: HeldBroker | null) {
   return configRecord(`${heldKeyPrefix}${id}`, held === null ? null : held.reason + position)
 }
 
-export function formatPosition({ origin, term, termStart, offset, generation }: HistoryPosition): string {
+export function formatPosition({ origin, term, termStart, offset, generation }: TimelinePosition): string {
   return [origin, term, termStart, offset, generation].join(' ')
 }
 
 /** Null if the text is malformed. */
-export function parsePosition(text: string): HistoryPosition | null {
+export function parsePosition(text: string): TimelinePosition | null {
   const [, origin, term, termStart, offset, generation] = /^([\w-]{22}) ([\w-]{22}) (\d{1,16}) (\d{1,16}) (\d{1,9})$/.exec(text) ?? []
   if (origin === undefined || term === undefined) return null
   return { origin, term, termStart: Number(termStart), offset: Number(offset), generation: Number(generation) }
 }
 
-/** A malformed value counts as no history, so the brokers reject it. */
+/** A malformed value counts as no timeline, so the brokers reject it. */
 function parseTimeline(text: string): Timeline {
   const [, generation, origins, terms] = /^(\d{1,9}) ([\w,-]+) ([\w:,-]*)$/.exec(text) ?? []
   if (origins === undefined || terms === undefined) return emptyTimeline

@@ -1,6 +1,6 @@
 import { assert } from '../base/assert.ts'
 import { type Epoch, NO_UUID, type NodeId, type Offset } from '../base/units.ts'
-import type { VotersRecord } from '../metadata/raft/voter-history.ts'
+import type { VotersRecord } from '../metadata/raft/voter-set-history.ts'
 import type { ReplicaKey, VoterSet } from '../metadata/raft/voters.ts'
 import { type Directory, type Entry, mixHash, type SimulatedNode, type Snapshot } from './raft-simulated-node.ts'
 

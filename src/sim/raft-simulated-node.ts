@@ -3,7 +3,7 @@ import { type Epoch, NO_UUID, type NodeId, type Offset, type Uuid } from '../bas
 import { type EpochStart, type LogOutline, type OffsetAndEpoch } from '../metadata/raft/log-shape.ts'
 import type { DurableState, LogLoss, WriteId } from '../metadata/raft/messages.ts'
 import type { Raft } from '../metadata/raft/raft.ts'
-import { bootstrapOffset, type VotersRecord } from '../metadata/raft/voter-history.ts'
+import { bootstrapOffset, type VotersRecord } from '../metadata/raft/voter-set-history.ts'
 import type { ReplicaKey, VoterEndpoint, VoterSet } from '../metadata/raft/voters.ts'
 
 /** A simulated Raft replica: its state machine, its clock, and its log both as written and as durable. */

@@ -2,8 +2,8 @@
 // @needs only-cpu
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
-import type { Incident } from '../admin/history/incident.ts'
-import { readTimeline } from '../admin/history/timeline.ts'
+import type { Incident } from '../admin/incidents/incident.ts'
+import { readTimeline } from '../admin/incidents/timeline.ts'
 import type { NodeId } from '../base/units.ts'
 import { createTopic } from './cluster-requests.ts'
 import { ClusterWorld } from './cluster-world.ts'
@@ -19,7 +19,7 @@ async function cluster(quorum: 'kraft' | 'zookeeper', partitions = 6) {
   const incidents = async (id: NodeId): Promise<readonly Incident[]> => {
     const { incarnation, clock } = world.node(id)
     assert.ok(incarnation !== null)
-    return (await world.run(readTimeline(incarnation.broker.history, clock))).incidents
+    return (await world.run(readTimeline(incarnation.broker.recentChanges, clock))).incidents
   }
   const only = async (id: NodeId): Promise<Incident> => {
     const [incident, ...others] = await incidents(id)

@@ -35,7 +35,7 @@ async function execute({ id, method, args }: ToWorker): Promise<void> {
     const operation = target?.[method]
     assert(operation !== undefined, `${method} was called before start`)
     const value: unknown = await Reflect.apply(operation, target, args)
-    // The history must be at least as recent as the result.
+    // The event list must be at least as recent as the result.
     cluster?.sendEvents()
     post({ type: 'result', id, value })
   } catch (error) {

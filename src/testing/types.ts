@@ -304,11 +304,11 @@ export type ClusterEvent<Type extends ClusterEventType = ClusterEventType> = {
 }[Type]
 
 /**
- * The changes since `startCluster` resolved, except those of internal topics. The history holds the latest 10,000 events and stays readable
+ * The changes since `startCluster` resolved, except those of internal topics. The event list holds the latest 10,000 events and stays readable
  * after `stop()`. `for await` yields every event from the start of the loop until `stop()`.
  */
 export interface ClusterEvents extends AsyncIterable<ClusterEvent> {
-  /** The history, oldest first. */
+  /** The event list, oldest first. */
   all<Type extends ClusterEventType = ClusterEventType>(type?: Type): ClusterEvent<Type>[]
   last<Type extends ClusterEventType>(type: Type): ClusterEvent<Type> | undefined
   /** The first event of this type after the call. Call it before the action that causes the event, and await it afterwards. */

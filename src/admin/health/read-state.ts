@@ -16,7 +16,7 @@ import { describeQuorum, type QuorumDescription, type QuorumReplica, quorumType 
 import { listReassignments, type Reassignment } from '../rebalance/reassignments.ts'
 import { describeTopics, nameOf } from '../topics.ts'
 import { type BrokerState, type ClusterState, type HealthState, isUp, type QuorumState, type VoterState } from './cluster-state.ts'
-import { readMetadataConflict } from './history-findings.ts'
+import { readMetadataConflict } from './conflict-findings.ts'
 import { type BlockedRepair, repairStatusField } from '../../protocol/repair-fields.ts'
 
 export type ControllerHealth = Pick<HealthState, 'blockedRepairs' | 'controllerReport'>

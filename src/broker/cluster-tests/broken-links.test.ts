@@ -5,7 +5,7 @@ import { test } from 'node:test'
 import { AdminClient } from '../../network/client/admin-client.ts'
 import { evaluateHealth } from '../../admin/health/evaluate.ts'
 import { readHealthState } from '../../admin/health/read-state.ts'
-import { IncidentFold } from '../../admin/history/fold.ts'
+import { IncidentFold } from '../../admin/incidents/fold.ts'
 import type { NodeId } from '../../base/units.ts'
 import { createTopic, requestMs, textsOf } from '../../sim/cluster-requests.ts'
 import { ClusterWorld, placeOf } from '../../sim/cluster-world.ts'
@@ -42,7 +42,7 @@ for (const action of ['drop', 'reject'] as const) {
     assert.deepEqual(textsOf(world.recordsOf(leader, 't', 0)), ['a', 'b'])
     assert.match(await problemsOf(world), new RegExp(`^Brokers . and . cannot reach broker ${leader} at 127.0.0.1:900${leader}.*$`))
     const fold = new IncidentFold()
-    for (const entry of world.node(second).incarnation?.broker.history.entries() ?? []) fold.apply(entry)
+    for (const entry of world.node(second).incarnation?.broker.recentChanges.entries() ?? []) fold.apply(entry)
     assert.equal(fold.incidents(0)[0]?.events[0]?.text, `Broker ${second} could not reach broker ${leader}`)
     for (const remove of removals) remove()
     await world.until(() => logged('link-restored') === 2, 2_000)

@@ -8,7 +8,7 @@ import { listSetAside } from '../../admin/set-aside/list.ts'
 import { createTopic } from '../../admin/topic-changes.ts'
 import type { NodeId } from '../../base/units.ts'
 import { ResourceType } from '../../config/alter.ts'
-import { historyFileName } from '../../log/compaction/history.ts'
+import { compactionFileName } from '../../log/compaction/compaction-state.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { OFFSETS_TOPIC } from '../../protocol/internal-topics.ts'
@@ -368,13 +368,13 @@ test('a log that an earlier release has cleaned counts as having lost tombstones
   const { world } = cluster
   await cluster.missTombstone()
   await world.stop(1)
-  world.node(1).disk.remove(`${directoryOf(1)}/${historyFileName}`)
+  world.node(1).disk.remove(`${directoryOf(1)}/${compactionFileName}`)
   for (const id of [1, 3]) world.start(id)
   await world.clock.advance(5_000)
   await cluster.assertInSync([1, 3], ['kept=1'])
 })
 
-/** Takes the history out of every fetch. An older leader also accepts any follower, as this one accepts an empty log. */
+/** Takes the compaction state out of every fetch. An older leader also accepts any follower, as this one accepts an empty log. */
 function withoutHistory(older: 'leader' | 'follower'): ClusterWorldOptions {
   const untagged = <T extends Tagged>(it: T): T => ({ ...it, unknownTags: [] })
   return {
@@ -394,7 +394,7 @@ function withoutHistory(older: 'leader' | 'follower'): ClusterWorldOptions {
 }
 
 for (const older of ['leader', 'follower'] as const) {
-  test(`a replica starts over once if the ${older} knows no compaction history`, async () => {
+  test(`a replica starts over once if the ${older} knows no compaction state`, async () => {
     const cluster = await setUp(withoutHistory(older))
     await cluster.fill(3)
     await cluster.missTombstone()
@@ -442,7 +442,7 @@ test('the procedure in upgrades.md renews a replica that has already diverged', 
   await cluster.configure(ResourceType.TOPIC, 't', { 'min.compaction.lag.ms': '3600000' })
   for (const id of [1, 2]) await world.stop(id)
   for (const id of [1, 2]) {
-    for (const path of [`${directoryOf(id)}/${historyFileName}`, `/data/${id}/a/cleaner-offset-checkpoint`])
+    for (const path of [`${directoryOf(id)}/${compactionFileName}`, `/data/${id}/a/cleaner-offset-checkpoint`])
       world.node(id).disk.remove(path)
   }
   for (const id of [1, 2, 3]) world.start(id)

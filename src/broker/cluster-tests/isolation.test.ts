@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { AdminClient } from '../../network/client/admin-client.ts'
 import { readHealthState } from '../../admin/health/read-state.ts'
-import { readTimeline } from '../../admin/history/timeline.ts'
+import { readTimeline } from '../../admin/incidents/timeline.ts'
 import { Producer } from '../../network/client/records/producer.ts'
 import { readRecords } from '../../admin/records/read-records.ts'
 import type { NodeId } from '../../base/units.ts'
@@ -69,7 +69,7 @@ for (const [name, options] of [
     await world.until(() => isolated().length === 0 && world.partition('t', at.partition)?.isr.length === 3, 10_000)
     assert.equal((await ask(world, victim, apis.metadata, { topics: null })).topics.length, 1)
     assert.equal(isolations().length, 1)
-    const history = world.node(victim).incarnation?.broker.history ?? assert.fail('the broker is down')
+    const history = world.node(victim).incarnation?.broker.recentChanges ?? assert.fail('the broker is down')
     const { incidents } = await world.run(readTimeline(history, world.clock))
     const texts = incidents.flatMap((it) => it.events).flatMap((it) => (it.type === 'isolated' ? it.text : []))
     assert.deepEqual(texts, [`Broker ${victim} was isolated, and sent its clients to other brokers`])

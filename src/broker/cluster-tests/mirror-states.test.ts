@@ -12,7 +12,7 @@ import { apis } from '../../protocol/apis.ts'
 import { buildBatch } from '../../protocol/records/batch-builder.ts'
 import { ask, batchOf, createTopic, produceRaw } from '../../sim/cluster-requests.ts'
 import { bootstrapServersOf, startSites } from '../../sim/mirroring/sites.ts'
-import { mayHaveLostRecords } from '../replicas/lost-history.ts'
+import { mayHaveLostRecords } from '../replicas/lost-records.ts'
 
 test('over ZooKeeper, mirror states are hidden and survive a restore and a restart', async () => {
   const properties = { 'transaction.partition.verification.enable': 'false' }

@@ -2,7 +2,7 @@
 // @needs only-cpu
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { readTimeline } from '../../admin/history/timeline.ts'
+import { readTimeline } from '../../admin/incidents/timeline.ts'
 import type { Millis, NodeId } from '../../base/units.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
@@ -90,7 +90,7 @@ test('a broker that hangs in an overloaded cluster is fenced within 9 s, and its
   assert.equal(broker.hasSession, false)
   assert.ok((await failoverMs(4)) <= 7_700)
   await world.clock.advance(100)
-  const { incidents } = await world.run(readTimeline(running(5).broker.history, world.clock))
+  const { incidents } = await world.run(readTimeline(running(5).broker.recentChanges, world.clock))
   assert.match(incidents[0]?.events.find((it) => it.type === 'timeoutsExtended')?.text ?? '', /sessions were 7700 ms longer/)
 })
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { readTimeline } from '../../admin/history/timeline.ts'
+import { readTimeline } from '../../admin/incidents/timeline.ts'
 import { sleep } from '../../base/time-slices.ts'
 import { createTopic, requestMs } from '../../sim/cluster-requests.ts'
 import { ClusterWorld } from '../../sim/cluster-world.ts'
@@ -43,7 +43,7 @@ test('a follower that keeps stalling stops delaying writes, and rejoins an idle 
   await world.clock.advance(15_000)
   assert.equal(world.partition('t', 0)?.isr.length, 2)
   await world.until(() => world.partition('t', 0)?.isr.length === 3, 4_000)
-  const history = world.nodes.get(other)?.incarnation?.broker?.history
+  const history = world.nodes.get(other)?.incarnation?.broker?.recentChanges
   assert.ok(history !== undefined)
   const { incidents } = await world.run(readTimeline(history, world.clock))
   assert.equal(incidents[0]?.events.filter((it) => it.type === 'excluded').length, 1)

@@ -5,7 +5,7 @@ import { test } from 'node:test'
 import { diagnose } from '../../admin/doctor/doctor.ts'
 import { evaluateHealth } from '../../admin/health/evaluate.ts'
 import { readHealthState } from '../../admin/health/read-state.ts'
-import { IncidentFold } from '../../admin/history/fold.ts'
+import { IncidentFold } from '../../admin/incidents/fold.ts'
 import { AdminClient } from '../../network/client/admin-client.ts'
 import { alterConfigs } from '../../network/client/configs.ts'
 import { apis } from '../../protocol/apis.ts'
@@ -39,7 +39,7 @@ for (const quorum of ['kraft', 'zookeeper'] as const) {
     assert.ok(ms > 3_500 && ms < 4_500, `${ms} ms`)
     assert.deepEqual(world.bytesOf(3, 't', 0), world.bytesOf(1, 't', 0))
     const fold = new IncidentFold()
-    for (const entry of world.node(1).incarnation?.broker.history.entries() ?? []) fold.apply(entry)
+    for (const entry of world.node(1).incarnation?.broker.recentChanges.entries() ?? []) fold.apply(entry)
     const event = fold.incidents(0)[0]?.events.find((it) => it.type === 'replicasMoving')
     assert.equal(event?.text, 'The controller began to copy 1 partition to broker 3 to replace lost replicas')
   })

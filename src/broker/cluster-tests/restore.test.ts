@@ -2,7 +2,7 @@
 // @needs only-cpu
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { IncidentFold } from '../../admin/history/fold.ts'
+import { IncidentFold } from '../../admin/incidents/fold.ts'
 import type { NodeId } from '../../base/units.ts'
 import { apis } from '../../protocol/apis.ts'
 import { batchHeaders } from '../../protocol/records/batch-header.ts'
@@ -85,7 +85,7 @@ for (const quorum of ['kraft', 'zookeeper'] as const) {
     assert.equal(counts.uncleanElections, 3)
     assert.ok(counts.lastUncleanElectionAt > 0)
     const fold = new IncidentFold((topic) => topic === 't')
-    for (const entry of broker.history.entries()) fold.apply(entry)
+    for (const entry of broker.recentChanges.entries()) fold.apply(entry)
     const incident = fold.incidents(0).find(({ events }) => events.some((it) => it.type === 'uncleanElection'))
     assert.match(incident?.summary ?? '', /Acknowledged records of 1 partition may be lost/)
   })

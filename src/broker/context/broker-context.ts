@@ -6,7 +6,7 @@ import type { OpenFiles } from '../../log/open-files.ts'
 import type { Histogram } from '../../base/metrics/histogram.ts'
 import type { BrokerLinks } from '../channels/broker-channel.ts'
 import type { BrokerOptions } from './broker-options.ts'
-import type { HistoryRecorder } from '../metadata/history-recorder.ts'
+import type { ChangeRecorder } from '../metadata/change-recorder.ts'
 import type { MetadataView } from '../metadata/metadata-view.ts'
 import type { BrokerTraffic } from './traffic.ts'
 import type { TopicSettingsCache } from '../metadata/topic-settings.ts'
@@ -25,7 +25,7 @@ export interface BrokerContext {
   readonly files: OpenFiles
   readonly view: MetadataView
   readonly links: BrokerLinks
-  readonly history: HistoryRecorder
+  readonly recentChanges: ChangeRecorder
   readonly settings: TopicSettingsCache
   readonly wakeQueue: WakeQueue
   readonly clientState: ClientStateLimits

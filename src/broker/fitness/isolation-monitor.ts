@@ -10,7 +10,7 @@ import type { FitnessMonitor } from './fitness-monitor.ts'
 import { type IsolationCause, IsolationState, type PeerObservation } from './isolation-state.ts'
 import { PeerProbe } from './peer-probe.ts'
 
-type Context = Pick<BrokerContext, 'ports' | 'config' | 'identity' | 'view' | 'history'>
+type Context = Pick<BrokerContext, 'ports' | 'config' | 'identity' | 'view' | 'recentChanges'>
 
 const observeIntervalMs: Millis = 100
 /** An active controller responds to its own node's heartbeats until it resigns, so they can outlast the other nodes by this long. */
@@ -116,7 +116,7 @@ export class IsolationMonitor {
   }
 
   private contactWith(outage: Outage, { id, fenced }: BrokerImage, probe: PeerProbe): PeerObservation['contact'] {
-    const { contacts } = this.context.history
+    const { contacts } = this.context.recentChanges
     if (Math.max(probe.respondedAt, contacts.lastMessageAt(id)) >= outage.observedAt) return 'responded'
     if (probe.isConnected) return 'connected'
     if (!probe.isRefused) return 'none'
@@ -151,12 +151,12 @@ export class IsolationMonitor {
         : 'Check the network between the nodes, and whether the others are running'
       const action = `Sending clients to other brokers. ${remedy}; recovery is automatic.`
       log.write('warn', 'broker-isolated', `This broker is isolated: it has no controller session, and ${evidence}. ${action}`)
-      this.context.history.onIsolated()
+      this.context.recentChanges.onIsolated()
       this.onIsolated()
     } else if (cause === null && this.isolatedSince !== null) {
       const ms = Math.round(now - this.isolatedSince)
       this.isolatedSince = null
-      this.context.history.onIsolationEnded()
+      this.context.recentChanges.onIsolationEnded()
       log.write('info', 'broker-isolation-ended', `This broker serves clients again after ${ms} ms of isolation`, { ms })
     }
   }

@@ -7,7 +7,7 @@ import type { TopicImage } from '../../metadata/topics-image.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { BrokerRequests } from '../channels/broker-channel.ts'
-import { EndOffsetHistory } from './end-offset-history.ts'
+import { EndOffsetSamples } from './end-offset-samples.ts'
 
 /** An unresponsive leader delays a scrape by this time, or by twice this time on a new connection. */
 const requestTimeoutMs: Millis = 1_000
@@ -33,11 +33,11 @@ export interface EndOffsetsDeps {
 /** Partition indexes by topic id. */
 export type WantedPartitions = ReadonlyMap<Uuid, ReadonlySet<number>>
 
-type Histories = ReadonlyMap<Uuid, ReadonlyMap<number, EndOffsetHistory>>
+type SamplesByPartition = ReadonlyMap<Uuid, ReadonlyMap<number, EndOffsetSamples>>
 
 interface Target {
   readonly leaderEpoch: Epoch
-  readonly history: EndOffsetHistory
+  readonly samples: EndOffsetSamples
 }
 
 /** One leader's partitions, by topic name and index. */
@@ -51,7 +51,7 @@ type Targets = Map<string, Map<number, Target>>
  */
 export class EndOffsets {
   private readonly deps: EndOffsetsDeps
-  private histories: Histories = new Map()
+  private byPartition: SamplesByPartition = new Map()
   private deniedUntil: Millis = -Infinity
   private refreshing: Promise<void> | null = null
 
@@ -60,16 +60,16 @@ export class EndOffsets {
   }
 
   /** Undefined if the end offset is unknown or stale. The end of a partition without a leader cannot move, so it is never stale. */
-  historyOf(topicId: Uuid, partition: number): EndOffsetHistory | undefined {
-    const history = this.histories.get(topicId)?.get(partition)
-    if (history?.latest === undefined) return undefined
-    const isFresh = this.deps.clock.mono() - history.latest.lastSeenAt < staleAfterMs
-    return isFresh || this.deps.view.image.partition(topicId, partition)?.leader === -1 ? history : undefined
+  samplesOf(topicId: Uuid, partition: number): EndOffsetSamples | undefined {
+    const samples = this.byPartition.get(topicId)?.get(partition)
+    if (samples?.latest === undefined) return undefined
+    const isFresh = this.deps.clock.mono() - samples.latest.lastSeenAt < staleAfterMs
+    return isFresh || this.deps.view.image.partition(topicId, partition)?.leader === -1 ? samples : undefined
   }
 
   /** Samples the wanted partitions and forgets all others. Concurrent scrapes share one refresh. */
   refresh(wanted: WantedPartitions): Promise<void> {
-    this.refreshing ??= this.sample(wanted, this.histories, (histories) => (this.histories = histories)).finally(
+    this.refreshing ??= this.sample(wanted, this.byPartition, (byPartition) => (this.byPartition = byPartition)).finally(
       () => (this.refreshing = null),
     )
     return this.refreshing
@@ -77,8 +77,8 @@ export class EndOffsets {
 
   /** Reads current end offsets without changing the samples. The lookup gives undefined for a partition whose leader did not respond. */
   async read(wanted: WantedPartitions): Promise<(topicId: Uuid, partition: number) => Offset | undefined> {
-    let read: Histories = new Map()
-    await this.sample(wanted, new Map(), (histories) => (read = histories))
+    let read: SamplesByPartition = new Map()
+    await this.sample(wanted, new Map(), (byPartition) => (read = byPartition))
     return (topicId, partition) => read.get(topicId)?.get(partition)?.latest?.offset
   }
 
@@ -98,10 +98,14 @@ export class EndOffsets {
     }
   }
 
-  private async sample(wanted: WantedPartitions, known: Histories, onListed: (histories: Histories) => void): Promise<void> {
+  private async sample(
+    wanted: WantedPartitions,
+    known: SamplesByPartition,
+    onListed: (byPartition: SamplesByPartition) => void,
+  ): Promise<void> {
     const { clock, nodeId, view } = this.deps
     const slices = new TimeSlices(clock)
-    const histories = new Map<Uuid, Map<number, EndOffsetHistory>>()
+    const byPartition = new Map<Uuid, Map<number, EndOffsetSamples>>()
     const byLeader = new Map<NodeId, Targets>()
     for (const [topicId, indexes] of wanted) {
       if (slices.isOver) await slices.next()
@@ -109,15 +113,15 @@ export class EndOffsets {
       for (const index of indexes) {
         const partition = topic?.partitions[index]
         if (topic === undefined || partition === undefined) continue
-        const history = known.get(topicId)?.get(index) ?? new EndOffsetHistory()
-        innerMap(histories, topicId).set(index, history)
+        const samples = known.get(topicId)?.get(index) ?? new EndOffsetSamples()
+        innerMap(byPartition, topicId).set(index, samples)
         const { leader, leaderEpoch } = partition
         const end = leader === nodeId ? this.deps.localEnd(topicId, index) : undefined
-        if (end !== undefined) history.record(end, clock.mono())
-        if (leader >= 0 && leader !== nodeId) innerMap(innerMap(byLeader, leader), topic.name).set(index, { leaderEpoch, history })
+        if (end !== undefined) samples.record(end, clock.mono())
+        if (leader >= 0 && leader !== nodeId) innerMap(innerMap(byLeader, leader), topic.name).set(index, { leaderEpoch, samples })
       }
     }
-    onListed(histories)
+    onListed(byPartition)
     await Promise.all([...byLeader].map(([leader, targets]) => this.sampleLeader(leader, targets)))
   }
 
@@ -151,7 +155,7 @@ export class EndOffsets {
     const now = clock.mono()
     for (const { name, partitions } of response.topics) {
       for (const { partitionIndex, errorCode, offset } of partitions) {
-        if (errorCode === ErrorCode.NONE) targets.get(name)?.get(partitionIndex)?.history.record(offset, now)
+        if (errorCode === ErrorCode.NONE) targets.get(name)?.get(partitionIndex)?.samples.record(offset, now)
         else if (errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED) this.deniedUntil = now + retryDeniedAfterMs
       }
     }
@@ -172,7 +176,7 @@ export class EndOffsets {
     const now = clock.mono()
     for (const { topic, partitions } of response.topics) {
       for (const { partition, errorCode, endOffset } of partitions) {
-        if (errorCode === ErrorCode.NONE && endOffset >= 0) targets.get(topic)?.get(partition)?.history.record(endOffset, now)
+        if (errorCode === ErrorCode.NONE && endOffset >= 0) targets.get(topic)?.get(partition)?.samples.record(endOffset, now)
       }
     }
   }

@@ -53,7 +53,7 @@ export async function writeGroupMetrics(writer: MetricWriter, deps: GroupMetrics
     const { group } = view
     if (group.type === 'share') {
       writer.add(shareGroupFamilies.members, group.members.size, labels({ group: group.groupId }))
-      writeShareLag(writer, group, summaries, (topicId, partition) => deps.endOffsets.historyOf(topicId, partition)?.latest?.offset)
+      writeShareLag(writer, group, summaries, (topicId, partition) => deps.endOffsets.samplesOf(topicId, partition)?.latest?.offset)
     } else {
       writer.add(families.members, group.members.size, labels({ consumergroup: group.groupId }))
       for (const progress of progressOf(view, deps.view.image)) writeLag(writer, deps, group.groupId, progress)
@@ -146,17 +146,17 @@ function writeLag(
     if (committed !== null) writer.add(families.currentOffset, committed, pairs)
     offsetSum += committed ?? 0
     // A broker without Describe on the topic cannot ask for the log start. The lag from offset 0 is still an upper bound.
-    const offset = committed ?? startOffsets.historyOf(topic.id, partition)?.latest?.offset ?? 0
-    const history = endOffsets.historyOf(topic.id, partition)
-    if (history?.latest === undefined) {
+    const offset = committed ?? startOffsets.samplesOf(topic.id, partition)?.latest?.offset ?? 0
+    const samples = endOffsets.samplesOf(topic.id, partition)
+    if (samples?.latest === undefined) {
       isComplete = false
       continue
     }
-    const lag = lagBetween(offset, history.latest.offset)
+    const lag = lagBetween(offset, samples.latest.offset)
     writer.add(families.lag, lag, pairs)
     lagSum += lag
     if (committed === null) uncommittedLag += lag
-    ageMsMax = Math.max(ageMsMax, history.ageOf(offset, now))
+    ageMsMax = Math.max(ageMsMax, samples.ageOf(offset, now))
   }
   const pairs = labels({ consumergroup, topic: topic.name })
   writer.add(families.currentOffsetSum, offsetSum, pairs)

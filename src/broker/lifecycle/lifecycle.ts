@@ -14,7 +14,7 @@ import type { BrokerHeartbeatResponse } from '../../protocol/messages/broker-hea
 import type { BrokerRegistrationRequestDraft } from '../../protocol/messages/broker-registration.ts'
 import { type ControllerChannel, NoControllerError } from '../channels/controller-channel.ts'
 import { type StorageReport, storageReportField, storageRequestField } from '../../protocol/repair-fields.ts'
-import { heldBrokerField } from '../../protocol/metadata-history-fields.ts'
+import { heldBrokerField } from '../../protocol/timeline-fields.ts'
 import type { Tagged } from '../../protocol/schema.ts'
 
 /**
@@ -57,11 +57,11 @@ export interface LifecycleOptions {
   readonly onRegistered: () => void
   /** The controller holds this broker (decision 0106). The registration is repeated without a time limit. */
   readonly onHeld?: (isInConflict: boolean) => void
-  /** The controller has another history than this broker's heartbeat reported. */
-  readonly onOtherHistory?: () => void
+  /** The controller has another timeline than this broker's heartbeat reported. */
+  readonly onOtherTimeline?: () => void
   /** Called before the broker registers as a new incarnation, without a restart. */
   readonly onNewIncarnation?: () => void
-  /** Adds the broker's history position to a heartbeat. */
+  /** Adds the broker's timeline position to a heartbeat. */
   readonly withPosition?: (fields: Tagged) => Tagged
   /** Called before each heartbeat is sent. */
   readonly onHeartbeat?: () => void
@@ -292,7 +292,7 @@ export class BrokerLifecycle {
     if (this.state === 'stopped') return
     this.wasHeld = true
     if (this.state === 'starting') this.options.onHeld?.(isInConflict)
-    else this.options.onOtherHistory?.()
+    else this.options.onOtherTimeline?.()
   }
 
   /** Sends a heartbeat now, or right after the one in flight. */
@@ -428,7 +428,7 @@ export class BrokerLifecycle {
 
   private async handleResponse(response: BrokerHeartbeatResponse): Promise<void> {
     if (this.state === 'stopped') return
-    if (heldBrokerField.read(response) !== null) return this.options.onOtherHistory?.()
+    if (heldBrokerField.read(response) !== null) return this.options.onOtherTimeline?.()
     switch (response.errorCode) {
       case ErrorCode.NONE:
         this.options.onResponse?.(response)

@@ -8,7 +8,7 @@ import type { PeerVersions } from '../../network/client/negotiation.ts'
 import { hasCordonedDirectories } from '../../metadata/metadata-version.ts'
 import { extendedTimeoutField, sessionExtensionField } from '../../protocol/extended-timeout.ts'
 import { ControllerChannel } from '../channels/controller-channel.ts'
-import { HistoryCheck } from './history-check.ts'
+import { TimelineCheck } from './timeline-check.ts'
 import { BrokerLifecycle, type LifecycleOptions } from './lifecycle.ts'
 import { type MetadataSubscribers, MetadataPublisher } from './metadata-publisher.ts'
 import { SettingsBackup } from './settings-backup.ts'
@@ -16,12 +16,12 @@ import { apis } from '../../protocol/apis.ts'
 import { aliveBroker, isUnfenced, lacksDirectories, registrationOf, sessionTimesOf, storedTopicsOf } from '../metadata/registration.ts'
 import { createIncarnationId } from '../log-dirs/directories.ts'
 import { positionOf } from '../../metadata/timeline.ts'
-import { historyPositionField } from '../../protocol/metadata-history-fields.ts'
+import { timelinePositionField } from '../../protocol/timeline-fields.ts'
 import { type Degradation, degradationsOf, isSlowness } from '../../protocol/degradations.ts'
 import { excludedBrokersOf } from '../../protocol/excluded-brokers.ts'
 import type { Tagged } from '../../protocol/schema.ts'
 
-type Context = Pick<BrokerContext, 'ports' | 'config' | 'options' | 'identity' | 'directories' | 'view' | 'history' | 'settings'>
+type Context = Pick<BrokerContext, 'ports' | 'config' | 'options' | 'identity' | 'directories' | 'view' | 'recentChanges' | 'settings'>
 
 const heartbeatTimeoutMs: Millis = 1_000
 const controlledShutdownTimeoutMs: Millis = 10_000
@@ -48,7 +48,7 @@ export class MetadataManager {
   /** Heartbeats have their own connection: responses arrive in order, so a slow request would delay them. */
   private readonly heartbeatChannel: ControllerChannel
   private readonly publisher: MetadataPublisher
-  private readonly historyCheck: HistoryCheck
+  private readonly timelineCheck: TimelineCheck
   private incarnationId: Uuid = NO_UUID
 
   /** `subscribers` is first called after `start`, so it may return subsystems that are constructed later. */
@@ -59,14 +59,14 @@ export class MetadataManager {
     this.context = context
     this.subscribers = subscribers
     const fetchFields = (): Tagged =>
-      historyPositionField.write({
+      timelinePositionField.write({
         positions: view.appliedOffset < 0 ? [] : [positionOf(view.image, view.appliedOffset)],
         acceptsLoss: false,
       })
     this.quorum =
       options.createObserver?.({ clusterId, image: () => view.image, fetchFields }) ??
       raftObserver(ports, config, context.identity, fetchFields)
-    this.historyCheck = new HistoryCheck(context)
+    this.timelineCheck = new TimelineCheck(context)
     const createChannel = (): ControllerChannel =>
       new ControllerChannel(ports, `broker-${config.nodeId}`, () => this.quorum.leader, config.adaptiveTimeoutMaxMs)
     this.heartbeatChannel = createChannel()
@@ -77,7 +77,7 @@ export class MetadataManager {
       isUnsupported: () => this.controllerVersions !== null && this.controllerVersions.best(apis.restoreSettings) === undefined,
       onGivenUp: () => this.publisher.maybeStartReplicas(),
     })
-    this.publisher = new MetadataPublisher(context, this.lifecycle, this.historyCheck, this.settingsBackup, subscribers, options)
+    this.publisher = new MetadataPublisher(context, this.lifecycle, this.timelineCheck, this.settingsBackup, subscribers, options)
   }
 
   /** The active controller's API versions, from the connection that is always open; null between controllers. */
@@ -112,7 +112,7 @@ export class MetadataManager {
   /** Resolves when the controller has unfenced the broker, which a conflict about the metadata postpones. @throws RegistrationRefusedError */
   async start(previousBrokerEpoch: Offset, incarnationId: Uuid): Promise<void> {
     this.incarnationId = incarnationId
-    this.historyCheck.load(previousBrokerEpoch)
+    this.timelineCheck.load(previousBrokerEpoch)
     this.settingsBackup.load()
     await this.quorum.start({
       onCommitted: (batch) => this.publisher.onCommitted(batch),
@@ -120,7 +120,7 @@ export class MetadataManager {
       onLeader: () => {},
       onResigned: () => {},
       onLeaderChange: (leader) => {
-        this.context.history.onLeaderChange(leader)
+        this.context.recentChanges.onLeaderChange(leader)
         this.heartbeatChannel.onLeaderChange()
         this.channel.onLeaderChange()
       },
@@ -139,7 +139,7 @@ export class MetadataManager {
     this.publisher.stop()
     this.heartbeatChannel.close()
     this.channel.close()
-    await Promise.all([this.historyCheck.close(), this.settingsBackup.close()])
+    await Promise.all([this.timelineCheck.close(), this.settingsBackup.close()])
   }
 
   /** Null until the metadata has caught up, because it may hold a dynamic `cordoned.log.dirs`. Also null below the `metadata.version` of cordoning, where the controller may lack the field. */
@@ -155,7 +155,8 @@ export class MetadataManager {
     const added = brokers.filter((id) => !this.excludedBrokers.includes(id))
     if (added.length === 0 && brokers.length === this.excludedBrokers.length) return
     this.excludedBrokers = brokers
-    for (const id of added) if (!this.degradations.some((it) => it.broker === id && isSlowness(it))) this.context.history.onExcluded(id)
+    for (const id of added)
+      if (!this.degradations.some((it) => it.broker === id && isSlowness(it))) this.context.recentChanges.onExcluded(id)
     this.subscribers().replicas.hosted.onBrokersChanged()
   }
 
@@ -173,7 +174,7 @@ export class MetadataManager {
         ...registrationOf(config),
         logDirs: directories.flatMap((it) => (it.failure === null && it.identity !== null ? [it.identity.directoryId] : [])).sort(),
         previousBrokerEpoch,
-        ...this.historyCheck.field(storedTopicsOf(config, directories)),
+        ...this.timelineCheck.field(storedTopicsOf(config, directories)),
       }),
       metadataOffset: () => this.publisher.publishedOffset,
       isUnfencedInMetadata: () => isUnfenced(view.image, config.nodeId, this.lifecycle.brokerEpoch),
@@ -186,20 +187,20 @@ export class MetadataManager {
       isRegistrationIncomplete: () => lacksDirectories(view.image, config.nodeId),
       onHeartbeat: () => options.backupHeartbeat?.onHeartbeat(this.lifecycle.brokerEpoch, this.quorum.leader.endpoint),
       onResponse: (fields) => {
-        this.context.history.sessionExtensionMs = sessionExtensionField.read(fields)?.extensionMs ?? 0
-        this.context.history.onExtendedTimeout(extendedTimeoutField.read(fields)?.timeoutMs ?? 0)
+        this.context.recentChanges.sessionExtensionMs = sessionExtensionField.read(fields)?.extensionMs ?? 0
+        this.context.recentChanges.onExtendedTimeout(extendedTimeoutField.read(fields)?.timeoutMs ?? 0)
         this.degradations = degradationsOf(fields).filter((it) => it.cause !== 'broken-link')
-        if (isUnfenced(view.image, config.nodeId, this.lifecycle.brokerEpoch)) this.context.history.onDegradations(this.degradations)
+        if (isUnfenced(view.image, config.nodeId, this.lifecycle.brokerEpoch)) this.context.recentChanges.onDegradations(this.degradations)
         this.subscribers().fitness.onHeartbeatResponse(fields)
         this.onExcludedBrokers(excludedBrokersOf(fields))
       },
       // The controller has checked the stored position at the registration.
-      withPosition: (fields) => (view.isHeld && view.hold === null ? fields : this.historyCheck.field(fields)),
+      withPosition: (fields) => (view.isHeld && view.hold === null ? fields : this.timelineCheck.field(fields)),
       onHeld: (isInConflict) => {
-        this.historyCheck.setHold(isInConflict ? 'conflict' : 'waiting')
+        this.timelineCheck.setHold(isInConflict ? 'conflict' : 'waiting')
         this.publisher.maybeStartReplicas()
       },
-      onOtherHistory: () => {
+      onOtherTimeline: () => {
         this.publisher.suspend()
         this.quorum.reload()
       },
@@ -207,9 +208,9 @@ export class MetadataManager {
         this.incarnationId = createIncarnationId(ports, this.lifecycle.brokerEpoch)
       },
       onRegistered: () => {
-        // The view of a held broker may show a history that has been replaced since.
+        // The view of a held broker may show a timeline that has been replaced since.
         if (view.hold !== null) {
-          this.historyCheck.setHold(null)
+          this.timelineCheck.setHold(null)
           this.quorum.reload()
         }
         for (const directory of directories) void directory.markRunning(this.lifecycle.brokerEpoch)

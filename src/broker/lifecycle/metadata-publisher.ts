@@ -10,8 +10,8 @@ import type { CommittedBatch, MetadataSnapshot } from '../../metadata/quorum/met
 import type { BrokerContext } from '../context/broker-context.ts'
 import type { StartupGate } from '../listeners/startup-gate.ts'
 import { advancesFailover, startsFailover } from './failover-progress.ts'
-import type { HistoryCheck } from './history-check.ts'
-import type { HistoryRecorder } from '../metadata/history-recorder.ts'
+import type { TimelineCheck } from './timeline-check.ts'
+import type { ChangeRecorder } from '../metadata/change-recorder.ts'
 import type { BrokerLifecycle } from './lifecycle.ts'
 import type { SettingsBackup } from './settings-backup.ts'
 import { type MetadataLoaderOptions, MetadataLoader } from './metadata-loader.ts'
@@ -39,35 +39,35 @@ export interface MetadataSubscribers {
 
 /**
  * Applies committed metadata to the view, then publishes the changes to the other subsystems (Kafka's BrokerMetadataPublisher). The replicas
- * see only metadata that continues the history which they have acted on:
+ * see only metadata that continues the timeline which they have acted on:
  *
- *   waiting             --the view has this registration, the history and the settings-->   starting
+ *   waiting             --the view has this registration, the timeline and the settings-->   starting
  *   starting            --all replicas are open-->                                          started
  *   starting or started --the metadata went back, or has another history-->                 waiting
  */
 export class MetadataPublisher {
   private readonly log: Log
   private readonly view: MetadataView
-  private readonly history: HistoryRecorder
+  private readonly recentChanges: ChangeRecorder
   private readonly lifecycle: BrokerLifecycle
   private readonly subscribers: () => MetadataSubscribers
   private readonly loader: MetadataLoader
-  private readonly check: HistoryCheck
+  private readonly check: TimelineCheck
   private readonly backup: SettingsBackup
   private replicasState: 'waiting' | 'starting' | 'started' = 'waiting'
   private suspensions = 0
 
   constructor(
-    { ports: { clock, log }, view, history }: Pick<BrokerContext, 'ports' | 'view' | 'history'>,
+    { ports: { clock, log }, view, recentChanges }: Pick<BrokerContext, 'ports' | 'view' | 'recentChanges'>,
     lifecycle: BrokerLifecycle,
-    check: HistoryCheck,
+    check: TimelineCheck,
     backup: SettingsBackup,
     subscribers: () => MetadataSubscribers,
     options: MetadataLoaderOptions,
   ) {
     this.log = log
     this.view = view
-    this.history = history
+    this.recentChanges = recentChanges
     this.lifecycle = lifecycle
     this.check = check
     this.backup = backup
@@ -99,7 +99,7 @@ export class MetadataPublisher {
     const isAdmitted = (): boolean => this.check.admits(image, snapshot.endOffset) && !this.backup.isMissingFrom(image, snapshot.endOffset)
     if (!view.isHeld && (isRewind || !isAdmitted())) this.suspend()
     view.replaceWith(snapshot, image, isRewind)
-    this.history.onSnapshot(snapshot, imageBefore, view.image)
+    this.recentChanges.onSnapshot(snapshot, imageBefore, view.image)
     groups.onMetadataReplaced(namesBefore)
     if (this.replicasState !== 'waiting') this.check.storeAround(() => replicas.hosted.resync())
     if (!view.isHeld) this.backup.onMetadata(null)
@@ -131,7 +131,7 @@ export class MetadataPublisher {
     void this.startReplicas()
   }
 
-  /** Closes the replicas without changing their logs. They open again when a new registration has passed the history check. */
+  /** Closes the replicas without changing their logs. They open again when a new registration has passed the timeline check. */
   suspend(): void {
     if (!this.view.isHeld) this.subscribers().replicas.suspend()
     this.view.isHeld = true
@@ -159,7 +159,7 @@ export class MetadataPublisher {
     const purgedIds = new Set([...changes.topicsDeleted.keys()].filter((id) => view.removedTopics.get(id)?.isPurged === true))
     // Kafka's controller writes a NoOpRecord twice a second.
     if (!view.isHeld && records.some((it) => it.type !== 'noOp')) this.check.store()
-    this.history.onBatch(batch, changes, view.image)
+    this.recentChanges.onBatch(batch, changes, view.image)
     if (startsFailover(changes)) lifecycle.onFailoverStarted()
     if (lifecycle.state === 'shutting-down' && advancesFailover(changes, view.image)) lifecycle.onShutdownProgress()
     if (this.replicasState !== 'waiting') {

@@ -3,7 +3,7 @@ import { DiskError, type Ports, type Timer } from '../../base/ports.ts'
 import { type Millis, NO_OFFSET, type Offset } from '../../base/units.ts'
 import { withFile } from '../../base/with-file.ts'
 import type { LogDirectory } from '../../log/log-directory.ts'
-import { formatPosition, type HistoryPosition, parsePosition } from '../../metadata/timeline.ts'
+import { formatPosition, type TimelinePosition, parsePosition } from '../../metadata/timeline.ts'
 import { crc32c } from '../../protocol/records/crc32c.ts'
 
 export const positionFileName = '.odradek_metadata_position'
@@ -39,7 +39,7 @@ export class PositionFile {
   }
 
   /** Null if the file is missing or corrupt, or if the directory has no logs that other metadata could harm. */
-  read(): HistoryPosition | null {
+  read(): TimelinePosition | null {
     const { disk } = this.ports
     const { failure, logs, closed, corrupt } = this.directory
     if (failure !== null || logs.size + closed.size + corrupt.size === 0) return null
@@ -53,7 +53,7 @@ export class PositionFile {
     }
   }
 
-  write(position: HistoryPosition): void {
+  write(position: TimelinePosition): void {
     if (this.isClosed || this.directory.failure !== null) return
     try {
       withFile(this.ports.disk, this.path, { create: true }, (file) => file.write(0, [Buffer.from(contentOf(position))]))
@@ -106,7 +106,7 @@ export class PositionFile {
   }
 }
 
-function contentOf(position: HistoryPosition): string {
+function contentOf(position: TimelinePosition): string {
   const line = formatPosition(position)
   return `${`${line}\n${crc32c(Buffer.from(line))}`.padEnd(fileBytes - 1)}\n`
 }

@@ -38,7 +38,7 @@ const partitionsPerRequestMax = 2_000
 const resourcesPerRequestMax = 100
 
 /**
- * Keeps a copy of the settings that decide which records are kept (decision 0161). If the metadata has lost the history of that copy, the
+ * Keeps a copy of the settings that decide which records are kept (decision 0161). If the metadata has lost the timeline of that copy, the
  * broker returns it to the controller before it opens a replica, and before it saves another.
  */
 export class SettingsBackup {
@@ -137,7 +137,7 @@ export class SettingsBackup {
     const { view, settings } = this.context
     const { image } = view
     const textOf = (resource: ConfigResource): string => JSON.stringify(savedResourceOf(image, resource))
-    // A broker without dynamic settings is listed too, because the lost history may have removed them.
+    // A broker without dynamic settings is listed too, because the lost timeline may have removed them.
     const configured = [...image.configs.all()].filter((it) => it.type === ResourceType.BROKER).map((it) => it.name)
     const brokers = new Set(['', ...Array.from(image.brokers.all(), (it) => String(it.id)), ...configured])
     brokers.delete(timelineResource.name)

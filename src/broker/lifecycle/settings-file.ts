@@ -2,7 +2,7 @@ import { DiskError, type Ports } from '../../base/ports.ts'
 import { type Millis, NEVER } from '../../base/units.ts'
 import type { LogDirectory } from '../../log/log-directory.ts'
 import { verifiedLine, withChecksum } from '../../log/remote/claims.ts'
-import { formatPosition, type HistoryPosition, parsePosition } from '../../metadata/timeline.ts'
+import { formatPosition, type TimelinePosition, parsePosition } from '../../metadata/timeline.ts'
 import { parseStruct } from '../../protocol/json-struct.ts'
 import { type SavedSettings, savedSettingsFields } from '../../protocol/messages/restore-settings.ts'
 import { RepeatingTask, type TaskPorts } from '../scheduling/repeating-task.ts'
@@ -11,7 +11,7 @@ export const settingsFileName = '.odradek_settings'
 const retryMs: Millis = 5_000
 
 export interface SettingsCopy {
-  readonly position: HistoryPosition
+  readonly position: TimelinePosition
   /** `SavedSettings` as JSON. */
   readonly text: string
 }

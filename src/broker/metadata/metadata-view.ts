@@ -40,7 +40,7 @@ export class MetadataView {
   /** The offset of the last record in the image; -1 if there is none. */
   appliedOffset: Offset = -1
   /**
-   * Whether the image continues the history that this broker's disks knew. It is set before the replicas start, and with each snapshot.
+   * Whether the image continues the timeline that this broker's disks knew. It is set before the replicas start, and with each snapshot.
    * `unknown`: there is no evidence, as after an upgrade. `broken`: an operator has accepted a loss of metadata.
    */
   continuity: 'proven' | 'unknown' | 'broken' = 'unknown'

@@ -1,6 +1,6 @@
 import type { Clock } from '../../base/ports.ts'
 import type { Millis, NodeId } from '../../base/units.ts'
-import type { Contact } from '../../metadata/history-entry.ts'
+import type { Contact } from '../../metadata/recent-changes.ts'
 import type { ConnectionContext } from '../../network/server/handlers.ts'
 
 /** The last message on one connection may be read this long after the end of another. */

@@ -3,7 +3,7 @@
 import type { Millis } from '../../base/units.ts'
 
 /**
- * Without this minimum, a topic with a very short `delete.retention.ms` could never be copied. Within it, the source's compaction history
+ * Without this minimum, a topic with a very short `delete.retention.ms` could never be copied. Within it, the source's compaction state
  * decides (decision 0160).
  */
 const windowMsMin: Millis = 60_000

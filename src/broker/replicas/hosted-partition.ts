@@ -86,7 +86,7 @@ export class HostedPartition implements Sleeper {
   leaderHighWatermark: Offset | null = null
   /** The last leader epoch in which this log was the leader's or a prefix of it; NO_EPOCH if there was none since the log was opened. */
   matchedEpoch: Epoch = NO_EPOCH
-  /** The leader epoch in which this follower began with an empty log; NO_EPOCH once it has caught up. See `inheritHistory`. */
+  /** The leader epoch in which this follower began with an empty log; NO_EPOCH once it has caught up. See `inheritCompactionState`. */
   copiesFromStartIn: Epoch = NO_EPOCH
   /** The monotonic time of the last append, as leader or follower. */
   lastAppendAt: Millis = -Infinity
@@ -382,10 +382,10 @@ export class HostedPartition implements Sleeper {
     const start = this.startInsideBatch(records)
     if (start === null) return append()
     this.directory.requireFreeSpace(records.length + truncationBytes)
-    const history = this.log.compactionHistory
+    const compaction = this.log.compactionState
     this.restartLogAt(baseOffsetAt(records, 0))
     try {
-      this.log.inheritHistory(history)
+      this.log.inheritCompactionState(compaction)
       return append()
     } finally {
       // If the batch was not appended, the log must end where the state machine knows it to end.
@@ -541,7 +541,7 @@ export class HostedPartition implements Sleeper {
         return this.deps.isrChanged(this, effect.isr)
       case 'becameLeader':
         this.following = null
-        this.log.maybeEndHistory()
+        this.log.maybeEndCompactionState()
         if (!followsSource(this.mirror)) this.log.assignEpochStart(effect.epoch, effect.epochStartOffset)
         this.deps.unfollow(this)
         this.deps.touched(this, 'state')

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { historyFileName } from '../../log/compaction/history.ts'
+import { compactionFileName } from '../../log/compaction/compaction-state.ts'
 import { append, clean, compactedWorld, recordsOf, start } from '../../log/compaction/fixture.test.ts'
 import type { PartitionLog } from '../../log/partition-log.ts'
 import { asRead } from '../../sim/log-world.ts'
@@ -22,13 +22,13 @@ async function withExpiredTombstone() {
   return { world, log, pass }
 }
 
-function fetchOf({ logEndOffset, compactionHistory }: Pick<PartitionLog, 'logEndOffset' | 'compactionHistory'>) {
-  return { replicaId: 2, brokerEpoch: 1, leaderEpoch: 0, fetchOffset: logEndOffset, logStartOffset: 0, history: compactionHistory }
+function fetchOf({ logEndOffset, compactionState }: Pick<PartitionLog, 'logEndOffset' | 'compactionState'>) {
+  return { replicaId: 2, brokerEpoch: 1, leaderEpoch: 0, fetchOffset: logEndOffset, logStartOffset: 0, compaction: compactionState }
 }
 
 async function copyBatch(from: PartitionLog, to: PartitionLog): Promise<void> {
   const { records } = asRead(await from.read(to.logEndOffset, 1, from.logEndOffset, true))
-  to.inheritHistory(from.compactionHistory)
+  to.inheritCompactionState(from.compactionState)
   to.appendAsFollower(Buffer.concat(records), 0)
 }
 
@@ -36,7 +36,7 @@ test('a follower that does not advance delays a removal only for a while, and mu
   const { log, pass } = await withExpiredTombstone()
   const clock = new ManualClock()
   const followers = new LaggingFollowers(clock)
-  const fetch = fetchOf({ logEndOffset: 2, compactionHistory: log.compactionHistory })
+  const fetch = fetchOf({ logEndOffset: 2, compactionState: log.compactionState })
   for (const isKept of [true, false]) {
     assert.ok(followers.admit(log, log.logEndOffset, fetch))
     await pass(() => followers.removalLimit())
@@ -48,7 +48,7 @@ test('a follower that does not advance delays a removal only for a while, and mu
 
 test('a follower that must start over delays the next removal before its first fetch from the empty log', async () => {
   const { world, log, pass } = await withExpiredTombstone()
-  const fetch = fetchOf({ logEndOffset: 2, compactionHistory: log.compactionHistory })
+  const fetch = fetchOf({ logEndOffset: 2, compactionState: log.compactionState })
   append(log, ['kept'])
   await pass()
   const followers = new LaggingFollowers(new ManualClock())
@@ -71,9 +71,9 @@ test('a copy cannot return to its first leader after it got a deleted key from a
   assert.ok(!admit(first))
 })
 
-test('a corrupt history file counts as a removal of anything below the active segment', async () => {
+test('a corrupt compaction state file counts as a removal of anything below the active segment', async () => {
   const { world, log } = await withExpiredTombstone()
   await log.close()
-  world.disk.replaceSmallSync(`${log.directory}/${historyFileName}`, 'corrupt')
-  assert.equal((await world.open()).compactionHistory.removedBelow, 4)
+  world.disk.replaceSmallSync(`${log.directory}/${compactionFileName}`, 'corrupt')
+  assert.equal((await world.open()).compactionState.removedBelow, 4)
 })

@@ -1,8 +1,8 @@
 import type { Clock } from '../../base/ports.ts'
 import { type Epoch, type Millis, NO_EPOCH, type NodeId, type Offset } from '../../base/units.ts'
-import { historyEnd, mayMissRemovals } from '../../log/compaction/history.ts'
+import { compactionEnd, mayMissRemovals } from '../../log/compaction/compaction-state.ts'
 import type { PartitionLog } from '../../log/partition-log.ts'
-import type { CompactionHistory } from '../../protocol/compaction-history.ts'
+import type { CompactionState } from '../../protocol/compaction-state.ts'
 
 /** A follower that has not advanced for this long no longer delays removals, so a dead replica cannot make the log grow. */
 export const removalHoldMsMax: Millis = 300_000
@@ -13,14 +13,14 @@ export interface FollowerFetch {
   readonly leaderEpoch: Epoch
   readonly fetchOffset: Offset
   readonly logStartOffset: Offset
-  /** Null from Kafka, from an earlier release, and from a follower whose log has passed the end of its history. */
-  readonly history: CompactionHistory | null
+  /** Null from Kafka, from an earlier release, and from a follower whose log has passed the end of its compaction state. */
+  readonly compaction: CompactionState | null
 }
 
 interface Progress {
   readonly fetch: FollowerFetch
   readonly advancedAt: Millis
-  /** The id of the leader's history when this follower began with an empty log. */
+  /** The id of the leader's compaction state when this follower began with an empty log. */
   readonly startedUnder: number | undefined
 }
 
@@ -38,8 +38,8 @@ export class LaggingFollowers {
 
   /** Returns false if the follower must discard its log. The fetch must not have diverged from `log`. */
   admit(log: PartitionLog, highWatermark: Offset, fetch: FollowerFetch): boolean {
-    const { replicaId, fetchOffset, history } = fetch
-    const own = log.compactionHistory
+    const { replicaId, fetchOffset, compaction } = fetch
+    const own = log.compactionState
     const before = this.followers.get(replicaId)
     // A follower that continues after remote storage has no local records either.
     const isEmpty = fetchOffset <= fetch.logStartOffset || (log.prefix !== null && fetchOffset === log.localLogStartOffset)
@@ -47,12 +47,12 @@ export class LaggingFollowers {
     const known = before !== undefined && continues(before.fetch, fetch) ? before.startedUnder : undefined
     const startedUnder = known ?? (isEmpty ? own.id : undefined)
     const advancedAt = before?.fetch.fetchOffset === fetchOffset ? before.advancedAt : this.clock.mono()
-    if (!isEmpty && (mayMissRemovals(own, history?.id ?? startedUnder, fetchOffset) || reliesOnLostRecords(log, history))) {
+    if (!isEmpty && (mayMissRemovals(own, compaction?.id ?? startedUnder, fetchOffset) || reliesOnLostRecords(log, compaction))) {
       // It still delays removals. One that the cleaner began while the follower empties its log would make the next copy start over too.
       this.followers.set(replicaId, { fetch, advancedAt, startedUnder: undefined })
       return false
     }
-    if (fetchOffset >= Math.max(highWatermark, historyEnd(own))) this.followers.delete(replicaId)
+    if (fetchOffset >= Math.max(highWatermark, compactionEnd(own))) this.followers.delete(replicaId)
     else this.followers.set(replicaId, { fetch, advancedAt, startedUnder })
     return true
   }
@@ -70,8 +70,8 @@ function continues(earlier: FollowerFetch, later: FollowerFetch): boolean {
 }
 
 /** After an unclean election, the leader may lack the records that made compaction remove earlier ones from the follower's log. */
-function reliesOnLostRecords(log: PartitionLog, history: CompactionHistory | null): boolean {
-  if (history === null || history.cleanedBelow <= log.logStartOffset) return false
-  const { cleanedBelow, cleanedEpoch } = history
+function reliesOnLostRecords(log: PartitionLog, compaction: CompactionState | null): boolean {
+  if (compaction === null || compaction.cleanedBelow <= log.logStartOffset) return false
+  const { cleanedBelow, cleanedEpoch } = compaction
   return cleanedBelow > log.logEndOffset || (cleanedEpoch !== NO_EPOCH && log.epochForOffset(cleanedBelow - 1) !== cleanedEpoch)
 }

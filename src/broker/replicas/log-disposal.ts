@@ -6,14 +6,14 @@ import type { SetAsideReason } from '../../protocol/set-aside.ts'
 import type { BrokerContext } from '../context/broker-context.ts'
 import type { DeletedLogs } from '../log-dirs/deleted-logs.ts'
 import type { MetadataView } from '../metadata/metadata-view.ts'
-import { mayHaveLostRecords } from './lost-history.ts'
+import { mayHaveLostRecords } from './lost-records.ts'
 
 type Context = Pick<BrokerContext, 'ports' | 'config' | 'directories' | 'view'>
 
 /** How the broker learned that a log is not assigned to it: it applied the record, or it compared its logs with the whole metadata. */
 export type Evidence = 'record' | 'absence'
 
-/** Whether the metadata continues the history that this broker's logs come from. */
+/** Whether the metadata continues the timeline that this broker's logs come from. */
 export function continuityOf({ view }: Context): MetadataView['continuity'] {
   return recoveryOffsetOf(view.image) === null ? view.continuity : 'broken'
 }

@@ -98,12 +98,12 @@ export class MirrorReplica {
 
   /**
    * A leader never truncates, so the replica first gives up its role. If compaction has removed shared records in favour of diverging ones,
-   * the log is emptied. The command does that only for a topic that is still compacted, because it cannot see a replica's history.
+   * the log is emptied. The command does that only for a topic that is still compacted, because it cannot see a replica's compaction state.
    */
   private truncateTo(divergesAt: Offset): void {
     const { hosted } = this
-    const { logStartOffset, logEndOffset, compactionHistory } = hosted.log
-    const offset = logStartOffset < divergesAt && divergesAt < Math.min(logEndOffset, compactionHistory.cleanedBelow) ? 0 : divergesAt
+    const { logStartOffset, logEndOffset, compactionState } = hosted.log
+    const offset = logStartOffset < divergesAt && divergesAt < Math.min(logEndOffset, compactionState.cleanedBelow) ? 0 : divergesAt
     hosted.unassign()
     if (offset < logStartOffset) hosted.truncateFullyAndStartAt(offset)
     else hosted.truncateTo(offset)

@@ -123,7 +123,7 @@ export class ReplicaManager {
         ports,
         hosted: this.hosted,
         throttle: this.followerThrottle,
-        contacts: context.history.contacts,
+        contacts: context.recentChanges.contacts,
         links: context.links,
         longAppends: this.longAppends,
         brokerEpoch,

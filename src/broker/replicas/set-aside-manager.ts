@@ -7,7 +7,7 @@ import type { NodeFinding } from '../../protocol/health-fields.ts'
 import type { ListedSetAside, SetAsideRead } from '../../protocol/set-aside.ts'
 import type { BrokerContext } from '../context/broker-context.ts'
 import { continuityOf } from './log-disposal.ts'
-import { mayHaveLostRecords } from './lost-history.ts'
+import { mayHaveLostRecords } from './lost-records.ts'
 import type { DeletedLogs } from '../log-dirs/deleted-logs.ts'
 import { setAsideFindings } from './set-aside-findings.ts'
 

@@ -2,7 +2,7 @@ import type { Borrowed } from '../../base/borrowed.ts'
 import { assert } from '../../base/assert.ts'
 import { addTo } from '../../base/grouped.ts'
 import type { Millis, Uuid } from '../../base/units.ts'
-import { compactionHistoryField } from '../../protocol/compaction-history.ts'
+import { compactionStateField } from '../../protocol/compaction-state.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { FetchRequestDraft, FetchResponse } from '../../protocol/messages/fetch.ts'
 import type { FetchedPartition } from './fetched-partition.ts'
@@ -144,8 +144,8 @@ export class ClientFetchSession {
         logStartOffset: partition.logStartOffset,
         partitionMaxBytes: partition.bytesMax ?? partitionMaxBytes,
       }
-      const { history } = partition
-      addTo(topics, partition.topicId, history === undefined ? position : { ...position, ...compactionHistoryField.write(history) })
+      const { compaction } = partition
+      addTo(topics, partition.topicId, compaction === undefined ? position : { ...position, ...compactionStateField.write(compaction) })
     }
     return [...topics].map(([topicId, ofTopic]) => ({ topicId, partitions: ofTopic }))
   }

@@ -2,7 +2,7 @@ import { assert } from '../../base/assert.ts'
 import type { Entropy } from '../../base/ports.ts'
 import { TurnoverMap } from '../../base/turnover-map.ts'
 import { type Epoch, type Millis, NO_UUID, type Offset, type Uuid } from '../../base/units.ts'
-import { type CompactionHistory, compactionHistoryField } from '../../protocol/compaction-history.ts'
+import { type CompactionState, compactionStateField } from '../../protocol/compaction-state.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { FetchRequest, FetchResponseDraft } from '../../protocol/messages/fetch.ts'
 import { DeferredWatermarks } from './deferred-watermarks.ts'
@@ -418,8 +418,8 @@ export class SessionPartition {
   /** The follower's log start offset; -1 for a consumer. */
   logStartOffset: Offset = -1
   partitionMaxBytes = 0
-  /** The follower's compaction history, if it sent one. */
-  history: CompactionHistory | null = null
+  /** The follower's compaction state, if it sent one. */
+  compaction: CompactionState | null = null
   private readonly session: FetchSession
   private sentHighWatermark: Offset = -1
   private sentLogStartOffset: Offset = -1
@@ -439,7 +439,7 @@ export class SessionPartition {
     this.lastFetchedEpoch = request.lastFetchedEpoch
     this.logStartOffset = request.logStartOffset
     this.partitionMaxBytes = request.partitionMaxBytes
-    this.history = compactionHistoryField.read(request)
+    this.compaction = compactionStateField.read(request)
   }
 
   /** Whether no offsets have been sent in the client's current leader epoch. */

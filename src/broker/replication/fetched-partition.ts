@@ -1,6 +1,6 @@
 import { assert } from '../../base/assert.ts'
 import type { Epoch, Millis, Offset, Uuid } from '../../base/units.ts'
-import type { CompactionHistory } from '../../protocol/compaction-history.ts'
+import type { CompactionState } from '../../protocol/compaction-state.ts'
 import type { LogPosition, PartitionToFetch } from './replica-fetcher.ts'
 
 /** One partition that a follower fetches, and the position that was last sent to its leader. */
@@ -13,7 +13,7 @@ export class FetchedPartition {
   logEndOffset: Offset
   logStartOffset: Offset
   lastEpoch: Epoch
-  history: CompactionHistory | undefined
+  compaction: CompactionState | undefined
   state: 'ready' | 'busy' | 'flushing' | 'delayed' | 'throttled' | 'fenced' = 'ready'
   /** Lowers `replica.fetch.max.bytes` for a throttled replica. */
   bytesMax: number | null = null
@@ -37,14 +37,14 @@ export class FetchedPartition {
     this.logEndOffset = partition.logEndOffset
     this.logStartOffset = partition.logStartOffset
     this.lastEpoch = partition.lastEpoch
-    this.history = partition.history
+    this.compaction = partition.compaction
   }
 
   moveTo(position: LogPosition): void {
     this.logEndOffset = position.logEndOffset
     this.logStartOffset = position.logStartOffset
     this.lastEpoch = position.lastEpoch
-    this.history = position.history
+    this.compaction = position.compaction
     this.isSent = false
   }
 

@@ -2,7 +2,7 @@ import { backoffMs } from '../../base/backoff.ts'
 import type { Borrowed, BorrowedBytes } from '../../base/borrowed.ts'
 import { assert } from '../../base/assert.ts'
 import { NEVER, type Epoch, type Millis, type NodeId, type Offset, type Uuid } from '../../base/units.ts'
-import { type CompactionHistory, compactionHistoryField } from '../../protocol/compaction-history.ts'
+import { type CompactionState, compactionStateField } from '../../protocol/compaction-state.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { FetchRequestDraft, FetchResponse } from '../../protocol/messages/fetch.ts'
 import { ClientFetchSession } from './client-fetch-session.ts'
@@ -43,7 +43,7 @@ export interface LogPosition {
   /** The last epoch in the leader epoch cache; -1 if the cache is empty. */
   readonly lastEpoch: Epoch
   /** Set while the log is an incomplete copy of a compacted log. */
-  readonly history?: CompactionHistory | undefined
+  readonly compaction?: CompactionState | undefined
 }
 
 export interface PartitionToFetch extends LogPosition {
@@ -52,9 +52,9 @@ export interface PartitionToFetch extends LogPosition {
   readonly leaderEpoch: Epoch
 }
 
-interface WithHistory {
-  /** The leader's compaction history. Kafka and earlier releases never send it. */
-  readonly history?: CompactionHistory
+interface WithCompactionState {
+  /** The leader's compaction state. Kafka and earlier releases never send it. */
+  readonly compaction?: CompactionState
 }
 
 interface OnPartition {
@@ -75,14 +75,19 @@ export type FetchAction<Bytes extends BorrowedBytes = BorrowedBytes> =
    * proceed as for `advance`.
    */
   | (OnPartition &
-      WithHistory & { readonly type: 'append'; readonly records: Bytes; readonly highWatermark: Offset; readonly logStartOffset: Offset })
+      WithCompactionState & {
+        readonly type: 'append'
+        readonly records: Bytes
+        readonly highWatermark: Offset
+        readonly logStartOffset: Offset
+      })
   /** There are no records. Apply the leader's high watermark and log start offset. */
   | (OnPartition & { readonly type: 'advance'; readonly highWatermark: Offset; readonly logStartOffset: Offset })
   /**
    * The logs diverge. `epoch` is the leader's largest epoch that is at most the follower's last, and it ends at `endOffset`. See
-   * `truncationOffset`. With `history`, compaction is the cause, and the follower must start over.
+   * `truncationOffset`. With `compaction`, compaction is the cause, and the follower must start over.
    */
-  | (OnPartition & WithHistory & { readonly type: 'truncate'; readonly epoch: Epoch; readonly endOffset: Offset })
+  | (OnPartition & WithCompactionState & { readonly type: 'truncate'; readonly epoch: Epoch; readonly endOffset: Offset })
   /** The leader's log ends before the local log, and the epochs show no divergence. Only an unclean election causes this. */
   | (OnPartition & { readonly type: 'truncateTo'; readonly offset: Offset })
   /** The leader has deleted the records that the follower needs. Drop the whole log and restart at the leader's log start offset. */
@@ -372,16 +377,16 @@ export class ReplicaFetcher {
     partition.refusals = 0
     const { topicId, partition: index, leaderEpoch } = partition
     const { highWatermark, logStartOffset, divergingEpoch, records } = data
-    const history = compactionHistoryField.readBorrowed(data)
+    const compaction = compactionStateField.readBorrowed(data)
     if (divergingEpoch.epoch >= 0) {
       this.becomeBusy(partition)
       const { epoch, endOffset } = divergingEpoch
-      return { type: 'truncate', topicId, partition: index, leaderEpoch, epoch, endOffset, ...(history && { history }) }
+      return { type: 'truncate', topicId, partition: index, leaderEpoch, epoch, endOffset, ...(compaction && { compaction }) }
     }
     if (records === null || records.length === 0) return this.advance(partition, data)
     this.becomeBusy(partition)
     const append = { type: 'append', topicId, partition: index, leaderEpoch, records, highWatermark, logStartOffset } as const
-    return history === null ? append : { ...append, history }
+    return compaction === null ? append : { ...append, compaction }
   }
 
   /** The leader's offsets are valid even in a response to an outdated position. */

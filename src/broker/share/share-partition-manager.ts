@@ -12,7 +12,7 @@ import type { ConnectionContext } from '../../network/server/handlers.ts'
 import type { BrokerContext } from '../context/broker-context.ts'
 import type { Confirmation, ConfirmLeader } from '../coordinators/leader-confirmation.ts'
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
-import { isFirstEpoch } from '../replicas/lost-history.ts'
+import { isFirstEpoch } from '../replicas/lost-records.ts'
 import { HostedSharePartition, type SharePartitionDeps } from './hosted-share-partition.ts'
 import { type ShareSettings, shareSettingsOf } from './share-settings.ts'
 

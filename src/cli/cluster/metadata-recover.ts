@@ -1,4 +1,4 @@
-import { brokersText, capitalized } from '../../admin/history/wording.ts'
+import { brokersText, capitalized } from '../../admin/incidents/wording.ts'
 import { type MetadataRecovery, recoverMetadata } from '../../admin/metadata-recovery.ts'
 import type { NodeId } from '../../base/units.ts'
 import { recoveryOffsetKey } from '../../metadata/quorum-recovery.ts'

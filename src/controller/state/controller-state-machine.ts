@@ -7,7 +7,7 @@ import { isActive } from '../../metadata/brokers-image.ts'
 import { ClusterImage } from '../../metadata/image.ts'
 import type { MetadataRecord, RecordType } from '../../metadata/record-types.ts'
 import { isFrozen, isHeldBrokerKey } from '../../metadata/timeline.ts'
-import { brokerHeartbeat, heartbeatOnThisHistory } from './brokers/broker-heartbeat.ts'
+import { brokerHeartbeat, heartbeatOnThisTimeline } from './brokers/broker-heartbeat.ts'
 import { registerBroker } from './brokers/broker-registration.ts'
 import { continueFailover, fenceBroker } from './brokers/fencing.ts'
 import { Sessions, type SilentNode } from './brokers/sessions.ts'
@@ -16,7 +16,7 @@ import { unregisterBroker } from './brokers/unregister-broker.ts'
 import { activate } from './cluster/activation.ts'
 import { registerController, unregisterController } from './cluster/controllers.ts'
 import { updateFeatures } from './cluster/features.ts'
-import { commandsWhileFrozen, frozenMessage, HistoryReports, removeInactiveFromIsrs, startTerm } from './cluster/history-conflicts.ts'
+import { commandsWhileFrozen, frozenMessage, TimelineReports, removeInactiveFromIsrs, startTerm } from './cluster/timeline-conflicts.ts'
 import { allocateProducerIds } from './cluster/producer-ids.ts'
 import type { ApiCommand, ApiReply, ControllerCommand, ControllerReply, FenceCommand, InternalCommand } from './commands.ts'
 import { alterConfigs, incrementalAlterConfigs } from './configs/alter-configs.ts'
@@ -89,7 +89,7 @@ const lateWakeMsMin: Millis = 100
  *  4. A partition's leader is in its ISR and active. ISR members are unfenced, except that without ELR the last member never leaves the
  *     ISR (see partition-change.ts). A sliced failover suspends this for one broker, and nothing else changes a partition meanwhile.
  *  5. While a broker rejects the metadata, the controller is frozen: it changes only registrations, and invariant 4 is suspended for the
- *     held brokers (history-conflicts.ts).
+ *     held brokers (timeline-conflicts.ts).
  *
  * Kafka's active controller also writes a NoOpRecord every 500 ms so that metrics show the quorum committing. Odradek omits it, because it
  * would wake every node of an idle cluster twice a second.
@@ -126,7 +126,7 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
       fitness: new Fitness(() => this.state, settings.stallExclusionMaxMs, observer),
       reportedLogs: new ReportedLogs(image),
       restores: new OpenRestores(image, entropy),
-      historyReports: new HistoryReports(image),
+      timelineReports: new TimelineReports(image),
       topicRules: new Map(),
       nextOffset: 0,
     }
@@ -191,7 +191,7 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
     if (broker === undefined || !isActive(broker) || wantFence || wantShutDown) return null
     const out = this.newBatch(now)
     // The broker may have applied the records that are being replayed, so its position cannot be checked.
-    const response = heartbeatOnThisHistory(this.state, now, command.request, out)
+    const response = heartbeatOnThisTimeline(this.state, now, command.request, out)
     return out.size === 0 ? { api: command.api, response } : null
   }
 
@@ -246,7 +246,7 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
     this.state.failover.resume()
     this.state.fitness.beginTerm(now)
     this.state.reportedLogs.clear()
-    this.state.historyReports.begin(now)
+    this.state.timelineReports.begin(now)
     this.state.restores.clear()
     this.repair = new ReplicaRepair(this.state, now, this.observer?.log)
     this.drain = new MaintenanceDrain(this.state)
@@ -266,12 +266,12 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
 
   wakeAt(): Millis {
     if (!this.isActive) return NEVER
-    const { failover, historyReports } = this.state
-    if (isFrozen(this.image)) return historyReports.nextReleaseAt
+    const { failover, timelineReports } = this.state
+    if (isFrozen(this.image)) return timelineReports.nextReleaseAt
     if (this.hasInactiveIsrMembers) return 0
     if (failover.isRunning) return failover.nextSliceAt
     return Math.min(
-      historyReports.nextReleaseAt,
+      timelineReports.nextReleaseAt,
       this.nextExpiry()?.at ?? NEVER,
       this.state.fitness.nextRoundAt,
       this.drain?.nextRoundAt ?? NEVER,
@@ -295,12 +295,12 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
     const out = this.newBatch(now)
     const due = this.wakeAt()
     if (now < due) return { records: [], replies: [] }
-    const { sessions, failover, historyReports } = this.state
+    const { sessions, failover, timelineReports } = this.state
     const late = now - due
     const expired = this.nextExpiry()
     const hasExpired = expired !== null && expired.at <= now
-    if (historyReports.nextReleaseAt <= now) {
-      historyReports.releaseSilent(now, out)
+    if (timelineReports.nextReleaseAt <= now) {
+      timelineReports.releaseSilent(now, out)
     } else if (this.hasInactiveIsrMembers) {
       this.hasInactiveIsrMembers = false
       removeInactiveFromIsrs(this.state, out)

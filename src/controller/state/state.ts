@@ -22,7 +22,7 @@ import type { TopicImage } from '../../metadata/topics-image.ts'
 import type { Fitness } from './fitness/fitness.ts'
 import type { Sessions } from './brokers/sessions.ts'
 import type { SlicedFailover } from './brokers/sliced-failover.ts'
-import type { HistoryReports } from './cluster/history-conflicts.ts'
+import type { TimelineReports } from './cluster/timeline-conflicts.ts'
 import type { ConfigRules } from './configs/config-rules.ts'
 import type { ChangeContext } from './partitions/partition-change.ts'
 import { type PartitionIndex, type PartitionKey } from './partitions/partition-index.ts'
@@ -43,7 +43,7 @@ export interface ControllerState {
   readonly failover: SlicedFailover
   readonly fitness: Fitness
   readonly reportedLogs: ReportedLogs
-  readonly historyReports: HistoryReports
+  readonly timelineReports: TimelineReports
   readonly restores: OpenRestores
   /** A cache of topic configs by topic name, cleared for each decision. */
   readonly topicRules: Map<string, TopicRules>

@@ -8,7 +8,7 @@ import type { Segment } from '../segments/segment.ts'
 import { type CleaningPlan, planCleaning, segmentsBetween, segmentStart } from './cleaning-plan.ts'
 import { CleaningAborted, type CleanerOptions, CleaningRun } from './cleaning-run.ts'
 import { buildOffsetMap } from './build-offset-map.ts'
-import { newHistoryId } from './history.ts'
+import { newCompactionId } from './compaction-state.ts'
 import { OffsetMap } from './offset-map.ts'
 import { type CleanerStats, SegmentRewriter } from './segment-rewriter.ts'
 import { groupSegments } from './segment-groups.ts'
@@ -73,8 +73,8 @@ async function clean(run: CleaningRun, plan: CleaningPlan, highWatermark: Offset
   await buildOffsetMap(run, map, ends, from, until)
   const cleanedOffset = map.latestOffset + 1
   const cleaned = { cleanedBelow: cleanedOffset, cleanedEpoch: log.epochs.epochForOffset(cleanedOffset - 1) }
-  await log.changeHistory(
-    (history) => (history.cleanedBelow < cleanedOffset ? { ...history, ...cleaned } : history),
+  await log.changeCompactionState(
+    (compaction) => (compaction.cleanedBelow < cleanedOffset ? { ...compaction, ...cleaned } : compaction),
     () => run.checkAborted(),
   )
   const { deleteRetentionMs } = log.config
@@ -92,7 +92,7 @@ async function clean(run: CleaningRun, plan: CleaningPlan, highWatermark: Offset
   return { kind: 'cleaned', cleanedOffset, bytesRead: run.bytesRead, ...rewriter.stats }
 }
 
-/** A removal changes the history and the segments in one step, so that a follower's records always come with their history. */
+/** A removal changes the compaction state and the segments in one step, so that a follower's records always come with their compaction state. */
 async function replaceGroup(run: CleaningRun, rewriter: SegmentRewriter, rewritten: Segment, group: readonly Segment[]): Promise<void> {
   const { log } = run
   const { expiredEndOffset } = rewriter
@@ -106,8 +106,12 @@ async function replaceGroup(run: CleaningRun, rewriter: SegmentRewriter, rewritt
   }
   try {
     if (expiredEndOffset === null) return replace()
-    await log.changeHistory(
-      (history) => ({ ...history, id: newHistoryId(log.ports), removedBelow: Math.max(history.removedBelow, expiredEndOffset) }),
+    await log.changeCompactionState(
+      (compaction) => ({
+        ...compaction,
+        id: newCompactionId(log.ports),
+        removedBelow: Math.max(compaction.removedBelow, expiredEndOffset),
+      }),
       () => run.checkAborted(),
       replace,
     )

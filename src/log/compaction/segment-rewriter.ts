@@ -141,12 +141,12 @@ export class SegmentRewriter {
     await this.write(cleaned)
   }
 
-  /** Any removal changes the id of the history, which affects every copy that ends below `removedBelow`, and this log if it is one. */
+  /** Any removal changes the id of the compaction state, which affects every copy that ends below `removedBelow`, and this log if it is one. */
   private isExpired(header: BatchHeader): boolean {
     if (!header.hasDeleteHorizon || header.baseTimestamp > this.rules.now) return false
     const { log, options } = this.run
     const limit = Math.min(this.rules.highWatermark, options.removalLimit?.() ?? Infinity)
-    return Math.max(header.lastOffset + 1, log.history.removedBelow) <= limit
+    return Math.max(header.lastOffset + 1, log.compaction.removedBelow) <= limit
   }
 
   private async filterBatch({ header, batch }: BatchInSegment, shouldDiscard: boolean, isLastBatch: boolean): Promise<FilterResult> {

@@ -11,7 +11,7 @@ export function evictionSize(producers: number): number {
 export function selectIdle(entries: readonly ProducerEntry[], idleBefore: Millis): readonly ProducerEntry[] {
   return entries
     .filter((it) => it.seenAt !== undefined && it.seenAt <= idleBefore)
-    .sort((a, b) => historyOf(a) - historyOf(b) || lastOffsetOf(a) - lastOffsetOf(b))
+    .sort((a, b) => activityOf(a) - activityOf(b) || lastOffsetOf(a) - lastOffsetOf(b))
     .slice(0, evictionSize(entries.length))
 }
 
@@ -33,7 +33,7 @@ function lastOffsetOf({ markerOffset, batches }: ProducerEntry): Offset {
 }
 
 /** 0 for a producer that wrote once. It grows with earlier epochs and records, and with the offsets that the retained batches span. */
-function historyOf({ epoch, batches }: ProducerEntry): number {
+function activityOf({ epoch, batches }: ProducerEntry): number {
   const first = batches[0]
   const last = batches.at(-1)
   if (first === undefined || last === undefined) return epoch

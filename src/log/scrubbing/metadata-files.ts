@@ -1,13 +1,13 @@
 import { DiskError, isOutOfFiles } from '../../base/ports.ts'
 import type { Uuid } from '../../base/units.ts'
 import { formatPartitionMetadata } from '../checkpoints.ts'
-import { encodeHistory, neverCompacted } from '../compaction/history.ts'
+import { encodeCompactionState, neverCompacted } from '../compaction/compaction-state.ts'
 import type { LocalLog } from '../local-log.ts'
 import { encodePrefix } from '../log-prefix.ts'
 import { partitionMetadataName } from '../options.ts'
 
 /**
- * Verifies leader-epoch-checkpoint, partition.metadata, the prefix and history files and the producer snapshots. The first four are rewritten
+ * Verifies leader-epoch-checkpoint, partition.metadata, the prefix and compaction files and the producer snapshots. The first four are rewritten
  * from memory if they are corrupt; a corrupt snapshot is deleted. This repairs the files before the next startup depends on them.
  * Rejects with DiskError.
  */
@@ -15,8 +15,8 @@ export async function repairMetadataFiles(log: LocalLog, topicId: Uuid | null, p
   if (log.logEndOffset > 0 && !log.epochsAreUnsaved && hasEpochsToVerify(log)) await repair(log, log.epochPath, log.epochsText())
   if (topicId !== null) await repair(log, `${log.directory}/${partitionMetadataName}`, formatPartitionMetadata(topicId))
   if (log.prefix !== null && reportIfDifferent(log, log.prefixPath, encodePrefix(log.prefix))) await log.savePrefix(log.prefix)
-  const isStored = log.history !== neverCompacted && !log.closed && log.ports.disk.exists(log.historyPath)
-  if (isStored && reportIfDifferent(log, log.historyPath, encodeHistory(log.history))) log.saveHistory(log.history)
+  const isStored = log.compaction !== neverCompacted && !log.closed && log.ports.disk.exists(log.compactionPath)
+  if (isStored && reportIfDifferent(log, log.compactionPath, encodeCompactionState(log.compaction))) log.saveCompactionState(log.compaction)
   for (const offset of [...log.snapshots.list()]) {
     await pause()
     if (log.closed || log.failure !== null) return

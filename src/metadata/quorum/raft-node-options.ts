@@ -46,7 +46,7 @@ export interface RaftNodeOptions {
   readonly requestTimeoutMs?: number
   /** `odradek.adaptive.timeout.max.ms` */
   readonly adaptiveTimeoutMaxMs?: number
-  /** A broker's hooks for verifying the history of the metadata (decision 0106). */
+  /** A broker's hooks for verifying the timeline of the metadata (decision 0106). */
   readonly observer?: {
     readonly fetchFields: (() => Tagged) | undefined
     /** A node has responded as the leader of an epoch. */

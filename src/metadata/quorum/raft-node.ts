@@ -111,7 +111,7 @@ export class RaftNode implements ControllerQuorum {
       clusterId: options.clusterId,
       listenerName: options.listenerName,
       fetchFields: options.observer?.fetchFields,
-      onOtherHistory: options.observer?.onDiverged,
+      onOtherTimeline: options.observer?.onDiverged,
       get endpoint() {
         return ownEndpoint()
       },
@@ -381,10 +381,10 @@ export class RaftNode implements ControllerQuorum {
   private compareChecksums(request: RaftRequest): RaftRequest {
     if (request.kind !== 'fetch') return request
     const differ = (theirs?: number, own?: number): boolean => theirs !== undefined && own !== undefined && theirs !== own
-    const hasOtherHistory =
+    const hasOtherTimeline =
       differ(request.firstBatchCrc, this.log.firstBatchCrc) ||
       differ(request.lastBatchCrc, this.log.checksums.at(request.fetchOffset - 1, request.lastFetchedEpoch))
-    return hasOtherHistory ? { ...request, hasOtherHistory } : request
+    return hasOtherTimeline ? { ...request, hasOtherTimeline } : request
   }
 
   private maybeReportOldVoter(request: RaftRequest): void {

@@ -38,8 +38,8 @@ export interface RaftSender {
   readonly endpoint: { readonly host: string; readonly port: number } | null
   /** Further tagged fields for each Fetch. */
   readonly fetchFields?: (() => Tagged) | undefined
-  /** The leader's committed records contradict the history position in those fields. */
-  readonly onOtherHistory?: (() => void) | undefined
+  /** The leader's committed records contradict the timeline position in those fields. */
+  readonly onOtherTimeline?: (() => void) | undefined
 }
 
 export interface InboundResponse {
@@ -216,7 +216,7 @@ async function sendFetch(peer: Peer, sender: RaftSender, request: FetchRequest, 
     ...(request.isFromBroker === true ? brokerFetchField.write({}, tags) : tags),
   }
   const response = await peer.requestNegotiated(apis.fetch, draft, { timeoutMs })
-  if (response.errorCode === ErrorCode.POSITION_OUT_OF_RANGE) sender.onOtherHistory?.()
+  if (response.errorCode === ErrorCode.POSITION_OUT_OF_RANGE) sender.onOtherTimeline?.()
   return readFetch(response)
 }
 

@@ -60,7 +60,7 @@ export interface SecondQuorumEvents {
  * 1. At any time, a voter calls this node by its node id and another directory id. That quorum lists an earlier disk of this node.
  * 2. Before the first election, a bootstrap server names another leader, or has seen an election although this node's log is new.
  *
- * The quorum that `quorum recover` replaced is no evidence, and neither is a broker: brokers verify the metadata's history themselves.
+ * The quorum that `quorum recover` replaced is no evidence, and neither is a broker: brokers verify the metadata's timeline themselves.
  */
 export class SecondQuorumCheck {
   private readonly ports: Ports

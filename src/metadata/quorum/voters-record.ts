@@ -3,7 +3,7 @@ import { kRaftVersionRecord, votersRecord } from '../../protocol/messages/contro
 import { MalformedError } from '../../protocol/reader.ts'
 import type { NewRecord } from '../../protocol/records/batch-builder.ts'
 import { kraftVersionRecord, kraftVotersRecord } from '../../protocol/records/control-batches.ts'
-import type { VotersRecord } from '../raft/voter-history.ts'
+import type { VotersRecord } from '../raft/voter-set-history.ts'
 import { supportedKraftVersions, VoterSet } from '../raft/voters.ts'
 import { controlRecordsOf, controlType, type MetadataBatch } from './metadata-batch.ts'
 

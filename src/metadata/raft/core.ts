@@ -27,7 +27,7 @@ import {
   type Role,
   unattached,
 } from './roles.ts'
-import { VoterHistory } from './voter-history.ts'
+import { VoterSetHistory } from './voter-set-history.ts'
 import type { VoterSurvey } from './voter-survey.ts'
 import { type ReplicaKey, supportedKraftVersions, type Voter, type VoterSet } from './voters.ts'
 import { Writes } from './writes.ts'
@@ -38,7 +38,7 @@ export class RaftCore {
   /** This controller's entry for a voter set; null if it lacks a directory id or endpoints. */
   readonly localVoter: Voter | null
   readonly isController: boolean
-  readonly history: VoterHistory
+  readonly history: VoterSetHistory
   readonly bootstrapServers: number
   readonly timing: RaftTiming
   readonly timeouts: PeerTimeouts
@@ -92,7 +92,7 @@ export class RaftCore {
     this.isController = !options.observer
     const canBeListed = this.isController && endpoints.length > 0 && options.local.directoryId !== NO_UUID
     this.localVoter = canBeListed ? { ...options.local, endpoints, kraftVersions: supportedKraftVersions } : null
-    this.history = new VoterHistory(options.voters, records)
+    this.history = new VoterSetHistory(options.voters, records)
     this.bootstrapServers = bootstrapServers
     this.wantsToJoin = autoJoin
     this.timing = options.timing
@@ -212,7 +212,7 @@ export class RaftCore {
   }
 
   /** Applies a change of the log to the voter history, and reports the new voter set if there is one. */
-  changeHistory(change: (history: VoterHistory) => void): void {
+  changeHistory(change: (history: VoterSetHistory) => void): void {
     const before = this.voters
     change(this.history)
     if (this.voters !== before) this.emit({ kind: 'votersChanged', voters: this.knownVoters, kraftVersion: this.history.kraftVersion })

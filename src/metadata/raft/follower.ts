@@ -5,7 +5,7 @@ import type { RaftCore } from './core.ts'
 import { onLeaderContact, learn, onLeaderEnded, onLeaderRefused } from './election.ts'
 import type { BatchSpan, FetchResponse, FetchSnapshotResponse } from './messages.ts'
 import { type Call, earliest, type Follower } from './roles.ts'
-import type { VotersRecord } from './voter-history.ts'
+import type { VotersRecord } from './voter-set-history.ts'
 import { maybeRequestVoterChange } from './voter-requests.ts'
 import { bootstrapServerId, type ReplicaKey } from './voters.ts'
 

@@ -6,7 +6,7 @@ import { EMPTY_LOG } from './log-shape.ts'
 import type { CallId, RaftEffect, RaftInput, RaftReply, RaftRequest, RaftResponse, VoterChange } from './messages.ts'
 import { Raft } from './raft.ts'
 import { defaultTiming } from './roles.ts'
-import { bootstrapOffset } from './voter-history.ts'
+import { bootstrapOffset } from './voter-set-history.ts'
 import { supportedKraftVersions, type Voter, VoterSet } from './voters.ts'
 
 const voter = (id: NodeId): Voter => ({

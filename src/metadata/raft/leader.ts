@@ -139,7 +139,7 @@ export function onFetch(core: RaftCore, now: Millis, ticket: Ticket, received: F
   if (progress !== null) progress.lastFetchAt = now
   if (progress !== null && core.voters.has(request.replica)) observeFetchGap(core, now, role, fetchedBeforeAt, request)
   const position = core.log.validate(request.fetchOffset, request.lastFetchedEpoch)
-  if (request.hasOtherHistory === true) return core.reply(ticket, { ...fetchReply(core), diverging: { offset: 0, epoch: 0 } })
+  if (request.hasOtherTimeline === true) return core.reply(ticket, { ...fetchReply(core), diverging: { offset: 0, epoch: 0 } })
   if (position.kind === 'diverging') return core.reply(ticket, { ...fetchReply(core), diverging: position.from })
   if (position.kind === 'snapshot') return core.reply(ticket, { ...fetchReply(core), snapshotId: position.id })
   if (progress !== null) onReached(core, now, role, progress, request.fetchOffset, fetchedBeforeAt)

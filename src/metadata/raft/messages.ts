@@ -2,7 +2,7 @@ import type { Ticket } from '../../base/machine.ts'
 import type { Epoch, Millis, NodeId, Offset } from '../../base/units.ts'
 import type { ErrorCode } from '../../protocol/errors.ts'
 import type { OffsetAndEpoch } from './log-shape.ts'
-import type { VotersRecord } from './voter-history.ts'
+import type { VotersRecord } from './voter-set-history.ts'
 import type { ReplicaKey, VersionRange, Voter, VoterEndpoint, VoterSet } from './voters.ts'
 
 /** The inputs and effects of the Raft machine. Names and fields follow Kafka's Raft requests. */
@@ -65,7 +65,7 @@ export interface FetchRequest {
   /** The same for the batch before `fetchOffset`. */
   readonly lastBatchCrc?: number | undefined
   /** The recipient has another batch in one of these places, so equal offsets and epochs do not mean equal records. */
-  readonly hasOtherHistory?: boolean
+  readonly hasOtherTimeline?: boolean
   /** The sender is a broker, so it is no voter, whatever its id. The driver sets it. */
   readonly isFromBroker?: boolean
 }

@@ -3,7 +3,7 @@ import type { Ticket } from '../../base/machine.ts'
 import { type Epoch, type Millis, NEVER, type NodeId, type Offset } from '../../base/units.ts'
 import type { LogOutline, OffsetAndEpoch } from './log-shape.ts'
 import type { AddVoter, CallId, DurableState, LogLoss, RaftRequest, WriteId } from './messages.ts'
-import type { VotersRecord } from './voter-history.ts'
+import type { VotersRecord } from './voter-set-history.ts'
 import type { SurveyOptions } from './voter-survey.ts'
 import { keyOf, type ReplicaKey, type VersionRange, type Voter, type VoterEndpoint, type VoterSet } from './voters.ts'
 

@@ -4,7 +4,7 @@ import { NO_NODE } from '../../base/units.ts'
 import { fetchRequest, Fixture, key, voteRequest } from './fixture.test.ts'
 import type { FetchResponse, VoterChange, VoterChangeError } from './messages.ts'
 import type { DynamicQuorumOptions, RaftOptions } from './roles.ts'
-import { bootstrapOffset } from './voter-history.ts'
+import { bootstrapOffset } from './voter-set-history.ts'
 import { bootstrapServerId, type ReplicaKey, supportedKraftVersions, type Voter, VoterSet } from './voters.ts'
 
 const replica = (id: number, disk = 'a'): ReplicaKey => ({ id, directoryId: `${disk}${id}` })

@@ -45,7 +45,7 @@ export const recoverMetadataResponse = message('RecoverMetadataResponse', 20_030
   throttleTimeMs: int32('0+'),
   errorCode: int16('0+'),
   errorMessage: string('0+', { nullable: '0+', default: null }),
-  /** The brokers that know another history. If there is none, nothing is changed. */
+  /** The brokers that know another timeline. If there is none, nothing is changed. */
   conflictingBrokers: array('0+', 'int32'),
   /** The topics that differ between the metadata and the logs. `change` is a `TopicChange`. */
   topics: structs('0+', { name: string('0+'), topicId: uuid('0+'), partitions: int32('0+'), change: string('0+') }),

@@ -15,7 +15,7 @@ export type SavedResource = StructOf<typeof savedResourceFields>
 
 /** Orders the copies of different brokers. */
 export const copyIdFields = {
-  /** The position in the lost history at which the copy was saved. */
+  /** The position in the lost timeline at which the copy was saved. */
   generation: int32('0+'),
   offset: int64('0+'),
   /** Equal for copies of the same settings. */

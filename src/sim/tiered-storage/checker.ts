@@ -7,7 +7,7 @@ import { allPartitions, transactionalTopic } from '../campaign/transactions/cont
 import type { ObservedSite } from '../mirroring/observed-site.ts'
 import { checkRule } from '../violation.ts'
 import type { TieringOptions } from './options.ts'
-import { type KnownBatch, PartitionHistory } from './partition-history.ts'
+import { type KnownBatch, BatchTree } from './batch-tree.ts'
 
 interface StoredSegment {
   readonly partition: number
@@ -20,7 +20,7 @@ interface StoredSegment {
 /** Compares the replicas and the bucket with the history. It reads the objects' bytes, and uses no broker's chain. Methods throw Violation. */
 export class TieringChecker {
   private readonly site: ObservedSite
-  private readonly histories: readonly PartitionHistory[]
+  private readonly histories: readonly BatchTree[]
   /** The segments whose three objects are whole, by manifest key. */
   private readonly segments = new Map<string, StoredSegment>()
   private readonly copies = new Map<KnownBatch, number>()
@@ -28,10 +28,10 @@ export class TieringChecker {
 
   constructor(options: TieringOptions, site: ObservedSite) {
     this.site = site
-    this.histories = allPartitions.map(() => new PartitionHistory(options))
+    this.histories = allPartitions.map(() => new BatchTree(options))
   }
 
-  history(partition: number): PartitionHistory {
+  history(partition: number): BatchTree {
     const history = this.histories[partition]
     assert(history !== undefined, 'the partition exists')
     return history

@@ -8,7 +8,7 @@ import type { Login, Started } from '../messages.ts'
 import { check, timeoutOf } from './checks.ts'
 import { clientSettings } from './client-settings.ts'
 import { ClusterWorker } from './cluster-worker.ts'
-import { EventHistory } from './event-history.ts'
+import { RecentEvents } from './recent-events.ts'
 import { warnOfIgnored } from './http-keys.ts'
 import { injectionMethods } from './injection.ts'
 import { checkClusterOptions, checkTopic } from './options.ts'
@@ -19,12 +19,12 @@ const advanceMsMax = 100 * 365 * 24 * 3_600_000
 
 export async function openCluster(options: unknown, entryUrl: string): Promise<Cluster> {
   const checked = checkClusterOptions(options)
-  const history = new EventHistory()
-  const worker = new ClusterWorker(entryUrl, history)
+  const recent = new RecentEvents()
+  const worker = new ClusterWorker(entryUrl, recent)
   try {
     const started = await worker.call('start', checked)
     if (checked.listenerPort !== undefined && started.consoleUrl === null) warnOfIgnored(`port ${checked.listenerPort} is not available`)
-    return createCluster(worker, started, history.publicView(worker))
+    return createCluster(worker, started, recent.publicView(worker))
   } catch (error) {
     await worker.end()
     throw error

@@ -37,7 +37,7 @@ export class RunningCluster implements Operations {
   private readonly injections: Injections
   private readonly fetches: FetchPositions
   private readonly post: Post
-  /** Null until the cluster is ready, so that the history holds only the changes during the test. */
+  /** Null until the cluster is ready, so that the event list holds only the changes during the test. */
   private events: EventSource | null = null
 
   static async create(options: StartOptions, post: Post): Promise<RunningCluster> {

@@ -1,9 +1,9 @@
-// The incidents in this node's history of the cluster.
+// The incidents in this node's recent changes.
 import * as v from 'valibot'
 import { CLUSTER_NAME } from '../../../network/security/acls/acl.ts'
-import { incidentsMax } from '../../history/fold.ts'
-import { eventTypes, figureStates, incidentKinds, phaseTypes } from '../../history/incident.ts'
-import { readTimeline } from '../../history/timeline.ts'
+import { incidentsMax } from '../../incidents/fold.ts'
+import { eventTypes, figureStates, incidentKinds, phaseTypes } from '../../incidents/incident.ts'
+import { readTimeline } from '../../incidents/timeline.ts'
 import { ApiError } from './errors.ts'
 import { described, integerParam, route, type Shape } from './route.ts'
 
@@ -54,7 +54,7 @@ const incident = v.object({
 const timeline = v.object({
   nodeId: v.number(),
   now: v.number(),
-  since: described(v.nullable(v.number()), 'The history is complete from this time.'),
+  since: described(v.nullable(v.number()), 'The list of changes is complete from this time.'),
   incidents: v.array(incident),
 })
 
@@ -75,7 +75,7 @@ export const incidentsRoute = route({
       mayDescribe: (topic: string) => caller.may('DESCRIBE', 'Topic', topic),
       isOperator: caller.may('ALTER', 'Cluster', CLUSTER_NAME),
     }
-    const { now, since, incidents } = await readTimeline(broker.history, node.ports.clock, viewer, signal)
+    const { now, since, incidents } = await readTimeline(broker.recentChanges, node.ports.clock, viewer, signal)
     return { nodeId: node.config.nodeId, now, since, incidents: incidents.slice(0, query.limit) }
   },
 })

@@ -1,10 +1,10 @@
 import type { DiskError } from '../../../base/ports.ts'
 import type { NodeId, Offset } from '../../../base/units.ts'
 import { isOnlyRemote } from '../../../log/both-tiers.ts'
-import { historyEnd } from '../../../log/compaction/history.ts'
+import { compactionEnd } from '../../../log/compaction/compaction-state.ts'
 import { OldFormatError } from '../../../log/old-format.ts'
 import { type AbortedTransaction, CorruptLogError, RemoteUnreadableError } from '../../../log/outcomes.ts'
-import { type CompactionHistory, compactionHistoryField } from '../../../protocol/compaction-history.ts'
+import { type CompactionState, compactionStateField } from '../../../protocol/compaction-state.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { Tagged } from '../../../protocol/schema.ts'
 import { divergence } from '../../replication/truncation.ts'
@@ -27,8 +27,8 @@ export interface PartitionFetch {
   /** Only followers send it. */
   readonly logStartOffset: Offset
   readonly partitionMaxBytes: number
-  /** A follower with an incomplete copy of a compacted log sends it. A mirror sends it to ask for this log's history. */
-  readonly history?: CompactionHistory | null
+  /** A follower with an incomplete copy of a compacted log sends it. A mirror sends it to ask for this log's compaction state. */
+  readonly compaction?: CompactionState | null
 }
 
 /** The consumer or follower that sent the fetch. */
@@ -97,9 +97,9 @@ export function admitFetch(
 /** False if compaction has made the follower's log unusable (decision 0160). */
 function mayContinue(hosted: HostedPartition, requested: PartitionFetch, { replicaId, replicaEpoch }: Fetcher): boolean {
   const { log, replica } = hosted
-  const { fetchOffset, logStartOffset, lastFetchedEpoch, history = null } = requested
-  if (history === null && !log.config.cleanupCompact && historyEnd(log.compactionHistory) === 0) return true
-  const fetch = { replicaId, brokerEpoch: replicaEpoch, leaderEpoch: replica.leaderEpoch, fetchOffset, logStartOffset, history }
+  const { fetchOffset, logStartOffset, lastFetchedEpoch, compaction = null } = requested
+  if (compaction === null && !log.config.cleanupCompact && compactionEnd(log.compactionState) === 0) return true
+  const fetch = { replicaId, brokerEpoch: replicaEpoch, leaderEpoch: replica.leaderEpoch, fetchOffset, logStartOffset, compaction }
   // A follower before Kafka 2.7 sends no epoch, and cannot be told to truncate.
   return hosted.laggingFollowers.admit(log, replica.highWatermark, fetch) || lastFetchedEpoch < 0
 }
@@ -108,17 +108,17 @@ function mayContinue(hosted: HostedPartition, requested: PartitionFetch, { repli
 function startOver(hosted: HostedPartition, { partition, lastFetchedEpoch }: PartitionFetch, { replicaId }: Fetcher): FetchedPartition {
   if (hosted.replica.maximalIsr.includes(replicaId)) return withoutRecords(partition, ErrorCode.REPLICA_NOT_AVAILABLE)
   const response = withLogOffsets(hosted, withoutRecords(partition, ErrorCode.NONE))
-  return { ...response, divergingEpoch: { epoch: lastFetchedEpoch, endOffset: 0 }, ...historyFieldOf(hosted) }
+  return { ...response, divergingEpoch: { epoch: lastFetchedEpoch, endOffset: 0 }, ...compactionFieldOf(hosted) }
 }
 
-export function getsHistory({ history = null }: PartitionFetch, fetcher: Fetcher): boolean {
-  return isFollower(fetcher) || history !== null
+export function getsCompactionState({ compaction = null }: PartitionFetch, fetcher: Fetcher): boolean {
+  return isFollower(fetcher) || compaction !== null
 }
 
 /** The epoch comes from the leader's own epochs, with which it compares the field when a follower sends it back. */
-function historyFieldOf({ log }: HostedPartition): Tagged {
-  const history = log.compactionHistory
-  return compactionHistoryField.write({ ...history, cleanedEpoch: log.epochForOffset(history.cleanedBelow - 1) })
+function compactionFieldOf({ log }: HostedPartition): Tagged {
+  const compaction = log.compactionState
+  return compactionStateField.write({ ...compaction, cleanedEpoch: log.epochForOffset(compaction.cleanedBelow - 1) })
 }
 
 /** A follower does not copy remote records. It rebuilds its state from the remote tier instead (KIP-405). */
@@ -218,9 +218,9 @@ export function fetched(
     abortedTransactions: fetcher.readCommitted ? (read?.aborted ?? noTransactions) : null,
     records: read?.range === undefined ? (read?.records ?? []) : [read.range],
   }
-  if (read === null || !getsHistory(requested, fetcher)) return response
-  const isCatchingUp = requested.fetchOffset < Math.max(highWatermark, historyEnd(hosted.log.compactionHistory))
-  return isCatchingUp ? { ...response, ...historyFieldOf(hosted) } : response
+  if (read === null || !getsCompactionState(requested, fetcher)) return response
+  const isCatchingUp = requested.fetchOffset < Math.max(highWatermark, compactionEnd(hosted.log.compactionState))
+  return isCatchingUp ? { ...response, ...compactionFieldOf(hosted) } : response
 }
 
 /**

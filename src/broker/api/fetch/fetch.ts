@@ -18,7 +18,7 @@ import {
   fetched,
   type FetchedPartition,
   type Fetcher,
-  getsHistory,
+  getsCompactionState,
   isFollower,
   offsetsFor,
   outOfRange,
@@ -464,10 +464,10 @@ class FetchOperation implements FetchWaiter, Sleeper {
   ): Found | Promise<Found> {
     const maxBytes = Math.max(0, Math.min(bytesMax, budget.left))
     const tiered = isFollower(this.fetcher) ? null : TieredRead.of(hosted, requested.fetchOffset, this.connection, hosted)
-    const historyId = hosted.log.compactionHistory.id
+    const compactionId = hosted.log.compactionState.id
     const digest = (read: ReadOutcome): Found => {
-      // The cleaner has removed tombstones or markers during the read, so the history no longer describes these records.
-      if (getsHistory(requested, this.fetcher) && hosted.log.compactionHistory.id !== historyId)
+      // The cleaner has removed tombstones or markers during the read, so the compaction state no longer describes these records.
+      if (getsCompactionState(requested, this.fetcher) && hosted.log.compactionState.id !== compactionId)
         return found(requested, fetched(hosted, requested, this.fetcher, null), Infinity, true)
       if (read.kind === 'out-of-range') return found(requested, outOfRange(hosted, requested))
       if (tiered?.isPending === true) return this.awaitingDownload(hosted, requested)

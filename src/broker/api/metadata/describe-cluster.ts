@@ -2,7 +2,7 @@ import { conflictSeenBy } from '../../../metadata/timeline.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { hungDirectoryField } from '../../../protocol/hung-directory.ts'
-import { historyConflictField } from '../../../protocol/metadata-history-fields.ts'
+import { timelineConflictField } from '../../../protocol/timeline-fields.ts'
 import type { Tagged } from '../../../protocol/schema.ts'
 import { accessOf } from '../../../network/server/authorization/access.ts'
 import type { Handler, ResponseDraftOf } from '../../../network/server/handlers.ts'
@@ -48,7 +48,7 @@ export function describeClusterHandler(broker: HandlerContext): Handler<'describ
 
 function conflictField(broker: HandlerContext): Tagged {
   const conflict = conflictSeenBy(broker.brokerId, broker.hold?.() === 'conflict', broker.image)
-  return conflict === null ? {} : historyConflictField.write(conflict)
+  return conflict === null ? {} : timelineConflictField.write(conflict)
 }
 
 function failed(errorCode: ErrorCode, errorMessage: string, endpointType: number): ResponseDraftOf<'describeCluster'> {

@@ -264,19 +264,19 @@ for (const [name, emptied, ageMs, problem] of [
   })
 }
 
-const firstHistory = { id: 1, removedBelow: 9, cleanedBelow: 9, cleanedEpoch: 0 }
-for (const [name, laterHistory, lagMs, problem] of [
-  ['continues if the source removed its tombstones before', firstHistory, 5_000, undefined],
-  ['continues if the source sends no history', undefined, 5_000, undefined],
-  ['continues after a removal within delete.retention.ms', { ...firstHistory, id: 2 }, 500, undefined],
-  ['continues after a removal among the copied records', { ...firstHistory, id: 2, removedBelow: 3 }, 5_000, undefined],
-  ['fails after a later removal ahead of it', { ...firstHistory, id: 2 }, 5_000, 'missed-tombstones'],
+const firstCompaction = { id: 1, removedBelow: 9, cleanedBelow: 9, cleanedEpoch: 0 }
+for (const [name, laterCompaction, lagMs, problem] of [
+  ['continues if the source removed its tombstones before', firstCompaction, 5_000, undefined],
+  ['continues if the source sends no compaction', undefined, 5_000, undefined],
+  ['continues after a removal within delete.retention.ms', { ...firstCompaction, id: 2 }, 500, undefined],
+  ['continues after a removal among the copied records', { ...firstCompaction, id: 2, removedBelow: 3 }, 5_000, undefined],
+  ['fails after a later removal ahead of it', { ...firstCompaction, id: 2 }, 5_000, 'missed-tombstones'],
 ] as const) {
   test(`the first copy of a compacted topic ${name}`, async () => {
     const { world, partition } = await setUp({ config: { cleanupCompact: true, deleteRetentionMs: 1_000 } })
-    partition.append(buildTestBatch({ baseOffset: 2, leaderEpoch: 0 }), firstHistory)
+    partition.append(buildTestBatch({ baseOffset: 2, leaderEpoch: 0 }), firstCompaction)
     await world.clock.advance(lagMs)
-    partition.append(buildTestBatch({ baseOffset: 5, leaderEpoch: 0 }), laterHistory)
+    partition.append(buildTestBatch({ baseOffset: 5, leaderEpoch: 0 }), laterCompaction)
     assert.equal(partition.failure?.problem, problem)
   })
 }

@@ -1,9 +1,9 @@
 import { type Clock, DiskError } from '../../../base/ports.ts'
 import { type Epoch, type Millis, NO_EPOCH, type Offset, type Timestamp, type Uuid } from '../../../base/units.ts'
-import { hasMissingOffsets, mayMissRemovals, neverCompacted } from '../../../log/compaction/history.ts'
+import { hasMissingOffsets, mayMissRemovals, neverCompacted } from '../../../log/compaction/compaction-state.ts'
 import { CorruptLogError, type FollowerAppended, type Refused } from '../../../log/outcomes.ts'
 import { isFetching, type MirrorProblem, type TopicMirror } from '../../../metadata/mirrors.ts'
-import type { CompactionHistory } from '../../../protocol/compaction-history.ts'
+import type { CompactionState } from '../../../protocol/compaction-state.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { MalformedError } from '../../../protocol/reader.ts'
 import { readBatchHeader } from '../../../protocol/records/batch-header.ts'
@@ -64,7 +64,7 @@ export class MirrorPartition {
   private intactAt: Timestamp = -1
   /** The same for the committed records, which the next leader has too; and the time that waits for `offset` to be committed. */
   private committed = { intactAt: -1, next: { intactAt: -1, offset: 0 } }
-  /** The id of the source's compaction history when this leader began to fill an empty log. */
+  /** The id of the source's compaction state when this leader began to fill an empty log. */
   private startedUnder: number | undefined
   private window = { previousStart: 0, start: 0, bytes: 0 }
   private leaderSince: Timestamp | null = null
@@ -118,13 +118,13 @@ export class MirrorPartition {
   get position(): LogPosition {
     const { fetchOffset, hosted } = this
     const { cleanupCompact, deleteRetentionMs } = hosted.log.config
-    const needsHistory = cleanupCompact && deleteRetentionMs < tombstoneWindowMs(deleteRetentionMs)
+    const needsCompactionState = cleanupCompact && deleteRetentionMs < tombstoneWindowMs(deleteRetentionMs)
     const followsRecord = !this.isEmpty && fetchOffset === hosted.log.logEndOffset
     return {
       logEndOffset: fetchOffset,
       logStartOffset: -1,
       lastEpoch: followsRecord ? hosted.log.epochForOffset(fetchOffset - 1) : NO_EPOCH,
-      ...(needsHistory ? { history: neverCompacted } : {}),
+      ...(needsCompactionState ? { compaction: neverCompacted } : {}),
     }
   }
 
@@ -207,13 +207,13 @@ export class MirrorPartition {
   }
 
   /** Appends the records that the source returned for `fetchOffset`. @throws SourceError if the fetch is to be retried */
-  append(records: Buffer, sourceHistory?: CompactionHistory): void {
+  append(records: Buffer, sourceCompaction?: CompactionState): void {
     try {
       if (this.isEmpty) {
         this.onIntact(this.earliestReadAt)
-        this.startedUnder = sourceHistory?.id
+        this.startedUnder = sourceCompaction?.id
       }
-      if (this.mayMissTombstones(sourceHistory) && hasMissingOffsets(records, this.fetchOffset))
+      if (this.mayMissTombstones(sourceCompaction) && hasMissingOffsets(records, this.fetchOffset))
         return this.fail(
           'missed-tombstones',
           'the mirror is behind by more than delete.retention.ms, and the source has compacted records that were not copied',
@@ -289,10 +289,10 @@ export class MirrorPartition {
     committed.next = { intactAt: this.intactAt, offset: hosted.log.logEndOffset }
   }
 
-  /** Kafka and earlier releases send no history. */
-  private mayMissTombstones(sourceHistory: CompactionHistory | undefined): boolean {
+  /** Kafka and earlier releases send no compaction state. */
+  private mayMissTombstones(sourceCompaction: CompactionState | undefined): boolean {
     const { cleanupCompact, deleteRetentionMs } = this.hosted.log.config
-    const hasRemovals = sourceHistory !== undefined && mayMissRemovals(sourceHistory, this.startedUnder, this.fetchOffset)
+    const hasRemovals = sourceCompaction !== undefined && mayMissRemovals(sourceCompaction, this.startedUnder, this.fetchOffset)
     const windowMs = hasRemovals ? deleteRetentionMs : tombstoneWindowMs(deleteRetentionMs)
     return cleanupCompact && this.clock.wall() - Math.max(this.intactAt, this.checkpoint) > windowMs
   }

@@ -268,7 +268,7 @@ function keyOf({ topicId, partition }: Pick<FetchAction, 'topicId' | 'partition'
 function apply(mirror: MirrorPartition, action: FetchAction): void {
   switch (action.type) {
     case 'append':
-      mirror.append(viewBytes(action.records), action.history)
+      mirror.append(viewBytes(action.records), action.compaction)
       return mirror.onFetched(action)
     case 'advance':
       return mirror.onFetched(action)

@@ -9,7 +9,7 @@ import { ErrorCode, errorName } from '../../../protocol/errors.ts'
 import { superUsersRemedy } from '../../../network/security/acls/acl.ts'
 import type { FetchRequestDraft } from '../../../protocol/messages/fetch.ts'
 import type { SetAsideReason } from '../../../protocol/set-aside.ts'
-import { historyEnd } from '../../../log/compaction/history.ts'
+import { compactionEnd } from '../../../log/compaction/compaction-state.ts'
 import { CorruptLogError } from '../../../log/outcomes.ts'
 import { largeFrames, retainBytes } from '../../../protocol/frame-memory.ts'
 import { MalformedError } from '../../../protocol/reader.ts'
@@ -24,11 +24,11 @@ import { type AppendQueues, appendSliceMs, discardWriteAhead, writeAhead } from 
 import type { PeerContacts } from '../../metadata/peer-contacts.ts'
 import { FetchLogger } from './fetch-logger.ts'
 import type { FollowerThrottle } from './follower-throttle.ts'
-import { inheritHistory } from './inherited-history.ts'
+import { inheritCompactionState } from './inherited-compaction.ts'
 import { LeaderLookups, type PrefixFinder, type Rebuild } from './leader-lookups.ts'
 import { findCommonEnd } from './reused-epochs.ts'
 import { leaderLog, leaderOffsets, type RequestOptions } from './leader-offsets.ts'
-import { mayBeCommitted, mayOutliveLeader } from '../lost-history.ts'
+import { mayBeCommitted, mayOutliveLeader } from '../lost-records.ts'
 
 const setAsideRetryMs: Millis = 10_000
 
@@ -318,7 +318,7 @@ export class FetchLoop {
         }
         return
       case 'truncate': {
-        if (action.history !== undefined) return this.startOver(partition, action)
+        if (action.compaction !== undefined) return this.startOver(partition, action)
         const offset = truncationOffset(action, partition.log.endOffsetForEpoch(action.epoch), partition.log.logEndOffset)
         this.truncate(partition, action, offset)
         return
@@ -365,7 +365,7 @@ export class FetchLoop {
   private startOver(partition: HostedPartition, action: FetchAction): void {
     const { log, name } = partition
     const { logStartOffset, logEndOffset } = log
-    const isNeeded = logEndOffset >= log.compactionHistory.removedBelow || mayOutliveLeader(this.deps.hosted.image, partition)
+    const isNeeded = logEndOffset >= log.compactionState.removedBelow || mayOutliveLeader(this.deps.hosted.image, partition)
     this.dropRecords(partition, action, isNeeded ? { offset: 0, reason: 'duplicate' } : null, () => {
       partition.truncateFullyAndStartAt(logStartOffset)
       const message =
@@ -376,7 +376,7 @@ export class FetchLoop {
   }
 
   private append(partition: HostedPartition, action: Extract<FetchAction, { type: 'append' }>): void {
-    if (!inheritHistory(this.deps.ports, partition, action, viewBytes(action.records))) {
+    if (!inheritCompactionState(this.deps.ports, partition, action, viewBytes(action.records))) {
       if (!partition.replica.isInSyncFollower) return this.startOver(partition, action)
       return this.fetcher.failed(this.deps.ports.clock.mono(), action.topicId, action.partition, action.leaderEpoch)
     }
@@ -415,7 +415,7 @@ export class FetchLoop {
       )
     }
     // The truncated records may have replaced earlier ones, which the leader still has.
-    if (offset < Math.min(log.logEndOffset, log.compactionHistory.cleanedBelow)) {
+    if (offset < Math.min(log.logEndOffset, log.compactionState.cleanedBelow)) {
       const start = Math.min(offset, log.logStartOffset)
       return this.dropRecords(partition, action, truncatedFrom(0), () => partition.truncateFullyAndStartAt(start))
     }
@@ -560,7 +560,7 @@ export class FetchLoop {
     })
   }
 
-  /** After a failed truncation, the next fetch usually finds the divergence again. It does not if two histories have used one epoch. */
+  /** After a failed truncation, the next fetch usually finds the divergence again. It does not if two metadata timelines have used one epoch. */
   private maybeCompareLater(partition: HostedPartition, leaderEpoch: Epoch, delayMs: Millis): void {
     if (this.deps.mayHaveReusedEpochs()) this.compareLater(partition, leaderEpoch, delayMs)
   }
@@ -609,7 +609,7 @@ function retainRecords(action: FetchAction): FetchAction<Buffer> {
 
 function positionOf(partition: HostedPartition): LogPosition {
   const { log } = partition
-  const { logEndOffset, logStartOffset, compactionHistory } = log
-  const history = logEndOffset < historyEnd(compactionHistory) ? compactionHistory : undefined
-  return { logEndOffset, logStartOffset, lastEpoch: log.latestEpoch, history }
+  const { logEndOffset, logStartOffset, compactionState } = log
+  const compaction = logEndOffset < compactionEnd(compactionState) ? compactionState : undefined
+  return { logEndOffset, logStartOffset, lastEpoch: log.latestEpoch, compaction }
 }

@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { append, clean, compactedWorld, recordsOf, start } from '../../../log/compaction/fixture.test.ts'
 import { ReplicaCopy } from './replica-copy.ts'
 
-test('a future log that has missed a removed tombstone starts over, and inherits the history', async () => {
+test('a future log that has missed a removed tombstone starts over, and inherits the compaction state', async () => {
   const world = compactedWorld()
   const [source, future] = [await world.open(), await compactedWorld().open()]
   const copy = new ReplicaCopy(source, future)
@@ -20,5 +20,5 @@ test('a future log that has missed a removed tombstone starts over, and inherits
   }
   while ((await copy.step(1)) > 0);
   assert.deepEqual(await recordsOf(future), ['1 kept=1', '3 other=1'])
-  assert.deepEqual([future.compactionHistory, future.compactionHistory.removedBelow], [source.compactionHistory, 3])
+  assert.deepEqual([future.compactionState, future.compactionState.removedBelow], [source.compactionState, 3])
 })

@@ -1,6 +1,6 @@
 import { assert } from '../../../base/assert.ts'
 import type { Offset } from '../../../base/units.ts'
-import { mayMissRemovals } from '../../../log/compaction/history.ts'
+import { mayMissRemovals } from '../../../log/compaction/compaction-state.ts'
 import type { PartitionLog } from '../../../log/partition-log.ts'
 import type { Read, ReadOutcome } from '../../../log/outcomes.ts'
 import { baseOffsetAt } from '../../../protocol/records/batch-header.ts'
@@ -66,9 +66,9 @@ export class ReplicaCopy {
     const { truncations } = this
     this.followStart()
     if (this.log.logEndOffset >= this.source.logEndOffset) return 0
-    const history = this.source.compactionHistory
+    const compaction = this.source.compactionState
     const outcome = await this.read(maxBytes)
-    return truncations === this.truncations && history === this.source.compactionHistory ? this.appendRead(outcome) : 1
+    return truncations === this.truncations && compaction === this.source.compactionState ? this.appendRead(outcome) : 1
   }
 
   /** Catches up synchronously. Returns false if the missing batches are not all in memory or exceed `maxBytes`. */
@@ -108,7 +108,7 @@ export class ReplicaCopy {
     const { log } = this
     // The log start offset is inside this batch, which is copied whole.
     if (log.logStartOffset === log.logEndOffset && base < log.logEndOffset) log.truncateFullyAndStartAt(base)
-    log.inheritHistory(this.source.compactionHistory)
+    log.inheritCompactionState(this.source.compactionState)
     const outcome = log.appendAsFollower(records, this.source.latestEpoch)
     if (outcome.kind === 'refused') throw new CopyError(`the future log rejected the batch at offset ${base}: ${outcome.message}`)
     if (outcome.skippedBatches > 0) throw new CopyError(`the batch at offset ${base} has a later leader epoch than the log`)
@@ -119,7 +119,7 @@ export class ReplicaCopy {
     const { source, log } = this
     const start = source.logStartOffset
     const hasRecords = log.localLogStartOffset < log.logEndOffset
-    const isOutdated = hasRecords && mayMissRemovals(source.compactionHistory, log.compactionHistory.id, log.logEndOffset)
+    const isOutdated = hasRecords && mayMissRemovals(source.compactionState, log.compactionState.id, log.logEndOffset)
     if (isOutdated || source.localLogStartOffset > log.logEndOffset || start < log.logStartOffset) this.restart()
     else if (start > log.logStartOffset) log.advanceLogStartOffset(start)
   }
@@ -133,7 +133,7 @@ export class ReplicaCopy {
   }
 
   private truncateTo(offset: Offset): void {
-    if (offset <= this.log.localLogStartOffset || offset < this.log.compactionHistory.cleanedBelow) this.restart()
+    if (offset <= this.log.localLogStartOffset || offset < this.log.compactionState.cleanedBelow) this.restart()
     else this.log.truncateTo(offset)
   }
 }

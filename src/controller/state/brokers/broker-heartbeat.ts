@@ -7,8 +7,8 @@ import { heldBrokers, isFrozen, locate, timelineOf, verify } from '../../../meta
 import { busyPartitionsField } from '../../../protocol/busy-partitions.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { sessionExtensionField } from '../../../protocol/extended-timeout.ts'
-import { heldBrokerField, historyPositionField, storedPositionField } from '../../../protocol/metadata-history-fields.ts'
-import { holdBroker } from '../cluster/history-conflicts.ts'
+import { heldBrokerField, timelinePositionField, storedPositionField } from '../../../protocol/timeline-fields.ts'
+import { holdBroker } from '../cluster/timeline-conflicts.ts'
 import type { ControllerRequest, ControllerResponse } from '../commands.ts'
 import type { ControllerState, RecordBatch } from '../state.ts'
 import { beginControlledShutdown, fenceBroker, removeFromDirectories, unfenceBroker } from './fencing.ts'
@@ -32,18 +32,18 @@ type BrokerPhase = 'fenced' | 'unfenced' | 'controlled shutdown' | 'shut down'
 
 /** BrokerHeartbeat (63) v0–2, ReplicationControlManager.processBrokerHeartbeat. */
 export function brokerHeartbeat(state: ControllerState, now: Millis, request: Request, out: RecordBatch): Response {
-  if (runsOnThisHistory(state, now, request, out)) return heartbeatOnThisHistory(state, now, request, out)
+  if (runsOnThisTimeline(state, now, request, out)) return heartbeatOnThisTimeline(state, now, request, out)
   return { errorCode: ErrorCode.STALE_BROKER_EPOCH, shouldShutDown: false, ...heldBrokerField.write({ isInConflict: true }) }
 }
 
-export function heartbeatOnThisHistory(state: ControllerState, now: Millis, request: Request, out: RecordBatch): Response {
+export function heartbeatOnThisTimeline(state: ControllerState, now: Millis, request: Request, out: RecordBatch): Response {
   const broker = state.image.brokers.byId(request.brokerId)
   // The registration of a held broker may have the endpoints of another process.
   if (broker === undefined || broker.epoch !== request.brokerEpoch || heldBrokers(state.image).has(broker.id))
     return { errorCode: ErrorCode.STALE_BROKER_EPOCH, shouldShutDown: false }
   state.sessions.touch(now, broker, request.currentMetadataOffset)
   const stored = storedPositionField.read(request)
-  if (stored !== null) state.historyReports.storedPositions.set(broker.id, { brokerEpoch: broker.epoch, offset: stored.offset })
+  if (stored !== null) state.timelineReports.storedPositions.set(broker.id, { brokerEpoch: broker.epoch, offset: stored.offset })
   if (isFrozen(state.image))
     return {
       errorCode: ErrorCode.NONE,
@@ -73,16 +73,16 @@ export function heartbeatOnThisHistory(state: ControllerState, now: Millis, requ
   }
 }
 
-/** A broker on another history reloads the metadata and registers again. It is held at once, so that nothing changes until then. */
-function runsOnThisHistory(state: ControllerState, now: Millis, request: Request, out: RecordBatch): boolean {
-  const { image, nextOffset, historyReports } = state
-  const field = historyPositionField.read(request)
+/** A broker on another timeline reloads the metadata and registers again. It is held at once, so that nothing changes until then. */
+function runsOnThisTimeline(state: ControllerState, now: Millis, request: Request, out: RecordBatch): boolean {
+  const { image, nextOffset, timelineReports } = state
+  const field = timelinePositionField.read(request)
   const position = field?.positions[0]
   if (field === null || position === undefined) return true
   const location = locate(timelineOf(image), position, nextOffset)
   const broker = image.brokers.byId(request.brokerId)
   const isRegistered = broker?.epoch === request.brokerEpoch
-  if (location === 'inside' && isRegistered) historyReports.confirming.add(broker.id)
+  if (location === 'inside' && isRegistered) timelineReports.confirming.add(broker.id)
   if (location !== 'outside') return true
   if (isRegistered && !field.acceptsLoss && verify(image, position, nextOffset) === 'conflict')
     holdBroker(state, now, broker, { isInConflict: true, position }, out)

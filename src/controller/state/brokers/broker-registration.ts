@@ -10,9 +10,9 @@ import { METADATA_VERSION } from '../../../metadata/supported-features.ts'
 import { heldBrokerRecord, heldBrokers, timelineOf, verify } from '../../../metadata/timeline.ts'
 import type { ErrorName } from '../../../protocol/errors.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { heldBrokerField, historyPositionField } from '../../../protocol/metadata-history-fields.ts'
+import { heldBrokerField, timelinePositionField } from '../../../protocol/timeline-fields.ts'
 import { storedTopicsField } from '../../../protocol/metadata-loss-fields.ts'
-import { holdBroker } from '../cluster/history-conflicts.ts'
+import { holdBroker } from '../cluster/timeline-conflicts.ts'
 import { skipProducerIds } from '../cluster/producer-ids.ts'
 import type { ControllerRequest, ControllerResponse, RequestContext } from '../commands.ts'
 import { supportsMirroring, usesMirroring } from '../mirrors/node-support.ts'
@@ -41,7 +41,7 @@ export function registerBroker(state: ControllerState, now: Millis, request: Req
   const error = refusal(state, now, request, existing)
   if (error !== null) return { errorCode: ErrorCode[error] }
   const same = existing !== undefined && existing.incarnationId === request.incarnationId ? existing : undefined
-  const isInConflict = hasOtherHistory(state, request, existing)
+  const isInConflict = hasOtherTimeline(state, request, existing)
   const held = heldBrokers(state.image)
   const mustWait = same === undefined && [...held].some(([id, { reason }]) => reason === 'conflict' && id !== request.brokerId)
   if (isInConflict || mustWait) return hold(state, now, request, isInConflict, out)
@@ -84,7 +84,7 @@ function featuresOf({ features }: Request): BrokerImage['features'] {
  * releases cannot be held: they exit after a conflict, and retry while the controller is frozen.
  */
 function hold(state: ControllerState, now: Millis, request: Request, isInConflict: boolean, out: RecordBatch): Response {
-  const field = historyPositionField.read(request)
+  const field = timelinePositionField.read(request)
   if (field === null) return { errorCode: isInConflict ? ErrorCode.INCONSISTENT_CLUSTER_ID : ErrorCode.BROKER_NOT_AVAILABLE }
   const broker = state.image.brokers.byId(request.brokerId) ?? {
     id: request.brokerId,
@@ -143,15 +143,15 @@ function keptAllData(state: ControllerState, existing: BrokerImage, request: Req
 }
 
 /** Recognizes a block-level snapshot of a running broker, whose markers name the right epoch. */
-function hasOlderPosition({ historyReports }: ControllerState, existing: BrokerImage, request: Request): boolean {
-  const stored = historyReports.storedPositions.get(existing.id)
-  const position = historyPositionField.read(request)?.positions[0]
+function hasOlderPosition({ timelineReports }: ControllerState, existing: BrokerImage, request: Request): boolean {
+  const stored = timelineReports.storedPositions.get(existing.id)
+  const position = timelinePositionField.read(request)?.positions[0]
   return position !== undefined && stored?.brokerEpoch === existing.epoch && position.offset < stored.offset
 }
 
 /** Whether the broker's disks show that this metadata is stale, or that the cluster was re-created. The broker would remove its logs. */
-function hasOtherHistory(state: ControllerState, request: Request, existing: BrokerImage | undefined): boolean {
-  const field = historyPositionField.read(request)
+function hasOtherTimeline(state: ControllerState, request: Request, existing: BrokerImage | undefined): boolean {
+  const field = timelinePositionField.read(request)
   if (field === null) return isFromLostMetadata(state, request, existing)
   if (field.acceptsLoss) return false
   const [position] = field.positions

@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { newRecord } from '../../../metadata/new-record.ts'
 import type { MetadataRecord } from '../../../metadata/record-types.ts'
 import { positionOf } from '../../../metadata/timeline.ts'
-import { historyPositionField } from '../../../protocol/metadata-history-fields.ts'
+import { timelinePositionField } from '../../../protocol/timeline-fields.ts'
 import type { ControllerCommand, ControllerReply } from '../commands.ts'
 import type { ControllerStateMachine } from '../controller-state-machine.ts'
 import { TestController } from '../fixture.test.ts'
@@ -38,9 +38,9 @@ test("an active broker's heartbeat gets a response while a large decision is in 
   assert.deepEqual(beat(1)?.response, { errorCode: 0, isCaughtUp: true, isFenced: false, shouldShutDown: false })
 })
 
-test('a broker that has applied the decision in progress is not taken for one with another history', () => {
+test('a broker that has applied the decision in progress is not taken for one with another timeline', () => {
   const { controller, beat } = setUp()
-  const field = historyPositionField.write({ positions: [positionOf(controller.image, 5_000)], acceptsLoss: false })
+  const field = timelinePositionField.write({ positions: [positionOf(controller.image, 5_000)], acceptsLoss: false })
   assert.deepEqual(beat(1, field)?.response, { errorCode: 0, isCaughtUp: true, isFenced: false, shouldShutDown: false })
 })
 

@@ -124,7 +124,7 @@ export class SlowBrokers {
     return this.degradations.some((it) => it.outcome === 'demoted')
   }
 
-  /** A broker that has restarted begins without a history. */
+  /** A broker that has restarted begins without earlier measurements. */
   private incarnationOf(id: NodeId): Incarnation | undefined {
     const epoch = this.deps.epochOf(id)
     if (this.brokers.get(id)?.epoch !== epoch) {

@@ -17,7 +17,7 @@ interface Incarnation {
   readonly epoch: Offset
 }
 
-interface StallHistory {
+interface BrokerStalls {
   readonly epoch: Offset
   readonly count: number
   readonly stalledAt: Millis
@@ -37,7 +37,7 @@ export class Stalls {
   private readonly exclusionMaxMs: Millis
   private readonly onExcluded: (broker: NodeId, forMs: Millis) => void
   private readonly arePeersStarved: (broker: NodeId) => boolean
-  private readonly histories = new Map<NodeId, StallHistory>()
+  private readonly byBroker = new Map<NodeId, BrokerStalls>()
   private now: Millis = 0
 
   constructor(exclusionMaxMs: Millis, onExcluded: (broker: NodeId, forMs: Millis) => void, arePeersStarved: (broker: NodeId) => boolean) {
@@ -57,41 +57,41 @@ export class Stalls {
 
   /** One stall removes a broker from many ISRs, each when its partition is written. A further stall needs a recovery in between. */
   onLagged(broker: Incarnation): void {
-    const last = this.histories.get(broker.id)
+    const last = this.byBroker.get(broker.id)
     if (last === undefined || (last.hasJoinedIsr && this.now - last.stalledAt >= sameStallMs)) this.record(broker, this.now)
   }
 
   onJoinedIsr(broker: NodeId): void {
-    const history = this.histories.get(broker)
-    if (history !== undefined) history.hasJoinedIsr = true
+    const stalls = this.byBroker.get(broker)
+    if (stalls !== undefined) stalls.hasJoinedIsr = true
   }
 
   onUnfenced({ id, epoch }: Incarnation): void {
-    const history = this.histories.get(id)
-    if (history?.epoch === epoch) history.resumedAt = Math.min(history.resumedAt, this.now)
+    const stalls = this.byBroker.get(id)
+    if (stalls?.epoch === epoch) stalls.resumedAt = Math.min(stalls.resumedAt, this.now)
     else this.forget(id)
   }
 
   forget(broker: NodeId): void {
-    this.histories.delete(broker)
+    this.byBroker.delete(broker)
   }
 
   clear(): void {
-    this.histories.clear()
+    this.byBroker.clear()
   }
 
   isExcluded(broker: NodeId): boolean {
-    const history = this.histories.get(broker)
-    return history !== undefined && history.exclusionMs > 0 && this.now < history.resumedAt + history.exclusionMs
+    const stalls = this.byBroker.get(broker)
+    return stalls !== undefined && stalls.exclusionMs > 0 && this.now < stalls.resumedAt + stalls.exclusionMs
   }
 
   /** The broker is excluded, and some leaders may not know that yet. */
   isNewlyExcluded(broker: NodeId): boolean {
-    return this.isExcluded(broker) && this.now < (this.histories.get(broker)?.stalledAt ?? 0) + announcementMs
+    return this.isExcluded(broker) && this.now < (this.byBroker.get(broker)?.stalledAt ?? 0) + announcementMs
   }
 
   degradations(): readonly Degradation[] {
-    return [...this.histories]
+    return [...this.byBroker]
       .filter(([broker]) => this.isExcluded(broker))
       .map(([broker, { exclusionMs }]) => ({
         broker,
@@ -110,14 +110,14 @@ export class Stalls {
     const count = Math.min(this.recentStalls(id), toleratedStalls + doublingsMax) + 1
     const doublings = count - toleratedStalls - 1
     const exclusionMs = doublings < 0 ? 0 : Math.min(firstExclusionMs * 2 ** doublings, this.exclusionMaxMs)
-    this.histories.set(id, { epoch, count, stalledAt: this.now, exclusionMs, resumedAt, hasJoinedIsr: false })
+    this.byBroker.set(id, { epoch, count, stalledAt: this.now, exclusionMs, resumedAt, hasJoinedIsr: false })
     if (exclusionMs > 0) this.onExcluded(id, exclusionMs)
   }
 
   private recentStalls(broker: NodeId): number {
-    const history = this.histories.get(broker)
-    if (history === undefined) return 0
-    const quietMs = Math.max(0, this.now - history.resumedAt - history.exclusionMs)
-    return Math.max(0, history.count - Math.floor(quietMs / decayMs))
+    const stalls = this.byBroker.get(broker)
+    if (stalls === undefined) return 0
+    const quietMs = Math.max(0, this.now - stalls.resumedAt - stalls.exclusionMs)
+    return Math.max(0, stalls.count - Math.floor(quietMs / decayMs))
   }
 }

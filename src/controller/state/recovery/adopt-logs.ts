@@ -160,7 +160,7 @@ const leaderless = {
 
 /**
  * Every broker with a log becomes a replica. A former replica without one stays as far as the replication factor needs it. The epochs skip
- * those of the lost history, which logs and clients have seen.
+ * those of the lost timeline, which logs and clients have seen.
  */
 function recoveredPartition(
   state: ControllerState,

@@ -4,7 +4,7 @@ import { recoveryGaps, recoveryOffsetKey } from '../../../metadata/quorum-recove
 import { skipSchemaIds } from '../../../metadata/schema-ids.ts'
 import { timelineOf } from '../../../metadata/timeline.ts'
 import type { StoredTopic } from '../../../protocol/messages/recover-metadata.ts'
-import { acceptHistories, historyConflicts } from '../cluster/history-conflicts.ts'
+import { acceptTimelines, timelineConflicts } from '../cluster/timeline-conflicts.ts'
 import type { ControllerRequest, ControllerResponse } from '../commands.ts'
 import { done, type Outcome, refused } from '../outcome.ts'
 import { type ControllerState, RecordBatch } from '../state.ts'
@@ -21,11 +21,11 @@ const storedProducerIdMax = 2 ** 52
 const gapsMax = 100
 
 /**
- * RecoverMetadata (20030) v0 ends a conflict of histories in favour of the brokers' logs (decision 0106). Without a conflict it changes
+ * RecoverMetadata (20030) v0 ends a conflict of timelines in favour of the brokers' logs (decision 0106). Without a conflict it changes
  * nothing, so it can be repeated.
  */
 export function recoverMetadata(state: ControllerState, request: Request, committed: RecordBatch): ControllerResponse<'recoverMetadata'> {
-  const conflictingBrokers = historyConflicts(state).map((it) => it.brokerId)
+  const conflictingBrokers = timelineConflicts(state).map((it) => it.brokerId)
   if (conflictingBrokers.length === 0) return { ...done, conflictingBrokers, topics: [] }
   const refusal = brokersRefusal(state, request) ?? topicsRefusal(request)
   if (refusal !== null) return { ...refusal, conflictingBrokers, topics: [] }
@@ -33,19 +33,19 @@ export function recoverMetadata(state: ControllerState, request: Request, commit
   out.add('config', { resourceType: ResourceType.BROKER, resourceName: '', name: recoveryOffsetKey, value: String(state.nextOffset) })
   const gaps = gapsToSkip(state)
   const topics = adoptLogs(state, { ...request, epochGap: gaps * recoveryGaps.epochs }, out)
-  // A new producer with an id of the lost history would have its first batches acknowledged as duplicates.
+  // A new producer with an id of the lost timeline would have its first batches acknowledged as duplicates.
   const storedId = request.producerIdMax < storedProducerIdMax ? request.producerIdMax : 0
   const nextProducerId = Math.max(state.image.nextProducerId + gaps * recoveryGaps.producerIds, storedId + recoveryGaps.producerIds)
   out.add('producerIds', { brokerId: NO_NODE, brokerEpoch: NO_OFFSET, nextProducerId })
   for (const record of skipSchemaIds(state.image, gaps * recoveryGaps.schemaIds)) out.add('config', record)
-  acceptHistories(state, out)
+  acceptTimelines(state, out)
   return { ...done, conflictingBrokers, topics }
 }
 
-/** The lost history may include recoveries, as when one backup is restored twice. Each has skipped a gap, which the logs need not show. */
+/** The lost timeline may include recoveries, as when one backup is restored twice. Each has skipped a gap, which the logs need not show. */
 function gapsToSkip(state: ControllerState): number {
   const { generation } = timelineOf(state.image)
-  const lostRecoveries = historyConflicts(state).map((it) => (it.position?.generation ?? generation) - generation)
+  const lostRecoveries = timelineConflicts(state).map((it) => (it.position?.generation ?? generation) - generation)
   return Math.min(1 + Math.max(0, ...lostRecoveries), gapsMax)
 }
 

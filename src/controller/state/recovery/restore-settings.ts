@@ -43,7 +43,7 @@ export function restoreSettings(state: ControllerState, request: ControllerReque
   // The copy may have undone a change that the operator made after the recovery, so the operator must confirm the settings again.
   if (out.size > sizeBefore && recoveryOffsetOf(image) === null)
     out.add('config', { resourceType: ResourceType.BROKER, resourceName: '', name: recoveryOffsetKey, value: String(reopenedOffset) })
-  // The lost history has moved to this range for a link, and has used an unknown part of it.
+  // The lost timeline has moved to this range for a link, and has used an unknown part of it.
   if (image.nextProducerId < request.producerIdRange) leaveProducerIdRange(state, request.producerIdRange, out)
   out.add('config', restoredCopyRecord(image, request, request.isLast))
   return done
@@ -72,7 +72,7 @@ function restoreTopic(state: ControllerState, resource: SavedResource, inherited
   const saved = layerOf(resource.configs)
   const folder = isTieredTopic(saved) ? parseRemoteFolder(saved.get(remoteFolderKey) ?? '') : null
   const deletion = folder && remoteDeletionOf(image, folder.topicId)
-  // The lost history has restored a deleted topic, which took the folder back.
+  // The lost timeline has restored a deleted topic, which took the folder back.
   if (deletion?.isStarted === false && deletion.ownerId !== resource.topicId) cancelDeletion(deletion, out)
   const topic = image.topics.byId(resource.topicId)
   if (topic?.name !== resource.name) return
@@ -83,7 +83,7 @@ function restoreTopic(state: ControllerState, resource: SavedResource, inherited
   maybeRestoreMirror(state, topic, saved, out)
 }
 
-/** A limit is never lowered, because the lost history may have raised it again after the copy. */
+/** A limit is never lowered, because the lost timeline may have raised it again after the copy. */
 function limitsToRestore(keys: readonly string[], current: ConfigLayer, saved: ConfigLayer, inherited: ConfigLayer): string[] {
   return keys.filter((key) => {
     const limitIn = (layer: ConfigLayer): number | null => {
@@ -107,10 +107,10 @@ function maybeRestoreMirror(state: ControllerState, topic: TopicImage, saved: Co
   const text = saved.get(topicMirrorKey)
   const mirror = text === undefined ? null : parseMirror(text, saved)
   const current = mirrorOf(state.image, topic.name)
-  // Both histories count versions, but only an operator's switch raises the promotion epoch.
+  // Both timelines count versions, but only an operator's switch raises the promotion epoch.
   if (mirror === null || (current !== null && (mirror.promotionEpoch - current.promotionEpoch || mirror.version - current.version) <= 0))
     return
-  // The lost history may have completed the truncation after this copy, and appended records.
+  // The lost timeline may have completed the truncation after this copy, and appended records.
   const version = Math.max(mirror.version, (current?.version ?? -1) + 1)
   writeMirror(state, topic.name, { ...withoutTruncation(mirror), version }, out, { keepsVersion: true })
   for (const partition of topic.partitions) {

@@ -86,7 +86,7 @@ export class ZooKeeperObserver implements MetadataObserver {
     this.search = new ControllerSearch(ports, sender, options.controllers)
     this.follower = new LogFollower(
       ports,
-      { ...sender, fetchFields: options.fetchFields, onOtherHistory: () => this.reload() },
+      { ...sender, fetchFields: options.fetchFields, onOtherTimeline: () => this.reload() },
       options.nodeId,
       {
         onCommitted: (batch) => this.listener?.onCommitted(batch),

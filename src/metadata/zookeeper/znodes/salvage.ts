@@ -92,7 +92,7 @@ function trustsCopies(stored: StoredLog | null): boolean {
 }
 
 /**
- * A broker deletes the logs of a missing topic if the metadata provably continues the history that the broker knows. If a partition may be
+ * A broker deletes the logs of a missing topic if the metadata provably continues the timeline that the broker knows. If a partition may be
  * lost, the earlier terms are therefore forgotten, and the brokers set such logs aside.
  */
 function timelineAfterLoss({ found, stored, endOffset, newId }: SalvageSources, topics: TopicsImage, others: readonly MetadataRecord[]) {

@@ -21,14 +21,14 @@ export const dataSafetyMutants = [
     name: 'a follower drops committed records that its leader lacks',
     history: "Kafka truncates to the leader's log, also below the high watermark",
     rule: 'D-1',
-    edits: [{ file: 'broker/replicas/lost-history.ts', find: 'if (from >= log.logEndOffset) return false', replace: 'return false' }],
+    edits: [{ file: 'broker/replicas/lost-records.ts', find: 'if (from >= log.logEndOffset) return false', replace: 'return false' }],
     detectors: [restores('missingVolume'), restores('olderSubset')],
   },
   {
     name: 'a follower sets aside every tail that it truncates',
     history: 'An uncommitted tail is normal after a failover, and would fail health each time',
     rule: 'D-3',
-    edits: [{ file: 'broker/replicas/lost-history.ts', find: 'return from < replica.highWatermark ||', replace: 'return true ||' }],
+    edits: [{ file: 'broker/replicas/lost-records.ts', find: 'return from < replica.highWatermark ||', replace: 'return true ||' }],
     detectors: [{ simulation: 'cluster', seeds: 30 }],
   },
   {
@@ -37,7 +37,7 @@ export const dataSafetyMutants = [
     rule: 'C-1',
     edits: [
       {
-        file: 'log/compaction/history.ts',
+        file: 'log/compaction/compaction-state.ts',
         find: 'return copyEndOffset < source.removedBelow && copyId !== source.id',
         replace: 'return false',
       },

@@ -1,5 +1,5 @@
 import type { Millis, NodeId, Offset, Timestamp } from '../../base/units.ts'
-import type { PartitionTransition } from '../../metadata/history-entry.ts'
+import type { PartitionTransition } from '../../metadata/recent-changes.ts'
 import { switchStepTypes } from '../../metadata/switch-steps.ts'
 
 const clusterIncidentKinds = [

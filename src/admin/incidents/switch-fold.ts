@@ -1,5 +1,5 @@
 import type { Offset, Timestamp } from '../../base/units.ts'
-import type { HistoryEntry } from '../../metadata/history-entry.ts'
+import type { ChangeEntry } from '../../metadata/recent-changes.ts'
 import type { SwitchStep, SwitchStepType } from '../../metadata/switch-steps.ts'
 import { abbreviated } from '../abbreviated.ts'
 import type { Figure, Incident, IncidentEvent } from './incident.ts'
@@ -96,7 +96,7 @@ export class SwitchFold {
     this.showsDetails = showsDetails
   }
 
-  apply(entry: HistoryEntry): void {
+  apply(entry: ChangeEntry): void {
     this.now = Math.max(this.now, entry.at)
     for (const topic of entry.deletedTopics) this.release(topic)
     for (const step of entry.switchSteps ?? []) {
@@ -110,7 +110,7 @@ export class SwitchFold {
     return this.switches.map(incidentOf).reverse()
   }
 
-  private onStep(entry: HistoryEntry, step: SwitchStep): void {
+  private onStep(entry: ChangeEntry, step: SwitchStep): void {
     const { type, subject, topics, detail } = step
     const rule = rules[type]
     const current = this.switchOf(entry, step)
@@ -136,7 +136,7 @@ export class SwitchFold {
     })
   }
 
-  private switchOf({ offset: id }: HistoryEntry, { type, subject }: SwitchStep): Switch {
+  private switchOf({ offset: id }: ChangeEntry, { type, subject }: SwitchStep): Switch {
     const latest = this.latest.get(subject)
     if (latest !== undefined && (latest.pending.size > 0 || rules[type].follows?.includes(latest.lastStep) === true)) return latest
     const times = { startedAt: this.now, lastAt: this.now }

@@ -2,22 +2,22 @@ import type { Log } from '../../base/ports.ts'
 import { NO_OFFSET, type Offset } from '../../base/units.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
 import { conflictRemedy, lossCheckKey } from '../../metadata/quorum-recovery.ts'
-import { type HistoryPosition, positionOf, verify } from '../../metadata/timeline.ts'
-import { historyPositionField, storedPositionField } from '../../protocol/metadata-history-fields.ts'
+import { type TimelinePosition, positionOf, verify } from '../../metadata/timeline.ts'
+import { timelinePositionField, storedPositionField } from '../../protocol/timeline-fields.ts'
 import type { Tagged } from '../../protocol/schema.ts'
 import type { BrokerContext } from '../context/broker-context.ts'
 import type { MetadataView } from '../metadata/metadata-view.ts'
 import { PositionFile } from './position-file.ts'
 
 /** Remembers the metadata that this broker has acted on, and checks that other metadata continues it (decision 0106). */
-export class HistoryCheck {
+export class TimelineCheck {
   private readonly log: Log
   private readonly view: MetadataView
   private readonly files: readonly PositionFile[]
   private readonly acceptsLoss: boolean
-  private position: HistoryPosition | null = null
-  /** The positions of the other log directories, until the next `store`. One that was unmounted for a while can have another history. */
-  private others: readonly HistoryPosition[] = []
+  private position: TimelinePosition | null = null
+  /** The positions of the other log directories, until the next `store`. One that was unmounted for a while can have another timeline. */
+  private others: readonly TimelinePosition[] = []
   /** The broker may have acted on metadata after its position: Kafka or an older release has run on these directories since. */
   private isPositionOutdated = false
 
@@ -39,10 +39,10 @@ export class HistoryCheck {
   /** The tagged fields for registrations and heartbeats. */
   field(others: Tagged): Tagged {
     const stored = storedPositionField.write({ offset: Math.min(...this.files.map((it) => it.writtenOffset)) }, others)
-    return historyPositionField.write({ positions: this.position === null ? [] : [this.position], acceptsLoss: this.acceptsLoss }, stored)
+    return timelinePositionField.write({ positions: this.position === null ? [] : [this.position], acceptsLoss: this.acceptsLoss }, stored)
   }
 
-  /** Whether the broker may act on an image whose history ends before `endOffset`. If so, this sets the view's `continuity`. */
+  /** Whether the broker may act on an image whose timeline ends before `endOffset`. If so, this sets the view's `continuity`. */
   admits(image: ClusterImage, endOffset: Offset): boolean {
     const verdict = this.position === null ? 'unknown' : verify(image, this.position, endOffset)
     if (verdict === 'conflict' && !this.acceptsLoss) return false

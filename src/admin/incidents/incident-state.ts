@@ -1,5 +1,5 @@
 import type { Millis, NodeId, Offset, Timestamp } from '../../base/units.ts'
-import type { Contact, ControllerTransition } from '../../metadata/history-entry.ts'
+import type { Contact, ControllerTransition } from '../../metadata/recent-changes.ts'
 import type { Degradation } from '../../protocol/degradations.ts'
 import type { ClusterIncidentKind, IncidentEvent, PhaseType } from './incident.ts'
 

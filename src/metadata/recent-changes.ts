@@ -51,7 +51,7 @@ export interface ControllerTransition {
 }
 
 /** The changes to availability in one batch of the metadata log. */
-export interface HistoryEntry {
+export interface ChangeEntry {
   readonly offset: Offset
   /** The batch's append time, on the active controller's clock. */
   readonly at: Timestamp
@@ -75,11 +75,11 @@ export interface HistoryEntry {
   readonly fitness?: { readonly broker: NodeId; readonly degradation: Degradation | null }
 }
 
-export interface ClusterHistory {
-  /** The history is complete from this time; null before the first batch. */
+export interface RecentChanges {
+  /** The list of changes is complete from this time; null before the first batch. */
   readonly since: Timestamp | null
   /** Oldest first. */
-  entries(): readonly HistoryEntry[]
+  entries(): readonly ChangeEntry[]
 }
 
 export function brokerTransitionType(before: BrokerImage | undefined, after: BrokerImage | undefined): BrokerTransition['type'] | null {

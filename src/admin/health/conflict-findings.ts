@@ -3,14 +3,14 @@ import { conflictRemedy } from '../../metadata/quorum-recovery.ts'
 import type { MetadataConflict } from '../../metadata/timeline.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { apis } from '../../protocol/apis.ts'
-import { historyConflictField } from '../../protocol/metadata-history-fields.ts'
-import { brokersText } from '../history/wording.ts'
+import { timelineConflictField } from '../../protocol/timeline-fields.ts'
+import { brokersText } from '../incidents/wording.ts'
 import type { Problem } from './evaluate.ts'
 
 /** Null without a conflict, and if the responding broker runs Kafka or an older release. */
 export async function readMetadataConflict(client: AdminClient): Promise<MetadataConflict | null> {
   if ((await client.version(apis.describeCluster)) === undefined) return null
-  return historyConflictField.read(await client.toAny(apis.describeCluster, { includeClusterAuthorizedOperations: false }))
+  return timelineConflictField.read(await client.toAny(apis.describeCluster, { includeClusterAuthorizedOperations: false }))
 }
 
 export function conflictProblems(conflict: MetadataConflict | null | undefined): Problem[] {

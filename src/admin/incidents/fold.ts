@@ -1,5 +1,5 @@
 import { type Millis, NO_NODE, type NodeId, partitionName, type Timestamp } from '../../base/units.ts'
-import type { BrokerTransition, HistoryEntry, PartitionTransition } from '../../metadata/history-entry.ts'
+import type { BrokerTransition, ChangeEntry, PartitionTransition } from '../../metadata/recent-changes.ts'
 import { describeDegradation } from '../../protocol/degradations.ts'
 import { detectionOf, fullSyncOf, lossOf, startOf, withoutLeaderOf } from './figures.ts'
 import type { EventType, Incident } from './incident.ts'
@@ -19,7 +19,7 @@ type PartitionEvent = Extract<EventType, 'leaderElected' | 'uncleanElection' | '
 const partitionEvents: readonly PartitionEvent[] = ['offline', 'leaderElected', 'uncleanElection', 'isrShrunk', 'isrExpanded']
 
 /**
- * Groups history entries into incidents. It is pure: the same entries give the same incidents.
+ * Groups recent changes into incidents. It is pure: the same entries give the same incidents.
  *
  * 1. A fencing, a controlled shutdown, a degradation, a controller election, a leader change or an ISR shrink opens an incident, or joins
  *    the latest open one.
@@ -40,7 +40,7 @@ export class IncidentFold {
     this.isVisible = isVisible
   }
 
-  apply(entry: HistoryEntry): void {
+  apply(entry: ChangeEntry): void {
     this.now = Math.max(this.now, entry.at)
     this.touched = new Map()
     const open = this.states.filter((it) => it.endedAt === null)
@@ -63,7 +63,7 @@ export class IncidentFold {
     return this.states.map((state) => incidentOf(state, Math.max(now, this.now))).reverse()
   }
 
-  private onBroker(entry: HistoryEntry, { id, type, contact }: BrokerTransition): void {
+  private onBroker(entry: ChangeEntry, { id, type, contact }: BrokerTransition): void {
     let state = this.states.find((it) => it.down.has(id))
     if (type === 'excluded') {
       state ??= this.states.findLast((it) => it.shrunkBrokers.has(id))
@@ -83,7 +83,7 @@ export class IncidentFold {
     this.addEvent(state, entry, type === 'replaced' ? 'registered' : type, `Broker ${id} ${brokerTexts[type]}`)
   }
 
-  private onFitness(entry: HistoryEntry): void {
+  private onFitness(entry: ChangeEntry): void {
     if (entry.fitness === undefined) return
     const { broker, degradation } = entry.fitness
     let state = this.states.find((it) => it.degraded.has(broker))
@@ -105,7 +105,7 @@ export class IncidentFold {
   }
 
   /** A repair belongs to the incident of the lost broker. */
-  private onMoves(entry: HistoryEntry): void {
+  private onMoves(entry: ChangeEntry): void {
     const visible = (entry.moves ?? []).filter((it) => this.isVisible(it.topic))
     for (const [kind, moves] of grouped(visible, (it) => it.kind)) {
       const state = this.states.find(({ down }) => moves.some((it) => it.removing.some((id) => down.has(id)))) ?? this.current(entry)
@@ -124,7 +124,7 @@ export class IncidentFold {
     state.add({ type: contact.kind, at: failedAt(outage), metadataOffset: null, text, partitionCount: 0, partitions: [] })
   }
 
-  private onPartition(entry: HistoryEntry, change: PartitionTransition, open: readonly IncidentState[]): void {
+  private onPartition(entry: ChangeEntry, change: PartitionTransition, open: readonly IncidentState[]): void {
     const { topic, leader, leaderBefore, isr, isrBefore, replicas } = change
     const key = partitionName(topic, change.partition)
     if (change.isUnclean === true) {
@@ -179,7 +179,7 @@ export class IncidentFold {
   }
 
   /** The incident that a new failure or election belongs to (rules 1 and 3). */
-  private current(entry: HistoryEntry, failedBroker?: NodeId): IncidentState {
+  private current(entry: ChangeEntry, failedBroker?: NodeId): IncidentState {
     const latest = this.states.at(-1)
     if (latest !== undefined && this.continues(latest, entry, failedBroker)) return latest
     const state = new IncidentState(entry.offset, this.now)
@@ -195,7 +195,7 @@ export class IncidentFold {
     return state
   }
 
-  private continues(latest: IncidentState, entry: HistoryEntry, failedBroker: NodeId | undefined): boolean {
+  private continues(latest: IncidentState, entry: ChangeEntry, failedBroker: NodeId | undefined): boolean {
     const idleMs = this.now - latest.lastAt
     if (latest.endedAt === null) return idleMs <= overlapMs
     if (this.touched.has(latest)) return true
@@ -217,7 +217,7 @@ export class IncidentFold {
 
   private addEvent(
     state: IncidentState,
-    entry: HistoryEntry,
+    entry: ChangeEntry,
     type: EventType,
     text: string,
     all: readonly PartitionTransition[] = [],
@@ -228,7 +228,7 @@ export class IncidentFold {
     state.add({ type, at: this.now, metadataOffset, text, partitionCount: all.length, partitions })
   }
 
-  private finish(state: IncidentState, entry: HistoryEntry, changes: ReadonlyMap<PartitionEvent, readonly PartitionTransition[]>): void {
+  private finish(state: IncidentState, entry: ChangeEntry, changes: ReadonlyMap<PartitionEvent, readonly PartitionTransition[]>): void {
     const { brokenLinks: links, isolatedBroker, sessionExtensionMs } = entry
     if (sessionExtensionMs !== undefined)
       this.addEvent(state, entry, 'timeoutsExtended', `The cluster was overloaded, so broker sessions were ${sessionExtensionMs} ms longer`)

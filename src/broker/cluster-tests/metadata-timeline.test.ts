@@ -5,13 +5,13 @@ import { test } from 'node:test'
 import { evaluateHealth, type Health } from '../../admin/health/evaluate.ts'
 import { readHealthState } from '../../admin/health/read-state.ts'
 import type { NodeId } from '../../base/units.ts'
-import { heldSilenceMsMax } from '../../controller/state/cluster/history-conflicts.ts'
+import { heldSilenceMsMax } from '../../controller/state/cluster/timeline-conflicts.ts'
 import { heldBrokers, isFrozen } from '../../metadata/timeline.ts'
 import { AdminClient } from '../../network/client/admin-client.ts'
 import type { Peer } from '../../network/client/peer.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
-import { historyPositionField } from '../../protocol/metadata-history-fields.ts'
+import { timelinePositionField } from '../../protocol/timeline-fields.ts'
 import { storedTopicsField } from '../../protocol/metadata-loss-fields.ts'
 import { ask, createTopic, requestMs, textsOf } from '../../sim/cluster-requests.ts'
 import { ClusterWorld, type ClusterWorldOptions } from '../../sim/cluster-world.ts'
@@ -349,7 +349,7 @@ test('a voter does not continue its log with that of restored voters that have r
   assert.match(voter.failure ?? '', /lacks records that this node holds/)
 })
 
-test('a log directory that returns with another history proves no deletion', async () => {
+test('a log directory that returns with another timeline proves no deletion', async () => {
   const world = await startWorld(separate, { 'log.dirs': '/data/%id,/more/%id' })
   const restore = backUpMetadata(world)
   await createTopic(world, 'invoices', 3)
@@ -369,7 +369,7 @@ test('a log directory that returns with another history proves no deletion', asy
 })
 
 test('a broker holds itself if the controller ignores its position, as Kafka does', async (t) => {
-  for (const field of [historyPositionField, storedTopicsField]) t.mock.method(field, 'read', () => null)
+  for (const field of [timelinePositionField, storedTopicsField]) t.mock.method(field, 'read', () => null)
   const world = await startWorld(separate)
   const restore = backUpMetadata(world)
   await change(world)
@@ -501,7 +501,7 @@ test('a broker that was down since before the backup and starts first truncates 
   assertKept(world)
 })
 
-/** Gives the last broker the directory that it had in a history which the rest of the cluster has given up. */
+/** Gives the last broker the directory that it had in a timeline which the rest of the cluster has given up. */
 async function withForeignBroker(): Promise<ClusterWorld> {
   const world = await startWorld(separate)
   const restoreMetadata = backUpMetadata(world)

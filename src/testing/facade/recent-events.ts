@@ -4,7 +4,7 @@ import { check } from './checks.ts'
 import type { ClusterWorker, WorkerListener } from './cluster-worker.ts'
 import { captureCallSite } from './realm.ts'
 
-export const historyEventsMax = 10_000
+export const recentEventsMax = 10_000
 
 const eventTypes = Object.keys({
   'broker-killed': true,
@@ -30,10 +30,10 @@ interface Position {
 
 type Caller = Pick<ClusterWorker, 'call' | 'hold'>
 
-/** The events that the worker has sent: a bounded history and a stream. */
-export class EventHistory implements WorkerListener {
+/** The events that the worker has sent: a bounded event list and a stream. */
+export class RecentEvents implements WorkerListener {
   /** Trimmed when it reaches twice the limit, so that adding an event takes constant amortized time. */
-  private history: ClusterEvent[] = []
+  private recent: ClusterEvent[] = []
   private received = 0
   private end: Position = { following: null }
   private ending: { readonly failure: ErrorData | null } | null = null
@@ -41,7 +41,7 @@ export class EventHistory implements WorkerListener {
 
   onEvent(event: ClusterEvent): void {
     this.received += 1
-    if (this.history.push(event) >= 2 * historyEventsMax) this.history = this.history.slice(-historyEventsMax)
+    if (this.recent.push(event) >= 2 * recentEventsMax) this.recent = this.recent.slice(-recentEventsMax)
     const position = { following: null }
     this.end.following = { event, position }
     this.end = position
@@ -67,7 +67,7 @@ export class EventHistory implements WorkerListener {
   }
 
   private latest(): ClusterEvent[] {
-    return this.history.slice(-historyEventsMax)
+    return this.recent.slice(-recentEventsMax)
   }
 
   private ofType<Type extends ClusterEventType>(type: Type): ClusterEvent<Type>[] {

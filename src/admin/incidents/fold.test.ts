@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
-import type { BrokerTransition, Contact, HistoryEntry, PartitionTransition } from '../../metadata/history-entry.ts'
+import type { BrokerTransition, Contact, ChangeEntry, PartitionTransition } from '../../metadata/recent-changes.ts'
 import { IncidentFold, incidentsMax, overlapMs } from './fold.ts'
 import type { Figure, Incident } from './incident.ts'
 import { eventsPerIncidentMax } from './incident-state.ts'
 
-type Step = Partial<HistoryEntry> & { readonly at: number }
+type Step = Partial<ChangeEntry> & { readonly at: number }
 
 const broke = (agoMs: number): Contact => ({ kind: 'connectionLost', agoMs })
 const broker = (id: number, type: BrokerTransition['type'], contact: Contact | null = null) => [{ id, type, contact }]

@@ -1,9 +1,9 @@
-// The tagged fields with which nodes verify the history of the metadata (decision 0106).
+// The tagged fields with which nodes verify the timeline of the metadata (decision 0106).
 import { PrivateField } from './private-field.ts'
 import { array, bool, int32, int64, structs, uuid } from './schema.ts'
 
-/** In a broker's BrokerRegistration, BrokerHeartbeat and metadata Fetch requests: its `HistoryPosition`. The list is empty if it has none. */
-export const historyPositionField = new PrivateField('HistoryPosition', 21_000, {
+/** In a broker's BrokerRegistration, BrokerHeartbeat and metadata Fetch requests: its `TimelinePosition`. The list is empty if it has none. */
+export const timelinePositionField = new PrivateField('TimelinePosition', 21_000, {
   positions: structs('0+', { origin: uuid('0+'), term: uuid('0+'), termStart: int64('0+'), offset: int64('0+'), generation: int32('0+') }),
   /** The broker runs with `odradek.metadata.loss.check.enable=false`. */
   acceptsLoss: bool('0+'),
@@ -16,7 +16,7 @@ export const heldBrokerField = new PrivateField('HeldBroker', 21_001, {
 })
 
 /** In a DescribeCluster response, while there is a conflict. */
-export const historyConflictField = new PrivateField('HistoryConflict', 21_002, {
+export const timelineConflictField = new PrivateField('TimelineConflict', 21_002, {
   brokers: array('0+', 'int32'),
   /** The controller makes no changes. */
   isFrozen: bool('0+'),

@@ -5,20 +5,20 @@ import {
   type BrokerTransition,
   brokerTransitionType,
   changesBetween,
-  type ClusterHistory,
+  type RecentChanges,
   type ControllerTransition,
-  type HistoryEntry,
+  type ChangeEntry,
   moveStarts,
   partitionTransitions,
-} from '../../metadata/history-entry.ts'
+} from '../../metadata/recent-changes.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
 import type { CommittedBatch, MetadataSnapshot, QuorumLeader } from '../../metadata/quorum/metadata-quorum.ts'
 import { SwitchTracker } from '../../metadata/switch-steps.ts'
 import type { Degradation } from '../../protocol/degradations.ts'
 import { PeerContacts } from './peer-contacts.ts'
 
-/** The history holds this many changes, of about 100 bytes each. An entry itself counts as `entryWeight` changes. */
-const historyChangesMax = 100_000
+/** The recorder keeps this many changes, of about 100 bytes each. An entry itself counts as `entryWeight` changes. */
+const recentChangesMax = 100_000
 const entryWeight = 5
 /** A batch that arrives later than this is being replayed, and the current state of the connections says nothing about it. */
 const liveBatchAgeMsMax: Millis = 2_000
@@ -32,9 +32,9 @@ type Position = Pick<CommittedBatch, 'lastOffset' | 'epoch' | 'appendTime' | 'le
 
 /**
  * Keeps the latest changes to availability as the broker applies the metadata log. A restarted broker replays the log from the controller's
- * latest snapshot, which rebuilds the history from there. It has no timer, and a batch without such changes leaves nothing behind.
+ * latest snapshot, which rebuilds the list from there. It has no timer, and a batch without such changes leaves nothing behind.
  */
-export class HistoryRecorder implements ClusterHistory {
+export class ChangeRecorder implements RecentChanges {
   readonly contacts: PeerContacts
   since: Timestamp | null = null
   /** From the latest heartbeat response. */
@@ -46,7 +46,7 @@ export class HistoryRecorder implements ClusterHistory {
   private readonly nodeId: NodeId
   private readonly changesMax: number
   /** A Set iterates in insertion order, and drops its oldest member in constant time. */
-  private readonly kept = new Set<HistoryEntry>()
+  private readonly kept = new Set<ChangeEntry>()
   /** Null unless this broker has had an isolation that no entry names yet. `endedAt` is Infinity while it lasts. */
   private isolation: { endedAt: Millis } | null = null
   /** The epoch of the latest controller whose extended timeout has an entry. */
@@ -57,14 +57,14 @@ export class HistoryRecorder implements ClusterHistory {
   private lastBatch: { readonly offset: Offset; readonly at: Timestamp; readonly appliedAt: Millis } | null = null
   private degradations: readonly Degradation[] = []
 
-  constructor(clock: Clock, nodeId: NodeId, changesMax = historyChangesMax) {
+  constructor(clock: Clock, nodeId: NodeId, changesMax = recentChangesMax) {
     this.clock = clock
     this.nodeId = nodeId
     this.changesMax = changesMax
     this.contacts = new PeerContacts(clock)
   }
 
-  entries(): readonly HistoryEntry[] {
+  entries(): readonly ChangeEntry[] {
     return [...this.kept]
   }
 
@@ -172,13 +172,13 @@ export class HistoryRecorder implements ClusterHistory {
     })
   }
 
-  private takeIsolation(): Pick<HistoryEntry, 'isolatedBroker'> {
+  private takeIsolation(): Pick<ChangeEntry, 'isolatedBroker'> {
     const isRecent = this.isolation !== null && this.clock.mono() - this.isolation.endedAt <= isolationReportMsMax
     this.isolation = null
     return isRecent ? { isolatedBroker: this.nodeId } : {}
   }
 
-  private takeBrokenLinks(partitions: HistoryEntry['partitions']): Pick<HistoryEntry, 'brokenLinks'> {
+  private takeBrokenLinks(partitions: ChangeEntry['partitions']): Pick<ChangeEntry, 'brokenLinks'> {
     const to: NodeId[] = []
     for (const [broker, since] of this.unreachable) {
       if (!partitions.some((it) => it.leaderBefore === broker)) continue
@@ -188,7 +188,7 @@ export class HistoryRecorder implements ClusterHistory {
     return to.length === 0 ? {} : { brokenLinks: { from: this.nodeId, to } }
   }
 
-  /** Null for the first epoch in the history, which replaces no known controller. */
+  /** Null for the first epoch in the list, which replaces no known controller. */
   private controllerChange({ epoch, leaderId }: Position): ControllerTransition | null {
     const previous = this.controller
     const observedId = this.observedLeader?.epoch === epoch ? this.observedLeader.id : null
@@ -198,7 +198,7 @@ export class HistoryRecorder implements ClusterHistory {
     return previous === null || previous.epoch === epoch ? null : { epoch, id, previousId: previous.id }
   }
 
-  private keep(entry: HistoryEntry): void {
+  private keep(entry: ChangeEntry): void {
     this.kept.add(entry)
     this.weight += weightOf(entry)
     for (const oldest of this.kept) {
@@ -210,7 +210,7 @@ export class HistoryRecorder implements ClusterHistory {
   }
 }
 
-function weightOf({ brokers, partitions, deletedTopics, switchSteps = [] }: HistoryEntry): number {
+function weightOf({ brokers, partitions, deletedTopics, switchSteps = [] }: ChangeEntry): number {
   const switched = switchSteps.reduce((sum, it) => sum + it.topics.length, 0)
   return entryWeight + switched + brokers.length + partitions.length + deletedTopics.length
 }

@@ -1,4 +1,4 @@
-// The controller's part in verifying the history of the metadata (decision 0106).
+// The controller's part in verifying the timeline of the metadata (decision 0106).
 import { type Millis, NEVER, NO_NODE, type NodeId, type Offset } from '../../../base/units.ts'
 import { type BrokerImage, brokerToRecord } from '../../../metadata/brokers-image.ts'
 import type { ClusterImage } from '../../../metadata/image.ts'
@@ -6,7 +6,7 @@ import { recoveryGaps, recoveryOffsetOf } from '../../../metadata/quorum-recover
 import {
   heldBrokerRecord,
   heldBrokers,
-  type HistoryPosition,
+  type TimelinePosition,
   timelineOf,
   timelineRecord,
   withAccepted,
@@ -33,17 +33,17 @@ export const frozenMessage =
 /** A held broker that is silent for this long is released, so that stopping a foreign broker thaws the controller. */
 export const heldSilenceMsMax: Millis = 10_000
 
-export interface HistoryConflict {
+export interface TimelineConflict {
   readonly brokerId: NodeId
   /** Null if an older release wrote the broker's log directories. */
-  readonly position: HistoryPosition | null
+  readonly position: TimelinePosition | null
 }
 
-/** The brokers' latest reports about the history. They are not in the log, so each controller collects them again. */
-export class HistoryReports {
+/** The brokers' latest reports about the timeline. They are not in the log, so each controller collects them again. */
+export class TimelineReports {
   private readonly image: ClusterImage
   private readonly heldAt = new Map<NodeId, Millis>()
-  /** The brokers whose last heartbeat proved that they run on this history. */
+  /** The brokers whose last heartbeat proved that they run on this timeline. */
   readonly confirming = new Set<NodeId>()
   /** From each broker's last heartbeat (`storedPositionField`). Unlike a session, it outlasts a shutdown. */
   readonly storedPositions = new Map<NodeId, { readonly brokerEpoch: Offset; readonly offset: Offset }>()
@@ -89,14 +89,14 @@ export function startTerm({ image, entropy, nextOffset }: ControllerState, out: 
 }
 
 /** The brokers that have acted on records which this metadata lacks. */
-export function historyConflicts({ image }: Pick<ControllerState, 'image'>): readonly HistoryConflict[] {
+export function timelineConflicts({ image }: Pick<ControllerState, 'image'>): readonly TimelineConflict[] {
   const conflicts = [...heldBrokers(image)].filter(([, { reason }]) => reason !== 'waiting')
   return conflicts.map(([brokerId, { position }]) => ({ brokerId, position })).sort((a, b) => a.brokerId - b.brokerId)
 }
 
-/** Ends the conflicts. The held brokers then register again, and so can the brokers of their histories that are down now. */
-export function acceptHistories(state: ControllerState, out: RecordBatch): void {
-  const conflicts = historyConflicts(state)
+/** Ends the conflicts. The held brokers then register again, and so can the brokers of their timelines that are down now. */
+export function acceptTimelines(state: ControllerState, out: RecordBatch): void {
+  const conflicts = timelineConflicts(state)
   if (conflicts.length === 0) return
   const positions = conflicts.flatMap((it) => it.position ?? [])
   out.add('config', timelineRecord(withAccepted(timelineOf(state.image), positions)))
@@ -111,11 +111,11 @@ export function holdBroker(
   state: ControllerState,
   now: Millis,
   broker: BrokerImage,
-  { isInConflict, position }: { readonly isInConflict: boolean; readonly position: HistoryPosition | null },
+  { isInConflict, position }: { readonly isInConflict: boolean; readonly position: TimelinePosition | null },
   out: RecordBatch,
 ): void {
   const { image, sessions } = state
-  state.historyReports.onHeld(now, broker.id)
+  state.timelineReports.onHeld(now, broker.id)
   sessions.connectionLost(broker.id, broker.epoch)
   const stored = image.brokers.byId(broker.id)
   if (stored?.fenced !== true || JSON.stringify(stored.endpoints) !== JSON.stringify(broker.endpoints))
@@ -141,8 +141,8 @@ export function removeInactiveFromIsrs(state: ControllerState, out: RecordBatch)
 }
 
 /** Only unfenced brokers count. One that starts while the controller is frozen may have been down since before the backup. */
-function isConfirmedByMajority({ image, sessions, historyReports }: ControllerState, now: Millis): boolean {
+function isConfirmedByMajority({ image, sessions, timelineReports }: ControllerState, now: Millis): boolean {
   const brokers = [...image.brokers.all()]
-  const confirming = brokers.filter((it) => !it.fenced && historyReports.confirming.has(it.id) && sessions.isAlive(now, it.id, it.epoch))
+  const confirming = brokers.filter((it) => !it.fenced && timelineReports.confirming.has(it.id) && sessions.isAlive(now, it.id, it.epoch))
   return confirming.length > brokers.length / 2
 }

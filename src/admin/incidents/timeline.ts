@@ -1,14 +1,14 @@
 import type { Clock } from '../../base/ports.ts'
 import { TimeSlices, yieldToEventLoop } from '../../base/time-slices.ts'
 import type { Timestamp } from '../../base/units.ts'
-import type { ClusterHistory } from '../../metadata/history-entry.ts'
+import type { RecentChanges } from '../../metadata/recent-changes.ts'
 import { IncidentFold, incidentsMax } from './fold.ts'
 import type { Incident } from './incident.ts'
 import { SwitchFold } from './switch-fold.ts'
 
 export interface Timeline {
   readonly now: Timestamp
-  /** The history is complete from this time. */
+  /** The list of changes is complete from this time. */
   readonly since: Timestamp | null
   /** Newest first. */
   readonly incidents: readonly Incident[]
@@ -20,9 +20,9 @@ export interface Viewer {
   readonly isOperator: boolean
 }
 
-/** Folds a broker's history in time slices. Rejects once `signal` aborts. */
+/** Folds a broker's recent changes in time slices. Rejects once `signal` aborts. */
 export async function readTimeline(
-  history: ClusterHistory,
+  recentChanges: RecentChanges,
   clock: Clock,
   viewer: Viewer = { mayDescribe: () => true, isOperator: true },
   signal?: AbortSignal,
@@ -35,9 +35,9 @@ export async function readTimeline(
   }
   const fold = new IncidentFold(isVisible)
   const switches = new SwitchFold(isVisible, viewer.isOperator)
-  const { since } = history
+  const { since } = recentChanges
   let slices = new TimeSlices(clock)
-  for (const entry of history.entries()) {
+  for (const entry of recentChanges.entries()) {
     fold.apply(entry)
     switches.apply(entry)
     if (!slices.isOver) continue

@@ -3,10 +3,10 @@ import { PrivateField } from './private-field.ts'
 import { int32, int64, type Message } from './schema.ts'
 
 /**
- * In a partition of a Fetch response: the leader's history, for a follower that is catching up. In the request: the follower's history,
- * while its log ends below one of the two offsets. A mirror sends an empty history to get its source's.
+ * In a partition of a Fetch response: the leader's compaction state, for a follower that is catching up. In the request: the follower's compaction state,
+ * while its log ends below one of the two offsets. A mirror sends an empty compaction state to get its source's.
  */
-export const compactionHistoryField = new PrivateField('CompactionHistory', 21_650, {
+export const compactionStateField = new PrivateField('CompactionState', 21_650, {
   /** A random number that changes with every removal of tombstones or transaction markers. A copy of the log inherits it. */
   id: int64('0+'),
   /** Every removed tombstone and marker was below this offset. */
@@ -17,4 +17,4 @@ export const compactionHistoryField = new PrivateField('CompactionHistory', 21_6
   cleanedEpoch: int32('0+'),
 })
 
-export type CompactionHistory = Message<typeof compactionHistoryField.schema>
+export type CompactionState = Message<typeof compactionStateField.schema>

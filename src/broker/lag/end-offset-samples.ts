@@ -16,7 +16,7 @@ interface Sample {
  *  1. Samples ascend in offset and in time. An end offset that moves back (truncation) removes the samples above it.
  *  2. The first and the last sample are always kept. Between them, the spacing grows with age, so the relative error stays small.
  */
-export class EndOffsetHistory {
+export class EndOffsetSamples {
   private readonly samples: Sample[] = []
 
   get latest(): Readonly<Sample> | undefined {

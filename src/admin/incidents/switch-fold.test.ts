@@ -16,7 +16,7 @@ import { readTimeline, type Viewer } from './timeline.ts'
 /** Oldest first. */
 async function switchesOf(site: ClusterWorld, viewer?: Viewer) {
   await site.clock.advance(50)
-  const history = site.node(1).incarnation?.broker.history ?? assert.fail('the node is down')
+  const history = site.node(1).incarnation?.broker.recentChanges ?? assert.fail('the node is down')
   const { incidents } = await site.run(readTimeline(history, site.clock, viewer))
   return incidents.filter((it) => it.kind.endsWith('Switch')).reverse()
 }

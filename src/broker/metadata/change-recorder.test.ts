@@ -5,7 +5,7 @@ import { ChangeLog } from '../../metadata/changes.ts'
 import { ClusterImage } from '../../metadata/image.ts'
 import { newRecord } from '../../metadata/new-record.ts'
 import { ManualClock } from '../../sim/manual-clock.ts'
-import { HistoryRecorder } from './history-recorder.ts'
+import { ChangeRecorder } from './change-recorder.ts'
 
 function imageWithBroker(fenced: boolean): ClusterImage {
   const image = new ClusterImage()
@@ -22,9 +22,9 @@ function fencing(): ChangeLog {
 
 const snapshot = (endOffset: number, at: number) => ({ endOffset, epoch: 1, lastContainedTimestamp: at, batches: () => [] })
 
-describe('HistoryRecorder', () => {
+describe('ChangeRecorder', () => {
   test('keeps only batches that change availability, and drops the oldest at its limit', () => {
-    const history = new HistoryRecorder(new ManualClock(), 1, 20)
+    const history = new ChangeRecorder(new ManualClock(), 1, 20)
     for (let offset = 1; offset <= 20; offset += 1)
       history.onBatch(
         { lastOffset: offset, epoch: 1, appendTime: offset },
@@ -36,7 +36,7 @@ describe('HistoryRecorder', () => {
 
   test("records each change of a degradation once, on the controller's clock", async () => {
     const clock = new ManualClock()
-    const history = new HistoryRecorder(clock, 2)
+    const history = new ChangeRecorder(clock, 2)
     const slow = { broker: 1, cause: 'slow-disk', subject: '/d', figureMs: 60, peersMs: 2, outcome: 'demoted' } as const
     history.onBatch({ lastOffset: 7, epoch: 1, appendTime: 5_000 }, new ChangeLog(), new ClusterImage())
     for (const list of [[], [{ ...slow, outcome: 'needed' }], [slow], [{ ...slow, figureMs: 70 }], [], []] as const) {
@@ -50,7 +50,7 @@ describe('HistoryRecorder', () => {
   })
 
   test('the first snapshot starts the history, and a later one records the changes that it skipped', () => {
-    const history = new HistoryRecorder(new ManualClock(), 1)
+    const history = new ChangeRecorder(new ManualClock(), 1)
     history.onSnapshot(snapshot(10, 100), new ClusterImage(), imageWithBroker(false))
     assert.deepEqual([history.since, history.entries()], [100, []])
     history.onSnapshot(snapshot(20, 200), imageWithBroker(false), imageWithBroker(true))
@@ -62,7 +62,7 @@ describe('HistoryRecorder', () => {
 
   test('the state of a connection is attached to a current fencing, but not to a replayed one', () => {
     const clock = new ManualClock()
-    const history = new HistoryRecorder(clock, 1)
+    const history = new ChangeRecorder(clock, 1)
     history.contacts.onLeaderResponse(2)
     history.contacts.onLeaderFailure(2, true)
     history.onBatch({ lastOffset: 1, epoch: 1, appendTime: clock.wall() - 60_000 }, fencing(), new ClusterImage())

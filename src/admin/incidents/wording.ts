@@ -1,5 +1,5 @@
 import type { NodeId } from '../../base/units.ts'
-import type { ControllerTransition } from '../../metadata/history-entry.ts'
+import type { ControllerTransition } from '../../metadata/recent-changes.ts'
 import { degradationCauseText } from '../../protocol/degradations.ts'
 import type { IncidentState } from './incident-state.ts'
 

@@ -16,7 +16,7 @@ const noVoters = new VoterSet([])
  * The voter sets of the snapshot and the log (KIP-853). The latest is in effect whether or not it is committed, so the history changes
  * together with the log. Before the first VotersRecord the static voters apply, and `kraft.version` is 0.
  */
-export class VoterHistory {
+export class VoterSetHistory {
   private readonly staticVoters: VoterSet
   private records: VotersRecord[] = []
 

@@ -17,7 +17,7 @@ export interface KnownBatch extends LoggedBatch {
  * The checker's copy of every batch that any replica of one partition has had. Truncations and unclean elections make it a tree, in which
  * a replica's log is the path to its last batch.
  */
-export class PartitionHistory {
+export class BatchTree {
   /** The highest leader epoch that has had a leader. */
   leaderEpoch: Epoch = -1
   /** The offsets of the DeleteRecords requests that a broker may still execute. */
