@@ -108,7 +108,7 @@ export function createParts(nodePorts: Ports, config: ServerConfig, options: Bro
     storageReport: () => storageReport(context, hosted.all()),
     logEnds: (requested: RequestedLogs) => logEnds(requested, view.image, replicas),
   }
-  const verifierChannel = new BrokerChannel(context, `broker-${config.nodeId}-txn-verifier`)
+  const verifierChannel = new BrokerChannel(context, 'transactionVerifier')
   const verifier = new PartitionVerifier({
     clock,
     view,
@@ -129,7 +129,7 @@ export function createParts(nodePorts: Ports, config: ServerConfig, options: Bro
 
   // Share groups and the coordinators.
   // Every release knows this client id as a node's, and admits it beyond `max.connections`.
-  const confirmerChannel = new BrokerChannel(context, `broker-${config.nodeId}`)
+  const confirmerChannel = new BrokerChannel(context, 'broker')
   const confirmer = new LeaderConfirmer({
     clock,
     brokerId: config.nodeId,

@@ -8,6 +8,7 @@ import { supportedFeatures } from '../metadata/supported-features.ts'
 import { apis } from '../protocol/apis.ts'
 import { ErrorCode, errorName } from '../protocol/errors.ts'
 import { superUsersRemedy } from '../network/security/acls/acl.ts'
+import { clientIdOf } from '../network/server/senders.ts'
 import type { QuorumEndpoint, QuorumLeader } from '../metadata/quorum/metadata-quorum.ts'
 import { mirroringFeature } from '../metadata/mirrors.ts'
 import { tieringFeature } from '../metadata/tiered-topics.ts'
@@ -82,7 +83,7 @@ export class ControllerRegistration {
   private async send(endpoint: QuorumEndpoint): Promise<void> {
     if (this.peer === null || this.peer.host !== endpoint.host || this.peer.port !== endpoint.port) {
       this.peer?.close()
-      this.peer = new Peer(this.ports, { ...endpoint, clientId: `controller-${this.config.nodeId}-registration` })
+      this.peer = new Peer(this.ports, { ...endpoint, clientId: clientIdOf('controllerRegistration', this.config.nodeId) })
     }
     try {
       const { errorCode, errorMessage } = await this.peer.request(apis.controllerRegistration, 0, this.draft(), {

@@ -5,6 +5,7 @@ import type { ClusterImage } from '../metadata/image.ts'
 import { Peer, PeerError, type PeerPorts } from '../network/client/peer.ts'
 import { tlsFindings } from '../network/server/tls-findings.ts'
 import { otherControllers } from '../network/server/tls-uses.ts'
+import { clientIdOf } from '../network/server/senders.ts'
 import { apis } from '../protocol/apis.ts'
 import type { NodeFinding } from '../protocol/health-fields.ts'
 
@@ -18,7 +19,7 @@ export async function standbyTlsFindings(ports: PeerPorts, config: ServerConfig,
   const findings = standbys
     .filter(([id]) => image.brokers.byId(id) === undefined)
     .map(async ([id, { host, port }]) => {
-      const peer = new Peer(ports, { host, port, clientId: `controller-${config.nodeId}` })
+      const peer = new Peer(ports, { host, port, clientId: clientIdOf('controller', config.nodeId) })
       try {
         return tlsFindings(id, (await peer.requestNegotiated(apis.describeTls, {}, { timeoutMs })).problems)
       } catch (error) {

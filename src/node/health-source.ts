@@ -2,6 +2,7 @@ import { NO_NODE, type Millis } from '../base/units.ts'
 import type { BrokerStatus } from '../broker/broker-status.ts'
 import { withDialer } from '../network/client/dialer.ts'
 import { Peer, PeerError, type PeerPorts } from '../network/client/peer.ts'
+import { clientIdOf } from '../network/server/senders.ts'
 import { hasAuthorizer } from '../config/authorizer-configs.ts'
 import { controllerSecurity } from '../config/client-security.ts'
 import type { ServerConfig } from '../config/server-config.ts'
@@ -76,7 +77,7 @@ export class HealthSource {
     const { host, port } = leaderEndpoint
     if (this.leader?.host !== host || this.leader.port !== port) {
       this.leader?.close()
-      this.leader = new Peer(this.ports, { host, port, clientId: `health-check-${this.config.nodeId}` })
+      this.leader = new Peer(this.ports, { host, port, clientId: clientIdOf('healthCheck', this.config.nodeId) })
     }
     this.describing ??= describeVoters(this.leader).finally(() => (this.describing = null))
     return this.describing

@@ -14,6 +14,7 @@ test('a held request delays no other request, and fails as soon as its broker is
   const leader = world.leaderOf('t', 0)
   let onMetadata = (): void => {}
   const view = {
+    config: { nodeId: 1 },
     get image() {
       return world.image()
     },
@@ -22,7 +23,7 @@ test('a held request delays no other request, and fails as soon as its broker is
   }
   const channel = new BrokerChannel(
     { ports: world.clientPorts(), view, links: { watch: (_broker, _waitMs, response) => response, onUnreachable: () => {} } },
-    'test',
+    'broker',
   )
   const partitions = [{ partition: 0, fetchOffset: 0, partitionMaxBytes: 1024 }]
   const topics = [{ topicId: world.image().topics.byName('t')?.id ?? assert.fail('no topic'), partitions }]

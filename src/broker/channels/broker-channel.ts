@@ -1,5 +1,6 @@
 import type { Millis, NodeId, Offset } from '../../base/units.ts'
 import { Peer, PeerError, type PeerPorts } from '../../network/client/peer.ts'
+import { clientIdOf, type NodeRole } from '../../network/server/senders.ts'
 import type { Api } from '../../protocol/apis.ts'
 import type { Draft, Message, Schema } from '../../protocol/schema.ts'
 import type { LoopDelay } from '../../protocol/loop-delays.ts'
@@ -17,7 +18,9 @@ export interface BrokerRequests {
   ): Promise<Message<Res>>
 }
 
-export type BrokerChannelView = Pick<MetadataView, 'image' | 'interBrokerEndpoint'> & { subscribe(listener: () => void): () => void }
+export type BrokerChannelView = Pick<MetadataView, 'image' | 'interBrokerEndpoint'> & { subscribe(listener: () => void): () => void } & {
+  readonly config: { readonly nodeId: NodeId }
+}
 
 /** Detects broken links to other brokers from the requests sent over them. `LinkMonitor` implements it. */
 export interface BrokerLinks {
@@ -69,11 +72,11 @@ export class BrokerChannel implements BrokerRequests {
   private readonly unsubscribe: () => void
   private isClosed = false
 
-  constructor({ ports, view, links }: BrokerChannelDeps, clientId: string) {
+  constructor({ ports, view, links }: BrokerChannelDeps, role: NodeRole) {
     this.ports = ports
     this.view = view
     this.links = links
-    this.clientId = clientId
+    this.clientId = clientIdOf(role, view.config.nodeId)
     this.unsubscribe = view.subscribe(() => this.disconnectStale())
     links.onUnreachable((brokerId) => this.disconnect(brokerId))
   }

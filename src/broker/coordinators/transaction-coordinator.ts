@@ -93,7 +93,7 @@ export class TransactionCoordinator implements TransactionCoordinatorPort {
       bytesMax: () => context.clientState.limitOf('transactions'),
     })
     this.partitions = new CoordinatedPartitions(TRANSACTIONS_TOPIC, ports.clock, (hosted) => this.coordinate(hosted), this.standbys)
-    this.channel = new BrokerChannel(context, `broker-${config.nodeId}-txn-marker-sender`)
+    this.channel = new BrokerChannel(context, 'markerSender')
     this.sender = new MarkerSender({
       ...ports,
       brokerId: config.nodeId,

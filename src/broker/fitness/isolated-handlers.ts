@@ -3,9 +3,9 @@ import { type Millis, NO_NODE, type NodeId } from '../../base/units.ts'
 import type { ApiName } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { markedAsIsolated } from '../../protocol/isolated-broker.ts'
-import { isNodeClientId } from '../../network/server/admission.ts'
 import { deniedResponse } from '../../network/server/authorization/denials.ts'
 import { type Handler, type Handlers, noResponse, type ResponseDraftOf } from '../../network/server/handlers.ts'
+import { senderKindOf } from '../../network/server/senders.ts'
 
 /** For this long, Metadata gets no response, so that running clients take their next metadata from a broker that knows the new leaders. */
 export const referralAfterMs: Millis = 5_000
@@ -16,8 +16,6 @@ export interface IsolatedHandlersDeps {
   readonly isolation: { readonly isolatedSince: Millis | null }
 }
 
-/** The command line and the console must be able to inspect an isolated or held broker. The client id grants no rights. */
-export const toolClientId = /^odradek-(admin|console|doctor|dev-status|testing)$/
 /** Metadata has tagged fields from this version on. */
 const taggedMetadataVersion = 9
 export const handshakeApis: ReadonlySet<ApiName> = new Set(['apiVersions', 'saslHandshake', 'saslAuthenticate'])
@@ -59,8 +57,10 @@ function guard(name: ApiName, handler: Handler<ApiName>, { clock, nodeId, isolat
   }
 }
 
+/** The command line and the console must be able to inspect an isolated broker. */
 function isExempt(name: ApiName, clientId: string): boolean {
-  return name !== 'produce' && (isNodeClientId(clientId) || toolClientId.test(clientId))
+  const kind = senderKindOf(clientId)
+  return name !== 'produce' && (kind === 'node' || kind === 'tool')
 }
 
 /** Marks the metadata as stale, so that a tool looks for a connected broker. */

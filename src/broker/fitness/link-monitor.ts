@@ -3,6 +3,7 @@ import { type Ports, type Timer, tlsFailedCode } from '../../base/ports.ts'
 import { type Millis, NEVER, type NodeId } from '../../base/units.ts'
 import type { Endpoint } from '../../network/client/connections.ts'
 import { Peer, PeerError } from '../../network/client/peer.ts'
+import { clientIdOf } from '../../network/server/senders.ts'
 import { apis } from '../../protocol/apis.ts'
 import { type LoopDelay, notableDelayMs } from '../../protocol/loop-delays.ts'
 import type { UnreachableBroker } from '../../protocol/unreachable-brokers.ts'
@@ -167,7 +168,13 @@ export class LinkMonitor implements BrokerLinks {
       const hasOtherCause = localErrorCodes.has(code) || (code === 'ETIMEDOUT' && (clock.mono() > lateAt || mayBeBacklog))
       failure = hasOtherCause && !link.isUnreachable ? 'inconclusive' : 'no connection'
     }
-    const peer = new Peer(this.ports, { host, port, clientId: `broker-${this.view.config.nodeId}-link-check`, dialTimeoutMs, onDialFailed })
+    const peer = new Peer(this.ports, {
+      host,
+      port,
+      clientId: clientIdOf('linkCheck', this.view.config.nodeId),
+      dialTimeoutMs,
+      onDialFailed,
+    })
     this.probes.add(peer)
     try {
       await peer.request(apis.apiVersions, 0, {}, { timeoutMs: probeTimeoutMs + this.allowanceMs(broker) })

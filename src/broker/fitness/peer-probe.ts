@@ -2,6 +2,7 @@ import type { Millis, NodeId, Offset } from '../../base/units.ts'
 import type { Endpoint } from '../../network/client/connections.ts'
 import { software } from '../../network/client/negotiation.ts'
 import { Peer, PeerError, type PeerPorts } from '../../network/client/peer.ts'
+import { clientIdOf } from '../../network/server/senders.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { unresponsiveAfterMs } from './isolation-state.ts'
@@ -30,7 +31,7 @@ export class PeerProbe {
     this.peer = new Peer(ports, {
       host,
       port,
-      clientId: `broker-${self.nodeId}`,
+      clientId: clientIdOf('broker', self.nodeId),
       onConnected: () => void (this.isRefused = false),
       onDialFailed: (code) => void (this.isRefused = code === 'ECONNREFUSED'),
     })

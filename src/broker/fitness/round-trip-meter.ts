@@ -3,6 +3,7 @@ import type { Millis, NodeId, Offset } from '../../base/units.ts'
 import { isActive } from '../../metadata/brokers-image.ts'
 import { isOdradekBroker } from '../../metadata/session-times.ts'
 import { Peer, PeerError } from '../../network/client/peer.ts'
+import { clientIdOf } from '../../network/server/senders.ts'
 import { apis } from '../../protocol/apis.ts'
 import type { LinkLatency } from '../../protocol/latency-report.ts'
 import type { MetadataView } from '../metadata/metadata-view.ts'
@@ -93,7 +94,7 @@ export class RoundTripMeter {
     const { clock } = this.ports
     const endpoint = this.view.interBrokerEndpoint(id)
     if (endpoint === undefined) return
-    const peer = (link.peer ??= new Peer(this.ports, { ...endpoint, clientId: `broker-${this.view.config.nodeId}-link-check` }))
+    const peer = (link.peer ??= new Peer(this.ports, { ...endpoint, clientId: clientIdOf('linkCheck', this.view.config.nodeId) }))
     const send = () => peer.request(apis.apiVersions, 0, {}, { timeoutMs: pingTimeoutMs })
     link.nextPingAt = Infinity
     link.pings += 1

@@ -38,7 +38,7 @@ export class ExporterMetrics {
     this.hosted = hosted
     this.groups = groups
     this.shareLag = new ShareLag(ports.clock, persister)
-    this.channel = new BrokerChannel(context, `broker-${config.nodeId}-consumer-lag`)
+    this.channel = new BrokerChannel(context, 'consumerLag')
     const deps = { clock: ports.clock, nodeId: config.nodeId, view, brokers: this.channel }
     this.endOffsets = new EndOffsets({ ...deps, end: 'latest', localEnd: (id, index) => endOffsetOf(hosted.get(id, index)) })
     this.startOffsets = new EndOffsets({ ...deps, end: 'earliest', localEnd: (id, index) => hosted.get(id, index)?.log.logStartOffset })

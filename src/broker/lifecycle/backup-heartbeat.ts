@@ -2,6 +2,7 @@ import { NetworkError, type Ports, type Timer } from '../../base/ports.ts'
 import { type Millis, NEVER } from '../../base/units.ts'
 import type { Dialer } from '../../network/client/dialer.ts'
 import type { Link } from '../../network/client/link.ts'
+import { clientIdOf } from '../../network/server/senders.ts'
 
 /** The request to send, and the controller to send it to, if the broker misses its next heartbeat. */
 export interface HeartbeatTarget {
@@ -88,7 +89,7 @@ export class BackupHeartbeat {
     watch.connection = 'dialling'
     try {
       const connection = await this.ports.dialer.dial(
-        { host, port, clientId: 'backup-heartbeat', timeoutMs: 2 * this.options.intervalMs, responseBytesMax },
+        { host, port, clientId: clientIdOf('backupHeartbeatLogin'), timeoutMs: 2 * this.options.intervalMs, responseBytesMax },
         { onFirstResponse: () => {}, onLost: () => void (watch.connection = null) },
       )
       if (this.watch !== watch) return connection.close()

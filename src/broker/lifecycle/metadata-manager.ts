@@ -5,6 +5,7 @@ import type { MetadataObserver } from '../../metadata/quorum/metadata-observer.t
 import { raftObserver } from '../../metadata/quorum/raft-observer.ts'
 import type { BrokerContext } from '../context/broker-context.ts'
 import type { PeerVersions } from '../../network/client/negotiation.ts'
+import { clientIdOf } from '../../network/server/senders.ts'
 import { hasCordonedDirectories } from '../../metadata/metadata-version.ts'
 import { extendedTimeoutField, sessionExtensionField } from '../../protocol/extended-timeout.ts'
 import { ControllerChannel } from '../channels/controller-channel.ts'
@@ -68,7 +69,7 @@ export class MetadataManager {
       raftObserver(ports, config, context.identity, fetchFields)
     this.timelineCheck = new TimelineCheck(context)
     const createChannel = (): ControllerChannel =>
-      new ControllerChannel(ports, `broker-${config.nodeId}`, () => this.quorum.leader, config.adaptiveTimeoutMaxMs)
+      new ControllerChannel(ports, clientIdOf('broker', config.nodeId), () => this.quorum.leader, config.adaptiveTimeoutMaxMs)
     this.heartbeatChannel = createChannel()
     this.channel = createChannel()
     this.lifecycle = this.createLifecycle()

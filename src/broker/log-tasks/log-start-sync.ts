@@ -2,6 +2,7 @@ import { grouped } from '../../base/grouped.ts'
 import { DiskError, type Ports } from '../../base/ports.ts'
 import type { Millis, NodeId } from '../../base/units.ts'
 import { Peer, PeerError } from '../../network/client/peer.ts'
+import { clientIdOf } from '../../network/server/senders.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
@@ -44,7 +45,7 @@ export class LogStartSync {
     const endpoint = this.options.endpointOf(leader)
     if (endpoint === undefined) return
     const { brokerId } = this.options
-    const peer = new Peer(this.ports, { ...endpoint, clientId: `broker-${brokerId}-space` })
+    const peer = new Peer(this.ports, { ...endpoint, clientId: clientIdOf('logStartSync', brokerId) })
     const epochs = new Map(followed.map((it) => [it, it.replica.leaderEpoch]))
     try {
       const topics = followed.map((it) => ({

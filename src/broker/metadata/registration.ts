@@ -17,6 +17,7 @@ import type { BrokerView } from '../replication/partition-replica.ts'
 import type { AliveBroker } from '../../metadata/zookeeper/znodes/registration.ts'
 import { mirroringFeature } from '../../metadata/mirrors.ts'
 import { tieringFeature } from '../../metadata/tiered-topics.ts'
+import { clientIdOf } from '../../network/server/senders.ts'
 
 /** Several times the cost of creating a log on a busy broker. */
 const openingMsPerPartition = 5
@@ -63,7 +64,7 @@ export function aliveBroker(config: ServerConfig, timestamp: Timestamp): AliveBr
  */
 export function encodeBackupHeartbeat(brokerId: NodeId, brokerEpoch: number): Uint8Array {
   const body = { brokerId, brokerEpoch, currentMetadataOffset: NO_OFFSET, wantFence: false, wantShutDown: false }
-  return new Uint8Array(Buffer.concat(writeRequest(apis.brokerHeartbeat, 0, 0, `broker-${brokerId}-deputy`, body)))
+  return new Uint8Array(Buffer.concat(writeRequest(apis.brokerHeartbeat, 0, 0, clientIdOf('backupHeartbeat', brokerId), body)))
 }
 
 function features() {

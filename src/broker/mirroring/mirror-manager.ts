@@ -9,6 +9,7 @@ import { isFetching, linksOf, type MirrorLink } from '../../metadata/mirrors.ts'
 import { recoveryOffsetOf } from '../../metadata/quorum-recovery.ts'
 import { noCoordinator } from '../../metadata/promotions.ts'
 import { AdminClient } from '../../network/client/admin-client.ts'
+import { clientIdOf } from '../../network/server/senders.ts'
 import { apis } from '../../protocol/apis.ts'
 import type { inspectMirrorSourceRequest, LinkCoordinatorStatus } from '../../protocol/messages/mirrors.ts'
 import type { Message } from '../../protocol/schema.ts'
@@ -159,7 +160,7 @@ function createContext(broker: Context, controller: ControllerChannel): MirrorCo
     local: new AdminClient(ports, {
       bootstrap: own === undefined ? [] : [own],
       security: interBrokerSecurity(config),
-      clientId: `broker-${config.nodeId}-mirror`,
+      clientId: clientIdOf('mirrorDestination', config.nodeId),
       timeoutMs: localTimeoutMs,
     }),
     connect: (source) => connectToSource(broker, source),

@@ -3,6 +3,7 @@ import type { Millis } from '../../base/units.ts'
 import { type ClientSecurity, plaintext } from '../../config/client-security.ts'
 import { parseHostPort } from '../../config/listeners.ts'
 import { AdminClient, type Endpoint } from '../../network/client/admin-client.ts'
+import { clientIdOf } from '../../network/server/senders.ts'
 import type { SourceAddress } from '../../protocol/messages/mirrors.ts'
 import type { BrokerContext } from '../context/broker-context.ts'
 import { SourceError } from './source-error.ts'
@@ -20,7 +21,7 @@ export async function connectToSource(deps: Deps, { bootstrapServers, credential
   if (bootstrap.length === 0 || bootstrap.length < bootstrapServers.length)
     throw new SourceError('source-unreachable', "The source's addresses must have the form host:port.")
   const security = credentials === '' ? plaintext : await securityOf(deps, credentials, bootstrap)
-  return new AdminClient(ports, { bootstrap, security, timeoutMs, clientId: `odradek-mirror-${config.nodeId}` })
+  return new AdminClient(ports, { bootstrap, security, timeoutMs, clientId: clientIdOf('mirrorSource', config.nodeId) })
 }
 
 async function securityOf({ ports, config, options }: Deps, name: string, bootstrap: readonly Endpoint[]): Promise<ClientSecurity> {

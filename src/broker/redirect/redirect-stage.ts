@@ -1,11 +1,11 @@
 import type { Millis } from '../../base/units.ts'
 import { redirectOf } from '../../metadata/redirect.ts'
-import { isNodeClientId } from '../../network/server/admission.ts'
 import type { Handler, HandlerRequest, Handlers, RequestContext, RequestOf, ResponseDraftOf } from '../../network/server/handlers.ts'
+import { senderKindOf } from '../../network/server/senders.ts'
 import { type ApiName, apis, isKafkaApi } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { BrokerContext } from '../context/broker-context.ts'
-import { handshakeApis, toolClientId } from '../fitness/isolated-handlers.ts'
+import { handshakeApis } from '../fitness/isolated-handlers.ts'
 import type { Listeners } from '../listeners/listeners.ts'
 import { profileOf } from '../mirroring/redirect/profile.ts'
 import type { HostedPartitions } from '../replicas/hosted-partitions.ts'
@@ -16,7 +16,6 @@ import { Steering } from './steering.ts'
 type Context = Pick<BrokerContext, 'ports' | 'view'>
 type Result = ReturnType<Handler<ApiName>>
 
-const internalClientId = /^(broker-\d+-[a-z-]+|odradek-mirror-\d+|health-check-\d+)$/
 /** During a switch. A consumer learns of the redirect only with its next fetch. */
 const fetchWaitMsMax: Millis = 250
 const rebalanceKeys: ReadonlySet<number> = new Set([apis.joinGroup.key, apis.syncGroup.key])
@@ -81,7 +80,9 @@ export class RedirectStage {
       if (phase !== 'steering' && 'maxWaitMs' in request && request.maxWaitMs > fetchWaitMsMax)
         return handler({ ...request, maxWaitMs: fetchWaitMsMax }, context)
       const isSteered =
-        phase === 'steering' && !toolClientId.test(context.clientId) && listeners.some((it) => it.name === context.connection.listenerName)
+        phase === 'steering' &&
+        senderKindOf(context.clientId) !== 'tool' &&
+        listeners.some((it) => it.name === context.connection.listenerName)
       if (!isSteered) return handler(request, context)
       const steer: Handler<ApiName> | undefined = steering.handlers[name]
       if (steer !== undefined) return steer(request, context)
@@ -135,5 +136,6 @@ export class RedirectStage {
 
 /** An application may call itself `broker-1` too. A node sends either Odradek's software name or none. */
 function isInternal({ clientId, connection: { softwareName } }: RequestContext): boolean {
-  return (softwareName === '' || softwareName.startsWith('odradek')) && (isNodeClientId(clientId) || internalClientId.test(clientId))
+  const kind = senderKindOf(clientId)
+  return kind !== 'client' && kind !== 'tool' && (softwareName === '' || softwareName.startsWith('odradek'))
 }

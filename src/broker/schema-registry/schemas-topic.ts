@@ -30,7 +30,7 @@ export class SchemasTopic {
     this.context = context
     this.localLeader = localLeader
     this.controller = controller
-    this.brokers = new BrokerChannel(context, `broker-${context.view.config.nodeId}-schema-registry`)
+    this.brokers = new BrokerChannel(context, 'schemaRegistry')
   }
 
   close(): void {

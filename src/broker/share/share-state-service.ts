@@ -33,7 +33,7 @@ export class ShareStateService {
       waitForMetadata: (offset, timeoutMs) => view.waitForOffset(ports.clock, offset, timeoutMs),
     })
     this.coordinator = new ShareCoordinator(context, options)
-    this.channel = new BrokerChannel(context, `broker-${config.nodeId}-share-persister`)
+    this.channel = new BrokerChannel(context, 'sharePersister')
     this.persister = new CoordinatorPersister({
       ...ports,
       brokerId: config.nodeId,

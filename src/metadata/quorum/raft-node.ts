@@ -44,6 +44,7 @@ import { recordSecondQuorum, SecondQuorumCheck, secondQuorumError } from './seco
 import { writeSnapshotFile } from './snapshot-file.ts'
 import { TimeoutLog } from './timeout-log.ts'
 import { notRunning, VoterChanges } from './voter-changes.ts'
+import { clientIdOf } from '../../network/server/senders.ts'
 
 /** Limits the uncommitted records, so that a leader without followers does not run out of memory. */
 const uncommittedBytesMax = 64 * 1024 * 1024
@@ -116,7 +117,7 @@ export class RaftNode implements ControllerQuorum {
         return ownEndpoint()
       },
     }
-    const connections = { clientId: `raft-client-${options.nodeId}`, adaptiveTimeoutMaxMs: timingOf(options).adaptiveTimeoutMaxMs }
+    const connections = { clientId: clientIdOf('raft', options.nodeId), adaptiveTimeoutMaxMs: timingOf(options).adaptiveTimeoutMaxMs }
     this.peers = new RaftPeers(ports, sender, connections, {
       endpointOf: (id) => this.endpointOf(id),
       onAddressFailed: (id, address) => this.addresses.onFailed(id, address),

@@ -2,6 +2,7 @@ import { addressOf } from '../../base/address.ts'
 import type { Disk, Ports, Timer } from '../../base/ports.ts'
 import { type Epoch, type Millis, NO_NODE, NO_UUID } from '../../base/units.ts'
 import { Peer, PeerError } from '../../network/client/peer.ts'
+import { clientIdOf } from '../../network/server/senders.ts'
 import { MalformedError } from '../../protocol/reader.ts'
 import { isBeforeRecovery, lossCheckKey } from '../quorum-recovery.ts'
 import type { BeginQuorumEpochRequest, FetchRequest, RaftReply, RaftRequest, VoteRequest } from '../raft/messages.ts'
@@ -132,7 +133,7 @@ export class SecondQuorumCheck {
   private async askBootstrapServers(epoch: Epoch): Promise<void> {
     const { bootstrapServers = [], endpoints = [], nodeId } = this.options
     const others = bootstrapServers.filter((server) => !endpoints.some((own) => isSameEndpoint(server, own)))
-    this.peers = others.map((server) => new Peer(this.ports, { ...server, clientId: `raft-client-${nodeId}` }))
+    this.peers = others.map((server) => new Peer(this.ports, { ...server, clientId: clientIdOf('raft', nodeId) }))
     const evidence = (await Promise.all(this.peers.map((peer) => this.ask(peer, epoch)))).find((it) => it !== null)
     if (this.isClosed) return
     if (evidence === undefined) this.events.onAlone()

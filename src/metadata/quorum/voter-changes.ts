@@ -4,6 +4,7 @@ import { sleep } from '../../base/time-slices.ts'
 import { replyTo } from '../../base/reply-to.ts'
 import { type Epoch, type Millis, NO_NODE, type NodeId } from '../../base/units.ts'
 import { Peer, PeerError, type PeerPorts } from '../../network/client/peer.ts'
+import { clientIdOf } from '../../network/server/senders.ts'
 import type { Log } from '../../base/ports.ts'
 import { KRAFT_VERSION } from '../supported-features.ts'
 import { apis } from '../../protocol/apis.ts'
@@ -155,7 +156,7 @@ export class VoterChanges {
 
   private async kraftVersionsAt(address: QuorumEndpoint | null, timeoutMs: Millis): Promise<VersionRange | null> {
     if (address === null || this.isClosed) return null
-    const peer = new Peer(this.ports, { ...address, clientId: `raft-client-${this.options.nodeId}` })
+    const peer = new Peer(this.ports, { ...address, clientId: clientIdOf('raft', this.options.nodeId) })
     this.probes.add(peer)
     try {
       const { errorCode, apiKeys, supportedFeatures } = await peer.request(apis.apiVersions, apiVersionsVersion, software, { timeoutMs })

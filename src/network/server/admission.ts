@@ -3,6 +3,7 @@ import { LogRateLimiter } from '../../base/log-rate-limiter.ts'
 import type { ConnectionBudget, ConnectionKind, Ports, Timer } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
 import type { ConnectionLimits } from './limits.ts'
+import { isNodeClientId } from './senders.ts'
 
 export interface AdmittedConnection {
   readonly clientHost: string
@@ -29,9 +30,6 @@ export const unauthenticatedMax = 2_048
 const unidentifiedMaxWithoutBudget = 32
 const reportIntervalMs: Millis = 10_000
 
-/** Client ids that brokers and controllers use with each other. Kafka's replica fetchers append the number of their thread. */
-const nodeClientId =
-  /^(broker-\d+(-fetcher(-\d+)?|-space|-deputy|-link-check|-txn-marker-sender|-txn-verifier|-schema-registry)?|AddPartitionsManager-client-\d+|raft-client--?\d+|metadata--?\d+|controller-\d+-registration|controller-search)$/
 const clientIdAt = 8
 const nodeClientIdBytesMax = 64
 
@@ -197,10 +195,6 @@ function oldestOfBusiestAddress(connections: Iterable<AdmittedConnection>): Admi
     else address.count += 1
   }
   return [...addresses.values()].sort((a, b) => b.count - a.count)[0]?.oldest
-}
-
-export function isNodeClientId(clientId: string): boolean {
-  return nodeClientId.test(clientId)
 }
 
 /** In every version of the request header, the client id is a string with an int16 length. */

@@ -2,6 +2,7 @@ import { LogRateLimiter } from '../../base/log-rate-limiter.ts'
 import type { Log } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
 import { Peer, PeerError, type PeerPorts } from '../../network/client/peer.ts'
+import { clientIdOf } from '../../network/server/senders.ts'
 import { apis } from '../../protocol/apis.ts'
 import { describeHungDirectory, type HungDirectory, hungDirectoryField } from '../../protocol/hung-directory.ts'
 import type { BlockedCall } from '../system/blocked-call.ts'
@@ -23,7 +24,7 @@ export class HangReporter {
     this.ports = ports
     this.log = log
     this.broker = broker
-    this.idle = broker.peers.map(({ host, port }) => new Peer(ports, { host, port, clientId: `broker-${broker.nodeId}` }))
+    this.idle = broker.peers.map(({ host, port }) => new Peer(ports, { host, port, clientId: clientIdOf('broker', broker.nodeId) }))
   }
 
   onBlocked(call: BlockedCall): void {

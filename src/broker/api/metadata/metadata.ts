@@ -5,8 +5,8 @@ import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { type Access, accessOf } from '../../../network/server/authorization/access.ts'
 import type { Handler, RequestContext, RequestOf, ResponseDraftOf } from '../../../network/server/handlers.ts'
+import { senderKindOf } from '../../../network/server/senders.ts'
 import { isInternalTopic } from '../../../protocol/internal-topics.ts'
-import { toolClientId } from '../../fitness/isolated-handlers.ts'
 import type { AutoTopicCreator } from '../../channels/auto-topics.ts'
 import type { HandlerContext } from '../context.ts'
 import { absentEntry, absentTopicError, advertisedController, brokersOf, operationsOmitted, partitionEntry } from './topic-entries.ts'
@@ -54,7 +54,7 @@ function responseOf(
   // Operators' tools must reach a held broker. Other clients and readiness probes would take it for one that serves.
   const held = heldBrokers(broker.image)
   const isListed = (id: NodeId): boolean =>
-    (held.has(id) || (id === broker.brokerId && Boolean(broker.hold?.()))) && toolClientId.test(context.clientId)
+    (held.has(id) || (id === broker.brokerId && Boolean(broker.hold?.()))) && senderKindOf(context.clientId) === 'tool'
   const alive = brokersOf(broker.image, context.connection.listenerName).filter((it) => !it.fenced || isListed(it.nodeId))
   const includesClusterOperations = version >= 8 && version <= 10 && request.includeClusterAuthorizedOperations
   return {

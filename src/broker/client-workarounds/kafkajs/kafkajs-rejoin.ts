@@ -64,8 +64,8 @@ const lookupBackoff: Backoff = { firstMs: 25, maxMs: 2_000 }
 
 /** Needed by kafkajs 2.2.4. */
 export function kafkajsRejoin(context: WorkaroundContext): ClientWorkaround {
-  const { ports, config, view } = context
-  const channel = new BrokerChannel(context, `broker-${config.nodeId}-kafkajs-rejoin`)
+  const { ports, view } = context
+  const channel = new BrokerChannel(context, 'kafkajsRejoin')
   const rejoin = new KafkajsRejoin({
     ...ports,
     isLive: (broker) => view.image.brokers.byId(broker)?.fenced === false,

@@ -7,6 +7,7 @@ import { apis } from '../../../protocol/apis.ts'
 import { WorkBudget } from '../../../protocol/compression/work-budget.ts'
 import { ErrorCode, errorName } from '../../../protocol/errors.ts'
 import { superUsersRemedy } from '../../../network/security/acls/acl.ts'
+import { clientIdOf } from '../../../network/server/senders.ts'
 import type { FetchRequestDraft } from '../../../protocol/messages/fetch.ts'
 import type { SetAsideReason } from '../../../protocol/set-aside.ts'
 import { compactionEnd } from '../../../log/compaction/compaction-state.ts'
@@ -233,7 +234,7 @@ export class FetchLoop {
     if (this.stopped) throw new PeerError('ECLOSED', `the fetcher for broker ${this.leader} has stopped`)
     const endpoint = this.deps.endpointOf(this.leader)
     if (endpoint === undefined) throw new PeerError('EUNREACHABLE', `broker ${this.leader} has no inter-broker endpoint`)
-    return { ...endpoint, clientId: `broker-${this.options.replicaId}-fetcher` }
+    return { ...endpoint, clientId: clientIdOf('fetcher', this.options.replicaId) }
   }
 
   private connected(): Peer {

@@ -44,7 +44,7 @@ export class DeadLetterProducer {
   constructor(context: Context, deps: DeadLetterProducerDeps) {
     this.context = context
     this.deps = deps
-    this.channel = new BrokerChannel(context, `broker-${context.config.nodeId}-dead-letters`)
+    this.channel = new BrokerChannel(context, 'deadLetters')
   }
 
   /** Resolves with null when the batch is committed. After a problem, the batch may still be in the log. */

@@ -16,6 +16,7 @@ import {
 import { remoteFolderOf } from '../../../metadata/tiered-topics.ts'
 import { AdminClient } from '../../../network/client/admin-client.ts'
 import { AdminError } from '../../../network/client/admin-error.ts'
+import { clientIdOf } from '../../../network/server/senders.ts'
 import type { BrokerContext } from '../../context/broker-context.ts'
 import { readGroupOffsets } from '../../mirroring/sync/group-offsets.ts'
 import { nextOffsets, type OffsetsSource } from './stored-offsets.ts'
@@ -65,7 +66,7 @@ export class TopicObjectWriter {
     this.client = new AdminClient(ports, {
       bootstrap: own === undefined ? [] : [own],
       security: interBrokerSecurity(config),
-      clientId: `broker-${config.nodeId}-tiered-storage`,
+      clientId: clientIdOf('tieredStorage', config.nodeId),
       timeoutMs: requestTimeoutMs,
     })
   }

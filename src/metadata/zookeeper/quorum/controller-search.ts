@@ -1,5 +1,6 @@
 import { type Epoch, type Millis, NO_NODE, NO_UUID, type NodeId } from '../../../base/units.ts'
 import { Peer, PeerError } from '../../../network/client/peer.ts'
+import { clientIdOf } from '../../../network/server/senders.ts'
 import type { ClusterImage } from '../../image.ts'
 import { MalformedError } from '../../../protocol/reader.ts'
 import type { QuorumEndpoint, QuorumLeader } from '../../quorum/metadata-quorum.ts'
@@ -76,7 +77,7 @@ export class ControllerSearch {
     epoch: Epoch,
     timeoutMs: Millis,
   ): Promise<{ readonly id: NodeId; readonly epoch: Epoch } | null> {
-    const peer = new Peer(this.ports, { ...endpoint, clientId: 'controller-search', dialTimeoutMs: requestTimeoutMs })
+    const peer = new Peer(this.ports, { ...endpoint, clientId: clientIdOf('controllerSearch'), dialTimeoutMs: requestTimeoutMs })
     try {
       // The response names the current leader, even if the epoch is stale or the node is not the leader.
       const position = { fetchOffset: 0, lastFetchedEpoch: 0, highWatermark: 0, maxWaitMs: 0 }

@@ -3,6 +3,7 @@ import { assert } from '../../../base/assert.ts'
 import type { Clock, Entropy, Log, Network, Timer } from '../../../base/ports.ts'
 import { type Epoch, type Millis, NO_UUID, type NodeId, type Offset } from '../../../base/units.ts'
 import { Peer, PeerError } from '../../../network/client/peer.ts'
+import { clientIdOf } from '../../../network/server/senders.ts'
 import { MalformedError } from '../../../protocol/reader.ts'
 import type { OffsetAndEpoch } from '../../raft/log-shape.ts'
 import { refusalsNeeded } from '../../quorum/broker-watch.ts'
@@ -143,7 +144,7 @@ export class LogFollower {
     const { generation } = this
     this.peer = new Peer(this.ports, {
       ...leader.endpoint,
-      clientId: `metadata-${this.replicaId}`,
+      clientId: clientIdOf('metadataFollower', this.replicaId),
       adaptiveTimeoutMaxMs: this.adaptiveTimeoutMaxMs,
       onConnected: () => {
         if (generation !== this.generation) return
