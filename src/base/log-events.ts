@@ -85,8 +85,8 @@ export const logEvents = {
     'registration-waits': 'The broker cannot register yet. A majority of the controllers must be running.',
     'registration-lost': 'The controller does not know the epoch of this broker.',
     'metadata-conflict':
-      'The metadata lacks changes that a broker has acted on, and the broker is held. Run `odradek health` for the remedy.',
-    'metadata-conflict-ended': 'A held broker resumes.',
+      'The metadata lacks changes that a broker has acted on, and the broker is blocked. Run `odradek health` for the remedy.',
+    'metadata-conflict-ended': 'A blocked broker resumes.',
     'metadata-position-failed': 'The file that records the last applied metadata cannot be read or written. Check the disk.',
     'settings-copy-failed': "The broker's copy of the topics' settings cannot be read or written. Check the disk.",
     'settings-restored': 'After a loss of metadata, the broker has returned its copy of the settings. The controller logs each change.',

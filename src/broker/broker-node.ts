@@ -144,7 +144,7 @@ export class BrokerNode {
       fetchSessions: replicas.sessions.partitions,
     })
     parts.isolation.collectMetrics(writer)
-    writer.add(brokerFamilies.metadataConflict, Number(context.view.hold !== null))
+    writer.add(brokerFamilies.metadataConflict, Number(context.view.blockReason !== null))
     parts.shares.collectMetrics(writer)
     parts.workarounds.collectMetrics(writer)
     parts.deadLetters.collectMetrics(writer)
@@ -173,7 +173,7 @@ export class BrokerNode {
       image: view.image,
       lifecycle: this.parts.metadata.lifecycle,
       isIsolated: this.parts.isolation.isIsolated,
-      isHeld: view.hold !== null,
+      isBlocked: view.blockReason !== null,
       leaseLeftMs: this.parts.metadata.leaseUntil - ports.clock.mono(),
       offlineDirectories: directories.filter((it) => it.failure !== null).length,
     })
@@ -210,7 +210,7 @@ export class BrokerNode {
 
   get metadataConflict(): MetadataConflict | null {
     const { view } = this.parts.context
-    return conflictSeenBy(this.config.nodeId, view.hold === 'conflict', view.image)
+    return conflictSeenBy(this.config.nodeId, view.blockReason === 'conflict', view.image)
   }
 
   /** The metadata image, and the offset of the last record applied to it. */

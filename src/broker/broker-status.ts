@@ -13,7 +13,7 @@ export interface BrokerStatus {
   /** The broker is cut off from the cluster, and refuses clients. */
   readonly isIsolated: boolean
   /** The broker serves no partitions, because of a conflict about the timeline of the metadata. */
-  readonly isHeld: boolean
+  readonly isBlocked: boolean
   /** The replicas that have to rejoin their ISR. */
   readonly outOfSync: { readonly count: number; readonly partitions: readonly string[] }
   readonly offlineDirectories: number
@@ -24,7 +24,7 @@ export interface BrokerStatusSource {
   readonly image: ClusterImage
   readonly lifecycle: { readonly state: LifecycleState; readonly brokerEpoch: number }
   readonly isIsolated: boolean
-  readonly isHeld?: boolean
+  readonly isBlocked?: boolean
   readonly leaseLeftMs: Millis
   readonly offlineDirectories: number
 }
@@ -34,7 +34,7 @@ export function brokerStatus({
   image,
   lifecycle,
   isIsolated,
-  isHeld = false,
+  isBlocked = false,
   leaseLeftMs,
   offlineDirectories,
 }: BrokerStatusSource): BrokerStatus {
@@ -45,7 +45,7 @@ export function brokerStatus({
     state: lifecycle.state === 'running' && !isUnfenced ? 'fenced' : lifecycle.state,
     hasSession: leaseLeftMs > 0,
     isIsolated,
-    isHeld,
+    isBlocked,
     outOfSync: outOfSyncReplicas(image, nodeId),
     offlineDirectories,
   }

@@ -190,7 +190,7 @@ function handlerContext(
     partition: (topic, partition) => hosted.byName(topic, partition),
     directories: servedDirectories(ports.disk, directories, hosted, moves, (it) => tiering()?.partitionOf(it)?.status()),
     tieredTopicProblems: () => tiering()?.topicProblems() ?? [],
-    hold: () => view.hold,
+    blockReason: () => view.blockReason,
     storedLogs: () => storedLogsOf(directories),
     unreachableBrokers: () => links.unreachable,
     deletedLogs,

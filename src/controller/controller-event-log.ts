@@ -1,5 +1,5 @@
 import { conflictRemedy } from '../metadata/quorum-recovery.ts'
-import { heldBrokerIn } from '../metadata/timeline.ts'
+import { blockedBrokerIn } from '../metadata/timeline.ts'
 import type { LogEvent } from '../base/log-events.ts'
 import type { Clock, Log } from '../base/ports.ts'
 import { type Millis, type NodeId, type Offset, partitionName } from '../base/units.ts'
@@ -166,11 +166,13 @@ function gapText(since: Millis | null, now: Millis, isControlledShutdown: boolea
 
 function* conflictLines(records: readonly MetadataRecord[]): Iterable<Line> {
   for (const record of records) {
-    const held = record.type === 'config' ? heldBrokerIn(record.message.name, record.message.value) : null
-    if (held === null || held.reason === 'waiting') continue
+    const blocked = record.type === 'config' ? blockedBrokerIn(record.message.name, record.message.value) : null
+    if (blocked === null || blocked.reason === 'waiting') continue
     const effect =
-      held.reason === 'conflict' ? 'This controller makes no changes' : 'Most brokers confirm the metadata, so only that broker is held'
-    const message = `The metadata lacks changes that broker ${held.id} has acted on. ${effect}. ${conflictRemedy}`
-    yield { event: 'metadata-conflict', message: () => message, fields: { brokerId: held.id } }
+      blocked.reason === 'conflict'
+        ? 'This controller makes no changes'
+        : 'Most brokers confirm the metadata, so only that broker is blocked'
+    const message = `The metadata lacks changes that broker ${blocked.id} has acted on. ${effect}. ${conflictRemedy}`
+    yield { event: 'metadata-conflict', message: () => message, fields: { brokerId: blocked.id } }
   }
 }

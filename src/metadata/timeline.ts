@@ -5,14 +5,14 @@ import type { ClusterImage } from './image.ts'
 import { recoveryOffsetOf } from './quorum-recovery.ts'
 
 /**
- * The timeline and the held brokers are configs of a broker id that cannot exist. Kafka and older releases keep them in snapshots and
+ * The timeline and the blocked brokers are configs of a broker id that cannot exist. Kafka and older releases keep them in snapshots and
  * znodes, but neither list them nor let a client change them.
  */
 export const timelineResource: ConfigResource = { type: ResourceType.BROKER, name: '-1' }
 const timelineKey = 'odradek.timeline'
 /** Names the latest copy of the settings that a broker has returned (decision 0161). */
 export const restoredCopyKey = 'odradek.timeline.settings'
-const heldKeyPrefix = 'odradek.timeline.held.'
+const blockedKeyPrefix = 'odradek.timeline.held.'
 
 /** A broker that misses more controller elections cannot be verified. A term takes about 40 of the 32,767 bytes of a config value. */
 export const termsMax = 256
@@ -55,7 +55,7 @@ export type Verdict = 'proven' | 'unknown' | 'accepted' | 'conflict'
  *   outvoted    The same, but most brokers run on this metadata, so the controller continues.
  *   waiting     The broker is sound, and waits for the controller to thaw.
  */
-export interface HeldBroker {
+export interface BlockedBroker {
   readonly reason: 'conflict' | 'outvoted' | 'waiting'
   /** Null if an older release wrote the broker's log directories. */
   readonly position: TimelinePosition | null
@@ -74,16 +74,16 @@ interface Parsed {
 }
 
 const emptyTimeline: Timeline = { origin: NO_UUID, terms: [], generation: 0, adoptedOrigins: [] }
-const noBrokers: ReadonlyMap<NodeId, HeldBroker> = new Map()
+const noBrokers: ReadonlyMap<NodeId, BlockedBroker> = new Map()
 /** Every heartbeat and metadata fetch reads the timeline. */
 const parsed = new WeakMap<ClusterImage, Parsed>()
 
 export function isTimelineKey(name: string): boolean {
-  return name === timelineKey || name === restoredCopyKey || isHeldBrokerKey(name)
+  return name === timelineKey || name === restoredCopyKey || isBlockedBrokerKey(name)
 }
 
-export function isHeldBrokerKey(name: string): boolean {
-  return name.startsWith(heldKeyPrefix)
+export function isBlockedBrokerKey(name: string): boolean {
+  return name.startsWith(blockedKeyPrefix)
 }
 
 export function timelineOf(image: ClusterImage): Timeline {
@@ -131,32 +131,32 @@ export function withAccepted(timeline: Timeline, positions: readonly TimelinePos
   }
 }
 
-export function heldBrokers(image: ClusterImage): ReadonlyMap<NodeId, HeldBroker> {
-  let held: Map<NodeId, HeldBroker> | null = null
+export function blockedBrokers(image: ClusterImage): ReadonlyMap<NodeId, BlockedBroker> {
+  let blocked: Map<NodeId, BlockedBroker> | null = null
   for (const [name, value] of configsOf(image)) {
-    const broker = heldBrokerIn(name, value)
-    if (broker !== null) (held ??= new Map()).set(broker.id, broker)
+    const broker = blockedBrokerIn(name, value)
+    if (broker !== null) (blocked ??= new Map()).set(broker.id, broker)
   }
-  return held ?? noBrokers
+  return blocked ?? noBrokers
 }
 
-/** Null unless the config holds a broker. */
-export function heldBrokerIn(name: string, value: string | null): (HeldBroker & { readonly id: NodeId }) | null {
-  if (value === null || !isHeldBrokerKey(name)) return null
+/** Null unless the config blocks a broker. */
+export function blockedBrokerIn(name: string, value: string | null): (BlockedBroker & { readonly id: NodeId }) | null {
+  if (value === null || !isBlockedBrokerKey(name)) return null
   const [reason, ...position] = value.split(' ')
   if (reason !== 'conflict' && reason !== 'outvoted' && reason !== 'waiting') return null
-  return { id: Number(name.slice(heldKeyPrefix.length)), reason, position: parsePosition(position.join(' ')) }
+  return { id: Number(name.slice(blockedKeyPrefix.length)), reason, position: parsePosition(position.join(' ')) }
 }
 
 /** Whether the controller makes no changes, because a broker rejects its metadata. */
 export function isFrozen(image: ClusterImage): boolean {
-  for (const { reason } of heldBrokers(image).values()) if (reason === 'conflict') return true
+  for (const { reason } of blockedBrokers(image).values()) if (reason === 'conflict') return true
   return false
 }
 
 /** The conflict as one broker sees it. The metadata does not list its own conflict if the controller runs Kafka or an older release. */
 export function conflictSeenBy(brokerId: NodeId, isInConflict: boolean, image: ClusterImage): MetadataConflict | null {
-  const brokers = new Set([...heldBrokers(image)].flatMap(([id, { reason }]) => (reason === 'waiting' ? [] : [id])))
+  const brokers = new Set([...blockedBrokers(image)].flatMap(([id, { reason }]) => (reason === 'waiting' ? [] : [id])))
   if (isInConflict) brokers.add(brokerId)
   return brokers.size === 0 ? null : { brokers: [...brokers].sort((a, b) => a - b), isFrozen: isFrozen(image) }
 }
@@ -169,10 +169,10 @@ export function timelineRecord({ origin, terms, generation, adoptedOrigins }: Ti
   )
 }
 
-/** The ConfigRecord that holds a broker, or releases it. */
-export function heldBrokerRecord(id: NodeId, held: HeldBroker | null) {
-  const position = held?.position ? ` ${formatPosition(held.position)}` : ''
-  return configRecord(`${heldKeyPrefix}${id}`, held === null ? null : held.reason + position)
+/** The ConfigRecord that blocks a broker, or releases it. */
+export function blockedBrokerRecord(id: NodeId, blocked: BlockedBroker | null) {
+  const position = blocked?.position ? ` ${formatPosition(blocked.position)}` : ''
+  return configRecord(`${blockedKeyPrefix}${id}`, blocked === null ? null : blocked.reason + position)
 }
 
 export function formatPosition({ origin, term, termStart, offset, generation }: TimelinePosition): string {

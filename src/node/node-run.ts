@@ -73,7 +73,7 @@ export class NodeRun {
     const health = new HealthSource(this.ports, this.config, this)
     const certificate = this.config.httpSslEnable ? await httpsCertificate(this.ports, this.config) : {}
     // A broker that is held at start-up serves admin requests, so the console can show the conflict.
-    const startedBroker = (): BrokerNode | null => (this.hasStarted || this.brokerStatus()?.isHeld === true ? this.broker : null)
+    const startedBroker = (): BrokerNode | null => (this.hasStarted || this.brokerStatus()?.isBlocked === true ? this.broker : null)
     const node: ServedNode & ConsoleNode = {
       config: this.config,
       ports: this.ports,

@@ -10,7 +10,7 @@ export const timelinePositionField = new PrivateField('TimelinePosition', 21_000
 })
 
 /** In a BrokerRegistration or BrokerHeartbeat response with an error: the broker must not act on the metadata. */
-export const heldBrokerField = new PrivateField('HeldBroker', 21_001, {
+export const blockedBrokerField = new PrivateField('BlockedBroker', 21_001, {
   /** False if the broker only waits, because the controller is frozen. */
   isInConflict: bool('0+'),
 })

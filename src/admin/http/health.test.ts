@@ -6,7 +6,7 @@ const broker: BrokerHealth = {
   state: 'running',
   hasSession: true,
   isIsolated: false,
-  isHeld: false,
+  isBlocked: false,
   outOfSync: { count: 0, partitions: [] },
   offlineDirectories: 0,
 }
@@ -45,7 +45,7 @@ const cases: readonly (readonly [string, Partial<NodeHealth>, Record<string, str
     (hasStarted) =>
       [
         `a broker that is held ${hasStarted ? 'after' : 'during'} its start`,
-        { hasStarted, broker: { ...broker, state: 'starting', isHeld: true } },
+        { hasStarted, broker: { ...broker, state: 'starting', isBlocked: true } },
         { ready: 'metadata-conflict', 'in-sync': 'metadata-conflict' },
       ] as const,
   ),

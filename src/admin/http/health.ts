@@ -40,7 +40,7 @@ export interface BrokerHealth {
   readonly state: 'starting' | 'fenced' | 'running' | 'shutting-down' | 'stopped'
   readonly hasSession: boolean
   readonly isIsolated: boolean
-  readonly isHeld: boolean
+  readonly isBlocked: boolean
   readonly outOfSync: { readonly count: number; readonly partitions: readonly string[] }
   readonly offlineDirectories: number
 }
@@ -104,7 +104,7 @@ export function evaluate(check: HealthCheck, node: NodeHealth): readonly Reason[
     case 'live':
       return []
     case 'started':
-      return node.hasStarted || node.broker?.isHeld === true ? [] : [starting]
+      return node.hasStarted || node.broker?.isBlocked === true ? [] : [starting]
     case 'ready':
       return lifecycleReasons(node) ?? readyReasons(node)
     case 'in-sync':
@@ -116,7 +116,7 @@ export function evaluate(check: HealthCheck, node: NodeHealth): readonly Reason[
 
 function lifecycleReasons({ hasStarted, isStopping, broker }: NodeHealth): readonly Reason[] | null {
   if (isStopping) return [shuttingDown]
-  if (broker?.isHeld === true) return [conflict]
+  if (broker?.isBlocked === true) return [conflict]
   return hasStarted ? null : [starting]
 }
 

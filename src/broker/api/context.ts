@@ -98,8 +98,8 @@ export interface HandlerContext extends ForwardingContext {
   partition(topic: string, partition: number): ServedPartition | undefined
   readonly directories: readonly ServedDirectory[]
   readonly tieredTopicProblems?: () => readonly TieredTopicHealth[]
-  /** `MetadataView.hold` */
-  readonly hold?: () => 'conflict' | 'waiting' | null
+  /** `MetadataView.blockReason` */
+  readonly blockReason?: () => 'conflict' | 'waiting' | null
   readonly storedLogs?: () => StoredLogs
   readonly unreachableBrokers?: () => readonly UnreachableBroker[]
   readonly deletedLogs?: Pick<DeletedLogs, 'list' | 'nameOf' | 'reserve' | 'purge' | 'reservations'>

@@ -159,14 +159,14 @@ test('a survivor keeps its logs when manually formatted voters have started a sh
 test('a broker keeps its logs when every controller is wiped, until the operator accepts the loss', async () => {
   const world = await withRecord(2, 1)
   restartEmpty(world, [1])
-  const untilHeld = () => world.until(() => world.node(2).incarnation?.broker.status().isHeld === true, 20_000)
-  await untilHeld()
+  const untilBlocked = () => world.until(() => world.node(2).incarnation?.broker.status().isBlocked === true, 20_000)
+  await untilBlocked()
   world.kill(2)
   await untilServing(world, [1])
   await createTopic(world, 'later', 1, {}, 30)
   for (let starts = 0; starts < 2; starts++) {
     world.start(2)
-    await untilHeld()
+    await untilBlocked()
     world.kill(2)
     assert.ok(hasRecord(world, 2))
   }

@@ -5,8 +5,8 @@ import { test } from 'node:test'
 import { evaluateHealth, type Health } from '../../admin/health/evaluate.ts'
 import { readHealthState } from '../../admin/health/read-state.ts'
 import type { NodeId } from '../../base/units.ts'
-import { heldSilenceMsMax } from '../../controller/state/cluster/timeline-conflicts.ts'
-import { heldBrokers, isFrozen } from '../../metadata/timeline.ts'
+import { blockedSilenceMsMax } from '../../controller/state/cluster/timeline-conflicts.ts'
+import { blockedBrokers, isFrozen } from '../../metadata/timeline.ts'
 import { AdminClient } from '../../network/client/admin-client.ts'
 import type { Peer } from '../../network/client/peer.ts'
 import { apis } from '../../protocol/apis.ts'
@@ -82,9 +82,9 @@ async function healthVia(world: ClusterWorld, id: NodeId): Promise<Health> {
 const brokerOf = (world: ClusterWorld, id: NodeId) => world.node(id).incarnation?.broker ?? assert.fail(`node ${id} is down`)
 const partitionsOf = (world: ClusterWorld) => [...world.image().topics.all()].map((it) => [...it.partitions])
 
-async function untilHeld(world: ClusterWorld, ids: readonly NodeId[]): Promise<void> {
-  const isHeld = (id: NodeId) => brokerOf(world, id).status().isHeld && heldBrokers(brokerOf(world, id).metadata.image).has(id)
-  await world.until(() => ids.every(isHeld), 30_000)
+async function untilBlocked(world: ClusterWorld, ids: readonly NodeId[]): Promise<void> {
+  const isBlocked = (id: NodeId) => brokerOf(world, id).status().isBlocked && blockedBrokers(brokerOf(world, id).metadata.image).has(id)
+  await world.until(() => ids.every(isBlocked), 30_000)
   for (const id of ids) assert.deepEqual([...brokerOf(world, id).partitions], [])
 }
 
@@ -122,19 +122,19 @@ function restartAll(world: ClusterWorld, restore: () => void): void {
 }
 
 for (const quorum of ['kraft', 'zookeeper'] as const) {
-  test(`${quorum}: brokers that start on restored metadata are held, and nothing changes, also after a controller failover`, async () => {
+  test(`${quorum}: brokers that start on restored metadata are blocked, and nothing changes, also after a controller failover`, async () => {
     const world = await startWorld({ quorum })
     const before = partitionsOf(world)
     const restore = backUpMetadata(world)
     await change(world)
     restartAll(world, restore)
-    await untilHeld(world, [1, 2, 3])
+    await untilBlocked(world, [1, 2, 3])
     await assertConflict(world, 2, [1, 2, 3])
 
     const first = world.activeController() ?? assert.fail()
     world.kill(first)
     await world.until(() => world.activeController() !== null, 10_000)
-    await world.clock.advance(heldSilenceMsMax + 2_000)
+    await world.clock.advance(blockedSilenceMsMax + 2_000)
     const other = (first % 3) + 1
     assert.equal(await createError(world, other, 'new'), ErrorCode.POLICY_VIOLATION)
     assert.deepEqual(partitionsOf(world), before)
@@ -143,14 +143,14 @@ for (const quorum of ['kraft', 'zookeeper'] as const) {
     await world.stop(other)
   })
 
-  test(`${quorum}: held brokers resume when the current metadata is back`, async () => {
+  test(`${quorum}: blocked brokers resume when the current metadata is back`, async () => {
     const world = await startWorld({ quorum })
     const restore = backUpMetadata(world)
     await change(world)
     for (const id of [1, 2]) world.kill(id)
     const undo = backUpMetadata(world)
     restartAll(world, restore)
-    await untilHeld(world, [1, 2, 3])
+    await untilBlocked(world, [1, 2, 3])
     restartAll(world, undo)
     await untilInSync(world)
     assertKept(world)
@@ -212,7 +212,7 @@ for (const elections of [0, 1, 3]) {
     const undo = backUpMetadata(world)
     restore()
     world.start(1)
-    await untilHeld(world, [2, 3])
+    await untilBlocked(world, [2, 3])
     await assertConflict(world, 2, [2, 3])
     assertKept(world)
 
@@ -240,7 +240,7 @@ for (const elections of [0, 3]) {
     world.start(stale)
     await untilInSync(world)
     restore()
-    await untilHeld(world, [1, 2, 3])
+    await untilBlocked(world, [1, 2, 3])
     await assertConflict(world, 1, [1, 2, 3])
     assertKept(world)
     await world.until(() => [...world.nodes.values()].every((it) => it.incarnation && isFrozen(it.incarnation.controller.image)), 10_000)
@@ -282,7 +282,7 @@ test('dynamic quorum: removing the leader causes no conflict, but restoring the 
   const undo = backUpMetadata(world)
   restore()
   for (const id of [1, 2, 3, stale]) world.start(id)
-  await untilHeld(world, [4, 5, 6])
+  await untilBlocked(world, [4, 5, 6])
   await assertConflict(world, 4, [4, 5, 6])
   assertKept(world)
 
@@ -299,7 +299,7 @@ test('an active controller notices an ensemble that was restored within its sess
   world.start(await change(world))
   await untilInSync(world)
   restore()
-  await untilHeld(world, [1, 2, 3])
+  await untilBlocked(world, [1, 2, 3])
   assertKept(world)
 })
 
@@ -317,7 +317,7 @@ test('a running node gives up its session with an ensemble that was restored to 
   await change(world)
   await world.clock.advance(1_000)
   restore()
-  await untilHeld(world, [1, 2])
+  await untilBlocked(world, [1, 2])
   assertKept(world)
 })
 
@@ -374,7 +374,7 @@ test('a broker holds itself if the controller ignores its position, as Kafka doe
   const restore = backUpMetadata(world)
   await change(world)
   restartAll(world, restore)
-  await world.until(() => world.brokerIds.every((id) => brokerOf(world, id).status().isHeld), 10_000)
+  await world.until(() => world.brokerIds.every((id) => brokerOf(world, id).status().isBlocked), 10_000)
   await world.clock.advance(3_000)
   await assertConflict(world, 2, [2])
   assert.match(world.lines.join('\n'), /node 2 error metadata-conflict.*upgrade the controllers.*check\.enable=false/)
@@ -382,7 +382,7 @@ test('a broker holds itself if the controller ignores its position, as Kafka doe
   assertKept(world)
 
   t.mock.restoreAll()
-  await untilHeld(world, [2, 3, 4])
+  await untilBlocked(world, [2, 3, 4])
   assert.ok(isFrozen(world.image()))
 })
 
@@ -433,7 +433,7 @@ test('a broker does not apply the records of a restored controller that has reac
     hasMixed ||= topics.byName('invoices') !== undefined && configs.ofTopic('orders').has('retention.ms')
   })
   for (const id of [2, 3]) world.thaw(id)
-  await untilHeld(world, [2, 3])
+  await untilBlocked(world, [2, 3])
   assert.doesNotMatch(world.lines.join('\n'), /raft-peer-refuses/)
   assert.equal(hasMixed, false)
   assertKept(world)
@@ -459,25 +459,25 @@ test('paused brokers notice restored controllers that have elected another leade
   for (let count = 0; count < 60; count++) await setRetention(world, peer, count)
   peer.close()
   for (const id of [4, 5]) world.thaw(id)
-  await untilHeld(world, [4, 5])
+  await untilBlocked(world, [4, 5])
   assertKept(world)
 })
 
-test('brokers of a re-created cluster are held and registered, and a sound broker waits with them', async () => {
+test('brokers of a re-created cluster are blocked and registered, and a sound broker waits with them', async () => {
   const world = await startWorld(separate)
   const stale = await change(world)
   world.kill(1)
   world.replaceAllDisks(1, 'manual')
   world.replaceLogDisks(stale)
   world.start(1)
-  await untilHeld(world, [2, 3])
+  await untilBlocked(world, [2, 3])
   world.start(stale)
-  await untilHeld(world, [stale])
+  await untilBlocked(world, [stale])
   await assertConflict(world, stale, [2, 3])
   const admin = world.admin()
   assert.equal((await world.run(admin.metadata([]))).brokers.length, 3)
   admin.close()
-  assert.deepEqual((await ask(world, 2, apis.metadata, { topics: [] })).brokers, [], 'other clients see no held broker')
+  assert.deepEqual((await ask(world, 2, apis.metadata, { topics: [] })).brokers, [], 'other clients see no blocked broker')
   assertKept(world)
 })
 
@@ -495,7 +495,7 @@ test('a broker that was down since before the backup and starts first truncates 
   await world.until(() => world.activeController() !== null && brokerOf(world, 4).status().state === 'running', 20_000)
   await world.clock.advance(3_000)
   for (const id of [2, 3]) world.start(id)
-  await untilHeld(world, [2, 3])
+  await untilBlocked(world, [2, 3])
   assert.ok(isFrozen(world.image()))
   await assertConflict(world, 4, [2, 3])
   assertKept(world)
@@ -519,7 +519,7 @@ test('running brokers outvote a foreign broker, which keeps its logs until its o
   await world.until(() => sound.every((it) => it.started), 20_000)
   await world.clock.advance(1_000)
   world.start(4)
-  await untilHeld(world, [4])
+  await untilBlocked(world, [4])
   await assertConflict(world, 2, [4])
   await createTopic(world, 'new', 2)
   await produce(world, 'new', 'next')
@@ -529,17 +529,17 @@ test('running brokers outvote a foreign broker, which keeps its logs until its o
   world.reconfigure(4, { metadataLossCheckEnable: false })
   world.start(4)
   await world.untilAllServe()
-  assert.equal(heldBrokers(world.image()).size, 0)
+  assert.equal(blockedBrokers(world.image()).size, 0)
 })
 
 test('stopping a foreign broker that has started first thaws the controller', async () => {
   const world = await withForeignBroker()
   for (const id of [1, 4]) world.start(id)
-  await untilHeld(world, [4])
+  await untilBlocked(world, [4])
   const sound = [2, 3].map((id) => world.start(id))
-  await untilHeld(world, [2, 3])
+  await untilBlocked(world, [2, 3])
   await world.stop(4)
-  await world.until(() => sound.every((it) => it.started), heldSilenceMsMax + 5_000)
+  await world.until(() => sound.every((it) => it.started), blockedSilenceMsMax + 5_000)
   await createTopic(world, 'new', 2)
   await produce(world, 'new', 'next')
   assert.equal(world.partition('orders', 0)?.isr.includes(4), false)

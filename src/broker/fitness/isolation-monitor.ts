@@ -73,7 +73,7 @@ export class IsolationMonitor {
     const now = clock.mono()
     const overdueInMs = this.session.leaseUntil - this.leadMs - now
     // A held broker has no session although it reaches the controller.
-    if (overdueInMs > 0 || this.context.view.isHeld) this.endOutage()
+    if (overdueInMs > 0 || this.context.view.isSuspended) this.endOutage()
     else this.observe((this.outage ??= { since: now, state: new IsolationState(), probes: new Map(), observedAt: now }), now)
     this.publish(this.outage?.state.cause ?? null, now)
     this.timer = clock.after(Math.max(observeIntervalMs, overdueInMs), () => this.check(), overdueInMs > 0 ? observeIntervalMs : 0)

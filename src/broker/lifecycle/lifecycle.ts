@@ -14,7 +14,7 @@ import type { BrokerHeartbeatResponse } from '../../protocol/messages/broker-hea
 import type { BrokerRegistrationRequestDraft } from '../../protocol/messages/broker-registration.ts'
 import { type ControllerChannel, NoControllerError } from '../channels/controller-channel.ts'
 import { type StorageReport, storageReportField, storageRequestField } from '../../protocol/repair-fields.ts'
-import { heldBrokerField } from '../../protocol/timeline-fields.ts'
+import { blockedBrokerField } from '../../protocol/timeline-fields.ts'
 import type { Tagged } from '../../protocol/schema.ts'
 
 /**
@@ -55,8 +55,8 @@ export interface LifecycleOptions {
   readonly isRegistrationIncomplete: () => boolean
   /** The controller has assigned a broker epoch. The broker must catch up with the metadata log to that offset. */
   readonly onRegistered: () => void
-  /** The controller holds this broker (decision 0106). The registration is repeated without a time limit. */
-  readonly onHeld?: (isInConflict: boolean) => void
+  /** The controller blocks this broker (decision 0106). The registration is repeated without a time limit. */
+  readonly onBlocked?: (isInConflict: boolean) => void
   /** The controller has another timeline than this broker's heartbeat reported. */
   readonly onOtherTimeline?: () => void
   /** Called before the broker registers as a new incarnation, without a restart. */
@@ -125,7 +125,7 @@ export class BrokerLifecycle {
   private inFlight = false
   /** Counts the calls of `registerAgain`, which make the responses in flight obsolete. */
   private incarnation = 0
-  private wasHeld = false
+  private wasBlocked = false
   private isHeartbeatQueued = false
   private shutdownTimeouts = 0
   private restartShutdownTimer: (() => void) | null = null
@@ -165,7 +165,7 @@ export class BrokerLifecycle {
     }
     this.state = 'starting'
     this.incarnation += 1
-    this.wasHeld = true
+    this.wasBlocked = true
     this.options.onNewIncarnation?.()
     void this.register(this.brokerEpoch, Infinity).then(() => this.sendHeartbeat())
   }
@@ -236,7 +236,7 @@ export class BrokerLifecycle {
       const error = await this.tryToRegister(previousBrokerEpoch)
       if (error === null || this.state === 'stopped') return
       const now = this.ports.clock.mono()
-      if (this.wasHeld) {
+      if (this.wasBlocked) {
         if (error in fatalRegistrationErrors) this.logReregistration(error)
         await sleep(this.ports.clock, this.options.heartbeatIntervalMs)
         continue
@@ -274,8 +274,8 @@ export class BrokerLifecycle {
         { timeoutMs: this.options.requestTimeoutMs, errorOf: (it) => it.errorCode },
       )
       if (incarnation !== this.incarnation) return ErrorCode.STALE_BROKER_EPOCH
-      const held = heldBrokerField.read(response)
-      if (held !== null) this.onHeld(held.isInConflict)
+      const blocked = blockedBrokerField.read(response)
+      if (blocked !== null) this.onBlocked(blocked.isInConflict)
       if (response.errorCode !== ErrorCode.NONE) return response.errorCode
       const isSame = this.state !== 'starting' && response.brokerEpoch === this.brokerEpoch
       this.brokerEpoch = response.brokerEpoch
@@ -288,10 +288,10 @@ export class BrokerLifecycle {
     }
   }
 
-  private onHeld(isInConflict: boolean): void {
+  private onBlocked(isInConflict: boolean): void {
     if (this.state === 'stopped') return
-    this.wasHeld = true
-    if (this.state === 'starting') this.options.onHeld?.(isInConflict)
+    this.wasBlocked = true
+    if (this.state === 'starting') this.options.onBlocked?.(isInConflict)
     else this.options.onOtherTimeline?.()
   }
 
@@ -428,7 +428,7 @@ export class BrokerLifecycle {
 
   private async handleResponse(response: BrokerHeartbeatResponse): Promise<void> {
     if (this.state === 'stopped') return
-    if (heldBrokerField.read(response) !== null) return this.options.onOtherTimeline?.()
+    if (blockedBrokerField.read(response) !== null) return this.options.onOtherTimeline?.()
     switch (response.errorCode) {
       case ErrorCode.NONE:
         this.options.onResponse?.(response)

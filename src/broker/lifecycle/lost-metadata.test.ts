@@ -22,7 +22,7 @@ test('brokers without a stored position are held, and keep their logs, when all 
   for (const id of ids) world.node(id).disk.removeTree(`/metadata/${id}/__cluster_metadata-0`)
   for (const id of ids) world.node(id).disk.remove(`/data/${id}/${positionFileName}`)
   const instances = ids.map((id) => world.start(id))
-  await world.until(() => instances.every((instance) => instance.broker.status().isHeld), 20_000)
+  await world.until(() => instances.every((instance) => instance.broker.status().isBlocked), 20_000)
   for (const id of ids) assert.deepEqual(textsOf(world.recordsOf(id, 't', 0)), ['a'])
 })
 

@@ -196,9 +196,9 @@ export class MetadataManager {
         this.onExcludedBrokers(excludedBrokersOf(fields))
       },
       // The controller has checked the stored position at the registration.
-      withPosition: (fields) => (view.isHeld && view.hold === null ? fields : this.timelineCheck.field(fields)),
-      onHeld: (isInConflict) => {
-        this.timelineCheck.setHold(isInConflict ? 'conflict' : 'waiting')
+      withPosition: (fields) => (view.isSuspended && view.blockReason === null ? fields : this.timelineCheck.field(fields)),
+      onBlocked: (isInConflict) => {
+        this.timelineCheck.setBlockReason(isInConflict ? 'conflict' : 'waiting')
         this.publisher.maybeStartReplicas()
       },
       onOtherTimeline: () => {
@@ -209,9 +209,9 @@ export class MetadataManager {
         this.incarnationId = createIncarnationId(ports, this.lifecycle.brokerEpoch)
       },
       onRegistered: () => {
-        // The view of a held broker may show a timeline that has been replaced since.
-        if (view.hold !== null) {
-          this.timelineCheck.setHold(null)
+        // The view of a blocked broker may show a timeline that has been replaced since.
+        if (view.blockReason !== null) {
+          this.timelineCheck.setBlockReason(null)
           this.quorum.reload()
         }
         for (const directory of directories) void directory.markRunning(this.lifecycle.brokerEpoch)

@@ -19,7 +19,7 @@ import type { MetadataView } from '../metadata/metadata-view.ts'
 import { hasRegistration } from '../metadata/registration.ts'
 import { recoveryOffsetKey } from '../../metadata/quorum-recovery.ts'
 import { isControllerKey } from '../../metadata/controller-keys.ts'
-import { heldBrokers, locate, positionOf, timelineOf } from '../../metadata/timeline.ts'
+import { blockedBrokers, locate, positionOf, timelineOf } from '../../metadata/timeline.ts'
 
 /** The parts that act on the metadata. */
 export interface MetadataSubscribers {
@@ -97,12 +97,12 @@ export class MetadataPublisher {
       view.appliedOffset >= 0 && locate(timelineOf(image), positionOf(imageBefore, view.appliedOffset), snapshot.endOffset) === 'outside'
     if (isRewind) gate.close()
     const isAdmitted = (): boolean => this.check.admits(image, snapshot.endOffset) && !this.backup.isMissingFrom(image, snapshot.endOffset)
-    if (!view.isHeld && (isRewind || !isAdmitted())) this.suspend()
+    if (!view.isSuspended && (isRewind || !isAdmitted())) this.suspend()
     view.replaceWith(snapshot, image, isRewind)
     this.recentChanges.onSnapshot(snapshot, imageBefore, view.image)
     groups.onMetadataReplaced(namesBefore)
     if (this.replicasState !== 'waiting') this.check.storeAround(() => replicas.hosted.resync())
-    if (!view.isHeld) this.backup.onMetadata(null)
+    if (!view.isSuspended) this.backup.onMetadata(null)
     this.maybeStartReplicas()
     lifecycle.onMetadataApplied(false)
   }
@@ -113,18 +113,18 @@ export class MetadataPublisher {
     const { nodeId } = view.config
     if (this.replicasState !== 'waiting' || lifecycle.state === 'stopped') return
     if (!lifecycle.isRegistered) {
-      if (view.hold !== null && heldBrokers(view.image).has(nodeId)) this.serveWithoutReplicas()
+      if (view.blockReason !== null && blockedBrokers(view.image).has(nodeId)) this.serveWithoutReplicas()
       return
     }
     if (view.appliedOffset < lifecycle.brokerEpoch || !hasRegistration(view.image, nodeId, lifecycle.brokerEpoch)) return
     // Kafka's controllers and older releases admit any broker. All that this broker has acted on must precede its registration.
     if (!check.admits(view.image, lifecycle.brokerEpoch)) {
-      check.holdUnnoticed()
+      check.blockUnnoticed()
       return this.serveWithoutReplicas()
     }
-    check.setHold(null)
+    check.setBlockReason(null)
     if (!this.backup.admitsView()) return
-    view.isHeld = false
+    view.isSuspended = false
     this.backup.onMetadata(null)
     this.replicasState = 'starting'
     if (view.acls !== null) view.acls.authorizer.isLoaded = true
@@ -133,14 +133,14 @@ export class MetadataPublisher {
 
   /** Closes the replicas without changing their logs. They open again when a new registration has passed the timeline check. */
   suspend(): void {
-    if (!this.view.isHeld) this.subscribers().replicas.suspend()
-    this.view.isHeld = true
+    if (!this.view.isSuspended) this.subscribers().replicas.suspend()
+    this.view.isSuspended = true
     this.replicasState = 'waiting'
     this.suspensions += 1
     this.lifecycle.registerAgain()
   }
 
-  /** Operators need a held broker to diagnose and to end the conflict. */
+  /** Operators need a blocked broker to diagnose and to end the conflict. */
   private serveWithoutReplicas(): void {
     if (this.view.acls !== null) this.view.acls.authorizer.isLoaded = true
     this.subscribers().gate.open()
@@ -158,7 +158,7 @@ export class MetadataPublisher {
     // The replicas clear `removedTopics`.
     const purgedIds = new Set([...changes.topicsDeleted.keys()].filter((id) => view.removedTopics.get(id)?.isPurged === true))
     // Kafka's controller writes a NoOpRecord twice a second.
-    if (!view.isHeld && records.some((it) => it.type !== 'noOp')) this.check.store()
+    if (!view.isSuspended && records.some((it) => it.type !== 'noOp')) this.check.store()
     this.recentChanges.onBatch(batch, changes, view.image)
     if (startsFailover(changes)) lifecycle.onFailoverStarted()
     if (lifecycle.state === 'shutting-down' && advancesFailover(changes, view.image)) lifecycle.onShutdownProgress()

@@ -121,7 +121,7 @@ export class SettingsBackup {
 
   private save(): Millis {
     const { view, ports } = this.context
-    if (view.isHeld || !this.isChanged) return NEVER
+    if (view.isSuspended || !this.isChanged) return NEVER
     const text = this.encode()
     const position = positionOf(view.image, view.appliedOffset)
     if (this.copy?.text !== text || this.copy.position.generation !== position.generation || this.lost !== null)

@@ -73,13 +73,14 @@ export class TimelineCheck {
     return result
   }
 
-  /** Sets the view's `hold`, and logs a change. */
-  setHold(hold: MetadataView['hold'], remedy = conflictRemedy): void {
+  /** Sets the view's `blockReason`, and logs a change. */
+  setBlockReason(reason: MetadataView['blockReason'], remedy = conflictRemedy): void {
     const { view, log, position } = this
-    if (hold === view.hold) return
-    view.hold = hold
-    if (hold === null) return log.write('info', 'metadata-conflict-ended', 'The conflict about the metadata has ended; this broker resumes')
-    if (hold === 'waiting') {
+    if (reason === view.blockReason) return
+    view.blockReason = reason
+    if (reason === null)
+      return log.write('info', 'metadata-conflict-ended', 'The conflict about the metadata has ended; this broker resumes')
+    if (reason === 'waiting') {
       const message = `This broker waits, because the metadata lacks changes that other brokers have acted on. ${conflictRemedy}`
       return log.write('warn', 'metadata-conflict', message)
     }
@@ -90,12 +91,12 @@ export class TimelineCheck {
     log.write('error', 'metadata-conflict', message)
   }
 
-  /** Holds the broker although the controller has admitted it. That controller runs Kafka or an older release, and cannot recover. */
-  holdUnnoticed(): void {
+  /** Blocks the broker although the controller has admitted it. That controller runs Kafka or an older release, and cannot recover. */
+  blockUnnoticed(): void {
     const remedy =
       "Bring back the current metadata, or upgrade the controllers to this release and run 'odradek metadata recover'. " +
       `To accept the metadata as it is, start once with ${lossCheckKey}=false; the broker then sets aside the logs that it does not list.`
-    this.setHold('conflict', remedy)
+    this.setBlockReason('conflict', remedy)
   }
 
   async close(): Promise<void> {

@@ -59,7 +59,7 @@ export class DeletedLogs {
     const kept = this.restorable(directory).filter((it) => !it.isStray && it.reserving === null && !isRecentlyReserved(it, now))
     if (kept.length === 0) return
     // Outdated metadata may have a shorter retention, or the deletion of a topic that was restored since.
-    const isPaused = view.isHeld || recoveryOffsetOf(view.image) !== null
+    const isPaused = view.isSuspended || recoveryOffsetOf(view.image) !== null
     const deletedUntil = isPaused ? -Infinity : now - view.config.deletedTopicRetentionMs
     for (const { logs, reason } of selectExpired(kept, deletedUntil, this.missingBytes(directory))) {
       const reserved = logs.filter((it) => directory.kept.isReserved(it.path))

@@ -45,9 +45,9 @@ export class MetadataView {
    */
   continuity: 'proven' | 'unknown' | 'broken' = 'unknown'
   /** The broker must not act on the image: it is still loading, or in doubt. */
-  isHeld = true
-  /** Why the broker is held, if it has rejected the metadata (`conflict`) or another broker has (`waiting`). */
-  hold: 'conflict' | 'waiting' | null = null
+  isSuspended = true
+  /** Why the broker is blocked, if it has rejected the metadata (`conflict`) or another broker has (`waiting`). */
+  blockReason: 'conflict' | 'waiting' | null = null
   /** The static configuration, overlaid with the dynamic broker configuration. */
   config: ServerConfig
   /** The entries of `log.dirs` that accept no new replicas (`cordoned.log.dirs`). */

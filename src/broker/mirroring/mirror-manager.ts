@@ -128,8 +128,8 @@ export class MirrorManager {
   }
 
   private reconcileCoordinators(links: readonly MirrorLink[]): void {
-    const { image, isHeld } = this.context.view
-    const own = links.map((it) => it.name).filter((name) => !isHeld && coordinatorOf(image, name) === this.nodeId)
+    const { image, isSuspended } = this.context.view
+    const own = links.map((it) => it.name).filter((name) => !isSuspended && coordinatorOf(image, name) === this.nodeId)
     stopUnless(this.coordinators, (name) => own.includes(name))
     for (const name of own) if (!this.coordinators.has(name)) this.coordinators.set(name, new LinkCoordinator(this.context, name))
   }

@@ -45,7 +45,7 @@ export class GroupCommit {
   private readonly onAdvance: () => void
   private state: 'idle' | 'flushing' | 'failed' = 'idle'
   private waiters: Waiter[] = []
-  private isHeld = false
+  private isPaused = false
   /** The records below it must be flushed, whatever `flush.messages` says. */
   private requiredOffset: Offset = 0
 
@@ -68,7 +68,7 @@ export class GroupCommit {
     if (this.state === 'failed') return
     this.requiredOffset = Math.min(this.requiredOffset, this.log.logEndOffset)
     this.advance()
-    if (this.state === 'flushing' || this.isHeld || !this.isDue) return
+    if (this.state === 'flushing' || this.isPaused || !this.isDue) return
     this.state = 'flushing'
     this.clock.endOfIteration(() => void this.flush())
   }
@@ -94,9 +94,9 @@ export class GroupCommit {
   }
 
   /** While held, no flush starts and waiters keep waiting. */
-  hold(isHeld: boolean): void {
-    this.isHeld = isHeld
-    if (!isHeld) this.refresh()
+  setPaused(isPaused: boolean): void {
+    this.isPaused = isPaused
+    if (!isPaused) this.refresh()
   }
 
   /** Switches to a replacement log that has the same records and has flushed at least as far. */
@@ -135,7 +135,7 @@ export class GroupCommit {
   }
 
   private async flush(): Promise<void> {
-    while (this.state === 'flushing' && this.isDue && !this.isHeld) {
+    while (this.state === 'flushing' && this.isDue && !this.isPaused) {
       const { log } = this
       try {
         await log.flush()

@@ -241,8 +241,8 @@ export class HostedPartition implements Sleeper {
   }
 
   /** While held, `flush.messages` starts no flush, and requests that need one keep waiting. */
-  holdFlushes(isHeld: boolean): void {
-    this.groupCommit.hold(isHeld)
+  pauseFlushes(isPaused: boolean): void {
+    this.groupCommit.setPaused(isPaused)
   }
 
   /** Switches to the future log that has replaced the current log. */

@@ -5,7 +5,7 @@ import { append, clean, compactedWorld, recordsOf, start } from '../../log/compa
 import type { PartitionLog } from '../../log/partition-log.ts'
 import { asRead } from '../../sim/log-world.ts'
 import { ManualClock } from '../../sim/manual-clock.ts'
-import { LaggingFollowers, removalHoldMsMax } from './lagging-followers.ts'
+import { LaggingFollowers, removalDelayMsMax } from './lagging-followers.ts'
 
 /** A log whose tombstone at offset 2 has expired, and goes with the next pass. */
 async function withExpiredTombstone() {
@@ -41,7 +41,7 @@ test('a follower that does not advance delays a removal only for a while, and mu
     assert.ok(followers.admit(log, log.logEndOffset, fetch))
     await pass(() => followers.removalLimit())
     assert.equal((await recordsOf(log)).includes('2 deleted'), isKept)
-    await clock.advance(removalHoldMsMax)
+    await clock.advance(removalDelayMsMax)
   }
   assert.ok(!followers.admit(log, log.logEndOffset, fetch))
 })

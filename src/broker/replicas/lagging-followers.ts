@@ -5,7 +5,7 @@ import type { PartitionLog } from '../../log/partition-log.ts'
 import type { CompactionState } from '../../protocol/compaction-state.ts'
 
 /** A follower that has not advanced for this long no longer delays removals, so a dead replica cannot make the log grow. */
-export const removalHoldMsMax: Millis = 300_000
+export const removalDelayMsMax: Millis = 300_000
 
 export interface FollowerFetch {
   readonly replicaId: NodeId
@@ -59,7 +59,7 @@ export class LaggingFollowers {
 
   /** The lowest log end offset of the followers that are making progress; Infinity if there is none. */
   removalLimit(): Offset {
-    const since = this.clock.mono() - removalHoldMsMax
+    const since = this.clock.mono() - removalDelayMsMax
     return Math.min(...[...this.followers.values()].map((it) => (it.advancedAt > since ? it.fetch.fetchOffset : Infinity)))
   }
 }

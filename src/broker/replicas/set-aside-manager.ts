@@ -56,7 +56,7 @@ export class SetAsideManager {
 
   /** The logs that need an operator. The old log of a replica that starts over needs none while the leader has its records. */
   undecided(logs = this.list()): readonly ListedSetAside[] {
-    return logs.filter((it) => !it.isReplaced && (this.context.view.isHeld || !this.isSpareDuplicate(it)))
+    return logs.filter((it) => !it.isReplaced && (this.context.view.isSuspended || !this.isSpareDuplicate(it)))
   }
 
   findings(): readonly NodeFinding[] {
@@ -89,7 +89,7 @@ export class SetAsideManager {
   expire(directory: LogDirectory): void {
     this.markReplaced(directory)
     const spare = directory.setAside.all().filter((it) => it.replacedAt > 0 || this.isSpareDuplicate(it))
-    if (spare.length === 0 || this.context.view.isHeld) return
+    if (spare.length === 0 || this.context.view.isSuspended) return
     const isSpaceLow = this.deletedLogs.missingBytes(directory) > 0
     const replacedUntil = this.context.ports.clock.wall() - replacedRetentionMs
     for (const log of spare) {
@@ -121,8 +121,8 @@ export class SetAsideManager {
   }
 
   private isNeededAgain({ sizeBytes, topicId, partition, lastEpoch }: SetAsideLog): boolean {
-    const { image, isHeld } = this.context.view
-    if (sizeBytes === 0 || isHeld || image.partition(topicId, partition) === undefined) return false
+    const { image, isSuspended } = this.context.view
+    if (sizeBytes === 0 || isSuspended || image.partition(topicId, partition) === undefined) return false
     return mayHaveLostRecords(image, topicId, partition, lastEpoch)
   }
 
@@ -130,7 +130,7 @@ export class SetAsideManager {
     const { view, config } = this.context
     const { image } = view
     if (reason !== 'stray' && sizeBytes === 0) return true
-    if (!isRefetched(reason) || view.isHeld) return false
+    if (!isRefetched(reason) || view.isSuspended) return false
     const current = topicId === NO_UUID ? image.topics.byName(topic) : image.topics.byId(topicId)
     if (current === undefined) return continuityOf(this.context) !== 'broken'
     const state = current.partitions[partition]

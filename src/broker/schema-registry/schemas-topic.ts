@@ -40,7 +40,7 @@ export class SchemasTopic {
   /** Asks the controller if this broker's metadata lacks the topic, because another broker may just have created it. */
   async exists(): Promise<boolean> {
     // The controller may have lost the topic and the counter of ids.
-    if (this.context.view.hold !== null)
+    if (this.context.view.blockReason !== null)
       throw new RestError('unavailable', 'The metadata conflicts with the data of a broker. Run "odradek health".')
     return this.context.view.image.topics.byName(SCHEMAS_TOPIC) !== undefined || (await this.reserve(0, false)).hasTopic
   }

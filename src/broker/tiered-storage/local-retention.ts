@@ -11,7 +11,7 @@ import { loadManifest, verifyIndexes } from '../../log/remote/segment-objects.ts
 import type { ClosedSegment } from '../../log/segment-export.ts'
 import type { TieredReplica } from './context.ts'
 import { isDamage } from './partition-listing.ts'
-import type { RebuildHold } from './rebuild-hold.ts'
+import type { RetentionDelay } from './retention-delay.ts'
 import { haveSameEpochs } from './tiering-rules.ts'
 
 /** A listing starts this many segments early, because a new leader's first segment may start before the known ones. */
@@ -20,13 +20,13 @@ const lookBackSegments = 8
 const roundMs: Millis = 1_000
 
 /** Returns true if more segments can be deleted at once. */
-export async function deleteLocalSegments(tiered: TieredReplica, hold: RebuildHold): Promise<boolean> {
+export async function deleteLocalSegments(tiered: TieredReplica, delay: RetentionDelay): Promise<boolean> {
   const { hosted, damage, context } = tiered
   const { log, replica } = hosted
   const from = Math.max(log.localLogStartOffset, log.logStartOffset)
   const expiredUntil = Math.max(log.logStartOffset, Math.min(log.localRetentionOffset(context.ports.clock.wall()), replica.highWatermark))
   const boundaryBelow = (limit: Offset): Offset => log.closedSegments().findLast((it) => it.endOffset <= limit)?.endOffset ?? 0
-  const deletableUntil = (): Offset => boundaryBelow(Math.min(hold.limit(expiredUntil), coveredUntil(damage.view.intactChain, from)))
+  const deletableUntil = (): Offset => boundaryBelow(Math.min(delay.limit(expiredUntil), coveredUntil(damage.view.intactChain, from)))
   // A follower learns of uploads only from a listing.
   if ((hosted.isLeader ? deletableUntil() : boundaryBelow(expiredUntil)) === 0) return false
 
@@ -35,7 +35,7 @@ export async function deleteLocalSegments(tiered: TieredReplica, hold: RebuildHo
   const until = isUnchanged() ? deletableUntil() : 0
   if (until === 0) return false
   const verified = await context.comparisons.run(() => verifyUntil(tiered, until, isUnchanged))
-  const count = isUnchanged() ? await log.deleteLocalSegmentsBelow(Math.min(verified, hold.limit(expiredUntil))) : 0
+  const count = isUnchanged() ? await log.deleteLocalSegmentsBelow(Math.min(verified, delay.limit(expiredUntil))) : 0
   if (count === 0) return false
   context.ports.log.write(
     'info',

@@ -17,7 +17,7 @@ import { maybeRecordElection, recoverLeader, recoveryProblem, unstoredElection }
 import { deleteLocalSegments } from './local-retention.ts'
 import { isDamage, PartitionListing } from './partition-listing.ts'
 import { RebuildCheck } from './rebuild-check.ts'
-import { RebuildHold } from './rebuild-hold.ts'
+import { RetentionDelay } from './retention-delay.ts'
 import { RemoteDamage } from './remote-damage.ts'
 import {
   deleteExpiredSegments,
@@ -61,7 +61,7 @@ export class TieredPartition implements TieredReplica {
   readonly listing: PartitionListing
   readonly damage: RemoteDamage = new RemoteDamage(this)
   readonly rebuildCheck: RebuildCheck
-  private readonly rebuildHold: RebuildHold = new RebuildHold(this)
+  private readonly retentionDelay: RetentionDelay = new RetentionDelay(this)
   private readonly isCurrent: () => boolean
   private readonly roller: SegmentRoller
   private readonly uploader: SegmentUploader
@@ -256,7 +256,7 @@ export class TieredPartition implements TieredReplica {
     // The owner may delete the remote segments that this cluster shares with it.
     if (this.listing.isComplete && this.context.owner.mayWrite) {
       await this.attempt('Local retention', async () => {
-        if (await deleteLocalSegments(this, this.rebuildHold)) this.maintenanceTask.wake()
+        if (await deleteLocalSegments(this, this.retentionDelay)) this.maintenanceTask.wake()
       })
       await this.attempt('Conflict check', () => markConflict(this))
       await this.attempt('Remote deletion', () => deleteExpiredSegments(this))

@@ -6,7 +6,7 @@ import type { HostedStateMachine } from '../../base/state-machine/state-machine-
 import { isActive } from '../../metadata/brokers-image.ts'
 import { ClusterImage } from '../../metadata/image.ts'
 import type { MetadataRecord, RecordType } from '../../metadata/record-types.ts'
-import { isFrozen, isHeldBrokerKey } from '../../metadata/timeline.ts'
+import { isFrozen, isBlockedBrokerKey } from '../../metadata/timeline.ts'
 import { brokerHeartbeat, heartbeatOnThisTimeline } from './brokers/broker-heartbeat.ts'
 import { registerBroker } from './brokers/broker-registration.ts'
 import { continueFailover, fenceBroker } from './brokers/fencing.ts'
@@ -89,7 +89,7 @@ const lateWakeMsMin: Millis = 100
  *  4. A partition's leader is in its ISR and active. ISR members are unfenced, except that without ELR the last member never leaves the
  *     ISR (see partition-change.ts). A sliced failover suspends this for one broker, and nothing else changes a partition meanwhile.
  *  5. While a broker rejects the metadata, the controller is frozen: it changes only registrations, and invariant 4 is suspended for the
- *     held brokers (timeline-conflicts.ts).
+ *     blocked brokers (timeline-conflicts.ts).
  *
  * Kafka's active controller also writes a NoOpRecord every 500 ms so that metrics show the quorum committing. Odradek omits it, because it
  * would wake every node of an idle cluster twice a second.
@@ -103,7 +103,7 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
   private drain: MaintenanceDrain | null = null
   private readonly recovery: UncleanRecovery
   private isActive = false
-  /** A held broker may be fenced and still be in ISRs. */
+  /** A blocked broker may be fenced and still be in ISRs. */
   private hasInactiveIsrMembers = false
   private nextRebalance: Millis = NEVER
   private nextUncleanRound: Millis = NEVER
@@ -154,7 +154,7 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
     // Partition records come in thousands, and a change log for each would cost more than applying it.
     if (record.type === 'partitionChange' && !image.inTransaction) return image.topics.changePartition(record.message, index)
     if (record.type === 'partition' && !image.inTransaction) return image.topics.setPartition(record.message, index)
-    if (record.type === 'config' && isHeldBrokerKey(record.message.name)) this.hasInactiveIsrMembers = true
+    if (record.type === 'config' && isBlockedBrokerKey(record.message.name)) this.hasInactiveIsrMembers = true
     image.apply(record)
     index.follow(image.takeChanges())
   }

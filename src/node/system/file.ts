@@ -36,7 +36,7 @@ export class SystemFile implements File {
   }
 
   /** Delays the closing of an open descriptor until the returned function is called. */
-  hold(): () => void {
+  retain(): () => void {
     this.pendingCalls += 1
     return () => {
       try {

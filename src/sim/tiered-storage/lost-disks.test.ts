@@ -11,7 +11,7 @@ import { tieringProblems, tieringWarnings } from '../../admin/health/tiering-fin
 import { recoverMetadata } from '../../admin/metadata-recovery.ts'
 import { claimKey, encodeLineage } from '../../log/remote/claims.ts'
 import { RECOVERED } from '../../metadata/partition-image.ts'
-import { heldBrokers } from '../../metadata/timeline.ts'
+import { blockedBrokers } from '../../metadata/timeline.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { buildBatch } from '../../protocol/records/batch-builder.ts'
@@ -382,7 +382,7 @@ test('after a metadata recovery, a short log continues after the segments whose 
   await world.stop(1)
   for (const { path, image } of images) restoreImage(disk, path, image)
   world.start(1)
-  await until(() => world.activeController() !== null && heldBrokers(world.image()).size === 1)
+  await until(() => world.activeController() !== null && blockedBrokers(world.image()).size === 1)
   await world.clock.advance(1_000)
   await world.run(recoverMetadata(world.admin()))
   await untilLeads()

@@ -91,8 +91,8 @@ async function recoverMetadata(book, deployment, restoreMetadata) {
   await deployment.produce()
   await restoreMetadata()
   await book.untilLogged(deployment.nodes, 'metadata-conflict')
-  const isHeld = async () => (await deployment.untilProblem('metadata-conflict')).nodes.length === deployment.nodes.length
-  await until('every broker has reported the conflict', isHeld, { timeoutMs: 60_000 })
+  const isBlocked = async () => (await deployment.untilProblem('metadata-conflict')).nodes.length === deployment.nodes.length
+  await until('every broker has reported the conflict', isBlocked, { timeoutMs: 60_000 })
   await book.run('odradek health', { status: 2 })
   await book.run('metadata recover', { add: ['--yes'] })
   await book.run('health -b')

@@ -9,7 +9,7 @@ export const brokerFamilies = {
   isIsolated: gauge('odradek_broker_isolated', '1 while the broker is cut off from the cluster and sends its clients to other brokers.'),
   metadataConflict: gauge(
     'odradek_broker_metadata_conflict',
-    '1 while the broker is held, because the metadata lacks changes that a broker has acted on.',
+    '1 while the broker is blocked, because the metadata lacks changes that a broker has acted on.',
   ),
   lateTransactions: gauge(
     'kafka_server_replicamanager_partitionswithlatetransactionscount',

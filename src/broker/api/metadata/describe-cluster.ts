@@ -47,7 +47,7 @@ export function describeClusterHandler(broker: HandlerContext): Handler<'describ
 }
 
 function conflictField(broker: HandlerContext): Tagged {
-  const conflict = conflictSeenBy(broker.brokerId, broker.hold?.() === 'conflict', broker.image)
+  const conflict = conflictSeenBy(broker.brokerId, broker.blockReason?.() === 'conflict', broker.image)
   return conflict === null ? {} : timelineConflictField.write(conflict)
 }
 

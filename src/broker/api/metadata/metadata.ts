@@ -1,5 +1,5 @@
 import { NO_UUID, type NodeId } from '../../../base/units.ts'
-import { heldBrokers } from '../../../metadata/timeline.ts'
+import { blockedBrokers } from '../../../metadata/timeline.ts'
 import type { TopicImage } from '../../../metadata/topics-image.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
@@ -51,10 +51,10 @@ function responseOf(
   context: RequestContext,
 ): ResponseDraftOf<'metadata'> {
   const version = context.apiVersion
-  // Operators' tools must reach a held broker. Other clients and readiness probes would take it for one that serves.
-  const held = heldBrokers(broker.image)
+  // Operators' tools must reach a blocked broker. Other clients and readiness probes would take it for one that serves.
+  const blocked = blockedBrokers(broker.image)
   const isListed = (id: NodeId): boolean =>
-    (held.has(id) || (id === broker.brokerId && Boolean(broker.hold?.()))) && senderKindOf(context.clientId) === 'tool'
+    (blocked.has(id) || (id === broker.brokerId && Boolean(broker.blockReason?.()))) && senderKindOf(context.clientId) === 'tool'
   const alive = brokersOf(broker.image, context.connection.listenerName).filter((it) => !it.fenced || isListed(it.nodeId))
   const includesClusterOperations = version >= 8 && version <= 10 && request.includeClusterAuthorizedOperations
   return {

@@ -54,7 +54,7 @@ export function readinessRules({ view, hosted, groups, transactions }: Readiness
   let hasSeenBroker = false
   const firstBroker = (): Delay => {
     hasSeenBroker ||= [...view.image.brokers.all()].some((it) => !it.fenced)
-    return hasSeenBroker || view.hold !== null ? null : 'loading'
+    return hasSeenBroker || view.blockReason !== null ? null : 'loading'
   }
 
   return {

@@ -267,7 +267,7 @@ for (const [name, emptied, ageMs, problem] of [
 const firstCompaction = { id: 1, removedBelow: 9, cleanedBelow: 9, cleanedEpoch: 0 }
 for (const [name, laterCompaction, lagMs, problem] of [
   ['continues if the source removed its tombstones before', firstCompaction, 5_000, undefined],
-  ['continues if the source sends no compaction', undefined, 5_000, undefined],
+  ['continues if the source sends no compaction state', undefined, 5_000, undefined],
   ['continues after a removal within delete.retention.ms', { ...firstCompaction, id: 2 }, 500, undefined],
   ['continues after a removal among the copied records', { ...firstCompaction, id: 2, removedBelow: 3 }, 5_000, undefined],
   ['fails after a later removal ahead of it', { ...firstCompaction, id: 2 }, 5_000, 'missed-tombstones'],

@@ -188,11 +188,11 @@ export class ReplicaMove {
     return known !== undefined && known === this.target.identity?.directoryId
   }
 
-  /** Holds back flushes of the source for about the duration of one flush. */
+  /** Pauses flushes of the source for about the duration of one flush. */
   private async replaceLog(): Promise<void> {
     const { partition, copy } = this
     await copy.log.flush()
-    partition.holdFlushes(true)
+    partition.pauseFlushes(true)
     try {
       for (let attempts = 0; attempts < attemptsMax && this.state === 'copying'; attempts += 1) {
         while (this.state === 'copying' && copy.lag > 0 && (await copy.step(stepBytes)) > 0);
@@ -202,7 +202,7 @@ export class ReplicaMove {
         if (this.swap()) return
       }
     } finally {
-      partition.holdFlushes(false)
+      partition.pauseFlushes(false)
     }
     await this.deps.throttle.pause(waitPauseMs)
   }

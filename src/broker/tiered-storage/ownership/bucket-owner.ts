@@ -118,7 +118,7 @@ export class BucketOwner {
   /** Follows the metadata. Call it several times per renewal interval. */
   observe(): void {
     const { ownership, seen } = this
-    if (this.task.isStopped || this.context.view.isHeld) return
+    if (this.task.isStopped || this.context.view.isSuspended) return
     for (const file of this.files) file.maybeWrite(ownership)
     if (ownership.sequence !== seen.sequence && ownership.recoveries === timelineOf(this.context.view.image).generation) {
       // A broker of this cluster has made a claim.
@@ -221,7 +221,7 @@ export class BucketOwner {
     this.observe()
     if (this.now < this.renewAt) return Math.ceil(this.renewAt - this.now)
     this.scheduleRenewal()
-    if (view.isHeld) return 0
+    if (view.isSuspended) return 0
     if (tieredTopics(view.image).length + remoteDeletionsOf(view.image).length === 0) {
       this.isWaiting = false
       return 0

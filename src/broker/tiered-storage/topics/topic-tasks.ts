@@ -79,7 +79,7 @@ export class TopicTasks {
   private get isResponsible(): boolean {
     const { brokers } = this.context.view.image
     const active = Array.from(brokers.all(), (it) => it.id).filter((id) => brokers.isActive(id))
-    return !this.isStopped && this.owner.mayWrite && !this.context.view.isHeld && Math.min(...active) === this.context.config.nodeId
+    return !this.isStopped && this.owner.mayWrite && !this.context.view.isSuspended && Math.min(...active) === this.context.config.nodeId
   }
 
   private async writeTopicObjects(): Promise<Millis> {

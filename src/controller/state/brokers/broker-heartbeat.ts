@@ -3,12 +3,12 @@ import { sameList } from '../../../base/lists.ts'
 import type { Millis, Offset } from '../../../base/units.ts'
 import { type BrokerImage, isActive } from '../../../metadata/brokers-image.ts'
 import { hasCordonedDirectories } from '../../../metadata/metadata-version.ts'
-import { heldBrokers, isFrozen, locate, timelineOf, verify } from '../../../metadata/timeline.ts'
+import { blockedBrokers, isFrozen, locate, timelineOf, verify } from '../../../metadata/timeline.ts'
 import { busyPartitionsField } from '../../../protocol/busy-partitions.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { sessionExtensionField } from '../../../protocol/extended-timeout.ts'
-import { heldBrokerField, timelinePositionField, storedPositionField } from '../../../protocol/timeline-fields.ts'
-import { holdBroker } from '../cluster/timeline-conflicts.ts'
+import { blockedBrokerField, timelinePositionField, storedPositionField } from '../../../protocol/timeline-fields.ts'
+import { blockBroker } from '../cluster/timeline-conflicts.ts'
 import type { ControllerRequest, ControllerResponse } from '../commands.ts'
 import type { ControllerState, RecordBatch } from '../state.ts'
 import { beginControlledShutdown, fenceBroker, removeFromDirectories, unfenceBroker } from './fencing.ts'
@@ -33,13 +33,13 @@ type BrokerPhase = 'fenced' | 'unfenced' | 'controlled shutdown' | 'shut down'
 /** BrokerHeartbeat (63) v0–2, ReplicationControlManager.processBrokerHeartbeat. */
 export function brokerHeartbeat(state: ControllerState, now: Millis, request: Request, out: RecordBatch): Response {
   if (runsOnThisTimeline(state, now, request, out)) return heartbeatOnThisTimeline(state, now, request, out)
-  return { errorCode: ErrorCode.STALE_BROKER_EPOCH, shouldShutDown: false, ...heldBrokerField.write({ isInConflict: true }) }
+  return { errorCode: ErrorCode.STALE_BROKER_EPOCH, shouldShutDown: false, ...blockedBrokerField.write({ isInConflict: true }) }
 }
 
 export function heartbeatOnThisTimeline(state: ControllerState, now: Millis, request: Request, out: RecordBatch): Response {
   const broker = state.image.brokers.byId(request.brokerId)
-  // The registration of a held broker may have the endpoints of another process.
-  if (broker === undefined || broker.epoch !== request.brokerEpoch || heldBrokers(state.image).has(broker.id))
+  // The registration of a blocked broker may have the endpoints of another process.
+  if (broker === undefined || broker.epoch !== request.brokerEpoch || blockedBrokers(state.image).has(broker.id))
     return { errorCode: ErrorCode.STALE_BROKER_EPOCH, shouldShutDown: false }
   state.sessions.touch(now, broker, request.currentMetadataOffset)
   const stored = storedPositionField.read(request)
@@ -73,7 +73,7 @@ export function heartbeatOnThisTimeline(state: ControllerState, now: Millis, req
   }
 }
 
-/** A broker on another timeline reloads the metadata and registers again. It is held at once, so that nothing changes until then. */
+/** A broker on another timeline reloads the metadata and registers again. It is blocked at once, so that nothing changes until then. */
 function runsOnThisTimeline(state: ControllerState, now: Millis, request: Request, out: RecordBatch): boolean {
   const { image, nextOffset, timelineReports } = state
   const field = timelinePositionField.read(request)
@@ -85,7 +85,7 @@ function runsOnThisTimeline(state: ControllerState, now: Millis, request: Reques
   if (location === 'inside' && isRegistered) timelineReports.confirming.add(broker.id)
   if (location !== 'outside') return true
   if (isRegistered && !field.acceptsLoss && verify(image, position, nextOffset) === 'conflict')
-    holdBroker(state, now, broker, { isInConflict: true, position }, out)
+    blockBroker(state, now, broker, { isInConflict: true, position }, out)
   return false
 }
 

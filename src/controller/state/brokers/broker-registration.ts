@@ -7,12 +7,12 @@ import { DIRECTORY_LOST, directoryOf, isReservedDirectory } from '../../../metad
 import { recoveryOffsetOf } from '../../../metadata/quorum-recovery.ts'
 import { isOdradekBroker } from '../../../metadata/session-times.ts'
 import { METADATA_VERSION } from '../../../metadata/supported-features.ts'
-import { heldBrokerRecord, heldBrokers, timelineOf, verify } from '../../../metadata/timeline.ts'
+import { blockedBrokerRecord, blockedBrokers, timelineOf, verify } from '../../../metadata/timeline.ts'
 import type { ErrorName } from '../../../protocol/errors.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { heldBrokerField, timelinePositionField } from '../../../protocol/timeline-fields.ts'
+import { blockedBrokerField, timelinePositionField } from '../../../protocol/timeline-fields.ts'
 import { storedTopicsField } from '../../../protocol/metadata-loss-fields.ts'
-import { holdBroker } from '../cluster/timeline-conflicts.ts'
+import { blockBroker } from '../cluster/timeline-conflicts.ts'
 import { skipProducerIds } from '../cluster/producer-ids.ts'
 import type { ControllerRequest, ControllerResponse, RequestContext } from '../commands.ts'
 import { supportsMirroring, usesMirroring } from '../mirrors/node-support.ts'
@@ -33,7 +33,7 @@ type Response = ControllerResponse<'brokerRegistration'>
  *
  * A broker that cannot prove that it kept its data (see `keptAllData`) is treated as after an unclean shutdown: it also leaves the ELR.
  *
- * A broker that has acted on records which this metadata lacks is held, and so is any new incarnation while the controller is frozen. A held
+ * A broker that has acted on records which this metadata lacks is blocked, and so is any new incarnation while the controller is frozen. A blocked
  * broker repeats its request until it is admitted.
  */
 export function registerBroker(state: ControllerState, now: Millis, request: Request, context: RequestContext, out: RecordBatch): Response {
@@ -42,9 +42,9 @@ export function registerBroker(state: ControllerState, now: Millis, request: Req
   if (error !== null) return { errorCode: ErrorCode[error] }
   const same = existing !== undefined && existing.incarnationId === request.incarnationId ? existing : undefined
   const isInConflict = hasOtherTimeline(state, request, existing)
-  const held = heldBrokers(state.image)
-  const mustWait = same === undefined && [...held].some(([id, { reason }]) => reason === 'conflict' && id !== request.brokerId)
-  if (isInConflict || mustWait) return hold(state, now, request, isInConflict, out)
+  const blocked = blockedBrokers(state.image)
+  const mustWait = same === undefined && [...blocked].some(([id, { reason }]) => reason === 'conflict' && id !== request.brokerId)
+  if (isInConflict || mustWait) return block(state, now, request, isInConflict, out)
   const epoch = same?.epoch ?? state.nextOffset
   const version = state.image.metadataVersion
   out.add('registerBroker', {
@@ -66,7 +66,7 @@ export function registerBroker(state: ControllerState, now: Millis, request: Req
     removeAfterDataLoss(state, request.brokerId, lost, out)
     if (existing !== undefined && !keptAllData(state, existing, request, context)) skipProducerIds(state, request.brokerId, epoch, out)
   }
-  if (held.has(request.brokerId)) out.add('config', heldBrokerRecord(request.brokerId, null))
+  if (blocked.has(request.brokerId)) out.add('config', blockedBrokerRecord(request.brokerId, null))
   state.sessions.touch(now, { id: request.brokerId, epoch, features: request.features }, NO_OFFSET)
   return { errorCode: ErrorCode.NONE, brokerEpoch: epoch }
 }
@@ -81,9 +81,9 @@ function featuresOf({ features }: Request): BrokerImage['features'] {
 
 /**
  * An existing registration keeps its epoch and directories, which decide later whether the broker has kept its data. Kafka and older
- * releases cannot be held: they exit after a conflict, and retry while the controller is frozen.
+ * releases cannot be blocked: they exit after a conflict, and retry while the controller is frozen.
  */
-function hold(state: ControllerState, now: Millis, request: Request, isInConflict: boolean, out: RecordBatch): Response {
+function block(state: ControllerState, now: Millis, request: Request, isInConflict: boolean, out: RecordBatch): Response {
   const field = timelinePositionField.read(request)
   if (field === null) return { errorCode: isInConflict ? ErrorCode.INCONSISTENT_CLUSTER_ID : ErrorCode.BROKER_NOT_AVAILABLE }
   const broker = state.image.brokers.byId(request.brokerId) ?? {
@@ -98,8 +98,8 @@ function hold(state: ControllerState, now: Millis, request: Request, isInConflic
     logDirs: [...request.logDirs].sort(),
     cordonedLogDirs: null,
   }
-  holdBroker(state, now, { ...broker, endpoints: endpointsOf(request) }, { isInConflict, position: field.positions[0] ?? null }, out)
-  return { errorCode: ErrorCode.BROKER_NOT_AVAILABLE, ...heldBrokerField.write({ isInConflict }) }
+  blockBroker(state, now, { ...broker, endpoints: endpointsOf(request) }, { isInConflict, position: field.positions[0] ?? null }, out)
+  return { errorCode: ErrorCode.BROKER_NOT_AVAILABLE, ...blockedBrokerField.write({ isInConflict }) }
 }
 
 /**

@@ -4,8 +4,8 @@ import { type BrokerImage, brokerToRecord } from '../../../metadata/brokers-imag
 import type { ClusterImage } from '../../../metadata/image.ts'
 import { recoveryGaps, recoveryOffsetOf } from '../../../metadata/quorum-recovery.ts'
 import {
-  heldBrokerRecord,
-  heldBrokers,
+  blockedBrokerRecord,
+  blockedBrokers,
   type TimelinePosition,
   timelineOf,
   timelineRecord,
@@ -30,8 +30,8 @@ export const commandsWhileFrozen: ReadonlySet<ControllerCommand['api']> = new Se
 export const frozenMessage =
   "The controller makes no changes, because its metadata lacks changes that brokers have acted on. Run 'odradek health' for the remedy."
 
-/** A held broker that is silent for this long is released, so that stopping a foreign broker thaws the controller. */
-export const heldSilenceMsMax: Millis = 10_000
+/** A blocked broker that is silent for this long is released, so that stopping a foreign broker thaws the controller. */
+export const blockedSilenceMsMax: Millis = 10_000
 
 export interface TimelineConflict {
   readonly brokerId: NodeId
@@ -42,7 +42,7 @@ export interface TimelineConflict {
 /** The brokers' latest reports about the timeline. They are not in the log, so each controller collects them again. */
 export class TimelineReports {
   private readonly image: ClusterImage
-  private readonly heldAt = new Map<NodeId, Millis>()
+  private readonly blockedAt = new Map<NodeId, Millis>()
   /** The brokers whose last heartbeat proved that they run on this timeline. */
   readonly confirming = new Set<NodeId>()
   /** From each broker's last heartbeat (`storedPositionField`). Unlike a session, it outlasts a shutdown. */
@@ -54,29 +54,29 @@ export class TimelineReports {
   }
 
   begin(now: Millis): void {
-    this.heldAt.clear()
+    this.blockedAt.clear()
     this.storedPositions.clear()
     this.confirming.clear()
     this.activatedAt = now
   }
 
-  onHeld(now: Millis, broker: NodeId): void {
-    this.heldAt.set(broker, now)
+  onBlocked(now: Millis, broker: NodeId): void {
+    this.blockedAt.set(broker, now)
     this.confirming.delete(broker)
   }
 
   get nextReleaseAt(): Millis {
     let next = NEVER
-    for (const id of heldBrokers(this.image).keys()) next = Math.min(next, this.releaseAt(id))
+    for (const id of blockedBrokers(this.image).keys()) next = Math.min(next, this.releaseAt(id))
     return next
   }
 
   releaseSilent(now: Millis, out: RecordBatch): void {
-    for (const id of heldBrokers(this.image).keys()) if (this.releaseAt(id) <= now) out.add('config', heldBrokerRecord(id, null))
+    for (const id of blockedBrokers(this.image).keys()) if (this.releaseAt(id) <= now) out.add('config', blockedBrokerRecord(id, null))
   }
 
   private releaseAt(broker: NodeId): Millis {
-    return (this.heldAt.get(broker) ?? this.activatedAt) + heldSilenceMsMax
+    return (this.blockedAt.get(broker) ?? this.activatedAt) + blockedSilenceMsMax
   }
 }
 
@@ -90,24 +90,24 @@ export function startTerm({ image, entropy, nextOffset }: ControllerState, out: 
 
 /** The brokers that have acted on records which this metadata lacks. */
 export function timelineConflicts({ image }: Pick<ControllerState, 'image'>): readonly TimelineConflict[] {
-  const conflicts = [...heldBrokers(image)].filter(([, { reason }]) => reason !== 'waiting')
+  const conflicts = [...blockedBrokers(image)].filter(([, { reason }]) => reason !== 'waiting')
   return conflicts.map(([brokerId, { position }]) => ({ brokerId, position })).sort((a, b) => a.brokerId - b.brokerId)
 }
 
-/** Ends the conflicts. The held brokers then register again, and so can the brokers of their timelines that are down now. */
+/** Ends the conflicts. The blocked brokers then register again, and so can the brokers of their timelines that are down now. */
 export function acceptTimelines(state: ControllerState, out: RecordBatch): void {
   const conflicts = timelineConflicts(state)
   if (conflicts.length === 0) return
   const positions = conflicts.flatMap((it) => it.position ?? [])
   out.add('config', timelineRecord(withAccepted(timelineOf(state.image), positions)))
-  for (const id of heldBrokers(state.image).keys()) out.add('config', heldBrokerRecord(id, null))
+  for (const id of blockedBrokers(state.image).keys()) out.add('config', blockedBrokerRecord(id, null))
 }
 
 /**
- * Stores `broker` as fenced and held, so that operators can reach it. No partition changes: the controller removes the broker from its
+ * Stores `broker` as fenced and blocked, so that operators can reach it. No partition changes: the controller removes the broker from its
  * ISRs once it is not frozen.
  */
-export function holdBroker(
+export function blockBroker(
   state: ControllerState,
   now: Millis,
   broker: BrokerImage,
@@ -115,18 +115,18 @@ export function holdBroker(
   out: RecordBatch,
 ): void {
   const { image, sessions } = state
-  state.timelineReports.onHeld(now, broker.id)
+  state.timelineReports.onBlocked(now, broker.id)
   sessions.connectionLost(broker.id, broker.epoch)
   const stored = image.brokers.byId(broker.id)
   if (stored?.fenced !== true || JSON.stringify(stored.endpoints) !== JSON.stringify(broker.endpoints))
     out.records.push(brokerToRecord({ ...broker, fenced: true }, image.metadataVersion))
-  const before = heldBrokers(image).get(broker.id)
+  const before = blockedBrokers(image).get(broker.id)
   const conflict = before?.reason === 'outvoted' || isConfirmedByMajority(state, now) ? 'outvoted' : 'conflict'
-  const record = heldBrokerRecord(broker.id, { reason: isInConflict ? conflict : 'waiting', position })
-  if (before === undefined || heldBrokerRecord(broker.id, before).value !== record.value) out.add('config', record)
+  const record = blockedBrokerRecord(broker.id, { reason: isInConflict ? conflict : 'waiting', position })
+  if (before === undefined || blockedBrokerRecord(broker.id, before).value !== record.value) out.add('config', record)
 }
 
-/** Completes the fencing of held brokers. They leave an ISR together, so that all stay candidates if no member is left. */
+/** Completes the fencing of blocked brokers. They leave an ISR together, so that all stay candidates if no member is left. */
 export function removeInactiveFromIsrs(state: ControllerState, out: RecordBatch): void {
   const { topics, brokers } = state.image
   for (const topic of topics.all()) {

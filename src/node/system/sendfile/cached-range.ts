@@ -78,7 +78,7 @@ export class CachedRange implements FileRange {
     const bytes = Buffer.allocUnsafe(this.length)
     const rest = bytes.subarray(this.length - this.remaining)
     this.remaining = 0
-    const release = lent.file.hold()
+    const release = lent.file.retain()
     const isRead = await new Promise<boolean>((resolve) =>
       read(file, bytes, 0, bytes.length, this.position, (error, count) => resolve(error === null && count === bytes.length)),
     )

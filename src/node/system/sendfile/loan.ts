@@ -11,7 +11,7 @@ export class Loan {
   private release: (() => void) | null
 
   constructor(file: SystemFile, onEnded: () => void) {
-    const releaseFile = file.hold()
+    const releaseFile = file.retain()
     this.release = () => {
       onEnded()
       releaseFile()

@@ -3,7 +3,7 @@ import { runRestore } from '../../../admin/bucket-restore/restore.ts'
 import { recoverMetadata } from '../../../admin/metadata-recovery.ts'
 import { discardRemoteHistories, takeOverRemoteStore } from '../../../admin/remote-history.ts'
 import type { Millis } from '../../../base/units.ts'
-import { heldBrokers } from '../../../metadata/timeline.ts'
+import { blockedBrokers } from '../../../metadata/timeline.ts'
 import type { AdminClient } from '../../../network/client/admin-client.ts'
 import { AdminError } from '../../../network/client/admin-error.ts'
 import { apis } from '../../../protocol/apis.ts'
@@ -121,7 +121,7 @@ export class HistoriesRun {
     await history.until(
       'D-2',
       'hold its brokers',
-      () => world.activeController() !== null && heldBrokers(world.image()).size === world.nodes.size,
+      () => world.activeController() !== null && blockedBrokers(world.image()).size === world.nodes.size,
     )
     await this.repeat(history, recoverMetadata)
   }
