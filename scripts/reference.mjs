@@ -5,6 +5,7 @@ import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { root } from './lib/paths.mjs'
 import { prepare } from './prepare.mjs'
+import { privateProtocolPage } from './lib/private-protocol.mjs'
 
 const check = process.argv.includes('--check')
 if (process.env.ODRADEK_DIST === undefined && !check) prepare()
@@ -42,7 +43,7 @@ and a request for one closes the connection.
 |---|---|---|---|
 ${rows.join('\n')}
 
-The keys from 20000 are Odradek's own APIs for mirroring and tiered storage. They are advertised only to its own clients.
+The keys from 20000 belong to Odradek's [private protocol](private-protocol.md). They are advertised only to its own clients.
 
 As in Kafka, Produce is advertised from version 0 for the sake of older librdkafka releases. A request below version 3 closes the connection.
 
@@ -267,12 +268,13 @@ const files = {
   'docs/reference/cli.md': cliPage,
   'docs/reference/log-events.md': logEventsPage,
   'docs/reference/metrics.md': metricsPage,
+  'docs/reference/private-protocol.md': () => privateProtocolPage(join(root, 'src'), load, generatedNote),
   'src/testing/types.ts': testingTypes,
 }
 let stale = 0
 for (const [name, generate] of Object.entries(files)) {
   const file = join(root, name)
-  const text = generate()
+  const text = await generate()
   if (existsSync(file) && readFileSync(file, 'utf8') === text) continue
   stale += 1
   if (!check) writeFileSync(file, text)

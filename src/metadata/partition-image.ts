@@ -27,7 +27,7 @@ export interface PartitionImage {
   readonly uncleanEpoch: Epoch
 }
 
-const uncleanEpochField = new PrivateField('UncleanEpoch', 21_200, { epoch: int32('0+') })
+export const uncleanEpochField = new PrivateField('UncleanEpoch', { epoch: int32('0+') })
 
 /** To be spread into a PartitionRecord. Replay derives the epoch from the partition's changes, which a snapshot lacks. */
 export function uncleanEpochTag(epoch: Epoch): Tagged {

@@ -125,6 +125,7 @@ import type { Schema } from './schema.ts'
 import { recoverMetadataRequest, recoverMetadataResponse } from './messages/recover-metadata.ts'
 import { restoreSettingsRequest, restoreSettingsResponse } from './messages/restore-settings.ts'
 import { updateRemoteDeletionRequest, updateRemoteDeletionResponse } from './messages/update-remote-deletion.ts'
+import { privateNumberMin } from './private-protocol.ts'
 
 export type ListenerKind = 'broker' | 'controller'
 
@@ -452,7 +453,7 @@ export const apis = {
 
 /** False for Odradek's own APIs, whose keys are far above Kafka's. */
 export function isKafkaApi(key: number): boolean {
-  return key < apis.alterMirror.key
+  return key < privateNumberMin
 }
 
 export type ApiName = keyof typeof apis

@@ -19,6 +19,6 @@ export interface ClientFinding {
 }
 
 /** In a DescribeLogDirs response, if the request asks for the health report. A reader skips the kinds that it does not know. */
-export const clientFindingsField = new PrivateField('ClientFindings', 21_600, {
+export const clientFindingsField = new PrivateField('ClientFindings', {
   findings: structs('0+', { kind: string('0+'), subject: string('0+'), partitions: array('0+', 'string') }),
 })

@@ -6,7 +6,7 @@ import { int32, int64, type Message } from './schema.ts'
  * In a partition of a Fetch response: the leader's compaction state, for a follower that is catching up. In the request: the follower's compaction state,
  * while its log ends below one of the two offsets. A mirror sends an empty compaction state to get its source's.
  */
-export const compactionStateField = new PrivateField('CompactionState', 21_650, {
+export const compactionStateField = new PrivateField('CompactionState', {
   /** A random number that changes with every removal of tombstones or transaction markers. A copy of the log inherits it. */
   id: int64('0+'),
   /** Every removed tombstone and marker was below this offset. */

@@ -32,7 +32,7 @@ export function isSlowness({ cause }: Degradation): boolean {
 }
 
 /** In a BrokerHeartbeat response: all degraded brokers. In a request: the slow ones from the last response. */
-const field = new PrivateField('Degradations', 22_100, {
+export const degradationsPrivateField = new PrivateField('Degradations', {
   degradations: structs('0+', {
     broker: int32('0+'),
     cause: string('0+'),
@@ -45,15 +45,17 @@ const field = new PrivateField('Degradations', 22_100, {
 
 /** To be spread into a message. It keeps the fields of `others`, and adds nothing if the list is empty. */
 export function degradationsField(degradations: readonly Degradation[], others: Tagged = {}): Tagged {
-  return degradations.length === 0 ? others : field.write({ degradations }, others)
+  return degradations.length === 0 ? others : degradationsPrivateField.write({ degradations }, others)
 }
 
 /** Omits the entries that only a later release understands. */
 export function degradationsOf(message: Tagged): readonly Degradation[] {
-  return (field.read(message)?.degradations ?? []).flatMap(({ broker, cause: name, subject, figureMs, peersMs, outcome }) => {
-    const cause = degradationCauses.find((it) => it === name)
-    return cause !== undefined && isOutcome(outcome) ? [{ broker, cause, subject, figureMs, peersMs, outcome }] : []
-  })
+  return (degradationsPrivateField.read(message)?.degradations ?? []).flatMap(
+    ({ broker, cause: name, subject, figureMs, peersMs, outcome }) => {
+      const cause = degradationCauses.find((it) => it === name)
+      return cause !== undefined && isOutcome(outcome) ? [{ broker, cause, subject, figureMs, peersMs, outcome }] : []
+    },
+  )
 }
 
 function isOutcome(text: string): text is DegradationOutcome {

@@ -22,7 +22,7 @@ export type DeletedReplica = StructOf<typeof deletedReplicaFields>
 export const topicConfigsField = structs('0+', { name: string('0+'), value: string('0+') })
 
 /** In a DescribeLogDirs request, an empty list asks for the list in the response. `expiresAt` is -1 for a stray log. */
-export const deletedReplicasField = new PrivateField('DeletedReplicas', 20_420, {
+export const deletedReplicasField = new PrivateField('DeletedReplicas', {
   replicas: structs('0+', {
     ...deletedReplicaFields,
     expiresAt: int64('0+'),
@@ -40,7 +40,7 @@ export type OpenTransaction = StructOf<typeof transactionFields>
  * In an AlterReplicaLogDirs request: recovers a deleted replica, and reserves it for the topic that will be created with `newTopicId`. A dry
  * run passes the zero id, which reserves nothing.
  */
-export const reserveReplicaField = new PrivateField('ReserveReplica', 20_421, {
+export const reserveReplicaField = new PrivateField('ReserveReplica', {
   topicId: uuid('0+'),
   partition: int32('0+'),
   newTopicId: uuid('0+'),
@@ -51,7 +51,7 @@ export const reserveReplicaField = new PrivateField('ReserveReplica', 20_421, {
 export type Reservation = Message<typeof reserveReplicaField.schema>
 
 /** In the response to `reserveReplicaField`. It is missing if the replica is gone or unusable. */
-export const reservedReplicaField = new PrivateField('ReservedReplica', 20_422, {
+export const reservedReplicaField = new PrivateField('ReservedReplica', {
   ...deletedReplicaFields,
   configs: topicConfigsField,
   logEndOffset: int64('0+'),
@@ -62,13 +62,13 @@ export const reservedReplicaField = new PrivateField('ReservedReplica', 20_422, 
 export type ReservedReplica = Message<typeof reservedReplicaField.schema>
 
 /** In an AlterReplicaLogDirs request: erases the kept replicas of these deleted topics. */
-export const purgeReplicasField = new PrivateField('PurgeReplicas', 20_423, { topicIds: array('0+', 'uuid') })
+export const purgeReplicasField = new PrivateField('PurgeReplicas', { topicIds: array('0+', 'uuid') })
 
 /** In a DeleteTopics request and its RemoveTopicRecords: brokers keep no files. */
-export const purgeTopicField = new PrivateField('PurgeTopic', 20_424, {})
+export const purgeTopicField = new PrivateField('PurgeTopic', {})
 
 /** In a topic of a CreateTopics request: creates the topic for which replicas are reserved. */
-export const restoreTopicField = new PrivateField('RestoreTopic', 20_425, {
+export const restoreTopicField = new PrivateField('RestoreTopic', {
   topicId: uuid('0+'),
   /** A topic of the same name that is deleted in the same step, or the zero id. */
   replacedTopicId: uuid('0+'),
@@ -80,7 +80,7 @@ export type TopicRestore = Message<typeof restoreTopicField.schema>
  * Beside `deletedReplicasField` in a request: the names that the client is about to restore or purge. The request fails without the right
  * on one of them, so the client can tell a denial from a topic that is gone.
  */
-export const intendedUseField = new PrivateField('IntendedUse', 21_400, {
+export const intendedUseField = new PrivateField('IntendedUse', {
   topics: array('0+', 'string'),
   /** `restore`, `rename` (a restore under another name) or `purge`. */
   use: string('0+'),
@@ -91,13 +91,13 @@ export interface IntendedUse {
 }
 
 /** In the only topic of a CreateTopics request, which has the new name: the controller opens a restore, and chooses the new topic id. */
-export const openRestoreField = new PrivateField('OpenRestore', 21_401, { name: string('0+'), id: uuid('0+') })
+export const openRestoreField = new PrivateField('OpenRestore', { name: string('0+'), id: uuid('0+') })
 
 /** In the only topic of a broker's CreateTopics request: asks for the state of a restore, and may cancel it first. */
-export const checkRestoreField = new PrivateField('CheckRestore', 21_402, { topicId: uuid('0+'), cancel: bool('0+') })
+export const checkRestoreField = new PrivateField('CheckRestore', { topicId: uuid('0+'), cancel: bool('0+') })
 
 /** In the result for `openRestoreField` and `checkRestoreField`. */
-export const restoreStateField = new PrivateField('RestoreState', 21_403, {
+export const restoreStateField = new PrivateField('RestoreState', {
   topicId: uuid('0+'),
   /** The name that the topic will get; empty unless the restore is open. */
   name: string('0+'),
@@ -109,7 +109,7 @@ export type RestoreState = Message<typeof restoreStateField.schema>
 export const invalidReplicationFactor = 0
 
 /** In an AlterReplicaLogDirs request: the broker's group coordinators stage a deleted topic's offsets. A zero `newTopicId` only reports. */
-export const stageOffsetsField = new PrivateField('StageOffsets', 21_404, {
+export const stageOffsetsField = new PrivateField('StageOffsets', {
   name: string('0+'),
   topicId: uuid('0+'),
   newName: string('0+'),
@@ -121,7 +121,7 @@ export const stageOffsetsField = new PrivateField('StageOffsets', 21_404, {
 export type OffsetsRestore = Message<typeof stageOffsetsField.schema>
 
 /** In the response to `stageOffsetsField`. */
-export const stagedOffsetsField = new PrivateField('StagedOffsets', 21_405, {
+export const stagedOffsetsField = new PrivateField('StagedOffsets', {
   /** The partition count of `__consumer_offsets`, and the partitions that this broker has finished. */
   partitionCount: int32('0+'),
   partitions: array('0+', 'int32'),

@@ -3,10 +3,10 @@ import { PrivateField } from './private-field.ts'
 import { array, bool, int64, type Message, string, structs, type Tagged } from './schema.ts'
 
 /** In a DescribeLogDirs or ListPartitionReassignments request: asks the broker or the active controller for its report. */
-export const healthRequestField = new PrivateField('HealthRequest', 20_450, {})
+export const healthRequestField = new PrivateField('HealthRequest', {})
 
 /** In the response. A controller that sends it also applies maintenance. */
-export const healthReportField = new PrivateField('HealthReport', 20_451, {
+export const healthReportField = new PrivateField('HealthReport', {
   brokersInMaintenance: array('0+', 'int32'),
   /** The node's certificates that expire soon or have expired, by its own clock. */
   certificates: structs('0+', {
@@ -19,7 +19,7 @@ export const healthReportField = new PrivateField('HealthReport', 20_451, {
 })
 
 /** Beside the report: the conditions that the node itself has found. `kind` is a problem kind of `health`, and `message` has the remedy. */
-export const findingsField = new PrivateField('Findings', 21_110, {
+export const findingsField = new PrivateField('Findings', {
   findings: structs('0+', {
     kind: string('0+'),
     message: string('0+'),
@@ -35,7 +35,7 @@ export type NodeFinding = Message<typeof findingsField.schema>['findings'][numbe
  * In a `recovery-in-progress` finding: the most records that retention and compaction delete when the recovery ends. The general finding has
  * an empty list, which distinguishes a broker with nothing to delete from an older release.
  */
-export const pausedCleanupField = new PrivateField('PausedCleanup', 21_111, {
+export const pausedCleanupField = new PrivateField('PausedCleanup', {
   partitions: structs('0+', { name: string('0+'), records: int64('0+') }),
 })
 
@@ -47,10 +47,10 @@ export function healthReportOf(response: Tagged): HealthReport | null {
 }
 
 /** In a directory's result of DescribeLogDirs, if the request asks for the report: the directory rejects appends for lack of space. */
-export const fullDirectoryField = new PrivateField('FullDirectory', 20_440, {})
+export const fullDirectoryField = new PrivateField('FullDirectory', {})
 
 /** In a DescribeLogDirs response, if the request asks for the report: each tiered topic with a replica on the broker. */
-export const tieredTopicsField = new PrivateField('TieredTopics', 20_499, {
+export const tieredTopicsField = new PrivateField('TieredTopics', {
   topics: structs('0+', {
     name: string('0+'),
     /** The sum over the broker's leader partitions. */
@@ -66,6 +66,6 @@ export const tieredTopicsField = new PrivateField('TieredTopics', 20_499, {
 export type TieredTopicHealth = Message<typeof tieredTopicsField.schema>['topics'][number]
 
 /** Empty in a DescribeLogDirs request. The response then lists the connected kafkajs producers that do not use `odradek/kafkajs`. */
-export const kafkajsProducersField = new PrivateField('KafkajsProducers', 21_800, {
+export const kafkajsProducersField = new PrivateField('KafkajsProducers', {
   producers: structs('0+', { clientId: string('0+'), host: string('0+') }),
 })

@@ -2,7 +2,7 @@ import { PrivateField } from './private-field.ts'
 import { int32, int64, type Message, string } from './schema.ts'
 
 /** In a DescribeCluster request from a broker's watchdog: one disk call has blocked that broker's event loop (decision 0073). */
-export const hungDirectoryField = new PrivateField('HungDirectory', 22_400, {
+export const hungDirectoryField = new PrivateField('HungDirectory', {
   clusterId: string('0+'),
   nodeId: int32('0+'),
   path: string('0+'),

@@ -1,7 +1,8 @@
 import type { MetadataResponse, MetadataResponseDraft } from './messages/metadata.ts'
+import { privateFields } from './private-protocol.ts'
 
 /** An isolated broker adds this empty tagged field to its Metadata responses for Odradek's tools. It stays out of the schemas. */
-const isolatedTag = 20_295
+const isolatedTag = privateFields.Isolated.tag
 
 export function markedAsIsolated(response: MetadataResponseDraft): MetadataResponseDraft {
   return { ...response, unknownTags: [{ tag: isolatedTag, bytes: Buffer.alloc(0) }] }

@@ -23,7 +23,7 @@ export const cpuWaitMsMax: Millis = 15
 const series = array('0+', 'float64')
 
 /** In every BrokerHeartbeat request. It holds a report only if the controller has not received that one yet. */
-export const latencyReportField = new PrivateField('LatencyReport', 22_101, {
+export const latencyReportField = new PrivateField('LatencyReport', {
   reports: structs('0+', {
     /** How long work waits for the event loop, for any reason. */
     loopDelayMs: series,
@@ -53,4 +53,4 @@ export type DirectoryLatency = LatencyReport['directories'][number]
 export type LinkLatency = LatencyReport['links'][number]
 
 /** In the response: the controller uses the reports. Without it, the broker measures nothing for them. */
-export const latencyRequestField = new PrivateField('LatencyRequest', 22_102, {})
+export const latencyRequestField = new PrivateField('LatencyRequest', {})

@@ -3,13 +3,13 @@ import { PrivateField } from './private-field.ts'
 import { int32, int64, type Message, structs, uuid } from './schema.ts'
 
 /** In a BrokerHeartbeat response: the controller asks where the logs of these leaderless partitions end. */
-export const logEndsRequestField = new PrivateField('LogEndsRequest', 20_460, {
+export const logEndsRequestField = new PrivateField('LogEndsRequest', {
   partitions: structs('0+', { topicId: uuid('0+'), partition: int32('0+') }),
 })
 export type RequestedLogs = Message<typeof logEndsRequestField.schema>['partitions']
 
 /** In the next BrokerHeartbeat request. It omits the replicas that are offline or corrupt. */
-export const logEndsField = new PrivateField('LogEnds', 20_461, {
+export const logEndsField = new PrivateField('LogEnds', {
   logs: structs('0+', {
     topicId: uuid('0+'),
     partition: int32('0+'),

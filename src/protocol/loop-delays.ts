@@ -17,19 +17,19 @@ export interface LoopDelay {
 }
 
 /** In a BrokerHeartbeat request: the sender, even if it is idle. In the response: all brokers. */
-const field = new PrivateField('LoopDelays', 22_103, {
+export const loopDelaysPrivateField = new PrivateField('LoopDelays', {
   delays: structs('0+', { broker: int32('0+'), delayMs: float64('0+'), cpuWaitMs: float64('0+') }),
 })
 
 /** To be spread into a message. It keeps the fields of `others`, and adds nothing if no delay is notable. */
 export function loopDelaysField(all: readonly LoopDelay[], others: Tagged): Tagged {
   const delays = all.filter((it) => Math.max(it.delayMs, it.cpuWaitMs) >= notableDelayMs)
-  return delays.length === 0 ? others : field.write({ delays }, others)
+  return delays.length === 0 ? others : loopDelaysPrivateField.write({ delays }, others)
 }
 
 export function loopDelaysOf(message: Tagged): readonly LoopDelay[] {
-  return field.read(message)?.delays ?? []
+  return loopDelaysPrivateField.read(message)?.delays ?? []
 }
 
 /** In a BrokerHeartbeat response: test for a CPU limit, because another broker seems to be the only one that is short of CPU time. */
-export const cpuProbeRequestField = new PrivateField('CpuProbeRequest', 22_104, {})
+export const cpuProbeRequestField = new PrivateField('CpuProbeRequest', {})

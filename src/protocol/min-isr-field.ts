@@ -2,4 +2,4 @@ import { PrivateField } from './private-field.ts'
 import { int32 } from './schema.ts'
 
 /** In a partition's result of AlterPartition, if it has eligible leader replicas: the `min.insync.replicas` that made them eligible. */
-export const minIsrField = new PrivateField('MinIsr', 21_502, { minIsr: int32('0+') })
+export const minIsrField = new PrivateField('MinIsr', { minIsr: int32('0+') })

@@ -2,7 +2,7 @@ import { PrivateField } from './private-field.ts'
 import { bool, int32, int64, type Message, string } from './schema.ts'
 
 /** In the DescribeLogDirs entry of each replica of a tiered topic. Only the leader's remote sizes are current. */
-export const remoteStatusField = new PrivateField('RemoteStatus', 20_490, {
+export const remoteStatusField = new PrivateField('RemoteStatus', {
   isLeader: bool('0+'),
   /** The remote sizes are unknown until the replica has listed its folder. */
   isListed: bool('0+'),

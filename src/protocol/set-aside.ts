@@ -36,10 +36,10 @@ export const setAsideRangeFields = {
 export type SetAsideRange = StructOf<typeof setAsideRangeFields>
 
 /** In a DescribeLogDirs request: asks for the list. */
-export const listSetAsideField = new PrivateField('ListSetAside', 21_201, {})
+export const listSetAsideField = new PrivateField('ListSetAside', {})
 
 /** In the response to that request. */
-export const setAsideLogsField = new PrivateField('SetAsideLogs', 21_202, {
+export const setAsideLogsField = new PrivateField('SetAsideLogs', {
   logs: structs('0+', {
     ...setAsideRangeFields,
     path: string('0+'),
@@ -60,14 +60,14 @@ const cursorFields = {
 export type SetAsideCursor = StructOf<typeof cursorFields>
 
 /** In an AlterReplicaLogDirs request: reads the next batches of a listed log. */
-export const readSetAsideField = new PrivateField('ReadSetAside', 21_203, { path: string('0+'), ...cursorFields, onlyMarkers: bool('0+') })
+export const readSetAsideField = new PrivateField('ReadSetAside', { path: string('0+'), ...cursorFields, onlyMarkers: bool('0+') })
 export type SetAsideRead = Message<typeof readSetAsideField.schema>
 
 /** In an AlterReplicaLogDirs request: erases a listed log. A log that is already gone is no error. */
-export const discardSetAsideField = new PrivateField('DiscardSetAside', 21_204, { path: string('0+') })
+export const discardSetAsideField = new PrivateField('DiscardSetAside', { path: string('0+') })
 
 /** In the response to both. The cursor is that of the next read. */
-export const setAsideResultField = new PrivateField('SetAsideResult', 21_205, {
+export const setAsideResultField = new PrivateField('SetAsideResult', {
   errorCode: int16('0+'),
   errorMessage: string('0+', { default: '' }),
   batches: bytes('0+', { default: Buffer.alloc(0) }),

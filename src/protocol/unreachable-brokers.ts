@@ -13,14 +13,16 @@ export interface UnreachableBroker {
  * A broker that cannot reach others lists them in a tagged field of its BrokerHeartbeat requests, for the controller, and of its
  * DescribeLogDirs responses, for `health`.
  */
-const field = new PrivateField('UnreachableBrokers', 20_293, { brokers: structs('0+', { id: int32('0+'), address: string('0+') }) })
+export const unreachableBrokersPrivateField = new PrivateField('UnreachableBrokers', {
+  brokers: structs('0+', { id: int32('0+'), address: string('0+') }),
+})
 
 /** To be spread into a message. Adds nothing if the list is empty. */
 export function unreachableBrokersField(brokers: readonly UnreachableBroker[]): Tagged {
-  return brokers.length === 0 ? {} : field.write({ brokers })
+  return brokers.length === 0 ? {} : unreachableBrokersPrivateField.write({ brokers })
 }
 
 /** Empty if the field is missing or malformed. */
 export function unreachableBrokersOf(message: Tagged): readonly UnreachableBroker[] {
-  return field.read(message)?.brokers.map(({ id, address }) => ({ id, address })) ?? []
+  return unreachableBrokersPrivateField.read(message)?.brokers.map(({ id, address }) => ({ id, address })) ?? []
 }

@@ -1,4 +1,5 @@
 import { codec } from '../../protocol/codec.ts'
+import { privateFields } from '../../protocol/private-protocol.ts'
 import { MalformedError, Reader } from '../../protocol/reader.ts'
 import { ownerFields } from '../../protocol/messages/move-transactions.ts'
 import {
@@ -47,10 +48,10 @@ export const transactionLogValue = message(
  * A tagged field of value version 1 holds the last producer epoch as an int16, so that the next coordinator recognizes a retried epoch bump
  * (KAFKA-20357). Kafka 4.4 has no such field and skips it. The tag is far above Kafka's, and stays out of the schema, which mirrors Kafka's.
  */
-const lastProducerEpochTag = 20_292
+const lastProducerEpochTag = privateFields.LastProducerEpoch.tag
 /** Another such field holds the `MoveState`. */
-const moveTag = 23_300
-const moveValue = message(
+const moveTag = privateFields.MoveState.tag
+export const moveValue = message(
   'MoveState',
   0,
   { versions: '0', flexible: '0+' },

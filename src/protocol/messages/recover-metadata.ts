@@ -5,7 +5,7 @@ import { array, bool, int16, int32, int64, message, type Message, string, struct
 const firstVersion = { versions: '0', flexible: '0+' } as const
 
 /** In a DescribeLogDirs request, an empty list asks for the list in the response: all open logs, whether the metadata has them or not. */
-export const storedLogsField = new PrivateField('StoredLogs', 21_100, {
+export const storedLogsField = new PrivateField('StoredLogs', {
   logs: structs('0+', {
     topic: string('0+'),
     topicId: uuid('0+'),
@@ -19,10 +19,10 @@ export const storedLogsField = new PrivateField('StoredLogs', 21_100, {
 export type StoredLogs = Message<typeof storedLogsField.schema>
 
 /** In a partition of an OffsetForLeaderEpoch request: asks for the leader's last batch of the epoch below this offset. */
-export const batchBeforeField = new PrivateField('BatchBefore', 21_101, { endOffset: int64('0+') })
+export const batchBeforeField = new PrivateField('BatchBefore', { endOffset: int64('0+') })
 
 /** In the response. It is missing if retention or compaction has changed that batch. */
-export const batchChecksumField = new PrivateField('BatchChecksum', 21_102, { offset: int64('0+'), crc: uint32('0+') })
+export const batchChecksumField = new PrivateField('BatchChecksum', { offset: int64('0+'), crc: uint32('0+') })
 
 export const recoverMetadataRequest = message('RecoverMetadataRequest', 20_030, firstVersion, {
   validateOnly: bool('0+'),

@@ -20,7 +20,7 @@ export type HttpContext = Context<ConsoleEnv>
 export interface ConsoleNode {
   readonly config: ServerConfig
   readonly ports: Ports
-  /** Null without the role, and until the node has started or its broker is held. */
+  /** Null without the role, and until the node has started or its broker is blocked. */
   readonly broker: BrokerNode | null
   /** Aborted when the node begins to shut down. */
   readonly stopped: AbortSignal

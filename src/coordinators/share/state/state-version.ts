@@ -3,7 +3,7 @@ import { PrivateField } from '../../../protocol/private-field.ts'
 import { int32, int64, type Message, type Tagged, uuid } from '../../../protocol/schema.ts'
 
 /** In a ShareSnapshot record, in a partition's entry of a share state request, and in the result of a read. Kafka skips it. */
-const stateVersionField = new PrivateField('ShareStateVersion', 21_601, {
+export const stateVersionField = new PrivateField('ShareStateVersion', {
   /** The position in `__consumer_offsets` at which the group coordinator decided the change. */
   offsetsTopicId: uuid('0+'),
   offsetsPartition: int32('0+'),

@@ -1,0 +1,412 @@
+// The catalogue of Odradek's own tagged fields and APIs, from which docs/reference/private-protocol.md is generated.
+
+/** Private tags and API keys start here. Kafka numbers both from 0. */
+export const privateNumberMin = 20_000
+
+/** `node` is a broker or a controller. `tool` is the command line, the console or the Node API. */
+type Sender = 'broker' | 'controller' | 'node' | 'coordinator' | 'mirror link' | 'watchdog' | 'tool'
+
+interface Description {
+  /** For a field in both a request and its response, the sender of the request. */
+  readonly sender: Sender
+  readonly meaning: string
+}
+
+interface FieldDescription extends Description {
+  readonly tag: number
+  /** The messages, records or private fields that carry it, at any depth. */
+  readonly messages: readonly string[]
+  /** The encoding of a field that has no schema. */
+  readonly raw?: string
+  /** The field selects an operation of DescribeLogDirs or AlterReplicaLogDirs, which needs these further rights. Add no more of them. */
+  readonly operation?: string
+}
+
+const restoreRights = 'DESCRIBE on the topic; READ to restore it under another name.'
+
+/** In tag order. A `PrivateField` takes its tag from here, so none can be missing. */
+export const privateFields = {
+  CommittedOffset: {
+    tag: 20_292,
+    messages: ['EnvelopeResponse'],
+    sender: 'controller',
+    meaning: 'The last committed metadata offset.',
+    raw: 'int64',
+  },
+  LastProducerEpoch: {
+    tag: 20_292,
+    messages: ['TransactionLogValue'],
+    sender: 'coordinator',
+    meaning: 'The epoch before a bump, so that the next coordinator recognizes a retry.',
+    raw: 'int16',
+  },
+  UnreachableBrokers: {
+    tag: 20_293,
+    messages: ['BrokerHeartbeatRequest', 'DescribeLogDirsResponse'],
+    sender: 'broker',
+    meaning: 'The brokers that the sender cannot reach.',
+  },
+  Isolated: {
+    tag: 20_295,
+    messages: ['MetadataResponse'],
+    sender: 'broker',
+    meaning: 'The broker is isolated, so a tool should look for another.',
+    raw: 'no bytes',
+  },
+  ExcludedBrokers: {
+    tag: 20_372,
+    messages: ['BrokerHeartbeatResponse'],
+    sender: 'controller',
+    meaning: 'The brokers that are excluded as slow or stalling.',
+    raw: 'one int32 for each broker, without a count',
+  },
+  StoredTopics: {
+    tag: 20_400,
+    messages: ['BrokerRegistrationRequest'],
+    sender: 'broker',
+    meaning: 'Topics in the log directories, to detect metadata that lacks them.',
+  },
+  FirstBatch: { tag: 20_401, messages: ['FetchRequest'], sender: 'node', meaning: 'The checksum of the first batch of the metadata log.' },
+  LastBatch: { tag: 20_402, messages: ['FetchRequest'], sender: 'node', meaning: 'The checksum of the last batch of the metadata log.' },
+  DeletedReplicas: {
+    tag: 20_420,
+    messages: ['DescribeLogDirsRequest', 'DescribeLogDirsResponse'],
+    sender: 'tool',
+    meaning: 'Lists the kept replicas of deleted topics, and stray logs.',
+    operation: 'The list has only topics with DESCRIBE.',
+  },
+  ReserveReplica: {
+    tag: 20_421,
+    messages: ['AlterReplicaLogDirsRequest'],
+    sender: 'tool',
+    meaning: 'Recovers a deleted replica, and reserves it for a new topic.',
+    operation: restoreRights,
+  },
+  ReservedReplica: { tag: 20_422, messages: ['AlterReplicaLogDirsResponse'], sender: 'broker', meaning: 'The result of ReserveReplica.' },
+  PurgeReplicas: {
+    tag: 20_423,
+    messages: ['AlterReplicaLogDirsRequest'],
+    sender: 'tool',
+    meaning: '**Erases** the kept replicas of deleted topics.',
+    operation: 'DELETE on the topic or on the cluster.',
+  },
+  PurgeTopic: {
+    tag: 20_424,
+    messages: ['DeleteTopicsRequest', 'RemoveTopicRecord'],
+    sender: 'tool',
+    meaning: 'Brokers keep no files of the deleted topic.',
+  },
+  RestoreTopic: {
+    tag: 20_425,
+    messages: ['CreateTopicsRequest'],
+    sender: 'tool',
+    meaning: 'Creates the topic for which replicas are reserved.',
+  },
+  StorageRequest: { tag: 20_430, messages: ['BrokerHeartbeatResponse'], sender: 'controller', meaning: 'Asks for a StorageReport.' },
+  StorageReport: {
+    tag: 20_431,
+    messages: ['BrokerHeartbeatRequest'],
+    sender: 'broker',
+    meaning: 'The online log directories, and the size of each replica.',
+  },
+  RepairStatus: {
+    tag: 20_432,
+    messages: ['ListPartitionReassignmentsResponse'],
+    sender: 'controller',
+    meaning: 'The state of automatic repair and balancing.',
+  },
+  FullDirectory: {
+    tag: 20_440,
+    messages: ['DescribeLogDirsResponse'],
+    sender: 'broker',
+    meaning: 'The directory rejects appends for lack of space.',
+  },
+  HealthRequest: {
+    tag: 20_450,
+    messages: ['DescribeLogDirsRequest', 'ListPartitionReassignmentsRequest'],
+    sender: 'tool',
+    meaning: 'Asks for the report that `health` uses.',
+    operation: 'None.',
+  },
+  HealthReport: {
+    tag: 20_451,
+    messages: ['DescribeLogDirsResponse', 'ListPartitionReassignmentsResponse'],
+    sender: 'node',
+    meaning: 'Brokers in maintenance, and expiring certificates.',
+  },
+  LogEndsRequest: {
+    tag: 20_460,
+    messages: ['BrokerHeartbeatResponse'],
+    sender: 'controller',
+    meaning: 'Asks where the logs of leaderless partitions end.',
+  },
+  LogEnds: { tag: 20_461, messages: ['BrokerHeartbeatRequest'], sender: 'broker', meaning: 'The result of LogEndsRequest.' },
+  MirroredOffsets: {
+    tag: 20_484,
+    messages: ['OffsetCommitRequest', 'AlterShareGroupOffsetsRequest'],
+    sender: 'mirror link',
+    meaning: "The offsets are copies. Has the version of each topic's mirror state.",
+  },
+  RemoteStatus: { tag: 20_490, messages: ['DescribeLogDirsResponse'], sender: 'broker', meaning: 'The tiering state of a replica.' },
+  TieredTopics: {
+    tag: 20_499,
+    messages: ['DescribeLogDirsResponse'],
+    sender: 'broker',
+    meaning: 'The tiered topics with a replica on the broker.',
+  },
+  BusyPartitions: {
+    tag: 20_520,
+    messages: ['BrokerHeartbeatRequest'],
+    sender: 'broker',
+    meaning: 'Recently written partitions with an inactive broker in their ISR.',
+  },
+  OnlyLoadedMembers: {
+    tag: 20_530,
+    messages: ['DescribeGroupsRequest'],
+    sender: 'broker',
+    meaning: 'Omits the members that joined after the coordinator loaded the group.',
+  },
+  TimelinePosition: {
+    tag: 21_000,
+    messages: ['BrokerRegistrationRequest', 'BrokerHeartbeatRequest', 'FetchRequest'],
+    sender: 'broker',
+    meaning: 'The last metadata that the broker has acted on.',
+  },
+  BlockedBroker: {
+    tag: 21_001,
+    messages: ['BrokerRegistrationResponse', 'BrokerHeartbeatResponse'],
+    sender: 'controller',
+    meaning: 'The broker must not act on the metadata.',
+  },
+  TimelineConflict: {
+    tag: 21_002,
+    messages: ['DescribeClusterResponse'],
+    sender: 'broker',
+    meaning: 'The brokers that know another timeline.',
+  },
+  StoredLogs: {
+    tag: 21_100,
+    messages: ['DescribeLogDirsRequest', 'DescribeLogDirsResponse'],
+    sender: 'tool',
+    meaning: 'Lists all open logs, for `metadata recover`.',
+    operation: 'None.',
+  },
+  BatchBefore: {
+    tag: 21_101,
+    messages: ['OffsetForLeaderEpochRequest'],
+    sender: 'broker',
+    meaning: "Asks for the leader's last batch of the epoch below an offset.",
+  },
+  BatchChecksum: { tag: 21_102, messages: ['OffsetForLeaderEpochResponse'], sender: 'broker', meaning: 'The result of BatchBefore.' },
+  Findings: {
+    tag: 21_110,
+    messages: ['DescribeLogDirsResponse', 'ListPartitionReassignmentsResponse'],
+    sender: 'node',
+    meaning: 'The problems that the node has found itself.',
+  },
+  PausedCleanup: {
+    tag: 21_111,
+    messages: ['Findings'],
+    sender: 'node',
+    meaning: 'The most records that retention and compaction delete when a recovery ends.',
+  },
+  UncleanEpoch: {
+    tag: 21_200,
+    messages: ['PartitionRecord'],
+    sender: 'controller',
+    meaning: 'The last leader epoch in which the partition was recovering.',
+  },
+  ListSetAside: {
+    tag: 21_201,
+    messages: ['DescribeLogDirsRequest'],
+    sender: 'tool',
+    meaning: 'Lists set-aside records.',
+    operation: 'None.',
+  },
+  SetAsideLogs: { tag: 21_202, messages: ['DescribeLogDirsResponse'], sender: 'broker', meaning: 'The result of ListSetAside.' },
+  ReadSetAside: {
+    tag: 21_203,
+    messages: ['AlterReplicaLogDirsRequest'],
+    sender: 'tool',
+    meaning: 'Reads the next batches of a set-aside log.',
+    operation: 'READ on the topic.',
+  },
+  DiscardSetAside: {
+    tag: 21_204,
+    messages: ['AlterReplicaLogDirsRequest'],
+    sender: 'tool',
+    meaning: '**Erases** a set-aside log.',
+    operation: 'DELETE on the topic.',
+  },
+  SetAsideResult: {
+    tag: 21_205,
+    messages: ['AlterReplicaLogDirsResponse'],
+    sender: 'broker',
+    meaning: 'The result of ReadSetAside or DiscardSetAside.',
+  },
+  IntendedUse: {
+    tag: 21_400,
+    messages: ['DescribeLogDirsRequest'],
+    sender: 'tool',
+    meaning: 'Beside DeletedReplicas: fails the request without the right to restore or purge these topics.',
+  },
+  OpenRestore: { tag: 21_401, messages: ['CreateTopicsRequest'], sender: 'tool', meaning: 'Opens the restore of a deleted topic.' },
+  CheckRestore: {
+    tag: 21_402,
+    messages: ['CreateTopicsRequest'],
+    sender: 'broker',
+    meaning: 'Asks for the state of a restore, and may cancel it.',
+  },
+  RestoreState: {
+    tag: 21_403,
+    messages: ['CreateTopicsResponse'],
+    sender: 'controller',
+    meaning: 'The result of OpenRestore or CheckRestore.',
+  },
+  StageOffsets: {
+    tag: 21_404,
+    messages: ['AlterReplicaLogDirsRequest'],
+    sender: 'tool',
+    meaning: "Makes the group coordinators stage a deleted topic's offsets.",
+    operation: restoreRights,
+  },
+  StagedOffsets: { tag: 21_405, messages: ['AlterReplicaLogDirsResponse'], sender: 'broker', meaning: 'The result of StageOffsets.' },
+  MinIsr: {
+    tag: 21_502,
+    messages: ['AlterPartitionResponse'],
+    sender: 'controller',
+    meaning: 'The `min.insync.replicas` that made replicas eligible leaders.',
+  },
+  StoredPosition: {
+    tag: 21_503,
+    messages: ['BrokerRegistrationRequest', 'BrokerHeartbeatRequest'],
+    sender: 'broker',
+    meaning: 'The position in all log directories, to detect a restored disk.',
+  },
+  ClientFindings: { tag: 21_600, messages: ['DescribeLogDirsResponse'], sender: 'broker', meaning: 'Problems of clients, for `health`.' },
+  ShareStateVersion: {
+    tag: 21_601,
+    messages: [
+      'InitializeShareGroupStateRequest',
+      'WriteShareGroupStateRequest',
+      'DeleteShareGroupStateRequest',
+      'ReadShareGroupStateResponse',
+      'ShareSnapshotValue',
+    ],
+    sender: 'broker',
+    meaning: "The version of a share partition's state.",
+  },
+  ElectionHorizon: {
+    tag: 21_602,
+    messages: ['BrokerHeartbeatResponse'],
+    sender: 'controller',
+    meaning: 'How soon the other voters can elect a successor.',
+  },
+  CompactionState: {
+    tag: 21_650,
+    messages: ['FetchRequest', 'FetchResponse'],
+    sender: 'broker',
+    meaning: "What compaction has removed from the sender's log.",
+  },
+  BrokerFetch: {
+    tag: 21_700,
+    messages: ['FetchRequest'],
+    sender: 'broker',
+    meaning: 'The fetcher of the metadata log is a broker, and no voter.',
+  },
+  ReplacedVoters: {
+    tag: 21_701,
+    messages: ['DescribeQuorumResponse'],
+    sender: 'controller',
+    meaning: 'The voters at whose address another node has responded.',
+  },
+  KafkajsProducers: {
+    tag: 21_800,
+    messages: ['DescribeLogDirsRequest', 'DescribeLogDirsResponse'],
+    sender: 'tool',
+    meaning: 'Lists the kafkajs producers that do not use `odradek/kafkajs`.',
+    operation: 'None.',
+  },
+  ExtendedTimeout: {
+    tag: 22_001,
+    messages: ['BrokerHeartbeatResponse'],
+    sender: 'controller',
+    meaning: "The quorum's fetch timeout, while slowness extends it.",
+  },
+  Degradations: {
+    tag: 22_100,
+    messages: ['BrokerHeartbeatRequest', 'BrokerHeartbeatResponse'],
+    sender: 'node',
+    meaning: 'The degraded brokers.',
+  },
+  LatencyReport: {
+    tag: 22_101,
+    messages: ['BrokerHeartbeatRequest'],
+    sender: 'broker',
+    meaning: "The broker's measurements of its disks, links and CPU.",
+  },
+  LatencyRequest: { tag: 22_102, messages: ['BrokerHeartbeatResponse'], sender: 'controller', meaning: 'Asks for LatencyReport.' },
+  LoopDelays: {
+    tag: 22_103,
+    messages: ['BrokerHeartbeatRequest', 'BrokerHeartbeatResponse'],
+    sender: 'node',
+    meaning: "Event-loop delays: the sender's in the request, and all brokers' in the response.",
+  },
+  CpuProbeRequest: {
+    tag: 22_104,
+    messages: ['BrokerHeartbeatResponse'],
+    sender: 'controller',
+    meaning: 'Asks the broker to test for a CPU limit.',
+  },
+  SessionExtension: {
+    tag: 22_300,
+    messages: ['BrokerHeartbeatResponse'],
+    sender: 'controller',
+    meaning: 'The extension of sessions while the cluster is overloaded.',
+  },
+  AnnouncedBatch: {
+    tag: 22_301,
+    messages: ['FetchResponse'],
+    sender: 'controller',
+    meaning: 'The leader is about to compute a metadata batch of this many records.',
+  },
+  HungDirectory: {
+    tag: 22_400,
+    messages: ['DescribeClusterRequest'],
+    sender: 'watchdog',
+    meaning: "A disk call has blocked the event loop of the watchdog's broker.",
+  },
+  TruncatedTopics: {
+    tag: 23_200,
+    messages: ['LeaveGroupRequest'],
+    sender: 'mirror link',
+    meaning: 'Removes all members of a group that reads a truncating topic.',
+  },
+  MoveState: {
+    tag: 23_300,
+    messages: ['TransactionLogValue'],
+    sender: 'coordinator',
+    meaning: 'The state of a transactional id that has moved between sites.',
+  },
+} as const satisfies Record<string, FieldDescription>
+
+/** In key order. Their keys, schemas and access rules are in apis.ts. */
+export const privateApis: Readonly<Record<string, Description>> = {
+  AlterMirror: { sender: 'tool', meaning: 'Changes a mirror link or its topics.' },
+  UpdateMirrorTopics: { sender: 'broker', meaning: 'Reports the progress of mirror topics to the controller.' },
+  DescribeMirrors: { sender: 'tool', meaning: "Returns one broker's view of the links and their topics." },
+  InspectMirrorSource: { sender: 'tool', meaning: 'Makes a broker connect to a source with its own credentials.' },
+  AppendRestored: { sender: 'tool', meaning: 'Appends batches from a bucket to a topic that is being restored.' },
+  CheckRemoteStorage: { sender: 'tool', meaning: 'Makes a broker use a test object in its remote store.' },
+  UpdateRemoteDeletion: { sender: 'broker', meaning: "Schedules, starts or finishes the deletion of a topic's remote objects." },
+  RecoverMetadata: { sender: 'tool', meaning: "Ends a conflict of timelines in favour of the brokers' logs." },
+  RestoreSettings: { sender: 'broker', meaning: "Sends the broker's copy of settings that the metadata has lost." },
+  UpdateBucketOwnership: { sender: 'broker', meaning: "Advances the cluster's claim on its remote store." },
+  ResolveRemoteHistory: { sender: 'tool', meaning: 'Takes over the remote store, or **erases** a displaced or lost history.' },
+  MoveTransactions: { sender: 'mirror link', meaning: 'Reads, aborts and stores transactions at a coordinator.' },
+  SyncRedirect: { sender: 'mirror link', meaning: 'Tells each broker of the source about a redirect of its clients.' },
+  CallSchemaRegistry: { sender: 'tool', meaning: "Carries one request of the registry's REST API." },
+  SyncSchemas: { sender: 'broker', meaning: "Synchronizes a broker's registry with the leader of `_schemas`." },
+  ReserveSchemaId: { sender: 'broker', meaning: 'Reserves a schema id at the controller.' },
+  DescribeTls: { sender: 'controller', meaning: 'Asks a standby controller for the state of its key and trust stores.' },
+}
