@@ -1,6 +1,6 @@
 import type { Millis, NodeId, Offset } from '../../base/units.ts'
 import type { MetadataRecord } from '../../metadata/record-types.ts'
-import type { SilentNode } from './brokers/sessions.ts'
+import type { SilentNode } from './brokers/fencing-deadline.ts'
 import { type ApiName, apis, type ApiServedBy } from '../../protocol/apis.ts'
 import type { Draft, Message } from '../../protocol/schema.ts'
 

@@ -10,7 +10,8 @@ import { isFrozen, isBlockedBrokerKey } from '../../metadata/timeline.ts'
 import { brokerHeartbeat, heartbeatOnThisTimeline } from './brokers/broker-heartbeat.ts'
 import { registerBroker } from './brokers/broker-registration.ts'
 import { continueFailover, fenceBroker } from './brokers/fencing.ts'
-import { Sessions, type SilentNode } from './brokers/sessions.ts'
+import { AT_ONCE, type SilentNode } from './brokers/fencing-deadline.ts'
+import { Sessions } from './brokers/sessions.ts'
 import { SlicedFailover } from './brokers/sliced-failover.ts'
 import { unregisterBroker } from './brokers/unregister-broker.ts'
 import { activate } from './cluster/activation.ts'
@@ -241,8 +242,7 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
 
   private activate(now: Millis, silent: SilentNode | null, replacedLeadsUntil: Millis): void {
     const { settings, sessions } = this.state
-    sessions.begin(now, this.image.brokers.all(), silent, this.state.nextOffset - 1)
-    if (replacedLeadsUntil > now) sessions.postponeAll(replacedLeadsUntil)
+    sessions.begin(now, this.image.brokers.all(), silent, replacedLeadsUntil, this.state.nextOffset - 1)
     this.state.failover.resume()
     this.state.fitness.beginTerm(now)
     this.state.reportedLogs.clear()
@@ -258,8 +258,13 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
   private fence(now: Millis, { brokerId, brokerEpoch }: FenceCommand, out: RecordBatch): boolean {
     const broker = this.image.brokers.byId(brokerId)
     if (broker === undefined || broker.epoch !== brokerEpoch) return false
-    this.state.sessions.connectionLost(brokerId, brokerEpoch)
-    if (broker.fenced || !this.state.sessions.takeFastFence(now, brokerId)) return false
+    const { sessions } = this.state
+    sessions.connectionLost(brokerId, brokerEpoch)
+    if (broker.fenced) return false
+    sessions.onConnectionRefused(now, broker)
+    // A deadline that has merely passed is left to `wake`, which checks for a stall and a waiting heartbeat.
+    if (sessions.deadline(brokerId, brokerEpoch) !== AT_ONCE) return false
+    sessions.onFastFence(now, broker)
     fenceBroker(this.state, broker, out)
     return true
   }
@@ -285,7 +290,7 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
   private nextExpiry(): { readonly id: NodeId; readonly at: Millis } | null {
     let next: { readonly id: NodeId; readonly at: Millis } | null = null
     for (const { id, epoch, fenced } of this.image.brokers.all()) {
-      const at = fenced ? NEVER : this.state.sessions.expiresAt(id, epoch)
+      const at = fenced ? NEVER : this.state.sessions.deadline(id, epoch)
       if (at < (next?.at ?? NEVER)) next = { id, at }
     }
     return next
@@ -309,7 +314,7 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
       continueFailover(this.state, now, out)
     } else if (hasExpired) {
       // Heartbeats that arrived during the stall are still unread, so allow time to process them.
-      if (late > lateWakeMsMin) sessions.extendAll(late)
+      if (late > lateWakeMsMin) sessions.onOwnStall(late)
       else if (!sessions.renewIfWaiting(now, expired.id)) this.fenceSilent(expired.id, out)
     } else if (this.state.fitness.nextRoundAt <= now) {
       this.state.fitness.runRound(now, out)

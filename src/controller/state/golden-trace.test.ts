@@ -99,7 +99,7 @@ test('Golden trace of elections as the replicas fail one after another', () => {
   trace.refuseConnection('the leader is killed', 1)
   trace.pass('the new leader is silent; below min ISR it stays eligible', 1_400, { 3: 200, 4: 200 })
   trace.refuseConnection('the last ISR member is killed', 3)
-  trace.register('1 restarts', 1)
+  trace.register('1 restarts, and may have lost data', 1)
   trace.heartbeat('1 is ready, but may lack acknowledged records', 1)
   trace.heartbeat('2 returns, and is eligible', 2)
   alterIsr(trace, '1 has caught up', [2, 1])
@@ -117,9 +117,9 @@ test('Golden trace of elections as the replicas fail one after another', () => {
 > 1400 ms: the last ISR member is killed
   log: t-0 no leader, ISR [], ELR [2 3]
   log: fence broker 3
-> 1400 ms: 1 restarts
+> 1400 ms: 1 restarts, and may have lost data
   log: register broker 1
-  log: next producer id 10000000
+  log: skip to producer id 10000000
   < broker epoch 20
 > 1400 ms: 1 is ready, but may lack acknowledged records
   log: unfence broker 1
@@ -145,7 +145,7 @@ test('Golden trace of ISR changes that the leader proposes', () => {
   const oldEpoch = trace.controller.epochs.get(3) ?? -1
   trace.refuseConnection('3 is killed', 3)
   alterIsr(trace, 'the leader adds 3, which is fenced', [1, 2, 3])
-  trace.register('3 restarts', 3)
+  trace.register('3 restarts, and may have lost data', 3)
   trace.heartbeat('3 is ready', 3)
   alterIsr(trace, 'the leader adds 3 because of a fetch from before the restart', [1, 2, 3], { memberEpochs: { 3: oldEpoch } })
   alterIsr(trace, 'the leader adds 3 with its new broker epoch', [1, 2, 3])
@@ -161,9 +161,9 @@ test('Golden trace of ISR changes that the leader proposes', () => {
   log: fence broker 3
 > 0 ms: the leader adds 3, which is fenced
   < INELIGIBLE_REPLICA
-> 0 ms: 3 restarts
+> 0 ms: 3 restarts, and may have lost data
   log: register broker 3
-  log: next producer id 10000000
+  log: skip to producer id 10000000
   < broker epoch 16
 > 0 ms: 3 is ready
   log: unfence broker 3

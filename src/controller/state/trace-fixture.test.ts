@@ -100,7 +100,7 @@ export class ControllerTrace {
         return `${fenced === 1 ? 'fence' : fenced === -1 ? 'unfence' : 'change'} broker ${brokerId}`
       }
       case 'producerIds':
-        return `next producer id ${record.message.nextProducerId}`
+        return `skip to producer id ${record.message.nextProducerId}`
       case 'topic':
         return `create topic ${record.message.name}`
       case 'config':

@@ -3,21 +3,25 @@ import { type Millis, NEVER, type NodeId, NO_OFFSET, type Offset } from '../../.
 import type { BrokerImage } from '../../../metadata/brokers-image.ts'
 import { kafkaSessionTimes, type SessionTimes } from '../../../config/session-times.ts'
 import { declaredSessionTimes, isOdradekBroker, type RegisteredFeature } from '../../../metadata/session-times.ts'
+import {
+  type BrokerFacts,
+  type Contact,
+  extendedSessionMsMax,
+  fencingDeadline,
+  recentFastFences,
+  silenceMsOf,
+  silenceStart,
+  type SilentNode,
+  type TermFacts,
+  timeoutMsOf,
+} from './fencing-deadline.ts'
 import { Overload } from './overload.ts'
-import { fastFencesMax, fastFenceWindowMs } from '../settings.ts'
-import { silentHeartbeatsMin } from '../../../protocol/election-horizon.ts'
 
 /** The part of a broker's registration that its session depends on. */
 interface Registration {
   readonly id: NodeId
   readonly epoch: Offset
   readonly features: readonly RegisteredFeature[]
-}
-
-/** A node that has been unresponsive for `forMs`. */
-export interface SilentNode {
-  readonly id: NodeId
-  readonly forMs: Millis
 }
 
 /** One long gap between heartbeats is a pause. Two among the latest `count` are the broker's interval, if they exceed `minMs`. */
@@ -27,22 +31,15 @@ interface GapRule {
   readonly maxMs: Millis
 }
 
-interface Session {
+interface Session extends BrokerFacts {
   readonly epoch: Offset
-  /** The times that follow from the registration and the controller's settings. */
-  readonly granted: SessionTimes
   readonly gapRule: GapRule
   /** The latest gaps between a heartbeat response and the next heartbeat. */
   gaps: readonly Millis[]
-  /** The granted times, or longer ones while the gaps are long. */
-  times: SessionTimes
   /** Heartbeats that wait for their response. */
   waiting: number
-  lastContact: Millis
-  /** The last heartbeat that this controller received, or NEVER. Unlike `lastContact`, it includes no grace period. */
-  heartbeatAt: Millis
-  /** The extension for overload. It changes only while the broker is responsive, so later load does not postpone a failover. */
-  extensionMs: Millis
+  /** The heartbeat from which the next one's delay is measured for `Overload`, or NEVER. */
+  delayMeasuredFrom: Millis
   /** The metadata offset that the broker has replayed. */
   metadataOffset: Offset
   /** The heartbeat connection closed, and no heartbeat has arrived since. */
@@ -54,9 +51,6 @@ interface Session {
   /** Exclusive end offset of the records that this controller wrote for the broker's heartbeats. */
   heartbeatRecordsEnd: Offset
 }
-
-/** The longest a session is extended while all brokers are silent or overloaded. Equals Kafka's default `broker.session.timeout.ms`. */
-const extendedSessionMsMax: Millis = kafkaSessionTimes.sessionTimeoutMs
 
 /** A Kafka broker declares no interval, so the gaps show its setting. */
 const kafkaGapRule: GapRule = { count: 2, minMs: 0, maxMs: 20_000 }
@@ -89,33 +83,28 @@ function observedTimes({ granted, gaps, gapRule }: Session): SessionTimes {
   return { heartbeatIntervalMs: observed, sessionTimeoutMs: Math.max(granted.sessionTimeoutMs, observedHeartbeatsPerSession * observed) }
 }
 
-function timeoutMsOf({ granted, times, extensionMs }: Session): Millis {
-  return Math.max(times.sessionTimeoutMs, Math.min(granted.sessionTimeoutMs + extensionMs, extendedSessionMsMax))
-}
-
-/** Time without a heartbeat after which a broker counts as silent. */
-function silenceMsOf({ sessionTimeoutMs, heartbeatIntervalMs }: SessionTimes): Millis {
-  return Math.min(sessionTimeoutMs, silentHeartbeatsMin * heartbeatIntervalMs)
+function newContact(heartbeatAt: Millis | null): Contact {
+  return { heartbeatAt, ownStallMs: 0, respondedAt: -Infinity, foundWaitingAt: -Infinity, refusedAt: null }
 }
 
 /**
- * Tracks each broker's last heartbeat, like Kafka's BrokerHeartbeatManager. This state is not in the log: a new active controller gives
- * every broker a grace period. A mistake here costs availability but never data, because fencing is always safe.
+ * Collects the facts from which `fencingDeadline` decides, like Kafka's BrokerHeartbeatManager. This state is not in the log: a new active
+ * controller gives every broker a grace period. A mistake here costs availability but never data, because fencing is always safe.
  */
 export class Sessions {
   private readonly configured: SessionTimes
   private readonly adaptiveTimeoutMaxMs: Millis
   private readonly overload: Overload
   private readonly sessions = new Map<NodeId, Session>()
-  private readonly fastFences = new Map<NodeId, Millis[]>()
-  /** When all brokers count as silent, if no further heartbeat arrives. */
-  private allSilentAt: Millis = -Infinity
-  /** Time of the first heartbeat after the latest period in which all brokers were silent. */
-  private silenceEndedAt: Millis = -Infinity
-  /** The broker on the node of the previous controller, if that was unresponsive, until its first heartbeat. */
-  private silentId: NodeId | null = null
-  /** No session expires before this time, except that of `silentId`. */
-  private graceUntil: Millis = -Infinity
+  private term: TermFacts = {
+    startedAt: -Infinity,
+    silentPredecessor: null,
+    predecessorLeadsUntil: -Infinity,
+    electionGraceUntil: -Infinity,
+    allSilentAt: -Infinity,
+    allSilentEndedAt: -Infinity,
+    fastFences: new Map(),
+  }
 
   constructor(configured: SessionTimes, adaptiveTimeoutMaxMs: Millis, log?: Log) {
     this.adaptiveTimeoutMaxMs = adaptiveTimeoutMaxMs
@@ -133,82 +122,90 @@ export class Sessions {
     if (records === 0) return
     this.overload.onBatch(now, records)
     if (this.extensionMs === 0) return
-    for (const session of this.sessions.values())
-      if (now - session.lastContact < silenceMsOf(session.times)) session.extensionMs = this.extensionMs
+    for (const session of this.sessions.values()) if (this.isResponsive(now, session)) session.overloadMs = this.extensionMs
   }
 
-  /**
-   * Starts a controller term. Every broker gets a fresh session, except on the `silent` node, whose controller lost leadership by being
-   * unresponsive. That silence counts against the broker's session, but leaves it a few heartbeat intervals. `lastOffset` is the last
-   * offset of the metadata log.
-   */
-  begin(now: Millis, brokers: Iterable<BrokerImage>, silent: SilentNode | null, lastOffset: Offset): void {
+  /** Starts a controller term, in which every broker gets a fresh session. `lastOffset` is the last offset of the metadata log. */
+  begin(
+    now: Millis,
+    brokers: Iterable<BrokerImage>,
+    silentPredecessor: SilentNode | null,
+    predecessorLeadsUntil: Millis,
+    lastOffset: Offset,
+  ): void {
     this.sessions.clear()
-    this.fastFences.clear()
-    this.silentId = silent?.id ?? null
-    this.allSilentAt = now + silenceMsOf(this.configured)
-    this.silenceEndedAt = -Infinity
+    this.term = {
+      startedAt: now,
+      silentPredecessor,
+      predecessorLeadsUntil,
+      electionGraceUntil: this.term.electionGraceUntil,
+      allSilentAt: now + silenceMsOf(this.configured),
+      allSilentEndedAt: -Infinity,
+      fastFences: new Map(),
+    }
     for (const broker of brokers) {
-      const session = this.open(now, broker)
-      const { granted } = session
-      if (silent?.id === broker.id) session.lastContact -= Math.min(silent.forMs, granted.sessionTimeoutMs - silenceMsOf(granted))
+      const session = this.open(broker, null)
       // No broker is connected to this controller yet, so a new incarnation may register until the old one sends a heartbeat.
       session.connectionLost = true
       session.fenceOffset = lastOffset
     }
   }
 
-  /** Counts every broker's silence from `start`, until its first heartbeat. Called after `begin`. */
-  postponeAll(start: Millis): void {
-    for (const session of this.sessions.values()) session.lastContact = start
-  }
-
   /** After a slow election, brokers need longer to find the new controller, which has not seen their gaps yet. Called for each term. */
   allowForSlowElection(now: Millis, extendedTimeoutMs: Millis): void {
     const graceMs = Math.min(extendedTimeoutMs + this.configured.sessionTimeoutMs, extendedSessionMsMax)
-    this.graceUntil = extendedTimeoutMs === 0 ? -Infinity : now + graceMs
+    this.term.electionGraceUntil = extendedTimeoutMs === 0 ? -Infinity : now + graceMs
   }
 
   touch(now: Millis, broker: Registration, metadataOffset: Offset): void {
-    const known = this.sessions.get(broker.id)
-    const session = known?.epoch === broker.epoch ? known : this.open(now, broker)
-    session.gaps = [...session.gaps, now - session.lastContact].slice(-session.gapRule.count)
+    const { term } = this
+    const session = this.sessionOf(now, broker)
+    session.gaps = [...session.gaps, now - silenceStart(session, term)].slice(-session.gapRule.count)
     const observed = observedTimes(session)
-    session.times = observed === session.granted || this.mayExtend(now, session) ? observed : session.granted
-    this.overload.onHeartbeat(now, broker.id, now - session.heartbeatAt - session.granted.heartbeatIntervalMs)
+    session.measured = observed === session.granted || this.mayExtend(now, session) ? observed : session.granted
+    this.overload.onHeartbeat(now, broker.id, now - session.delayMeasuredFrom - session.granted.heartbeatIntervalMs)
     // A starting broker is late because it loads its logs, and a Kafka broker's interval is unknown.
-    if (session.metadataOffset >= 0 && session.gapRule !== kafkaGapRule) session.heartbeatAt = now
-    session.extensionMs = this.extensionMs
-    session.lastContact = now
+    if (session.metadataOffset >= 0 && session.gapRule !== kafkaGapRule) session.delayMeasuredFrom = now
+    session.overloadMs = this.extensionMs
+    session.contact = newContact(now)
     session.metadataOffset = Math.max(session.metadataOffset, metadataOffset)
     session.connectionLost = false
-    if (broker.id === this.silentId) this.silentId = null
-    if (now >= this.allSilentAt) this.silenceEndedAt = now
-    this.allSilentAt = Math.max(this.allSilentAt, now + silenceMsOf(session.times))
+    if (now >= term.allSilentAt) term.allSilentEndedAt = now
+    term.allSilentAt = Math.max(term.allSilentAt, now + silenceMsOf(session.measured))
   }
 
   /** The only late broker among sound ones is fenced in time, because they can take over. */
   private mayExtend(now: Millis, session: Session): boolean {
     const others = [...this.sessions.values()].filter((it) => it !== session)
     const isLate = (it: Session): boolean => it.gapRule !== kafkaGapRule && observedTimes(it) !== it.granted
-    const isSilent = (it: Session): boolean => now - it.lastContact > it.times.sessionTimeoutMs
+    const isSilent = (it: Session): boolean => now - silenceStart(it, this.term) > it.measured.sessionTimeoutMs
     return session.gapRule === kafkaGapRule || others.length < 2 || others.some((it) => isLate(it) || isSilent(it))
   }
 
-  private open(now: Millis, { id, epoch, features }: Registration): Session {
+  private isResponsive(now: Millis, session: Session): boolean {
+    return now - silenceStart(session, this.term) < silenceMsOf(session.measured)
+  }
+
+  private sessionOf(now: Millis, broker: Registration): Session {
+    const known = this.sessions.get(broker.id)
+    return known?.epoch === broker.epoch ? known : this.open(broker, now)
+  }
+
+  private open({ id, epoch, features }: Registration, heartbeatAt: Millis | null): Session {
     const granted = grantedTimes(this.configured, features)
     const minMs = granted.sessionTimeoutMs / observedHeartbeatsPerSession
     const maxMs = this.adaptiveTimeoutMaxMs / observedHeartbeatsPerSession
     const session: Session = {
+      id,
       epoch,
       granted,
       gapRule: isOdradekBroker(features) ? { count: slowGapsCount, minMs, maxMs } : kafkaGapRule,
       gaps: [],
-      times: granted,
+      measured: granted,
       waiting: 0,
-      lastContact: now,
-      heartbeatAt: NEVER,
-      extensionMs: 0,
+      contact: newContact(heartbeatAt),
+      delayMeasuredFrom: NEVER,
+      overloadMs: 0,
       metadataOffset: NO_OFFSET,
       connectionLost: false,
       shutdownOffset: null,
@@ -229,7 +226,8 @@ export class Sessions {
     session.waiting += 1
     return (now) => {
       session.waiting -= 1
-      session.lastContact = Math.max(session.lastContact, now)
+      const { contact } = session
+      contact.respondedAt = Math.max(contact.respondedAt, now - contact.ownStallMs)
     }
   }
 
@@ -237,7 +235,7 @@ export class Sessions {
   renewIfWaiting(now: Millis, broker: NodeId): boolean {
     const session = this.sessions.get(broker)
     if (session === undefined || session.waiting === 0) return false
-    session.lastContact = now + session.granted.heartbeatIntervalMs
+    session.contact.foundWaitingAt = now - session.contact.ownStallMs
     return true
   }
 
@@ -266,26 +264,29 @@ export class Sessions {
   isAlive(now: Millis, broker: NodeId, epoch: Offset): boolean {
     const session = this.sessions.get(broker)
     if (session === undefined || session.epoch !== epoch || session.connectionLost) return false
-    return now - session.lastContact < silenceMsOf(session.times)
+    return this.isResponsive(now, session)
   }
 
-  /**
-   * When the session expires if no further heartbeat arrives. If all brokers are silent (a shared disk or host has stalled), none could
-   * take over from a fenced one, so sessions are extended. Once one broker resumes, the others get a few heartbeat intervals.
-   */
-  expiresAt(broker: NodeId, epoch: Offset): Millis {
+  /** The broker's `fencingDeadline`, or NEVER if this registration has no session. */
+  deadline(broker: NodeId, epoch: Offset): Millis {
     const session = this.sessions.get(broker)
-    if (session === undefined || session.epoch !== epoch) return NEVER
-    const { times } = session
-    const due = Math.max(session.lastContact + timeoutMsOf(session), this.silenceEndedAt + silenceMsOf(times) + session.extensionMs)
-    const latest = session.lastContact + Math.max(times.sessionTimeoutMs, extendedSessionMsMax)
-    const graceUntil = broker === this.silentId ? -Infinity : this.graceUntil
-    return Math.max(graceUntil, due >= this.allSilentAt ? latest : Math.min(due, latest))
+    return session?.epoch === epoch ? fencingDeadline(session, this.term) : NEVER
   }
 
-  /** Extends all sessions after the controller itself stalled and could not receive heartbeats. Each broker gets two more intervals. */
-  extendAll(stalledMs: Millis): void {
-    for (const session of this.sessions.values()) session.lastContact += stalledMs + 2 * session.granted.heartbeatIntervalMs
+  /** The controller itself stalled, and could not receive heartbeats. */
+  onOwnStall(stalledMs: Millis): void {
+    for (const { contact, granted } of this.sessions.values()) contact.ownStallMs += stalledMs + 2 * granted.heartbeatIntervalMs
+  }
+
+  /** The listeners of an unfenced broker refused a connection. If its deadline is now AT_ONCE, the caller must call `onFastFence`. */
+  onConnectionRefused(now: Millis, broker: Registration): void {
+    this.sessionOf(now, broker).contact.refusedAt = now
+  }
+
+  /** Counts a fencing for a refused connection against the broker's limit. */
+  onFastFence(now: Millis, broker: Registration): void {
+    this.sessionOf(now, broker).contact.refusedAt = null
+    this.term.fastFences.set(broker.id, [...recentFastFences(now, broker.id, this.term), now])
   }
 
   metadataOffset(broker: NodeId): Offset {
@@ -317,14 +318,5 @@ export class Sessions {
   setHeartbeatRecordsEnd(broker: NodeId, offset: Offset): void {
     const session = this.sessions.get(broker)
     if (session !== undefined) session.heartbeatRecordsEnd = offset
-  }
-
-  /** Counts a fast fence against the broker's rate limit. Returns false if the limit is reached. */
-  takeFastFence(now: Millis, broker: NodeId): boolean {
-    const recent = (this.fastFences.get(broker) ?? []).filter((at) => now - at < fastFenceWindowMs)
-    const allowed = recent.length < fastFencesMax
-    if (allowed) recent.push(now)
-    this.fastFences.set(broker, recent)
-    return allowed
   }
 }
