@@ -73,7 +73,7 @@ export const AT_ONCE: Millis = -Infinity
  *             measured slowness                        at least three of the broker's gaps between heartbeats
  *             overload                                 at least the granted timeout plus the extension, up to 9 s
  *   deadline  all brokers are silent                   9 s after the start, or the timeout if longer, because none could take over
- *             one of them has returned                 within that limit, not before three heartbeat intervals and the extension have passed
+ *             one of them has returned                 within that limit, at least three intervals and the extension after its return
  *             slow election                            not before the end of the grace period, except on a silent predecessor's node
  *             refused connection                       at once, up to `fastFencesMax` times per `fastFenceWindowMs`
  */
