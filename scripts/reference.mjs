@@ -4,8 +4,8 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { root } from './lib/paths.mjs'
-import { prepare } from './prepare.mjs'
 import { privateProtocolPage } from './lib/private-protocol.mjs'
+import { prepare } from './prepare.mjs'
 
 const check = process.argv.includes('--check')
 if (process.env.ODRADEK_DIST === undefined && !check) prepare()

@@ -37,7 +37,8 @@ function layoutOf(fields) {
 
 /** @param {{ rules: Record<string, any>, open?: string }} api */
 function rightsOf({ rules, open }) {
-  return open ?? [...new Set(Object.values(rules).map((it) => `${it.operation} on ${it.resource}`))].join(', ')
+  const rights = Object.values(rules).map((it) => `${it.operation} on ${it.resource}${it.scope === 'request' ? '' : ' (in some cases)'}`)
+  return open ?? [...new Set(rights)].join(', ')
 }
 
 /** @param {string[]} head @param {unknown[][]} rows */

@@ -8,7 +8,7 @@ type Sender = 'broker' | 'controller' | 'node' | 'coordinator' | 'mirror link' |
 
 interface Description {
   /** For a field in both a request and its response, the sender of the request. */
-  readonly sender: Sender
+  readonly sender: Sender | `${Sender} or ${Sender}`
   readonly meaning: string
 }
 
@@ -392,9 +392,9 @@ export const privateFields = {
 
 /** In key order. Their keys, schemas and access rules are in apis.ts. */
 export const privateApis: Readonly<Record<string, Description>> = {
-  AlterMirror: { sender: 'tool', meaning: 'Changes a mirror link or its topics.' },
+  AlterMirror: { sender: 'tool or mirror link', meaning: 'Changes a mirror link or its topics.' },
   UpdateMirrorTopics: { sender: 'broker', meaning: 'Reports the progress of mirror topics to the controller.' },
-  DescribeMirrors: { sender: 'tool', meaning: "Returns one broker's view of the links and their topics." },
+  DescribeMirrors: { sender: 'tool or mirror link', meaning: "Returns one broker's view of the links and their topics." },
   InspectMirrorSource: { sender: 'tool', meaning: 'Makes a broker connect to a source with its own credentials.' },
   AppendRestored: { sender: 'tool', meaning: 'Appends batches from a bucket to a topic that is being restored.' },
   CheckRemoteStorage: { sender: 'tool', meaning: 'Makes a broker use a test object in its remote store.' },
@@ -403,7 +403,7 @@ export const privateApis: Readonly<Record<string, Description>> = {
   RestoreSettings: { sender: 'broker', meaning: "Sends the broker's copy of settings that the metadata has lost." },
   UpdateBucketOwnership: { sender: 'broker', meaning: "Advances the cluster's claim on its remote store." },
   ResolveRemoteHistory: { sender: 'tool', meaning: 'Takes over the remote store, or **erases** a displaced or lost history.' },
-  MoveTransactions: { sender: 'mirror link', meaning: 'Reads, aborts and stores transactions at a coordinator.' },
+  MoveTransactions: { sender: 'mirror link or coordinator', meaning: 'Reads, aborts and stores transactions at a coordinator.' },
   SyncRedirect: { sender: 'mirror link', meaning: 'Tells each broker of the source about a redirect of its clients.' },
   CallSchemaRegistry: { sender: 'tool', meaning: "Carries one request of the registry's REST API." },
   SyncSchemas: { sender: 'broker', meaning: "Synchronizes a broker's registry with the leader of `_schemas`." },
