@@ -21,6 +21,7 @@ const { logEvents } = await load('base/log-events.js')
 const { catalogue } = await load('base/metrics/catalogue.js')
 const { seriesPerFamilyMax } = await load('base/metrics/writer.js')
 const { softwareSeriesMax } = await load('network/server/collect-metrics.js')
+const { stages } = await load('broker/pipeline.js')
 const { createProgram } = await load('cli/program.js')
 
 const generatedNote = '_Generated from the code by `npm run reference`. Do not edit._'
@@ -261,7 +262,17 @@ function testingTypes() {
   return readFileSync(join(root, 'src/testing/types.ts'), 'utf8').replace(/(?<=type KafkaApiName =\n)(?: {2}\| .*\n)+/, members)
 }
 
+/** Only the table of the broker's stages is generated. */
+function architecturePage() {
+  const rows = stages.map((/** @type {Record<string, string>} */ it) => `| ${it.name} | ${it.apis} | ${it.work} |\n`).join('')
+  const page = readFileSync(join(root, 'docs/internals/architecture.md'), 'utf8')
+  const table = /(?<=\| Stage \| APIs \| Work \|\n\|---\|---\|---\|\n)(?:\|.*\n)*/
+  if (!table.test(page)) throw new Error('docs/internals/architecture.md has no table with the columns Stage, APIs and Work')
+  return page.replace(table, () => rows)
+}
+
 const files = {
+  'docs/internals/architecture.md': architecturePage,
   'docs/reference/apis.md': apisPage,
   'docs/reference/authorization.md': authorizationPage,
   'docs/reference/configuration.md': configurationPage,

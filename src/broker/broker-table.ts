@@ -2,7 +2,6 @@ import { hasAuthorizer } from '../config/authorizer-configs.ts'
 import { finalizedFeatures, supportedFeatures } from '../metadata/supported-features.ts'
 import { hasSwitchWith } from '../metadata/site.ts'
 import { apiVersionsHandler, type FeatureVersions } from '../network/server/api-versions.ts'
-import { authorizedHandlers } from '../network/server/authorization/authorized-handlers.ts'
 import { delegationTokenHandlers } from '../network/server/delegation-tokens.ts'
 import { describeAclsHandler } from '../network/server/describe-acls.ts'
 import { describeConfigsHandler } from '../network/server/describe-configs.ts'
@@ -20,9 +19,6 @@ import { fetchHandler } from './api/fetch/fetch.ts'
 import type { GroupHandlersContext } from './api/groups/context.ts'
 import { describeShareGroupOffsetsHandler } from './api/groups/describe-share-group-offsets.ts'
 import { groupHandlers } from './api/groups/group-handlers.ts'
-import { memberTrackingHandlers } from './api/groups/member-tracking.ts'
-import { StaleCommits } from './api/groups/stale-commits.ts'
-import { abortingMovedCommits } from './api/groups/txn-offset-commit.ts'
 import { describeClusterHandler } from './api/metadata/describe-cluster.ts'
 import { describeTopicPartitionsHandler } from './api/metadata/describe-topic-partitions.ts'
 import { metadataHandler } from './api/metadata/metadata.ts'
@@ -31,15 +27,12 @@ import { describeProducersHandler } from './api/partitions/describe-producers.ts
 import { listOffsetsHandler } from './api/partitions/list-offsets.ts'
 import { offsetForLeaderEpochHandler } from './api/partitions/offset-for-leader-epoch.ts'
 import { produceHandler } from './api/produce/produce.ts'
-import { readinessRules } from './api/readiness/readiness-rules.ts'
-import { readyHandlers } from './api/readiness/ready-handlers.ts'
 import { shareAcknowledgeHandler } from './api/share/share-acknowledge.ts'
 import { shareFetchHandler } from './api/share/share-fetch.ts'
 import { shareStateHandlers } from './api/share/share-state-handlers.ts'
 import { alterReplicaLogDirsHandler } from './api/storage/alter-replica-log-dirs.ts'
 import { ErrorCode } from '../protocol/errors.ts'
 import { checkRemoteStorageHandler } from './api/storage/check-remote-storage.ts'
-import { withClientReport } from './api/storage/client-report.ts'
 import { describeLogDirsHandler } from './api/storage/describe-log-dirs.ts'
 import { servedDirectories } from './api/storage/served-directories.ts'
 import { transactionHandlers } from './api/transactions/transaction-handlers.ts'
@@ -47,23 +40,21 @@ import type { BrokerParts } from './broker-parts.ts'
 import { AutoTopicCreator } from './channels/auto-topics.ts'
 import { forwardableVersions } from './channels/forwarding.ts'
 import { HungPeers } from './fitness/hung-peers.ts'
-import { isolatedHandlers } from './fitness/isolated-handlers.ts'
 import { storedLogsOf } from './log-dirs/stored-logs.ts'
 import { pausedCleanupFindings } from './log-tasks/paused-cleanup.ts'
+import { withStages } from './pipeline.ts'
 import { untieredRecordFindings } from './replicas/untiered-records.ts'
 import { corruptReplicaFindings } from './replicas/corrupt-replica-findings.ts'
 import { lostSchemasFindings } from './schema-registry/lost-schemas.ts'
 import { callSchemaRegistryHandler } from './schema-registry/registry-service.ts'
 import type { RemoteLogManager } from './tiered-storage/remote-log-manager.ts'
 
-/** The handler table of a broker's listeners. Requests wait at the gate until the broker is ready to serve. */
+/** The handler table of a broker's listeners. A request passes the stages of `pipeline.ts` first. */
 export function brokerTable(parts: BrokerParts, tiering: () => RemoteLogManager | null): HandlerTable {
   const { ports, identity, view, settings, wakeQueue, recentChanges, clientState } = parts.context
-  const { wrapHandlers } = parts.context.options
   const { hosted, sessions, leaderThrottle, longAppends, appendQueues } = parts.replicas
-  const { groups, transactions, shareState } = parts
+  const { transactions, shareState } = parts
   const { endOffsets, offsetsBeyondEnd } = parts.exporterMetrics
-  const { gate } = parts.listeners
   const shared = {
     clock: ports.clock,
     log: ports.log,
@@ -97,13 +88,9 @@ export function brokerTable(parts: BrokerParts, tiering: () => RemoteLogManager 
   )
   const all: HandlersOf<ApiServedBy<'broker'>> = {
     ...others,
-    ...new StaleCommits(context, endOffsets, ports.log).wrap(others),
     ...transactionHandlers(context, transactions),
     ...shareStateHandlers(shareState.coordinator),
-    describeLogDirs: withClientReport(
-      { view, hosted, clientState, offsetsBeyondEnd, clock: ports.clock, log: ports.log },
-      others.describeLogDirs,
-    ),
+    describeLogDirs: describeLogDirsHandler(context, { view, hosted, clientState, offsetsBeyondEnd, clock: ports.clock, log: ports.log }),
     produce: produceHandler(shared),
     fetch: fetchHandler(shared),
     describeShareGroupOffsets: describeShareGroupOffsetsHandler(context, { persister: shareState.persister, endOffsets }),
@@ -124,22 +111,7 @@ export function brokerTable(parts: BrokerParts, tiering: () => RemoteLogManager 
       },
     writeTxnMarkers: (request) => parts.markerWriter.write(request),
   }
-  const { memberConnections } = context.groups
-  const tracked = { ...all, ...(memberConnections && memberTrackingHandlers(all, memberConnections)) }
-  const handlers = parts.workarounds.wrap({
-    ...tracked,
-    ...readyHandlers(context, readinessRules({ view, hosted, groups, transactions }), tracked),
-  })
-  // Produce is decoded in place, except while it has to wait at the gate or for a switch of sites, or if a wrapper may keep it.
-  const copiesProduce = (): boolean => !gate.isOpen || parts.redirect.isSwitching || wrapHandlers !== undefined
-  const node = { kind: 'broker', ports, authorizer: view.acls?.authorizer ?? null, image: () => view.image } as const
-  const authorized = authorizedHandlers(parts.redirect.wrap(wrapHandlers?.(handlers) ?? handlers), node)
-  const moved = authorized.txnOffsetCommit && { txnOffsetCommit: abortingMovedCommits(view, authorized.txnOffsetCommit) }
-  const served = isolatedHandlers(
-    { ...authorized, ...moved },
-    { clock: ports.clock, nodeId: view.config.nodeId, isolation: parts.isolation },
-  )
-  const table: HandlerTable = handlerTable(gate.guard(served), copiesProduce)
+  const table: HandlerTable = handlerTable(withStages(all, parts, context))
   return table
 }
 
@@ -227,7 +199,6 @@ export function brokerHandlers(broker: GroupHandlersContext, table: () => Handle
     alterConfigs: alterConfigsHandler(broker),
     incrementalAlterConfigs: incrementalAlterConfigsHandler(broker),
     alterReplicaLogDirs: alterReplicaLogDirsHandler(broker),
-    describeLogDirs: describeLogDirsHandler(broker),
     describeProducers: describeProducersHandler(broker),
     deleteRecords: deleteRecordsHandler(broker),
     listOffsets: listOffsetsHandler(broker),

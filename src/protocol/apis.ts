@@ -135,6 +135,9 @@ export type ListenerKind = 'broker' | 'controller'
  */
 type Route = ListenerKind | 'both' | 'forwarded'
 
+/** The node that a client looks up for a request. An error that names it makes the client look again. */
+export type Target = 'leader' | 'coordinator' | 'controller'
+
 export interface Api<Request extends Schema = Schema, Response extends Schema = Schema, R extends Route = Route, Rules = AccessRules> {
   readonly key: number
   readonly name: string
@@ -148,6 +151,8 @@ export interface Api<Request extends Schema = Schema, Response extends Schema = 
   readonly rules: Rules
   /** The reason why an API without rules needs no right. */
   readonly open: string | undefined
+  /** Undefined if no error sends a client elsewhere, so that only a closed connection does. */
+  readonly target: Target | undefined
 }
 
 function api<Request extends Schema, Response extends Schema, R extends Route, Rules extends AccessRules<keyof Request['fields']>>(
@@ -180,8 +185,17 @@ function row<Request extends Schema, Response extends Schema, R extends Route, R
   const name = request.name.slice(0, -'Request'.length)
   const listeners: ListenerKind[] = route === 'broker' || route === 'controller' ? [route] : ['broker', 'controller']
   const versionMax = validVersions.to - (latestVersionUnstable === true ? 1 : 0)
-  return { key, name, request, response, route, listeners, versionMin: validVersions.from, versionMax, rules, open }
+  return { key, name, request, response, route, listeners, versionMin: validVersions.from, versionMax, rules, open, target: undefined }
 }
+
+/** Like `api`, for a request that clients send to a particular node. */
+function apiAt(target: Target): typeof api {
+  return (request, response, route, rules) => ({ ...row(request, response, route, rules), target })
+}
+
+const leaderApi = apiAt('leader')
+const coordinatorApi = apiAt('coordinator')
+const controllerApi = apiAt('controller')
 
 const betweenNodes = { cluster: onCluster('CLUSTER_ACTION') }
 const groupMember = { group: onGroup('READ') }
@@ -191,18 +205,18 @@ const delegationTokens = 'Delegation tokens are not supported, so every request 
 
 /**
  * Every implemented API, in key order, with the rights that it needs in Kafka's KafkaApis and ControllerApis. Dispatch, ApiVersions,
- * forwarding, authorization and the reference pages all follow from this table.
+ * forwarding, authorization, referrals to other nodes and the reference pages all follow from this table.
  */
 export const apis = {
-  produce: api(produceRequest, produceResponse, 'broker', {
+  produce: leaderApi(produceRequest, produceResponse, 'broker', {
     transactionalId: conditional('WRITE', 'TransactionalId', 'For the whole request, if any batch is transactional.'),
     topic: conditional('WRITE', 'Topic', 'For each topic.'),
   }),
-  fetch: api(fetchRequest, fetchResponse, 'both', {
+  fetch: leaderApi(fetchRequest, fetchResponse, 'both', {
     topic: conditional('READ', 'Topic', 'For each topic that a consumer fetches.'),
     replica: conditional('CLUSTER_ACTION', 'Cluster', 'Instead, if the request has a replica id or goes to a controller.'),
   }),
-  listOffsets: api(listOffsetsRequest, listOffsetsResponse, 'broker', {
+  listOffsets: leaderApi(listOffsetsRequest, listOffsetsResponse, 'broker', {
     topic: conditional('DESCRIBE', 'Topic', 'For each topic.'),
     replica: conditional('CLUSTER_ACTION', 'Cluster', 'To see offsets as a replica. Without it, a replica id is ignored.'),
   }),
@@ -212,11 +226,11 @@ export const apis = {
     create: conditional('CREATE', 'Topic', 'Instead, for each missing topic.'),
     cluster: conditional('DESCRIBE', 'Cluster', "To see the cluster's authorized operations."),
   }),
-  offsetCommit: api(offsetCommitRequest, offsetCommitResponse, 'broker', {
+  offsetCommit: coordinatorApi(offsetCommitRequest, offsetCommitResponse, 'broker', {
     group: onGroup('READ'),
     topic: onEach('READ', 'Topic', 'first'),
   }),
-  offsetFetch: api(offsetFetchRequest, offsetFetchResponse, 'broker', {
+  offsetFetch: coordinatorApi(offsetFetchRequest, offsetFetchResponse, 'broker', {
     group: conditional('DESCRIBE', 'Group', 'For each group.'),
     topic: conditional('DESCRIBE', 'Topic', 'For each topic. A list of all offsets omits the others.'),
   }),
@@ -225,18 +239,18 @@ export const apis = {
     transactionalId: conditional('DESCRIBE', 'TransactionalId', 'For each transactional id.'),
     share: conditional('CLUSTER_ACTION', 'Cluster', 'To find share coordinators, which only brokers do.'),
   }),
-  joinGroup: api(joinGroupRequest, joinGroupResponse, 'broker', groupMember),
-  heartbeat: api(heartbeatRequest, heartbeatResponse, 'broker', groupMember),
-  leaveGroup: api(leaveGroupRequest, leaveGroupResponse, 'broker', groupMember),
-  syncGroup: api(syncGroupRequest, syncGroupResponse, 'broker', groupMember),
-  describeGroups: api(describeGroupsRequest, describeGroupsResponse, 'broker', { group: onEach('DESCRIBE', 'Group', 'first') }),
+  joinGroup: coordinatorApi(joinGroupRequest, joinGroupResponse, 'broker', groupMember),
+  heartbeat: coordinatorApi(heartbeatRequest, heartbeatResponse, 'broker', groupMember),
+  leaveGroup: coordinatorApi(leaveGroupRequest, leaveGroupResponse, 'broker', groupMember),
+  syncGroup: coordinatorApi(syncGroupRequest, syncGroupResponse, 'broker', groupMember),
+  describeGroups: coordinatorApi(describeGroupsRequest, describeGroupsResponse, 'broker', { group: onEach('DESCRIBE', 'Group', 'first') }),
   listGroups: api(listGroupsRequest, listGroupsResponse, 'broker', {
     cluster: conditional('DESCRIBE', 'Cluster', 'To list all groups.'),
     group: conditional('DESCRIBE', 'Group', 'Instead, for each group. The list omits the others.'),
   }),
   saslHandshake: openApi(saslHandshakeRequest, saslHandshakeResponse, 'both', authentication),
   apiVersions: openApi(apiVersionsRequest, apiVersionsResponse, 'both', 'Clients send it before they authenticate.'),
-  createTopics: api(createTopicsRequest, createTopicsResponse, 'forwarded', {
+  createTopics: controllerApi(createTopicsRequest, createTopicsResponse, 'forwarded', {
     cluster: conditional('CREATE', 'Cluster', 'To create any topic.'),
     topic: conditional('CREATE', 'Topic', 'Instead, for each topic.'),
     configs: conditional('DESCRIBE_CONFIGS', 'Topic', "To see the new topic's configs, partition count and replication factor."),
@@ -245,36 +259,36 @@ export const apis = {
     rename: conditional('READ', 'Topic', "In addition, on a tiered topic's first name, to restore it under another."),
     checkRestore: conditional('CLUSTER_ACTION', 'Cluster', 'Instead, to check or cancel a restore, which only brokers do.'),
   }),
-  deleteTopics: api(deleteTopicsRequest, deleteTopicsResponse, 'forwarded', {
+  deleteTopics: controllerApi(deleteTopicsRequest, deleteTopicsResponse, 'forwarded', {
     cluster: conditional('DELETE', 'Cluster', 'To delete any topic.'),
     topic: conditional('DELETE', 'Topic', 'Instead, for each topic.'),
     describe: conditional('DESCRIBE', 'Topic', "To learn that a topic is missing, or a topic id's name."),
   }),
-  deleteRecords: api(deleteRecordsRequest, deleteRecordsResponse, 'broker', { topic: onEach('DELETE', 'Topic', 'last') }),
-  initProducerId: api(initProducerIdRequest, initProducerIdResponse, 'broker', {
+  deleteRecords: leaderApi(deleteRecordsRequest, deleteRecordsResponse, 'broker', { topic: onEach('DELETE', 'Topic', 'last') }),
+  initProducerId: coordinatorApi(initProducerIdRequest, initProducerIdResponse, 'broker', {
     transactionalId: conditional('WRITE', 'TransactionalId', 'With a transactional id.'),
     cluster: conditional('IDEMPOTENT_WRITE', 'Cluster', 'Without a transactional id.'),
     anyTopic: conditional('WRITE', 'Topic', 'Instead, on at least one topic.'),
   }),
-  offsetForLeaderEpoch: api(offsetForLeaderEpochRequest, offsetForLeaderEpochResponse, 'broker', {
+  offsetForLeaderEpoch: leaderApi(offsetForLeaderEpochRequest, offsetForLeaderEpochResponse, 'broker', {
     cluster: conditional('CLUSTER_ACTION', 'Cluster', 'For all topics.'),
     topic: conditional('DESCRIBE', 'Topic', 'Instead, for each topic.'),
   }),
-  addPartitionsToTxn: api(addPartitionsToTxnRequest, addPartitionsToTxnResponse, 'broker', {
+  addPartitionsToTxn: coordinatorApi(addPartitionsToTxnRequest, addPartitionsToTxnResponse, 'broker', {
     transactionalId: conditional('WRITE', 'TransactionalId', 'For the whole request, up to version 3.'),
     topic: conditional('WRITE', 'Topic', 'For each topic, up to version 3. If one is denied, no partition is added.'),
     cluster: conditional('CLUSTER_ACTION', 'Cluster', 'For the whole request, from version 4, which only brokers send.'),
   }),
-  addOffsetsToTxn: api(addOffsetsToTxnRequest, addOffsetsToTxnResponse, 'broker', {
+  addOffsetsToTxn: coordinatorApi(addOffsetsToTxnRequest, addOffsetsToTxnResponse, 'broker', {
     transactionalId: onTransactionalId,
     group: onGroup('READ'),
   }),
-  endTxn: api(endTxnRequest, endTxnResponse, 'broker', { transactionalId: onTransactionalId }),
+  endTxn: coordinatorApi(endTxnRequest, endTxnResponse, 'broker', { transactionalId: onTransactionalId }),
   writeTxnMarkers: api(writeTxnMarkersRequest, writeTxnMarkersResponse, 'broker', {
     cluster: conditional('CLUSTER_ACTION', 'Cluster', 'For the whole request.'),
     admin: conditional('ALTER', 'Cluster', 'Instead, so that an operator can abort a hanging transaction.'),
   }),
-  txnOffsetCommit: api(txnOffsetCommitRequest, txnOffsetCommitResponse, 'broker', {
+  txnOffsetCommit: coordinatorApi(txnOffsetCommitRequest, txnOffsetCommitResponse, 'broker', {
     transactionalId: onTransactionalId,
     group: onGroup('READ'),
     topic: onEach('READ', 'Topic', 'first'),
@@ -295,14 +309,14 @@ export const apis = {
     deleted: conditional('DESCRIBE', 'Topic', 'In addition, for each deleted topic that `topic restore` lists. The list omits the others.'),
   }),
   saslAuthenticate: openApi(saslAuthenticateRequest, saslAuthenticateResponse, 'both', authentication),
-  createPartitions: api(createPartitionsRequest, createPartitionsResponse, 'forwarded', {
+  createPartitions: controllerApi(createPartitionsRequest, createPartitionsResponse, 'forwarded', {
     topic: conditional('ALTER', 'Topic', 'For each topic.'),
   }),
   createDelegationToken: openApi(createDelegationTokenRequest, createDelegationTokenResponse, 'forwarded', delegationTokens),
   renewDelegationToken: openApi(renewDelegationTokenRequest, renewDelegationTokenResponse, 'forwarded', delegationTokens),
   expireDelegationToken: openApi(expireDelegationTokenRequest, expireDelegationTokenResponse, 'forwarded', delegationTokens),
   describeDelegationToken: openApi(describeDelegationTokenRequest, describeDelegationTokenResponse, 'both', delegationTokens),
-  deleteGroups: api(deleteGroupsRequest, deleteGroupsResponse, 'broker', { group: onEach('DELETE', 'Group', 'last') }),
+  deleteGroups: coordinatorApi(deleteGroupsRequest, deleteGroupsResponse, 'broker', { group: onEach('DELETE', 'Group', 'last') }),
   electLeaders: api(electLeadersRequest, electLeadersResponse, 'forwarded', altersCluster),
   incrementalAlterConfigs: api(incrementalAlterConfigsRequest, incrementalAlterConfigsResponse, 'forwarded', {
     ...onConfigs('ALTER_CONFIGS'),
@@ -316,7 +330,7 @@ export const apis = {
   listPartitionReassignments: api(listPartitionReassignmentsRequest, listPartitionReassignmentsResponse, 'forwarded', {
     cluster: onCluster('DESCRIBE'),
   }),
-  offsetDelete: api(offsetDeleteRequest, offsetDeleteResponse, 'broker', {
+  offsetDelete: coordinatorApi(offsetDeleteRequest, offsetDeleteResponse, 'broker', {
     group: onGroup('DELETE'),
     topic: onEach('READ', 'Topic', 'first'),
   }),
@@ -341,7 +355,7 @@ export const apis = {
     controller: conditional('ALTER', 'Cluster', 'For the whole request, if it goes to a controller.'),
     hangReport: conditional('CLUSTER_ACTION', 'Cluster', 'To report a hung log directory, which only brokers do.'),
   }),
-  describeProducers: api(describeProducersRequest, describeProducersResponse, 'broker', { topic: onEach('READ', 'Topic', 'last') }),
+  describeProducers: leaderApi(describeProducersRequest, describeProducersResponse, 'broker', { topic: onEach('READ', 'Topic', 'last') }),
   brokerRegistration: api(brokerRegistrationRequest, brokerRegistrationResponse, 'controller', betweenNodes),
   brokerHeartbeat: api(brokerHeartbeatRequest, brokerHeartbeatResponse, 'controller', betweenNodes),
   unregisterBroker: api(unregisterBrokerRequest, unregisterBrokerResponse, 'forwarded', altersCluster),
@@ -353,11 +367,11 @@ export const apis = {
     transactionalId: conditional('DESCRIBE', 'TransactionalId', 'For each id. The list omits the others.'),
   }),
   allocateProducerIds: api(allocateProducerIdsRequest, allocateProducerIdsResponse, 'controller', betweenNodes),
-  consumerGroupHeartbeat: api(consumerGroupHeartbeatRequest, consumerGroupHeartbeatResponse, 'broker', {
+  consumerGroupHeartbeat: coordinatorApi(consumerGroupHeartbeatRequest, consumerGroupHeartbeatResponse, 'broker', {
     group: onGroup('READ'),
     topic: conditional('DESCRIBE', 'Topic', 'For every subscribed topic name. A regex matches only such topics.'),
   }),
-  consumerGroupDescribe: api(consumerGroupDescribeRequest, consumerGroupDescribeResponse, 'broker', {
+  consumerGroupDescribe: coordinatorApi(consumerGroupDescribeRequest, consumerGroupDescribeResponse, 'broker', {
     group: onEach('DESCRIBE', 'Group', 'first'),
     topic: conditional('DESCRIBE', 'Topic', "For every topic in a group's assignments, or that group fails."),
   }),
@@ -367,7 +381,7 @@ export const apis = {
   describeTopicPartitions: api(describeTopicPartitionsRequest, describeTopicPartitionsResponse, 'broker', {
     topic: conditional('DESCRIBE', 'Topic', 'For each topic. A list of all topics omits the others.'),
   }),
-  shareGroupHeartbeat: api(shareGroupHeartbeatRequest, shareGroupHeartbeatResponse, 'broker', {
+  shareGroupHeartbeat: coordinatorApi(shareGroupHeartbeatRequest, shareGroupHeartbeatResponse, 'broker', {
     group: onGroup('READ'),
     topic: conditional('DESCRIBE', 'Topic', 'For every subscribed topic name.'),
   }),
@@ -391,7 +405,7 @@ export const apis = {
   writeShareGroupState: api(writeShareGroupStateRequest, writeShareGroupStateResponse, 'broker', betweenNodes),
   deleteShareGroupState: api(deleteShareGroupStateRequest, deleteShareGroupStateResponse, 'broker', betweenNodes),
   readShareGroupStateSummary: api(readShareGroupStateSummaryRequest, readShareGroupStateSummaryResponse, 'broker', betweenNodes),
-  streamsGroupHeartbeat: api(streamsGroupHeartbeatRequest, streamsGroupHeartbeatResponse, 'broker', {
+  streamsGroupHeartbeat: coordinatorApi(streamsGroupHeartbeatRequest, streamsGroupHeartbeatResponse, 'broker', {
     group: onGroup('READ'),
     topic: conditional('DESCRIBE', 'Topic', 'For every topic of the topology.'),
     createAny: conditional('CREATE', 'Cluster', 'To create any missing internal topic of the topology.'),

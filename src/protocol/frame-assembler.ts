@@ -21,6 +21,9 @@ const usualBytesMax = 2 * 1024 * 1024
  */
 const frameStartBuffer = Buffer.allocUnsafeSlow(4 * 1024)
 
+/** Bounds the work of `peekUnread` for a peer that sends single bytes. */
+const peekedPiecesMax = 64
+
 const empty = Buffer.alloc(0)
 
 /**
@@ -66,6 +69,13 @@ export class FrameAssembler {
       if (from > 0) this.at = 0
       this.pieces[this.ownPieces] = Buffer.from((this.pieces[this.ownPieces] ?? empty).subarray(from))
     }
+  }
+
+  /** A copy of the unread bytes, which start with a size prefix. Null within a frame, above `bytesMax`, or with very many pieces. */
+  peekUnread(bytesMax: number): Buffer | null {
+    if (this.incompleteBytes > 0 || this.pieces.length > peekedPiecesMax) return null
+    const bytes = this.pieces.reduce((sum, it) => sum + it.length, -this.at)
+    return bytes > bytesMax ? null : Buffer.concat(this.pieces.map((it, index) => (index === 0 ? it.subarray(this.at) : it)))
   }
 
   /** The bytes consumed of an incomplete frame, including its size prefix; 0 between frames. */

@@ -88,18 +88,19 @@ test('an isolated broker refers new clients to the others, shows its own view to
   assert.equal(await world.run(client.produce(at, [{ value: Buffer.from('b') }], limit)), 1)
   const own = await world.run(world.peer(victim, 'odradek-admin').requestNegotiated(apis.metadata, { topics: null }, limit))
   assert.equal(own.brokers.length, 3)
-  for (const api of [
-    apis.fetch,
-    apis.listOffsets,
-    apis.joinGroup,
-    apis.syncGroup,
-    apis.heartbeat,
-    apis.consumerGroupHeartbeat,
-    apis.offsetCommit,
-    apis.offsetFetch,
-  ] as Api[])
+  const refused = Object.values<Api>(apis).filter((it) => it.target !== undefined)
+  for (const api of refused)
     for (let version = api.versionMin; version <= api.versionMax; version += 1)
-      await assert.doesNotReject(world.run(world.peer(victim).request(api, version, {}, limit)), `${api.name} ${version}`)
+      await assert.doesNotReject(
+        world.run(world.peer(victim).request(api, version, { acks: 1, transactionalId: 'tx' }, limit)),
+        `${api.name} ${version}`,
+      )
+  const idempotent = { transactionalId: null, transactionTimeoutMs: 1 }
+  await assert.rejects(ask(world, victim, apis.initProducerId, idempotent), { code: 'ECLOSED' })
+  const created = await ask(world, victim, apis.createTopics, {
+    topics: [{ name: 'x', numPartitions: 1, replicationFactor: 1, assignments: [], configs: [] }],
+  })
+  assert.equal(created.topics[0]?.errorCode, ErrorCode.NOT_CONTROLLER)
 })
 
 test('new and running tools leave an isolated broker for a connected one', async () => {

@@ -7,7 +7,7 @@ import { errorName } from '../../protocol/errors.ts'
 import { buildBatch } from '../../protocol/records/batch-builder.ts'
 import { ask, requestMs } from '../../sim/cluster-requests.ts'
 import { ClusterWorld } from '../../sim/cluster-world.ts'
-import { kafkajsVersions } from '../client-workarounds/kafkajs/kafkajs-connections.ts'
+import { kafkajsVersions } from '../client-workarounds/kafkajs/recognition.ts'
 
 const limit = { timeoutMs: requestMs }
 const guardOn = { 'odradek.kafkajs.producer.guard.enable': 'true' }

@@ -24,7 +24,7 @@ export interface BrokerOptions {
   readonly heapBytes?: number
   /** Maximum total size of buffered responses (see `MemoryBudget`). */
   readonly responseBytesMax?: number
-  /** Replaces the request handlers. The new handlers may keep the bytes of every request, including Produce. A server never sets it. */
+  /** Replaces the request handlers, at the test hooks' place in `pipeline.ts`. The new handlers may keep the bytes of every request, including Produce. A server never sets it. */
   readonly wrapHandlers?: (handlers: Handlers) => Handlers
 }
 

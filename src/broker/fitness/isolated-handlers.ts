@@ -3,9 +3,9 @@ import { type Millis, NO_NODE, type NodeId } from '../../base/units.ts'
 import type { ApiName } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { markedAsIsolated } from '../../protocol/isolated-broker.ts'
-import { deniedResponse } from '../../network/server/authorization/denials.ts'
-import { type Handler, type Handlers, noResponse, type ResponseDraftOf } from '../../network/server/handlers.ts'
+import { type Handler, type Handlers, noResponse, type ResponseDraftOf, wrapEach } from '../../network/server/handlers.ts'
 import { senderKindOf } from '../../network/server/senders.ts'
+import { handshakeApis, sendElsewhere } from '../../network/server/referral.ts'
 
 /** For this long, Metadata gets no response, so that running clients take their next metadata from a broker that knows the new leaders. */
 export const referralAfterMs: Millis = 5_000
@@ -18,32 +18,16 @@ export interface IsolatedHandlersDeps {
 
 /** Metadata has tagged fields from this version on. */
 const taggedMetadataVersion = 9
-export const handshakeApis: ReadonlySet<ApiName> = new Set(['apiVersions', 'saslHandshake', 'saslAuthenticate'])
-
-/** The errors that make a client look for another broker. For other APIs, the closed connection does that. */
-const errors: Readonly<Partial<Record<ApiName, ErrorCode>>> = {
-  produce: ErrorCode.NOT_LEADER_OR_FOLLOWER,
-  fetch: ErrorCode.NOT_LEADER_OR_FOLLOWER,
-  listOffsets: ErrorCode.NOT_LEADER_OR_FOLLOWER,
-  joinGroup: ErrorCode.NOT_COORDINATOR,
-  syncGroup: ErrorCode.NOT_COORDINATOR,
-  heartbeat: ErrorCode.NOT_COORDINATOR,
-  consumerGroupHeartbeat: ErrorCode.NOT_COORDINATOR,
-  offsetCommit: ErrorCode.NOT_COORDINATOR,
-  offsetFetch: ErrorCode.NOT_COORDINATOR,
-}
 
 /**
  * While the broker is isolated, fails each client request and closes its connection. An error alone is not enough, because clients prefer
  * a connected broker for their next Metadata request.
  */
 export function isolatedHandlers(handlers: Handlers, deps: IsolatedHandlersDeps): Handlers {
-  const entries = Object.entries(handlers) as [ApiName, Handler<ApiName>][]
-  return Object.fromEntries(entries.map(([name, it]) => [name, handshakeApis.has(name) ? it : guard(name, it, deps)])) as Handlers
+  return wrapEach(handlers, (api, next) => (handshakeApis.has(api) ? next : guard(api, next, deps)))
 }
 
 function guard(name: ApiName, handler: Handler<ApiName>, { clock, nodeId, isolation }: IsolatedHandlersDeps): Handler<ApiName> {
-  const errorCode = errors[name]
   const referral = name === 'metadata' ? (referralHandler(handler, nodeId) as Handler<ApiName>) : null
   const ownView = name === 'metadata' ? (ownViewHandler(handler) as Handler<ApiName>) : handler
   return (request, context) => {
@@ -52,8 +36,9 @@ function guard(name: ApiName, handler: Handler<ApiName>, { clock, nodeId, isolat
     if (isExempt(name, context.clientId)) return ownView(request, context)
     if (referral !== null && clock.mono() - isolatedSince >= referralAfterMs) return referral(request, context)
     context.connection.disconnect()
-    if (errorCode === undefined || ('acks' in request && request.acks === 0)) return noResponse
-    return deniedResponse(name, context.apiVersion, request, { errorCode, errorMessage: 'The broker is cut off from its cluster.' })
+    // A producer without a transactional id has no coordinator to look for.
+    if (name === 'initProducerId' && 'transactionalId' in request && request.transactionalId === null) return noResponse
+    return sendElsewhere(name, request, context, 'The broker is cut off from its cluster.')
   }
 }
 

@@ -24,7 +24,7 @@ test('early requests are handled in order when the gate opens; later requests ar
   assert.deepEqual(seen, [1, 2, 3])
 })
 
-test('a waiting produce holds back later requests on its connection until its handler has started', async () => {
+test('a waiting produce blocks later requests on its connection until its handler has started', async () => {
   const gate = new StartupGate()
   const events: string[] = []
   const { produce } = gate.guard({
@@ -35,15 +35,15 @@ test('a waiting produce holds back later requests on its connection until its ha
   })
   assert.ok(produce !== undefined)
   const { connection, ...context } = contextOf(12)
-  const holdRequests = () => {
-    events.push('held')
+  const blockRequests = () => {
+    events.push('blocked')
     return () => void events.push('taken')
   }
   const response = produce(
     { transactionalId: null, acks: 1, timeoutMs: 1_000, topicData: [] },
-    { ...context, connection: { ...connection, holdRequests } },
+    { ...context, connection: { ...connection, blockRequests } },
   )
   gate.open()
   await response
-  assert.deepEqual(events, ['held', 'begun', 'taken'])
+  assert.deepEqual(events, ['blocked', 'begun', 'taken'])
 })

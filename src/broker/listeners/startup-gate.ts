@@ -1,7 +1,7 @@
-import type { ApiName } from '../../protocol/apis.ts'
-import type { Handler, Handlers } from '../../network/server/handlers.ts'
+import { type Handlers, wrapEach } from '../../network/server/handlers.ts'
+import { postpone } from '../../network/server/postpone.ts'
 
-/** Holds requests that arrive during startup, so that an early client is served as soon as the broker is ready. */
+/** Postpones requests that arrive during startup, so that an early client is served as soon as the broker is ready. */
 export class StartupGate {
   private opened = false
   private release: () => void = () => {}
@@ -21,7 +21,7 @@ export class StartupGate {
     this.release()
   }
 
-  /** Holds new requests again, while the broker reloads the metadata. */
+  /** Postpones new requests again, while the broker reloads the metadata. */
   close(): void {
     if (!this.opened) return
     this.opened = false
@@ -35,26 +35,14 @@ export class StartupGate {
   }
 
   guard(handlers: Handlers): Handlers {
-    return Object.fromEntries(
-      Object.entries(handlers).map(([name, handler]) => [name, this.guardOne(name as ApiName, handler as Handler<ApiName>)]),
-    ) as Handlers
-  }
-
-  /**
-   * Produce requests are pipelined, so a waiting one must hold its connection explicitly. Otherwise a later request could overtake a
-   * produce that takes several time slices once the gate opens.
-   */
-  private guardOne(name: ApiName, handler: Handler<ApiName>): Handler<ApiName> {
-    return (request, context) => {
-      if (this.opened) return handler(request, context)
-      const releaseRequests = name === 'produce' ? context.connection.holdRequests() : () => {}
-      return this.opening.then(() => {
-        try {
-          return handler(request, context)
-        } finally {
-          releaseRequests()
-        }
-      })
-    }
+    return wrapEach(handlers, (_api, next) => (request, context) => {
+      if (this.opened) return next(request, context)
+      return postpone(
+        request,
+        context,
+        () => this.opening,
+        (owned) => next(owned, context),
+      )
+    })
   }
 }

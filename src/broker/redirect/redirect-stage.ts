@@ -1,17 +1,25 @@
 import type { Millis } from '../../base/units.ts'
 import { redirectOf } from '../../metadata/redirect.ts'
-import type { Handler, HandlerRequest, Handlers, RequestContext, RequestOf, ResponseDraftOf } from '../../network/server/handlers.ts'
+import {
+  type Handler,
+  type HandlerRequest,
+  type Handlers,
+  type RequestContext,
+  type RequestOf,
+  type ResponseDraftOf,
+  wrapEach,
+} from '../../network/server/handlers.ts'
 import { senderKindOf } from '../../network/server/senders.ts'
+import { postpone } from '../../network/server/postpone.ts'
+import { handshakeApis, sendElsewhere } from '../../network/server/referral.ts'
 import { type ApiName, apis, isKafkaApi } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { BrokerContext } from '../context/broker-context.ts'
-import { handshakeApis } from '../fitness/isolated-handlers.ts'
 import type { Listeners } from '../listeners/listeners.ts'
 import { profileOf } from '../mirroring/redirect/profile.ts'
 import type { HostedPartitions } from '../replicas/hosted-partitions.ts'
-import { endsUnitOfWork, Hold, writeKeys } from './hold.ts'
-import { refuse } from './refusals.ts'
 import { Steering } from './steering.ts'
+import { endsUnitOfWork, SwitchWaits, writeKeys } from './switch-waits.ts'
 
 type Context = Pick<BrokerContext, 'ports' | 'view'>
 type Result = ReturnType<Handler<ApiName>>
@@ -30,7 +38,7 @@ export class RedirectStage {
   private readonly context: Context
   private readonly listeners: Listeners
   private readonly hosted: HostedPartitions
-  private readonly hold: Hold
+  private readonly waits: SwitchWaits
   /** Exists in every phase, because the routes arrive before the last one. */
   private steering: Steering | null = null
 
@@ -38,23 +46,20 @@ export class RedirectStage {
     this.context = context
     this.listeners = listeners
     this.hosted = hosted
-    this.hold = new Hold(context.ports.clock)
+    this.waits = new SwitchWaits(context.ports.clock)
     context.view.subscribe(() => this.onMetadataChanged())
   }
 
-  /** While this is true, a request may outlive its handler's call. */
-  get isSwitching(): boolean {
+  private get isSwitching(): boolean {
     return this.steering !== null && this.steering.redirect.phase !== 'steering'
   }
 
   stop(): void {
-    this.hold.end(false)
+    this.waits.end(false)
   }
 
   wrap(handlers: Handlers): Handlers {
-    const entries = Object.entries(handlers) as [ApiName, Handler<ApiName>][]
-    const staged = entries.filter(([name]) => isKafkaApi(apis[name].key) && !handshakeApis.has(name))
-    return { ...handlers, ...Object.fromEntries(staged.map(([name, handler]) => [name, this.guard(name, handler)])) }
+    return wrapEach(handlers, (api, next) => (isKafkaApi(apis[api].key) && !handshakeApis.has(api) ? this.guard(api, next) : next))
   }
 
   /** SyncRedirect (20064). */
@@ -98,24 +103,22 @@ export class RedirectStage {
     context: RequestContext,
   ): Promise<Awaited<Result>> {
     const response = await handler(request, context)
-    if (this.isSwitching) await this.hold.wait(request, context)
+    if (this.isSwitching) await this.waits.wait(request, context)
     return response
   }
 
   private delayRequest(name: ApiName, retry: Handler<ApiName>, request: HandlerRequest<ApiName>, context: RequestContext): Result {
-    const releaseRequests = context.connection.holdRequests()
-    return this.hold.wait(request, context).then((isReleased) => {
-      try {
-        return isReleased && context.connection.isOpen ? retry(request, context) : refuse(name, request, context)
-      } finally {
-        releaseRequests()
-      }
-    })
+    return postpone(
+      request,
+      context,
+      (owned) => this.waits.wait(owned, context),
+      (owned, isReleased) => (isReleased ? retry(owned, context) : refuse(name, owned, context)),
+    )
   }
 
   private isBusy(): boolean {
     if (!this.isSwitching) return false
-    if (this.steering?.redirect.phase === 'holding') return this.listeners.connections().some((it) => this.hold.isWriting(it))
+    if (this.steering?.redirect.phase === 'holding') return this.listeners.connections().some((it) => this.waits.isWriting(it))
     const leaders = [...this.hosted.all()].filter((it) => it.isLeader)
     return leaders.some(({ log, replica }) => log.lastStableOffset(replica.highWatermark) < replica.highWatermark)
   }
@@ -127,11 +130,18 @@ export class RedirectStage {
     if (redirect === before) return
     if (this.steering !== null && redirect?.clusterId === this.steering.redirect.clusterId) this.steering.redirect = redirect
     else this.steering = redirect && new Steering(ports, view, redirect)
-    if (!this.isSwitching) this.hold.end(true)
+    if (!this.isSwitching) this.waits.end(true)
     if (redirect?.phase !== 'steering' || before?.phase === 'steering') return
     // A rebalance would wait for the members that have left.
     for (const it of this.listeners.connections()) if (it.waitingApiKeys().some((key) => rebalanceKeys.has(key))) it.disconnect()
   }
+}
+
+function refuse(name: ApiName, request: HandlerRequest<ApiName>, context: RequestContext): Result {
+  // An incremental fetch need not name any partition.
+  if ('sessionEpoch' in request && request.sessionEpoch > 0)
+    return { errorCode: ErrorCode.FETCH_SESSION_ID_NOT_FOUND, sessionId: 0, responses: [] }
+  return sendElsewhere(name, request, context, 'Clients are being redirected to another cluster.')
 }
 
 /** An application may call itself `broker-1` too. A node sends either Odradek's software name or none. */

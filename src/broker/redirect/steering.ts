@@ -8,7 +8,7 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import { isInternalTopic, OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../../protocol/internal-topics.ts'
 import type { Redirect, Routes } from '../../protocol/messages/redirects.ts'
 import { absentEntry, operationsOmitted } from '../api/metadata/topic-entries.ts'
-import { kafkajsVersions } from '../client-workarounds/kafkajs/kafkajs-connections.ts'
+import { mayBeKafkajs } from '../client-workarounds/kafkajs/recognition.ts'
 import type { MetadataView } from '../metadata/metadata-view.ts'
 import { partitionOfKey } from '../metadata/partition-of-key.ts'
 
@@ -20,7 +20,6 @@ const routesAgeMsMax: Millis = 6_000
 /** Leaves the client time to ask for metadata on the same connection. */
 const disconnectDelayMs: Millis = 250
 const firstFindCoordinatorWithKeys = 4
-const kafkajsFindCoordinatorVersion = 2
 const unknownNodeIdBit = 2 ** 29
 /** By FindCoordinator's key type. */
 const coordinatorKinds = [
@@ -109,8 +108,7 @@ export class Steering {
     this.informed.add(context.connection)
     if (wanted === null || !this.hasRoutes || entries.some(isUnresolved)) this.disconnectSoon(context)
     // kafkajs discards a response with any error, including its brokers. It asks those brokers about a topic that is missing.
-    const mayBeKafkajs = context.apiVersion === kafkajsVersions.metadata && context.connection.softwareName === ''
-    return { ...cluster, topics: mayBeKafkajs ? entries.filter((it) => !isUnresolved(it)) : entries }
+    return { ...cluster, topics: mayBeKafkajs('metadata', context) ? entries.filter((it) => !isUnresolved(it)) : entries }
   }
 
   private topicEntry(name: string, live: ReadonlySet<number>): TopicEntry {
@@ -142,7 +140,7 @@ export class Steering {
     const { brokers } = this.clusterOf(context)
     const nowhere = { nodeId: NO_NODE, host: '', port: -1 }
     // kafkajs ignores the address, and looks the id up in its metadata. Only an unknown id makes it refresh that.
-    const needsUnknownId = apiVersion === kafkajsFindCoordinatorVersion && connection.softwareName === '' && !this.informed.has(connection)
+    const needsUnknownId = mayBeKafkajs('findCoordinator', context) && !this.informed.has(connection)
     const find = (key: string) => {
       if (kind === undefined) return { ...nowhere, errorCode: ErrorCode.INVALID_REQUEST, errorMessage: 'Unknown coordinator type.' }
       if (!accessOf(context).authorize(kind.rule, key)) return { ...nowhere, ...denialOf[kind.rule.resource] }

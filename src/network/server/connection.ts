@@ -9,6 +9,7 @@ import type { Millis } from '../../base/units.ts'
 import { apis, type ListenerKind } from '../../protocol/apis.ts'
 import { protocolOfFirstBytes } from '../../protocol/first-bytes.ts'
 import { FrameAssembler } from '../../protocol/frame-assembler.ts'
+import { frameSizeBytes } from '../../protocol/frames.ts'
 import { canonicalAddress } from '../../protocol/inet-address.ts'
 import { MalformedError } from '../../protocol/reader.ts'
 import { anonymous, type Principal, userPrincipal } from '../security/principal.ts'
@@ -19,7 +20,7 @@ import type { ServerLimits } from './limits.ts'
 import type { ListenerSecurity } from './listener-security.ts'
 import type { ListenerTls } from './listener-tls.ts'
 import type { MemoryBudget } from './memory-budget.ts'
-import { type InFlightRequest, Pipeline } from './pipeline.ts'
+import { type InFlightRequest, InFlightRequests } from './in-flight-requests.ts'
 import type { ConnectionCounts, RequestMetrics, RequestTimes } from './request-metrics.ts'
 import type { SaslListener } from './sasl-listener.ts'
 import { SaslSession } from './sasl-session.ts'
@@ -63,6 +64,7 @@ const emptyResponse: readonly Piece[] = []
 /** A silent client keeps the memory for its partial request this long while others wait. It is well below their request timeouts. */
 const silentReservationMsMax: Millis = 10_000
 const disconnectGraceMs: Millis = 100
+const readAheadBytesMax = 8 * 1024
 const wrongProtocolCauses = {
   http: 'the client sent an HTTP request, but this port serves the Kafka protocol',
   tls: "the client started a TLS handshake, but this listener does not use TLS; correct the client's security.protocol or port",
@@ -74,9 +76,9 @@ const wrongProtocolCauses = {
  *
  * Invariants:
  *  1. Responses are sent in request order: only a prefix of `slots` ever moves to `outgoing`.
- *  2. A request is dispatched only while the pipeline has capacity, unsent responses are below `pendingResponseBytesMax`, and the
+ *  2. A request is dispatched only while `inFlight` has capacity, unsent responses are below `pendingResponseBytesMax`, and the
  *     memory and time budgets allow it. Otherwise reading pauses until a response, a drain or a budget removes the obstacle.
- *  3. Every byte charged to `memory` is released exactly once. The `charged*` fields and the pipeline track the amounts.
+ *  3. Every byte charged to `memory` is released exactly once. The `charged*` fields and `inFlight` track the amounts.
  */
 export class ServerConnection implements ConnectionContext {
   readonly id: number
@@ -100,7 +102,7 @@ export class ServerConnection implements ConnectionContext {
   private isLoggingIn: boolean
   private state: 'open' | 'draining' | 'ending' | 'closed' = 'open'
   private readonly slots: Slot[] = []
-  private readonly pipeline: Pipeline
+  private readonly inFlight: InFlightRequests
   private outgoing: Piece[] = []
   /** The requests whose responses are in `outgoing`. */
   private outgoingSlots: Slot[] = []
@@ -111,8 +113,10 @@ export class ServerConnection implements ConnectionContext {
   private awaitsDrain = false
   private flushDue = false
   private taking = false
-  /** The number of active `holdRequests` calls. */
-  private holding = 0
+  /** The number of active `blockRequests` calls. */
+  private blocks = 0
+  /** The number of those that watch for a close. */
+  private watchingBlocks = 0
   private mute: { readonly until: Millis; readonly timer: Timer } | null = null
   /** Set by a Fetch from a registered broker. `Admission.isNode` applies earlier but grants less, because it rests on the client id. */
   private isFollower = false
@@ -148,7 +152,7 @@ export class ServerConnection implements ConnectionContext {
     this.isLoggingIn = sasl !== undefined
     this.assembler = new FrameAssembler(sasl?.frameBytesMax ?? host.limits.requestBytesMax)
     this.reserve(0)
-    this.pipeline = new Pipeline(host.limits, host.memory)
+    this.inFlight = new InFlightRequests(host.limits, host.memory)
     this.lastActivity = host.now()
     connection.start({
       onData: (bytes) => this.onData(bytes),
@@ -169,7 +173,7 @@ export class ServerConnection implements ConnectionContext {
     return new SaslSession(listener, {
       peer: `${this.clientHost}:${this.clientPort} on ${this.listenerName}`,
       dispatch: (frame) => dispatch(host.handlers, this, frame, host.now()),
-      holdRequests: () => this.holdRequests(),
+      blockRequests: () => this.blockRequests(),
       onAuthenticated: (principal) => {
         this.principal = principal
         this.isLoggingIn = false
@@ -231,20 +235,22 @@ export class ServerConnection implements ConnectionContext {
     this.softwareVersion = version
   }
 
-  holdRequests(): () => void {
-    let isHolding = true
-    this.holding += 1
+  blockRequests({ watchesForClose = false } = {}): () => void {
+    let isBlocking = true
+    this.blocks += 1
+    if (watchesForClose) this.watchingBlocks += 1
     return () => {
-      if (!isHolding) return
-      isHolding = false
-      this.holding -= 1
+      if (!isBlocking) return
+      isBlocking = false
+      this.blocks -= 1
+      if (watchesForClose) this.watchingBlocks -= 1
       this.takeRequests()
     }
   }
 
   /** Leaves a new connection unread, including its TLS handshake, until the returned function is called. */
-  holdReading(): () => void {
-    const release = this.holdRequests()
+  blockReading(): () => void {
+    const release = this.blockRequests()
     this.takeRequests()
     return () => {
       this.lastActivity = this.host.now()
@@ -336,9 +342,9 @@ export class ServerConnection implements ConnectionContext {
   }
 
   private mayTake(): boolean {
-    if (this.state !== 'open' || this.holding > 0 || this.mute !== null || this.pipeline.isFull) return false
+    if (this.state !== 'open' || this.blocks > 0 || this.mute !== null || this.inFlight.isFull) return false
     if (this.awaitsDrain || this.unsentBytes >= this.host.limits.pendingResponseBytesMax) return false
-    if (this.awaitsTimeBudget || (this.isClient && this.pipeline.isFullForClient)) return false
+    if (this.awaitsTimeBudget || (this.isClient && this.inFlight.isFullForClient)) return false
     return this.hasMemory()
   }
 
@@ -367,9 +373,22 @@ export class ServerConnection implements ConnectionContext {
     return this.host.admission.isNode(this)
   }
 
+  /**
+   * A paused socket does not report the peer's FIN, so a connection with a postponed request reads a little ahead. It stops at a Produce
+   * request: a close discards unread requests, and a producer with acks=0 may close as soon as it has sent its records.
+   */
+  private mayReadAhead(): boolean {
+    if (this.watchingBlocks === 0 || this.watchingBlocks < this.blocks) return false
+    const unread = this.assembler.peekUnread(readAheadBytesMax)
+    if (unread === null) return false
+    for (let at = 0; at + frameSizeBytes + 2 <= unread.length; at += frameSizeBytes + unread.readUInt32BE(at))
+      if (unread.readInt16BE(at + frameSizeBytes) === apis.produce.key) return false
+    return true
+  }
+
   private setReading(): void {
     const now = this.host.now()
-    if (this.mayTake()) {
+    if (this.mayTake() || this.mayReadAhead()) {
       if (this.pausedAt === null) return
       // Time during which reading was paused does not count against the peer.
       this.incompleteSince += now - this.pausedAt
@@ -426,7 +445,7 @@ export class ServerConnection implements ConnectionContext {
       responseBytes: 0,
     }
     this.slots.push(slot)
-    this.pipeline.add(slot)
+    this.inFlight.add(slot)
     // Only now, or a waiting connection would be admitted to the memory that this request still holds.
     this.releaseIncomplete()
     if (slot.apiKey === apis.saslHandshake.key && this.sasl === null) this.reportUnexpectedSasl()
@@ -454,7 +473,7 @@ export class ServerConnection implements ConnectionContext {
     slot.response = response ?? emptyResponse
     for (const part of slot.response) slot.responseBytes += part.length
     this.unsentBytes += slot.responseBytes
-    this.pipeline.remove(slot)
+    this.inFlight.remove(slot)
     this.lastActivity = slot.respondedAt = now
     this.chargeUnread()
     this.moveCompleted()
@@ -569,7 +588,7 @@ export class ServerConnection implements ConnectionContext {
     this.reserve(0)
     memory.forget(this)
     memory.addIncomplete(-this.chargedIncomplete)
-    this.pipeline.abandon()
+    this.inFlight.abandon()
     memory.addResponse(-this.chargedUnread)
     this.chargedIncomplete = this.chargedUnread = 0
     this.slots.length = 0
@@ -613,7 +632,7 @@ export class ServerConnection implements ConnectionContext {
         `Closed the connection ${from}: it is not reading its ${pending} bytes of responses, and response memory is exhausted.`,
       )
       this.destroy()
-    } else if (limits.idleMsMax >= 0 && this.pipeline.isEmpty && this.mute === null && this.holding === 0 && quiet > limits.idleMsMax) {
+    } else if (limits.idleMsMax >= 0 && this.inFlight.isEmpty && this.mute === null && this.blocks === 0 && quiet > limits.idleMsMax) {
       this.destroy()
     }
   }

@@ -22,7 +22,8 @@ export function dispatch(
   received: BorrowedBytes,
   receivedAt: Millis,
 ): Piece[] | null | Promise<Piece[] | null> {
-  const keepsBytes = received.length < 2 || table.get(received.readInt16BE(0))?.keepsBytes() !== false
+  // Produce is decoded in place. Every other handler may keep its request's bytes.
+  const keepsBytes = received.length < 2 || received.readInt16BE(0) !== apis.produce.key
   const { header, body } = readRequestHeader(keepsBytes ? copyBytes(received) : viewBytes(received), (key) => table.get(key)?.api)
   const { requestApiKey: apiKey, requestApiVersion: apiVersion, correlationId } = header
   const served = table.get(apiKey)

@@ -55,8 +55,11 @@ export interface ConnectionContext {
   countResponse?(apiKey: number, response: object): void
   /** For the ApiVersions handler. */
   setClientSoftware(name: string, version: string): void
-  /** Blocks the connection's later requests until the returned function is called. For a request that yields and must not be overtaken. */
-  holdRequests(): () => void
+  /**
+   * Blocks the connection's later requests until the returned function is called. For a request that yields and must not be overtaken.
+   * With `watchesForClose`, `isOpen` follows the peer's close meanwhile. A request that has not started uses `postpone` instead.
+   */
+  blockRequests(options?: { readonly watchesForClose?: boolean }): () => void
   /** Dispatches no request for this time (KIP-219). Responses are still sent, and the time counts towards no timeout. */
   muteFor(durationMs: Millis): void
   /** Reads no more requests, sends the responses that are ready within a moment, and closes the connection. */
@@ -124,11 +127,16 @@ export type HandlersOf<Names extends ApiName> = { readonly [Name in Names]: Hand
 /** Any set of handlers. Declare a part of a node's table with `satisfies Handlers`, so that the compiler knows which APIs it covers. */
 export type Handlers = Partial<HandlersOf<ApiName>>
 
+/** Wraps each handler with code that treats all APIs alike. `wrap` returns `next` itself for an API that it does not apply to. */
+export function wrapEach(handlers: Handlers, wrap: (api: ApiName, next: Handler<ApiName>) => Handler<ApiName>): Handlers {
+  // The compiler cannot match a handler to its API here; the Handlers type has already done so.
+  const entries = Object.entries(handlers) as [ApiName, Handler<ApiName> | undefined][]
+  return Object.fromEntries(entries.flatMap(([api, next]) => (next === undefined ? [] : [[api, wrap(api, next)]])))
+}
+
 /** An API and its handler. */
 export interface ServedApi {
   readonly api: Api
-  /** If false, the handler is done with the request's bytes when it returns, so the request is decoded in place instead of from a copy. */
-  keepsBytes(): boolean
   /**
    * Decodes the body and returns the response frame, or null for no response. Like Kafka, it ignores trailing bytes: librdkafka 2.16
    * requests all topics with a four-byte null array, of which Metadata 9 and later read only one byte. @throws MalformedError
@@ -139,20 +147,19 @@ export interface ServedApi {
 /** By API key. */
 export type HandlerTable = ReadonlyMap<number, ServedApi>
 
-/** Every handler gets a copy of its request's frame, except that Produce is decoded in place while `copiesProduce` returns false. */
-export function handlerTable(handlers: Handlers, copiesProduce: () => boolean = () => true): HandlerTable {
+export function handlerTable(handlers: Handlers): HandlerTable {
   const table = new Map<number, ServedApi>()
   for (const name of apiNames) {
-    const served = servedApi(name, handlers, name === 'produce' ? copiesProduce : () => true)
+    const served = servedApi(name, handlers)
     if (served !== undefined) table.set(served.api.key, served)
   }
   return table
 }
 
-function servedApi(name: ApiName, handlers: Handlers, keepsBytes: () => boolean): ServedApi | undefined {
+function servedApi(name: ApiName, handlers: Handlers): ServedApi | undefined {
   // The compiler cannot match a handler to its API here; the Handlers type has already done so.
   const handler = handlers[name] as AnyHandler<Schema, Schema> | undefined
-  return handler === undefined ? undefined : bind<Schema, Schema>(apis[name], handler, keepsBytes)
+  return handler === undefined ? undefined : bind<Schema, Schema>(apis[name], handler)
 }
 
 type AnyHandler<Request extends Schema, Response extends Schema> = (
@@ -163,7 +170,6 @@ type AnyHandler<Request extends Schema, Response extends Schema> = (
 function bind<Request extends Schema, Response extends Schema>(
   api: Api<Request, Response>,
   handler: AnyHandler<Request, Response>,
-  keepsBytes: () => boolean,
 ): ServedApi {
   const frame = (response: HandlerResult<Draft<Response>>, context: RequestContext): Piece[] | null => {
     if (response === noResponse) return null
@@ -184,7 +190,6 @@ function bind<Request extends Schema, Response extends Schema>(
   }
   return {
     api,
-    keepsBytes,
     serve(body, context) {
       const throttle = context.connection.quotas?.begin(context)
       if (throttle !== undefined) return serveThrottled(body, context, throttle)

@@ -20,7 +20,7 @@ export interface SaslConnection {
   readonly peer: string
   /** Passes a request to its handler. */
   dispatch(frame: Buffer): Piece[] | null | Promise<Piece[] | null>
-  holdRequests(): () => void
+  blockRequests(): () => void
   /** Called once, after the first login. */
   onAuthenticated(principal: Principal): void
   /** Reads no more requests, and closes after the pending responses. */
@@ -60,7 +60,7 @@ export class SaslSession {
     const role = this.authenticator.roleOf(requestKind(frame), now)
     if (role === 'request') return null
     this.hasSentFrame = true
-    const release = this.connection.holdRequests()
+    const release = this.connection.blockRequests()
     // After an error the requests stay held, because the connection closes.
     return this.handle(role, copyBytes(frame)).then((response) => {
       release()

@@ -45,12 +45,12 @@ test('a request without a response sends nothing and does not block later ones',
   assert.deepEqual(client.ids(), [2])
 })
 
-test('holdRequests blocks later requests on the same connection only', async () => {
+test('blockRequests blocks later requests on the same connection only', async () => {
   const world = new World()
   const resumeReading: (() => void)[] = []
   await world.serve({
     produce: async (_request, { connection }) => {
-      const release = connection.holdRequests()
+      const release = connection.blockRequests()
       await new Promise<void>((resolve) => void resumeReading.push(resolve))
       release()
       return { responses: [] }

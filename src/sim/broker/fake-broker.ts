@@ -254,7 +254,7 @@ export function contextOf(apiVersion: number, listenerName = 'PLAINTEXT'): Reque
       isOpen: true,
       onClose: () => () => undefined,
       setClientSoftware: () => undefined,
-      holdRequests: () => () => undefined,
+      blockRequests: () => () => undefined,
       wasLost: false,
       wasClosedByPeer: false,
       disconnect: () => {},

@@ -1,30 +1,30 @@
 import type { ConnectionContext } from '../../network/server/handlers.ts'
 
-/** Keeps the requests of one connection in order while a rule holds one of them back. */
+/** Keeps the requests of one connection in order while a rule delays one of them. */
 export class ConnectionOrder {
   private readonly connection: ConnectionContext
   private readonly responses = new Set<Promise<unknown>>()
-  /** Requests that were dispatched before the connection was held, which happens when a starting broker releases them all at once. */
+  /** Requests that were dispatched before the connection was blocked. */
   private readonly queued: (() => void)[] = []
-  private isHeld = false
+  private isBlocked = false
 
   constructor(connection: ConnectionContext) {
     this.connection = connection
   }
 
-  /** Runs `handle` once no earlier request holds the connection. */
+  /** Runs `handle` once no earlier request blocks the connection. */
   enter<Result>(handle: () => Result | Promise<Result>): Result | Promise<Result> {
-    if (!this.isHeld) return this.track(handle())
+    if (!this.isBlocked) return this.track(handle())
     return new Promise((resolve) => this.queued.push(() => resolve((async () => this.track(handle()))())))
   }
 
   /** Blocks later requests until the returned function is called. */
-  hold(): () => void {
-    const resumeRequests = this.connection.holdRequests()
-    this.isHeld = true
+  block(): () => void {
+    const resumeRequests = this.connection.blockRequests()
+    this.isBlocked = true
     return () => {
-      this.isHeld = false
-      while (!this.isHeld && this.queued.length > 0) this.queued.shift()?.()
+      this.isBlocked = false
+      while (!this.isBlocked && this.queued.length > 0) this.queued.shift()?.()
       resumeRequests()
     }
   }

@@ -163,7 +163,7 @@ function follow(plan: FailurePlan, call: Call): Response | Promise<Response> {
 }
 
 async function delay(rule: Rule, call: Call, ms: Millis): Promise<Response> {
-  const release = call.order.hold()
+  const release = call.order.block()
   rule.onFired()
   await new Promise<void>((resolve) => {
     const end = (): void => {
@@ -192,7 +192,7 @@ function dropResponse(rule: Rule, call: Call): Promise<never> {
 
 /** Closes the connection once `run` has its result and the earlier responses are sent. Later requests are never executed. */
 async function closeAfter(call: Call, run: () => Response | Promise<Response>, reason: string): Promise<never> {
-  call.order.hold()
+  call.order.block()
   await Promise.all([call.order.earlierResponses(), run()])
   await yieldToEventLoop(call.clock)
   // This is how a handler closes its connection.

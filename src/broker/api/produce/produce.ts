@@ -132,7 +132,7 @@ export function produceHandler(deps: ProduceDeps): Handler<'produce'> {
 
 /** Yields to other connections between slices. Later requests on this connection wait, and so do appends to the partition being written. */
 async function produceInSlices(work: ProduceOperation, request: BorrowedRequest, context: RequestContext): Promise<Outcome> {
-  const resumeRequests = context.connection.holdRequests()
+  const resumeRequests = context.connection.blockRequests()
   const own = withOwnRecords(request)
   try {
     await work.appendInSlices(own)

@@ -7,11 +7,11 @@ import { copiedIdOf } from '../../../log/producers/reset-marker.ts'
 import type { Site } from '../../../metadata/site.ts'
 import { headerOrProblem } from '../../../log/segments/batch.ts'
 import { accessOf } from '../../../network/server/authorization/access.ts'
-import { type Handler, type HandlerRequest, noResponse, type RequestContext } from '../../../network/server/handlers.ts'
+import type { Handler, HandlerRequest, RequestContext } from '../../../network/server/handlers.ts'
+import { postpone } from '../../../network/server/postpone.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { type BatchHeader, batchHeaderBytes, readBatchHeader } from '../../../protocol/records/batch-header.ts'
 import { decodeRecords } from '../../../protocol/records/records.ts'
-import { withCopiedRecords } from '../readiness/ready-handlers.ts'
 import type { HostedPartition } from '../../replicas/hosted-partition.ts'
 import type { HostedPartitions } from '../../replicas/hosted-partitions.ts'
 
@@ -38,29 +38,32 @@ interface Candidate {
 
 /** Sets `compared` for the batches that need it. */
 export function comparingDuplicates(deps: Deps, produce: Handler<'produce'>): Handler<'produce'> {
-  const compareFirst = async (request: HandlerRequest<'produce'>, context: ProduceContext) => {
-    const releaseRequests = context.connection.holdRequests()
-    try {
-      const compared = new Map<HostedPartition, Map<Offset, boolean>>()
-      for (const candidate of candidatesOf(deps, request, context)) {
-        const results = new Map<Offset, boolean>()
-        for (const stored of candidate.stored) {
-          // Without the records, the timestamp decides.
-          const hasSameTime = stored.timestamp === candidate.header.exactMaxTimestamp
-          results.set(stored.lastOffset, (await hasSameRecords(candidate, stored)) ?? hasSameTime)
-        }
-        compared.set(candidate.partition, results)
-      }
-      const withResults: ProduceContext = { ...context, compared }
-      return context.connection.isOpen ? produce(request, withResults) : noResponse
-    } finally {
-      releaseRequests()
-    }
+  return (request, context) => {
+    if (!deps.view.site.isLinked || candidatesOf(deps, request, context).length === 0) return produce(request, context)
+    return postpone(
+      request,
+      context,
+      (owned) => compare(candidatesOf(deps, owned, context)),
+      (owned, compared) => {
+        const withResults: ProduceContext = { ...context, compared }
+        return produce(owned, withResults)
+      },
+    )
   }
-  return (request, context: ProduceContext) =>
-    deps.view.site.isLinked && candidatesOf(deps, request, context).length > 0
-      ? compareFirst(withCopiedRecords(request), context)
-      : produce(request, context)
+}
+
+async function compare(candidates: readonly Candidate[]): Promise<Map<HostedPartition, Map<Offset, boolean>>> {
+  const compared = new Map<HostedPartition, Map<Offset, boolean>>()
+  for (const candidate of candidates) {
+    const results = new Map<Offset, boolean>()
+    for (const stored of candidate.stored) {
+      // Without the records, the timestamp decides.
+      const hasSameTime = stored.timestamp === candidate.header.exactMaxTimestamp
+      results.set(stored.lastOffset, (await hasSameRecords(candidate, stored)) ?? hasSameTime)
+    }
+    compared.set(candidate.partition, results)
+  }
+  return compared
 }
 
 /** At most one for each partition. The results refer to the request's bytes. */

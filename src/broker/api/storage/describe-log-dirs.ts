@@ -14,6 +14,7 @@ import type { HandlerContext, ServedDirectory, FutureReplica, ServedPartition } 
 import { listDeletedReplicas } from './deleted-topics.ts'
 import { listSetAside } from './set-aside.ts'
 import { withTieredTopics } from './tiered-topics-report.ts'
+import { type ClientReportDeps, withClientReport } from './client-report.ts'
 
 type Result = NonNullable<ResponseDraftOf<'describeLogDirs'>['results']>[number]
 type PartitionEntry = NonNullable<NonNullable<Result['topics']>[number]['partitions']>[number]
@@ -24,7 +25,12 @@ const unknownBytes = -1
 /**
  * DescribeLogDirs (35), versions 1–5: the replicas, their sizes and the free space of each log directory (ReplicaManager.describeLogDirs).
  */
-export function describeLogDirsHandler(broker: HandlerContext): Handler<'describeLogDirs'> {
+export function describeLogDirsHandler(broker: HandlerContext, clients?: ClientReportDeps): Handler<'describeLogDirs'> {
+  const describe = directoriesHandler(broker)
+  return clients === undefined ? describe : withClientReport(clients, describe)
+}
+
+function directoriesHandler(broker: HandlerContext): Handler<'describeLogDirs'> {
   return (request, context) => {
     const wanted = wantedOf(request)
     const hasTaggedFields = context.apiVersion >= 2

@@ -3,7 +3,8 @@ import { test } from 'node:test'
 import { NO_UUID } from '../../../base/units.ts'
 import { type BatchOptions, buildBatch } from '../../../protocol/records/batch-builder.ts'
 import { contextOf } from '../../../sim/broker/fake-broker.ts'
-import { KafkajsConnections, kafkajsVersions } from './kafkajs-connections.ts'
+import { KafkajsConnections } from './kafkajs-connections.ts'
+import { kafkajsVersions } from './recognition.ts'
 
 function setUp() {
   const connections = new KafkajsConnections()

@@ -2,19 +2,7 @@ import { viewBytes } from '../../../base/borrowed.ts'
 import { headerOrProblem } from '../../../log/segments/batch.ts'
 import type { ConnectionContext, HandlerRequest, RequestContext } from '../../../network/server/handlers.ts'
 import { isSafeProducerTimeout } from '../../../protocol/safe-producer-mark.ts'
-
-/** kafkajs does not send its name. It uses exactly these versions, and sends ApiVersions only on its first connection. */
-export const kafkajsVersions = {
-  apiVersions: 2,
-  metadata: 6,
-  produce: 7,
-  findCoordinator: 2,
-  initProducerId: 1,
-  addPartitionsToTxn: 1,
-  txnOffsetCommit: 1,
-  fetch: 11,
-  joinGroup: 5,
-} as const
+import { kafkajsVersions } from './recognition.ts'
 
 export interface KafkajsClient {
   readonly clientId: string

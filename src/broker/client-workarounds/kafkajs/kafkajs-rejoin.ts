@@ -15,7 +15,7 @@ import { BrokerChannel, type BrokerRequests } from '../../channels/broker-channe
 import { partitionOfKey } from '../../metadata/partition-of-key.ts'
 import { recentSwitchOffset } from '../../replicas/recent-switch.ts'
 import type { ClientWorkaround, WorkaroundContext } from '../client-workaround.ts'
-import { kafkajsVersions } from './kafkajs-connections.ts'
+import { mayBeKafkajs } from './recognition.ts'
 import { type CoordinatorMove, findMovedMembers, hasCommitted, type MovedMember } from './moved-members.ts'
 import { siteMembers } from './site-members.ts'
 
@@ -293,8 +293,8 @@ function rejoinResponse(topics: FetchTopics): ResponseDraftOf<'fetch'> {
 }
 
 /** kafkajs does not send its name. It uses neither fetch sessions nor leader epochs. */
-function resemblesKafkajs({ replicaId, sessionEpoch, topics }: RequestOf<'fetch'>, { apiVersion, connection }: RequestContext): boolean {
-  if (apiVersion !== kafkajsVersions.fetch || connection.softwareName !== '') return false
+function resemblesKafkajs({ replicaId, sessionEpoch, topics }: RequestOf<'fetch'>, context: RequestContext): boolean {
+  if (!mayBeKafkajs('fetch', context)) return false
   return replicaId < 0 && sessionEpoch === -1 && topics[0]?.partitions[0]?.currentLeaderEpoch === -1
 }
 

@@ -11,7 +11,8 @@ import {
 } from '../../../network/server/handlers.ts'
 import { kafkajsProducersField } from '../../../protocol/health-fields.ts'
 import type { BrokerHandlers, ClientWorkaround, WorkaroundContext } from '../client-workaround.ts'
-import { type KafkajsConnection, KafkajsConnections, type kafkajsVersions } from './kafkajs-connections.ts'
+import { type KafkajsConnection, KafkajsConnections } from './kafkajs-connections.ts'
+import type { kafkajsVersions } from './recognition.ts'
 import { withLeaderAliases } from './leader-aliases.ts'
 import { LeaderChanges } from './leader-changes.ts'
 

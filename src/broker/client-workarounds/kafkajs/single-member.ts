@@ -9,7 +9,7 @@ import {
 } from '../../../network/server/handlers.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { ClientWorkaround, WorkaroundContext } from '../client-workaround.ts'
-import { kafkajsVersions } from './kafkajs-connections.ts'
+import { mayBeKafkajs } from './recognition.ts'
 import { standardAssignors } from './moved-members.ts'
 
 /** A connection whose member id the coordinator has refused. */
@@ -61,7 +61,7 @@ export function kafkajsSingleMember({ ports, view }: WorkaroundContext): ClientW
 }
 
 /** Another library may have several members on one connection, which must not share an id. kafkajs has one, and no static membership. */
-function resemblesKafkajs({ groupInstanceId, protocols }: RequestOf<'joinGroup'>, { apiVersion, connection }: RequestContext): boolean {
-  if (apiVersion !== kafkajsVersions.joinGroup || connection.softwareName !== '') return false
+function resemblesKafkajs({ groupInstanceId, protocols }: RequestOf<'joinGroup'>, context: RequestContext): boolean {
+  if (!mayBeKafkajs('joinGroup', context)) return false
   return groupInstanceId === null && !protocols.some((it) => standardAssignors.has(it.name))
 }

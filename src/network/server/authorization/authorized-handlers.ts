@@ -6,7 +6,7 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import type { Struct } from '../../../protocol/response-layout.ts'
 import { CLUSTER_NAME } from '../../security/acls/acl.ts'
 import type { Authorizer } from '../../security/acls/authorizer.ts'
-import type { Handlers, RequestContext } from '../handlers.ts'
+import { type Handler, type Handlers, type RequestContext, wrapEach } from '../handlers.ts'
 import { RequestAccess } from './access.ts'
 import { adminGuards, brokerConfigGuards } from './admin-guards.ts'
 import { clientGuards } from './client-guards.ts'
@@ -61,8 +61,7 @@ export function authorizedHandlers(handlers: Handlers, node: AuthorizingNode): H
     }
   }
   // The Handlers and Guards types have matched each function to its API.
-  const entries = Object.entries(handlers) as unknown as [ApiName, AnyHandler][]
-  return Object.fromEntries(entries.map(([api, handler]) => [api, authorized(api, handler)])) as Handlers
+  return wrapEach(handlers, (api, next) => authorized(api, next as AnyHandler) as Handler<ApiName>)
 }
 
 function checksOf(api: ApiName, node: GuardedNode): readonly AnyGuard[] {

@@ -5,7 +5,7 @@ import { SampledRate } from '../../security/quotas/sampled-rate.ts'
 import type { ConnectionContext } from '../handlers.ts'
 import type { NodeQuotas } from './request-throttle.ts'
 
-export type NewConnection = Pick<ConnectionContext, 'canonicalHost' | 'onClose'> & { holdReading(): () => void; destroy(): void }
+export type NewConnection = Pick<ConnectionContext, 'canonicalHost' | 'onClose'> & { blockReading(): () => void; destroy(): void }
 
 /** Connections that would wait longer than this are closed, because their clients would time out and leave a queue of dead connections. */
 const waitSecondsMax = 5
@@ -68,7 +68,7 @@ export class ListenerConnectionRate {
       connection.destroy()
       return
     }
-    const release = connection.holdReading()
+    const release = connection.blockReading()
     this.queue.add(release)
     connection.onClose(() => this.queue.delete(release))
     if (this.timer === null) this.releaseQueued()
@@ -97,7 +97,7 @@ export class ListenerConnectionRate {
       () => `Closing new connections from ${quota.group} on ${this.name}, because that address exceeds ${quota.key}=${quota.bound}.`,
     )
     // The delay slows down a client that reconnects immediately.
-    connection.holdReading()
+    connection.blockReading()
     const timer = quotas.deps.clock.after(delayMs, () => connection.destroy())
     connection.onClose(() => timer.cancel())
     return true

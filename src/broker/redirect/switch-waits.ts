@@ -3,7 +3,7 @@ import type { Millis } from '../../base/units.ts'
 import type { ServerConnection } from '../../network/server/connection.ts'
 import type { ConnectionContext, HandlerRequest, RequestContext } from '../../network/server/handlers.ts'
 import { type ApiName, apis } from '../../protocol/apis.ts'
-import { kafkajsVersions } from '../client-workarounds/kafkajs/kafkajs-connections.ts'
+import { mayBeKafkajs } from '../client-workarounds/kafkajs/recognition.ts'
 
 /** Below the shortest session timeout, because heartbeats queue behind a waiting commit. */
 const waitMsMax: Millis = 5_000
@@ -37,12 +37,11 @@ export const writeKeys: ReadonlySet<number> = new Set(writeApis.map((name) => ap
  */
 export function endsUnitOfWork(name: ApiName, request: HandlerRequest<ApiName>, context: RequestContext): boolean {
   if (name !== 'produce') return name === 'endTxn'
-  const mayBeKafkajs = context.apiVersion === kafkajsVersions.produce && context.connection.softwareName === ''
-  return mayBeKafkajs && 'acks' in request && request.acks !== 0 && !request.transactionalId
+  return mayBeKafkajs('produce', context) && 'acks' in request && request.acks !== 0 && !request.transactionalId
 }
 
 /** The requests and responses that wait for the outcome of a promotion. Waiting uses up none of a client's retries. */
-export class Hold {
+export class SwitchWaits {
   private readonly clock: Clock
   private readonly waiters = new Set<(isReleased: boolean) => void>()
   private readonly counts = new WeakMap<ConnectionContext, number>()
@@ -73,7 +72,7 @@ export class Hold {
     for (const finish of this.waiters) finish(isReleased)
   }
 
-  /** Whether a write of this connection has passed the hold, and has no result yet. */
+  /** Whether a write of this connection has passed the redirect stage, and has no result yet. */
   isWriting(connection: ServerConnection): boolean {
     return connection.waitingApiKeys().filter((key) => writeKeys.has(key)).length > (this.counts.get(connection) ?? 0)
   }

@@ -8,9 +8,9 @@ export interface InFlightRequest {
 }
 
 /**
- * Counts the in-flight requests of one connection. An empty pipeline is never full, so a blocked connection is woken by its own response.
+ * Counts the in-flight requests of one connection. It is never full while empty, so a blocked connection is woken by its own response.
  */
-export class Pipeline {
+export class InFlightRequests {
   private readonly limits: ServerLimits
   private readonly memory: MemoryBudget
   private requests = 0
