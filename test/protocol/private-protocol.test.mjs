@@ -129,7 +129,7 @@ test("private numbers lie above Kafka's, and API keys fit an int16", async () =>
 })
 
 test('the catalogue describes exactly the private APIs', () => {
-  assert.deepEqual(Object.keys(privateApis).sort(), ownApis.map((it) => it.name).sort())
+  assert.deepEqual(new Set(Object.keys(privateApis)), new Set(ownApis.map((it) => it.name)))
 })
 
 test('each field has one definition, and is listed in messages that exist', async () => {
