@@ -6,7 +6,7 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import type { Struct } from '../../../protocol/response-layout.ts'
 import { CLUSTER_NAME } from '../../security/acls/acl.ts'
 import type { Authorizer } from '../../security/acls/authorizer.ts'
-import { type Handler, type Handlers, type RequestContext, wrapEach } from '../handlers.ts'
+import { type Handlers, type RequestContext, wrapEach } from '../handlers.ts'
 import { RequestAccess } from './access.ts'
 import { adminGuards, brokerConfigGuards } from './admin-guards.ts'
 import { clientGuards } from './client-guards.ts'
@@ -61,7 +61,7 @@ export function authorizedHandlers(handlers: Handlers, node: AuthorizingNode): H
     }
   }
   // The Handlers and Guards types have matched each function to its API.
-  return wrapEach(handlers, (api, next) => authorized(api, next as AnyHandler) as Handler<ApiName>)
+  return wrapEach(handlers, (api, next) => authorized(api, next as AnyHandler))
 }
 
 function checksOf(api: ApiName, node: GuardedNode): readonly AnyGuard[] {
