@@ -2,10 +2,12 @@
 //   npm test                              types, unit tests, real clusters with the JavaScript clients; needs only Node
 //   npm run test:integration              npm run check, simulations, other clients, Apache Kafka, ZooKeeper, and real faults
 //   npm run test:full                     more seeds, more variants, and all mutants
+//   npm run test:changed                  npm run check, and the files nearest to your change; takes --base COMMIT and --minutes N
 //   npm test -- log raft                  the files of any tier whose path contains one of the words
 //   npm test -- --tier=quick src/log/     the same within one tier, if that tier has such files
 //   npm test -- raft --name 'pre-vote'    only the tests and suites whose name matches a regular expression
 //   npm test -- --shard 2/4               the second of four parts of about equal duration
+//   npm test -- --cores 4                 plans for at most four of the machine's cores
 //   npm test -- --list                    prints the selected files instead of running them
 // A test whose tool is missing is skipped and listed. With ODRADEK_REQUIRE_PEERS=1 the tools are fetched first and a skip is a failure.
 import { spawnSync } from 'node:child_process'
@@ -13,32 +15,51 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { missingTool } from '../test/rig/peers.mjs'
+import { changedFiles } from './lib/changed-files.mjs'
 import { compile } from './lib/compile.mjs'
+import { readModules, usersByPath } from './lib/file-references.mjs'
 import { root } from './lib/paths.mjs'
+import { areas } from './lib/test-areas.mjs'
 import { runJobs } from './lib/test-jobs.mjs'
-import { isBatch, jobsFor, shardsOf, zooKeeperJobsFor } from './lib/test-plan.mjs'
+import { estimateSeconds, lanesOf, thisMachine } from './lib/test-lanes.mjs'
+import { checkJob, isBatch, jobsAsInCi, jobsFor, shardsOf, zooKeeperJobsFor } from './lib/test-plan.mjs'
+import { describeRest, describeSelected, selectTests } from './lib/test-selection.mjs'
 import { sourcePath, testFiles, tiers } from './lib/test-tiers.mjs'
 import { prepare } from './prepare.mjs'
 
+/** Leaves room below ten minutes for the build, and for errors of the estimate. */
+const defaultMinutes = 8
+
 function parseCommandLine() {
   try {
-    const options = { tier: { type: 'string' }, name: { type: 'string' }, shard: { type: 'string' }, list: { type: 'boolean' } }
+    const [text, flag] = [{ type: 'string' }, { type: 'boolean' }]
+    const options = { tier: text, name: text, shard: text, cores: text, list: flag, changed: flag, base: text, minutes: text }
     const { values, positionals } = parseArgs({ options, allowPositionals: true })
     if (!Object.hasOwn(tiers, values.tier ?? 'quick'))
       throw new Error(`Unknown tier ${String(values.tier)}. The tiers are ${Object.keys(tiers).join(', ')}.`)
     const [, index, count] = (/^(\d+)\/(\d{1,3})$/.exec(values.shard ?? '1/1') ?? []).map(Number)
     if (!(index >= 1 && index <= count)) throw new Error('--shard takes I/N with 1 ≤ I ≤ N < 1000, such as 2/4.')
     const namePattern = values.name === undefined ? undefined : new RegExp(values.name, 'i')
-    return { words: positionals, namedTier: values.tier, namePattern, shard: { index, count }, listsOnly: values.list }
+    const [coresMax, minutes] = [Number(values.cores ?? Infinity), Number(values.minutes ?? defaultMinutes)]
+    if (!(coresMax >= 1)) throw new Error('--cores takes a number of at least 1.')
+    if (!(minutes > 0)) throw new Error('--minutes takes a positive number, or Infinity.')
+    if (!values.changed && (values.base ?? values.minutes) !== undefined)
+      throw new Error('--base and --minutes belong to npm run test:changed.')
+    if (values.changed && (positionals[0] ?? values.tier ?? values.name ?? values.shard) !== undefined)
+      throw new Error('npm run test:changed selects the files itself. Use npm test for words, --tier, --name and --shard.')
+    const change = values.changed ? { ...changedFiles(root, values.base), minutes } : undefined
+    return { words: positionals, namedTier: values.tier, namePattern, shard: { index, count }, coresMax, change, listsOnly: values.list }
   } catch (error) {
     process.stderr.write(`${error.message}\n`)
     return process.exit(64)
   }
 }
 
-const { words, namedTier, namePattern, shard, listsOnly } = parseCommandLine()
+const { words, namedTier, namePattern, shard, coresMax, change, listsOnly } = parseCommandLine()
 const tier = namedTier ?? 'quick'
-const isWholeTier = words.length === 0 && namePattern === undefined
+const isWholeTier = words.length === 0 && namePattern === undefined && change === undefined
+const machine = thisMachine()
+const lanes = lanesOf({ ...machine, cores: Math.min(machine.cores, coresMax) })
 const skipsFail = process.env.ODRADEK_REQUIRE_PEERS === '1'
 const newestNode = [process.execPath, ''].includes(process.env.ODRADEK_NEWEST_NODE) ? undefined : process.env.ODRADEK_NEWEST_NODE
 const fetchRetryDelaysMs = [5_000, 20_000]
@@ -62,15 +83,7 @@ function selectJobs(files) {
         newestNode,
       ),
     )
-  if (isWholeTier && tier === 'integration')
-    jobs.push({
-      name: 'npm run check',
-      args: ['scripts/check.mjs', '--prepared'],
-      load: 1,
-      seconds: 90,
-      isBackground: true,
-      node: newestNode,
-    })
+  if (isWholeTier && tier === 'integration') jobs.push(checkJob(newestNode))
   return shardsOf(jobs, shard.count)[shard.index - 1]
 }
 
@@ -137,12 +150,19 @@ async function runTests(jobs) {
   if (isWholeTier && tier === 'quick') process.env.ODRADEK_NODE_ONLY = '1'
   else if (isWholeTier && skipsFail) await fetchPeers()
 
-  process.stdout.write(`Running tests in ${jobs.length} ${jobs.length === 1 ? 'process' : 'processes'} …\n`)
+  const onLanes = lanes.length > 1 && jobs.length > 1 ? `, on ${lanes.length} lanes` : ''
+  process.stdout.write(`Running tests in ${jobs.length} ${jobs.length === 1 ? 'process' : 'processes'}${onLanes} …\n`)
   // An exit stops the running jobs.
   for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => process.exit(1))
   const nodeFlags = namePattern === undefined ? [] : [`--test-name-pattern=${namePattern}`]
-  const results = await runJobs(jobs.filter((job) => !maybeSkip(job)).map((job) => ({ ...job, nodeFlags })))
+  const results = await runJobs(
+    jobs.filter((job) => !maybeSkip(job)).map((job) => ({ ...job, nodeFlags })),
+    lanes,
+  )
   for (const { job, outcomes: ofJob } of results) outcomes.push(...(isBatch(job) ? ofJob : ofJob.map((it) => ({ ...it, file: job.name }))))
+  // The check reports only through its exit code.
+  const check = results.find(({ job }) => job.name === checkJob().name)
+  if (check?.outcomes.length === 0) outcomes.push({ name: check.job.name, file: check.job.args[0], result: 'passed' })
   if (isWholeTier && tier === 'full' && shard.index === 1) {
     const file = 'scripts/sabotage.mjs'
     outcomes.push({ name: 'all mutants are killed', file, result: succeeds(file) ? 'passed' : 'failed' })
@@ -151,9 +171,28 @@ async function runTests(jobs) {
   process.exitCode = summarize() ? 0 : 1
 }
 
-const files = testFiles(words)
-const jobs = selectJobs(files)
-if (listsOnly) {
+async function testSelection() {
+  const files = testFiles(words)
+  const jobs = selectJobs(files)
+  if (!listsOnly) return runTests(jobs)
   const selected = new Set(jobs.flatMap((job) => job.args.map(sourcePath)))
   for (const file of files) if (selected.has(file.path)) console.log(`${file.path} (${file.tiers.join(', ')})`)
-} else await runTests(jobs)
+}
+
+async function testChange({ base, commit, paths, minutes }) {
+  console.log(`Changed files since ${commit.slice(0, 8)}, the merge base with ${base}: ${paths.length}`)
+  if (paths.length === 0) return console.log('Nothing to test. To test the last commit, add --base HEAD~1.')
+  const jobsOf = (files) => [checkJob(newestNode), ...jobsAsInCi(files, newestNode)]
+  const durationOf = (jobs) => `about ${(estimateSeconds(jobs, lanes) / 60).toFixed(1)} minutes`
+  const project = { files: testFiles(), users: usersByPath(readModules()), areas }
+  const selection = selectTests(paths, project, (files) => estimateSeconds(jobsOf(files), lanes) <= minutes * 60)
+  const jobs = jobsOf(selection.selected.map((it) => it.file))
+  const rest = describeRest(selection, (files) => durationOf(jobsAsInCi(files, newestNode))).join('\n')
+
+  list('Selected test files', describeSelected(selection.selected, listsOnly))
+  console.log(`\nnpm run check and ${selection.selected.length} of ${project.files.length} test files take ${durationOf(jobs)}.`)
+  if (!listsOnly) await runTests(jobs)
+  console.log(`\n${rest}`)
+}
+
+await (change === undefined ? testSelection() : testChange(change))

@@ -7,6 +7,7 @@ import { constants, setPriority, tmpdir } from 'node:os'
 import { join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { root } from './paths.mjs'
+import { runQueue } from './test-lanes.mjs'
 
 /**
  * @typedef {object} Job one Node process
@@ -15,10 +16,11 @@ import { root } from './paths.mjs'
  * @property {string} [node] the Node binary; by default the runner's
  * @property {string[]} [nodeFlags]
  * @property {number} seconds the estimated duration
- * @property {number} load the share of the machine that the job reserves, at most 1
+ * @property {number} load the share of a lane that the job reserves, at most 1
  * @property {boolean} [isBackground] runs at the lowest priority, on the CPU time that the other jobs leave idle
  * @property {NodeJS.ProcessEnv} [env]
  * @typedef {{ name: string, file: string, result: 'passed' | 'failed' | 'skipped', cause?: string, isSuite?: boolean, ms?: number }} Outcome
+ * @typedef {import('./test-lanes.mjs').Lane} Lane
  * @typedef {{ job: Job, ms: number, outcomes: Outcome[] }} JobResult
  */
 
@@ -57,8 +59,8 @@ export function withSourcePositions(text) {
   })
 }
 
-/** Prints the job's output in one piece when it ends, unless `isLive`. @param {Job} job @returns {Promise<JobResult>} */
-async function runJob(job, isLive) {
+/** Prints the job's output in one piece when it ends, unless `isLive`. @param {Job} job @param {Lane} lane @returns {Promise<JobResult>} */
+async function runJob(job, lane, isLive) {
   const started = performance.now()
   const directory = mkdtempSync(join(tmpdir(), 'odradek-job-'))
   const [outputFile, outcomesFile] = [join(directory, 'output'), join(directory, 'outcomes')]
@@ -67,7 +69,9 @@ async function runJob(job, isLive) {
   const reporter = (name, destination) => [`--test-reporter=${name}`, `--test-reporter-destination=${destination}`]
   const flags = [...reporter('spec', 'stdout'), ...reporter(import.meta.url, outcomesFile), ...(job.nodeFlags ?? [])]
   if (isLive) flags.push('--enable-source-maps')
-  const child = spawn(job.node ?? process.execPath, [...flags, ...job.args], {
+  const pinning = lane.cpus === undefined ? [] : ['taskset', '--cpu-list', lane.cpus.join(',')]
+  const [command, ...args] = [...pinning, job.node ?? process.execPath, ...flags, ...job.args]
+  const child = spawn(command, args, {
     cwd: root,
     env: { ...process.env, ...job.env },
     stdio: isLive ? ['ignore', 'inherit', 'inherit'] : ['ignore', output, output],
@@ -95,21 +99,10 @@ async function runJob(job, isLive) {
   return { job, ms, outcomes }
 }
 
-/** Starts each job as soon as its load fits. Large and long jobs go first, so that small ones fill the gaps at the end. @param {Job[]} jobs */
-async function runQueue(jobs, isLive) {
-  const running = new Map()
-  const results = []
-  for (const job of jobs.toSorted((a, b) => b.load - a.load || b.seconds - a.seconds)) {
-    while ([...running.keys()].reduce((sum, it) => sum + it.load, job.load) > 1) await Promise.race(running.values())
-    const result = runJob(job, isLive).finally(() => running.delete(job))
-    running.set(job, result)
-    results.push(result)
-  }
-  return Promise.all(results)
-}
-
-/** @param {Job[]} jobs @returns {Promise<JobResult[]>} */
-export async function runJobs(jobs) {
+/** Background jobs have their own queue, and take idle time on any core. @param {Job[]} jobs @param {Lane[]} lanes @returns {Promise<JobResult[]>} */
+export async function runJobs(jobs, lanes) {
+  const isLive = jobs.length === 1
+  const run = (job, lane) => runJob(job, job.isBackground || isLive ? {} : lane, isLive)
   const queues = [jobs.filter((it) => !it.isBackground), jobs.filter((it) => it.isBackground)]
-  return (await Promise.all(queues.map((queue) => runQueue(queue, jobs.length === 1)))).flat()
+  return (await Promise.all(queues.map((queue) => runQueue(queue, lanes, run)))).flat()
 }

@@ -1,5 +1,5 @@
 // Turns test files into jobs, and divides jobs into shards.
-import { compiledPath } from './test-tiers.mjs'
+import { compiledPath, tiers } from './test-tiers.mjs'
 
 /** @typedef {import('./test-jobs.mjs').Job} Job @typedef {import('./test-tiers.mjs').TestFile} TestFile */
 
@@ -50,13 +50,40 @@ export function zooKeeperJobsFor(files, newestNode) {
   }))
 }
 
-/** Gives each job, the largest first, to the shard with the least work. Every machine computes the same shards. @param {Job[]} jobs */
+/** @param {string} [newestNode] @returns {Job} */
+export function checkJob(newestNode) {
+  return { name: 'npm run check', args: ['scripts/check.mjs', '--prepared'], load: 1, seconds: 90, isBackground: true, node: newestNode }
+}
+
+/** Runs the files as CI does: each in its own tiers, with that tier's sizes. @param {TestFile[]} files @param {string} [newestNode] */
+export function jobsAsInCi(files, newestNode) {
+  return ['quick', 'integration'].flatMap((tier) => {
+    const sizes = Object.fromEntries(Object.entries(tiers[tier]).map(([name, value]) => [name, process.env[name] ?? value]))
+    const jobs = [
+      ...jobsFor(
+        files.filter((file) => file.tiers.includes(tier)),
+        newestNode,
+      ),
+      ...zooKeeperJobsFor(
+        files.filter((file) => file.zooKeeperTiers.includes(tier)),
+        newestNode,
+      ),
+    ]
+    return jobs.map((job) => ({ ...job, env: { ...sizes, ODRADEK_TIER: tier, ...job.env } }))
+  })
+}
+
+/**
+ * Gives each job, the largest first, to the shard with the least work. Background jobs are balanced apart, because they run beside the
+ * others. Every machine computes the same shards. @param {Job[]} jobs @returns {Job[][]}
+ */
 export function shardsOf(jobs, count) {
   const workOf = (job) => job.seconds * job.load
-  const shards = Array.from({ length: count }, () => ({ work: 0, jobs: [] }))
+  const shards = Array.from({ length: count }, () => ({ foreground: 0, background: 0, jobs: [] }))
   for (const job of jobs.toSorted((a, b) => workOf(b) - workOf(a))) {
-    const smallest = shards.reduce((best, shard) => (shard.work < best.work ? shard : best))
-    smallest.work += workOf(job)
+    const queue = job.isBackground ? 'background' : 'foreground'
+    const smallest = shards.reduce((best, shard) => (shard[queue] < best[queue] ? shard : best))
+    smallest[queue] += workOf(job)
     smallest.jobs.push(job)
   }
   return shards.map((shard) => shard.jobs)

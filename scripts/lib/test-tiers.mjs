@@ -1,7 +1,7 @@
 // The tiers, and the tags with which a test file declares its tiers and needs. test/README.md explains the tags.
-import { readdirSync, readFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { root } from './paths.mjs'
+import { pathsBelow, root } from './paths.mjs'
 
 /** The sizes of each tier. A variable that is already set wins. */
 export const tiers = {
@@ -33,7 +33,7 @@ export function parseTestFile(path, text) {
 
   const [header] = /^(?:\/\/ @.*\r?\n)*/.exec(text)
   if (/^\/\/ @(tier|zookeeper|node|needs|alone|seconds)\b/m.test(text.slice(header.length))) refuse('tags must be the first lines')
-  const file = { path, tiers: ['quick'], zooKeeperTiers: [], needs: [], runsAlone: false, seconds: path.startsWith('src/') ? 0.5 : 5 }
+  const file = { path, tiers: ['quick'], zooKeeperTiers: [], needs: [], runsAlone: false }
   for (const [, tag, value] of header.matchAll(/^\/\/ @(\S*) *(.*)/gm)) {
     if (tag === 'tier') file.tiers = listOf(value, Object.keys(tiers))
     else if (tag === 'zookeeper') file.zooKeeperTiers = listOf(value, ['integration', 'full'])
@@ -43,16 +43,14 @@ export function parseTestFile(path, text) {
     else if (tag === 'seconds') file.seconds = Number(value) > 0 ? Number(value) : refuse('@seconds needs a positive number')
     else refuse(`@${tag} is not a tag`)
   }
+  file.seconds ??= path.startsWith('test/') ? 5 : file.needs.includes('only-cpu') ? 8 : 0.5
   if (file.tiers.every((name) => name === 'full')) refuse('CI must run every file; the full tier only adds seeds and variants')
   return file
 }
 
 /** The test files whose path contains one of the words, or all of them. @param {string[]} words */
 export function testFiles(words = []) {
-  const below = (directory, suffix) =>
-    readdirSync(join(root, directory), { recursive: true, encoding: 'utf8' })
-      .map((name) => `${directory}/${name.replaceAll('\\', '/')}`)
-      .filter((path) => path.endsWith(suffix) && !path.includes('/node_modules/'))
+  const below = (directory, suffix) => pathsBelow(directory).filter((path) => path.endsWith(suffix))
   return [...below('src', '.test.ts'), ...below('test', '.test.mjs')]
     .filter((path) => words.length === 0 || words.some((word) => path.includes(word) || compiledPath(path).includes(word)))
     .sort((a, b) => (a < b ? -1 : 1))

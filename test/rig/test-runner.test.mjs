@@ -2,13 +2,16 @@
 // The tags of test files, and the options of scripts/test.mjs.
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
-import { readFileSync } from 'node:fs'
+import { readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { changedFiles } from '../../scripts/lib/changed-files.mjs'
 import { root } from '../../scripts/lib/paths.mjs'
 import { withSourcePositions } from '../../scripts/lib/test-jobs.mjs'
-import { jobsFor, shardsOf } from '../../scripts/lib/test-plan.mjs'
-import { parseTestFile, testFiles } from '../../scripts/lib/test-tiers.mjs'
+import { jobsFor } from '../../scripts/lib/test-plan.mjs'
+import { parseTestFile } from '../../scripts/lib/test-tiers.mjs'
+import { runOrThrow } from './peers.mjs'
+import { temporaryDirectory } from './processes.mjs'
 
 const run = (...args) =>
   spawnSync(process.execPath, ['scripts/test.mjs', ...args], {
@@ -51,14 +54,28 @@ test('tagged files and simulations run on the newest Node, if there is one', () 
   }
 })
 
-test('shards hold every job once, and about equal work', () => {
-  const jobs = jobsFor(testFiles())
-  const shards = shardsOf(jobs, 4)
-  assert.equal(shards.flat().length, jobs.length)
-  assert.equal(new Set(shards.flat()).size, jobs.length)
-  const work = shards.map((shard) => shard.reduce((sum, job) => sum + job.seconds * job.load, 0))
-  assert.ok(Math.max(...work) < 1.1 * Math.min(...work))
-  assert.equal(run('--shard', '5/4').status, 64)
+test('wrong options are refused', () => {
+  for (const line of ['--shard 5/4', '--cores 0', '--base HEAD', '--changed raft', '--changed --minutes x', '--changed --base no-such-ref'])
+    assert.equal(run('--list', ...line.split(' ')).status, 64, line)
+})
+
+test('a change consists of the commits since the merge base, the working tree and untracked files', () => {
+  const cwd = temporaryDirectory('change')
+  const git = (line) => runOrThrow('git', `-c user.name=a -c user.email=a@example.com -c commit.gpgsign=false ${line}`.split(' '), { cwd })
+  const commit = (...names) => {
+    for (const name of names) writeFileSync(join(cwd, name), name)
+    git('add --all')
+    git('commit --message=a')
+  }
+  git('init --initial-branch=main')
+  commit('edited', 'old name', 'unchanged')
+  commit('only on main')
+  git('switch --create topic HEAD~1')
+  renameSync(join(cwd, 'old name'), join(cwd, 'new name'))
+  commit()
+  for (const name of ['edited', 'untracked']) writeFileSync(join(cwd, name), '')
+  assert.deepEqual(changedFiles(cwd).paths, ['edited', 'new name', 'old name', 'untracked'])
+  assert.deepEqual(changedFiles(cwd, 'HEAD').paths, ['edited', 'untracked'])
 })
 
 test('a position in dist/ is printed as the same place in src/', () => {

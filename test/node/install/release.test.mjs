@@ -72,8 +72,7 @@ test('the command accepts a clean tree, refuses a changed one, and leaves no tar
   const tarball = '.build/release/odradek-1.10.0.tgz'
   const cwd = repository({
     ...Object.fromEntries(scripts.map((name) => [`${name}.mjs`, readFileSync(join(root, `${name}.mjs`), 'utf8')])),
-    'scripts/prepare.mjs':
-      "throw new Error('a type error')",
+    'scripts/prepare.mjs': "throw new Error('a type error')",
     'test/rig/processes.mjs': `export * from '${import.meta.resolve('../../rig/processes.mjs')}'`,
     '.gitignore': '.build/',
     [tarball]: 'from an earlier run',

@@ -1,0 +1,118 @@
+// Links that imports do not show: a test with real processes starts the whole program, but is about one part of it.
+//
+// Each key is the start of the path of a changed file, and each value lists starts of the paths of test files, the most relevant first. All
+// matching rows apply. A row is needed only where the directory of the same name in test/ is not enough.
+// test/rig/test-selection.test.mjs checks that every path exists, and that the table covers every directory of test/system.
+
+const simulated = 'src/broker/cluster-tests/'
+const compat = 'test/system/compat/'
+const runbooks = 'test/system/runbooks/'
+const mirroring = [`${simulated}mirror-`, 'src/sim/mirroring/', 'test/system/mirroring/']
+const tieredStorage = [
+  'src/sim/tiered-storage/',
+  `${simulated}tiered-`,
+  `${simulated}remote-`,
+  'test/system/tiered-storage/',
+  'test/cli/tiering',
+]
+const groups = ['test/coordinators/groups/', 'src/sim/groups/', `${compat}groups-`]
+const shareGroups = ['test/coordinators/share/', `${compat}share-groups`, 'test/broker/failover/dead-letters']
+const transactions = ['test/coordinators/transactions/', `${compat}transactions-`]
+const schemaRegistry = [
+  'test/schemas/',
+  `${compat}schema-registry`,
+  `${compat}serializers`,
+  'test/cli/schema',
+  'test/testing/schema-registry',
+]
+const security = [
+  'test/network/security/',
+  'test/config/tls-',
+  'test/config/sasl',
+  `${compat}security-tools`,
+  'test/broker/failover/secured',
+]
+const failover = ['test/broker/failover/', 'test/system/simulation/', 'test/broker/outages/', 'test/system/chaos/']
+const storedData = ['test/node/stored-data/', 'test/node/upgrade/']
+const installation = ['test/testing/packaging', 'test/node/install/', 'test/node/deploy/image']
+
+/** @type {Record<string, string[]>} */
+export const areas = {
+  // The mutants quote lines of the sources, and the reference tests compare the manual with the program.
+  'src/': ['test/system/sabotage/', 'test/system/reference/'],
+  'src/admin/': ['test/admin/http/', 'test/cli/admin', 'test/cli/operations'],
+  'src/admin/bucket-restore/': tieredStorage,
+  'src/admin/doctor/': ['test/config/doctor'],
+  'src/admin/health/': [runbooks],
+  'src/admin/loss/': ['test/cli/record-loss'],
+  'src/admin/migration/': ['test/config/migrate-check', 'test/system/mixed/'],
+  'src/admin/mirrors/': mirroring,
+  'src/admin/records/': ['test/cli/records'],
+  'src/admin/restore/': ['test/cli/restore', `${runbooks}backup`],
+  'src/admin/schema-registry/': schemaRegistry,
+  'src/base/metrics/': ['test/admin/monitoring/'],
+  'src/broker/api/': [compat],
+  'src/broker/client-state/': ['test/network/abuse/'],
+  'src/broker/client-workarounds/': [
+    `${compat}platformatic`,
+    'test/coordinators/groups/kafkajs-',
+    'test/coordinators/transactions/librdkafka-',
+  ],
+  'src/broker/coordinators/': [...groups, ...transactions],
+  'src/broker/fitness/': ['test/broker/outages/', `${runbooks}degraded-broker`, `${runbooks}hung-disk`],
+  'src/broker/lifecycle/': failover,
+  'src/broker/log-dirs/': ['test/log/lost-directory', 'test/log/moves', `${runbooks}disks`],
+  'src/broker/log-tasks/': ['test/log/'],
+  'src/broker/metrics/': ['test/admin/monitoring/'],
+  'src/broker/mirroring/': mirroring,
+  'src/broker/redirect/': mirroring,
+  'src/broker/replicas/': [...failover, 'test/system/mixed/'],
+  'src/broker/replication/': ['src/sim/replication/', ...failover, 'test/system/mixed/'],
+  'src/broker/schema-registry/': schemaRegistry,
+  'src/broker/share/': shareGroups,
+  'src/broker/tiered-storage/': tieredStorage,
+  'src/broker/transactions/': transactions,
+  'src/cli/cluster/': [runbooks],
+  'src/cli/dev/': ['test/cli/dev-', 'test/system/examples/first-minutes'],
+  'src/cli/kafka-tools/': ['test/node/deploy/scripts'],
+  'src/controller/': ['test/controller/', `${compat}controller-tools`, ...failover, 'test/system/mixed/'],
+  'src/coordinators/groups/': groups,
+  'src/coordinators/share/': shareGroups,
+  'src/coordinators/transactions/': transactions,
+  'src/kafkajs/': ['test/api/kafkajs-', 'test/testing/packaging'],
+  'src/log/': storedData,
+  'src/log/compaction/': ['test/log/compaction', `${compat}compacted-topics`],
+  'src/log/remote/': tieredStorage,
+  'src/metadata/': storedData,
+  'src/metadata/quorum/': [`${runbooks}quorum`, `${runbooks}controllers`, 'test/system/mixed/quorum'],
+  'src/metadata/raft/': ['test/metadata/quorum/', 'test/system/mixed/quorum'],
+  'src/network/security/': security,
+  'src/node/': ['test/cli/start-up', 'test/cli/signals', 'test/config/'],
+  'src/node/tls/': security,
+  'src/protocol/': ['test/protocol/', compat],
+  'src/schemas/': schemaRegistry,
+  'src/sim/': ['test/system/simulation/'],
+  'src/testing/': ['test/testing/', 'test/system/examples/testing'],
+
+  'bench/': ['test/performance/bench/'],
+  'console/': ['test/admin/console/'],
+  'deploy/': ['test/node/deploy/'],
+  'deploy/grafana/': ['test/admin/monitoring/'],
+  'deploy/prometheus/': ['test/admin/monitoring/'],
+  'docs/': ['test/system/reference/'],
+  'docs/build/': ['test/system/examples/'],
+  'examples/': ['test/system/examples/'],
+  README: ['test/system/reference/'],
+  '.dockerignore': ['test/node/deploy/image'],
+  package: installation,
+  'scripts/lib/bundle': installation,
+  'scripts/lib/compile': installation,
+  'scripts/prepare': installation,
+  'test/rig/go/': [`${compat}franz-go`, `${compat}groups-franz-go`],
+  'test/rig/java/': [compat],
+  'test/rig/node-clients/': [`${compat}platformatic-2`, 'test/broker/clients/'],
+  'test/rig/node-serializers/': [`${compat}serializers`],
+  'test/rig/python/': [`${compat}groups-python`, `${compat}transactions-clients`, 'test/broker/clients/'],
+  'test/rig/sarama/': ['test/broker/clients/'],
+  tsconfig: installation,
+}
