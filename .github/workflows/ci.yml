@@ -15,9 +15,13 @@ concurrency:
 
 jobs:
   linux:
-    name: .ci/run
+    name: .ci/run, shard ${{ matrix.shard }}
     runs-on: ubuntu-24.04
-    timeout-minutes: 180
+    timeout-minutes: 90
+    strategy:
+      fail-fast: false
+      matrix:
+        shard: [1, 2, 3, 4]
     # .ci/run installs Debian 12's packages as root. Its tests mount loop devices and create network namespaces.
     container:
       image: golang:1.26-bookworm
@@ -41,7 +45,7 @@ jobs:
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
-      - run: .ci/run
+      - run: .ci/run --shard ${{ matrix.shard }}/${{ strategy.job-total }}
 
   quick:
     name: npm test on ${{ matrix.os }}
