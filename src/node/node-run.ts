@@ -72,7 +72,7 @@ export class NodeRun {
     if (!this.config.processRoles.includes('broker')) protectTlsListeners(this.ports.tlsStores, this.config, null)
     const health = new HealthSource(this.ports, this.config, this)
     const certificate = this.config.httpSslEnable ? await httpsCertificate(this.ports, this.config) : {}
-    // A broker that is held at start-up serves admin requests, so the console can show the conflict.
+    // A broker that is blocked at start-up serves admin requests, so the console can show the conflict.
     const startedBroker = (): BrokerNode | null => (this.hasStarted || this.brokerStatus()?.isBlocked === true ? this.broker : null)
     const node: ServedNode & ConsoleNode = {
       config: this.config,

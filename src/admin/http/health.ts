@@ -10,7 +10,7 @@ import { conflictRemedy } from '../../metadata/quorum-recovery.ts'
  *  3. `in-sync` looks only at this node's own replicas and metadata log. A lost node therefore never makes another one fail it, as long as
  *     the quorum has a leader.
  *  4. `quorum` fails when the other voters are not known to be a majority.
- *  5. A held broker passes `started`. A restart would not end the conflict, and the operator needs the broker to end it.
+ *  5. A blocked broker passes `started`. A restart would not end the conflict, and the operator needs the broker to end it.
  */
 export const healthChecks = ['live', 'started', 'ready', 'in-sync', 'quorum'] as const
 export type HealthCheck = (typeof healthChecks)[number]

@@ -72,7 +72,7 @@ export class IsolationMonitor {
     const { clock } = this.context.ports
     const now = clock.mono()
     const overdueInMs = this.session.leaseUntil - this.leadMs - now
-    // A held broker has no session although it reaches the controller.
+    // A blocked broker has no session although it reaches the controller.
     if (overdueInMs > 0 || this.context.view.isSuspended) this.endOutage()
     else this.observe((this.outage ??= { since: now, state: new IsolationState(), probes: new Map(), observedAt: now }), now)
     this.publish(this.outage?.state.cause ?? null, now)

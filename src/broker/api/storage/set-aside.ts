@@ -3,6 +3,7 @@
 import { DiskError } from '../../../base/ports.ts'
 import { accessOf } from '../../../network/server/authorization/access.ts'
 import type { RequestContext } from '../../../network/server/handlers.ts'
+import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { Draft, Tagged } from '../../../protocol/schema.ts'
 import {
@@ -40,8 +41,9 @@ async function serve({ setAside }: HandlerContext, path: string, request: Tagged
   if (log === 'offline') return { errorCode: ErrorCode.LOG_DIR_NOT_FOUND, errorMessage: 'The log directory is offline or unknown.' }
   if (log === null || setAside === undefined)
     return read === null ? { errorCode: ErrorCode.NONE } : { errorCode: ErrorCode.RESOURCE_NOT_FOUND, errorMessage: 'The log is gone.' }
-  const operation = read === null ? 'DELETE' : 'READ'
-  if (!accessOf(context).authorize({ operation, resource: 'Topic' }, log.topic)) return { errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED }
+  const { discardSetAside, readSetAside } = apis.alterReplicaLogDirs.rules
+  const rule = read === null ? discardSetAside : readSetAside
+  if (!accessOf(context).authorize(rule, log.topic)) return { errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED }
   if (read !== null) return { errorCode: ErrorCode.NONE, ...(await setAside.read(read)) }
   const { type, name } = context.principal
   if (await setAside.discard(log, `${type}:${name} recovered or discarded them`)) return { errorCode: ErrorCode.NONE }
