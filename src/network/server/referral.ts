@@ -29,5 +29,9 @@ export function sendElsewhere(
     context.connection.disconnect()
     return noResponse
   }
-  return deniedResponse(api, context.apiVersion, request, { errorCode: errorByTarget[target], errorMessage })
+  // A producer without a transactional id has no coordinator. After NOT_COORDINATOR, Java would look up a null key, which it cannot encode
+  // (TransactionManager.InitProducerIdHandler). kafkajs does not retry this request after a closed connection.
+  const hasNoCoordinator = api === 'initProducerId' && 'transactionalId' in request && request.transactionalId === null
+  const errorCode = hasNoCoordinator ? ErrorCode.COORDINATOR_LOAD_IN_PROGRESS : errorByTarget[target]
+  return deniedResponse(api, context.apiVersion, request, { errorCode, errorMessage })
 }
