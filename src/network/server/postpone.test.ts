@@ -45,6 +45,7 @@ test('a close drops the postponed request and those behind it', async () => {
 test('a close drops no Produce request with acks=0', async () => {
   assert.deepEqual(await handledIds([produce(1, 0)], { closes: true }), [1])
   assert.deepEqual(await handledIds([produce(1, 0), produce(2, 0), produce(3, 0)], { closes: true }), [1, 2, 3])
+  assert.deepEqual(await handledIds([produce(1, 0), listOffsets(2)], { closes: true }), [1, 2])
   assert.deepEqual(await handledIds([listOffsets(1), listOffsets(2), produce(3, 0)], { closes: true }), [1, 2, 3])
 })
 

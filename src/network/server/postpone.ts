@@ -20,7 +20,8 @@ export async function postpone<Request extends AnyRequest, Outcome, Response>(
   next: (request: Request, outcome: Outcome) => Response | Promise<Response>,
 ): Promise<Response | typeof noResponse> {
   const owned = withOwnBytes(request)
-  const unblock = connection.blockRequests({ watchesForClose: true })
+  // With acks=0 a close changes nothing for this request, and seeing it early would discard the records behind it.
+  const unblock = connection.blockRequests({ watchesForClose: !expectsNoResponse(owned) })
   try {
     const outcome = await until(owned)
     return connection.isOpen || expectsNoResponse(owned) ? next(owned, outcome) : noResponse
