@@ -46,10 +46,12 @@ const DIRECTORIES = {
     ioClass: 'shell',
     mayImport: ['admin', 'admin/arguments', 'admin/schema-registry', 'broker', 'metadata/quorum'],
   },
+  client: { layer: 4, ioClass: 'ported' },
   node: { layer: 5, ioClass: 'shell' },
   sim: { layer: 5, ioClass: 'shell' },
   cli: { layer: 6, ioClass: 'shell' },
   api: { layer: 6, ioClass: 'shell' },
+  'client/node': { layer: 6, ioClass: 'shell', mayImport: ['api'] },
   kafkajs: { layer: 6, ioClass: 'shell' },
   testing: { layer: 6, ioClass: 'shell' },
 }

@@ -1,0 +1,226 @@
+// The public types of `odradek/client`. They are published with node/index.ts as one file, so they must not refer to other files.
+
+/** Milliseconds, or text with a unit, such as `'30s'`. */
+export type Duration = number | `${number}${'ms' | 's' | 'm' | 'h' | 'd' | 'w'}`
+
+export type Compression = 'none' | 'gzip' | 'snappy' | 'lz4' | 'zstd'
+
+export interface ConnectOptions {
+  /** `host:port` addresses, as an array or separated by commas. */
+  readonly bootstrapServers: string | readonly string[]
+  /** The `security.protocol`, `ssl.*` and `sasl.*` properties of a Java or librdkafka client. Default: plaintext. */
+  readonly config?: Readonly<Record<string, string | number | boolean>> | undefined
+  /** Reads `config` from a file, as `--command-config` does. */
+  readonly configFile?: string | undefined
+  /** The time for one request. Default: 30 s. */
+  readonly timeoutMs?: Duration | undefined
+  /** The name of this application in the cluster's logs, quotas and group descriptions. */
+  readonly clientId?: string | undefined
+  readonly compression?: Compression | undefined
+  /** The memory for unacknowledged records. When it is used up, `send` waits. */
+  readonly bufferBytes?: number | undefined
+  /** The time for one `send`, including its retries. Default: 2 min. */
+  readonly sendTimeoutMs?: Duration | undefined
+  /** The registry of `avro()`, `protobuf()` and `jsonSchema()`: a URL, or several for one registry. Default: the cluster's own. */
+  readonly schemaRegistry?: string | readonly string[] | undefined
+  /** Cancels `connect`, and later closes the client. */
+  readonly signal?: AbortSignal | undefined
+  /** Receives the problems that no call reports. Default: a line on standard error. */
+  readonly onError?: ((error: ClientError) => void) | undefined
+}
+
+/** Compare `code`, which is stable. Messages may change. */
+export interface ClientError extends Error {
+  /** Kafka's error name, such as `TOPIC_AUTHORIZATION_FAILED`, or a local cause, such as `UNREACHABLE`. */
+  readonly code: string
+}
+
+export interface Client {
+  /** Resolves when every in-sync replica has the record. Records reach a partition in the order of the calls. */
+  readonly send: Send
+  /** Calls `handler` for each record. Partitions run concurrently, each in order. */
+  consume<const T extends TopicRef>(
+    options: ConsumeOptions<T>,
+    handler: (record: RecordOf<T>, context: HandlerContext) => unknown,
+  ): Consumer
+  /** Like `consume`, for consecutive records of one partition. They succeed or fail together. */
+  consumeBatches<const T extends TopicRef>(
+    options: ConsumeOptions<T>,
+    handler: (records: RecordOf<T>[], context: HandlerContext) => unknown,
+  ): Consumer
+  /** Commits the records that `work` sends when it resolves, and aborts them when it throws. */
+  transaction<Result>(work: (transaction: Transaction) => Result, options?: TransactionOptions): Promise<Awaited<Result>>
+  /** Finishes running handlers and sends, commits, and leaves the groups. It gives up after a timeout, and never rejects. */
+  close(options?: CloseOptions): Promise<void>
+  [Symbol.asyncDispose](): Promise<void>
+}
+
+export interface CloseOptions {
+  /** The time for running handlers and sends. Default: 10 s. */
+  readonly timeoutMs?: Duration | undefined
+}
+
+export interface Send {
+  <T extends TopicRef>(topic: T, record: RecordFor<T>, options?: SendOptions): Promise<SendResult>
+  <T extends TopicRef>(topic: T, records: readonly RecordFor<T>[], options?: SendOptions): Promise<SendResult[]>
+}
+
+export interface SendOptions {
+  /** Stops waiting. A record that has already left may still be stored. */
+  readonly signal?: AbortSignal | undefined
+}
+
+export interface SendResult {
+  readonly partition: number
+  readonly offset: number
+}
+
+/** Text is stored as UTF-8. */
+export type Bytes = string | Uint8Array
+
+export interface OutgoingRecord<Key = Bytes, Value = Bytes | null> {
+  /** Records with the same key go to the same partition. */
+  readonly key?: Key | null | undefined
+  readonly value: Value
+  /** An array can repeat a key. */
+  readonly headers?:
+    Readonly<Record<string, Bytes | null | undefined>> | readonly { readonly key: Bytes; readonly value: Bytes | null }[] | undefined
+  readonly partition?: number | undefined
+  /** Milliseconds since 1970. Default: now. */
+  readonly timestamp?: number | Date | undefined
+}
+
+export interface IncomingRecord<Name extends string = string, Key = Buffer, Value = Buffer | null> {
+  readonly topic: Name
+  readonly partition: number
+  readonly offset: number
+  /** Milliseconds since 1970, or -1. */
+  readonly timestamp: number
+  readonly key: Key | null
+  readonly value: Value
+  /** The last value of each header. */
+  readonly headers: Readonly<Record<string, Buffer | null | undefined>>
+  /** Every header, in order. */
+  readonly rawHeaders: readonly { readonly key: Buffer; readonly value: Buffer | null }[]
+}
+
+export interface TopicPartition {
+  readonly topic: string
+  readonly partition: number
+}
+
+export interface ConsumeOptions<T extends TopicRef = TopicRef> {
+  /** Members of a group share the partitions and commit their offsets. Without a group, the consumer reads every partition. */
+  readonly group?: string | undefined
+  readonly topics: readonly T[]
+  /** The start in a partition without a committed offset. Default: `'start'`. */
+  readonly from?: 'start' | 'end' | Date | number | undefined
+  /** Receives a record whose handler has failed `attempts` times. Without it, the record is retried until it succeeds. */
+  readonly deadLetterTopic?: string | undefined
+  /** Requires `deadLetterTopic`. */
+  readonly attempts?: number | undefined
+  /** Commits the records of the handler's `send` and the offset in one transaction. Requires `group`. */
+  readonly exactlyOnce?: boolean | undefined
+  /** Closes the consumer. */
+  readonly signal?: AbortSignal | undefined
+  /** Default: the client's `onError`. */
+  readonly onError?: ((error: ClientError) => void) | undefined
+}
+
+export interface HandlerContext {
+  /** Aborts when the result can no longer be committed: the partition is lost, or `close` has timed out. */
+  readonly signal: AbortSignal
+  /** Counts from 1. */
+  readonly attempt: number
+  /** With `exactlyOnce`, it is part of the transaction that commits the offset. */
+  readonly send: Send
+}
+
+export interface Consumer {
+  /** Resolves when the consumer has joined its group and knows where to start. Rejects if it is closed before. */
+  readonly ready: Promise<void>
+  /** Starts no further handler for these partitions, by default for all. The consumer stays in its group. */
+  pause(partitions?: readonly TopicPartition[]): void
+  resume(partitions?: readonly TopicPartition[]): void
+  /** Finishes running handlers, commits, and leaves the group. It gives up after a timeout, and never rejects. */
+  close(options?: CloseOptions): Promise<void>
+  [Symbol.asyncDispose](): Promise<void>
+}
+
+export interface TransactionOptions {
+  /** The `transactional.id`. A transaction with the same id in another process is aborted. Default: a random one. */
+  readonly id?: string | undefined
+  /** Aborts the transaction. */
+  readonly signal?: AbortSignal | undefined
+}
+
+export interface Transaction {
+  readonly send: Send
+}
+
+/** Converts keys or values. Neither method sees null. */
+export interface Codec<Input, Output = Input> {
+  encode(value: Input, context: CodecContext): Uint8Array | Promise<Uint8Array>
+  decode(bytes: Buffer, context: CodecContext): Output | Promise<Output>
+}
+
+export interface CodecContext {
+  readonly topic: string
+  readonly part: 'key' | 'value'
+}
+
+/** A topic with the codecs of its records. `topic()` creates it. */
+export interface Topic<Name extends string = string, KeyIn = never, KeyOut = unknown, ValueIn = never, ValueOut = unknown> {
+  readonly name: Name
+  readonly key: Codec<KeyIn, KeyOut>
+  readonly value: Codec<ValueIn, ValueOut>
+  /** Whether a value may be null. */
+  readonly tombstones: boolean
+}
+
+export type TopicRef = string | Topic
+
+/** The argument of `send` for a topic. */
+export type RecordFor<T> = T extends Topic<string, infer Key, unknown, infer Value> ? OutgoingRecord<Key, Value> : OutgoingRecord
+
+/** The argument of a handler. For several topics it is a union, which a comparison of `record.topic` narrows. */
+export type RecordOf<T> = T extends string
+  ? IncomingRecord<T>
+  : T extends Topic<infer Name, never, infer Key, never, infer Value>
+    ? IncomingRecord<Name, Key, Value>
+    : never
+
+/** The part of https://standardschema.dev that the client uses. Zod, Valibot and ArkType implement it. */
+export interface StandardSchema<Input = unknown, Output = Input> {
+  readonly '~standard': {
+    readonly validate: (value: unknown) => StandardResult<Output> | Promise<StandardResult<Output>>
+    readonly types?: { readonly input: Input; readonly output: Output } | undefined
+  }
+}
+
+export type StandardResult<Output> =
+  | { readonly value: Output; readonly issues?: undefined }
+  | {
+      readonly issues: readonly {
+        readonly message: string
+        readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined
+      }[]
+    }
+
+/** The messages of the diagnostics channel `odradek:client` also have a `clientId`. Later releases add types. */
+export type ClientEvent =
+  /** A request failed, and is repeated. */
+  | { readonly type: 'retry'; readonly error: ClientError }
+  /** The bootstrap servers now lead to another cluster. */
+  | { readonly type: 'cluster-changed'; readonly clusterId: string | null }
+  | { readonly type: 'assigned' | 'revoked' | 'lost'; readonly group: string; readonly partitions: readonly TopicPartition[] }
+  | { readonly type: 'committed'; readonly group: string; readonly offsets: readonly (TopicPartition & { readonly offset: number })[] }
+  | (TopicPartition & { readonly type: 'handler-failed'; readonly offset: number; readonly attempt: number; readonly error: unknown })
+  | (TopicPartition & { readonly type: 'dead-letter'; readonly offset: number; readonly deadLetterTopic: string })
+  /** The consumer's position is no longer in the log, and has moved. */
+  | (TopicPartition & {
+      readonly type: 'position-reset'
+      readonly reason: 'truncated' | 'recreated' | 'deleted'
+      readonly from: number
+      readonly to: number
+    })
