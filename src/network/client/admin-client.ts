@@ -47,7 +47,7 @@ export interface SendOptions<Response> extends RetryOptions {
 }
 
 /** A string is a group id. */
-type CoordinatorKey = string | { readonly transactionalId: string }
+export type CoordinatorKey = string | { readonly transactionalId: string }
 
 export interface PartitionResult extends TopicPartition {
   readonly errorCode: number
@@ -94,7 +94,8 @@ export class AdminClient {
   /** With the dialer for this client's TLS and SASL settings. */
   readonly ports: PeerPorts
   readonly options: AdminClientOptions
-  private readonly connections: Connections
+  /** Shared with the ClusterViews of this client, so that `close` ends their requests too. */
+  readonly connections: Connections
   private readonly sleepers = new Set<() => void>()
   private bootstrapped: Promise<Endpoint> | null = null
   private preferred: Endpoint | null = null
@@ -116,6 +117,11 @@ export class AdminClient {
   /** The value for the `timeoutMs` field of a request. */
   get brokerTimeoutMs(): Millis {
     return Math.ceil(this.options.timeoutMs * brokerTimeoutShare)
+  }
+
+  /** The brokers of the latest Metadata response. */
+  get knownBrokers(): ReadonlyMap<NodeId, Endpoint> {
+    return this.brokers
   }
 
   randomUuid(): string {

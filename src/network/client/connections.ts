@@ -23,6 +23,10 @@ interface Connected {
   versions: Promise<PeerVersions> | null
 }
 
+function keyOf({ host, port }: Endpoint, name: string): string {
+  return `${host}:${port} ${name}`
+}
+
 /** A client's connections, opened on demand, with the negotiated API versions of each. Methods reject with PeerError and do not retry. */
 export class Connections {
   private readonly ports: PeerPorts
@@ -59,8 +63,16 @@ export class Connections {
     } catch (error) {
       // The next connection may reach another release.
       connected.versions = null
-      throw error
+      const isDropped = !this.isClosed && error instanceof PeerError && error.code === 'ESHUTDOWN'
+      throw isDropped ? new PeerError('ECLOSED', 'the client has left the connection') : error
     }
+  }
+
+  /** Closes one connection, or stops its dial. Its pending `send` calls reject with ECLOSED, and the next one connects again. */
+  drop(endpoint: Endpoint, name = ''): void {
+    const key = keyOf(endpoint, name)
+    this.connected.get(key)?.peer.close()
+    this.connected.delete(key)
   }
 
   /** Pending and later requests reject with ESHUTDOWN. */
@@ -71,7 +83,7 @@ export class Connections {
 
   private connectionTo({ host, port }: Endpoint, name = ''): Connected {
     if (this.isClosed) throw new PeerError('ESHUTDOWN', 'the client was closed')
-    const key = `${host}:${port} ${name}`
+    const key = keyOf({ host, port }, name)
     const connected = this.connected.get(key) ?? { peer: new Peer(this.ports, { ...this.options, host, port }), versions: null }
     this.connected.set(key, connected)
     return connected
