@@ -4,7 +4,7 @@ import { divergedTopicName } from '../../metadata/mirror-patterns.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
 import { Fetcher } from '../../network/client/records/fetcher.ts'
-import { Producer } from '../../network/client/records/producer.ts'
+import { TopicWriter } from '../../network/client/records/topic-writer.ts'
 import type { ConsumedRecord, RecordToProduce } from '../../network/client/records/topic-record.ts'
 import { crc32c } from '../../protocol/records/crc32c.ts'
 import { copyOf, createCopyTopic } from '../set-aside/copy-topic.ts'
@@ -27,12 +27,15 @@ export async function setAside(client: AdminClient, topic: TopicDivergence, opti
   // A run continues an earlier copy only if both select the same records.
   const selection = JSON.stringify([topicId, version, partitions.map((it) => [it.divergesAt, it.aborted])])
   const savedTo = divergedTopicName(name, crc32c(Buffer.from(selection)))
-  let target: { producer: Producer; lastOffsets: Map<number, Offset> } | undefined
+  let target: { producer: TopicWriter; lastOffsets: Map<number, Offset> } | undefined
   let records = 0
   for await (const page of divergingRecords(client, topic)) {
     if (target === undefined) {
       await createTarget(client, topic, savedTo)
-      target = { lastOffsets: await lastCopiedOffsets(client, savedTo, options), producer: await Producer.open(client, { topic: savedTo }) }
+      target = {
+        lastOffsets: await lastCopiedOffsets(client, savedTo, options),
+        producer: await TopicWriter.open(client, { topic: savedTo }),
+      }
     }
     for (const record of page) {
       records += 1

@@ -5,7 +5,7 @@ import { type Offset, partitionName } from '../../base/units.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { Fetcher } from '../../network/client/records/fetcher.ts'
 import { resolvePosition } from '../../network/client/records/positions.ts'
-import { Producer } from '../../network/client/records/producer.ts'
+import { TopicWriter } from '../../network/client/records/topic-writer.ts'
 import type { BatchHeader } from '../../protocol/records/batch-header.ts'
 import { describeCluster } from '../cluster.ts'
 import { describeTopics } from '../topics.ts'
@@ -46,7 +46,7 @@ export async function recoverSetAside(client: AdminClient, entries: readonly Set
   const onCorrupt = (copy: SetAsideCopy, bytes: number): void => void corrupt.set(copy, (corrupt.get(copy) ?? 0) + bytes)
   if (entries.length === 0) return { ...result, corrupt: [] }
   const partitionCount = await prepareTarget(client, entries, into)
-  const producer = await Producer.open(client, { topic: into })
+  const producer = await TopicWriter.open(client, { topic: into })
   for (const [partition, own] of grouped(entries, (it) => it.partition % partitionCount)) {
     const copied = await copiedBatches(client, into, partition, options)
     for (const [source, ranges] of grouped(own, (it) => `${partitionName(it.topic, it.partition)} ${it.topicId}`)) {

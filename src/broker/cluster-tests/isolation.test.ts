@@ -5,7 +5,7 @@ import { test } from 'node:test'
 import { AdminClient } from '../../network/client/admin-client.ts'
 import { readHealthState } from '../../admin/health/read-state.ts'
 import { readTimeline } from '../../admin/incidents/timeline.ts'
-import { Producer } from '../../network/client/records/producer.ts'
+import { TopicWriter } from '../../network/client/records/topic-writer.ts'
 import { readRecords } from '../../admin/records/read-records.ts'
 import type { NodeId } from '../../base/units.ts'
 import { BatchClient } from '../../sim/batch-client.ts'
@@ -131,7 +131,7 @@ test('produce and consume follow a partition away from their isolated bootstrap 
     return texts
   }
   const consumed = consume()
-  const producer = await world.run(Producer.open(adminOf(world, victim), { topic: 't' }))
+  const producer = await world.run(TopicWriter.open(adminOf(world, victim), { topic: 't' }))
   await world.clock.advance(100)
   cutOff(victim)
   producer.append({ partition: at.partition, key: null, value: Buffer.from('b'), headers: [] }, 0)

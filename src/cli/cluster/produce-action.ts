@@ -1,7 +1,7 @@
 import { hasClusterRegistry } from '../../admin/schema-registry/discovery.ts'
 import { messageOf } from '../../base/log-text.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
-import { Producer, RecordRefusedError } from '../../network/client/records/producer.ts'
+import { TopicWriter, RecordRefusedError } from '../../network/client/records/topic-writer.ts'
 import { InvalidRecordError, type RecordToProduce } from '../../network/client/records/topic-record.ts'
 import { exitCodes, StartProblem } from '../../node/exit-codes.ts'
 import { toByteEncodedStream } from '../../node/text-encoding.ts'
@@ -23,7 +23,7 @@ export async function produce(context: Context, topic: string, flags: ProduceFla
   // After an interrupt, the lines that were read are still written.
   const client = context.newClient()
   signal.addEventListener('abort', client.close)
-  const producer = await Producer.open(client, { topic, codec: flags.compression, onFailure: stopReading })
+  const producer = await TopicWriter.open(client, { topic, codec: flags.compression, onFailure: stopReading })
   // JSON and raw input serve as exact copies, so they are encoded only on request.
   const findsSchema = flags.encode === undefined && flags.raw !== true && flags.input === 'text' && !context.namesSchemaRegistry
   if (findsSchema && (await hasClusterRegistry(client))) encoder = await (await import('./schemas.ts')).findEncoder(context, topic)
@@ -73,7 +73,7 @@ export async function produce(context: Context, topic: string, flags: ProduceFla
 
 /** Encodes the records together, because each call crosses threads. The records before an invalid line are still appended. */
 async function appendEncoded(
-  producer: Producer,
+  producer: TopicWriter,
   encoder: RecordEncoder,
   reader: RecordReader,
   input: Iterable<RecordToProduce>,
@@ -109,7 +109,7 @@ function describeFailure(failure: unknown, lineNumber: number): string {
   return `Cannot produce: ${messageOf(failure)}.`
 }
 
-function describeCounts({ writtenCount, inDoubtCount }: Producer): string {
+function describeCounts({ writtenCount, inDoubtCount }: TopicWriter): string {
   const doubt = inDoubtCount === 0 ? '' : `; ${inDoubtCount} more may have been written`
   return `${counted(writtenCount, 'record')} ${writtenCount === 1 ? 'was' : 'were'} written${doubt}.`
 }

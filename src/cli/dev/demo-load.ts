@@ -7,7 +7,7 @@ import { applyReset } from '../../admin/groups/reset-offsets.ts'
 import { Fetcher } from '../../network/client/records/fetcher.ts'
 import { partitionForKey } from '../../network/client/records/partitioner.ts'
 import { type ResolvedPosition, resolvePosition, selectPartitions } from '../../network/client/records/positions.ts'
-import { Producer } from '../../network/client/records/producer.ts'
+import { TopicWriter } from '../../network/client/records/topic-writer.ts'
 import { createTopic } from '../../admin/topic-changes.ts'
 import type { Millis, Offset } from '../../base/units.ts'
 import type { LoadStatus } from '../../admin/http/dev-supervisor.ts'
@@ -123,11 +123,11 @@ export class DemoLoad {
       if (this.phase !== 'running') return
       // Rejects for a deleted topic, which the producer would create again.
       await selectPartitions(this.client, demoTopic, [...this.positions.keys()])
-      await this.produceWith(await Producer.open(this.client, { topic: demoTopic }))
+      await this.produceWith(await TopicWriter.open(this.client, { topic: demoTopic }))
     })
   }
 
-  private async produceWith(producer: Producer): Promise<void> {
+  private async produceWith(producer: TopicWriter): Promise<void> {
     while (this.phase === 'running') {
       const startedAt = performance.now()
       if (this.tally.unread < unreadRecordsMax) await this.sendBatch(producer)
@@ -135,7 +135,7 @@ export class DemoLoad {
     }
   }
 
-  private async sendBatch(producer: Producer): Promise<void> {
+  private async sendBatch(producer: TopicWriter): Promise<void> {
     const sent = Array.from({ length: (ordersPerSecond * batchIntervalMs) / 1000 }, () => {
       const order = this.nextOrder++
       const record = demoOrder(this.id, order)

@@ -22,6 +22,13 @@ export function hasCode(error: unknown, ...codes: readonly AdminErrorCode[]): er
   return error instanceof AdminError && codes.includes(error.code)
 }
 
+/** For background work, which must report even a defect to the calls that wait for it. */
+export function asAdminError(error: unknown): AdminError {
+  return error instanceof AdminError
+    ? error
+    : new AdminError('UNKNOWN_SERVER_ERROR', `Unexpected error: ${String(error)}.`, { cause: error })
+}
+
 /** Whether the broker is offline, cannot be reached or did not respond in time. */
 export function isBrokerUnavailable(error: unknown): error is AdminError {
   return hasCode(error, 'UNREACHABLE', 'REQUEST_TIMED_OUT', 'BROKER_NOT_AVAILABLE')

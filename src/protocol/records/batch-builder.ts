@@ -11,7 +11,6 @@ import {
   type Codec,
   codecBits,
   controlBit,
-  crcAtByte,
   lastOffsetDeltaAtByte,
   leaderEpochAtByte,
   lengthAtByte,
@@ -117,38 +116,43 @@ export class BatchBuilder {
     const parts = codec === 'none' ? this.writer.finish() : [compress(codec, this.writer.toBuffer(), compressionLevel)]
     const header = Buffer.alloc(batchHeaderBytes)
     const batch = Buffer.concat([header, ...parts])
-    this.writeHeader(batch)
+    writeBatchHeader(batch, this.options, this.count, this.baseTimestamp, this.maxTimestamp)
     return batch
   }
+}
 
-  private writeHeader(batch: Buffer): void {
-    const { options } = this
-    const logAppendTime = options.logAppendTime === true
-    writeInt64At(batch, baseOffsetAtByte, options.baseOffset ?? 0)
-    batch.writeInt32BE(batch.length - recordsLogOverhead, lengthAtByte)
-    batch.writeInt32BE(options.leaderEpoch ?? -1, leaderEpochAtByte)
-    batch.writeInt8(MAGIC, magicAtByte)
-    batch.writeInt16BE(this.attributes(), attributesAtByte)
-    batch.writeInt32BE(this.count - 1, lastOffsetDeltaAtByte)
-    writeInt64At(batch, baseTimestampAtByte, this.baseTimestamp)
-    writeInt64At(batch, maxTimestampAtByte, logAppendTime ? (options.timestamp ?? NO_TIMESTAMP) : this.maxTimestamp)
-    writeInt64At(batch, producerIdAtByte, options.producerId ?? -1)
-    batch.writeInt16BE(options.producerEpoch ?? -1, producerEpochAtByte)
-    batch.writeInt32BE(options.baseSequence ?? -1, baseSequenceAtByte)
-    batch.writeInt32BE(this.count, recordCountAtByte)
-    assert(batch.readUInt32BE(crcAtByte) === 0, 'the checksum is written last')
-    stampCrc(batch, 0, batch.length)
-  }
+/** Fills in the header of a batch whose records are in place. */
+export function writeBatchHeader(
+  batch: Buffer,
+  options: BatchOptions,
+  count: number,
+  baseTimestamp: Timestamp,
+  maxTimestamp: Timestamp,
+): void {
+  const logAppendTime = options.logAppendTime === true
+  writeInt64At(batch, baseOffsetAtByte, options.baseOffset ?? 0)
+  batch.writeInt32BE(batch.length - recordsLogOverhead, lengthAtByte)
+  batch.writeInt32BE(options.leaderEpoch ?? -1, leaderEpochAtByte)
+  batch.writeInt8(MAGIC, magicAtByte)
+  batch.writeInt16BE(attributesOf(options), attributesAtByte)
+  batch.writeInt32BE(count - 1, lastOffsetDeltaAtByte)
+  writeInt64At(batch, baseTimestampAtByte, baseTimestamp)
+  writeInt64At(batch, maxTimestampAtByte, logAppendTime ? (options.timestamp ?? NO_TIMESTAMP) : maxTimestamp)
+  writeInt64At(batch, producerIdAtByte, options.producerId ?? -1)
+  batch.writeInt16BE(options.producerEpoch ?? -1, producerEpochAtByte)
+  batch.writeInt32BE(options.baseSequence ?? -1, baseSequenceAtByte)
+  batch.writeInt32BE(count, recordCountAtByte)
+  stampCrc(batch, 0, batch.length)
+}
 
-  private attributes(): number {
-    const { codec = 'none', logAppendTime, isTransactional, isControl } = this.options
-    return (
-      codecBits(codec) |
-      (logAppendTime === true ? timestampTypeBit : 0) |
-      (isTransactional === true ? transactionalBit : 0) |
-      (isControl === true ? controlBit : 0)
-    )
-  }
+function attributesOf(options: BatchOptions): number {
+  const { codec = 'none', logAppendTime, isTransactional, isControl } = options
+  return (
+    codecBits(codec) |
+    (logAppendTime === true ? timestampTypeBit : 0) |
+    (isTransactional === true ? transactionalBit : 0) |
+    (isControl === true ? controlBit : 0)
+  )
 }
 
 function writeBody(writer: Writer, record: NewRecord, timestampDelta: number, offsetDelta: number): void {

@@ -9,12 +9,12 @@ import { failback, planFailback, planTruncation, truncateFailed } from '../../ad
 import { changeLink, createLink } from '../../admin/mirrors/links.ts'
 import { failover, promote } from '../../admin/mirrors/switch-over.ts'
 import { createTopic, deleteTopic } from '../../admin/topic-changes.ts'
-import { Producer } from '../../network/client/records/producer.ts'
+import { TopicWriter } from '../../network/client/records/topic-writer.ts'
 import type { ClusterWorld } from '../cluster-world.ts'
 import { bootstrapServersOf, startSites } from './sites.ts'
 
 async function write(site: ClusterWorld, ...values: string[]): Promise<void> {
-  const producer = await site.run(Producer.open(site.admin(), { topic: 'orders' }))
+  const producer = await site.run(TopicWriter.open(site.admin(), { topic: 'orders' }))
   for (const [id, value] of values.entries()) producer.append({ key: null, value: Buffer.from(value), headers: [] }, id)
   await site.run(producer.flush())
 }

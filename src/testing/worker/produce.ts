@@ -1,7 +1,7 @@
 import { partitionForKey } from '../../network/client/records/partitioner.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError, isRetriableError } from '../../network/client/admin-error.ts'
-import { Producer, type ProducerOptions, RecordRefusedError } from '../../network/client/records/producer.ts'
+import { TopicWriter, type TopicWriterOptions, RecordRefusedError } from '../../network/client/records/topic-writer.ts'
 import { InvalidRecordError, type RecordToProduce } from '../../network/client/records/topic-record.ts'
 import type { Timestamp } from '../../base/units.ts'
 import { ClusterError } from '../cluster-error.ts'
@@ -32,11 +32,9 @@ export async function produce(
   records: readonly RecordToProduce[],
 ): Promise<RecordPosition[] | Pending> {
   const positions: RecordPosition[] = []
-  const onWritten: ProducerOptions['onWritten'] = (partition, baseOffset, ids) => {
-    for (const [delta, id] of ids.entries()) positions[id] = { partition, offset: baseOffset + delta }
-  }
+  const onWritten: TopicWriterOptions['onWritten'] = (partition, offset, id) => void (positions[id] = { partition, offset })
   try {
-    const producer = await Producer.open(client, { topic, onWritten })
+    const producer = await TopicWriter.open(client, { topic, onWritten })
     for (const [id, record] of records.entries()) producer.append(record, id)
     await producer.flush()
     return positions

@@ -2,7 +2,7 @@
 import * as v from 'valibot'
 import { partitionForKey } from '../../../network/client/records/partitioner.ts'
 import { selectPartitions } from '../../../network/client/records/positions.ts'
-import { Producer } from '../../../network/client/records/producer.ts'
+import { TopicWriter } from '../../../network/client/records/topic-writer.ts'
 import { ranges } from '../../arguments/values.ts'
 import type { DecodedRecord, RecordDecoder } from '../../records/decoded-record.ts'
 import { exportRecords } from '../../records/export.ts'
@@ -253,7 +253,7 @@ async function planCopy(context: RequestContext, source: ConsumedRecord, target:
 async function produceOne(context: RequestContext, topic: string, record: RecordToProduce): Promise<ProducedRecord> {
   let produced: ProducedRecord = { partition: -1, offset: null }
   const onWritten = (partition: number, offset: number): void => void (produced = { partition, offset: offset < 0 ? null : offset })
-  const producer = await Producer.open(context.admin, { topic, onWritten })
+  const producer = await TopicWriter.open(context.admin, { topic, onWritten })
   producer.append(record, 0)
   await producer.flush()
   return produced

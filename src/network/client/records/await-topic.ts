@@ -1,9 +1,59 @@
+import { backoffMs } from '../../../base/backoff.ts'
+import type { Millis } from '../../../base/units.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode, isRetriable } from '../../../protocol/errors.ts'
 import type { MetadataResponse } from '../../../protocol/messages/metadata.ts'
 import type { AdminClient } from '../admin-client.ts'
-import { AdminError, check, onlyResult } from '../admin-error.ts'
+import { AdminError, asAdminError, brokerError, check, isRetriableError, onlyResult } from '../admin-error.ts'
 import { describeConfigs } from '../configs.ts'
+import type { ClusterView } from './cluster-view.ts'
+
+const lookupBackoff = { firstMs: 10, maxMs: 500 }
+/** The time that a broker may take to learn of a topic that has just been created. */
+const propagationMs: Millis = 2_000
+
+function missing(topic: string, reason: string): AdminError {
+  const message = `Cannot produce to topic ${topic}: it does not exist, and ${reason}. Create it with "odradek topic create".`
+  return new AdminError('UNKNOWN_TOPIC_OR_PARTITION', message)
+}
+
+/** Like `awaitTopic`, for a watched topic and through any outage. Resolves with null when the view has it, or when it is no longer wanted. */
+export async function findTopic(
+  view: ClusterView,
+  topic: string,
+  options: { readonly creates: boolean; readonly isWanted: () => boolean; readonly onRetry: (error: AdminError) => void },
+): Promise<AdminError | null> {
+  const { client } = view
+  let creation: { readonly since: Millis; isForbidden: boolean } | undefined
+  for (let retries = 0; options.isWanted(); retries += 1) {
+    try {
+      if (retries > 0) await client.sleep(backoffMs(lookupBackoff, retries))
+      await view.refresh()
+      if (view.failure !== null) throw view.failure
+      const errorCode = view.topic(topic)?.errorCode ?? ErrorCode.LEADER_NOT_AVAILABLE
+      if (errorCode === ErrorCode.NONE) break
+      if (errorCode !== ErrorCode.UNKNOWN_TOPIC_OR_PARTITION || !options.creates) throw brokerError(errorCode, `produce to topic ${topic}`)
+      if (creation?.isForbidden === true && client.ports.clock.mono() - creation.since >= propagationMs)
+        return missing(topic, 'auto.create.topics.enable is false')
+      const response = await view.toAny(apis.metadata, { topics: [{ name: topic }], allowAutoTopicCreation: true })
+      if (creation === undefined) {
+        const started = (creation = { since: client.ports.clock.mono(), isForbidden: false as boolean })
+        // It is not awaited, because it may ask a dead broker.
+        forbidsAutoCreation(client, response).then(
+          (isForbidden) => (started.isForbidden = isForbidden),
+          () => {},
+        )
+      }
+      const code = response.topics[0]?.errorCode ?? ErrorCode.NONE
+      if (code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) throw missing(topic, 'the broker did not create it')
+      check(code, `create topic ${topic}`)
+    } catch (error) {
+      if (!isRetriableError(error)) return asAdminError(error)
+      options.onRetry(error)
+    }
+  }
+  return null
+}
 
 /** The metadata of a topic to produce to. As for Kafka's producer, the broker may create a missing topic. */
 export async function awaitTopic(client: AdminClient, topic: string): Promise<MetadataResponse> {
@@ -12,18 +62,13 @@ export async function awaitTopic(client: AdminClient, topic: string): Promise<Me
     const { errorCode, partitions } = onlyResult(topics, action)
     return errorCode || (partitions.length === 0 ? ErrorCode.LEADER_NOT_AVAILABLE : ErrorCode.NONE)
   }
-  const missing = (reason: string): AdminError =>
-    new AdminError(
-      'UNKNOWN_TOPIC_OR_PARTITION',
-      `Cannot ${action}: it does not exist, and ${reason}. Create it with "odradek topic create".`,
-    )
   const request = () => client.toAny(apis.metadata, { topics: [{ name: topic }], allowAutoTopicCreation: true })
   let response = await request()
   // Kafka returns this error whether or not it has begun to create the topic.
   if (codeOf(response) === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION && (await forbidsAutoCreation(client, response)))
-    throw missing('auto.create.topics.enable is false')
+    throw missing(topic, 'auto.create.topics.enable is false')
   if (isRetriable(codeOf(response))) response = await client.retrying({}, request, (it) => isRetriable(codeOf(it)))
-  if (codeOf(response) === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) throw missing('the broker did not create it')
+  if (codeOf(response) === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) throw missing(topic, 'the broker did not create it')
   check(codeOf(response), action)
   return response
 }

@@ -1,297 +1,525 @@
-import { grouped } from '../../../base/grouped.ts'
-import { type Millis, type NodeId, type Offset, partitionName } from '../../../base/units.ts'
+import { backoffMs } from '../../../base/backoff.ts'
+import { addTo, grouped } from '../../../base/grouped.ts'
+import type { OdradekError } from '../../../base/odradek-error.ts'
+import type { Clock, Timer } from '../../../base/ports.ts'
+import { type Millis, NEVER, type NodeId, partitionName, type Timestamp, type TopicPartition } from '../../../base/units.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode, isRetriable } from '../../../protocol/errors.ts'
-import type { ProduceResponse } from '../../../protocol/messages/produce.ts'
-import { BatchBuilder, buildBatch } from '../../../protocol/records/batch-builder.ts'
-import { addToSequence, type Codec } from '../../../protocol/records/batch-header.ts'
-import type { AdminClient } from '../admin-client.ts'
-import { AdminError, brokerError, check, isBrokerUnavailable } from '../admin-error.ts'
-import { awaitTopic } from './await-topic.ts'
-import { LeaderCache, retryBackoffMs, singleAttempt, unavailability } from './leader-cache.ts'
+import type { Codec } from '../../../protocol/records/batch-header.ts'
+import { AdminError, asAdminError, check, hasCode, isRetriableError } from '../admin-error.ts'
+import { findTopic } from './await-topic.ts'
+import type { ClusterView } from './cluster-view.ts'
+import { type Delivery, SendCall } from './delivery.ts'
+import { inFlightMax, type Outcome, PartitionQueue, type ProducerIdentity, type TopicSettings } from './partition-queue.ts'
 import { partitionForKey } from './partitioner.ts'
 import { noPartition } from './positions.ts'
-import { InvalidRecordError, type RecordToProduce } from './topic-record.ts'
+import { Compressor, encodedBytes, type ProduceBatch, recordPrefixBytesMax } from './produce-batch.ts'
+import type { SendResult } from './send-error.ts'
+import type { RecordToProduce } from './topic-record.ts'
 
 export interface ProducerOptions {
+  /** Default: lz4 for the batches that gain from it, or none if its native package cannot be loaded. */
+  readonly codec?: Codec | undefined
+  /** The size of the unacknowledged records, before compression. Further records wait. Default: 32 MiB. */
+  readonly bufferBytes?: number | undefined
+  /** The time for a record, including its wait for the buffer. Default: 2 min. */
+  readonly sendTimeoutMs?: Millis | undefined
+  /** Each acknowledgement in a record's partition restarts its timeout. */
+  readonly extendsTimeouts?: boolean
+  /** False waits for a missing topic, and does not ask the broker to create it. */
+  readonly createsTopics?: boolean
+  readonly onRetry?: ((error: AdminError) => void) | undefined
+}
+
+/** The link to a TransactionalProducer, which also sets the producer's identity. */
+export interface TransactionHooks {
+  readonly transactionalId: string
+  produceVersionMax(): number
+  /** If false, the owner calls `wake` when the partition has become part of the transaction. */
+  includes(at: TopicPartition): boolean
+}
+
+interface TopicState extends TopicSettings {
+  readonly queues: PartitionQueue[]
+  readonly unwatch: () => void
+  /** Whether the view has the topic's partitions. Otherwise, records wait in `unplaced`. */
+  isKnown: boolean
+  isLookingUp: boolean
+  lastError: AdminError | null
+  unplaced: Waiting[]
+  stickyPartition: number
+  stickyBytes: number
+}
+
+interface Waiting {
   readonly topic: string
-  readonly codec?: Codec
-  /** Called when the producer has failed, so that a caller who waits for input can stop. `flush` rejects with the reason. */
-  readonly onFailure?: () => void
-  /** Called for each acknowledged batch. The offset is -1 if the broker does not know it, which can follow a retry. */
-  readonly onWritten?: (partition: number, baseOffset: Offset, recordIds: readonly number[]) => void
-}
-
-/** A broker refused the content of a record. */
-export class RecordRefusedError extends AdminError {
-  readonly recordId: number
-  constructor({ code, message }: AdminError, recordId: number) {
-    super(code, message)
-    this.recordId = recordId
-  }
-}
-
-interface Entry {
-  readonly id: number
-  readonly record: Omit<RecordToProduce, 'timestamp'> & { readonly timestamp: number }
+  readonly record: RecordToProduce
   readonly sizeBytes: number
+  readonly timestamp: Timestamp
+  readonly delivery: Delivery
+  readonly index: number
 }
 
-interface Batch {
-  readonly entries: readonly Entry[]
-  readonly bytes: Buffer
-  /** An attempt may have appended the batch without an acknowledgement. */
-  isInDoubt: boolean
-  readonly deadline: Millis
-  /** Ends all sending after the current round. */
-  finalError: AdminError | null
+interface Sent {
+  readonly queue: PartitionQueue
+  readonly batch: ProduceBatch
 }
 
-interface PartitionQueue {
-  readonly partition: number
-  waiting: Entry[]
-  batch: Batch | null
-  sequence: number
-}
-
-type PartitionResponse = ProduceResponse['responses'][number]['partitionResponses'][number]
-type Outcome = Pick<PartitionResponse, 'errorCode'> & Partial<PartitionResponse>
-
-/** Versions 13 and later identify topics only by id. */
-const produceByNameMax = 12
-const batchBytesMax = 256 * 1024
-const bufferedBytesMax = 8 * 1024 * 1024
+export const sendTimeoutMsDefault: Millis = 120_000
 /** Below the default of `socket.request.max.bytes`, above which a broker closes the connection without a reason. */
-const recordBytesMax = 90 * 1024 * 1024
+export const recordBytesMax = 90 * 1024 * 1024
+const bufferBytesDefault = 32 * 1024 * 1024
+const batchBytesMax = 256 * 1024
+const requestBytesMax = 1024 * 1024
 /** Records without a key move to the next partition after this many bytes, as with the Java producer's default `batch.size`. */
-const stickyBytes = 16 * 1024
-
-const tooLargeCodes: ReadonlySet<number> = new Set([ErrorCode.MESSAGE_TOO_LARGE, ErrorCode.RECORD_LIST_TOO_LARGE])
-/** These errors can follow an append. */
-const doubtfulCodes: ReadonlySet<number> = new Set([
-  ErrorCode.NETWORK_EXCEPTION,
-  ErrorCode.REQUEST_TIMED_OUT,
-  ErrorCode.NOT_ENOUGH_REPLICAS_AFTER_APPEND,
-  ErrorCode.NOT_LEADER_OR_FOLLOWER,
-  ErrorCode.KAFKA_STORAGE_ERROR,
-  ErrorCode.UNKNOWN_SERVER_ERROR,
-])
+const stickyBytesMax = 16 * 1024
+/** A lost connection that nobody notices costs only a part of a record's time. */
+const attemptsPerTimeout = 3
+const brokerTimeoutShare = 0.9
+const sweepIntervalMsMin: Millis = 20
+const lookupBackoff = { firstMs: 20, maxMs: 500 }
 
 /**
- * An idempotent producer for one topic, with acks=all.
+ * An idempotent producer with acks=all, for any number of topics (decision 0165).
  *
- * Records wait in a queue per partition. The sender works in rounds: each has one request per leader, with one batch per partition. Records
- * that arrive during a round form the next batches. A batch is sent again unchanged until it is acknowledged, and only then does the
- * sequence advance, so a retry neither repeats nor reorders records.
- *
- * open → failed, when a broker refuses a record or a batch times out. Unsent records from that record on are dropped, and earlier ones are
- * still sent, unless the failure was a timeout.
+ * A record waits for the buffer → waits for its topic's metadata → is in a batch of its PartitionQueue → has an outcome. Each stage keeps
+ * the order of the calls, and the first two are skipped if nothing waits there. The record's buffers are copied in the third.
+ * Requests leave at the end of an event-loop iteration, so batches grow with the load and need no delay. No error is fatal.
  */
 export class Producer {
-  /** Acknowledged records. */
-  writtenCount = 0
-  /** After a failure, the records that may or may not have been written. */
-  inDoubtCount = 0
-  private readonly client: AdminClient
+  /** Null until the cluster has issued one. A partition changes to a new identity when it has no sealed batch. */
+  identity: ProducerIdentity | null = null
+  readonly sendTimeoutMs: Millis
+  private readonly view: ClusterView
+  private readonly clock: Clock
   private readonly options: ProducerOptions
-  private readonly identity: { readonly producerId: number; readonly producerEpoch: number }
-  private readonly leaders: LeaderCache
-  private readonly queues = new Map<number, PartitionQueue>()
-  private batchBytes = batchBytesMax
-  private bufferedBytes = 0
-  private sticky: { partition: number; bytes: number }
-  private round: Promise<void> | null = null
-  private failure: { readonly error: unknown; readonly recordId: number } | null = null
+  private readonly bufferBytes: number
+  private readonly transaction: TransactionHooks | null
+  private readonly unsubscribe: () => void
+  private readonly topics = new Map<string, TopicState>()
+  /** The queues with batches. One that has sent moves to the back, so that full requests do not starve the others. */
+  private readonly active = new Set<PartitionQueue>()
+  private readonly brokers = new Map<NodeId, { inFlight: number; throttledUntil: Millis }>()
+  /** The number of pending calls of each signal. They share one listener. */
+  private readonly signals = new Map<AbortSignal, number>()
+  private readonly flushes: (() => void)[] = []
+  private waiting: Waiting[] = []
+  private usedBytes = 0
+  private unplacedBytes = 0
+  private isPumpDue = false
+  private isSweepDue = false
+  private sweepAt: Millis = NEVER
+  private timer: { readonly at: Millis; readonly handle: Timer } | null = null
+  private isRequestingId = false
+  private idError: AdminError | null = null
+  private closed: AdminError | null = null
 
-  /** Like Kafka's producer, it lets the broker create a missing topic. */
-  static async open(client: AdminClient, options: ProducerOptions): Promise<Producer> {
-    const leaders = new LeaderCache(client, [options.topic])
-    leaders.update(await awaitTopic(client, options.topic))
-    const body = { transactionalId: null, transactionTimeoutMs: 0 }
-    const { errorCode, producerId, producerEpoch } = await client.toAny(apis.initProducerId, body, { errorCodes: (it) => [it.errorCode] })
-    check(errorCode, 'get a producer id')
-    return new Producer(client, options, leaders, { producerId, producerEpoch })
-  }
-
-  private constructor(client: AdminClient, options: ProducerOptions, leaders: LeaderCache, identity: Producer['identity']) {
-    this.client = client
+  constructor(view: ClusterView, options: ProducerOptions = {}, transaction: TransactionHooks | null = null) {
+    this.view = view
+    this.clock = view.client.ports.clock
     this.options = options
-    this.leaders = leaders
-    this.identity = identity
-    this.sticky = { partition: Buffer.from(client.ports.entropy.uuid(), 'base64url').readUInt16BE(14), bytes: stickyBytes }
+    this.transaction = transaction
+    this.bufferBytes = options.bufferBytes ?? bufferBytesDefault
+    this.sendTimeoutMs = options.sendTimeoutMs ?? sendTimeoutMsDefault
+    this.unsubscribe = view.subscribe(({ type }) => {
+      // The new cluster may give the same id to another producer. Batches in doubt keep it, because a mirror recognizes them.
+      if (type === 'cluster' && transaction === null) this.identity = null
+      if (type !== 'metadata') return
+      for (const topic of this.topics.values()) topic.isKnown &&= this.hasPartitions(topic.name)
+      if (this.active.size > 0) this.wake()
+    })
   }
 
-  /** @throws InvalidRecordError */
-  checkPartition(partition: number): void {
-    const count = this.leaders.partitionCount(this.options.topic)
-    if (partition >= count) throw new InvalidRecordError(noPartition(partition, count))
+  /** Rejects with SendError. */
+  send(topic: string, record: RecordToProduce, signal?: AbortSignal): Promise<SendResult> {
+    const sent = new Promise<SendResult>((resolve, reject) => {
+      this.enqueue(topic, record, new SendCall<SendResult>(this.clock.mono() + this.sendTimeoutMs, null, signal, resolve, reject), 0)
+    })
+    return this.listenTo(signal, sent)
   }
 
-  /**
-   * Queues a record for the next `send` or `flush`. `id` identifies it in a RecordRefusedError, and must increase with each call.
-   * @throws InvalidRecordError, or the producer's failure
-   */
-  append(record: RecordToProduce, id: number): void {
-    if (this.failure !== null) throw this.failure.error
-    const stamped = { ...record, timestamp: record.timestamp ?? Math.floor(this.client.ports.clock.wall()) }
-    const sizeBytes = BatchBuilder.recordBytesBound(stamped)
-    if (sizeBytes > recordBytesMax) throw new InvalidRecordError(`the record exceeds the limit of ${recordBytesMax} bytes`)
-    const partition = record.partition ?? this.choosePartition(record.key, sizeBytes)
-    this.checkPartition(partition)
-    const queue = this.queues.get(partition) ?? { partition, waiting: [], batch: null, sequence: 0 }
-    this.queues.set(partition, queue)
-    queue.waiting.push({ id, record: stamped, sizeBytes })
-    this.bufferedBytes += sizeBytes
+  /** Settles when every record has its outcome. Rejects with a SendError that has `results`. */
+  sendAll(topic: string, records: readonly RecordToProduce[], signal?: AbortSignal): Promise<SendResult[]> {
+    const sent = new Promise<SendResult[]>((resolve, reject) => {
+      if (records.length === 0) return resolve([])
+      const call = new SendCall<SendResult[]>(this.clock.mono() + this.sendTimeoutMs, records.length, signal, resolve, reject)
+      records.forEach((record, index) => this.enqueue(topic, record, call, index))
+    })
+    return this.listenTo(signal, sent)
   }
 
-  /** Starts sending, and resolves when the buffer has capacity for more records. */
-  async send(): Promise<void> {
-    this.maybeStartRound()
-    while (this.round !== null && this.bufferedBytes > bufferedBytesMax) await this.round
-  }
-
-  /** Resolves when all records are acknowledged. Otherwise it rejects, after the counts have become final. */
-  async flush(): Promise<void> {
-    this.maybeStartRound()
-    while (this.round !== null) await this.round
-    if (this.failure !== null) throw this.failure.error
-  }
-
-  private choosePartition(key: Buffer | null, sizeBytes: number): number {
-    const { topic } = this.options
-    const count = this.leaders.partitionCount(topic)
-    if (key !== null) return partitionForKey(key, count)
-    if (this.sticky.bytes >= stickyBytes) {
-      let partition = (this.sticky.partition + 1) % count
-      for (let tried = 0; tried < count && this.leaders.leaderOf({ topic, partition }).id < 0; tried += 1)
-        partition = (partition + 1) % count
-      this.sticky = { partition, bytes: 0 }
+  /** Like `send`, without a promise. The outcome can arrive before this returns. */
+  enqueue(topic: string, record: RecordToProduce, delivery: Delivery, index: number): void {
+    const refusal = this.closed ?? delivery.cancellation
+    if (refusal !== null) return delivery.onFailed(index, refusal, 'no', false)
+    const sizeBytes = encodedBytes(record)
+    const timestamp = record.timestamp ?? Math.floor(this.clock.wall())
+    if (sizeBytes > recordBytesMax || !Number.isSafeInteger(timestamp)) {
+      const error = Number.isSafeInteger(timestamp)
+        ? new AdminError('MESSAGE_TOO_LARGE', `Cannot produce to topic ${topic}: the record exceeds the limit of ${recordBytesMax} bytes.`)
+        : new AdminError('INVALID_TIMESTAMP', `Cannot produce to topic ${topic}: the timestamp ${timestamp} is not a safe integer.`)
+      return delivery.onFailed(index, error, 'no', true)
     }
-    this.sticky.bytes += sizeBytes
-    return this.sticky.partition
+    if (delivery.deadline < this.sweepAt) this.sweepAt = delivery.deadline
+    if (this.waiting.length === 0 && this.hasCapacity(sizeBytes)) this.admit(topic, record, sizeBytes, timestamp, delivery, index)
+    else this.waiting.push({ topic, record, sizeBytes, timestamp, delivery, index })
+    this.wake()
   }
 
-  private maybeStartRound(): void {
-    if (this.round !== null) return
-    const pending = [...this.queues.values()].filter((it) => it.batch !== null || it.waiting.length > 0)
-    if (pending.length === 0) return
-    this.round = this.runRound(pending)
-      .catch((error: unknown) => this.abandon(error))
-      .then(() => {
-        this.round = null
-        this.maybeStartRound()
+  /** Resolves when no record lacks an outcome. Never rejects. */
+  flush(): Promise<void> {
+    return new Promise((resolve) => {
+      this.flushes.push(resolve)
+      this.wake()
+    })
+  }
+
+  /** Reads each Delivery's `cancellation` before the next request. */
+  readonly checkCancellations = (): void => {
+    this.isSweepDue = true
+    this.wake()
+  }
+
+  /** Fails every record that has no outcome. */
+  failAll(cause: OdradekError): void {
+    this.sweep(cause)
+    this.wake()
+  }
+
+  /** Fails the pending records and all later ones. Call `flush` first. */
+  close(): void {
+    if (this.closed !== null) return
+    this.closed = new AdminError('CANCELLED', 'The client was closed.')
+    this.failAll(this.closed)
+    this.unsubscribe()
+    for (const topic of this.topics.values()) topic.unwatch()
+  }
+
+  wake(): void {
+    if (this.isPumpDue) return
+    this.isPumpDue = true
+    this.clock.endOfIteration(() => this.pump())
+  }
+
+  private listenTo<T>(signal: AbortSignal | undefined, call: Promise<T>): Promise<T> {
+    if (signal === undefined) return call
+    const count = this.signals.get(signal) ?? 0
+    if (count === 0) signal.addEventListener('abort', this.checkCancellations)
+    this.signals.set(signal, count + 1)
+    return call.finally(() => {
+      const left = (this.signals.get(signal) ?? 0) - 1
+      if (left > 0) return void this.signals.set(signal, left)
+      this.signals.delete(signal)
+      signal.removeEventListener('abort', this.checkCancellations)
+    })
+  }
+
+  private hasCapacity(sizeBytes: number): boolean {
+    return this.usedBytes === 0 || this.usedBytes + sizeBytes <= this.bufferBytes
+  }
+
+  private hasPartitions(topic: string): boolean {
+    const known = this.view.topic(topic)
+    if (known === undefined || known.leaders.length === 0) return false
+    return known.errorCode === ErrorCode.NONE || known.errorCode === ErrorCode.LEADER_NOT_AVAILABLE
+  }
+
+  private admit(name: string, record: RecordToProduce, sizeBytes: number, timestamp: Timestamp, delivery: Delivery, index: number): void {
+    const topic = this.topics.get(name) ?? this.addTopic(name)
+    this.usedBytes += sizeBytes + recordPrefixBytesMax
+    const isPlaceable = topic.isKnown && !topic.isLookingUp && (record.partition ?? 0) < this.view.partitionCount(name)
+    if (isPlaceable) return this.place(topic, record, sizeBytes, timestamp, delivery, index)
+    this.unplacedBytes += sizeBytes + recordPrefixBytesMax
+    topic.unplaced.push({ topic: name, record, sizeBytes, timestamp, delivery, index })
+    if (!topic.isLookingUp) void this.lookUp(topic)
+  }
+
+  private addTopic(name: string): TopicState {
+    const topic: TopicState = {
+      name,
+      compressor: new Compressor(this.options.codec),
+      isTransactional: this.transaction !== null,
+      batchBytesMax,
+      queues: [],
+      unwatch: this.view.watch(name),
+      isKnown: this.hasPartitions(name),
+      isLookingUp: false,
+      lastError: null,
+      unplaced: [],
+      stickyPartition: Buffer.from(this.view.client.randomUuid(), 'base64url').readUInt16BE(14),
+      stickyBytes: stickyBytesMax,
+    }
+    this.topics.set(name, topic)
+    return topic
+  }
+
+  private async lookUp(topic: TopicState): Promise<void> {
+    topic.isLookingUp = true
+    const failure = await findTopic(this.view, topic.name, {
+      creates: this.options.createsTopics !== false,
+      isWanted: () => topic.unplaced.length > 0,
+      onRetry: (error) => this.options.onRetry?.((topic.lastError = error)),
+    })
+    topic.isLookingUp = false
+    topic.isKnown = failure === null && this.hasPartitions(topic.name)
+    // The view can change again before this continues.
+    if (failure === null && !topic.isKnown && topic.unplaced.length > 0) return this.lookUp(topic)
+    topic.lastError = null
+    for (const { record, sizeBytes, timestamp, delivery, index } of topic.unplaced.splice(0)) {
+      this.unplacedBytes -= sizeBytes + recordPrefixBytesMax
+      if (failure === null) this.place(topic, record, sizeBytes, timestamp, delivery, index)
+      else delivery.onFailed(index, failure, 'no', false)
+    }
+    if (!topic.isKnown && topic.queues.length === 0) {
+      topic.unwatch()
+      this.topics.delete(topic.name)
+    }
+    this.wake()
+  }
+
+  private place(
+    topic: TopicState,
+    record: RecordToProduce,
+    sizeBytes: number,
+    timestamp: Timestamp,
+    delivery: Delivery,
+    index: number,
+  ): void {
+    const count = this.view.partitionCount(topic.name)
+    const partition =
+      record.partition ?? (record.key === null ? this.stickyPartition(topic, count, sizeBytes) : partitionForKey(record.key, count))
+    if (!(partition >= 0 && partition < count)) {
+      const message = `Cannot produce to topic ${topic.name}: ${noPartition(partition, count)}.`
+      return delivery.onFailed(index, new AdminError('UNKNOWN_TOPIC_OR_PARTITION', message), 'no', true)
+    }
+    const queue = (topic.queues[partition] ??= new PartitionQueue(topic, partition))
+    if (queue.batches.length === 0) this.active.add(queue)
+    queue.append(record, sizeBytes, timestamp, delivery, index)
+  }
+
+  private stickyPartition(topic: TopicState, count: number, sizeBytes: number): number {
+    if (topic.stickyBytes >= stickyBytesMax || topic.stickyPartition >= count || !this.isAvailable(topic, topic.stickyPartition)) {
+      let partition = (topic.stickyPartition + 1) % count
+      for (let tried = 0; tried < count && !this.isAvailable(topic, partition); tried += 1) partition = (partition + 1) % count
+      topic.stickyPartition = partition
+      topic.stickyBytes = 0
+    }
+    topic.stickyBytes += sizeBytes
+    return topic.stickyPartition
+  }
+
+  private isAvailable({ name, queues }: TopicState, partition: number): boolean {
+    const queue = queues[partition]
+    const isFailing = queue !== undefined && queue.lastError !== null && queue.batches.length > 0
+    return !isFailing && (this.view.topic(name)?.leaders[partition]?.id ?? -1) >= 0
+  }
+
+  /** All sending and all bookkeeping happen here, once per event-loop iteration with news. */
+  private pump(): void {
+    const now = this.clock.mono()
+    if (hasCode(this.view.failure, 'CANCELLED')) this.close()
+    this.isPumpDue = false
+    this.admitWaiting()
+    let wakeAt = NEVER
+    const byLeader = new Map<NodeId, { queue: PartitionQueue; route: string }[]>()
+    // A failed record can cancel others, which must then not be sent.
+    do {
+      if (this.isSweepDue || now >= this.sweepAt) this.sweep(null)
+      for (const queue of this.active) queue.dropFailed(this.identity)
+    } while (this.isSweepDue)
+    for (const queue of this.active) {
+      if (queue.batches.length === 0) continue
+      if (this.transaction === null && queue.isExhausted(this.identity)) this.identity = null
+      const { id, epoch, errorCode } = this.view.leaderOf(queue)
+      const route = `${this.view.topic(queue.topic)?.id} ${id} ${epoch}`
+      if (id < 0 && now >= queue.readyAt(route)) this.onNoLeader(queue, route, errorCode, now)
+      const readyAt = Math.max(queue.readyAt(route), this.brokers.get(id)?.throttledUntil ?? -Infinity)
+      if (readyAt > now) wakeAt = Math.min(wakeAt, readyAt)
+      else if (id >= 0 && this.transaction?.includes(queue) !== false) addTo(byLeader, id, { queue, route })
+    }
+    if (this.identity === null && this.transaction === null && !this.isIdle() && !this.isRequestingId) void this.requestId()
+    if (!this.isSweepDue) for (const [leader, ready] of byLeader) this.sendTo(leader, ready, now)
+    for (const queue of this.active) if (queue.batches.length === 0) this.active.delete(queue)
+    if (this.isIdle()) this.onIdle()
+    else if (this.waiting.length > 0 && this.active.size === 0 && this.unplacedBytes === 0) this.wake()
+    this.setTimer(Math.min(wakeAt, this.sweepAt), now)
+  }
+
+  private admitWaiting(): void {
+    this.usedBytes = this.unplacedBytes
+    for (const queue of this.active) this.usedBytes += queue.sizeBytes
+    let count = 0
+    for (const { topic, record, sizeBytes, timestamp, delivery, index } of this.waiting) {
+      if (!this.hasCapacity(sizeBytes)) break
+      count += 1
+      this.admit(topic, record, sizeBytes, timestamp, delivery, index)
+    }
+    if (count > 0) this.waiting = this.waiting.slice(count)
+  }
+
+  private isIdle(): boolean {
+    if (this.waiting.length > 0 || this.unplacedBytes > 0) return false
+    for (const { batches } of this.active) if (batches.some((it) => it.pendingCount > 0)) return false
+    return true
+  }
+
+  private onIdle(): void {
+    this.sweepAt = NEVER
+    for (const resolve of this.flushes.splice(0)) resolve()
+  }
+
+  /** An early timer is kept, because it costs less than a new one for each call. */
+  private setTimer(at: Millis, now: Millis): void {
+    if (at >= (this.timer?.at ?? NEVER) && this.closed === null) return
+    this.timer?.handle.cancel()
+    const onTime = (): void => {
+      this.timer = null
+      this.wake()
+    }
+    this.timer = this.closed === null ? { at, handle: this.clock.after(at - now, onTime) } : null
+  }
+
+  /** Fails the records that are cancelled or overdue; with a `cause`, all records. */
+  private sweep(cause: OdradekError | null): void {
+    const now = this.clock.mono()
+    let nextDeadline = NEVER
+    this.isSweepDue = false
+    const reasonFor = (delivery: Delivery, isSent: boolean, notBefore: Millis, timeout: () => AdminError): OdradekError | null => {
+      const deadline = Math.max(delivery.deadline, notBefore)
+      const reason = cause ?? (isSent && delivery.awaitsSentRecords ? null : delivery.cancellation) ?? (deadline <= now ? timeout() : null)
+      if (reason === null) nextDeadline = Math.min(nextDeadline, deadline)
+      return reason
+    }
+    const keepWaiting = (all: readonly Waiting[], timeout: () => AdminError): Waiting[] =>
+      all.filter(({ delivery, index }) => {
+        const reason = reasonFor(delivery, false, -Infinity, timeout)
+        if (reason !== null) delivery.onFailed(index, reason, 'no', false)
+        return reason === null
       })
-  }
-
-  private async runRound(queues: readonly PartitionQueue[]): Promise<void> {
-    const { topic } = this.options
-    if (queues.some((it) => it.batch !== null)) await this.client.sleep(retryBackoffMs)
-    await this.leaders.maybeRefresh()
-    const batches = queues.map((queue) => ({ queue, batch: (queue.batch ??= this.nextBatch(queue)) }))
-    const byLeader = grouped(batches, ({ queue }) => this.leaders.leaderOf({ topic, partition: queue.partition }).id)
-    const sendTo = async ([leader, own]: [NodeId, readonly (typeof batches)[number][]]): Promise<void> => {
-      const wasInDoubt = own.map(({ batch }) => batch.isInDoubt)
-      for (const { batch } of own) batch.isInDoubt = true
-      const outcomeOf = await this.request(
-        leader,
-        own.map(({ queue, batch }) => ({ index: queue.partition, records: batch.bytes })),
-      )
-      for (const [at, { queue, batch }] of own.entries()) {
-        const outcome = outcomeOf(queue.partition)
-        batch.isInDoubt = wasInDoubt[at] === true || doubtfulCodes.has(outcome.errorCode)
-        this.onOutcome(queue, batch, outcome)
+    const timedOut = (reason: string): AdminError => new AdminError('REQUEST_TIMED_OUT', `Cannot produce within the timeout: ${reason}.`)
+    for (const queue of this.active) {
+      const notBefore = this.options.extendsTimeouts === true ? queue.acknowledgedAt + this.sendTimeoutMs : -Infinity
+      const timeout = () => (queue.lastError ??= this.idError ?? queue.errorOf({ errorCode: ErrorCode.NETWORK_EXCEPTION }))
+      for (const batch of queue.batches) {
+        batch.deliveries.forEach((delivery, at) => {
+          const reason = delivery && reasonFor(delivery, batch.isInFlight || batch.isInDoubt, notBefore, timeout)
+          if (reason !== null) batch.fail(at, reason)
+        })
       }
     }
-    for (const result of await Promise.allSettled([...byLeader].map(sendTo))) if (result.status === 'rejected') throw result.reason
-    for (const { batch } of batches) if (batch.finalError !== null) throw batch.finalError
-    const { failure } = this
-    if (failure !== null) for (const queue of this.queues.values()) queue.waiting = queue.waiting.filter((it) => it.id < failure.recordId)
+    this.unplacedBytes = 0
+    for (const topic of this.topics.values()) {
+      topic.unplaced = keepWaiting(topic.unplaced, () => (topic.lastError ??= timedOut(`no broker has described topic ${topic.name}`)))
+      for (const { sizeBytes } of topic.unplaced) this.unplacedBytes += sizeBytes + recordPrefixBytesMax
+    }
+    let full: AdminError | undefined
+    this.waiting = keepWaiting(this.waiting, () => (full ??= timedOut('the buffer is full of unacknowledged records')))
+    this.sweepAt = Math.max(nextDeadline, now + sweepIntervalMsMin)
+    // The failed records have freed a part of the buffer.
+    if (this.waiting.length > 0) this.wake()
   }
 
-  private nextBatch(queue: PartitionQueue): Batch {
-    let [count, sizeBytes] = [0, 0]
-    for (const entry of queue.waiting) {
-      sizeBytes += entry.sizeBytes
-      if (count > 0 && sizeBytes > this.batchBytes) break
-      count += 1
+  private onNoLeader(queue: PartitionQueue, route: string, errorCode: number, now: Millis): void {
+    const error = (errorCode === ErrorCode.NETWORK_EXCEPTION ? this.view.failure : null) ?? queue.errorOf({ errorCode })
+    queue.backOff(route, error, now)
+    this.view.invalidate()
+    if (isRetriable(errorCode)) return this.options.onRetry?.(error)
+    for (const batch of queue.batches) if (!batch.isInFlight) batch.failAll(error)
+    this.wake()
+  }
+
+  private sendTo(leader: NodeId, ready: readonly { queue: PartitionQueue; route: string }[], now: Millis): void {
+    const broker = this.brokers.get(leader) ?? { inFlight: 0, throttledUntil: -Infinity }
+    this.brokers.set(leader, broker)
+    for (let next = 0; broker.inFlight < inFlightMax;) {
+      const sent: Sent[] = []
+      for (let [tried, bytes] = [0, 0]; tried < ready.length && bytes < requestBytesMax; tried += 1) {
+        const candidate = ready[next++ % ready.length]
+        const batch = candidate?.queue.take(candidate.route, this.identity, now) ?? null
+        if (candidate === undefined || batch === null) continue
+        sent.push({ queue: candidate.queue, batch })
+        bytes += batch.sealed?.length ?? 0
+        this.active.delete(candidate.queue)
+        this.active.add(candidate.queue)
+      }
+      if (sent.length === 0) return
+      broker.inFlight += 1
+      void this.request(leader, sent, broker).then((outcomeOf) => {
+        broker.inFlight -= 1
+        for (const it of sent) this.onOutcome(it, outcomeOf(it.queue))
+        this.wake()
+      })
     }
-    const entries = queue.waiting.splice(0, count)
-    const options = { ...this.identity, baseSequence: queue.sequence, codec: this.options.codec ?? 'none' }
-    const records = entries.map((it) => it.record)
-    const deadline = this.client.ports.clock.mono() + this.client.options.timeoutMs
-    return { entries, bytes: buildBatch(options, records), isInDoubt: false, deadline, finalError: null }
   }
 
   private async request(
     leader: NodeId,
-    partitionData: readonly { index: number; records: Buffer }[],
-  ): Promise<(partition: number) => Outcome> {
-    const { topic } = this.options
-    if (leader < 0) return (partition) => this.leaders.leaderOf({ topic, partition })
-    const attempt = singleAttempt(this.client)
-    const body = { acks: -1, timeoutMs: attempt.timeoutMs, topicData: [{ name: topic, partitionData }] }
+    sent: readonly Sent[],
+    broker: { throttledUntil: Millis },
+  ): Promise<(at: TopicPartition) => Outcome> {
+    const { view, transaction } = this
+    const topicData = [...grouped(sent, (it) => it.queue.topic)].map(([name, own]) => ({
+      name,
+      topicId: view.topic(name)?.id ?? '',
+      partitionData: own.map(({ queue, batch }) => ({ index: queue.partition, records: batch.sealed })),
+    }))
+    const timeoutMs = Math.ceil(Math.min(view.client.options.timeoutMs, this.sendTimeoutMs / attemptsPerTimeout))
+    const transactionalId = transaction?.transactionalId ?? null
+    const body = { transactionalId, acks: -1, timeoutMs: Math.ceil(timeoutMs * brokerTimeoutShare), topicData }
+    let isUnsent = false
     try {
-      const { responses, throttleTimeMs } = await this.client.toBroker(leader, apis.produce, body, {
-        ...attempt,
-        versionMax: produceByNameMax,
+      const partitions = sent.map((it) => it.queue)
+      const { responses, throttleTimeMs, nodeEndpoints } = await view.toLeader(leader, partitions, apis.produce, body, {
+        connection: transactionalId === null ? 'produce' : 'transactions',
+        timeoutMs,
+        versionMax: transaction?.produceVersionMax() ?? apis.produce.versionMax,
+        onUnsent: () => (isUnsent = true),
       })
-      if (throttleTimeMs > 0) await this.client.sleep(throttleTimeMs)
-      const outcomes = new Map(responses.flatMap((it) => it.partitionResponses).map((it) => [it.index, it]))
-      return (partition) => outcomes.get(partition) ?? { errorCode: ErrorCode.UNKNOWN_SERVER_ERROR }
-    } catch (error) {
-      if (!isBrokerUnavailable(error)) throw error
-      return () => ({ errorCode: ErrorCode.NETWORK_EXCEPTION })
-    }
-  }
-
-  private onOutcome(
-    queue: PartitionQueue,
-    batch: Batch,
-    { errorCode, baseOffset = -1, errorMessage = null, recordErrors = [] }: Outcome,
-  ): void {
-    const { entries } = batch
-    const sizeBytes = entries.reduce((sum, it) => sum + it.sizeBytes, 0)
-    const isTooLarge = tooLargeCodes.has(errorCode)
-    const error = (): AdminError => {
-      const reason = isTooLarge ? "the record exceeds the topic's max.message.bytes or segment.bytes" : unavailability(errorCode)
-      const action = `produce to ${partitionName(this.options.topic, queue.partition)}`
-      return brokerError(errorCode, action, reason ?? recordErrors[0]?.batchIndexErrorMessage ?? errorMessage)
-    }
-    if (errorCode === ErrorCode.NONE || errorCode === ErrorCode.DUPLICATE_SEQUENCE_NUMBER) {
-      queue.batch = null
-      queue.sequence = addToSequence(queue.sequence, entries.length)
-      this.writtenCount += entries.length
-      this.options.onWritten?.(
-        queue.partition,
-        baseOffset,
-        entries.map((it) => it.id),
-      )
-      this.bufferedBytes -= sizeBytes
-    } else if (isRetriable(errorCode)) {
-      this.leaders.invalidate()
-      if (this.client.ports.clock.mono() >= batch.deadline) batch.finalError = error()
-    } else if (batch.isInDoubt) {
-      batch.finalError = error()
-    } else {
-      queue.batch = null
-      queue.waiting = [...entries, ...queue.waiting]
-      if (isTooLarge && entries.length > 1) {
-        this.batchBytes = Math.min(this.batchBytes, sizeBytes / 2)
-        return
+      if (throttleTimeMs > 0) broker.throttledUntil = this.clock.mono() + throttleTimeMs
+      const outcomes = new Map<string, Outcome>()
+      for (const { name, topicId, partitionResponses } of responses) {
+        const topic = name || (topicData.find((it) => it.topicId === topicId)?.name ?? '')
+        for (const it of partitionResponses) {
+          outcomes.set(partitionName(topic, it.index), it)
+          if (it.errorCode === ErrorCode.NONE || it.errorCode === ErrorCode.CONCURRENT_TRANSACTIONS || !isRetriable(it.errorCode)) continue
+          if (!view.onLeaderHint({ topic, partition: it.index }, it.currentLeader, nodeEndpoints)) view.invalidate()
+        }
       }
-      const recordId = entries[recordErrors[0]?.batchIndex ?? 0]?.id ?? -Infinity
-      this.fail(isTooLarge || recordErrors.length > 0 ? new RecordRefusedError(error(), recordId) : error(), recordId)
+      return (at) => outcomes.get(partitionName(at.topic, at.partition)) ?? { errorCode: ErrorCode.UNKNOWN_SERVER_ERROR }
+    } catch (error) {
+      const outcome = { errorCode: ErrorCode.NETWORK_EXCEPTION, isUnsent }
+      return () => (isRetriableError(error) ? outcome : { ...outcome, error: asAdminError(error) })
     }
   }
 
-  private fail(error: unknown, recordId: number): void {
-    if (this.failure === null || recordId < this.failure.recordId) this.failure = { error, recordId }
-    this.options.onFailure?.()
+  private onOutcome({ queue, batch }: Sent, outcome: Outcome): void {
+    const before = queue.lastError
+    // A record whose cancellation had to wait for this outcome may be free now.
+    if (!queue.onOutcome(batch, outcome, this.clock.mono()) && this.options.extendsTimeouts === true) this.isSweepDue = true
+    if (queue.lastError !== null && queue.lastError !== before) this.options.onRetry?.(queue.lastError)
   }
 
-  private abandon(error: unknown): void {
-    for (const { batch } of this.queues.values()) if (batch?.isInDoubt === true) this.inDoubtCount += batch.entries.length
-    this.queues.clear()
-    this.fail(error, -Infinity)
+  private async requestId(): Promise<void> {
+    const { view } = this
+    this.isRequestingId = true
+    try {
+      for (let retries = 0; this.identity === null && !this.isIdle(); retries += 1) {
+        try {
+          const response = await view.toAny(apis.initProducerId, { transactionalId: null, transactionTimeoutMs: 0 }, { versionMax: 5 })
+          check(response.errorCode, 'get a producer id')
+          this.identity = response
+        } catch (error) {
+          if (!isRetriableError(error)) throw error
+          this.options.onRetry?.((this.idError = error))
+          view.invalidate()
+          await view.client.sleep(backoffMs(lookupBackoff, retries))
+        }
+      }
+    } catch (error) {
+      this.failAll(asAdminError(error))
+    }
+    this.idError = null
+    this.isRequestingId = false
+    this.wake()
   }
 }

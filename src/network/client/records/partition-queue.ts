@@ -1,0 +1,248 @@
+import { backoffMs } from '../../../base/backoff.ts'
+import { type Millis, partitionName, type Timestamp, type TopicPartition } from '../../../base/units.ts'
+import { CodecUnavailableError } from '../../../protocol/compression/outcomes.ts'
+import { ErrorCode, isRetriable } from '../../../protocol/errors.ts'
+import type { ProduceResponse } from '../../../protocol/messages/produce.ts'
+import { addToSequence, batchHeaderBytes } from '../../../protocol/records/batch-header.ts'
+import { AdminError, brokerError } from '../admin-error.ts'
+import { unavailability } from './cluster-view.ts'
+import type { Delivery } from './delivery.ts'
+import { type Compressor, ProduceBatch, recordPrefixBytesMax } from './produce-batch.ts'
+import type { RecordToProduce } from './topic-record.ts'
+
+export interface ProducerIdentity {
+  readonly producerId: number
+  readonly producerEpoch: number
+}
+
+/** The state that the partitions of a topic share. */
+export interface TopicSettings {
+  readonly name: string
+  readonly compressor: Compressor
+  readonly isTransactional: boolean
+  /** Shrinks when a broker refuses a batch for its size. */
+  batchBytesMax: number
+}
+
+type PartitionResponse = ProduceResponse['responses'][number]['partitionResponses'][number]
+/** The result of one attempt. `error` replaces the error code's own, and `isUnsent` says that no broker has seen the attempt. */
+export type Outcome = Pick<PartitionResponse, 'errorCode'> &
+  Partial<PartitionResponse> & { readonly error?: AdminError; readonly isUnsent?: boolean }
+
+/** Brokers recognize a retry of a producer's last five batches. */
+export const inFlightMax = 5
+const epochMax = 0x7fff
+const retryBackoff = { firstMs: 10, maxMs: 250 }
+/** An acknowledgement shows for this long that the leader has the producer's state. */
+const acknowledgementAgeMsMax: Millis = 5_000
+
+const tooLargeCodes: ReadonlySet<number> = new Set([ErrorCode.MESSAGE_TOO_LARGE, ErrorCode.RECORD_LIST_TOO_LARGE])
+const invalidRecordCodes: ReadonlySet<number> = new Set([ErrorCode.INVALID_RECORD, ErrorCode.INVALID_TIMESTAMP])
+const lostStateCodes: ReadonlySet<number> = new Set([ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER, ErrorCode.UNKNOWN_PRODUCER_ID])
+/** These errors can follow an append. */
+const doubtfulCodes: ReadonlySet<number> = new Set([
+  ErrorCode.NETWORK_EXCEPTION,
+  ErrorCode.REQUEST_TIMED_OUT,
+  ErrorCode.NOT_ENOUGH_REPLICAS_AFTER_APPEND,
+  ErrorCode.NOT_LEADER_OR_FOLLOWER,
+  ErrorCode.FENCED_LEADER_EPOCH,
+  ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+  ErrorCode.KAFKA_STORAGE_ERROR,
+  ErrorCode.UNKNOWN_SERVER_ERROR,
+])
+
+/**
+ * The unacknowledged batches of one partition, and their sequence numbers. The sealed batches come first. Invariants (decision 0165):
+ *
+ * 1. A batch in doubt is sent again only unchanged, so the broker recognizes it.
+ * 2. A second batch is in flight only if this leader has just acknowledged one of this epoch. A leader without the producer's state accepts
+ *    any sequence, and would let a batch pass a refused one. With the state, no batch is stored unless those before it are.
+ * 3. After an error, nothing is sent until every attempt has ended. Only the first batch's error counts.
+ * 4. Records get new sequence numbers only if no attempt can have stored them. The epoch then rises, so that an abandoned batch cannot
+ *    arrive after later records.
+ */
+export class PartitionQueue implements TopicPartition {
+  readonly topic: string
+  readonly partition: number
+  batches: ProduceBatch[] = []
+  /** The reason for the current delay. */
+  lastError: AdminError | null = null
+  acknowledgedAt: Millis = -Infinity
+  private readonly settings: TopicSettings
+  /** The producer's identity when the sequence began. `epoch` can be above its epoch. */
+  private identity: ProducerIdentity | null = null
+  private epoch = 0
+  private nextSequence = 0
+  private inFlight = 0
+  private errors: Map<ProduceBatch, Outcome> | null = null
+  /** A route names a topic id, a leader and its epoch. This one is that of the latest attempt. */
+  private route = ''
+  private isRouteProven = false
+  private failures = 0
+  private retryAt: Millis = -Infinity
+  private lastBatchBytes = 0
+
+  constructor(settings: TopicSettings, partition: number) {
+    this.settings = settings
+    this.topic = settings.name
+    this.partition = partition
+  }
+
+  get sizeBytes(): number {
+    return this.batches.reduce((sum, it) => sum + it.sizeBytes, 0)
+  }
+
+  /** The epoch cannot rise again, so the producer needs a new id. */
+  isExhausted(identity: ProducerIdentity | null): boolean {
+    return this.epoch > epochMax && identity === this.identity
+  }
+
+  append(record: RecordToProduce, contentBytes: number, timestamp: Timestamp, delivery: Delivery, index: number): void {
+    const { batchBytesMax } = this.settings
+    let batch = this.batches[this.batches.length - 1]
+    if (batch === undefined || !batch.fits(contentBytes, timestamp, batchBytesMax)) {
+      const expectedBytes = Math.min(batchBytesMax, batch?.sealed === null ? 2 * batch.sizeBytes : Math.ceil(1.25 * this.lastBatchBytes))
+      batch = new ProduceBatch(Math.max(expectedBytes, batchHeaderBytes + recordPrefixBytesMax + contentBytes))
+      this.batches.push(batch)
+    }
+    batch.append(record, contentBytes, timestamp, delivery, index)
+  }
+
+  /** The end of the back-off. It does not apply to a new leader. */
+  readyAt(route: string): Millis {
+    return route === this.route ? this.retryAt : -Infinity
+  }
+
+  backOff(route: string, error: AdminError, now: Millis): void {
+    this.route = route
+    this.lastError = error
+    this.retryAt = now + backoffMs(retryBackoff, this.failures++)
+  }
+
+  errorOf({ errorCode, error, errorMessage = null }: Outcome, detail: string | null = null): AdminError {
+    const reason = tooLargeCodes.has(errorCode)
+      ? "the record exceeds the topic's max.message.bytes or segment.bytes"
+      : unavailability(errorCode)
+    return error ?? brokerError(errorCode, `produce to ${partitionName(this.topic, this.partition)}`, reason ?? detail ?? errorMessage)
+  }
+
+  /** Removes the records that have failed, as far as the invariants allow. */
+  dropFailed(identity: ProducerIdentity | null): void {
+    const [first] = this.batches
+    if (first === undefined) return
+    if (first.sealed !== null && this.inFlight === 0) {
+      const isObsolete = first.isInDoubt
+        ? this.batches.every((it) => !it.isInDoubt || it.pendingCount === 0)
+        : first.pendingCount < first.recordCount || identity !== this.identity
+      if (isObsolete) this.restart()
+    }
+    const isStale = (it: ProduceBatch): boolean =>
+      it.sealed === null && (it.pendingCount < it.recordCount || (it.recordCount > 1 && it.sizeBytes > this.settings.batchBytesMax))
+    if (this.batches.some(isStale)) this.batches = this.batches.flatMap((it) => (isStale(it) ? it.repack(this.settings.batchBytesMax) : it))
+  }
+
+  /** The next batch to send, which is then in flight. Call `dropFailed` first. */
+  take(route: string, identity: ProducerIdentity | null, now: Millis): ProduceBatch | null {
+    const batch = this.batches[this.inFlight]
+    if (batch === undefined || this.errors !== null) return null
+    if (route !== this.route || now - this.acknowledgedAt > acknowledgementAgeMsMax) this.isRouteProven = false
+    // A batch that was sent before goes alone, because it may have to be rebuilt.
+    if (this.inFlight > 0 && (!this.isRouteProven || this.inFlight >= inFlightMax || batch.sealed !== null || identity !== this.identity))
+      return null
+    if (batch.sealed === null && !this.seal(batch, identity)) return null
+    this.route = route
+    this.inFlight += 1
+    batch.isInFlight = true
+    return batch
+  }
+
+  /** Returns whether the attempt has succeeded. */
+  onOutcome(batch: ProduceBatch, outcome: Outcome, now: Millis): boolean {
+    const { errorCode } = outcome
+    const isStored = errorCode === ErrorCode.NONE || errorCode === ErrorCode.DUPLICATE_SEQUENCE_NUMBER
+    this.inFlight -= 1
+    batch.isInFlight = false
+    if (isStored) {
+      this.batches.splice(this.batches.indexOf(batch), 1)
+      this.isRouteProven = true
+      this.acknowledgedAt = now
+      this.failures = 0
+      this.lastError = null
+      batch.onStored(this.partition, outcome.baseOffset ?? -1)
+    } else {
+      batch.isInDoubt ||= outcome.isUnsent !== true && doubtfulCodes.has(errorCode)
+      this.errors ??= new Map()
+      this.errors.set(batch, outcome)
+    }
+    const { errors } = this
+    if (errors === null || this.inFlight > 0) return isStored
+    this.errors = null
+    this.isRouteProven = false
+    const [first] = this.batches
+    const firstError = first && errors.get(first)
+    if (first !== undefined && firstError !== undefined) this.onError(first, firstError, now)
+    return false
+  }
+
+  private seal(batch: ProduceBatch, identity: ProducerIdentity | null): boolean {
+    if (identity === null || this.isExhausted(identity)) return false
+    if (identity !== this.identity) {
+      this.identity = identity
+      this.epoch = identity.producerEpoch
+      this.nextSequence = 0
+      this.isRouteProven = false
+    }
+    const { compressor, isTransactional } = this.settings
+    try {
+      batch.seal(
+        { producerId: identity.producerId, producerEpoch: this.epoch, baseSequence: this.nextSequence, isTransactional },
+        compressor,
+      )
+    } catch (error) {
+      if (!(error instanceof CodecUnavailableError)) throw error
+      const cause = new AdminError('UNSUPPORTED_COMPRESSION_TYPE', `Cannot compress: ${error.message}. Choose gzip or none.`)
+      for (const it of this.batches) if (it.sealed === null) it.failAll(cause)
+      this.dropFailed(identity)
+      return false
+    }
+    this.nextSequence = addToSequence(this.nextSequence, batch.recordCount)
+    this.lastBatchBytes = batch.sizeBytes
+    return true
+  }
+
+  private onError(first: ProduceBatch, outcome: Outcome, now: Millis): void {
+    const { errorCode, recordErrors = [] } = outcome
+    const { settings } = this
+    const error = this.errorOf(outcome)
+    const isTooLarge = tooLargeCodes.has(errorCode)
+    const hasDoubt = first.isInDoubt || (settings.isTransactional && this.batches.some((it) => it.isInDoubt))
+    if (outcome.error === undefined && (isRetriable(errorCode) || errorCode === ErrorCode.CONCURRENT_TRANSACTIONS))
+      return this.backOff(this.route, error, now)
+    if (hasDoubt) {
+      for (const batch of this.batches) if (batch === first || batch.isInDoubt) batch.failAll(error)
+    } else if (lostStateCodes.has(errorCode) && !settings.isTransactional) {
+      this.backOff(this.route, error, now)
+    } else if (recordErrors.some((it) => it.batchIndex >= 0 && it.batchIndex < first.recordCount)) {
+      for (const it of recordErrors) first.fail(it.batchIndex, this.errorOf(outcome, it.batchIndexErrorMessage), true)
+    } else if (!isTooLarge && !invalidRecordCodes.has(errorCode)) {
+      first.failAll(error)
+    } else if (first.recordCount === 1) {
+      first.fail(0, error, true)
+    } else {
+      const halfBytes = Math.floor(first.sizeBytes / 2)
+      if (isTooLarge) settings.batchBytesMax = Math.min(settings.batchBytesMax, halfBytes)
+      return this.restart(halfBytes)
+    }
+    this.restart()
+  }
+
+  /** Opens the sealed batches again. Requires that none with pending records can have been stored. */
+  private restart(firstBytesMax = this.settings.batchBytesMax): void {
+    const { batchBytesMax, isTransactional } = this.settings
+    // Only the coordinator raises the epoch of a transaction. It does so after every failed record.
+    this.nextSequence = isTransactional ? (this.batches[0]?.baseSequence ?? 0) : 0
+    if (!isTransactional) this.epoch += 1
+    this.isRouteProven = false
+    this.batches = this.batches.flatMap((it, at) => (it.sealed === null ? it : it.repack(at === 0 ? firstBytesMax : batchBytesMax)))
+  }
+}

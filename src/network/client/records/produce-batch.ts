@@ -1,0 +1,182 @@
+import type { OdradekError } from '../../../base/odradek-error.ts'
+import type { Offset, Timestamp } from '../../../base/units.ts'
+import { CodecUnavailableError, compress } from '../../../protocol/compression/compression.ts'
+import { Reader } from '../../../protocol/reader.ts'
+import { type BatchOptions, writeBatchHeader } from '../../../protocol/records/batch-builder.ts'
+import { batchHeaderBytes, type Codec } from '../../../protocol/records/batch-header.ts'
+import { varintBytes } from '../../../protocol/records/record-size.ts'
+import type { Delivery } from './delivery.ts'
+import type { RecordToProduce } from './topic-record.ts'
+
+/** The most that a record's length, attributes, timestamp delta and offset delta take. */
+export const recordPrefixBytesMax = 21
+/** Smaller batches gain too little from the default compression. */
+const compressedBytesMin = 1_024
+const usefulRatioMax = 0.9
+/** After a batch that did not shrink, this many are sent without an attempt. */
+const skippedBatches = 16
+
+function fieldBytes(bytes: Buffer | null): number {
+  return bytes === null ? 1 : varintBytes(bytes.length) + bytes.length
+}
+
+/** The encoded size of the key, the value and the headers. */
+export function encodedBytes({ key, value, headers }: RecordToProduce): number {
+  let size = fieldBytes(key) + fieldBytes(value) + varintBytes(headers.length)
+  for (const header of headers) size += fieldBytes(header.key) + fieldBytes(header.value)
+  return size
+}
+
+function writeVarint(bytes: Buffer, from: number, value: number): number {
+  let at = from
+  let left = value >= 0 ? value * 2 : -value * 2 - 1
+  for (; left >= 0x80; left = Math.floor(left / 0x80)) bytes[at++] = (left & 0x7f) | 0x80
+  bytes[at] = left
+  return at + 1
+}
+
+function writeField(bytes: Buffer, from: number, field: Buffer | null): number {
+  if (field === null) return writeVarint(bytes, from, -1)
+  const at = writeVarint(bytes, from, field.length)
+  bytes.set(field, at)
+  return at + field.length
+}
+
+/** Compresses the batches of one topic. Without a codec it uses lz4 where that helps and its native package loads. */
+export class Compressor {
+  private readonly codec: Codec | undefined
+  private skips = 0
+
+  constructor(codec: Codec | undefined) {
+    this.codec = codec
+  }
+
+  /** Null leaves the records as they are. @throws CodecUnavailableError */
+  compress(plain: Buffer): { readonly codec: Codec; readonly bytes: Buffer } | null {
+    const { codec } = this
+    if (codec !== undefined) return codec === 'none' ? null : { codec, bytes: compress(codec, plain) }
+    if (plain.length < compressedBytesMin || this.skips-- > 0) return null
+    try {
+      const bytes = compress('lz4', plain)
+      this.skips = bytes.length > plain.length * usefulRatioMax ? skippedBatches : 0
+      return this.skips > 0 ? null : { codec: 'lz4', bytes }
+    } catch (error) {
+      if (!(error instanceof CodecUnavailableError)) throw error
+      this.skips = Infinity
+      return null
+    }
+  }
+}
+
+/** Records of one partition, encoded as they arrive. open → sealed. A sealed batch never changes; `repack` copies its records. */
+export class ProduceBatch {
+  /** Null while the batch is open. */
+  sealed: Buffer | null = null
+  baseSequence = -1
+  isInFlight = false
+  /** An attempt may have appended the batch, or may still do so. */
+  isInDoubt = false
+  sizeBytes = batchHeaderBytes
+  /** The records that have no outcome yet. */
+  pendingCount = 0
+  /** Null for a record that has its outcome. */
+  readonly deliveries: (Delivery | null)[] = []
+  private readonly indexes: number[] = []
+  private bytes: Buffer
+  private baseTimestamp: Timestamp = -1
+  private maxTimestamp: Timestamp = -1
+
+  constructor(capacityBytes: number) {
+    this.bytes = Buffer.allocUnsafe(capacityBytes)
+  }
+
+  get recordCount(): number {
+    return this.deliveries.length
+  }
+
+  /** An empty batch takes any record. Timestamp deltas must stay exact when they are doubled. */
+  fits(contentBytes: number, timestamp: Timestamp, bytesMax: number): boolean {
+    if (this.recordCount === 0) return true
+    const isNear = Math.abs(timestamp - this.baseTimestamp) < 2 ** 51
+    return this.sealed === null && isNear && this.sizeBytes + recordPrefixBytesMax + contentBytes <= bytesMax
+  }
+
+  append({ key, value, headers }: RecordToProduce, contentBytes: number, timestamp: Timestamp, delivery: Delivery, index: number): void {
+    let at = this.startRecord(contentBytes, timestamp, delivery, index)
+    const { bytes } = this
+    at = writeVarint(bytes, writeField(bytes, writeField(bytes, at, key), value), headers.length)
+    for (const header of headers) at = writeField(bytes, writeField(bytes, at, header.key), header.value)
+  }
+
+  /** @throws CodecUnavailableError */
+  seal(options: BatchOptions & { readonly baseSequence: number }, compressor: Compressor): Buffer {
+    const packed = compressor.compress(this.bytes.subarray(batchHeaderBytes, this.sizeBytes))
+    const batch = packed === null ? this.bytes.subarray(0, this.sizeBytes) : Buffer.allocUnsafe(batchHeaderBytes + packed.bytes.length)
+    packed?.bytes.copy(batch, batchHeaderBytes)
+    writeBatchHeader(batch, { ...options, codec: packed?.codec ?? 'none' }, this.recordCount, this.baseTimestamp, this.maxTimestamp)
+    this.baseSequence = options.baseSequence
+    return (this.sealed = batch)
+  }
+
+  /** Open batches of up to `bytesMax` with the pending records. */
+  repack(bytesMax: number): ProduceBatch[] {
+    const batches: ProduceBatch[] = []
+    if (this.pendingCount === 0) return batches
+    const reader = new Reader(this.bytes, batchHeaderBytes)
+    for (const [at, delivery] of this.deliveries.entries()) {
+      const body = reader.slice(reader.varint())
+      if (delivery === null) continue
+      const timestampDelta = Number(new Reader(body, 1).varlong())
+      const content = body.subarray(1 + varintBytes(timestampDelta) + varintBytes(at))
+      const timestamp = this.baseTimestamp + timestampDelta
+      let batch = batches.at(-1)
+      if (batch?.fits(content.length, timestamp, bytesMax) !== true)
+        batches.push((batch = new ProduceBatch(Math.min(bytesMax, this.sizeBytes))))
+      const contentAt = batch.startRecord(content.length, timestamp, delivery, this.indexes[at] ?? 0)
+      batch.bytes.set(content, contentAt)
+    }
+    return batches
+  }
+
+  onStored(partition: number, baseOffset: Offset): void {
+    const { deliveries, indexes } = this
+    this.pendingCount = 0
+    for (let at = 0; at < deliveries.length; at += 1)
+      deliveries[at]?.onStored(indexes[at] ?? 0, partition, baseOffset < 0 ? -1 : baseOffset + at)
+  }
+
+  fail(at: number, cause: OdradekError, isRefused = false): void {
+    const delivery = this.deliveries[at]
+    if (delivery === null || delivery === undefined) return
+    this.deliveries[at] = null
+    this.pendingCount -= 1
+    delivery.onFailed(this.indexes[at] ?? 0, cause, this.isInFlight || this.isInDoubt ? 'unknown' : 'no', isRefused)
+  }
+
+  failAll(cause: OdradekError): void {
+    for (let at = 0; at < this.recordCount; at += 1) this.fail(at, cause)
+  }
+
+  /** Returns the position of the record's content. */
+  private startRecord(contentBytes: number, timestamp: Timestamp, delivery: Delivery, index: number): number {
+    const offsetDelta = this.deliveries.length
+    if (offsetDelta === 0) this.baseTimestamp = timestamp
+    if (timestamp > this.maxTimestamp) this.maxTimestamp = timestamp
+    const neededBytes = this.sizeBytes + recordPrefixBytesMax + contentBytes
+    if (neededBytes > this.bytes.length) {
+      const grown = Buffer.allocUnsafe(Math.max(neededBytes, 2 * this.bytes.length))
+      this.bytes.copy(grown, 0, 0, this.sizeBytes)
+      this.bytes = grown
+    }
+    const { bytes } = this
+    const timestampDelta = timestamp - this.baseTimestamp
+    let at = writeVarint(bytes, this.sizeBytes, 1 + varintBytes(timestampDelta) + varintBytes(offsetDelta) + contentBytes)
+    bytes[at] = 0
+    at = writeVarint(bytes, writeVarint(bytes, at + 1, timestampDelta), offsetDelta)
+    this.sizeBytes = at + contentBytes
+    this.deliveries.push(delivery)
+    this.indexes.push(index)
+    this.pendingCount += 1
+    return at
+  }
+}
