@@ -10,7 +10,8 @@ import {
 } from '../../base/units.ts'
 import { type AdminClient, isTransient } from '../../network/client/admin-client.ts'
 import { brokerError } from '../../network/client/admin-error.ts'
-import { singleAttempt, unavailability } from '../../network/client/records/leader-cache.ts'
+import { unavailability } from '../../network/client/records/cluster-view.ts'
+import { singleAttempt } from '../../network/client/records/single-attempt.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 

@@ -1,6 +1,16 @@
 import { addTo, grouped } from '../../../base/grouped.ts'
 import { TimeSlices } from '../../../base/time-slices.ts'
-import { type Millis, NO_EPOCH, type NodeId, type Offset, partitionName, type TopicPartition } from '../../../base/units.ts'
+import {
+  type Millis,
+  NO_EPOCH,
+  NO_NODE,
+  NO_UUID,
+  type NodeId,
+  type Offset,
+  partitionName,
+  type TopicPartition,
+  type Uuid,
+} from '../../../base/units.ts'
 import { VisibleBatches } from './visible-batches.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { CodecUnavailableError, DecompressedTooLargeError } from '../../../protocol/compression/outcomes.ts'
@@ -8,12 +18,13 @@ import type { Pause } from '../../../protocol/compression/work-budget.ts'
 import { ErrorCode, isRetriable } from '../../../protocol/errors.ts'
 import type { FetchResponse } from '../../../protocol/messages/fetch.ts'
 import { MalformedError } from '../../../protocol/reader.ts'
-import { type BatchAt, type BatchHeader, batchHeaders } from '../../../protocol/records/batch-header.ts'
+import { type BatchHeader, batchHeaders } from '../../../protocol/records/batch-header.ts'
 import type { AdminClient } from '../admin-client.ts'
 import { AdminError, brokerError, isBrokerUnavailable } from '../admin-error.ts'
 import { possiblyRemote } from '../offsets.ts'
 import { batchRecords } from './batch-records.ts'
-import { LeaderCache, retryBackoffMs, singleAttempt, unavailability } from './leader-cache.ts'
+import { ClusterView, retryBackoffMs, unavailability } from './cluster-view.ts'
+import { singleAttempt } from './single-attempt.ts'
 import { resolvePosition } from './positions.ts'
 import { ReadEpochs } from './read-epochs.ts'
 import type { ConsumedRecord } from './topic-record.ts'
@@ -48,6 +59,12 @@ export interface FetcherOptions {
   readonly decompressedBytesMax?: number | undefined
   /** The partitions that are added to the topics later are read too, from their start. */
   readonly addsPartitions?: boolean
+  /** The view of a client that has one. It must watch the topics. */
+  readonly view?: ClusterView
+  /** Fetchers on one client need different names, so that they do not wait behind each other's long polls. */
+  readonly connection?: string
+  /** Called for each partition of a failed request that is repeated. */
+  readonly onRetry?: (error: AdminError) => void
 }
 
 export interface ReadProgress {
@@ -71,12 +88,44 @@ export interface RecordPage {
   readonly reset?: OffsetReset
 }
 
+/** A consumer's place in one incarnation of a topic. */
+export interface FeedStart extends TopicPartition {
+  readonly topicId: Uuid
+  readonly offset: Offset
+  /** The epochs of the records before `offset`, as far as they are known. The fetcher adds to them. */
+  readonly epochs: ReadEpochs
+}
+
+export interface FeedPage {
+  readonly records: readonly ConsumedRecord[]
+  /** The offset after this page. It also passes transaction markers and aborted records. */
+  readonly nextOffset: Offset
+  readonly reset?: OffsetReset
+}
+
+/** The pages of one partition. They reject with AdminError if it cannot be read within the client's timeout; the caller may follow it again. */
+export interface Feed {
+  readonly pages: AsyncGenerator<FeedPage, void, undefined>
+  /** Ends the pages, and releases their memory. */
+  readonly close: () => void
+}
+
 interface Cursor extends TopicPartition {
+  /** Null reads whichever topic has the name. */
+  readonly topicId: Uuid | null
+  /** The next offset to decode. */
   offset: Offset
   endOffset: Offset
+  /** The offset after the results that await decoding; 0 if there are none. */
+  aheadOffset: Offset
   readonly epochs: ReadEpochs
   /** The time spent on failed attempts since the last success. The time that the caller takes does not count. */
   failingMs: Millis
+  /** In a request, or with a result that must be processed before the next request. */
+  isBusy: boolean
+  /** A feed's unprocessed results. The first is being decoded. */
+  readonly results: Result[]
+  onResult: () => void
 }
 
 /** The outcome of one request. Without a response, all its partitions have `errorCode`. */
@@ -90,15 +139,44 @@ interface Fetched {
 
 type PartitionData = FetchResponse['responses'][number]['partitions'][number]
 
+/** One partition's part of a `Fetched`. */
+interface Result {
+  readonly data: PartitionData | undefined
+  /** NONE without data if the request was throttled. */
+  readonly errorCode: number
+  readonly tookMs: Millis
+  /** An error that no retry removes, such as a refused login. */
+  readonly failure?: unknown
+}
+
 /** As in Kafka, the first batch of a response may exceed these limits. */
 const responseBytesMax = 4 * 1024 * 1024
 const partitionBytesMaxDefault = 1024 * 1024
 const firstRecordBytesMax = 32 * 1024
 const decompressedBytesMaxDefault = 128 * 1024 * 1024
 const pageRecordsMax = 500
+/** No request is sent while the feeds hold this much. They fetch ahead only below half of it, which leaves the rest to the fast ones. */
+const feedBytesMax = 24 * 1024 * 1024
+/** The feeds divide this among their requests, so that slow partitions do not use up `feedBytesMax`. */
+const feedRoundBytes = 6 * 1024 * 1024
+const feedRequestBytesMin = 16 * 1024
+/** The wait of a request beside a long poll. */
+const shortWaitMs: Millis = 20
+/** Reading the clock costs as much as decoding a record. */
+const recordsPerClockCheck = 64
+const fetchByIdMin = 13
 
-function newCursor({ topic, partition, offset, endOffset }: OffsetRange): Cursor {
-  return { topic, partition, offset, endOffset, epochs: new ReadEpochs(), failingMs: 0 }
+function newCursor({ topic, partition, offset, endOffset }: OffsetRange, topicId: Uuid | null = null, epochs = new ReadEpochs()): Cursor {
+  const idle = { aheadOffset: 0, failingMs: 0, isBusy: false, results: [], onResult: () => {} }
+  return { topic, partition, topicId, offset, endOffset, epochs, ...idle }
+}
+
+function bytesOf(result: Result | undefined): number {
+  return result?.data?.records?.length ?? 0
+}
+
+function hasRecords(data: PartitionData | undefined): data is PartitionData {
+  return data?.errorCode === ErrorCode.NONE && data.divergingEpoch.epoch < 0
 }
 
 function isDecodingError(error: unknown): error is Error {
@@ -112,37 +190,44 @@ function noStatesIfCorrupt(error: unknown): BatchStates {
 }
 
 /**
- * Reads offset ranges from their leaders.
+ * Reads partitions from their leaders, either as one stream of `pages()`, or with a feed for each partition (`follow`).
  *
- * A cursor is idle → in a request → being decoded → idle again, or finished. Each leader has at most one request in flight or undecoded,
- * and requests are sent only while the caller iterates. Memory is therefore bounded by one response per broker and one decompressed batch.
- * A cursor advances only past decoded batches, so a retry on a new leader neither skips nor repeats records.
+ * A cursor is idle → in a request → being decoded → idle again, or finished. It advances only past decoded batches, so a retry on a new
+ * leader neither skips nor repeats records.
+ *
+ * With `pages()`, each leader has at most one request in flight or undecoded, and requests are sent only while the caller iterates. Memory
+ * is therefore bounded by one response per broker and one decompressed batch.
+ *
+ * Feeds are decoded independently, and fetch one result ahead. A feed that becomes idle during its leader's long poll uses a second, short
+ * request. Memory is bounded by `feedBytesMax`, the responses in flight, and the decompressed form of the batches that are being read.
  */
 export class Fetcher {
   /** The given ranges. While the caller holds a page, each `offset` is the next one after the pages so far. */
   readonly positions: readonly OffsetRange[]
   private readonly client: AdminClient
   private readonly options: FetcherOptions
-  private readonly leaders: LeaderCache
+  private readonly view: ClusterView
   private slices: TimeSlices
   /** Unfinished cursors. One that received data moves to the back, so that a full response does not starve the others. */
   private readonly cursors: Set<Cursor>
-  private readonly busyCursors = new Set<Cursor>()
-  private readonly busyLeaders = new Set<NodeId>()
+  private readonly longPolls = new Set<NodeId>()
+  private readonly shortPolls = new Set<NodeId>()
   private readonly completed: Promise<Fetched>[] = []
   private onCompleted = (): void => {}
   private readonly partitionCounts: Map<string, number>
+  private feedBytes = 0
+  private isSendScheduled = false
   private bytesFetched = 0
   private offsetsRead = 0
 
-  /** Closing the client cancels the requests in flight. */
+  /** Closing the client cancels the requests in flight. A fetcher for feeds has no ranges. */
   constructor(client: AdminClient, ranges: readonly OffsetRange[], options: FetcherOptions) {
     this.client = client
     this.options = options
-    this.leaders = new LeaderCache(client, [...new Set(ranges.map((it) => it.topic))])
+    this.view = options.view ?? new ClusterView(client, [...new Set(ranges.map((it) => it.topic))])
     this.slices = new TimeSlices(client.ports.clock)
     this.partitionCounts = new Map([...grouped(ranges, (it) => it.topic)].map(([topic, own]) => [topic, own.length]))
-    const cursors = ranges.map(newCursor)
+    const cursors = ranges.map((it) => newCursor(it))
     this.positions = cursors
     this.cursors = new Set(cursors.filter((it) => !this.isFinished(it)))
   }
@@ -153,41 +238,145 @@ export class Fetcher {
     const { clock } = this.client.ports
     while (this.cursors.size > 0) {
       const startedAt = clock.mono()
-      await this.leaders.maybeRefresh()
+      await this.view.maybeRefresh()
       if (this.options.addsPartitions === true) this.addNewPartitions()
-      this.sendRequests(startedAt)
+      for (const [leader, cursors] of this.idleCursors()) {
+        if (this.longPolls.has(leader)) continue
+        const request = this.fetch(leader, cursors, this.longPolls, startedAt)
+        const complete = (): void => {
+          this.completed.push(request)
+          this.onCompleted()
+        }
+        request.then(complete, complete)
+      }
       const fetched = await this.nextCompleted()
       yield* this.process(fetched)
-      this.busyLeaders.delete(fetched.leader)
-      for (const cursor of fetched.cursors) this.busyCursors.delete(cursor)
+      this.longPolls.delete(fetched.leader)
+      for (const cursor of fetched.cursors) cursor.isBusy = false
+    }
+  }
+
+  /** Reads one partition without end, at the caller's own pace. It delivers nothing while the name belongs to a topic with another id. */
+  follow(start: FeedStart): Feed {
+    start.epochs.truncateFrom(start.offset + 1)
+    const cursor = newCursor({ ...start, endOffset: start.offset }, start.topicId, start.epochs)
+    this.cursors.add(cursor)
+    this.scheduleFeeds()
+    const close = (): void => {
+      this.cursors.delete(cursor)
+      for (const result of cursor.results.splice(0)) this.feedBytes -= bytesOf(result)
+      this.scheduleFeeds()
+      cursor.onResult()
+    }
+    return { pages: this.feedPages(cursor), close }
+  }
+
+  private async *feedPages(cursor: Cursor): AsyncGenerator<FeedPage, void, undefined> {
+    while (this.cursors.has(cursor)) {
+      if (cursor.results.length === 0) await new Promise<void>((resolve) => (cursor.onResult = resolve))
+      else yield* this.firstResultPages(cursor)
+    }
+  }
+
+  /** A function of its own, so that a waiting feed keeps no reference to a response. */
+  private async *firstResultPages(cursor: Cursor): AsyncGenerator<FeedPage, void, undefined> {
+    const [result] = cursor.results
+    if (result === undefined) return
+    if (result.failure !== undefined) throw result.failure
+    const { data } = result
+    const reset = hasRecords(data) ? undefined : await this.recover(cursor, result)
+    if (hasRecords(data)) for await (const records of this.advance(cursor, data, false, null)) yield { records, nextOffset: cursor.offset }
+    yield reset === undefined ? { records: [], nextOffset: cursor.offset } : { records: [], nextOffset: cursor.offset, reset }
+    this.feedBytes -= bytesOf(cursor.results.shift())
+    if (!hasRecords(data)) cursor.isBusy = false
+    this.scheduleFeeds()
+  }
+
+  private scheduleFeeds(): void {
+    if (this.isSendScheduled) return
+    this.isSendScheduled = true
+    this.client.ports.clock.endOfIteration(() => {
+      this.isSendScheduled = false
+      this.fetchFeeds()
+    })
+  }
+
+  private fetchFeeds(): void {
+    if (this.feedBytes >= feedBytesMax) return
+    for (const [leader, cursors] of this.idleCursors()) {
+      // The next long poll waits for a short one, so that it covers the partitions of both.
+      if (this.shortPolls.has(leader)) continue
+      const polls = this.longPolls.has(leader) ? this.shortPolls : this.longPolls
+      const deliver = (results: ReadonlyMap<Cursor, Result>): void => {
+        polls.delete(leader)
+        const isShared = [...results.values()].filter((it) => bytesOf(it) > 0).length > 1
+        for (const [cursor, result] of results) if (this.cursors.has(cursor)) this.deliver(cursor, result, isShared)
+        this.fetchFeeds()
+      }
+      const request = async (): Promise<ReadonlyMap<Cursor, Result>> => {
+        const fetched = await this.fetch(leader, cursors, polls, this.client.ports.clock.mono())
+        const throttleMs = fetched.response?.throttleTimeMs ?? 0
+        if (throttleMs > 0) await this.client.sleep(throttleMs)
+        return this.resultsOf(fetched)
+      }
+      void request().then(deliver, (failure: unknown) =>
+        deliver(new Map(cursors.map((it) => [it, { data: undefined, errorCode: ErrorCode.NONE, tookMs: 0, failure }]))),
+      )
+    }
+  }
+
+  private deliver(cursor: Cursor, result: Result, isShared: boolean): void {
+    const { data } = result
+    if (hasRecords(data)) {
+      cursor.failingMs = 0
+      cursor.isBusy = false
+      if (data.records === null || !this.readAhead(cursor, data.records)) return
+      // A slow partition must not keep the bytes of the others alive.
+      if (isShared) result = { ...result, data: { ...data, records: Buffer.from(data.records) } }
+      this.cursors.delete(cursor)
+      this.cursors.add(cursor)
+    }
+    this.feedBytes += bytesOf(result)
+    cursor.results.push(result)
+    cursor.onResult()
+  }
+
+  /** Finds the offset and the epoch for the next request. Returns whether the bytes need decoding. */
+  private readAhead(cursor: Cursor, bytes: Buffer): boolean {
+    const from = Math.max(cursor.offset, cursor.aheadOffset)
+    try {
+      for (const { header } of batchHeaders(bytes)) {
+        cursor.epochs.onBatch(header.leaderEpoch, Math.max(from, header.baseOffset))
+        cursor.aheadOffset = header.lastOffset + 1
+      }
+      return cursor.aheadOffset > from
+    } catch {
+      // Decoding meets the same error, and reports it after the records before it.
+      return (cursor.isBusy = true)
     }
   }
 
   private addNewPartitions(): void {
     for (const [topic, count] of this.partitionCounts) {
-      for (let partition = count; partition < this.leaders.partitionCount(topic); partition += 1) {
+      for (let partition = count; partition < this.view.partitionCount(topic); partition += 1) {
         this.cursors.add(newCursor({ topic, partition, offset: 0, endOffset: 0 }))
         this.partitionCounts.set(topic, partition + 1)
       }
     }
   }
 
-  private sendRequests(startedAt: Millis): void {
+  private idleCursors(): Map<NodeId, Cursor[]> {
+    const resultsMax = this.feedBytes < feedBytesMax / 2 ? 1 : 0
     const byLeader = new Map<NodeId, Cursor[]>()
     for (const cursor of this.cursors) {
-      const { id } = this.leaders.leaderOf(cursor)
-      if (!this.busyCursors.has(cursor) && !this.busyLeaders.has(id)) addTo(byLeader, id, cursor)
+      if (cursor.isBusy || cursor.results.length > resultsMax) continue
+      addTo(byLeader, this.isReplaced(cursor) ? NO_NODE : this.view.leaderOf(cursor).id, cursor)
     }
-    for (const [leader, cursors] of byLeader) {
-      this.busyLeaders.add(leader)
-      for (const cursor of cursors) this.busyCursors.add(cursor)
-      const request = this.fetch(leader, cursors, startedAt)
-      const complete = (): void => {
-        this.completed.push(request)
-        this.onCompleted()
-      }
-      request.then(complete, complete)
-    }
+    return byLeader
+  }
+
+  private isReplaced({ topic, topicId }: Cursor): boolean {
+    return topicId !== null && this.view.topic(topic)?.id !== topicId
   }
 
   private async nextCompleted(): Promise<Fetched> {
@@ -198,31 +387,45 @@ export class Fetcher {
     }
   }
 
-  /** The partitions without a leader share the leader -1, for which this only waits. */
-  private async fetch(leader: NodeId, cursors: readonly Cursor[], startedAt: Millis): Promise<Fetched> {
-    const { client, options } = this
+  /** The partitions without a leader share the leader -1, for which this only waits. The caller removes the leader from `polls`. */
+  private async fetch(leader: NodeId, cursors: readonly Cursor[], polls: Set<NodeId>, startedAt: Millis): Promise<Fetched> {
+    const { client, options, view } = this
+    polls.add(leader)
+    for (const cursor of cursors) cursor.isBusy = true
     const outcome = (response: FetchResponse | null, errorCode: number): Fetched => {
       return { leader, cursors, response, errorCode, tookMs: client.ports.clock.mono() - startedAt }
     }
-    const partitionMaxBytes = options.firstOnly === true ? firstRecordBytesMax : (options.partitionBytesMax ?? partitionBytesMaxDefault)
-    const topics = [...grouped(cursors, (it) => it.topic)].map(([topic, own]) => ({
-      topic,
+    const isFeed = cursors.some((it) => it.topicId !== null)
+    let partitionMaxBytes = options.firstOnly === true ? firstRecordBytesMax : (options.partitionBytesMax ?? partitionBytesMaxDefault)
+    if (isFeed)
+      partitionMaxBytes = Math.min(partitionMaxBytes, Math.max(feedRequestBytesMin, Math.ceil(feedRoundBytes / this.cursors.size)))
+    if (leader < 0 || cursors.every((it) => it.failingMs > 0)) await client.sleep(retryBackoffMs)
+    if (leader < 0) {
+      // Unlike `invalidate`, this rejects if the brokers refuse the client.
+      await view.refresh()
+      return outcome(null, ErrorCode.NONE)
+    }
+    const topics = [...grouped(cursors, (it) => it.topicId ?? it.topic).values()].map((own) => ({
+      topic: own[0]?.topic ?? '',
+      topicId: own[0]?.topicId ?? NO_UUID,
       partitions: own.map((it) => ({
         partition: it.partition,
-        currentLeaderEpoch: this.leaders.leaderOf(it).epoch,
-        fetchOffset: it.offset,
-        // Outdated metadata can name a leader that precedes the records that were read.
-        lastFetchedEpoch: it.epochs.latest <= this.leaders.leaderOf(it).epoch ? it.epochs.latest : NO_EPOCH,
+        currentLeaderEpoch: view.leaderOf(it).epoch,
+        fetchOffset: Math.max(it.offset, it.aheadOffset),
+        lastFetchedEpoch: this.precedesRecords(it) ? NO_EPOCH : it.epochs.latest,
         partitionMaxBytes,
       })),
     }))
-    if (leader < 0 || cursors.every((it) => it.failingMs > 0)) await client.sleep(retryBackoffMs)
-    if (leader < 0) return outcome(null, ErrorCode.NONE)
+    const isShort = polls === this.shortPolls
+    const waitMs = isShort ? shortWaitMs : fetchWaitMs
     const isolationLevel = options.readCommitted === true ? 1 : 0
-    const body = { maxWaitMs: fetchWaitMs, minBytes: 1, maxBytes: responseBytesMax, isolationLevel, topics }
-    const attempt = { retry: false, timeoutMs: singleAttempt(client).timeoutMs + fetchWaitMs, versionMax: fetchByNameMax }
+    const body = { maxWaitMs: waitMs, minBytes: 1, maxBytes: responseBytesMax, isolationLevel, topics }
+    const connection = `${options.connection ?? 'fetch'}${isShort ? ' short' : ''}`
+    const attempt = isFeed
+      ? { needs: { version: fetchByIdMin, feature: 'fetching by topic id (Kafka 3.1)' } }
+      : { timeoutMs: singleAttempt(client).timeoutMs + waitMs, versionMax: fetchByNameMax }
     try {
-      const response = await client.toBroker(leader, apis.fetch, body, { ...attempt, connection: 'fetch' })
+      const response = await view.toLeader(leader, cursors, apis.fetch, body, { ...attempt, waitMs, connection })
       return outcome(response, response.errorCode)
     } catch (error) {
       if (!isBrokerUnavailable(error)) throw error
@@ -230,62 +433,74 @@ export class Fetcher {
     }
   }
 
-  private async *process({ leader, cursors, response, errorCode, tookMs }: Fetched): AsyncGenerator<RecordPage, void, undefined> {
-    const results = new Map<string, PartitionData>()
-    let responseBytes = 0
-    for (const { topic, partitions } of response?.responses ?? []) {
-      for (const data of partitions) {
-        results.set(partitionName(topic, data.partitionIndex), data)
-        responseBytes += data.records?.length ?? 0
-      }
+  /** Outdated metadata can name a leader that precedes the records that were read. */
+  private precedesRecords(cursor: Cursor): boolean {
+    return cursor.epochs.latest > this.view.leaderOf(cursor).epoch
+  }
+
+  private resultsOf({ cursors, response, errorCode, tookMs }: Fetched): Map<Cursor, Result> {
+    const byName = new Map<string, PartitionData>()
+    for (const { topic, topicId, partitions } of response?.responses ?? [])
+      for (const data of partitions) byName.set(partitionName(topic || topicId, data.partitionIndex), data)
+    const resultOf = (cursor: Cursor): Result => {
+      const data = byName.get(partitionName(cursor.topicId ?? cursor.topic, cursor.partition))
+      if (data !== undefined) this.view.onLeaderHint(cursor, data.currentLeader, response?.nodeEndpoints)
+      const withoutResponse = response === null ? this.view.leaderOf(cursor).errorCode || ErrorCode.LEADER_NOT_AVAILABLE : ErrorCode.NONE
+      return { data, errorCode: data?.errorCode ?? (errorCode || withoutResponse), tookMs }
     }
+    return new Map(cursors.map((it) => [it, resultOf(it)]))
+  }
+
+  private async *process(fetched: Fetched): AsyncGenerator<RecordPage, void, undefined> {
+    const { leader, cursors, response, tookMs } = fetched
+    const results = this.resultsOf(fetched)
+    const responseBytes = [...results.values()].reduce((sum, it) => sum + bytesOf(it), 0)
     this.bytesFetched += responseBytes
     const isExhausted = responseBytes === 0 && response?.throttleTimeMs === 0
-    const dataOf = ({ topic, partition }: Cursor): PartitionData | undefined => results.get(partitionName(topic, partition))
-    const empty = isExhausted && this.options.toEnd ? cursors.filter((it) => dataOf(it)?.errorCode === ErrorCode.NONE) : []
+    const empty = isExhausted && this.options.toEnd ? cursors.filter((it) => hasRecords(results.get(it)?.data)) : []
     const awaitingStore = await possiblyRemote(this.client, empty)
     const transactions = this.options.marksTransactions === true ? new TransactionStates(this.client, leader) : null
-    for (const cursor of cursors) {
-      const data = dataOf(cursor)
+    for (const [cursor, result] of results) {
+      const before = cursor.offset
       try {
-        if (data?.errorCode === ErrorCode.NONE && data.divergingEpoch.epoch >= 0) yield this.rewind(cursor, data)
-        else if (awaitingStore.has(cursor)) this.onError(cursor, ErrorCode.REQUEST_TIMED_OUT, tookMs, remoteTimeoutText)
-        else if (data?.errorCode === ErrorCode.NONE) yield* this.advance(cursor, data, isExhausted, transactions)
-        else if (data?.errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) yield await this.resetOffset(cursor, tookMs)
-        else if (data !== undefined) this.onError(cursor, data.errorCode, tookMs)
-        // The response of a throttled request has no partitions.
-        else if (response === null || errorCode !== ErrorCode.NONE)
-          this.onError(cursor, errorCode || this.leaders.leaderOf(cursor).errorCode || ErrorCode.LEADER_NOT_AVAILABLE, tookMs)
+        if (awaitingStore.has(cursor)) this.onError(cursor, ErrorCode.REQUEST_TIMED_OUT, tookMs, remoteTimeoutText)
+        else if (hasRecords(result.data)) {
+          cursor.failingMs = 0
+          for await (const records of this.advance(cursor, result.data, isExhausted, transactions)) yield this.page(records)
+        } else {
+          const reset = await this.recover(cursor, result)
+          if (reset !== undefined) yield { ...this.page([]), reset }
+        }
       } catch (error) {
         if (this.options.onUnreadable === undefined || !(error instanceof AdminError) || error.code === 'CANCELLED') throw error
         this.options.onUnreadable(cursor, error)
         this.cursors.delete(cursor)
       }
       if (this.isFinished(cursor)) this.cursors.delete(cursor)
+      else if (cursor.offset > before && this.cursors.delete(cursor)) this.cursors.add(cursor)
     }
     yield this.page([])
     if (response !== null && response.throttleTimeMs > 0) await this.client.sleep(response.throttleTimeMs)
   }
 
+  /** Yields the records of a response in pages, none of which is empty. */
   private async *advance(
     cursor: Cursor,
     data: PartitionData,
     isExhausted: boolean,
     transactions: TransactionStates | null,
-  ): AsyncGenerator<RecordPage, void, undefined> {
+  ): AsyncGenerator<ConsumedRecord[], void, undefined> {
     const visibleEnd = this.options.readCommitted === true ? data.lastStableOffset : data.highWatermark
-    cursor.failingMs = 0
     if (!this.options.toEnd) cursor.endOffset = visibleEnd
     // The broker had capacity and returned nothing, so compaction has removed the rest of the range.
     else if (isExhausted && visibleEnd >= cursor.endOffset) this.moveTo(cursor, cursor.endOffset)
-    const before = cursor.offset
     const records: ConsumedRecord[] = []
     try {
       const states = transactions && (await transactions.of(cursor, data, cursor.endOffset).catch(noStatesIfCorrupt))
-      for (const record of this.decode(cursor, data, states)) {
-        if (typeof record === 'object') records.push(record)
+      const steps = this.decode(cursor, data, states, records)
+      while (steps.next().done !== true) {
         if (records.length < pageRecordsMax && !this.slices.isOver) continue
-        if (records.length > 0) yield this.page(records.splice(0))
+        if (records.length > 0) yield records.splice(0)
         if (!this.slices.isOver) continue
         // Unlike `slices.next()`, this pause rejects when the client is closed.
         await this.client.sleep(0)
@@ -293,80 +508,92 @@ export class Fetcher {
       }
     } catch (error) {
       if (!isDecodingError(error)) throw error
-      if (records.length > 0) yield this.page(records)
+      if (records.length > 0) yield records
       const place = `${partitionName(cursor.topic, cursor.partition)} at offset ${cursor.offset}`
       throw new AdminError('CORRUPT_MESSAGE', `Cannot decode ${place}: ${error.message}. Start at a later offset to skip the batch.`)
     }
-    if (records.length > 0) yield this.page(records)
-    if (cursor.offset > before && this.cursors.delete(cursor)) this.cursors.add(cursor)
+    if (records.length > 0) yield records
   }
 
+  /** Appends to `records`. It pauses when they fill a page, and often enough for the time slices. */
   private *decode(
     cursor: Cursor,
     { records: bytes, abortedTransactions }: PartitionData,
     states: BatchStates | null,
-  ): Generator<ConsumedRecord | Pause, void, undefined> {
+    records: ConsumedRecord[],
+  ): Generator<Pause, void, undefined> {
     if (bytes === null) return
-    const { toEnd, firstOnly = false, selectsBatch } = this.options
+    const { toEnd, firstOnly = false, selectsBatch, onUndecodable, headersMax } = this.options
+    const { decompressedBytesMax = decompressedBytesMaxDefault } = this.options
     const visible = new VisibleBatches(bytes, abortedTransactions ?? [])
+    let seen = 0
     for (const batch of batchHeaders(bytes)) {
+      const { header } = batch
       if (this.isFinished(cursor)) return
-      cursor.epochs.onBatch(batch.header.leaderEpoch, Math.max(cursor.offset, batch.header.baseOffset))
-      const isWanted = visible.admit(batch) && selectsBatch?.(cursor, batch.header) !== false
-      const transaction = states !== null && batch.header.isTransactional ? (states.get(batch.header.baseOffset) ?? 'unknown') : null
-      for (const record of isWanted ? this.recordsOf(cursor, bytes, batch) : []) {
-        if (typeof record !== 'object' || record.offset < cursor.offset) yield
-        else if (toEnd && record.offset >= cursor.endOffset) break
-        else {
-          this.moveTo(cursor, firstOnly ? cursor.endOffset : record.offset + 1)
-          yield transaction === null ? record : { ...record, transaction }
-          if (firstOnly) return
+      if (cursor.topicId === null) cursor.epochs.onBatch(header.leaderEpoch, Math.max(cursor.offset, header.baseOffset))
+      const isWanted = visible.admit(batch) && selectsBatch?.(cursor, header) !== false
+      const transaction = states !== null && header.isTransactional ? (states.get(header.baseOffset) ?? 'unknown') : null
+      try {
+        for (const record of isWanted ? batchRecords(cursor, bytes, batch, decompressedBytesMax, headersMax) : []) {
+          if (typeof record === 'object' && record.offset >= cursor.offset) {
+            if (toEnd && record.offset >= cursor.endOffset) break
+            this.moveTo(cursor, firstOnly ? cursor.endOffset : record.offset + 1)
+            records.push(transaction === null ? record : { ...record, transaction })
+            if (firstOnly) return
+          }
+          if (typeof record !== 'object' || records.length >= pageRecordsMax || ++seen % recordsPerClockCheck === 0) yield
         }
+      } catch (error) {
+        if (onUndecodable === undefined || !isDecodingError(error)) throw error
+        const { topic, partition } = cursor
+        onUndecodable({ topic, partition, offset: header.baseOffset, endOffset: header.lastOffset + 1 }, error.message)
       }
-      this.moveTo(cursor, batch.header.lastOffset + 1)
+      this.moveTo(cursor, header.lastOffset + 1)
       yield
     }
   }
 
-  private *recordsOf({ topic, partition }: Cursor, bytes: Buffer, batch: BatchAt): Generator<ConsumedRecord | Pause, void, undefined> {
-    const { decompressedBytesMax = decompressedBytesMaxDefault, headersMax, onUndecodable } = this.options
-    try {
-      yield* batchRecords({ topic, partition }, bytes, batch, decompressedBytesMax, headersMax)
-    } catch (error) {
-      if (onUndecodable === undefined || !isDecodingError(error)) throw error
-      onUndecodable({ topic, partition, offset: batch.header.baseOffset, endOffset: batch.header.lastOffset + 1 }, error.message)
-    }
+  /** Handles a result without records. Returns the change of the position, if there is one. */
+  private async recover(cursor: Cursor, { data, errorCode, tookMs }: Result): Promise<OffsetReset | undefined> {
+    const { topic, partition, offset: from } = cursor
+    cursor.aheadOffset = 0
+    if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) await this.resetOffset(cursor, tookMs)
+    else if (errorCode !== ErrorCode.NONE) this.onError(cursor, errorCode, tookMs)
+    else if (data !== undefined) this.rewind(cursor, data)
+    return cursor.offset === from ? undefined : { topic, partition, from, to: cursor.offset }
   }
 
   /** The log was truncated, and may have other records at the offsets that were read. */
-  private rewind(cursor: Cursor, { divergingEpoch, highWatermark }: PartitionData): RecordPage {
-    const { topic, partition, offset: from } = cursor
-    const to = Math.min(from, cursor.epochs.divergingOffset(divergingEpoch))
+  private rewind(cursor: Cursor, { divergingEpoch, highWatermark }: PartitionData): void {
+    const to = Math.min(cursor.offset, cursor.epochs.divergingOffset(divergingEpoch))
     cursor.epochs.truncateFrom(to)
     cursor.offset = to
     cursor.endOffset = Math.min(cursor.endOffset, Math.max(to, highWatermark))
-    return to === from ? this.page([]) : { ...this.page([]), reset: { topic, partition, from, to } }
   }
 
-  private async resetOffset(cursor: Cursor, tookMs: Millis): Promise<RecordPage> {
-    const { topic, partition, offset: from } = cursor
+  private async resetOffset(cursor: Cursor, tookMs: Millis): Promise<void> {
+    const isFeed = cursor.topicId !== null
+    // A deposed leader lacks the latest records. Only a log that stays behind has really lost them.
+    if (isFeed && this.precedesRecords(cursor) && cursor.failingMs + tookMs < this.client.options.timeoutMs / 2)
+      return this.onError(cursor, ErrorCode.OFFSET_NOT_AVAILABLE, tookMs)
+    const [resolved] = await resolvePosition(this.client, [cursor], { type: 'offset', offset: cursor.offset })
+    // The lookup went by name, and may have reached a new topic.
+    if (isFeed) await this.view.refresh()
+    if (isFeed && (!this.cursors.has(cursor) || this.isReplaced(cursor))) return
     // The error can also mean that the log no longer has the epoch.
     cursor.epochs.truncateFrom(0)
-    const [resolved] = await resolvePosition(this.client, [cursor], { type: 'offset', offset: from })
-    if (resolved === undefined || resolved.offset === from) {
-      this.onError(cursor, ErrorCode.OFFSET_NOT_AVAILABLE, tookMs)
-      return this.page([])
-    }
-    cursor.offset = resolved.offset
+    if (resolved === undefined || resolved.offset === cursor.offset) return this.onError(cursor, ErrorCode.OFFSET_NOT_AVAILABLE, tookMs)
+    // No epoch shows where a shorter log diverged, so any of its records may be new to a consumer.
+    cursor.offset = isFeed ? resolved.logStartOffset : resolved.offset
     cursor.endOffset = Math.min(cursor.endOffset, resolved.endOffset)
-    return { ...this.page([]), reset: { topic, partition, from, to: resolved.offset } }
   }
 
   private onError(cursor: Cursor, errorCode: number, tookMs: Millis, detail = unavailability(errorCode)): void {
     cursor.failingMs += Math.max(1, tookMs)
-    this.leaders.invalidate()
-    if (!isRetriable(errorCode) || errorCode === ErrorCode.CORRUPT_MESSAGE || cursor.failingMs >= this.client.options.timeoutMs)
-      throw brokerError(errorCode, `read ${partitionName(cursor.topic, cursor.partition)} at offset ${cursor.offset}`, detail)
+    this.view.invalidate()
+    const error = brokerError(errorCode, `read ${partitionName(cursor.topic, cursor.partition)} at offset ${cursor.offset}`, detail)
+    if (!isRetriable(errorCode) || errorCode === ErrorCode.CORRUPT_MESSAGE || cursor.failingMs >= this.client.options.timeoutMs) throw error
+    this.options.onRetry?.(error)
   }
 
   private moveTo(cursor: Cursor, offset: Offset): void {

@@ -12,6 +12,11 @@ export class ReadEpochs {
     return this.entries.at(-1)?.epoch ?? NO_EPOCH
   }
 
+  /** The epoch to commit with `offset`. */
+  before(offset: Offset): Epoch {
+    return this.entries.findLast((it) => it.offset < offset)?.epoch ?? NO_EPOCH
+  }
+
   onBatch(epoch: Epoch, offset: Offset): void {
     if (epoch > this.latest && this.entries.push({ epoch, offset }) > epochsMax) this.entries.shift()
   }

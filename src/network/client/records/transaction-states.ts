@@ -6,7 +6,7 @@ import { readControlRecord } from '../../../protocol/records/control-batches.ts'
 import { decodeRecords } from '../../../protocol/records/records.ts'
 import type { AdminClient } from '../admin-client.ts'
 import { isBrokerUnavailable } from '../admin-error.ts'
-import { singleAttempt } from './leader-cache.ts'
+import { singleAttempt } from './single-attempt.ts'
 import type { TransactionState } from './topic-record.ts'
 import { VisibleBatches } from './visible-batches.ts'
 

@@ -1,0 +1,354 @@
+import { OdradekError } from '../../base/odradek-error.ts'
+import type { Clock } from '../../base/ports.ts'
+import { type Millis, partitionName, type TopicPartition } from '../../base/units.ts'
+import { brokerError } from '../../network/client/admin-error.ts'
+import type { ClusterView, ViewChange } from '../../network/client/records/cluster-view.ts'
+import { Fetcher } from '../../network/client/records/fetcher.ts'
+import type { Producer, ProducerOptions } from '../../network/client/records/producer.ts'
+import { TransactionalProducer } from '../../network/client/records/transactional-producer.ts'
+import { ErrorCode, isRetriable } from '../../protocol/errors.ts'
+import type { Reporter } from '../events.ts'
+import { Committer } from './committer.ts'
+import { Failures } from './failures.ts'
+import { Member, rebalanceTimeoutMs } from './member.ts'
+import { PartitionRunner, type RunnerDeps, type Start } from './partition-runner.ts'
+import { Retries } from './retries.ts'
+import { Starts } from './starts.ts'
+import type { AssignedPartition, ConsumerOptions, RawHandler } from './types.ts'
+import { Wakeup } from './wakeup.ts'
+
+export interface ConsumerDeps {
+  readonly view: ClusterView
+  /** Sends dead letters. */
+  readonly producer: Pick<Producer, 'send'>
+  /** For the transactions of `exactlyOnce`. */
+  readonly producerOptions?: ProducerOptions
+  readonly reporter: Reporter
+}
+
+/** A revoked partition's handler and commit get this long, which leaves time to keep the membership. */
+const revokeMsMax: Millis = rebalanceTimeoutMs - 60_000
+const finalCommitMsMax: Millis = 30_000
+/** After the handlers, `close` gives the commit and the leave at least this long each. */
+const closeStepMsMin: Millis = 1_000
+/** A partition that returns waits this long for a handler that ignores its signal. */
+const lostHandlerMsMax: Millis = 10_000
+/** A crashed member's transaction delays readers for this long. No transaction waits for a handler. */
+const transactionTimeoutMs: Millis = 10_000
+const refreshMs = { missingTopic: 500, otherwise: 5_000 }
+const missingTopicQuietMs: Millis = 10_000
+
+/** The numbers of the open consumers of each client. They name the fetch connections, which a later consumer reuses. */
+const slotsByView = new WeakMap<ClusterView, Set<number>>()
+
+function keyOf({ topicId, partition }: Pick<AssignedPartition, 'topicId' | 'partition'>): string {
+  return partitionName(topicId, partition)
+}
+
+/**
+ * Keeps one runner for each partition that it should read: those of its assignment, or all without a group (decision 0166).
+ * Every fault ends in one step: the affected runners are lost, and `reconcile` starts new ones at the committed offsets.
+ */
+export class Consumer {
+  /** Rejects if the consumer is closed before it knows where to start. */
+  readonly ready: Promise<void>
+  /** True during the synchronous part of a handler call. */
+  isInHandler = false
+  private readonly view: ClusterView
+  private readonly reporter: Reporter
+  private readonly options: ConsumerOptions
+  private readonly clock: Clock
+  private readonly wakeup: Wakeup
+  private readonly starts: Starts
+  private readonly member: Member | null = null
+  private readonly committer: Committer | null = null
+  private readonly transactions: TransactionalProducer | null = null
+  private readonly runnerDeps: RunnerDeps
+  /** These three are keyed by topic id and partition. */
+  private readonly runners = new Map<string, PartitionRunner>()
+  private readonly failures = new Map<string, Failures>()
+  private readonly lostHandlers = new Map<string, Promise<void>>()
+  private readonly cleanups: (() => void)[] = []
+  /** The partitions in `pauseExceptions` are in the opposite state. */
+  private isPaused = false
+  private readonly pauseExceptions = new Set<string>()
+  private hasStarted = false
+  private closing: Promise<void> | null = null
+
+  constructor({ view, producer, producerOptions, reporter }: ConsumerDeps, options: ConsumerOptions, handler: RawHandler) {
+    const { client } = view
+    const { group, topics } = options
+    this.view = view
+    this.reporter = reporter
+    this.options = options
+    this.clock = client.ports.clock
+    this.wakeup = new Wakeup(this.clock)
+    this.starts = new Starts(view, reporter)
+    const onRetry = (error: OdradekError): void => reporter.emit({ type: 'retry', error })
+    const fetcher = new Fetcher(client, [], { toEnd: false, readCommitted: true, view, connection: `fetch ${this.takeSlot()}`, onRetry })
+    this.runnerDeps = {
+      clock: this.clock,
+      fetcher,
+      producer,
+      reporter,
+      options,
+      handler: (records, from, to, context) => {
+        this.isInHandler = true
+        try {
+          return handler(records, from, to, context)
+        } finally {
+          this.isInHandler = false
+        }
+      },
+      onProgress: (outputs) => this.committer?.onProgress(outputs) ?? null,
+    }
+    if (group !== undefined) {
+      const runners = () => this.runners.values()
+      const member = new Member(view, reporter, group, topics, {
+        held: () => [...runners()],
+        onTarget: () => this.reconcile(),
+        onLost: () => this.lose([...runners()]),
+      })
+      // The member epoch fences zombies (KIP-447), so the id need not survive a restart.
+      const transactionalId = `${group}-${client.randomUuid()}`
+      const settings = { ...producerOptions, onRetry, transactionalId, transactionTimeoutMs }
+      const transactions = options.exactlyOnce === true ? new TransactionalProducer(view, settings) : null
+      const rewind = (): void => {
+        this.lose([...runners()])
+        this.reconcile()
+      }
+      this.member = member
+      this.transactions = transactions
+      this.committer = new Committer({ view, reporter, member, transactions, runners, rewind, onCommitted: (it) => this.onCommitted(it) })
+    }
+    this.cleanups.push(...topics.map((it) => view.watch(it)))
+    this.cleanups.push(view.subscribe((it) => this.onViewChange(it)))
+    this.ready = this.start()
+    this.ready.catch(() => {})
+  }
+
+  pause(partitions?: readonly TopicPartition[]): void {
+    this.setPaused(true, partitions)
+  }
+
+  resume(partitions?: readonly TopicPartition[]): void {
+    this.setPaused(false, partitions)
+  }
+
+  /** Gives running handlers `timeoutMs`, then commits and leaves. Never rejects. */
+  close(timeoutMs: Millis): Promise<void> {
+    this.closing ??= this.shutDown(timeoutMs)
+    this.wakeup.notify()
+    return this.closing
+  }
+
+  private get isClosed(): boolean {
+    return this.closing !== null
+  }
+
+  private takeSlot(): number {
+    const slots = slotsByView.get(this.view) ?? new Set()
+    let slot = 0
+    while (slots.has(slot)) slot += 1
+    slotsByView.set(this.view, slots.add(slot))
+    this.cleanups.push(() => void slots.delete(slot))
+    return slot
+  }
+
+  private async start(): Promise<void> {
+    const { view, member, options } = this
+    void this.watchTopics()
+    // Another error would hide partitions that exist, and `from` would not apply to them.
+    const isKnown = (topic: string): boolean =>
+      view.partitionCount(topic) > 0 || view.topic(topic)?.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+    await this.wakeup.until(() => this.isClosed || options.from.type === 'start' || options.topics.every(isKnown))
+    let isResolved = false
+    if (!this.isClosed) {
+      void this.starts.resolve(this.allPartitions(), options.from).then(() => {
+        isResolved = true
+        this.wakeup.notify()
+      })
+      this.hasStarted = true
+      void member?.run()
+      void this.committer?.run()
+      this.reconcile()
+    }
+    const hasPartitions = (): boolean => (member === null ? options.topics.every(isKnown) : member.target?.length === this.runners.size)
+    const isPlaced = (it: PartitionRunner): boolean => it.state !== 'new' && (member === null || it.committed >= 0)
+    const isReady = (): boolean => isResolved && hasPartitions() && [...this.runners.values()].every(isPlaced)
+    await this.wakeup.until(() => this.isClosed || isReady())
+    if (this.isClosed) throw new OdradekError('CANCELLED', 'The consumer was closed before it was ready.')
+  }
+
+  /** Notices new topics and partitions also while nothing is fetched, and reports the topics that cannot be read. */
+  private async watchTopics(): Promise<void> {
+    const { view, clock } = this
+    const retries = new Retries(clock, this.reporter)
+    let completeAt = clock.mono()
+    while (!this.isClosed) {
+      const refusal = await view.refresh().catch((error: unknown) => error)
+      if (this.isClosed) return
+      const failure = refusal ?? view.failure
+      if (failure === null) retries.onSuccess()
+      const failurePauseMs = failure === null ? null : retries.onFailure(failure)
+      const codes = this.options.topics.map((topic) => ({ topic, code: view.topic(topic)?.errorCode ?? ErrorCode.NONE }))
+      const missing = codes.filter((it) => it.code !== ErrorCode.NONE)
+      if (missing.length === 0) completeAt = clock.mono()
+      const isLasting = clock.mono() - completeAt >= missingTopicQuietMs
+      for (const { topic, code } of missing)
+        if (isLasting || !isRetriable(code)) this.reporter.onError(brokerError(code, `read topic ${topic}`))
+      const pauseMs = missing.length > 0 && !isLasting ? refreshMs.missingTopic : refreshMs.otherwise
+      await this.wakeup.until(() => this.isClosed, failurePauseMs ?? pauseMs)
+    }
+  }
+
+  private allPartitions(): AssignedPartition[] {
+    return this.options.topics.flatMap((topic) => {
+      const { id: topicId = '', leaders = [] } = this.view.topic(topic) ?? {}
+      return leaders.map((_, partition) => ({ topic, topicId, partition }))
+    })
+  }
+
+  private onViewChange(change: ViewChange): void {
+    if (change.type === 'cluster') {
+      this.lose([...this.runners.values()], change.from)
+      this.failures.clear()
+      this.member?.onClusterChanged()
+    }
+    // An older broker takes commits by name, and would apply the old topic's offsets to the new one.
+    else if (change.type === 'recreated') this.lose([...this.runners.values()].filter((it) => it.topic === change.topic))
+    else this.reconcile()
+    this.wakeup.notify()
+  }
+
+  private reconcile(): void {
+    const { member, view } = this
+    if (!this.hasStarted || this.isClosed) return
+    const wanted = new Map((member === null ? this.allPartitions() : (member.target ?? [])).map((it) => [keyOf(it), it]))
+    for (const [key, runner] of this.runners) if (!wanted.has(key) && runner.state !== 'stopping') void this.revoke(runner)
+    for (const key of this.failures.keys()) if (!wanted.has(key) && member?.target !== null) this.failures.delete(key)
+    const added: PartitionRunner[] = []
+    let hasUnknownTopic = false
+    for (const [key, { topicId, partition }] of wanted) {
+      if (this.runners.has(key)) continue
+      const topic = view.topicName(topicId)
+      hasUnknownTopic ||= topic === undefined
+      if (topic === undefined) continue
+      const failures = this.failures.get(key) ?? new Failures({ topic, partition }, this.options, this.clock, this.reporter)
+      const runner = new PartitionRunner({ topic, topicId, partition }, failures, this.runnerDeps)
+      runner.setPaused(this.isPaused !== this.pauseExceptions.has(partitionName(topic, partition)))
+      this.failures.set(key, failures)
+      this.runners.set(key, runner)
+      added.push(runner)
+    }
+    if (hasUnknownTopic) view.invalidate()
+    this.emit('assigned', added)
+    if (added.length > 0) void this.starts.find(added, this.options.group, (runner, start) => this.onStart(runner, start))
+    this.wakeup.notify()
+  }
+
+  private onStart(runner: PartitionRunner, start: Start): void {
+    this.starts.remember(runner, { offset: start.offset })
+    runner.run(start, this.lostHandlers.get(keyOf(runner)))
+    if (runner.isDirty) this.committer?.commitNow()
+    this.wakeup.notify()
+  }
+
+  private onCommitted(runners: readonly PartitionRunner[]): void {
+    for (const it of runners) if (it.state !== 'lost') this.starts.remember(it, { offset: it.committed })
+    this.wakeup.notify()
+  }
+
+  private async revoke(runner: PartitionRunner): Promise<void> {
+    await this.finish([runner], revokeMsMax, () => finalCommitMsMax)
+    if (runner.state === 'lost') return
+    this.remove(runner)
+    this.emit('revoked', [runner])
+    this.member?.heartbeatNow()
+    this.reconcile()
+  }
+
+  /** Stops the runners, waits for their handlers, and commits. */
+  private async finish(runners: readonly PartitionRunner[], handlerMs: Millis, commitMs: () => Millis): Promise<void> {
+    const busy = new Set(runners)
+    for (const runner of runners) {
+      runner.stop()
+      void runner.finished.then(() => busy.delete(runner) && this.wakeup.notify())
+    }
+    const isHolding = (it: PartitionRunner): boolean => it.state !== 'lost' && busy.has(it)
+    await this.wakeup.until(() => !runners.some(isHolding), handlerMs)
+    for (const runner of runners.filter(isHolding)) {
+      const place = `${partitionName(runner.topic, runner.partition)} at offset ${runner.position}`
+      const text = `The handler for ${place} did not finish within ${handlerMs} ms. The record will be handled again.`
+      runner.abandonHandler()
+      this.reporter.onError(new OdradekError('HANDLER_TIMED_OUT', text))
+    }
+    if (this.committer === null) return
+    this.committer.commitNow()
+    await this.wakeup.until(() => !runners.some((it) => it.isDirty), commitMs())
+    for (const { topic, partition } of runners.filter((it) => it.isDirty)) {
+      const text = `The last offset of ${partitionName(topic, partition)} was not committed in time. Some records will be handled again.`
+      this.reporter.onError(new OdradekError('REQUEST_TIMED_OUT', text))
+    }
+  }
+
+  private lose(runners: readonly PartitionRunner[], clusterId = this.view.clusterId): void {
+    for (const runner of runners) {
+      const { position: offset, epochs } = runner
+      if (this.member === null && runner.state !== 'new') this.starts.remember(runner, { offset, epochs }, clusterId)
+      this.remove(runner)
+    }
+    this.emit('lost', runners)
+    this.wakeup.notify()
+  }
+
+  private remove(runner: PartitionRunner): void {
+    const key = keyOf(runner)
+    this.runners.delete(key)
+    runner.lose()
+    let isFinished = false
+    const wakeup = new Wakeup(this.clock)
+    const ended = wakeup.until(() => isFinished, lostHandlerMsMax)
+    void Promise.all([runner.finished, this.lostHandlers.get(key)]).then(() => {
+      isFinished = true
+      wakeup.notify()
+    })
+    this.lostHandlers.set(key, ended)
+    void ended.then(() => this.lostHandlers.get(key) === ended && this.lostHandlers.delete(key))
+  }
+
+  private setPaused(isPaused: boolean, partitions: readonly TopicPartition[] | undefined): void {
+    const { pauseExceptions } = this
+    if (partitions === undefined) {
+      this.isPaused = isPaused
+      pauseExceptions.clear()
+    }
+    for (const { topic, partition } of partitions ?? []) {
+      if (isPaused === this.isPaused) pauseExceptions.delete(partitionName(topic, partition))
+      else pauseExceptions.add(partitionName(topic, partition))
+    }
+    for (const it of this.runners.values()) it.setPaused(this.isPaused !== pauseExceptions.has(partitionName(it.topic, it.partition)))
+  }
+
+  private async shutDown(timeoutMs: Millis): Promise<void> {
+    const deadline = this.clock.mono() + timeoutMs
+    const remainingMs = (): Millis => Math.max(closeStepMsMin, deadline - this.clock.mono())
+    this.starts.close()
+    await this.finish([...this.runners.values()], timeoutMs, remainingMs)
+    const runners = [...this.runners.values()]
+    for (const runner of runners) this.remove(runner)
+    this.emit('revoked', runners)
+    this.committer?.close()
+    // An open transaction would delay the readers of its topics until it times out.
+    void this.transactions?.abort()
+    if (this.hasStarted) await this.member?.leave(remainingMs())
+    this.transactions?.close()
+    for (const cleanup of this.cleanups) cleanup()
+  }
+
+  private emit(type: 'assigned' | 'revoked' | 'lost', runners: readonly PartitionRunner[]): void {
+    const { group } = this.options
+    const partitions = runners.map(({ topic, partition }) => ({ topic, partition }))
+    if (group !== undefined && partitions.length > 0) this.reporter.emit({ type, group, partitions })
+  }
+}

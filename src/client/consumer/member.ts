@@ -1,0 +1,155 @@
+import { backoffMs } from '../../base/backoff.ts'
+import { grouped } from '../../base/grouped.ts'
+import type { Timer } from '../../base/ports.ts'
+import type { Millis, Uuid } from '../../base/units.ts'
+import { check, isRetriableError } from '../../network/client/admin-error.ts'
+import type { ClusterView } from '../../network/client/records/cluster-view.ts'
+import { apis } from '../../protocol/apis.ts'
+import { ErrorCode, isRetriable } from '../../protocol/errors.ts'
+import type { Reporter } from '../events.ts'
+import { Retries } from './retries.ts'
+import { Wakeup } from './wakeup.ts'
+
+export interface PartitionId {
+  readonly topicId: Uuid
+  readonly partition: number
+}
+
+export interface MemberHooks {
+  /** The partitions that are still being processed or committed. */
+  readonly held: () => readonly PartitionId[]
+  readonly onTarget: () => void
+  /** Another member may already have the partitions. */
+  readonly onLost: () => void
+}
+
+/** The coordinator removes a member that takes longer to release a partition. */
+export const rebalanceTimeoutMs: Millis = 300_000
+/** The default session timeout. The protocol does not reveal the group's own. */
+const sessionTimeoutMs: Millis = 45_000
+/** Only a heartbeat reveals a new assignment, so the broker's interval (5 s) would delay each step of a rebalance. */
+const heartbeatBackoff = { firstMs: 25, maxMs: 1_000 }
+const leavePauseMs: Millis = 50
+const joinEpoch = 0
+const leaveEpoch = -1
+const fencedCodes: ReadonlySet<number> = new Set([ErrorCode.FENCED_MEMBER_EPOCH, ErrorCode.UNKNOWN_MEMBER_ID, ErrorCode.GROUP_ID_NOT_FOUND])
+const needs = { version: 1, feature: 'the consumer group protocol of KIP-848 (Kafka 4.0)' }
+
+/**
+ * A member of a KIP-848 group: joining (epoch 0) → member → joining (fenced, session expired, or another cluster). Either state → left.
+ * Every heartbeat carries the whole state, so a lost response or a new coordinator needs no special case.
+ */
+export class Member {
+  readonly groupId: string
+  memberId: string
+  memberEpoch = joinEpoch
+  /** The partitions that the coordinator lets this member have. Null while joining. */
+  target: readonly PartitionId[] | null = null
+  private readonly view: ClusterView
+  private readonly topics: readonly string[]
+  private readonly hooks: MemberHooks
+  private readonly retries: Retries
+  private readonly wakeup: Wakeup
+  private sessionTimer: Timer | null = null
+  private quietHeartbeats = 0
+  private isDue = false
+  private isLeaving = false
+
+  constructor(view: ClusterView, reporter: Reporter, groupId: string, topics: readonly string[], hooks: MemberHooks) {
+    const { clock } = view.client.ports
+    this.view = view
+    this.groupId = groupId
+    this.topics = topics
+    this.hooks = hooks
+    this.memberId = view.client.randomUuid()
+    this.retries = new Retries(clock, reporter)
+    this.wakeup = new Wakeup(clock)
+  }
+
+  /** Never rejects. */
+  async run(): Promise<void> {
+    while (!this.isLeaving) {
+      this.isDue = false
+      const pauseMs = await this.heartbeat().catch((error: unknown) => (this.isLeaving ? 0 : this.retries.onFailure(error)))
+      await this.wakeup.until(() => this.isDue, pauseMs)
+    }
+  }
+
+  heartbeatNow(): void {
+    this.isDue = true
+    this.quietHeartbeats = 0
+    this.wakeup.notify()
+  }
+
+  /** The other cluster can count the same epochs, so only a new id invalidates the requests in flight. */
+  onClusterChanged(): void {
+    this.memberId = this.view.client.randomUuid()
+    this.becomeJoining()
+    this.heartbeatNow()
+  }
+
+  /** Never rejects. If the coordinator stays unreachable, the session expires. */
+  async leave(timeoutMs: Millis): Promise<void> {
+    this.isLeaving = true
+    this.sessionTimer?.cancel()
+    this.heartbeatNow()
+    let isOver = false
+    const send = async (): Promise<void> => {
+      const { groupId, memberId } = this
+      while (!isOver) {
+        const request = this.view.toCoordinator(groupId, apis.consumerGroupHeartbeat, { groupId, memberId, memberEpoch: leaveEpoch })
+        const errorCode = await request.then((it) => it.errorCode, codeOfFailure)
+        if (isRetriable(errorCode)) await this.wakeup.until(() => false, leavePauseMs)
+        else isOver = true
+      }
+      this.wakeup.notify()
+    }
+    void send()
+    await this.wakeup.until(() => isOver, timeoutMs)
+    isOver = true
+  }
+
+  /** Returns the pause before the next one. */
+  private async heartbeat(): Promise<Millis> {
+    const { groupId, memberId, memberEpoch, view } = this
+    const { clock } = view.client.ports
+    // The target counts as owned, because one of its partitions may start before the response arrives.
+    const owned = memberEpoch === joinEpoch ? [] : [...this.hooks.held(), ...(this.target ?? [])]
+    const topicPartitions = [...grouped(owned, (it) => it.topicId)].map(([topicId, own]) => {
+      return { topicId, partitions: [...new Set(own.map((it) => it.partition))] }
+    })
+    const body = { groupId, memberId, memberEpoch, rebalanceTimeoutMs, subscribedTopicNames: this.topics, topicPartitions }
+    const sentAt = clock.mono()
+    const response = await view.toCoordinator(groupId, apis.consumerGroupHeartbeat, body, { needs })
+    if (this.isLeaving || this.memberId !== memberId || this.memberEpoch !== memberEpoch) return 0
+    if (memberEpoch !== joinEpoch && fencedCodes.has(response.errorCode)) {
+      this.becomeJoining()
+      return 0
+    }
+    const isOff = response.errorCode === ErrorCode.UNSUPPORTED_VERSION
+    const detail = isOff ? `the cluster has not enabled ${needs.feature}; it needs group.version=1` : response.errorMessage
+    check(response.errorCode, `${memberEpoch === joinEpoch ? 'join' : 'stay in'} group ${groupId}`, detail)
+    this.retries.onSuccess()
+    this.sessionTimer?.cancel()
+    const sessionMs = Math.max(sessionTimeoutMs, 3 * response.heartbeatIntervalMs)
+    this.sessionTimer = clock.after(Math.max(0, sentAt + sessionMs - clock.mono()), () => this.becomeJoining())
+    this.memberEpoch = response.memberEpoch
+    const assigned = response.assignment?.topicPartitions
+    const target = assigned?.flatMap(({ topicId, partitions }) => partitions.map((partition) => ({ topicId, partition })))
+    if (response.memberEpoch !== memberEpoch || (target !== undefined && target.length !== this.target?.length)) this.quietHeartbeats = 0
+    this.target = target ?? this.target ?? []
+    this.hooks.onTarget()
+    return Math.min(response.heartbeatIntervalMs || Infinity, backoffMs(heartbeatBackoff, this.quietHeartbeats++))
+  }
+
+  private becomeJoining(): void {
+    this.sessionTimer?.cancel()
+    this.memberEpoch = joinEpoch
+    this.target = null
+    this.hooks.onLost()
+  }
+}
+
+function codeOfFailure(error: unknown): number {
+  return isRetriableError(error) ? ErrorCode.NETWORK_EXCEPTION : ErrorCode.UNKNOWN_SERVER_ERROR
+}

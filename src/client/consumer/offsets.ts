@@ -1,0 +1,74 @@
+import { grouped } from '../../base/grouped.ts'
+import { type Epoch, type Offset, partitionName, type TopicPartition } from '../../base/units.ts'
+import { check, onlyResult } from '../../network/client/admin-error.ts'
+import type { ClusterView } from '../../network/client/records/cluster-view.ts'
+import type { GroupMember } from '../../network/client/records/transactional-producer.ts'
+import { apis } from '../../protocol/apis.ts'
+import { ErrorCode } from '../../protocol/errors.ts'
+import type { AssignedPartition } from './types.ts'
+
+export interface Committed {
+  /** -1 if there is none. */
+  readonly offset: Offset
+  readonly leaderEpoch: Epoch
+}
+
+/** Heartbeats use another connection, so that a slow commit does not delay them. */
+const options = { connection: 'offsets' }
+/** Later versions name topics only by id. */
+const offsetFetchByNameMax = 9
+
+function forgetIfMoved(view: ClusterView, groupId: string, errorCode: number): void {
+  if (errorCode === ErrorCode.NOT_COORDINATOR || errorCode === ErrorCode.COORDINATOR_NOT_AVAILABLE) view.forgetCoordinator(groupId)
+}
+
+/** One attempt. The results are keyed by partition name. An offset in an open transaction gives UNSTABLE_OFFSET_COMMIT (KIP-447). */
+export async function fetchOffsets(
+  view: ClusterView,
+  groupId: string,
+  partitions: readonly TopicPartition[],
+): Promise<Map<string, Committed & { readonly errorCode: number }>> {
+  const topics = [...grouped(partitions, (it) => it.topic)].map(([name, own]) => ({
+    name,
+    partitionIndexes: own.map((it) => it.partition),
+  }))
+  const body = { groups: [{ groupId, topics }], requireStable: true }
+  const { groups } = await view.toCoordinator(groupId, apis.offsetFetch, body, { ...options, versionMax: offsetFetchByNameMax })
+  const action = `fetch the offsets of group ${groupId}`
+  const group = onlyResult(groups, action)
+  forgetIfMoved(view, groupId, group.errorCode)
+  check(group.errorCode, action)
+  return new Map(
+    group.topics.flatMap(({ name, partitions: all }) =>
+      all.map(({ partitionIndex, committedOffset: offset, committedLeaderEpoch: leaderEpoch, errorCode }) => {
+        return [partitionName(name, partitionIndex), { offset, leaderEpoch, errorCode }] as const
+      }),
+    ),
+  )
+}
+
+/** One attempt. Returns the error code for each offset, in order. */
+export async function commitOffsets(
+  view: ClusterView,
+  { groupId, memberId, memberEpoch }: GroupMember,
+  offsets: readonly (AssignedPartition & Committed)[],
+): Promise<number[]> {
+  const topics = [...grouped(offsets, (it) => it.topicId)].map(([topicId, own]) => ({
+    topicId,
+    name: own[0]?.topic ?? '',
+    partitions: own.map((it) => {
+      return { partitionIndex: it.partition, committedOffset: it.offset, committedLeaderEpoch: it.leaderEpoch, committedMetadata: '' }
+    }),
+  }))
+  const body = { groupId, memberId, generationIdOrMemberEpoch: memberEpoch, topics }
+  const codes = new Map<string, number>()
+  for (const { name, topicId, partitions } of (await view.toCoordinator(groupId, apis.offsetCommit, body, options)).topics) {
+    for (const { partitionIndex, errorCode } of partitions) {
+      forgetIfMoved(view, groupId, errorCode)
+      codes.set(partitionName(name || topicId, partitionIndex), errorCode)
+    }
+  }
+  return offsets.map(({ topic, topicId, partition }) => {
+    return codes.get(partitionName(topicId, partition)) ?? codes.get(partitionName(topic, partition)) ?? ErrorCode.UNKNOWN_SERVER_ERROR
+  })
+}

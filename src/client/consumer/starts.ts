@@ -1,0 +1,128 @@
+import { grouped } from '../../base/grouped.ts'
+import { partitionName } from '../../base/units.ts'
+import { brokerError } from '../../network/client/admin-error.ts'
+import type { ClusterView } from '../../network/client/records/cluster-view.ts'
+import { type Position, resolvePosition } from '../../network/client/records/positions.ts'
+import { ReadEpochs } from '../../network/client/records/read-epochs.ts'
+import { ErrorCode } from '../../protocol/errors.ts'
+import type { Reporter } from '../events.ts'
+import { fetchOffsets } from './offsets.ts'
+import { type PartitionRunner, reportReset, type Start } from './partition-runner.ts'
+import { Retries } from './retries.ts'
+import type { AssignedPartition } from './types.ts'
+import { Wakeup } from './wakeup.ts'
+
+interface Known extends Start {
+  readonly topicId: string
+  readonly clusterId: string | null
+}
+
+/**
+ * Decides where a partition starts: at the group's committed offset, else at this consumer's last position, else at `from`, else at the
+ * start of the log. `from` applies only to the partitions that exist when the consumer starts, because every record of a later one is new.
+ */
+export class Starts {
+  private readonly view: ClusterView
+  private readonly reporter: Reporter
+  private readonly wakeup: Wakeup
+  /** By partition name. */
+  private readonly known = new Map<string, Known>()
+  private readonly resolving = new Set<string>()
+  private isClosed = false
+
+  constructor(view: ClusterView, reporter: Reporter) {
+    this.view = view
+    this.reporter = reporter
+    this.wakeup = new Wakeup(view.client.ports.clock)
+  }
+
+  /** Fixes the meaning of `from` now, however late the partitions are assigned. Never rejects. */
+  async resolve(partitions: readonly AssignedPartition[], from: Position): Promise<void> {
+    if (from.type === 'start') return
+    for (const { topic, partition } of partitions) this.resolving.add(partitionName(topic, partition))
+    const byLeader = grouped(partitions, (it) => this.view.leaderOf(it).id)
+    await Promise.all([...byLeader.values()].map((own) => this.resolveTogether(own, from)))
+  }
+
+  remember({ topic, partition, topicId }: AssignedPartition, start: Start, clusterId = this.view.clusterId): void {
+    this.known.set(partitionName(topic, partition), { ...start, topicId, clusterId })
+  }
+
+  /** Calls `onStart` for each runner that is still new when its start is known. Never rejects. */
+  async find(runners: readonly PartitionRunner[], group: string | undefined, onStart: (runner: PartitionRunner, start: Start) => void) {
+    const useKnown = async (runner: PartitionRunner): Promise<void> => {
+      await this.wakeup.until(() => this.isClosed || !this.resolving.has(partitionName(runner.topic, runner.partition)))
+      if (runner.state === 'new') onStart(runner, this.withoutCommit(runner, group !== undefined))
+    }
+    if (group === undefined) return void (await Promise.all(runners.map(useKnown)))
+    const pending = new Set(runners)
+    await this.retrying(async () => {
+      for (const runner of pending) if (runner.state !== 'new') pending.delete(runner)
+      if (pending.size === 0) return
+      const results = await fetchOffsets(this.view, group, [...pending])
+      let failure: Error | null = null
+      for (const runner of pending) {
+        const name = partitionName(runner.topic, runner.partition)
+        const { offset = -1, leaderEpoch = -1, errorCode = ErrorCode.UNKNOWN_SERVER_ERROR } = results.get(name) ?? {}
+        if (errorCode !== ErrorCode.NONE) failure = brokerError(errorCode, `fetch the offset of group ${group} in ${name}`)
+        if (errorCode !== ErrorCode.NONE) continue
+        pending.delete(runner)
+        const epochs = new ReadEpochs()
+        epochs.onBatch(leaderEpoch, offset)
+        if (offset < 0) void useKnown(runner)
+        else if (runner.state === 'new') onStart(runner, { offset, epochs, isCommitted: true })
+      }
+      if (failure !== null) throw failure
+    })
+  }
+
+  close(): void {
+    this.isClosed = true
+    this.wakeup.notify()
+  }
+
+  private withoutCommit(runner: PartitionRunner, hasGroup: boolean): Start {
+    const { topic, partition, topicId } = runner
+    const known = this.known.get(partitionName(topic, partition))
+    if (known === undefined || known.offset === null) return { offset: null }
+    const { offset, epochs } = known
+    if (known.topicId === topicId) return epochs === undefined ? { offset } : { offset, epochs }
+    if (known.clusterId === this.view.clusterId) {
+      reportReset(this.reporter, { topic, partition, from: offset, to: 0 }, 'recreated')
+      return { offset: null }
+    }
+    // A mirror keeps offsets and leader epochs, so the epochs show where the sites diverge. Without them, any record may be new.
+    if (hasGroup || epochs === undefined || epochs.latest < 0) return { offset: null }
+    const copied = { epoch: this.view.leaderOf(runner).epoch - 1, endOffset: offset }
+    const to = copied.epoch < 0 ? offset : epochs.divergingOffset(copied)
+    if (to < offset) reportReset(this.reporter, { topic, partition, from: offset, to }, 'truncated')
+    epochs.truncateFrom(to)
+    return { offset: to, epochs }
+  }
+
+  private async resolveTogether(partitions: readonly AssignedPartition[], from: Position): Promise<void> {
+    const { view } = this
+    await this.retrying(async () => {
+      const isCurrent = ({ topic, topicId }: AssignedPartition): boolean =>
+        view.topic(topic)?.id === topicId && view.topic(topic)?.errorCode !== ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+      const current = partitions.filter(isCurrent)
+      const resolved = await resolvePosition(view.client, current, from, { readCommitted: true })
+      for (const [at, it] of current.entries()) this.remember(it, { offset: resolved[at]?.offset ?? null })
+    })
+    for (const { topic, partition } of partitions) this.resolving.delete(partitionName(topic, partition))
+    this.wakeup.notify()
+  }
+
+  private async retrying(attempt: () => Promise<void>): Promise<void> {
+    const retries = new Retries(this.view.client.ports.clock, this.reporter)
+    while (!this.isClosed) {
+      try {
+        return await attempt()
+      } catch (error) {
+        if (this.isClosed) return
+        this.view.invalidate()
+        await this.wakeup.until(() => this.isClosed, retries.onFailure(error))
+      }
+    }
+  }
+}

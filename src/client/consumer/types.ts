@@ -1,0 +1,42 @@
+import type { Offset, TopicPartition, Uuid } from '../../base/units.ts'
+import type { Position } from '../../network/client/records/positions.ts'
+import type { ConsumedRecord, RecordToProduce } from '../../network/client/records/topic-record.ts'
+
+export interface ConsumerOptions {
+  readonly group?: string | undefined
+  readonly topics: readonly string[]
+  readonly from: Position
+  readonly deadLetterTopic?: string | undefined
+  readonly attempts?: number | undefined
+  /** Requires `group`. */
+  readonly exactlyOnce?: boolean | undefined
+  readonly batches?: boolean | undefined
+}
+
+export interface RawContext {
+  readonly signal: AbortSignal
+  readonly attempt: number
+  /** With `exactlyOnce`: buffers records for the transaction that commits the offset. Throws once the handler has ended. */
+  readonly stage: ((topic: string, records: readonly RecordToProduce[]) => void) | null
+}
+
+/** Handles `records[from]` up to, but without, `records[to]`. It may throw, or return a promise. */
+export type RawHandler = (records: readonly ConsumedRecord[], from: number, to: number, context: RawContext) => unknown
+
+/** A partition of one incarnation of a topic. */
+export interface AssignedPartition extends TopicPartition {
+  readonly topicId: Uuid
+}
+
+/** The offsets of the records of one handler call. */
+export interface OffsetSpan {
+  readonly offset: Offset
+  readonly endOffset: Offset
+}
+
+/** Records that a successful handler call has sent, and that await a transaction. */
+export interface Output {
+  readonly topic: string
+  readonly records: readonly RecordToProduce[]
+  readonly input: OffsetSpan
+}
