@@ -14,7 +14,12 @@ function record(value: string, key: string | null = 'k') {
 }
 
 async function cluster(nodes: number, configs: Record<string, string> = {}, options: ProducerOptions = {}) {
-  const properties = { 'transaction.state.log.num.partitions': '1', 'auto.create.topics.enable': 'false' }
+  const properties = {
+    'transaction.state.log.num.partitions': '1',
+    'transaction.state.log.replication.factor': '1',
+    'transaction.state.log.min.isr': '1',
+    'auto.create.topics.enable': 'false',
+  }
   const world = new ClusterWorld(nodes, 1, properties, { network: { latencyMs: 1 } })
   await world.startAll()
   await createTopic(world, 't', nodes, configs)
@@ -28,7 +33,7 @@ async function committed(world: ClusterWorld): Promise<string[]> {
   await world.clock.advance(500)
   const values: string[] = []
   const read = async (): Promise<void> => {
-    for await (const page of readRecords(world.admin(), { topics: ['t'], from: { type: 'start' }, toEnd: true, readCommitted: true }))
+    for await (const page of readRecords(world.admin(), { topic: 't', from: { type: 'start' }, toEnd: true, readCommitted: true }))
       values.push(...page.records.map((it) => String(it.value)))
   }
   await world.run(read())

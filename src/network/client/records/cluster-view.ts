@@ -1,6 +1,6 @@
 import { addressOf } from '../../../base/address.ts'
 import { backoffMs } from '../../../base/backoff.ts'
-import { type Millis, NO_EPOCH, NO_NODE, type NodeId, type TopicPartition } from '../../../base/units.ts'
+import { type Millis, NO_EPOCH, NO_NODE, NO_UUID, type NodeId, type TopicPartition } from '../../../base/units.ts'
 import { type Api, apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { isFromIsolatedBroker } from '../../../protocol/isolated-broker.ts'
@@ -311,7 +311,7 @@ export class ClusterView {
   }
 
   private updateTopic(
-    { name, topicId: id, errorCode, partitions }: MetadataResponse['topics'][number],
+    { name, topicId, errorCode, partitions }: MetadataResponse['topics'][number],
     now: Millis,
     changes: ViewChange[],
   ): void {
@@ -319,6 +319,8 @@ export class ClusterView {
     const known = this.topics.get(name) ?? { id: '', formerId: '', leaders: [], errorCode }
     if (errorCode !== ErrorCode.NONE || partitions.length === 0)
       return void this.topics.set(name, { ...known, errorCode: errorCode || ErrorCode.LEADER_NOT_AVAILABLE })
+    // A site that redirects its clients may not know the destination's topic ids.
+    const id = topicId === NO_UUID ? known.id : topicId
     let leaders = partitions
       .toSorted((a, b) => a.partitionIndex - b.partitionIndex)
       .map(({ leaderId, leaderEpoch }): Leader => {

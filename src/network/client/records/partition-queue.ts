@@ -216,8 +216,7 @@ export class PartitionQueue implements TopicPartition {
     const error = this.errorOf(outcome)
     const isTooLarge = tooLargeCodes.has(errorCode)
     const hasDoubt = first.isInDoubt || (settings.isTransactional && this.batches.some((it) => it.isInDoubt))
-    if (outcome.error === undefined && (isRetriable(errorCode) || errorCode === ErrorCode.CONCURRENT_TRANSACTIONS))
-      return this.backOff(this.route, error, now)
+    if (outcome.error === undefined && isRetriable(errorCode)) return this.backOff(this.route, error, now)
     if (hasDoubt) {
       for (const batch of this.batches) if (batch === first || batch.isInDoubt) batch.failAll(error)
     } else if (lostStateCodes.has(errorCode) && !settings.isTransactional) {

@@ -348,7 +348,7 @@ export class TransactionalProducer {
       try {
         return await attempt()
       } catch (error) {
-        if (!(isRetriableError(error) || hasCode(error, 'CONCURRENT_TRANSACTIONS')) || client.ports.clock.mono() >= deadline) throw error
+        if (!isRetriableError(error) || client.ports.clock.mono() >= deadline) throw error
         if (error.code !== 'CONCURRENT_TRANSACTIONS') this.options.onRetry?.(error)
       }
       await client.sleep(backoffMs(retryBackoff, retries))
