@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { callClusterRegistry } from '../../dist/admin/schema-registry/cluster-registry.js'
 import { AdminClient } from '../../dist/network/client/admin-client.js'
-import { Producer } from '../../dist/network/client/records/producer.js'
+import { TopicWriter } from '../../dist/network/client/records/topic-writer.js'
 import { parseClientProperties } from '../../dist/config/client-security.js'
 import { systemPorts } from '../../dist/node/system/ports.js'
 import { apis } from '../../dist/protocol/apis.js'
@@ -26,7 +26,7 @@ export function superUserOf(cluster) {
 export async function createData(admin, { topic, group, value }) {
   const topics = [{ name: topic, numPartitions: 2, replicationFactor: -1 }]
   await admin.toController(apis.createTopics, { topics, timeoutMs: admin.brokerTimeoutMs })
-  const producer = await Producer.open(admin, { topic })
+  const producer = await TopicWriter.open(admin, { topic })
   producer.append({ partition: 1, key: null, value: Buffer.from(value), headers: [] }, 1)
   await producer.flush()
   const offsets = [{ name: topic, partitions: [{ partitionIndex: 1, committedOffset: 1 }] }]
