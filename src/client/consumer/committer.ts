@@ -172,8 +172,7 @@ export class Committer {
       await transactions.sendAll(topic, records)
       return null
     } catch (error) {
-      // The other sends of the transaction fail with the same code.
-      const isCause = error instanceof SendError && !error.message.includes('The transaction has failed')
+      const isCause = error instanceof SendError && !error.isSecondary
       if (isCause && refusedRecordCodes.includes(error.code)) runner.failures.add(input, error)
       return error
     }

@@ -9,7 +9,7 @@ import { apiVersionsVersion, software } from '../negotiation.ts'
 import type { ClusterView } from './cluster-view.ts'
 import type { ProducerIdentity } from './partition-queue.ts'
 import { Producer, type ProducerOptions } from './producer.ts'
-import { SendError, type SendResult, TransactionError } from './send-error.ts'
+import { FailedTransactionError, SendError, type SendResult, TransactionError } from './send-error.ts'
 import type { RecordToProduce } from './topic-record.ts'
 
 export interface TransactionalProducerOptions extends ProducerOptions {
@@ -215,9 +215,10 @@ export class TransactionalProducer {
   private call<T>(start: (transaction: Transaction) => Promise<T>): Promise<T> {
     const transaction = this.current
     if (transaction?.isOpen !== true) return Promise.reject(new SendError('INVALID_TXN_STATE', 'The transaction has ended.', 'no'))
-    const { failure } = transaction
-    if (failure !== null)
-      return Promise.reject(new SendError(failure.code, `The transaction has failed: ${failure.message}`, 'no', { cause: failure }))
+    if (transaction.failure !== null) {
+      const cause = new FailedTransactionError(transaction.failure)
+      return Promise.reject(new SendError(cause.code, cause.message, 'no', { cause }))
+    }
     transaction.isEmpty = false
     const result = start(transaction)
     const settled: Promise<void> = result.then(
@@ -231,8 +232,7 @@ export class TransactionalProducer {
   private fail(transaction: Transaction, cause: OdradekError): void {
     if (transaction.failure !== null) return
     transaction.failure = cause
-    if (transaction === this.current)
-      this.producer.failAll(new OdradekError(cause.code, `The transaction has failed: ${cause.message}`, { cause }))
+    if (transaction === this.current) this.producer.failAll(new FailedTransactionError(cause))
   }
 
   private async rollBack(transaction: Transaction, cause: OdradekError, sendsAbort: boolean): Promise<void> {
