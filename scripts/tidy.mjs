@@ -221,6 +221,7 @@ for (const cycle of importCycles(importsByFile)) {
 const ENTRIES = new Set([
   'api/index.ts',
   'cli/embedded-node.ts',
+  'client/node/index.ts',
   'kafkajs/index.ts',
   'testing/index.ts',
   'testing/cluster-thread.ts',

@@ -51,14 +51,14 @@ function bundleForCodeCache(build, entry, exports) {
   )
 }
 
-/** The directories of `odradek`, `odradek/kafkajs` and `odradek/testing`. */
-const libraries = ['api', 'kafkajs', 'testing']
+/** The directories of `odradek`, `odradek/client`, `odradek/kafkajs` and `odradek/testing`. */
+const libraries = { api: 'api', client: 'client/node', kafkajs: 'kafkajs', testing: 'testing' }
 
 /** A library's declarations as one file, because CommonJS declarations cannot import those of an ES module. */
-function declarationsOf(library) {
-  const read = (name) => readFileSync(join(dist, library, `${name}.d.ts`), 'utf8')
-  return read('index').replaceAll(/^(import|export) type .* from '\.\/types\.[jt]s';$/gm, (_, kind) =>
-    kind === 'export' ? read('types') : '',
+function declarationsOf(directory) {
+  const read = (name) => readFileSync(join(dist, directory, `${name}.d.ts`), 'utf8')
+  return read('index').replaceAll(/^(import|export) type .* from '(\.\.?\/types)\.[jt]s';$/gm, (_, kind, path) =>
+    kind === 'export' ? read(path) : '',
   )
 }
 
@@ -70,7 +70,7 @@ export function bundle() {
   const app = join(dist, 'app')
   rmSync(app, { recursive: true, force: true })
   mkdirSync(app)
-  for (const name of libraries) writeFileSync(join(app, `${name}.d.cts`), declarationsOf(name))
+  for (const [name, directory] of Object.entries(libraries)) writeFileSync(join(app, `${name}.d.cts`), declarationsOf(directory))
   copyFileSync(join(app, 'testing.d.cts'), join(app, 'testing.d.ts'))
   const build = (entries, options) =>
     esbuild().buildSync({
@@ -88,8 +88,8 @@ export function bundle() {
     build([entry], { splitting: true, entryNames: '[name]', outdir: app, external: ['*/server-command.js'] })
   for (const [entry, exports] of Object.entries(cachedEntries)) bundleForCodeCache(build, entry, exports)
   // Jest's loader can neither require an ES module nor run import(), so the libraries are also compiled to CommonJS.
-  for (const name of libraries)
-    build([`${name}/index.js`], {
+  for (const [name, directory] of Object.entries(libraries))
+    build([`${directory}/index.js`], {
       format: 'cjs',
       supported: { 'dynamic-import': false },
       define: { 'import.meta.url': 'moduleUrl' },

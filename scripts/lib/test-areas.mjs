@@ -75,6 +75,7 @@ export const areas = {
   'src/cli/cluster/': [runbooks],
   'src/cli/dev/': ['test/cli/dev-', 'test/system/examples/first-minutes'],
   'src/cli/kafka-tools/': ['test/node/deploy/scripts'],
+  'src/client/': ['test/api/client', 'test/system/examples/', 'test/broker/clients/'],
   'src/controller/': ['test/controller/', `${compat}controller-tools`, ...failover, 'test/system/mixed/'],
   'src/coordinators/groups/': groups,
   'src/coordinators/share/': shareGroups,

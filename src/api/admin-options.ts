@@ -2,6 +2,7 @@ import { optional } from '../admin/arguments/checks.ts'
 import { parseAddresses } from '../base/address.ts'
 import { type ClientSecurity, parseClientProperties } from '../config/client-security.ts'
 import { withJavaNames } from '../config/librdkafka-properties.ts'
+import type { ConfigLayer } from '../config/primitives.ts'
 import type { AdminClientOptions } from '../network/client/admin-client.ts'
 import { readClientProperties } from '../node/client-properties.ts'
 import { StartProblem } from '../node/exit-codes.ts'
@@ -11,8 +12,18 @@ import type { AdminOptions } from './index.ts'
 
 const securityKey = /^(?:ssl\.|sasl\.|security\.protocol$)/
 
+export const adminKeys = ['bootstrapServers', 'config', 'configFile', 'timeoutMs'] as const
+
+interface Connection extends AdminClientOptions {
+  /** The registry's properties in `configFile`. */
+  readonly schemaRegistryOptions: () => ConfigLayer
+}
+
 export function clientOptionsOf(options: AdminOptions): AdminClientOptions {
-  const given = check.options('the options of connectAdmin', options, ['bootstrapServers', 'config', 'configFile', 'timeoutMs'])
+  return connectionOf(check.options('the options of connectAdmin', options, adminKeys))
+}
+
+export function connectionOf(given: { readonly [Key in (typeof adminKeys)[number]]?: unknown }): Connection {
   const config = optional(given.config, (it) => check.properties('options.config', it))
   const configFile = optional(given.configFile, (it) => check.string('options.configFile', it))
   const timeoutMs = Math.ceil(check.timeout(given.timeoutMs, 1))
@@ -21,14 +32,14 @@ export function clientOptionsOf(options: AdminOptions): AdminClientOptions {
   if (bootstrap === null) throw check.error('options.bootstrapServers: expected one or more host:port addresses.')
   if (config !== undefined && configFile !== undefined) throw check.error('Pass either config or configFile, not both.')
   try {
-    return { bootstrap, timeoutMs, security: configFile === undefined ? securityOf(config ?? {}) : readSecurity(configFile) }
+    if (configFile === undefined)
+      return { bootstrap, timeoutMs, security: securityOf(config ?? {}), schemaRegistryOptions: () => new Map() }
+    const reporting = { warn: (message: string) => process.emitWarning(message), errorOf: check.error }
+    const { security, schemaRegistryOptions } = readClientProperties(configFile, process.env, reporting)
+    return { bootstrap, timeoutMs, security, schemaRegistryOptions }
   } catch (error) {
     throw error instanceof StartProblem ? check.error(error.message) : error
   }
-}
-
-function readSecurity(path: string): ClientSecurity {
-  return readClientProperties(path, process.env, { warn: (message) => process.emitWarning(message), errorOf: check.error }).security
 }
 
 function securityOf(config: Readonly<Record<string, string>>): ClientSecurity {

@@ -1,6 +1,9 @@
 import { createRequire } from 'node:module'
 
-const requireFromHere = createRequire(import.meta.url)
+/** In an application that is bundled as CommonJS, `import.meta` is empty, and packages are found from the bundle's file. */
+export function packageLoader(): NodeJS.Require {
+  return createRequire((import.meta.url as string | undefined) ?? __filename)
+}
 
 let beforeLoading: (name: string) => void = () => {}
 
@@ -24,7 +27,7 @@ export function lazyPackage<T>(name: string, toError: (error: unknown) => unknow
     if (loaded === undefined) {
       prepareToLoad(name)
       try {
-        loaded = requireFromHere(name) as T
+        loaded = packageLoader()(name) as T
       } catch (error) {
         throw toError(error)
       }

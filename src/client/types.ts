@@ -16,13 +16,14 @@ export interface ConnectOptions {
   readonly timeoutMs?: Duration | undefined
   /** The name of this application in the cluster's logs, quotas and group descriptions. */
   readonly clientId?: string | undefined
+  /** Default: `lz4` for the batches that gain from it. */
   readonly compression?: Compression | undefined
-  /** The memory for unacknowledged records. When it is used up, `send` waits. */
+  /** The memory for unacknowledged records. When it is used up, `send` waits. Default: 32 MiB. */
   readonly bufferBytes?: number | undefined
   /** The time for one `send`, including its retries. Default: 2 min. */
   readonly sendTimeoutMs?: Duration | undefined
-  /** The registry of `avro()`, `protobuf()` and `jsonSchema()`: a URL, or several for one registry. Default: the cluster's own. */
-  readonly schemaRegistry?: string | readonly string[] | undefined
+  /** The registry of `avro()`, `protobuf()` and `jsonSchema()`: its URLs, or Confluent's properties. Default: the cluster's own. */
+  readonly schemaRegistry?: string | readonly string[] | Readonly<Record<string, string>> | undefined
   /** Cancels `connect`, and later closes the client. */
   readonly signal?: AbortSignal | undefined
   /** Receives the problems that no call reports. Default: a line on standard error. */
@@ -60,9 +61,9 @@ export interface CloseOptions {
   readonly timeoutMs?: Duration | undefined
 }
 
-export interface Send {
-  <T extends TopicRef>(topic: T, record: RecordFor<T>, options?: SendOptions): Promise<SendResult>
-  <T extends TopicRef>(topic: T, records: readonly RecordFor<T>[], options?: SendOptions): Promise<SendResult[]>
+export interface Send<One = SendResult, Many = SendResult[]> {
+  <T extends TopicRef>(topic: T, record: RecordFor<T>, options?: SendOptions): Promise<One>
+  <T extends TopicRef>(topic: T, records: readonly RecordFor<T>[], options?: SendOptions): Promise<Many>
 }
 
 export interface SendOptions {
@@ -132,8 +133,8 @@ export interface HandlerContext {
   readonly signal: AbortSignal
   /** Counts from 1. */
   readonly attempt: number
-  /** With `exactlyOnce`, it is part of the transaction that commits the offset. */
-  readonly send: Send
+  /** With `exactlyOnce`, it is part of the transaction that commits the offset, and writes after the handler has resolved. */
+  readonly send: Send<unknown, unknown>
 }
 
 export interface Consumer {
@@ -167,6 +168,14 @@ export interface Codec<Input, Output = Input> {
 export interface CodecContext {
   readonly topic: string
   readonly part: 'key' | 'value'
+  readonly headers: IncomingRecord['rawHeaders']
+}
+
+export interface RegistryCodecOptions {
+  /** The application's own schema, which `send` registers if it is new. Default: the subject's latest version. */
+  readonly schema?: string | object | undefined
+  /** Default: the topic's name with `-key` or `-value`. */
+  readonly subject?: string | undefined
 }
 
 /** A topic with the codecs of its records. `topic()` creates it. */

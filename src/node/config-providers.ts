@@ -3,7 +3,7 @@ import { basename, isAbsolute, join, resolve, sep } from 'node:path'
 import type { Environment } from '../config/environment.ts'
 import type { ConfigProvider, Lookup, ProviderContext } from '../config/references.ts'
 import { StartProblem } from './exit-codes.ts'
-import { metaPropertiesName } from './log-directories.ts'
+import { metaPropertiesName } from './meta-properties-name.ts'
 import { readProperties } from './properties-file.ts'
 import { decodeText } from './text-encoding.ts'
 

@@ -5,8 +5,8 @@ import { burstPartitionsMin } from '../broker/context/broker-options.ts'
 import type { ServerConfig } from '../config/server-config.ts'
 import { CheckpointError, cleanShutdownName, parseMetaProperties, type DirectoryIdentity } from '../log/checkpoints.ts'
 import { exitCodes, StartProblem } from './exit-codes.ts'
+import { metaPropertiesName } from './meta-properties-name.ts'
 
-export const metaPropertiesName = 'meta.properties'
 const lockName = '.lock'
 
 /** All data directories of a node, without duplicates, starting with the metadata log directory. */

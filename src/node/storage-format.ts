@@ -10,7 +10,8 @@ import { metadataTopic } from '../metadata/quorum/metadata-log.ts'
 import { exitCodes, StartProblem, usageProblem } from './exit-codes.ts'
 import { initialFeatures } from './feature-arguments.ts'
 import { hasDynamicQuorum, type InitialControllers, initialVoters } from './initial-controllers.ts'
-import { directoriesOf, metaPropertiesName, readIdentity } from './log-directories.ts'
+import { directoriesOf, readIdentity } from './log-directories.ts'
+import { metaPropertiesName } from './meta-properties-name.ts'
 import { scramRecords } from './scram-arguments.ts'
 
 export type StoragePorts = Pick<Ports, 'clock' | 'disk' | 'entropy'>

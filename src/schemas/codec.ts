@@ -30,6 +30,12 @@ export interface SchemaCodec {
   takesArrays(messageName?: string): boolean
 }
 
+/** Like SchemaCodec, for the JavaScript values of an application. Its methods throw errors of any class. */
+export interface ValueCodec {
+  decode(payload: Buffer, messageIndexes?: readonly number[]): unknown
+  encode(value: unknown): EncodedPayload
+}
+
 /** A schema, a payload or JSON input is invalid, or exceeds a limit. */
 export class SchemaError extends Error {
   override readonly name = 'SchemaError'

@@ -2,7 +2,7 @@
 import type { SchemaCodec } from '../../schemas/codec.ts'
 import { oneOrAll } from '../../schemas/markers.ts'
 import type { Schema } from './registry-client.ts'
-import { joinMessageIndexes, splitMessageIndexes } from './wire-format.ts'
+import { joinMessageIndexes, splitMessageIndexes, startsWithMessageIndexes } from './wire-format.ts'
 
 /** Bytes cross threads as Latin-1 text, because cloning a Buffer copies all of its underlying memory. */
 export type CodecTask = { readonly schema: Schema; readonly message: string | undefined } & (
@@ -18,9 +18,6 @@ interface Decoding {
   readonly prefixed: string | undefined
   readonly bare: string | undefined
 }
-
-/** The tag of field 1. A lower first byte can only be a count of message indexes. */
-const protobufTagMin = 8
 
 export function convert(codec: SchemaCodec, task: CodecTask): string {
   if (task.type === 'compile') return ''
@@ -47,9 +44,8 @@ function decode(codec: SchemaCodec, task: CodecTask & Decoding): string {
   return oneOrAll(readings)
 }
 
-/** @kafkajs/confluent-schema-registry writes no message indexes. */
 function decodeIndexed(codec: SchemaCodec, body: Buffer, message: string | undefined): string {
-  const isIndexed = (body[0] ?? protobufTagMin) < protobufTagMin
+  const isIndexed = startsWithMessageIndexes(body)
   try {
     const { payload, messageIndexes } = splitMessageIndexes(body)
     return codec.decode(payload, isIndexed ? (message ?? messageIndexes) : messageIndexes)

@@ -1,5 +1,5 @@
 // Confluent's wire format: a magic byte, a schema id or GUID, and for Protobuf the message indexes. They precede the payload, or are in a header.
-import type { ConsumedRecord } from '../../network/client/records/topic-record.ts'
+import type { ConsumedRecord, RawHeader } from '../../network/client/records/topic-record.ts'
 import { SchemaError } from '../../schemas/codec.ts'
 import type { FieldName, SchemaId } from '../records/decoded-record.ts'
 
@@ -9,6 +9,7 @@ const idPrefixBytes = 5
 const guidPrefixBytes = 17
 const messageIndexesMax = 100
 const indexBytesMax = 4
+const protobufTagMin = 8
 
 export interface Frame {
   readonly id: SchemaId
@@ -19,8 +20,11 @@ export interface Frame {
 /** Null if the field names no schema. Ids start at 1, so a small big-endian integer is not mistaken for a frame. */
 export function frameOf(record: ConsumedRecord, name: FieldName): Frame | null {
   const field = record[name]
-  if (field === null) return null
-  const header = record.headers.findLast((it) => it.key.equals(schemaIdHeaders[name]))?.value
+  return field === null ? null : frameIn(field, name, record.headers)
+}
+
+export function frameIn(field: Buffer, name: FieldName, headers: readonly RawHeader[]): Frame | null {
+  const header = headers.findLast((it) => it.key.equals(schemaIdHeaders[name]))?.value
   const bytes = header ? Buffer.concat([header, field]) : field
   const { length } = header ?? field
   if (bytes[0] === 0 && length >= idPrefixBytes && bytes.readInt32BE(1) > 0)
@@ -55,6 +59,11 @@ export function splitMessageIndexes(body: Buffer): { readonly messageIndexes: nu
   }
   const path = Array.from({ length: next(messageIndexesMax) }, () => next())
   return { messageIndexes: path.length === 0 ? [0] : path, payload: body.subarray(at) }
+}
+
+/** @kafkajs/confluent-schema-registry writes no message indexes. A first byte below the tag of field 1 can only be their count. */
+export function startsWithMessageIndexes(body: Buffer): boolean {
+  return (body[0] ?? protobufTagMin) < protobufTagMin
 }
 
 export function joinMessageIndexes(messageIndexes: readonly number[], payload: Buffer): Buffer {

@@ -13,7 +13,8 @@ import {
 import { metadataTopic } from '../../metadata/quorum/metadata-log.ts'
 import { MIGRATED_BROKER_EPOCH } from '../../metadata/zookeeper/znodes/kafka/cluster.ts'
 import { exitCodes, StartProblem } from '../exit-codes.ts'
-import { directoriesOf, metaPropertiesName, readIdentity } from '../log-directories.ts'
+import { directoriesOf, readIdentity } from '../log-directories.ts'
+import { metaPropertiesName } from '../meta-properties-name.ts'
 
 const runningName = '.odradek_running'
 

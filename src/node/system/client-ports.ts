@@ -5,6 +5,11 @@ import { systemHttp } from './http.ts'
 import { SystemNetwork } from './network.ts'
 
 /** The real ports for an admin client. Failures reach the user as an operation's error, so the network's log is dropped. */
-export function clientPorts(): PeerPorts {
-  return { clock: new SystemClock(), entropy: new SystemEntropy(), http: systemHttp, network: new SystemNetwork({ write: () => {} }) }
+export function clientPorts({ unref = false } = {}): PeerPorts {
+  return {
+    clock: new SystemClock(),
+    entropy: new SystemEntropy(),
+    http: systemHttp,
+    network: new SystemNetwork({ write: () => {} }, { unref }),
+  }
 }

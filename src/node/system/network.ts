@@ -47,6 +47,8 @@ export interface SystemNetworkOptions {
   /** Outgoing connections are counted in it, but never refused. */
   readonly budget?: ConnectionBudget
   readonly descriptors?: DescriptorShortage
+  /** Outgoing connections do not keep the process alive. */
+  readonly unref?: boolean
 }
 
 export interface SystemListener extends Listener {
@@ -65,6 +67,7 @@ export class SystemNetwork implements Network {
   private readonly shared: SocketBuffers
   private readonly budget: ConnectionBudget | undefined
   private readonly descriptors: DescriptorShortage | undefined
+  private readonly unref: boolean
 
   /** `buffers` is shared with the disk whose data this network sends. */
   constructor(log: Log, options: SystemNetworkOptions = {}) {
@@ -77,6 +80,7 @@ export class SystemNetwork implements Network {
     this.tlsStores = new SystemTlsStores({ clock: this.clock, log })
     this.budget = budget
     this.descriptors = descriptors
+    this.unref = options.unref ?? false
   }
 
   async dial(host: string, port: number, { timeoutMs, handshakeTimeoutMs, tls }: DialOptions): Promise<Connection> {
@@ -113,6 +117,7 @@ export class SystemNetwork implements Network {
         ...reading,
         ...(resolved === null ? {} : { autoSelectFamily: true, lookup: lookupOf(resolved) }),
       })
+      if (this.unref) socket.unref()
       if (resolved !== null && resolved.age !== 'fresh') this.closeIfMoved(socket, host, resolved)
       this.budget?.add('node', 1)
       socket.once('close', () => this.budget?.add('node', -1))

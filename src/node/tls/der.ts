@@ -1,6 +1,6 @@
-import forge from 'node-forge'
+import { type Asn1, asn1, type TagClass, util } from './forge.ts'
 
-export type Asn1 = forge.asn1.Asn1
+export type { Asn1 }
 
 /** The bytes do not have the expected structure. */
 export class FormatError extends Error {
@@ -31,14 +31,14 @@ const parseOptions = { strict: true, parseAllBytes: true, decodeBitStrings: fals
 /** Parses DER or BER. @throws FormatError */
 export function decode(bytes: Buffer): Asn1 {
   try {
-    return Reflect.apply(forge.asn1.fromDer, undefined, [bytes.toString('latin1'), parseOptions])
+    return Reflect.apply(asn1.fromDer, undefined, [bytes.toString('latin1'), parseOptions])
   } catch {
     throw new FormatError('it is truncated or corrupt')
   }
 }
 
 export function encode(value: Asn1): Buffer {
-  return Buffer.from(forge.asn1.toDer(value).getBytes(), 'latin1')
+  return Buffer.from(asn1.toDer(value).getBytes(), 'latin1')
 }
 
 export function childrenOf(value: Asn1 | undefined): readonly Asn1[] {
@@ -62,7 +62,7 @@ export function bytesOf({ value }: Asn1): Buffer {
 }
 
 export function oidOf(value: Asn1): string {
-  return forge.asn1.derToOid(forge.util.createBuffer(bytesOf(value).toString('latin1')))
+  return asn1.derToOid(util.createBuffer(bytesOf(value).toString('latin1')))
 }
 
 export function integerOf(value: Asn1): number {
@@ -74,21 +74,21 @@ export function tagOf(value: Asn1): number {
 }
 
 export function isUniversal(value: Asn1): boolean {
-  return value.tagClass === forge.asn1.Class.UNIVERSAL
+  return value.tagClass === asn1.Class.UNIVERSAL
 }
 
-function create(tagClass: forge.asn1.Class, tag: number, content: Buffer | readonly Asn1[]): Asn1 {
+function create(tagClass: TagClass, tag: number, content: Buffer | readonly Asn1[]): Asn1 {
   return Buffer.isBuffer(content)
-    ? forge.asn1.create(tagClass, tag, false, content.toString('latin1'))
-    : forge.asn1.create(tagClass, tag, true, [...content])
+    ? asn1.create(tagClass, tag, false, content.toString('latin1'))
+    : asn1.create(tagClass, tag, true, [...content])
 }
 
 export function universal(tag: number, content: Buffer | readonly Asn1[]): Asn1 {
-  return create(forge.asn1.Class.UNIVERSAL, tag, content)
+  return create(asn1.Class.UNIVERSAL, tag, content)
 }
 
 export function contextSpecific(tag: number, content: Buffer | readonly Asn1[]): Asn1 {
-  return create(forge.asn1.Class.CONTEXT_SPECIFIC, tag, content)
+  return create(asn1.Class.CONTEXT_SPECIFIC, tag, content)
 }
 
 export function sequence(...items: readonly Asn1[]): Asn1 {
@@ -96,5 +96,5 @@ export function sequence(...items: readonly Asn1[]): Asn1 {
 }
 
 export function oid(dotted: string): Asn1 {
-  return universal(Tag.oid, Buffer.from(forge.asn1.oidToDer(dotted).getBytes(), 'latin1'))
+  return universal(Tag.oid, Buffer.from(asn1.oidToDer(dotted).getBytes(), 'latin1'))
 }

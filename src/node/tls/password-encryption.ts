@@ -1,6 +1,6 @@
-import { createDecipheriv, createHmac, type KeyObject, pbkdf2Sync } from 'node:crypto'
-import forge from 'node-forge'
+import { createDecipheriv, createHash, createHmac, type KeyObject, pbkdf2Sync } from 'node:crypto'
 import { type Asn1, bytesOf, childAt, childrenOf, FormatError, integerOf, oidOf, Tag, tagOf } from './der.ts'
+import { rc2, util } from './forge.ts'
 import { parsePrivateKey, WrongPasswordError } from './store-contents.ts'
 
 // Password-based encryption and integrity checks of PKCS #5 (RFC 8018) and PKCS #12 (RFC 7292).
@@ -114,10 +114,24 @@ function derivePbkdf2(algorithm: Asn1, password: string, bytes: number): Buffer 
   return pbkdf2Sync(password, bytesOf(childAt(parameters, 0)), iterationsOf(childAt(parameters, 1)), bytes, digest)
 }
 
+/** RFC 7292, appendix B.2. */
 function derivePkcs12(digest: Digest, password: string, salt: Asn1, iterations: number, purpose: number, bytes: number): Buffer {
-  const saltBuffer = forge.util.createBuffer(bytesOf(salt).toString('latin1'))
-  const key = forge.pkcs12.generateKey(password, saltBuffer, purpose, iterations, bytes, forge.md[digest].create())
-  return Buffer.from(key.getBytes(), 'latin1')
+  const blockBytes = digest === 'sha1' || digest === 'sha256' ? 64 : 128
+  const repeated = (it: Buffer): Buffer => (it.length === 0 ? it : Buffer.alloc(blockBytes * Math.ceil(it.length / blockBytes), it))
+  const input = Buffer.concat([repeated(bytesOf(salt)), repeated(Buffer.from(`${password}\0`, 'utf16le').swap16())])
+  let output: Buffer = Buffer.alloc(0)
+  while (output.length < bytes) {
+    let hash: Buffer = Buffer.concat([Buffer.alloc(blockBytes, purpose), input])
+    for (let count = 0; count < iterations; count += 1) hash = createHash(digest).update(hash).digest()
+    output = Buffer.concat([output, hash])
+    // Adds the repeated hash and 1 to each block of the input, as big-endian numbers.
+    for (let at = input.length - 1, sum = 0; at >= 0; at -= 1) {
+      const inBlock = at % blockBytes
+      sum = (inBlock === blockBytes - 1 ? 1 : sum >> 8) + input.readUInt8(at) + hash.readUInt8(inBlock % hash.length)
+      input.writeUInt8(sum & 0xff, at)
+    }
+  }
+  return output.subarray(0, bytes)
 }
 
 function decipher({ name }: Cipher, key: Buffer, iv: Buffer, encrypted: Buffer): Buffer {
@@ -132,9 +146,9 @@ function decipher({ name }: Cipher, key: Buffer, iv: Buffer, encrypted: Buffer):
 
 /** OpenSSL 3 has RC2 only in its legacy provider, which Node.js does not load. */
 function decipherRc2(key: Buffer, iv: Buffer, encrypted: Buffer): Buffer {
-  const cipher = forge.rc2.createDecryptionCipher(key.toString('latin1'), key.length * 8)
+  const cipher = rc2.createDecryptionCipher(key.toString('latin1'), key.length * 8)
   cipher.start(iv.toString('latin1'))
-  cipher.update(forge.util.createBuffer(encrypted.toString('latin1')))
+  cipher.update(util.createBuffer(encrypted.toString('latin1')))
   if (!cipher.finish()) throw new WrongPasswordError()
   return Buffer.from(cipher.output.getBytes(), 'latin1')
 }

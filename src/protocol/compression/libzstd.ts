@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { messageOf } from '../../base/log-text.ts'
 import { MalformedError } from '../reader.ts'
-import { prepareToLoad } from '../../base/lazy-package.ts'
+import { packageLoader, prepareToLoad } from '../../base/lazy-package.ts'
 import { CodecUnavailableError } from './outcomes.ts'
 
 /**
@@ -59,9 +59,25 @@ let compressorModule: object | undefined
 
 function load<T>(name: string, loader: (require: NodeJS.Require) => T): T {
   try {
-    return loader(createRequire(import.meta.url))
+    return loader(packageLoader())
   } catch (error) {
     throw new CodecUnavailableError(`the package ${name} cannot be loaded here: ${messageOf(error)}`)
+  }
+}
+
+/** A bundled application has the code of `zstddec`, but not its file. This takes the module from that code, so call it before decoding. */
+export async function maybeLoadBundledDecoder(): Promise<void> {
+  if (decoderModule !== undefined) return
+  try {
+    packageLoader().resolve('zstddec/stream')
+  } catch {
+    const wrapper = new (await import('zstddec/stream')).ZSTDDecoder()
+    const initialize = wrapper._init.bind(wrapper)
+    wrapper._init = (result) => {
+      decoderModule = (result as { readonly module: object }).module
+      initialize(result)
+    }
+    await wrapper.init()
   }
 }
 

@@ -2,6 +2,7 @@ import { messageOf } from '../../base/log-text.ts'
 import { MalformedError } from '../reader.ts'
 import { nativePackage } from './native-package.ts'
 import type { Output } from './output.ts'
+import { decodeBlockInScript } from './snappy-block.ts'
 import { callCostBytes, type Sliced, type WorkBudget } from './work-budget.ts'
 
 /**
@@ -15,6 +16,7 @@ interface SnappyPackage {
 }
 
 const snappy = nativePackage<SnappyPackage>('snappy')
+let lacksPackage = false
 
 const MAGIC = Buffer.from([0x82, 0x53, 0x4e, 0x41, 0x50, 0x50, 0x59, 0x00])
 const MAGIC_HEAD = MAGIC.readInt32BE(0)
@@ -58,13 +60,24 @@ function decodeBlock(bytes: Buffer, out: Output): number {
   const outAt = out.length
   const target = out.extend(length)
   if (target === null) return callCostBytes
-  const { uncompressSync } = snappy()
+  const native = nativeDecoder()
   try {
-    uncompressSync(bytes, { asBuffer: true, copyOutputData: true }).copy(target, outAt)
+    if (native === null) decodeBlockInScript(bytes, target.subarray(outAt, outAt + length))
+    else native.uncompressSync(bytes, { asBuffer: true, copyOutputData: true }).copy(target, outAt)
   } catch (error) {
     throw new MalformedError(`snappy: ${messageOf(error)}`)
   }
   return callCostBytes + bytes.length + length
+}
+
+/** A failure is remembered, because searching for the package takes longer than decoding a block. */
+function nativeDecoder(): SnappyPackage | null {
+  try {
+    return lacksPackage ? null : snappy()
+  } catch {
+    lacksPackage = true
+    return null
+  }
 }
 
 /** A block starts with its uncompressed length, as a varint. */

@@ -1,4 +1,4 @@
-import { createRequire } from 'node:module'
+import { packageLoader } from '../../base/lazy-package.ts'
 
 /**
  * CRC-32C (Castagnoli), the checksum of a record batch. The native package is several times faster for anything but tiny inputs; it is
@@ -18,7 +18,7 @@ let tables: Int32Array | undefined
 
 function loadNative(): Checksum | null {
   try {
-    const found = createRequire(import.meta.url)('@node-rs/crc32') as { readonly crc32c?: Checksum }
+    const found = packageLoader()('@node-rs/crc32') as { readonly crc32c?: Checksum }
     return found.crc32c ?? null
   } catch {
     return null

@@ -14,10 +14,17 @@ type Origin = 'input' | 'default'
 const failedBranchesMax = 50_000
 
 export function encodeAvro(type: AvroType, json: string): Buffer {
-  const value = parseExact(json)
+  return encodeValue(type, parseExact(json), 'input')
+}
+
+export function encodeAvroDefault(type: AvroType, value: ExactJson): Buffer {
+  return encodeValue(type, value, 'default')
+}
+
+function encodeValue(type: AvroType, value: ExactJson, origin: Origin): Buffer {
   // Confluent's serializers write the top-level schema "bytes" without a length.
-  if (type.kind === 'bytes' && type.format === base64) return base64.fromJson(value)
-  return new Encoder().encode(type, value)
+  if (type.kind === 'bytes' && type.format === base64) return bytesOf(value, base64, origin)
+  return new Encoder().encode(type, value, origin)
 }
 
 class Encoder {
@@ -26,8 +33,8 @@ class Encoder {
   private length = 0
   private failedBranches = 0
 
-  encode(type: AvroType, value: ExactJson): Buffer {
-    this.traversal.run(() => this.write(type, value, 'input'))
+  encode(type: AvroType, value: ExactJson, origin: Origin): Buffer {
+    this.traversal.run(() => this.write(type, value, origin))
     return this.buffer.subarray(0, this.length)
   }
 

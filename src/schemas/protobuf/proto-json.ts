@@ -40,7 +40,7 @@ export function parseProtoJson(type: DescMessage, input: string, registry: Regis
     const staysNumber = isStruct(field?.message) || Math.abs(Number(text)) <= Number.MAX_SAFE_INTEGER
     return staysNumber || field?.scalar === ScalarType.STRING ? Number(text) : String(scaledInteger(text) ?? text)
   })
-  return fromJson(type, json, { registry })
+  return fromJson(type, json as JsonValue, { registry })
 }
 
 function isStruct(type: DescMessage | undefined): boolean {
@@ -48,21 +48,21 @@ function isStruct(type: DescMessage | undefined): boolean {
 }
 
 /** Replaces each value in a message's JSON, unless `convert` returns undefined. `field` is undefined for unknown names. */
-function mapValues(
+export function mapValues(
   json: Json,
   root: DescMessage,
   registry: Registry,
-  convert: (value: Json, field: ValueType | undefined) => JsonValue | undefined,
-): JsonValue {
+  convert: (value: Json, field: ValueType | undefined) => unknown,
+): unknown {
   const traversal = new Traversal()
   /** The payload check and the library limit the depth, and count it differently from JSON. */
-  function visitAt(step: string | number, value: Json, type: ValueType | undefined, isMap = false): JsonValue {
+  function visitAt(step: string | number, value: Json, type: ValueType | undefined, isMap = false): unknown {
     traversal.path.push(step)
     const result = visit(value, type, isMap)
     traversal.path.pop()
     return result
   }
-  function visit(value: Json, type: ValueType | undefined, isMap = false): JsonValue {
+  function visit(value: Json, type: ValueType | undefined, isMap = false): unknown {
     if (Array.isArray(value)) return value.map((item, index) => visitAt(index, item, type))
     const converted = isMap ? undefined : convert(value, type)
     // A decimal of three bytes can have 1,000 digits.

@@ -1,0 +1,272 @@
+// The Client object over ports. node/ checks its arguments, and the simulator uses it directly.
+import { assert } from '../base/assert.ts'
+import { asyncDispose } from '../base/async-dispose.ts'
+import { OdradekError } from '../base/odradek-error.ts'
+import type { Millis } from '../base/units.ts'
+import { AdminClient, type AdminClientOptions } from '../network/client/admin-client.ts'
+import type { PeerPorts } from '../network/client/peer.ts'
+import { ClusterView } from '../network/client/records/cluster-view.ts'
+import type { Position } from '../network/client/records/positions.ts'
+import { Producer, type ProducerOptions } from '../network/client/records/producer.ts'
+import { TransactionError } from '../network/client/records/send-error.ts'
+import type { RecordToProduce } from '../network/client/records/topic-record.ts'
+import { Consumer as RawConsumer } from './consumer/consumer.ts'
+import type { RawHandler } from './consumer/types.ts'
+import { Wakeup } from './consumer/wakeup.ts'
+import type { Reporter } from './events.ts'
+import { Sender, type SenderDeps } from './sender.ts'
+import { Transactions } from './transactions.ts'
+import type { Client, CloseOptions, ConsumeOptions, Consumer, HandlerContext, Send } from './types.ts'
+import { type AnyRecord, isPromise, mapInOrder, nameOf, RecordConverter } from './values.ts'
+
+export interface ClientOptions
+  extends
+    Pick<AdminClientOptions, 'bootstrap' | 'security' | 'clientId'>,
+    Pick<ProducerOptions, 'codec' | 'bufferBytes' | 'sendTimeoutMs'> {
+  readonly timeoutMs?: Millis | undefined
+  readonly reporter: Reporter
+  /** Cancels the opening, and later closes the client. */
+  readonly signal?: AbortSignal | undefined
+  /** Called with true when the client gets work, and with false when it is idle again. */
+  readonly onBusy?: (isBusy: boolean) => void
+  /** Creates the members that the context of each codec also has. */
+  readonly codecServices?: (admin: AdminClient) => object
+  readonly checkSend?: SenderDeps['checkCall']
+  readonly onClosed?: () => void
+}
+
+type Handler = (input: never, context: HandlerContext) => unknown
+
+const requestTimeoutMsDefault: Millis = 30_000
+const closeTimeoutMsDefault: Millis = 10_000
+/** After the timeout of `close`, the last sends and the aborts of transactions get this long each. */
+const closeStepMs: Millis = 1_000
+
+/** Rejects at once if no bootstrap server accepts the connection and the login. A Duration must be a number here. */
+export async function openClient(ports: PeerPorts, options: ClientOptions): Promise<Client> {
+  const client = new OpenClient(ports, options)
+  await client.connect()
+  const close = (given?: CloseOptions): Promise<void> => client.close(timeoutOf(given))
+  return {
+    send: client.sender.send as Send,
+    consume: (given, handler) => client.consume(given, handler, false),
+    consumeBatches: (given, handler) => client.consume(given, handler, true),
+    transaction: client.transaction,
+    close,
+    [asyncDispose]: () => close(),
+  }
+}
+
+function timeoutOf(options: CloseOptions | undefined): Millis {
+  return Number(options?.timeoutMs ?? closeTimeoutMsDefault)
+}
+
+function positionOf(from: ConsumeOptions['from'] = 'start'): Position {
+  if (typeof from === 'string') return { type: from }
+  return typeof from === 'number' ? { type: 'offset', offset: from } : { type: 'time', timestamp: from.getTime() }
+}
+
+/** open → closing (running handlers and transactions may still send) → closed. */
+class OpenClient {
+  readonly sender: Sender
+  private readonly options: ClientOptions
+  private readonly view: ClusterView
+  private readonly producerOptions: ProducerOptions
+  private readonly producer: Producer
+  private readonly senderDeps: SenderDeps
+  private readonly transactions: Transactions
+  private readonly consumerClosers = new Set<(timeoutMs: Millis) => Promise<void>>()
+  private holds = 0
+  private isAwaitingSends = false
+  private hasNewSends = false
+  /** True during the synchronous part of a handler, which must not wait for its own end. */
+  private isInHandler = false
+  private closing: Promise<void> | null = null
+
+  constructor(ports: PeerPorts, options: ClientOptions) {
+    const { bootstrap, security, clientId = 'odradek-client', timeoutMs = requestTimeoutMsDefault, reporter } = options
+    const { codec, bufferBytes, sendTimeoutMs } = options
+    const admin = new AdminClient(ports, { bootstrap, clientId, timeoutMs, ...(security && { security }) })
+    this.options = options
+    this.view = new ClusterView(admin)
+    this.view.subscribe((it) => it.type === 'cluster' && reporter.emit({ type: 'cluster-changed', clusterId: it.to }))
+    this.producerOptions = { codec, bufferBytes, sendTimeoutMs, onRetry: (error) => reporter.emit({ type: 'retry', error }) }
+    const producer = (this.producer = new Producer(this.view, this.producerOptions))
+    this.senderDeps = {
+      clock: ports.clock,
+      converter: new RecordConverter(options.codecServices?.(admin) ?? {}),
+      timeoutMs: producer.sendTimeoutMs,
+      checkCall: options.checkSend,
+      hold: (work) => void this.during(work),
+    }
+    this.sender = new Sender(this.senderDeps, {
+      send: (topic, record, signal) => this.onSend(producer.send(topic, record, signal)),
+      sendAll: (topic, records, signal) => this.onSend(producer.sendAll(topic, records, signal)),
+    })
+    this.transactions = new Transactions(this.view, this.producerOptions, this.senderDeps)
+  }
+
+  async connect(): Promise<void> {
+    const { signal } = this.options
+    const { close } = this.view.client
+    signal?.addEventListener('abort', close)
+    if (signal?.aborted === true) close()
+    try {
+      await this.during(this.view.connect())
+      if (signal?.aborted === true) throw new OdradekError('CANCELLED', 'The operation was cancelled.')
+    } catch (error) {
+      this.release()
+      throw error
+    } finally {
+      signal?.removeEventListener('abort', close)
+    }
+    signal?.addEventListener('abort', this.onAbort)
+  }
+
+  readonly transaction: Client['transaction'] = (work, options = {}) =>
+    this.closing === null
+      ? this.during(this.transactions.run(work, options))
+      : Promise.reject(new TransactionError('CANCELLED', 'The client was closed.', 'no'))
+
+  consume(options: ConsumeOptions, handler: Handler, batches: boolean): Consumer {
+    if (this.closing !== null) throw new OdradekError('CANCELLED', 'The client was closed.')
+    const { group, deadLetterTopic, attempts, exactlyOnce, signal, onError = this.options.reporter.onError } = options
+    const { view, producer, producerOptions } = this
+    const consumer = new RawConsumer(
+      { view, producer, producerOptions, reporter: { ...this.options.reporter, onError } },
+      { group, topics: options.topics.map(nameOf), from: positionOf(options.from), deadLetterTopic, attempts, exactlyOnce, batches },
+      this.rawHandler(options, handler, batches),
+    )
+    let onClosed = (): void => {}
+    void this.during(new Promise<void>((resolve) => (onClosed = resolve)))
+    const closeWithin = async (timeoutMs: Millis): Promise<void> => {
+      signal?.removeEventListener('abort', onAbort)
+      await consumer.close(timeoutMs)
+      this.consumerClosers.delete(closeWithin)
+      onClosed()
+    }
+    const close = (given?: CloseOptions): Promise<void> => this.unlessInHandler(closeWithin(timeoutOf(given)))
+    const onAbort = (): void => void close()
+    this.consumerClosers.add(closeWithin)
+    signal?.addEventListener('abort', onAbort)
+    if (signal?.aborted === true) onAbort()
+    return {
+      ready: consumer.ready,
+      pause: (partitions) => consumer.pause(partitions),
+      resume: (partitions) => consumer.resume(partitions),
+      close,
+      [asyncDispose]: () => close(),
+    }
+  }
+
+  close(timeoutMs: Millis): Promise<void> {
+    return this.unlessInHandler((this.closing ??= this.during(this.shutDown(timeoutMs))))
+  }
+
+  private readonly onAbort = (): void => void this.close(closeTimeoutMsDefault)
+
+  private unlessInHandler(closing: Promise<void>): Promise<void> {
+    return this.isInHandler ? Promise.resolve() : closing
+  }
+
+  /** Decodes inside the handler, so that a record that cannot be decoded is the handler's failure. */
+  private rawHandler({ topics }: ConsumeOptions, handler: Handler, batches: boolean): RawHandler {
+    const { converter } = this.senderDeps
+    const typed = new Map(topics.flatMap((it) => (typeof it === 'string' ? [] : [[it.name, it] as const])))
+    const call = (input: AnyRecord | AnyRecord[], context: HandlerContext): unknown => {
+      this.isInHandler = true
+      try {
+        return handler(input as never, context)
+      } finally {
+        this.isInHandler = false
+      }
+    }
+    return (records, from, to, { signal, attempt, stage }) => {
+      const first = records[from]
+      assert(first !== undefined, 'a handler gets at least one record')
+      const topic = typed.get(first.topic)
+      const outputs = stage === null ? null : this.stagingSender(stage)
+      const context = { signal, attempt, send: (outputs ?? this.sender).send as HandlerContext['send'] }
+      const input = batches ? mapInOrder(records.slice(from, to), (it) => converter.decode(topic, it)) : converter.decode(topic, first)
+      const run = (): unknown => {
+        if (!isPromise(input)) return call(input, context)
+        return input.then((decoded: AnyRecord | AnyRecord[]) => {
+          signal.throwIfAborted()
+          return call(decoded, context)
+        })
+      }
+      return outputs === null ? run() : this.withOutputs(outputs, run)
+    }
+  }
+
+  private stagingSender(stage: (topic: string, records: readonly RecordToProduce[]) => void): Sender {
+    const sendAll = async (topic: string, records: readonly RecordToProduce[]): Promise<void> => stage(topic, records)
+    return new Sender(this.senderDeps, { send: (topic, record) => sendAll(topic, [record]), sendAll })
+  }
+
+  /** An output that is missing fails the handler, even if the handler has not awaited its `send`. */
+  private async withOutputs(outputs: Sender, run: () => unknown): Promise<void> {
+    try {
+      await run()
+      await outputs.drain()
+      if (outputs.failure !== null) throw outputs.failure
+    } finally {
+      outputs.end()
+    }
+  }
+
+  private during<T>(work: Promise<T>): Promise<T> {
+    if (this.holds++ === 0) this.options.onBusy?.(true)
+    return work.finally(() => {
+      if (--this.holds === 0) this.options.onBusy?.(false)
+    })
+  }
+
+  /** One hold covers all pending sends, so that a send costs no further promise. */
+  private onSend<T>(sent: T): T {
+    this.hasNewSends = true
+    if (!this.isAwaitingSends) void this.during(this.awaitSends())
+    return sent
+  }
+
+  private async awaitSends(): Promise<void> {
+    this.isAwaitingSends = true
+    while (this.hasNewSends) {
+      this.hasNewSends = false
+      await this.producer.flush()
+    }
+    this.isAwaitingSends = false
+  }
+
+  private async shutDown(timeoutMs: Millis): Promise<void> {
+    const { clock } = this.senderDeps
+    const deadline = clock.mono() + timeoutMs
+    const within = (limitMs: Millis, work: Promise<unknown>): Promise<unknown> => {
+      const wakeup = new Wakeup(clock)
+      let isDone = false
+      void work.then(() => {
+        isDone = true
+        wakeup.notify()
+      })
+      return wakeup.until(() => isDone, limitMs)
+    }
+    const endTransactions = async (): Promise<void> => {
+      await within(timeoutMs, this.transactions.drain())
+      this.transactions.cancel()
+      await within(closeStepMs, this.transactions.drain())
+    }
+    await Promise.all([endTransactions(), ...[...this.consumerClosers].map((close) => close(timeoutMs))])
+    const flushed = this.sender.drain().then(() => this.producer.flush())
+    await within(Math.max(closeStepMs, deadline - clock.mono()), flushed)
+    this.release()
+  }
+
+  private release(): void {
+    this.options.signal?.removeEventListener('abort', this.onAbort)
+    this.sender.cancel()
+    this.transactions.close()
+    this.producer.close()
+    this.view.client.close()
+    this.options.onClosed?.()
+  }
+}

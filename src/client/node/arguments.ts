@@ -1,0 +1,82 @@
+// Checks the arguments of a client's methods. values.ts checks the records.
+import { optional } from '../../admin/arguments/checks.ts'
+import { check } from '../../api/arguments.ts'
+import { isDate } from '../../schemas/plain-values.ts'
+import type { CloseOptions, Codec, ConsumeOptions, Topic, TopicPartition, TopicRef, TransactionOptions } from '../types.ts'
+import { nameOf } from '../values.ts'
+
+const topicName = /^[\w.-]{1,249}$/
+const int32Max = 2 ** 31 - 1
+const consumeKeys = ['group', 'topics', 'from', 'deadLetterTopic', 'attempts', 'exactlyOnce', 'signal', 'onError'] as const
+
+export function checkFunction(name: string, value: unknown): (argument: unknown) => unknown {
+  if (typeof value !== 'function') throw check.invalid(name, 'a function', value)
+  return value as (argument: unknown) => unknown
+}
+
+export function checkSignal(value: unknown): AbortSignal | undefined {
+  if (value === undefined || typeof (value as Partial<AbortSignal> | null)?.throwIfAborted === 'function')
+    return value as AbortSignal | undefined
+  throw check.invalid('signal', 'an AbortSignal', value)
+}
+
+export function checkCodec(name: string, value: unknown): Codec<never, unknown> {
+  const codec = value as Partial<Codec<never, unknown>> | null | undefined
+  if (typeof codec?.encode === 'function' && typeof codec.decode === 'function') return codec as Codec<never, unknown>
+  throw check.invalid(name, 'a codec, such as text() or json(schema)', value)
+}
+
+function checkTopic(topic: unknown): TopicRef {
+  const isTyped = typeof topic === 'object' && topic !== null && 'tombstones' in topic
+  const name: unknown = isTyped ? (topic as Topic).name : topic
+  if (typeof name === 'string' && topicName.test(name)) return topic as TopicRef
+  throw check.invalid('The topic', 'a result of topic(), or a name of at most 249 letters, digits, ".", "_" and "-"', name)
+}
+
+export function checkSend(topic: unknown, options: unknown): void {
+  checkTopic(topic)
+  if (options !== undefined) checkSignal(check.options('the options of send', options, ['signal']).signal)
+}
+
+export function checkConsume(options: unknown): ConsumeOptions {
+  const given = check.options('the options of consume', options, consumeKeys)
+  if (!Array.isArray(given.topics) || given.topics.length === 0)
+    throw check.invalid('topics', 'an array of one or more topics', given.topics)
+  const names = given.topics.map((it) => nameOf(checkTopic(it)))
+  if (new Set(names).size < names.length) throw check.error('topics names a topic twice.')
+  const { from = 'start' } = given
+  const isPosition = isDate(from) ? from.getTime() >= 0 : Number.isSafeInteger(from) && Number(from) >= 0
+  if (from !== 'start' && from !== 'end' && !isPosition) throw check.invalid('from', "'start', 'end', a Date or an offset", from)
+  const group = optional(given.group, (it) => check.string('group', it))
+  const deadLetterTopic = optional(given.deadLetterTopic, (it) => nameOf(checkTopic(check.string('deadLetterTopic', it))))
+  if (deadLetterTopic !== undefined && names.includes(deadLetterTopic)) throw check.error('deadLetterTopic must not be one of the topics.')
+  const attempts = optional(given.attempts, (it) => check.integer('attempts', it, 1, int32Max))
+  if (attempts !== undefined && deadLetterTopic === undefined)
+    throw check.error('attempts needs deadLetterTopic, because a consumer never skips a record.')
+  if (check.flag('exactlyOnce', given.exactlyOnce) && group === undefined) throw check.error('exactlyOnce needs a group.')
+  checkSignal(given.signal)
+  optional(given.onError, (it) => checkFunction('onError', it))
+  return given as ConsumeOptions
+}
+
+export function checkPartitions(partitions: unknown): TopicPartition[] | undefined {
+  if (partitions === undefined) return undefined
+  if (!Array.isArray(partitions)) throw check.invalid('The partitions', 'an array of { topic, partition }', partitions)
+  return partitions.map((it: Partial<TopicPartition> | null) => ({
+    topic: check.string('topic', it?.topic),
+    partition: check.integer('partition', it?.partition, 0, int32Max),
+  }))
+}
+
+export function checkTransaction(options: unknown): TransactionOptions {
+  const { id, signal } = check.options('the options of transaction', options, ['id', 'signal'])
+  return { id: optional(id, (it) => check.string('id', it)), signal: checkSignal(signal) }
+}
+
+/** `process.once('SIGTERM', client.close)` passes the name of the signal. */
+export function checkClose(options: unknown): CloseOptions {
+  const { timeoutMs } = check.options('the options of close', typeof options === 'string' && options.startsWith('SIG') ? {} : options, [
+    'timeoutMs',
+  ])
+  return { timeoutMs: optional(timeoutMs, (it) => check.timeout(it)) }
+}

@@ -1,0 +1,106 @@
+import { optional } from '../../admin/arguments/checks.ts'
+import { adminKeys, connectionOf } from '../../api/admin-options.ts'
+import { check } from '../../api/arguments.ts'
+import { asyncDispose } from '../../base/async-dispose.ts'
+import { OdradekError } from '../../base/odradek-error.ts'
+import type { ConfigLayer } from '../../config/primitives.ts'
+import { registrySettings, type SchemaRegistrySettings } from '../../config/schema-registry-settings.ts'
+import { senderKindOf } from '../../network/server/senders.ts'
+import { clientPorts } from '../../node/system/client-ports.ts'
+import { CodecUnavailableError, compress } from '../../protocol/compression/compression.ts'
+import { maybeLoadBundledDecoder } from '../../protocol/compression/libzstd.ts'
+import { openClient } from '../client.ts'
+import type { Client, Compression, ConnectOptions, ConsumeOptions, Consumer } from '../types.ts'
+import { checkClose, checkConsume, checkFunction, checkPartitions, checkSend, checkSignal, checkTransaction } from './arguments.ts'
+import { codecServices } from './registry-access.ts'
+import { createReporter } from './reporter.ts'
+
+const keys = [...adminKeys, 'clientId', 'compression', 'bufferBytes', 'sendTimeoutMs', 'schemaRegistry', 'signal', 'onError'] as const
+const compressions = ['none', 'gzip', 'snappy', 'lz4', 'zstd'] as const
+const keepAliveMs = 60_000
+
+export async function connectClient(options: ConnectOptions): Promise<Client> {
+  const given = check.options('the options of connect', options, keys)
+  const { schemaRegistryOptions, ...connection } = connectionOf(given)
+  const clientId = optional(given.clientId, (it) => check.string('clientId', it)) ?? 'odradek-client'
+  // A site that redirects its clients does not redirect nodes and tools.
+  if (senderKindOf(clientId) !== 'client') throw check.error(`clientId ${JSON.stringify(clientId)} is reserved for nodes and tools.`)
+  const onError = optional(given.onError, (it) => checkFunction('onError', it))
+  const reporter = createReporter(clientId, onError)
+  const registry = registryOf(given.schemaRegistry, schemaRegistryOptions)
+  const settings = {
+    codec: optional(given.compression, checkCompression),
+    bufferBytes: optional(given.bufferBytes, (it) => check.integer('bufferBytes', it, 1, Number.MAX_SAFE_INTEGER)),
+    sendTimeoutMs: optional(given.sendTimeoutMs, (it) => Math.ceil(check.duration('sendTimeoutMs', it, 1))),
+    signal: checkSignal(given.signal),
+  }
+  // After a failure, only a zstd batch is affected, and reading one reports the missing package.
+  await maybeLoadBundledDecoder().catch(() => {})
+  const closed = new AbortController()
+  // Neither the sockets nor the clock's timers keep the process alive.
+  const keepAlive = setInterval(() => {}, keepAliveMs).unref()
+  const client = await openClient(clientPorts({ unref: true }), {
+    ...connection,
+    ...settings,
+    clientId,
+    reporter,
+    checkSend,
+    codecServices: (admin) =>
+      codecServices(async () => new (await import('./registry-formats.ts')).RegistryFormats(admin, registry, reporter, closed.signal)),
+    onBusy: (isBusy) => void (isBusy ? keepAlive.ref() : keepAlive.unref()),
+    onClosed() {
+      clearInterval(keepAlive)
+      closed.abort()
+    },
+  })
+
+  function consumeWith(method: 'consume' | 'consumeBatches') {
+    return (consumeOptions: ConsumeOptions, handler: unknown): Consumer => {
+      const checked = checkConsume(consumeOptions)
+      const own = checked.onError && createReporter(clientId, checked.onError).onError
+      const consumer = client[method]({ ...checked, onError: own as ConsumeOptions['onError'] }, checkFunction('The handler', handler))
+      return {
+        ...consumer,
+        pause: (partitions) => consumer.pause(checkPartitions(partitions)),
+        resume: (partitions) => consumer.resume(checkPartitions(partitions)),
+        close: (it) => consumer.close(checkClose(it)),
+      }
+    }
+  }
+  return {
+    send: client.send,
+    consume: consumeWith('consume'),
+    consumeBatches: consumeWith('consumeBatches'),
+    async transaction(work, transactionOptions): Promise<Awaited<ReturnType<typeof work>>> {
+      checkFunction('The first argument of transaction', work)
+      return await client.transaction(work, checkTransaction(transactionOptions))
+    },
+    close: (it) => client.close(checkClose(it)),
+    [asyncDispose]: () => client.close(),
+  }
+}
+
+function checkCompression(value: unknown): Compression {
+  const codec = check.oneOf('compression', value, compressions)
+  try {
+    compress(codec, Buffer.alloc(1))
+  } catch (cause) {
+    if (!(cause instanceof CodecUnavailableError)) throw cause
+    const advice = "Install that package beside the application's bundle, or use compression: 'gzip'."
+    throw new OdradekError('UNSUPPORTED_COMPRESSION_TYPE', `Cannot compress with ${codec}: ${cause.message.split('\n')[0]}. ${advice}`, {
+      cause,
+    })
+  }
+  return codec
+}
+
+/** Null stands for the cluster's own registry. */
+function registryOf(value: unknown, ofFile: () => ConfigLayer): SchemaRegistrySettings | null {
+  const isUrl = typeof value === 'string' || Array.isArray(value)
+  const given = isUrl ? { url: String(value) } : check.properties('schemaRegistry', value ?? {})
+  const options = new Map([...ofFile(), ...Object.entries(given).map(([key, it]) => [key.replace(/^schema\.registry\./, ''), it] as const)])
+  const refuse = (name: string, message: string): never => {
+    throw check.error(`schemaRegistry: ${name} ${message}.`)
+  }
+  return registrySettings(options, refuse) ?? (value === undefined ? null : refuse('url', 'is missing'))
+}

@@ -1,0 +1,109 @@
+// The public API of `odradek/client`. Its declarations are published with ../types.ts as one file, so they must refer to no other.
+/// <reference types="node" preserve="true" />
+import { OdradekError as ErrorClass } from '../../base/odradek-error.ts'
+import { SendError as SendErrorClass, TransactionError as TransactionErrorClass } from '../../network/client/records/send-error.ts'
+import type {
+  Bytes,
+  Client,
+  ClientError,
+  Codec,
+  ConnectOptions,
+  RegistryCodecOptions,
+  SendResult,
+  StandardSchema,
+  Topic,
+} from '../types.ts'
+import { bytesCodec, createTopic, jsonCodec, registryCodec, textCodec } from './codecs.ts'
+import { connectClient } from './connect.ts'
+
+export type * from '../types.ts'
+
+/**
+ * Connects to a cluster. Rejects at once if no bootstrap server accepts the connection and the login.
+ *
+ * @example
+ * await using client = await connect({ bootstrapServers: '127.0.0.1:9092' })
+ * await client.send('orders', { key: 'alice', value: 'tea' })
+ */
+export function connect(options: ConnectOptions): Promise<Client> {
+  return connectClient(options)
+}
+
+/**
+ * Describes a topic's keys and values, for `send` and `consume`. It does not create the topic. The default codec is `bytes()`.
+ *
+ * @example
+ * const orders = topic('orders', { key: text(), value: json(OrderSchema) })
+ */
+export function topic<
+  const Name extends string,
+  KeyIn = Bytes,
+  KeyOut = Buffer,
+  ValueIn = Bytes,
+  ValueOut = Buffer,
+  const Tombstones extends boolean = false,
+>(
+  name: Name,
+  options?: {
+    readonly key?: Codec<KeyIn, KeyOut> | undefined
+    readonly value?: Codec<ValueIn, ValueOut> | undefined
+    /** Allows null values, which delete their key in a compacted topic. */
+    readonly tombstones?: Tombstones | undefined
+  },
+): NoInference<
+  Topic<Name, KeyIn, KeyOut, ValueIn | (Tombstones extends true ? null : never), ValueOut | (Tombstones extends true ? null : never)>
+> {
+  return createTopic(name, options) as never
+}
+
+/** Keeps the place of a call, such as `topics: [topic('a')]`, from deciding its types. */
+type NoInference<T> = [T][T extends unknown ? 0 : never]
+
+/** UTF-8 text. */
+export function text(): Codec<string> {
+  return textCodec
+}
+
+export function bytes(): Codec<Bytes, Buffer> {
+  return bytesCodec
+}
+
+/** JSON. A Standard Schema, such as one of Zod or Valibot, checks each value when it is sent and when it is read. */
+export function json<Input, Output>(schema: StandardSchema<Input, Output>): Codec<Input, Output>
+export function json<Value = unknown>(): Codec<Value>
+export function json(schema?: StandardSchema): Codec<unknown> {
+  return jsonCodec(schema)
+}
+
+/** Avro with a schema registry. */
+export function avro<Value = unknown>(options?: RegistryCodecOptions): Codec<Value> {
+  return registryCodec('AVRO', 'avro()', options) as Codec<Value>
+}
+
+/** Protobuf with a schema registry. `message` names the type to write, by default the schema's first. */
+export function protobuf<Value = unknown>(options?: RegistryCodecOptions & { readonly message?: string | undefined }): Codec<Value> {
+  return registryCodec('PROTOBUF', 'protobuf()', options) as Codec<Value>
+}
+
+/** JSON with a JSON Schema in a schema registry. */
+export function jsonSchema<Value = unknown>(options?: RegistryCodecOptions): Codec<Value> {
+  return registryCodec('JSON', 'jsonSchema()', options) as Codec<Value>
+}
+
+export type OdradekError = ClientError
+/** `instanceof` matches every error of this package, whether imported or required. */
+export const OdradekError: new (code: string, message: string) => OdradekError = ErrorClass
+
+export interface SendError extends ClientError {
+  /** `'no'`: the record is not stored, and never will be. For an array, that holds for every record. */
+  readonly stored: 'no' | 'unknown'
+  /** For an array: the outcome of each record. */
+  readonly results: readonly (SendResult | SendError)[] | undefined
+}
+export const SendError: new (code: string, message: string, stored: 'no' | 'unknown') => SendError = SendErrorClass
+
+export interface TransactionError extends ClientError {
+  /** `'no'`: the transaction is safe to repeat. */
+  readonly committed: 'no' | 'unknown'
+}
+export const TransactionError: new (code: string, message: string, committed: 'no' | 'unknown') => TransactionError = TransactionErrorClass

@@ -1,0 +1,32 @@
+// Gives the registry's codecs their client's registry, whose code is loaded on first use.
+import { OdradekError } from '../../base/odradek-error.ts'
+import type { SchemaSource } from '../../schemas/codec.ts'
+import type { CodecContext } from '../types.ts'
+import type { MaybePromise } from '../values.ts'
+
+/** The options of one call of `avro()`, `protobuf()` or `jsonSchema()`. */
+export interface Format {
+  readonly type: SchemaSource['type']
+  readonly schema: string | undefined
+  readonly subject: string | undefined
+  readonly message: string | undefined
+}
+
+export interface Formats {
+  encode(format: Format, value: unknown, context: CodecContext): MaybePromise<Buffer>
+  decode(format: Format, bytes: Buffer, context: CodecContext): unknown
+}
+
+interface Services {
+  readonly formats: () => MaybePromise<Formats>
+}
+
+export function codecServices(load: () => Promise<Formats>): Services {
+  let formats: MaybePromise<Formats> | undefined
+  return { formats: () => (formats ??= load().then((it) => (formats = it))) }
+}
+
+export function formatsOf(context: CodecContext & Partial<Services>): MaybePromise<Formats> {
+  if (context.formats === undefined) throw new OdradekError('INVALID_ARGUMENT', 'This codec needs the context that a client passes to it.')
+  return context.formats()
+}

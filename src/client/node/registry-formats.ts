@@ -1,0 +1,139 @@
+// Avro, Protobuf and JSON Schema in Confluent's wire format. An application trusts its registry, so the codecs run in its own thread.
+import type { SchemaId } from '../../admin/records/decoded-record.ts'
+import { RegistryClient, type RegistryTransport } from '../../admin/schema-registry/registry-client.ts'
+import { RegistryError } from '../../admin/schema-registry/registry-error.ts'
+import { clusterTransport, urlTransport } from '../../admin/schema-registry/transports.ts'
+import {
+  framed,
+  frameIn,
+  joinMessageIndexes,
+  splitMessageIndexes,
+  startsWithMessageIndexes,
+} from '../../admin/schema-registry/wire-format.ts'
+import { backoffMs } from '../../base/backoff.ts'
+import { OdradekError } from '../../base/odradek-error.ts'
+import type { SchemaRegistrySettings } from '../../config/schema-registry-settings.ts'
+import type { AdminClient } from '../../network/client/admin-client.ts'
+import { systemHttp } from '../../node/system/http.ts'
+import type { SchemaSource, ValueCodec } from '../../schemas/codec.ts'
+import type { Reporter } from '../events.ts'
+import type { CodecContext } from '../types.ts'
+import { andThen, type MaybePromise } from '../values.ts'
+import type { Format, Formats } from './registry-access.ts'
+
+type Compile = (source: SchemaSource, reader?: SchemaSource, message?: string) => ValueCodec
+
+const compilers: Record<Format['type'], () => Promise<Compile>> = {
+  AVRO: async () => (await import('../../schemas/avro/values.ts')).avroValues,
+  PROTOBUF: async () => (await import('../../schemas/protobuf/values.ts')).protobufValues,
+  JSON: async () => (await import('../../schemas/json/values.ts')).jsonSchemaValues,
+}
+const retryBackoff = { firstMs: 100, maxMs: 2_000 }
+/** A short outage is only an event. */
+const quietRetries = 5
+/** These failures are not the record's fault, so they must not use up its attempts and make it a dead letter. */
+const retriedWhenReading: readonly RegistryError['kind'][] = ['unavailable', 'denied', 'absent']
+
+/** Keeps each schema for the life of the client. A lookup that fails is not kept. */
+export class RegistryFormats implements Formats {
+  private readonly admin: AdminClient
+  private readonly reporter: Reporter
+  private readonly registry: RegistryClient
+  private readonly writers = new Cache<string, { readonly id: number; readonly codec: ValueCodec }>()
+  private readonly readers = new Cache<SchemaId, ValueCodec>()
+
+  constructor(admin: AdminClient, settings: SchemaRegistrySettings | null, reporter: Reporter, closed: AbortSignal) {
+    const send = settings === null ? clusterTransport(admin) : urlTransport({ ...admin.ports, http: systemHttp }, settings, closed)
+    const transport: RegistryTransport = async (request) => {
+      const response = await send(request)
+      if (response.status >= 500)
+        throw new RegistryError('unavailable', `the schema registry is unavailable: HTTP status ${response.status}`)
+      return response
+    }
+    this.admin = admin
+    this.reporter = reporter
+    this.registry = new RegistryClient(admin.ports.clock, transport)
+  }
+
+  encode(format: Format, value: unknown, { topic, part }: CodecContext): MaybePromise<Buffer> {
+    const subject = format.subject ?? `${topic}-${part}`
+    const writer = this.writers.get(format, subject, async () => {
+      const { id, schema } = await this.retrying(['unavailable'], () => this.schemaToWrite(format, subject))
+      return { id, codec: await compile(format, schema) }
+    })
+    return andThen(writer, ({ id, codec }) => {
+      const { payload, messageIndexes } = codec.encode(value)
+      return framed(id, messageIndexes === null ? payload : joinMessageIndexes(messageIndexes, payload))
+    })
+  }
+
+  decode(format: Format, bytes: Buffer, { part, headers }: CodecContext): unknown {
+    const frame = frameIn(bytes, part, headers)
+    if (frame === null) throw new Error('it does not start with a schema id')
+    const { id, body } = frame
+    const reader = this.readers.get(format, id, async () =>
+      compile(format, await this.retrying(retriedWhenReading, () => this.registry.schema(id)), ownSchema(format)),
+    )
+    return andThen(reader, (codec) => {
+      if (format.type !== 'PROTOBUF' || !startsWithMessageIndexes(body)) return codec.decode(body)
+      const { payload, messageIndexes } = splitMessageIndexes(body)
+      return codec.decode(payload, messageIndexes)
+    })
+  }
+
+  /** The lookup comes first, because it needs no right to write. */
+  private async schemaToWrite(format: Format, subject: string): Promise<{ readonly id: number; readonly schema: SchemaSource }> {
+    const schema = ownSchema(format)
+    if (schema === undefined) return this.registry.subject(subject)
+    const stored = { schema: schema.schema, schemaType: schema.type, references: [] }
+    return { id: (await this.registry.lookUp(subject, stored))?.id ?? (await this.registry.register(subject, stored)), schema }
+  }
+
+  /** Repeats until the client is closed. Each send has its own timeout. */
+  private async retrying<T>(kinds: readonly RegistryError['kind'][], attempt: () => Promise<T>): Promise<T> {
+    for (let retries = 0; ; retries += 1) {
+      try {
+        return await attempt()
+      } catch (cause) {
+        if (cause instanceof RegistryError && !kinds.includes(cause.kind)) throw errorOf(cause)
+        const error = cause instanceof RegistryError ? errorOf(cause) : cause
+        if (!(error instanceof OdradekError) || error.code === 'CANCELLED') throw error
+        this.reporter.emit({ type: 'retry', error })
+        if (retries >= quietRetries) this.reporter.onError(error)
+      }
+      await this.admin.sleep(backoffMs(retryBackoff, retries))
+    }
+  }
+}
+
+function errorOf({ kind, message }: RegistryError): OdradekError {
+  const advice = kind === 'absent' ? '; set the option schemaRegistry' : ''
+  return new OdradekError(`REGISTRY_${kind.toUpperCase()}`, `Schema lookup failed: ${message}${advice}.`)
+}
+
+function ownSchema({ type, schema }: Format): SchemaSource | undefined {
+  return schema === undefined ? undefined : { type, schema, references: [] }
+}
+
+async function compile({ type, message }: Format, source: SchemaSource, reader?: SchemaSource): Promise<ValueCodec> {
+  if (source.type !== type) throw new Error(`its schema has the type ${source.type}, but the codec is for ${type}`)
+  return (await compilers[type]())(source, reader, message)
+}
+
+class Cache<Key, Value> {
+  private readonly byFormat = new WeakMap<Format, Map<Key, MaybePromise<Value>>>()
+
+  get(format: Format, key: Key, load: () => Promise<Value>): MaybePromise<Value> {
+    let entries = this.byFormat.get(format)
+    if (entries === undefined) this.byFormat.set(format, (entries = new Map<Key, MaybePromise<Value>>()))
+    const found = entries.get(key)
+    if (found !== undefined) return found
+    const loading = load()
+    entries.set(key, loading)
+    loading.then(
+      (value) => entries.set(key, value),
+      () => entries.delete(key),
+    )
+    return loading
+  }
+}

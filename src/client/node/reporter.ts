@@ -1,0 +1,32 @@
+import { channel } from 'node:diagnostics_channel'
+import { messageOf } from '../../base/log-text.ts'
+import type { Millis } from '../../base/units.ts'
+import type { Reporter } from '../events.ts'
+import type { ClientError } from '../types.ts'
+
+const events = channel('odradek:client')
+/** Errors with the same code are printed once in this time. */
+const printIntervalMs: Millis = 10_000
+
+/** Publishes the events of one client, and passes its problems to `onError`, or else to standard error. */
+export function createReporter(clientId: string, onError: ((error: ClientError) => unknown) | undefined): Reporter {
+  const printed = new Map<string, { readonly at: Millis; omitted: number }>()
+  function print({ code, message }: Pick<ClientError, 'code' | 'message'>): void {
+    const last = printed.get(code)
+    if (last !== undefined && performance.now() - last.at < printIntervalMs) return void (last.omitted += 1)
+    printed.set(code, { at: performance.now(), omitted: 0 })
+    const omitted = last === undefined || last.omitted === 0 ? '' : ` (${last.omitted} similar errors were not shown)`
+    console.error(`${clientId}: ${code}: ${message.replaceAll(/\p{Cc}+/gu, ' ')}${omitted}`)
+  }
+  return {
+    emit(event) {
+      if (events.hasSubscribers) events.publish({ ...event, clientId })
+    },
+    onError(error) {
+      if (onError === undefined) return print(error)
+      new Promise((resolve) => resolve(onError(error))).catch((thrown: unknown) =>
+        print({ code: error.code, message: `${error.message} onError failed: ${messageOf(thrown)}` }),
+      )
+    },
+  }
+}

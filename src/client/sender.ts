@@ -1,0 +1,115 @@
+import { OdradekError } from '../base/odradek-error.ts'
+import type { Clock } from '../base/ports.ts'
+import type { Millis } from '../base/units.ts'
+import { SendError } from '../network/client/records/send-error.ts'
+import type { RecordToProduce } from '../network/client/records/topic-record.ts'
+import type { SendOptions, TopicRef } from './types.ts'
+import { isPromise, mapInOrder, type MaybePromise, nameOf, type RecordConverter } from './values.ts'
+
+/** A producer, a transaction, or the outputs of a handler. */
+export interface Destination {
+  send(topic: string, record: RecordToProduce, signal?: AbortSignal): Promise<unknown>
+  sendAll(topic: string, records: readonly RecordToProduce[], signal?: AbortSignal): Promise<unknown>
+}
+
+export interface SenderDeps {
+  readonly clock: Clock
+  readonly converter: RecordConverter
+  readonly timeoutMs: Millis
+  /** Throws if the topic or the options of a call are invalid. */
+  readonly checkCall: ((topic: unknown, options: unknown) => void) | undefined
+  /** Keeps the process alive until `work` has settled. */
+  readonly hold: (work: Promise<unknown>) => void
+}
+
+type Encoded = RecordToProduce | RecordToProduce[]
+
+/** Encodes records, and passes each topic's records on in the order of the calls, even if a codec is asynchronous. */
+export class Sender {
+  /** The first call that failed before it reached the destination. */
+  failure: SendError | null = null
+  private readonly deps: SenderDeps
+  private readonly destination: Destination
+  /** By topic: resolves when every call so far has been passed on or has failed. */
+  private readonly tails = new Map<string, Promise<void>>()
+  private readonly cancellers = new Set<() => void>()
+  private hasEnded = false
+
+  constructor(deps: SenderDeps, destination: Destination) {
+    this.deps = deps
+    this.destination = destination
+  }
+
+  readonly send = (topic: TopicRef, records: unknown, options?: SendOptions): Promise<unknown> => {
+    const { converter, checkCall } = this.deps
+    let encoded: MaybePromise<Encoded>
+    try {
+      if (this.hasEnded) throw new OdradekError('INVALID_TXN_STATE', 'The transaction has ended.')
+      checkCall?.(topic, options)
+      encoded = Array.isArray(records) ? mapInOrder(records, (it) => converter.encode(topic, it)) : converter.encode(topic, records)
+    } catch (error) {
+      return Promise.reject(this.refuse(error, records))
+    }
+    const name = nameOf(topic)
+    if (!isPromise(encoded) && !this.tails.has(name)) return this.pass(name, encoded, options?.signal)
+    return this.passLater(name, records, encoded, options?.signal)
+  }
+
+  /** Resolves when no call waits for a codec. */
+  async drain(): Promise<void> {
+    while (this.tails.size > 0) await Promise.all(this.tails.values())
+  }
+
+  /** Fails the calls that wait for a codec. */
+  cancel(): void {
+    for (const cancel of this.cancellers) cancel()
+  }
+
+  /** Also fails later calls, which would otherwise become part of the next transaction. */
+  end(): void {
+    this.hasEnded = true
+    this.cancel()
+  }
+
+  private pass(topic: string, encoded: Encoded, signal: AbortSignal | undefined): Promise<unknown> {
+    return Array.isArray(encoded) ? this.destination.sendAll(topic, encoded, signal) : this.destination.send(topic, encoded, signal)
+  }
+
+  private passLater(topic: string, records: unknown, encoded: MaybePromise<Encoded>, signal: AbortSignal | undefined): Promise<unknown> {
+    const { clock, timeoutMs, hold } = this.deps
+    const previous = this.tails.get(topic)
+    return new Promise((resolve, reject) => {
+      const passed = new Promise<void>((done) => {
+        const finish = (outcome: () => void): void => {
+          if (!this.cancellers.delete(cancel)) return
+          timer.cancel()
+          signal?.removeEventListener('abort', cancel)
+          outcome()
+          done()
+        }
+        const fail = (error: unknown): void => finish(() => reject(this.refuse(error, records)))
+        const cancel = (): void => fail(new OdradekError('CANCELLED', `The send to topic ${topic} was cancelled.`))
+        const late = `A record for topic ${topic} was not encoded within ${timeoutMs} ms. Check its codec and the schema registry.`
+        const timer = clock.after(timeoutMs, () => fail(new OdradekError('REQUEST_TIMED_OUT', late)))
+        this.cancellers.add(cancel)
+        signal?.addEventListener('abort', cancel)
+        Promise.all([encoded, previous]).then(([it]) => finish(() => resolve(this.pass(topic, it, signal))), fail)
+        if (signal?.aborted === true) cancel()
+      })
+      const tail: Promise<void> = Promise.all([previous, passed]).then(
+        () => void (this.tails.get(topic) === tail && this.tails.delete(topic)),
+      )
+      this.tails.set(topic, tail)
+      hold(tail)
+    })
+  }
+
+  private refuse(error: unknown, records: unknown): SendError {
+    const { code, message, cause } =
+      error instanceof OdradekError ? error : { code: 'INVALID_ARGUMENT', message: String(error), cause: error }
+    const each = new SendError(code, message, 'no', cause === undefined ? {} : { cause })
+    const refusal = Array.isArray(records) ? new SendError(code, message, 'no', { cause: each, results: records.map(() => each) }) : each
+    this.failure ??= refusal
+    return refusal
+  }
+}

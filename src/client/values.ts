@@ -1,0 +1,144 @@
+// Converts between an application's records and the bytes of the producer and the fetcher.
+import { messageOf } from '../base/log-text.ts'
+import { OdradekError } from '../base/odradek-error.ts'
+import type { ConsumedRecord, RawHeader, RecordToProduce } from '../network/client/records/topic-record.ts'
+import { isBytes, isDate } from '../schemas/plain-values.ts'
+import type { Codec, CodecContext, IncomingRecord, OutgoingRecord, Topic, TopicRef } from './types.ts'
+
+export type MaybePromise<T> = T | Promise<T>
+export type AnyRecord = IncomingRecord<string, unknown, unknown>
+type Part = CodecContext['part']
+
+/** Also matches the promises of another realm. */
+export function isPromise(value: unknown): value is Promise<unknown> {
+  return typeof (value as Partial<Promise<unknown>> | null | undefined)?.then === 'function'
+}
+
+/** Stays synchronous if it can. */
+export function andThen<T, Result>(value: MaybePromise<T>, next: (value: T) => MaybePromise<Result>): MaybePromise<Result> {
+  return isPromise(value) ? value.then(next) : next(value)
+}
+
+/** Converts the items in order, and stays synchronous until a conversion is not. */
+export function mapInOrder<T, Result>(items: readonly T[], convert: (item: T) => MaybePromise<Result>): MaybePromise<Result[]> {
+  const results: Result[] = []
+  async function finish(pending: Promise<Result>): Promise<Result[]> {
+    results.push(await pending)
+    for (const item of items.slice(results.length)) results.push(await convert(item))
+    return results
+  }
+  for (const item of items) {
+    const result = convert(item)
+    if (isPromise(result)) return finish(result)
+    results.push(result)
+  }
+  return results
+}
+
+export function nameOf(topic: TopicRef): string {
+  return typeof topic === 'string' ? topic : topic.name
+}
+
+const recordFields: ReadonlySet<string> = new Set(['key', 'value', 'headers', 'partition', 'timestamp'])
+const noRawHeaders: readonly RawHeader[] = []
+const noHeaders: IncomingRecord['headers'] = Object.freeze({})
+
+function invalid(message: string): OdradekError {
+  return new OdradekError('INVALID_ARGUMENT', message)
+}
+
+/** Shares the memory of bytes. */
+export function toBuffer(value: unknown, name: string): Buffer {
+  if (typeof value === 'string') return Buffer.from(value)
+  if (Buffer.isBuffer(value)) return value
+  if (isBytes(value)) return Buffer.from(value.buffer, value.byteOffset, value.length)
+  const advice = name === 'value' && value !== undefined ? ' To send JSON, use topic() with json().' : ''
+  throw invalid(`The ${name} must be a string or a Uint8Array, but its type is ${typeof value}.${advice}`)
+}
+
+function encodeHeaders(headers: unknown): readonly RawHeader[] {
+  if (headers === undefined) return noRawHeaders
+  const header = (key: unknown, value: unknown): RawHeader => ({
+    key: toBuffer(key, 'key of a header'),
+    value: value === null ? null : toBuffer(value, `header ${String(key)}`),
+  })
+  if (Array.isArray(headers)) return headers.map((it: Partial<RawHeader> | null) => header(it?.key, it?.value))
+  if (Object.prototype.toString.call(headers) !== '[object Object]') throw invalid('The headers must be an object or an array.')
+  return Object.entries(headers as object).flatMap(([key, value]) => (value === undefined ? [] : header(key, value)))
+}
+
+/** `services` is added to the context of each codec. */
+export class RecordConverter {
+  private readonly services: object
+
+  constructor(services: object) {
+    this.services = services
+  }
+
+  /** Fails with an OdradekError. */
+  encode(topic: TopicRef, record: unknown): MaybePromise<RecordToProduce> {
+    if (typeof record !== 'object' || record === null || isPromise(record))
+      throw invalid("A record must be an object, such as { value: 'tea' }.")
+    for (const field in record) {
+      if (!recordFields.has(field))
+        throw invalid(`A record has no field ${JSON.stringify(field)}. Its fields are ${[...recordFields].join(', ')}.`)
+    }
+    const { key = null, value, partition, timestamp: time, headers: givenHeaders } = record as OutgoingRecord<unknown, unknown>
+    const timestamp = typeof time === 'object' && isDate(time) ? time.getTime() : time
+    if (partition !== undefined && !(Number.isInteger(partition) && partition >= 0))
+      throw invalid('The partition must be an integer from 0.')
+    if (timestamp !== undefined && !(Number.isSafeInteger(timestamp) && timestamp >= 0))
+      throw invalid('The timestamp must be a Date, or whole milliseconds since 1970.')
+    const headers = encodeHeaders(givenHeaders)
+    if (typeof topic === 'string') {
+      const keyBytes = key === null ? null : toBuffer(key, 'key')
+      return { key: keyBytes, value: value === null ? null : toBuffer(value, 'value'), headers, partition, timestamp }
+    }
+    if (value === undefined) throw invalid('The record has no value.')
+    const encodePart = (part: Part, given: unknown): MaybePromise<Buffer | null> =>
+      this.apply('encode', topic, part, given, headers, (codec, context) =>
+        andThen(codec.encode(given as never, context), (bytes) => toBuffer(bytes, 'result of the codec')),
+      )
+    return andThen(encodePart('key', key), (keyBytes) =>
+      andThen(encodePart('value', value), (valueBytes) => ({ key: keyBytes, value: valueBytes, headers, partition, timestamp })),
+    )
+  }
+
+  /** Fails with an OdradekError. */
+  decode(topic: Topic | undefined, record: ConsumedRecord): MaybePromise<AnyRecord> {
+    if (topic === undefined) return incoming(record, record.key, record.value)
+    const decodePart = (part: Part): MaybePromise<{ readonly decoded: unknown } | null> =>
+      this.apply('decode', topic, part, record[part], record.headers, (codec, context) =>
+        andThen(codec.decode(record[part] as Buffer, context), (decoded) => ({ decoded })),
+      )
+    return andThen(decodePart('key'), (key) =>
+      andThen(decodePart('value'), (value) => incoming(record, key === null ? null : key.decoded, value === null ? null : value.decoded)),
+    )
+  }
+
+  private apply<T>(
+    verb: 'encode' | 'decode',
+    topic: Topic,
+    part: Part,
+    input: unknown,
+    headers: readonly RawHeader[],
+    run: (codec: Codec<never, unknown>, context: CodecContext) => MaybePromise<T>,
+  ): MaybePromise<T | null> {
+    const fail = (cause: unknown): never => {
+      const code = cause instanceof OdradekError && cause.code.startsWith('REGISTRY_') ? cause.code : `${verb.toUpperCase()}_FAILED`
+      throw new OdradekError(code, `Cannot ${verb} a ${part} of topic ${topic.name}: ${messageOf(cause).replace(/\.$/, '')}.`, { cause })
+    }
+    if (input === null) return part === 'key' || topic.tombstones ? null : fail(new Error('it is null; set tombstones: true in topic()'))
+    try {
+      const result = run(topic[part], { topic: topic.name, part, headers, ...this.services })
+      return isPromise(result) ? result.then((it) => it, fail) : result
+    } catch (error) {
+      return fail(error)
+    }
+  }
+}
+
+function incoming({ topic, partition, offset, timestamp, headers: rawHeaders }: ConsumedRecord, key: unknown, value: unknown): AnyRecord {
+  const headers = rawHeaders.length === 0 ? noHeaders : Object.fromEntries(rawHeaders.map((it) => [it.key.toString(), it.value]))
+  return { topic, partition, offset, timestamp: Number(timestamp), key, value, headers, rawHeaders }
+}

@@ -1,0 +1,2 @@
+/** The file that marks a formatted directory. */
+export const metaPropertiesName = 'meta.properties'

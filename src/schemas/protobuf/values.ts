@@ -1,0 +1,56 @@
+// Converts between Protobuf's binary encoding and an application's values, by way of ProtoJSON.
+import { type DescMessage, fromBinary, type JsonValue, ScalarType, toBinary } from '@bufbuild/protobuf'
+import { assert } from '../../base/assert.ts'
+import { SchemaError, type SchemaSource, type ValueCodec } from '../codec.ts'
+import { stringifyValue } from '../plain-values.ts'
+import { linkSchema } from './linker.ts'
+import { MessageIndexes } from './message-indexes.ts'
+import { checkPayload, type ValueType } from './payload-check.ts'
+import { formatProtoJson, mapValues, parseProtoJson } from './proto-json.ts'
+
+const { INT64, UINT64, SINT64, FIXED64, SFIXED64, FLOAT, DOUBLE, BYTES } = ScalarType
+const longTypes: ReadonlySet<unknown> = new Set([INT64, UINT64, SINT64, FIXED64, SFIXED64])
+
+/** A payload is decoded with the message of the same name in `reader`, if that has one. `message` is the type to encode. */
+export function protobufValues(source: SchemaSource, reader?: SchemaSource, message?: string): ValueCodec {
+  const { file, registry } = linkSchema(source)
+  const readerTypes = reader === undefined ? registry : linkSchema(reader).registry
+  const messages = new MessageIndexes(file)
+  function typeNamed(name: string): DescMessage {
+    const type = registry.getMessage(name)
+    assert(type !== undefined, 'the registry has every message of the file')
+    return type
+  }
+  function writtenName(indexes: readonly number[]): string {
+    const names = messages.namesAt(indexes)
+    const [name, other] = names.length > 1 && message !== undefined ? names.filter((it) => it === messages.find(message).name) : names
+    if (name === undefined || other !== undefined) throw new SchemaError(`the record is one of ${names.join(', ')}; set the option message`)
+    return name
+  }
+  return {
+    encode(value) {
+      const { name, indexes } = messages.find(message)
+      const type = typeNamed(name)
+      return { payload: Buffer.from(toBinary(type, parseProtoJson(type, stringifyValue(value), registry))), messageIndexes: [...indexes] }
+    },
+    decode(payload, indexes = []) {
+      const name = writtenName(indexes)
+      const ofReader = readerTypes.getMessage(name)
+      const [type, types] = ofReader === undefined ? [typeNamed(name), registry] : [ofReader, readerTypes]
+      checkPayload(type, payload, types)
+      return mapValues(JSON.parse(formatProtoJson(type, fromBinary(type, payload), types)) as JsonValue, type, types, fromText)
+    },
+  }
+}
+
+/** ProtoJSON writes these types as strings. */
+function fromText(json: unknown, type: ValueType | undefined): unknown {
+  if (typeof json !== 'string') return undefined
+  const name = type?.message?.typeName ?? ''
+  if (name === 'google.protobuf.Timestamp') return new Date(json)
+  const scalar = /^google\.protobuf\.\w+Value$/.test(name) ? type?.message?.fields[0]?.scalar : type?.scalar
+  if (scalar === BYTES) return Buffer.from(json, 'base64')
+  if (scalar === FLOAT || scalar === DOUBLE) return Number(json)
+  if (!longTypes.has(scalar)) return undefined
+  return Number.isSafeInteger(Number(json)) ? Number(json) : BigInt(json)
+}
