@@ -143,7 +143,7 @@ export interface Consumer {
   /** Starts no further handler for these partitions, by default for all. The consumer stays in its group. */
   pause(partitions?: readonly TopicPartition[]): void
   resume(partitions?: readonly TopicPartition[]): void
-  /** Finishes running handlers, commits, and leaves the group. It gives up after a timeout, and never rejects. */
+  /** Finishes running handlers, commits, and leaves the group. It gives up after a timeout, and never rejects. Do not await it in a handler. */
   close(options?: CloseOptions): Promise<void>
   [Symbol.asyncDispose](): Promise<void>
 }

@@ -14,11 +14,12 @@ import { promisify, stripVTControlCharacters } from 'node:util'
 import { linksOf } from '../../../scripts/lib/markdown-links.mjs'
 import { versionOf } from '../../../scripts/lib/release-checks.mjs'
 import { DevProcess, freeDevPort, processesOf } from '../../cli/dev-process.mjs'
-import { samplesOf } from '../../rig/doc-samples.mjs'
+import { blocksOf, samplesOf } from '../../rig/doc-samples.mjs'
 import { root } from '../../rig/peers.mjs'
 import { produceAndConsume, stockClient } from '../../rig/plain-server.mjs'
 import { installDirectory, temporaryDirectory, until } from '../../rig/processes.mjs'
 import { runsAllVariants } from '../../rig/variants.mjs'
+import { followGuide } from '../../system/examples/follow-guide.mjs'
 
 /** The npm and the test runner that run this file describe themselves in these variables. */
 const ofOuterRun = /^npm_(package_|lifecycle_|command$|config_local_prefix$)|^NODE_TEST_CONTEXT$/
@@ -153,6 +154,8 @@ describe('the tarball', () => {
       await useSchemaRegistry(project, port, dev)
     }))
 
+  test('runs the programs of the guide to odradek/client', () => followGuide(blocksOf('docs/build/client.md'), project))
+
   test('has the manual, deployment files and examples, and every link works', () => {
     const installed = join(project, 'node_modules', 'odradek')
     const names = readdirSync(installed, { recursive: true, encoding: 'utf8' }).filter((name) => !name.startsWith('node_modules'))
@@ -177,7 +180,7 @@ describe('the tarball', () => {
 
     before(() => {
       cpSync(join(root, 'test', 'node', 'install', 'project'), project, { recursive: true })
-      for (const name of ['usage', 'node-api', 'safe-producer'])
+      for (const name of ['usage', 'client', 'node-api', 'safe-producer'])
         cpSync(join(project, 'types', `${name}.mts`), join(project, 'types', `${name}.cts`))
       writeFileSync(join(project, 'node-api-manual.mjs'), samplesOf('docs/build/node-api.md', 'Example'))
       writeFileSync(join(project, 'vitest', 'manual.spec.ts'), samplesOf('docs/build/testing.md', 'Vitest'))
@@ -214,6 +217,10 @@ describe('the tarball', () => {
       for (const file of ['usage.mjs', 'usage.cjs']) assert.equal(await node([join('types', 'build', file)]), '')
       assert.match(await node([join('types', 'build', 'node-api.mjs')]), /^1$/m)
       assert.match(await node([join('types', 'build', 'node-api.cjs')]), /^2$/m)
+    })
+
+    test('odradek/client infers the types of records, and works with import and require', async () => {
+      for (const file of ['client.mjs', 'client.cjs']) assert.equal(await node([join('types', 'build', file)]), 'no\ntea\n')
     })
 
     test('odradek/kafkajs has the types of kafkajs, and sends with import and require', async () => {

@@ -14,7 +14,7 @@ import { join } from 'node:path'
 import { stripVTControlCharacters } from 'node:util'
 import { startCluster } from 'odradek/testing'
 import { DevProcess, freeDevPort, main } from '../../cli/dev-process.mjs'
-import { nodeClientProgram, nodeClientsDirectory, nodeSerializersDirectory, root } from '../../rig/peers.mjs'
+import { nodeClientProgram, nodeClientsDirectory, root } from '../../rig/peers.mjs'
 import { until } from '../../rig/processes.mjs'
 import { createProject, withBrokers } from './sample-project.mjs'
 
@@ -25,7 +25,6 @@ const packages = Object.fromEntries(
     ['kafkajs', root],
     ['@confluentinc/kafka-javascript', nodeClientsDirectory],
     ['@platformatic/kafka', nodeClientsDirectory],
-    ['@kafkajs/confluent-schema-registry', nodeSerializersDirectory],
   ].map(([name, directory]) => [name, join(directory, 'node_modules', name)]),
 )
 
@@ -52,9 +51,9 @@ async function expectOutput(program, expected) {
 /**
  * A guide gets a test cluster, unless it starts its own.
  * @param {{ heading: string, lead: string, language: string, code: string }[]} blocks
+ * @param {string} project the directory in which the guide runs
  */
-export async function followGuide(blocks) {
-  const project = createProject(packages)
+export async function followGuide(blocks, project = createProject(packages)) {
   const needsNewerNode = blocks.some(({ code }) => code.includes(" from '@"))
   const [node] = needsNewerNode ? nodeClientProgram('') : [process.execPath]
   const port = await freeDevPort()
@@ -89,7 +88,7 @@ export async function followGuide(blocks) {
     } else {
       const [, verb, file] = /\b(as|to) `([\w.-]+)`:\s*$/.exec(lead) ?? assert.fail('the sample has no file name')
       assert.ok(
-        blocks.some((it) => it.language === 'sh' && it.code.includes(file)),
+        blocks.some((it) => it.code.includes(it.language === 'sh' ? file : `from './${file}'`)),
         `no command uses ${file}`,
       )
       writeFileSync(join(project, file), code, { flag: verb === 'as' ? 'w' : 'a' })

@@ -28,8 +28,8 @@ function runsElsewhere(page, { heading, lead, language, code }) {
 }
 
 describe('a reader can follow', { concurrency: 2 }, () => {
-  for (const page of pages)
-    test(page, { skip: without('nodeClients', 'serializers') }, async () => {
+  for (const page of pages.filter((it) => !installTest.includes(`followGuide(blocksOf('${it}')`)))
+    test(page, { skip: without('nodeClients') }, async () => {
       const prose = read(page).replaceAll(/^```\w*\n.*?^```/gms, '')
       assert.doesNotMatch(prose, /^ {4}|```|~~~|`(npm|npx|node) /m, 'a sample outside a plain fence would not run')
       await followGuide(blocksOf(page).filter((block) => !runsElsewhere(page, block)))

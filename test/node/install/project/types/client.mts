@@ -1,0 +1,21 @@
+// Compiled as an ES module and as CommonJS.
+import { connect, json, SendError, text, topic } from 'odradek/client'
+import { startCluster } from 'odradek/testing'
+import * as v from 'valibot'
+
+const orders = topic('orders', { key: text(), value: json(v.object({ item: v.string() })) })
+const stock = topic('stock', { value: json<number>(), tombstones: true })
+
+async function main(): Promise<void> {
+  await using cluster = await startCluster({ topics: { orders: {}, stock: {} } })
+  await using client = await connect({ bootstrapServers: cluster.bootstrapServers })
+  // @ts-expect-error The value has the schema's type.
+  console.log(await client.send(orders, { value: { item: 1 } }).catch((it: unknown) => it instanceof SendError && it.stored))
+  await client.send(orders, [{ key: 'alice', value: { item: 'tea' } }])
+  const item = await new Promise<string | number | null>((resolve) =>
+    client.consume({ topics: [orders, stock] }, (record) => resolve(record.topic === 'orders' ? record.value.item : record.value)),
+  )
+  console.log(item)
+}
+
+void main()
