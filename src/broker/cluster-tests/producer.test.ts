@@ -2,9 +2,14 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { updateFeatures } from '../../admin/features.ts'
 import { readRecords } from '../../admin/records/read-records.ts'
+import { alterQuotas } from '../../admin/quotas.ts'
+import { deleteTopic } from '../../admin/topic-changes.ts'
+import { NO_UUID } from '../../base/units.ts'
+import { alterConfigs } from '../../network/client/configs.ts'
 import { ClusterView } from '../../network/client/records/cluster-view.ts'
 import { Producer, type ProducerOptions } from '../../network/client/records/producer.ts'
 import { SendError } from '../../network/client/records/send-error.ts'
+import type { RecordToProduce } from '../../network/client/records/topic-record.ts'
 import { TransactionalProducer } from '../../network/client/records/transactional-producer.ts'
 import { createTopic, textsOf } from '../../sim/cluster-requests.ts'
 import { ClusterWorld, placeOf } from '../../sim/cluster-world.ts'
@@ -82,6 +87,86 @@ test('a timeout or a cancellation says whether the record may be stored, and the
   await world.clock.advance(5_000)
   await world.run(producer.send('t', record('b')))
   assert.deepEqual(stored(), ['a', 'in doubt', 'b'])
+})
+
+/** Sends each group as one batch, loses the responses, and calls `meanwhile` before the retries. */
+async function sendInDoubt(groups: readonly (readonly RecordToProduce[])[], meanwhile?: (world: ClusterWorld) => Promise<unknown>) {
+  const configs = { 'cleanup.policy': 'compact', 'max.message.bytes': '500' }
+  const { world, producer, stored, block } = await cluster(1, configs, { sendTimeoutMs: 30_000 })
+  await world.run(producer.send('t', record('first')))
+  block(1, true)
+  const outcomes = []
+  for (const group of groups) {
+    for (const it of group)
+      outcomes.push(
+        producer.send('t', it).then(
+          ({ offset }) => offset,
+          (error: SendError) => `${error.code} ${error.stored}`,
+        ),
+      )
+    await world.clock.advance(5)
+  }
+  await meanwhile?.(world)
+  await world.clock.advance(10_500)
+  block(1, false)
+  const results = await world.run(Promise.all(outcomes), 30_000)
+  await world.run(producer.send('t', record('last')))
+  return { results, stored: stored().slice(1, -1) }
+}
+
+test('a bad record fails only its own call, also if its batch is in doubt', async () => {
+  const [large, keyless] = [record('x'.repeat(600)), record('no key', null)]
+  assert.deepEqual(await sendInDoubt([[large, record('a'), keyless, record('b')], [record('c')]]), {
+    results: ['MESSAGE_TOO_LARGE unknown', 1, 'INVALID_RECORD no', 2, 3],
+    stored: ['a', 'b', 'c'],
+  })
+  assert.deepEqual(await sendInDoubt([[keyless, keyless], [record('a')]]), {
+    results: ['INVALID_RECORD unknown', 'INVALID_RECORD unknown', 1],
+    stored: ['a'],
+  })
+  assert.deepEqual(await sendInDoubt([[large], [record('a')]]), { results: ['MESSAGE_TOO_LARGE unknown', 1], stored: ['a'] })
+})
+
+test('a stored batch whose retry exceeds a lowered limit is not stored again', async () => {
+  const values = ['a', 'b'.repeat(300), 'c']
+  const changes = [{ name: 'max.message.bytes', operation: 'set', value: '200' }] as const
+  const lower = (world: ClusterWorld) => world.run(alterConfigs(world.admin(), [{ type: 'topic', name: 't', changes }]))
+  assert.deepEqual(await sendInDoubt([values.map((it) => record(it))], lower), {
+    results: values.map(() => 'MESSAGE_TOO_LARGE unknown'),
+    stored: values,
+  })
+})
+
+test('the caller can reuse a buffer while its record waits for metadata or for the buffer', async () => {
+  const { world, producer, stored } = await cluster(1, {}, { bufferBytes: 1 })
+  const reused = record('a')
+  const sends = ['a', 'b', 'c'].map((it) => (reused.value.write(it), producer.send('t', reused)))
+  await world.run(Promise.all(sends))
+  assert.deepEqual(stored(), ['a', 'b', 'c'])
+})
+
+test('the producer names a topic whose id is unknown', async () => {
+  const { world, view, producer, stored } = await cluster(1)
+  view.watch('t')
+  const response = await world.run(view.client.metadata(['t']))
+  view.update({ ...response, topics: response.topics.map((it) => ({ ...it, topicId: NO_UUID })) })
+  await world.run(producer.send('t', record('a')))
+  assert.deepEqual([view.topic('t')?.id, stored()], ['', ['a']])
+})
+
+test('the producer continues in a recreated topic, and waits out a throttle', async () => {
+  const { world, view, producer, stored } = await cluster(1, {}, { codec: 'none' })
+  await world.run(producer.send('t', record('old')))
+  await world.run(deleteTopic(world.admin(), { name: 't', id: view.topic('t')?.id ?? '' }))
+  await createTopic(world, 't', 1)
+  await world.run(Promise.all(['a', 'b'].map((it) => producer.send('t', record(it)))))
+  assert.deepEqual(stored(), ['a', 'b'])
+  await world.run(alterQuotas(world.admin(), { 'client-id': null }, new Map([['producer_byte_rate', 1_000]])))
+  await world.clock.advance(500)
+  await world.run(producer.send('t', record('x'.repeat(15_000))))
+  const throttledAt = world.clock.mono()
+  assert.equal((await world.run(producer.send('t', record('c')), 60_000)).offset, 3)
+  assert.ok(world.clock.mono() - throttledAt >= 1_000)
 })
 
 for (const version of [1, 2]) {

@@ -20,6 +20,8 @@ export interface TopicSettings {
   readonly name: string
   readonly compressor: Compressor
   readonly isTransactional: boolean
+  /** Without probes, the refusal of a batch in doubt fails all records in doubt. */
+  readonly sendsProbes: boolean
   /** Shrinks when a broker refuses a batch for its size. */
   batchBytesMax: number
 }
@@ -28,6 +30,13 @@ type PartitionResponse = ProduceResponse['responses'][number]['partitionResponse
 /** The result of one attempt. `error` replaces the error code's own, and `isUnsent` says that no broker has seen the attempt. */
 export type Outcome = Pick<PartitionResponse, 'errorCode'> &
   Partial<PartitionResponse> & { readonly error?: AdminError; readonly isUnsent?: boolean }
+
+/** One record that is sent with the base sequence of a refused batch in doubt. */
+interface Probe {
+  readonly refusal: AdminError
+  /** An attempt may have appended the probe itself. Another probe could then be taken for its retry. */
+  isInDoubt: boolean
+}
 
 /** Brokers recognize a retry of a producer's last five batches. */
 export const inFlightMax = 5
@@ -60,6 +69,8 @@ const doubtfulCodes: ReadonlySet<number> = new Set([
  * 3. After an error, nothing is sent until every attempt has ended. Only the first batch's error counts.
  * 4. Records get new sequence numbers only if no attempt can have stored them. The epoch then rises, so that an abandoned batch cannot
  *    arrive after later records.
+ * 5. The exception to 1 and 4 is a probe. It has the base sequence of a refused batch in doubt but fewer records, so a broker stores at
+ *    most one of the two. A stored probe thus shows that no attempt has stored that batch or those behind it, and that none will.
  */
 export class PartitionQueue implements TopicPartition {
   readonly topic: string
@@ -81,6 +92,11 @@ export class PartitionQueue implements TopicPartition {
   private failures = 0
   private retryAt: Millis = -Infinity
   private lastBatchBytes = 0
+  /** If set, the first batch is a probe. */
+  private probe: Probe | null = null
+  /** The largest acknowledged batch. */
+  private acceptedBytes = 0
+  private acceptsNoKey = false
 
   constructor(settings: TopicSettings, partition: number) {
     this.settings = settings
@@ -103,6 +119,7 @@ export class PartitionQueue implements TopicPartition {
     if (batch === undefined || !batch.fits(contentBytes, timestamp, batchBytesMax)) {
       const expectedBytes = Math.min(batchBytesMax, batch?.sealed === null ? 2 * batch.sizeBytes : Math.ceil(1.25 * this.lastBatchBytes))
       batch = new ProduceBatch(Math.max(expectedBytes, batchHeaderBytes + recordPrefixBytesMax + contentBytes))
+      if (record.timestamp === undefined) batch.risk = record.key === null ? 'no key' : 'none'
       this.batches.push(batch)
     }
     batch.append(record, contentBytes, timestamp, delivery, index)
@@ -149,6 +166,7 @@ export class PartitionQueue implements TopicPartition {
     // A batch that was sent before goes alone, because it may have to be rebuilt.
     if (this.inFlight > 0 && (!this.isRouteProven || this.inFlight >= inFlightMax || batch.sealed !== null || identity !== this.identity))
       return null
+    if (this.mustGoLast(this.batches[this.inFlight - 1])) return null
     if (batch.sealed === null && !this.seal(batch, identity)) return null
     this.route = route
     this.inFlight += 1
@@ -159,7 +177,8 @@ export class PartitionQueue implements TopicPartition {
   /** Returns whether the attempt has succeeded. */
   onOutcome(batch: ProduceBatch, outcome: Outcome, now: Millis): boolean {
     const { errorCode } = outcome
-    const isStored = errorCode === ErrorCode.NONE || errorCode === ErrorCode.DUPLICATE_SEQUENCE_NUMBER
+    const { probe } = this
+    const isStored = errorCode === ErrorCode.NONE || (errorCode === ErrorCode.DUPLICATE_SEQUENCE_NUMBER && probe === null)
     this.inFlight -= 1
     batch.isInFlight = false
     if (isStored) {
@@ -168,9 +187,14 @@ export class PartitionQueue implements TopicPartition {
       this.acknowledgedAt = now
       this.failures = 0
       this.lastError = null
+      this.acceptedBytes = Math.max(this.acceptedBytes, batch.sealed?.length ?? 0)
+      this.acceptsNoKey ||= batch.risk === 'no key'
       batch.onStored(this.partition, outcome.baseOffset ?? -1)
+      if (probe !== null) this.restart()
     } else {
-      batch.isInDoubt ||= outcome.isUnsent !== true && doubtfulCodes.has(errorCode)
+      const isDoubtful = outcome.isUnsent !== true && doubtfulCodes.has(errorCode)
+      batch.isInDoubt ||= isDoubtful
+      if (probe !== null) probe.isInDoubt ||= isDoubtful
       this.errors ??= new Map()
       this.errors.set(batch, outcome)
     }
@@ -182,6 +206,12 @@ export class PartitionQueue implements TopicPartition {
     const firstError = first && errors.get(first)
     if (first !== undefined && firstError !== undefined) this.onError(first, firstError, now)
     return false
+  }
+
+  /** No probe is shorter than a single record, so nothing may follow one that the topic could refuse. */
+  private mustGoLast(batch: ProduceBatch | undefined): boolean {
+    if (batch?.recordCount !== 1 || !this.settings.sendsProbes) return false
+    return batch.risk === 'unknown' || (batch.risk === 'no key' && !this.acceptsNoKey) || (batch.sealed?.length ?? 0) > this.acceptedBytes
   }
 
   private seal(batch: ProduceBatch, identity: ProducerIdentity | null): boolean {
@@ -218,7 +248,10 @@ export class PartitionQueue implements TopicPartition {
     const hasDoubt = first.isInDoubt || (settings.isTransactional && this.batches.some((it) => it.isInDoubt))
     if (outcome.error === undefined && isRetriable(errorCode)) return this.backOff(this.route, error, now)
     if (hasDoubt) {
-      for (const batch of this.batches) if (batch === first || batch.isInDoubt) batch.failAll(error)
+      const isForContent = isTooLarge || invalidRecordCodes.has(errorCode)
+      const refusal = isForContent ? error : (this.probe?.refusal ?? error)
+      if (isForContent && settings.sendsProbes && this.startProbe(first, outcome, refusal)) return
+      for (const batch of this.batches) if (batch === first || batch.isInDoubt) batch.failAll(refusal)
     } else if (lostStateCodes.has(errorCode) && !settings.isTransactional) {
       this.backOff(this.route, error, now)
     } else if (recordErrors.some((it) => it.batchIndex >= 0 && it.batchIndex < first.recordCount)) {
@@ -235,12 +268,30 @@ export class PartitionQueue implements TopicPartition {
     this.restart()
   }
 
+  /** Fails the records that the refusal names, and puts a probe with the next record first. Returns false if no probe is safe or needed. */
+  private startProbe(refused: ProduceBatch, outcome: Outcome, refusal: AdminError): boolean {
+    const { identity, probe } = this
+    if (identity === null || (probe === null ? refused.recordCount === 1 : probe.isInDoubt)) return false
+    for (const it of outcome.recordErrors ?? []) refused.fail(it.batchIndex, this.errorOf(outcome, it.batchIndexErrorMessage))
+    if (probe !== null) this.batches.shift()?.failAll(refusal)
+    if (!this.batches.some((it) => it.isInDoubt && it.pendingCount > 0)) return false
+    const batch = this.batches.find((it) => it.pendingCount > 0)?.takeFirst()
+    if (batch === undefined) return false
+    const { baseSequence } = refused
+    batch.seal({ producerId: identity.producerId, producerEpoch: this.epoch, baseSequence }, this.settings.compressor)
+    batch.isInDoubt = true
+    this.batches.unshift(batch)
+    this.probe = { refusal, isInDoubt: false }
+    return true
+  }
+
   /** Opens the sealed batches again. Requires that none with pending records can have been stored. */
   private restart(firstBytesMax = this.settings.batchBytesMax): void {
     const { batchBytesMax, isTransactional } = this.settings
     // Only the coordinator raises the epoch of a transaction. It does so after every failed record.
     this.nextSequence = isTransactional ? (this.batches[0]?.baseSequence ?? 0) : 0
     if (!isTransactional) this.epoch += 1
+    this.probe = null
     this.isRouteProven = false
     this.batches = this.batches.flatMap((it, at) => (it.sealed === null ? it : it.repack(at === 0 ? firstBytesMax : batchBytesMax)))
   }

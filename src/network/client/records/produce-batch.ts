@@ -76,6 +76,8 @@ export class ProduceBatch {
   isInFlight = false
   /** An attempt may have appended the batch, or may still do so. */
   isInDoubt = false
+  /** The part of the first record that a topic may refuse, apart from its size. */
+  risk: 'none' | 'no key' | 'unknown' = 'unknown'
   sizeBytes = batchHeaderBytes
   /** The records that have no outcome yet. */
   pendingCount = 0
@@ -119,7 +121,7 @@ export class ProduceBatch {
   }
 
   /** Open batches of up to `bytesMax` with the pending records. */
-  repack(bytesMax: number): ProduceBatch[] {
+  repack(bytesMax: number, batchesMax = Infinity): ProduceBatch[] {
     const batches: ProduceBatch[] = []
     if (this.pendingCount === 0) return batches
     const reader = new Reader(this.bytes, batchHeaderBytes)
@@ -130,12 +132,23 @@ export class ProduceBatch {
       const content = body.subarray(1 + varintBytes(timestampDelta) + varintBytes(at))
       const timestamp = this.baseTimestamp + timestampDelta
       let batch = batches.at(-1)
-      if (batch?.fits(content.length, timestamp, bytesMax) !== true)
+      if (batch?.fits(content.length, timestamp, bytesMax) !== true) {
+        if (batches.length === batchesMax) break
         batches.push((batch = new ProduceBatch(Math.min(bytesMax, this.sizeBytes))))
+      }
       const contentAt = batch.startRecord(content.length, timestamp, delivery, this.indexes[at] ?? 0)
       batch.bytes.set(content, contentAt)
     }
     return batches
+  }
+
+  /** Moves the first pending record into an open batch of its own. */
+  takeFirst(): ProduceBatch | undefined {
+    const [single] = this.repack(0, 1)
+    if (single === undefined) return undefined
+    this.deliveries[this.deliveries.findIndex((it) => it !== null)] = null
+    this.pendingCount -= 1
+    return single
   }
 
   onStored(partition: number, baseOffset: Offset): void {

@@ -28,6 +28,8 @@ export interface ProducerOptions {
   readonly extendsTimeouts?: boolean
   /** False waits for a missing topic, and does not ask the broker to create it. */
   readonly createsTopics?: boolean
+  /** False is for a caller that stops at a refused record, because a probe could store a later one. */
+  readonly sendsProbes?: boolean
   readonly onRetry?: ((error: AdminError) => void) | undefined
 }
 
@@ -70,6 +72,8 @@ export const sendTimeoutMsDefault: Millis = 120_000
 export const recordBytesMax = 90 * 1024 * 1024
 const bufferBytesDefault = 32 * 1024 * 1024
 const batchBytesMax = 256 * 1024
+/** Later versions identify topics only by id. */
+const produceByNameMax = 12
 const requestBytesMax = 1024 * 1024
 /** Records without a key move to the next partition after this many bytes, as with the Java producer's default `batch.size`. */
 const stickyBytesMax = 16 * 1024
@@ -79,11 +83,17 @@ const brokerTimeoutShare = 0.9
 const sweepIntervalMsMin: Millis = 20
 const lookupBackoff = { firstMs: 20, maxMs: 500 }
 
+/** The caller may reuse its buffers while a record waits. */
+function copyOf({ key, value, headers, partition, timestamp }: RecordToProduce): RecordToProduce {
+  const ownHeaders = headers.map((it) => ({ key: Buffer.from(it.key), value: it.value && Buffer.from(it.value) }))
+  return { key: key && Buffer.from(key), value: value && Buffer.from(value), headers: ownHeaders, partition, timestamp }
+}
+
 /**
  * An idempotent producer with acks=all, for any number of topics (decision 0165).
  *
  * A record waits for the buffer → waits for its topic's metadata → is in a batch of its PartitionQueue → has an outcome. Each stage keeps
- * the order of the calls, and the first two are skipped if nothing waits there. The record's buffers are copied in the third.
+ * the order of the calls, and the first two are skipped if nothing waits there. A call copies the record's buffers before it returns.
  * Requests leave at the end of an event-loop iteration, so batches grow with the load and need no delay. No error is fatal.
  */
 export class Producer {
@@ -162,7 +172,7 @@ export class Producer {
     }
     if (delivery.deadline < this.sweepAt) this.sweepAt = delivery.deadline
     if (this.waiting.length === 0 && this.hasCapacity(sizeBytes)) this.admit(topic, record, sizeBytes, timestamp, delivery, index)
-    else this.waiting.push({ topic, record, sizeBytes, timestamp, delivery, index })
+    else this.waiting.push({ topic, record: copyOf(record), sizeBytes, timestamp, delivery, index })
     this.wake()
   }
 
@@ -230,7 +240,7 @@ export class Producer {
     const isPlaceable = topic.isKnown && !topic.isLookingUp && (record.partition ?? 0) < this.view.partitionCount(name)
     if (isPlaceable) return this.place(topic, record, sizeBytes, timestamp, delivery, index)
     this.unplacedBytes += sizeBytes + recordPrefixBytesMax
-    topic.unplaced.push({ topic: name, record, sizeBytes, timestamp, delivery, index })
+    topic.unplaced.push({ topic: name, record: copyOf(record), sizeBytes, timestamp, delivery, index })
     if (!topic.isLookingUp) void this.lookUp(topic)
   }
 
@@ -239,6 +249,7 @@ export class Producer {
       name,
       compressor: new Compressor(this.options.codec),
       isTransactional: this.transaction !== null,
+      sendsProbes: this.transaction === null && this.options.sendsProbes !== false,
       batchBytesMax,
       queues: [],
       unwatch: this.view.watch(name),
@@ -365,6 +376,10 @@ export class Producer {
 
   private onIdle(): void {
     this.sweepAt = NEVER
+    if (this.flushes.length === 0) return
+    // A TopicWriter is never closed, and the early timer would keep its process alive.
+    this.timer?.handle.cancel()
+    this.timer = null
     for (const resolve of this.flushes.splice(0)) resolve()
   }
 
@@ -466,13 +481,16 @@ export class Producer {
     const timeoutMs = Math.ceil(Math.min(view.client.options.timeoutMs, this.sendTimeoutMs / attemptsPerTimeout))
     const transactionalId = transaction?.transactionalId ?? null
     const body = { transactionalId, acks: -1, timeoutMs: Math.ceil(timeoutMs * brokerTimeoutShare), topicData }
+    // A site that redirects its clients may name no topic ids.
+    const lacksId = topicData.some((it) => it.topicId === '')
+    const versionMax = Math.min(transaction?.produceVersionMax() ?? Infinity, lacksId ? produceByNameMax : apis.produce.versionMax)
     let isUnsent = false
     try {
       const partitions = sent.map((it) => it.queue)
       const { responses, throttleTimeMs, nodeEndpoints } = await view.toLeader(leader, partitions, apis.produce, body, {
         connection: transactionalId === null ? 'produce' : 'transactions',
         timeoutMs,
-        versionMax: transaction?.produceVersionMax() ?? apis.produce.versionMax,
+        versionMax,
         onUnsent: () => (isUnsent = true),
       })
       if (throttleTimeMs > 0) broker.throttledUntil = this.clock.mono() + throttleTimeMs

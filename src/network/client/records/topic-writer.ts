@@ -70,6 +70,7 @@ export class TopicWriter {
       sendTimeoutMs: view.client.options.timeoutMs,
       extendsTimeouts: true,
       createsTopics: false,
+      sendsProbes: false,
     })
   }
 
