@@ -8,6 +8,7 @@
 //   npm run sim -- --kind cluster --seed 17 [--explain | --shrink]   one seed: its result, its timeline, or the fewest faults that fail it
 //   … --quorum zookeeper                                             use a simulated ZooKeeper ensemble, and inject faults into it too
 //   … --workload share                                               run a share group in place of the other groups and the transactions
+//   … --workload client                                              run applications on odradek/client in place of the other clients
 //   … --workload partial                                             run default clients through one lasting partial network fault
 //   … --workload slow                                                run default clients on slow disks, links or CPUs, and fail a node
 //   … --workload repair                                              lose brokers for good, with replica repair and balancing on
@@ -46,8 +47,8 @@ if (quorum !== 'kraft' && quorum !== 'zookeeper') {
   process.stderr.write('--quorum takes kraft or zookeeper\n')
   process.exit(64)
 }
-if (!['mixed', 'share', 'partial', 'slow', 'repair', ...scenarioWorkloads].includes(workload)) {
-  process.stderr.write('--workload takes mixed, share, partial, slow, repair, mirroring, tiered-storage, restores or combined\n')
+if (!['mixed', 'share', 'client', 'partial', 'slow', 'repair', ...scenarioWorkloads].includes(workload)) {
+  process.stderr.write('--workload takes mixed, share, client, partial, slow, repair, mirroring, tiered-storage, restores or combined\n')
   process.exit(64)
 }
 if (scenarioWorkloads.includes(workload) && values.shrink) {

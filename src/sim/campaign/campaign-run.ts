@@ -1,6 +1,8 @@
 import { DiskError } from '../../base/ports.ts'
 import { Prng } from '../../base/prng.ts'
 import type { Millis, NodeId } from '../../base/units.ts'
+import { applicationsOf, batchBytesMax } from '../client/options.ts'
+import { ClientWorkload } from '../client/workload.ts'
 import { createTopic } from '../cluster-requests.ts'
 import { ClusterWorld, type LogLine } from '../cluster-world.ts'
 import { HistoryRecorder } from '../history/recorder.ts'
@@ -91,6 +93,7 @@ export class CampaignRun {
   private readonly workload: Workload
   private readonly transactions: TransactionWorkload | null
   private readonly share: ShareWorkload | null
+  private readonly applications: ClientWorkload | null
   private readonly partial: PartialFaultWorkload | null = null
   private readonly slow: SlowFaultWorkload | null = null
   /** The clients of a run with a lasting fault. */
@@ -109,6 +112,7 @@ export class CampaignRun {
     this.networkFaults = new NetworkFaults(this.world.network, { ...defaultLink, jitterMs: options.jitterMs })
     this.recorder = new HistoryRecorder((line) => this.digest.add(this.world.clock.mono(), line))
     const clients = [...placesOf(options), ...transactionPlacesOf(options.transactions), ...sharePlacesOf(options.share)]
+    clients.push(...applicationsOf(options.applications).map((it) => it.name))
     this.corruption = new CorruptionTracker(this.world)
     this.nodes = new Nodes(this.world, this.networkFaults, this.eventLog, clients, this.corruption)
     this.lossPolicy = new DataLossPolicy(this.world, this.nodes, this.corruption, options.durable)
@@ -121,6 +125,7 @@ export class CampaignRun {
     this.transactions = options.transactions === null ? null : new TransactionWorkload(options.transactions, this.context, corruption)
     this.share = options.share === null ? null : new ShareWorkload(options.share, this.context, options.replicationFactor)
     const pass = (ms: Millis): Promise<void> => this.pass(ms)
+    this.applications = options.applications === null ? null : new ClientWorkload(options.applications, this.context, pass)
     if (options.partial !== null) {
       this.defaultClients = new TopicClients(this.context)
       this.partial = new PartialFaultWorkload(options.partial, this.context, this.defaultClients, pass)
@@ -133,7 +138,7 @@ export class CampaignRun {
   }
 
   private get acknowledged(): number {
-    return (this.defaultClients ?? this.workload).acknowledged
+    return (this.applications ?? this.defaultClients ?? this.workload).acknowledged
   }
 
   private createWorld(): ClusterWorld {
@@ -156,6 +161,7 @@ export class CampaignRun {
       controllers: (options.partial ?? options.slow)?.controllers ?? options.nodes,
       hasThreads: options.slow !== null,
       hasInternalListener: options.partial?.hasInternalListener ?? false,
+      ...(options.applications === null ? {} : { wrapHandlers: (it) => this.applications?.watchCommits(it) ?? it }),
       ...quorumSettings,
     })
     for (const node of world.nodes.values()) {
@@ -183,10 +189,12 @@ export class CampaignRun {
       `broker settings ${JSON.stringify(boundaryPropertiesOf(options))}, topic settings ${JSON.stringify(settings)}`,
       true,
     )
-    const configs = { ...settings, 'min.insync.replicas': String(options.partial?.minIsr ?? 2) }
+    const limits = options.applications === null ? {} : { 'max.message.bytes': String(batchBytesMax) }
+    const configs = { ...settings, ...limits, 'min.insync.replicas': String(options.partial?.minIsr ?? 2) }
     this.context.topicId = await createTopic(world, topic, options.replicationFactor, configs, options.partitions)
     await this.transactions?.prepare(options.replicationFactor, configs)
     await this.share?.start()
+    await this.applications?.start(options.replicationFactor)
     this.eventLog.record('campaign', `${options.nodes} nodes are serving; faults begin`)
     this.workload.start()
     this.transactions?.start()
@@ -216,8 +224,9 @@ export class CampaignRun {
       simulatedMs: clock.mono(),
       events: clock.events,
       faults: this.defaultClients === null ? this.faults.counts : new Map([[this.options.slow?.part ?? 'partial', 1]]),
+      ...(this.applications === null ? {} : { outcomes: this.applications.journal.outcomes }),
       acknowledged: this.acknowledged,
-      commits: this.transactions?.commits ?? 0,
+      commits: (this.transactions ?? this.applications)?.commits ?? 0,
       moves: this.repair?.checker.completedMoves ?? 0,
       operations: this.recorder.history.size,
       healedMs: this.healedMs,
@@ -271,6 +280,7 @@ export class CampaignRun {
     this.workload.stopDisruptions()
     this.transactions?.stopDisruptions()
     this.share?.stopDisruptions()
+    this.applications?.stopDisruptions()
     const away = this.options.healsInTwoSteps ? this.pickNodeToKeepDown() : null
     this.faults.endAll()
     if (away !== null) {
@@ -313,6 +323,7 @@ export class CampaignRun {
     const acknowledged = this.acknowledged
     const [away = null] = this.nodes.ids.filter((id) => !alive.includes(id))
     const stalledTransactions = this.transactions?.watchProgress(away === null)
+    const stalledApplications = this.applications?.watchProgress()
     await this.untilNothingIsStuck(() => {
       this.startAll(away)
       this.restartNodesWithOfflineDirectories(alive)
@@ -325,6 +336,7 @@ export class CampaignRun {
         ...this.workload.obstacles(),
         ...(this.defaultClients?.stalledSince(begin) ?? []),
         ...(stalledTransactions?.() ?? []),
+        ...(stalledApplications?.() ?? []),
       ]
     })
     this.healedMs = Math.max(this.healedMs, clock.mono() - begin)
@@ -350,9 +362,11 @@ export class CampaignRun {
   private async quietPhase(): Promise<void> {
     const { world } = this
     await world.run(Promise.all([this.workload.stop(), this.transactions?.stop(), this.defaultClients?.stop()]), quietMsMax)
+    await this.applications?.stopProducers()
     // A disconnected follower stays in the ISR for a long time, so the cluster can look healthy before TCP has retransmitted.
     await this.passUntil(world.network.links.passableAt(world.clock.mono()) + 1_500)
-    await world.run(drain(this.context, 'drain'), quietMsMax + drainMsPerRecord * this.acknowledged)
+    // The applications' records are not in the history, and have their own checker.
+    if (this.applications === null) await world.run(drain(this.context, 'drain'), quietMsMax + drainMsPerRecord * this.acknowledged)
     await this.untilIdle()
     if (this.transactions !== null) {
       await this.transactions.finish((ms) => this.pass(ms))
@@ -363,6 +377,11 @@ export class CampaignRun {
       await this.share.finish((ms) => this.pass(ms))
       await this.untilIdle()
       this.share.check()
+    }
+    if (this.applications !== null) {
+      await this.applications.finish()
+      await this.untilIdle()
+      this.applications.check()
     }
     this.repair?.checker.check()
     this.replicaChecker.checkAtEnd()

@@ -1,3 +1,4 @@
+import { type ApplicationOptions, applicationsOf } from '../client/options.ts'
 import type { EnsembleOptions } from './ensemble-options.ts'
 import type { CampaignOptions } from './options.ts'
 import type { PartialFaultOptions } from './partial/options.ts'
@@ -16,7 +17,7 @@ export function explainOptions(options: CampaignOptions): string {
     describeCluster(options),
     ...quorumSettings,
     describeEnvironment(options),
-    describeClients(options),
+    options.applications === null ? describeClients(options) : describeApplications(options.applications),
     ...(transactions === null ? [] : [describeTransactionalClients(transactions)]),
     ...(share === null ? [] : [describeShareGroup(share)]),
     repair === null ? describeFaults(options) : describeOutages(repair),
@@ -60,6 +61,11 @@ function describeClients({ producers, readers, classicMembers, consumerMembers, 
     ...(hasAdmin ? ['an operator'] : []),
   ]
   return `The clients: ${countOf(producers, 'idempotent producer')} with acks=all, ${[countOf(readers, 'reader'), ...groups].join(', ')}.`
+}
+
+function describeApplications(options: ApplicationOptions): string {
+  const names = applicationsOf(options).map((it) => it.name)
+  return `The applications on odradek/client: ${names.join(', ')}. "sender 1.2" is the second process of sender 1.`
 }
 
 function describeTransactionalClients({ level, upgradeAfterMs, producers, hasCopier, timeoutMs }: TransactionOptions): string {

@@ -1,5 +1,6 @@
 import { Prng } from '../../base/prng.ts'
 import type { Millis, NodeId } from '../../base/units.ts'
+import { type ApplicationOptions, drawApplications } from '../client/options.ts'
 import { describeEnsemble, drawEnsemble, type EnsembleOptions } from './ensemble-options.ts'
 import { durableFaultKinds, faultKinds, type FaultKind, silentFaultKinds } from './fault-kinds.ts'
 import { type PartialFaultOptions, partialWorkloadOf } from './partial/options.ts'
@@ -58,6 +59,8 @@ export interface CampaignOptions {
   readonly transactions: TransactionOptions | null
   /** Null in a run without a share group. */
   readonly share: ShareOptions | null
+  /** Applications on `odradek/client`, which replace the other clients; null in other runs. */
+  readonly applications: ApplicationOptions | null
   /** One lasting fault that replaces the fault schedule; null in other runs. */
   readonly partial: PartialFaultOptions | null
   /** One lasting slow fault that replaces the fault schedule; null in other runs. */
@@ -72,7 +75,7 @@ export interface CampaignOptions {
 export type OptionOverrides = Partial<Omit<CampaignOptions, 'seed'>> & {
   readonly quorum?: 'kraft' | 'zookeeper'
   /** README.md describes each workload. */
-  readonly workload?: 'mixed' | 'share' | 'partial' | 'slow' | 'repair'
+  readonly workload?: 'mixed' | 'share' | 'client' | 'partial' | 'slow' | 'repair'
 }
 
 /** Draws only fault kinds that the guarantees cover. Other combinations must be requested through `faults`. */
@@ -110,6 +113,7 @@ export function drawOptions(seed: number, { quorum = 'kraft', workload = 'mixed'
     hasBoundarySettings: prng.chance(0.4),
     transactions: drawTransactions(seed),
     share: null,
+    applications: null,
     partial: null,
     slow: null,
     repair: null,
@@ -118,7 +122,8 @@ export function drawOptions(seed: number, { quorum = 'kraft', workload = 'mixed'
   if (workload === 'partial') return { ...drawn, ...partialWorkloadOf(drawn), ...overrides }
   if (workload === 'slow') return { ...drawn, ...slowWorkloadOf(drawn), ...overrides }
   if (workload === 'repair') return { ...drawn, ...repairWorkloadOf(drawn), ...overrides }
-  const merged = { ...drawn, ...(workload === 'share' ? shareWorkloadOf(drawn) : {}), ...overrides }
+  const clients = workload === 'share' ? shareWorkloadOf(drawn) : workload === 'client' ? clientWorkloadOf(drawn) : {}
+  const merged = { ...drawn, ...clients, ...overrides }
   if (overrides.faults !== undefined) return merged
   if (!merged.durable) return { ...merged, faults: [...merged.faults, ...silentFaultsOf(seed)] }
   return { ...merged, faults: [...new Set<FaultKind>([...merged.faults, 'powerCut', ...durableFaultKinds])] }
@@ -128,6 +133,10 @@ export function drawOptions(seed: number, { quorum = 'kraft', workload = 'mixed'
 function shareWorkloadOf({ seed, faultsMs, pauseMsMax }: CampaignOptions): Partial<CampaignOptions> {
   const clients = { producers: 1, readers: 0, classicMembers: 0, consumerMembers: 0, transactions: null }
   return { ...clients, share: drawShare(seed), faultsMs: faultsMs / 2, pauseMsMax: Math.min(pauseMsMax, 1_800) }
+}
+
+function clientWorkloadOf(drawn: CampaignOptions): Partial<CampaignOptions> {
+  return { ...shareWorkloadOf(drawn), producers: 0, share: null, applications: drawApplications(drawn.seed) }
 }
 
 /** Clock rates are off by up to 2 %, far more than real clocks. */
@@ -155,16 +164,17 @@ export function hasSilentFaults({ faults }: CampaignOptions): boolean {
 }
 
 export function describeOptions(options: CampaignOptions): string {
-  const { clockRates, faults, ensemble, transactions, share, partial, slow, repair, ...rest } = options
+  const { clockRates, faults, ensemble, transactions, share, applications, partial, slow, repair, ...rest } = options
   const plain = describeFields(rest)
   const rates = [...clockRates].map(([id, rate]) => `${id}: ${rate.toFixed(4)}`).join(', ')
   const quorumSettings = ensemble === null ? [] : [`ensemble (${describeEnsemble(ensemble)})`]
   const transactional = `transactions (${transactions === null ? 'none' : describeFields(transactions)})`
   const shareGroup = share === null ? [] : [`share group (${describeFields(share)})`]
+  const programs = applications === null ? [] : [`applications (${describeFields(applications)})`]
   const repairSettings = repair === null ? [] : [`repair (${describeFields(repair)})`]
   const lasting = partial ?? slow
   const faultList = lasting === null ? `faults ${faults.join(' ')}` : `lasting fault (${describeFields(lasting)})`
-  return [plain, transactional, ...shareGroup, ...repairSettings, `clocks (${rates})`, faultList, ...quorumSettings].join(', ')
+  return [plain, transactional, ...shareGroup, ...programs, ...repairSettings, `clocks (${rates})`, faultList, ...quorumSettings].join(', ')
 }
 
 function describeFields(options: object): string {

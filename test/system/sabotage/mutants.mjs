@@ -1,4 +1,5 @@
 // All mutants by subject.
+import { clientMutants } from './mutants/client.mjs'
 import { clusterMutants } from './mutants/cluster.mjs'
 import { dataSafetyMutants } from './mutants/data-safety.mjs'
 import { tieredStorageMutants } from './mutants/tiered-storage.mjs'
@@ -44,4 +45,5 @@ export const mutants = [
   ...of('Replica repair', repairMutants),
   ...of('Mirroring', mirroringMutants),
   ...of('ZooKeeper', ensembleMutants),
+  ...of('Client', clientMutants),
 ]

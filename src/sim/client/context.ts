@@ -1,0 +1,28 @@
+import type { Prng } from '../../base/prng.ts'
+import type { Millis } from '../../base/units.ts'
+import type { Client } from '../../client/types.ts'
+import type { ClientContext } from '../campaign/clients/client.ts'
+import type { Journal } from './journal.ts'
+import type { ApplicationOptions } from './options.ts'
+
+/** The context that all applications share. */
+export interface ApplicationContext extends Pick<ClientContext, 'world' | 'eventLog' | 'seed' | 'topic' | 'partitions'> {
+  readonly options: ApplicationOptions
+  readonly journal: Journal
+  /** Applications are disrupted, and make their own mistakes, only in the phase 'faults'. Nothing is sent from 'draining' on. */
+  phase: 'starting' | 'faults' | 'recovery' | 'draining'
+}
+
+/** One process of an application, as its program sees it. */
+export interface ApplicationProcess {
+  /** Unique in the run. */
+  readonly name: string
+  readonly application: string
+  readonly client: Client
+  readonly prng: Prng
+  readonly isClosing: boolean
+  /** Never resolves after a crash. */
+  sleep(ms: Millis): Promise<void>
+  /** Whether the program should make a mistake now. */
+  fails(): boolean
+}

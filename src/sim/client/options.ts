@@ -1,0 +1,57 @@
+import { Prng } from '../../base/prng.ts'
+import type { Millis } from '../../base/units.ts'
+
+export const handlerGroup = 'handlers'
+export const pipelineGroup = 'pipeline'
+export const deadLetterTopic = 'dead-letters'
+/** The pipeline's results and its dead letters, which together must equal its input. */
+export const outputTopic = 'output'
+/** The topic's `max.message.bytes`. */
+export const batchBytesMax = 4_000
+
+/** The applications of one run. */
+export interface ApplicationOptions {
+  readonly senders: number
+  readonly hasTransactor: boolean
+  readonly groupMembers: number
+  readonly pipelineInstances: number
+  /** A consumer without a group. */
+  readonly hasReader: boolean
+  readonly hasDeadLetters: boolean
+  /** The probability that a record is bad, a call is aborted, or a handler fails. */
+  readonly failureProbability: number
+  /** The mean time between two disruptions of an application. */
+  readonly uptimeMs: Millis
+  readonly disruptions: readonly ('close' | 'crash' | 'freeze')[]
+}
+
+/** Uses a separate generator, so the applications do not affect the seed's other options. */
+export function drawApplications(seed: number): ApplicationOptions {
+  const prng = new Prng(seed + 43_000_049)
+  return {
+    senders: prng.between(1, 2),
+    hasTransactor: prng.chance(0.7),
+    groupMembers: prng.pick([0, 2, 2, 3]),
+    pipelineInstances: prng.pick([0, 1, 2, 2]),
+    hasReader: prng.chance(0.3),
+    hasDeadLetters: prng.chance(0.6),
+    failureProbability: prng.pick([0.02, 0.05, 0.15]),
+    uptimeMs: prng.pick([2_000, 4_000, 12_000]),
+    disruptions: ['close', 'crash', 'freeze'],
+  }
+}
+
+export type Role = 'sender' | 'transactor' | 'member' | 'pipeline' | 'reader'
+
+/** An application's name is also its location in the network. */
+export function applicationsOf(options: ApplicationOptions | null): readonly { readonly role: Role; readonly name: string }[] {
+  if (options === null) return []
+  const several = (role: Role, count: number) => Array.from({ length: count }, (_unused, at) => ({ role, name: `${role} ${at + 1}` }))
+  return [
+    ...several('sender', options.senders),
+    ...several('transactor', Number(options.hasTransactor)),
+    ...several('member', options.groupMembers),
+    ...several('pipeline', options.pipelineInstances),
+    ...several('reader', Number(options.hasReader)),
+  ]
+}

@@ -1,0 +1,50 @@
+// @tier integration, full
+// @needs only-cpu
+// @seconds 10
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { describeFailure, runSeed, type SeedOptions } from '../campaign/run-seed.ts'
+import { type ApplicationOptions, drawApplications } from './options.ts'
+
+const furtherSeeds = Number(process.env['ODRADEK_SEEDS'] ?? 0) / 10
+const everyRole: ApplicationOptions = {
+  ...drawApplications(1),
+  senders: 1,
+  hasTransactor: true,
+  groupMembers: 2,
+  pipelineInstances: 2,
+  hasReader: true,
+  hasDeadLetters: true,
+  failureProbability: 0.15,
+  uptimeMs: 3_000,
+}
+const small = { nodes: 3, partitions: 2, hasBoundarySettings: false, healsInTwoSteps: false, faultsMs: 4_000 }
+
+async function reportOf(seed: number, { overrides, ...rest }: SeedOptions) {
+  const { report, failure } = await runSeed(seed, { ...rest, overrides: { ...overrides, workload: 'client' } })
+  if (failure !== null) assert.fail(describeFailure(failure))
+  assert.ok(report !== null && report.acknowledged > 0)
+  return report
+}
+
+test('applications on the client survive faults, with the same digest in two runs', async () => {
+  const overrides = { ...small, applications: everyRole }
+  const { outcomes, digest } = await reportOf(1, { overrides })
+  for (const name of ['records reported as not stored', 'failed handlers', 'dead letters', 'records copied exactly once'])
+    assert.ok((outcomes?.get(name) ?? 0) > 0, name)
+  assert.equal((await reportOf(1, { overrides })).digest, digest)
+})
+
+test('a group whose members only join and close handles no record twice', async () => {
+  const roles = { hasTransactor: false, pipelineInstances: 0, hasReader: false }
+  const applications = { ...everyRole, ...roles, uptimeMs: 1_000, disruptions: ['close'] } as const
+  const { outcomes } = await reportOf(2, { overrides: { ...small, quorum: 'zookeeper', hasAdmin: false, applications }, plan: [] })
+  assert.ok((outcomes?.get('application closes') ?? 0) > 0)
+  assert.equal(outcomes?.get('records handled again'), 0)
+})
+
+for (let seed = 1; seed <= furtherSeeds; seed += 1) {
+  const quorum = seed % 4 === 0 ? 'zookeeper' : 'kraft'
+  test(`applications on the client survive faults (${quorum}, seed ${seed})`, async () =>
+    void (await reportOf(seed, { overrides: { quorum } })))
+}

@@ -1,0 +1,39 @@
+// Bugs in `odradek/client`.
+const detectors = [{ simulation: 'cluster', seeds: 20, overrides: { workload: 'client' } }]
+const edit = (file, find, replace) => ({ edits: [{ file, find, replace }], detectors })
+
+/** @type {readonly import('../mutants.mjs').Mutant[]} */
+export const clientMutants = [
+  {
+    name: 'the client commits the offset of a running handler',
+    history: 'As with automatic commits and asynchronous handlers: a crash loses the records in progress',
+    rule: 'CL-6',
+    ...edit(
+      'client/consumer/partition-runner.ts',
+      'if (isThenable(result)) await result',
+      'if (call === null) this.advance(first.offset + 1, noOutputs)\nif (isThenable(result)) await result',
+    ),
+  },
+  {
+    name: 'the client does not rewind after an aborted transaction',
+    history: 'The next transaction commits past the aborted input',
+    rule: 'CL-7',
+    ...edit('client/consumer/committer.ts', 'this.deps.rewind()', ''),
+  },
+  {
+    name: 'the client sends a batch in doubt with a new epoch',
+    history: 'The broker cannot recognize the retry, and stores the records twice',
+    rule: 'CL-1',
+    ...edit(
+      'network/client/records/partition-queue.ts',
+      'const isObsolete = first.isInDoubt',
+      'const isObsolete = !this.settings.isTransactional && first.isInDoubt ? true : first.isInDoubt',
+    ),
+  },
+  {
+    name: 'the client reports a cancelled record in flight as not stored',
+    history: 'An application that sends it again creates a duplicate',
+    rule: 'CL-2',
+    ...edit('network/client/records/partition-queue.ts', 'batch.isInFlight = true', ''),
+  },
+]
