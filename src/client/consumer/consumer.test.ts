@@ -8,14 +8,14 @@ import { apis } from '../../protocol/apis.ts'
 import { ClusterWorld } from '../../sim/cluster-world.ts'
 import type { ClientEvent } from '../types.ts'
 import { Consumer } from './consumer.ts'
-import { fetchOffsets } from './offsets.ts'
+import { commitOffsets, fetchOffsets } from './offsets.ts'
 import type { ConsumerOptions, RawContext } from './types.ts'
 
 const limitMs = 120_000
 const recordOf = (value: string, partition = 0) => ({ key: null, value: Buffer.from(value), headers: [], partition })
 const numbers = (count: number): string[] => Array.from({ length: count }, (_, at) => String(at))
 
-async function start(topics: Readonly<Record<string, number>>) {
+async function start(topics: Readonly<Record<string, number>>, replicationFactor = 3) {
   const world = new ClusterWorld(3, 1, { 'offsets.topic.num.partitions': '1', 'transaction.state.log.num.partitions': '1' })
   await world.startAll()
   const admin = world.admin()
@@ -25,7 +25,7 @@ async function start(topics: Readonly<Record<string, number>>) {
   const create = async (name: string, numPartitions: number): Promise<void> => {
     await run(
       admin.toController(apis.createTopics, {
-        topics: [{ name, numPartitions, replicationFactor: 3, assignments: [], configs: [] }],
+        topics: [{ name, numPartitions, replicationFactor, assignments: [], configs: [] }],
         timeoutMs: 5_000,
       }),
     )
@@ -184,4 +184,101 @@ test('exactly once: failed attempts, a refused output, a rebalance and a killed 
   const expected = inputs.flat().filter((it) => it !== '0:7')
   const byPartition = outputs.values().sort((a, b) => a.charCodeAt(0) - b.charCodeAt(0))
   assert.deepEqual(byPartition, expected)
+})
+
+test('a late partition is committed before its first record is handled, so `from` does not skip it after a restart', async () => {
+  const { run, create, send, consume, until } = await start({})
+  const first = consume({ group: 'g', from: { type: 'end' } }, () => assert.fail('no'))
+  await run(first.consumer.ready)
+  await create('in', 1)
+  await send(['a'])
+  await until(() => first.errors.includes('HANDLER_FAILED'))
+  await first.close()
+  const second = consume({ group: 'g', from: { type: 'end' } })
+  await until(() => second.records.length === 1, 10_000)
+})
+
+test('thirty hung handlers with large batches do not stop another partition', async () => {
+  const { send, consume, until } = await start({ in: 31 }, 1)
+  const large = 'x'.repeat(1_000_000)
+  for (let partition = 1; partition <= 30; partition += 1) await send([large], partition)
+  let hung = 0
+  const member = consume({}, ({ partition }) => (partition === 0 ? undefined : new Promise(() => (hung += 1))))
+  await until(() => hung === 30, 10_000)
+  await send(['a'])
+  await until(() => member.records.length === 1, 1_000)
+})
+
+for (const [offset, leaderEpoch, expected] of [
+  [4, 0, ['c', 'd', 'e']],
+  [9, -1, ['a', 'b', 'c', 'd', 'e']],
+] as const) {
+  test(`a truncation below committed offset ${offset} with epoch ${leaderEpoch} is reported, and no new record is skipped`, async () => {
+    const { world, view, run, send, consume, until, committed } = await start({ in: 1 })
+    const at = { topic: 'in', partition: 0 }
+    await send(['a', 'b'])
+    const offsets = [{ ...at, topicId: view.topic('in')?.id ?? '', offset, leaderEpoch }]
+    const commit = () => commitOffsets(view, { groupId: 'g', memberId: '', memberEpoch: -1 }, offsets).catch(() => [-1])
+    while ((await run(commit()))[0] !== 0) await world.clock.advance(100)
+    world.kill(view.leaderOf(at).id)
+    await send(['c', 'd', 'e'])
+    const member = consume({ group: 'g' })
+    await until(() => member.values().includes('e'))
+    await member.close()
+    assert.deepEqual([member.values(), member.errors, await committed()], [expected, ['LOG_TRUNCATED'], 5])
+  })
+}
+
+for (const exactlyOnce of [false, true]) {
+  test(`a handler that ends after its topic was recreated commits nothing to the new topic (exactlyOnce ${exactlyOnce})`, async () => {
+    const { world, admin, run, create, send, consume, until } = await start({ in: 1 })
+    let release: (() => void) | undefined
+    const member = consume({ group: 'g', exactlyOnce }, ({ value }) =>
+      String(value) === 'b' ? new Promise<void>((resolve) => (release = resolve)) : undefined,
+    )
+    await send(['a', 'b'])
+    await until(() => member.events.some((it) => it.type === 'committed'))
+    // No fetch reveals the deletion.
+    member.consumer.pause()
+    await world.clock.advance(1_000)
+    await run(admin.toController(apis.deleteTopics, { topics: [{ name: 'in' }], timeoutMs: 5_000 }))
+    await create('in', 1)
+    await send(['c', 'd', 'e'])
+    release?.()
+    await world.clock.advance(500)
+    member.consumer.resume()
+    await until(() => member.values().includes('e'))
+    assert.deepEqual(member.values(), ['a', 'b', 'c', 'd', 'e'])
+    assert.ok(member.errors.includes('TOPIC_RECREATED'))
+  })
+}
+
+test('a fenced member aborts its handler, commits nothing for it, and joins again', async () => {
+  const { world, view, run, send, consume, until, committed } = await start({ in: 1 })
+  await send(['a', 'b'])
+  const calls: { signal: AbortSignal; end: () => void }[] = []
+  const member = consume({ group: 'g' }, ({ offset }, { signal }) =>
+    offset === 0 ? undefined : new Promise<void>((end) => calls.push({ signal, end })),
+  )
+  await until(() => member.events.some((it) => it.type === 'committed'))
+  const { groups } = await run(view.toCoordinator('g', apis.consumerGroupDescribe, { groupIds: ['g'] }))
+  const memberId = groups[0]?.members[0]?.memberId ?? ''
+  await run(view.toCoordinator('g', apis.consumerGroupHeartbeat, { groupId: 'g', memberId, memberEpoch: -1 }))
+  await until(() => calls[0]?.signal.aborted === true)
+  await world.clock.advance(1_000)
+  assert.equal(calls.length, 1)
+  calls[0]?.end()
+  await until(() => calls.length === 2)
+  await world.clock.advance(1_000)
+  assert.equal(await committed(), 1)
+})
+
+test('a topic that is recreated before the first commit is reported', async () => {
+  const { admin, run, create, send, consume, until } = await start({ in: 1 })
+  await send(['bad'])
+  const member = consume({ group: 'g' }, ({ value }) => assert.ok(String(value) !== 'bad'))
+  await until(() => member.errors.length > 0)
+  await run(admin.toController(apis.deleteTopics, { topics: [{ name: 'in' }], timeoutMs: 5_000 }))
+  await create('in', 1)
+  await until(() => member.errors.includes('TOPIC_RECREATED'), 20_000)
 })

@@ -52,8 +52,6 @@ function keyOf({ topicId, partition }: Pick<AssignedPartition, 'topicId' | 'part
 export class Consumer {
   /** Rejects if the consumer is closed before it knows where to start. */
   readonly ready: Promise<void>
-  /** True during the synchronous part of a handler call. */
-  isInHandler = false
   private readonly view: ClusterView
   private readonly reporter: Reporter
   private readonly options: ConsumerOptions
@@ -92,14 +90,7 @@ export class Consumer {
       producer,
       reporter,
       options,
-      handler: (records, from, to, context) => {
-        this.isInHandler = true
-        try {
-          return handler(records, from, to, context)
-        } finally {
-          this.isInHandler = false
-        }
-      },
+      handler,
       onProgress: (outputs) => this.committer?.onProgress(outputs) ?? null,
     }
     if (group !== undefined) {
@@ -279,7 +270,8 @@ export class Consumer {
     await this.wakeup.until(() => !runners.some(isHolding), handlerMs)
     for (const runner of runners.filter(isHolding)) {
       const place = `${partitionName(runner.topic, runner.partition)} at offset ${runner.position}`
-      const text = `The handler for ${place} did not finish within ${handlerMs} ms. The record will be handled again.`
+      const advice = this.isClosed ? ' If the handler calls close(), it must not await the result.' : ''
+      const text = `The handler for ${place} did not finish within ${handlerMs} ms. The record will be handled again.${advice}`
       runner.abandonHandler()
       this.reporter.onError(new OdradekError('HANDLER_TIMED_OUT', text))
     }

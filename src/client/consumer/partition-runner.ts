@@ -91,7 +91,8 @@ export class PartitionRunner implements AssignedPartition {
     this.state = 'running'
     this.position = offset ?? 0
     this.isAtLogStart = offset === null
-    if (isCommitted || offset === null) this.committed = this.position
+    // Without a commit, a restart would apply `from` to this partition.
+    if (isCommitted || (offset === null && this.deps.options.from.type === 'start')) this.committed = this.position
     if (epochs !== undefined) this.epochs = epochs
     this.finished = Promise.resolve(predecessor).then(() => this.loop())
   }

@@ -84,15 +84,15 @@ export class Starts {
   private withoutCommit(runner: PartitionRunner, hasGroup: boolean): Start {
     const { topic, partition, topicId } = runner
     const known = this.known.get(partitionName(topic, partition))
-    if (known === undefined || known.offset === null) return { offset: null }
+    if (known === undefined) return { offset: null }
     const { offset, epochs } = known
     if (known.topicId === topicId) return epochs === undefined ? { offset } : { offset, epochs }
     if (known.clusterId === this.view.clusterId) {
-      reportReset(this.reporter, { topic, partition, from: offset, to: 0 }, 'recreated')
+      reportReset(this.reporter, { topic, partition, from: offset ?? 0, to: 0 }, 'recreated')
       return { offset: null }
     }
     // A mirror keeps offsets and leader epochs, so the epochs show where the sites diverge. Without them, any record may be new.
-    if (hasGroup || epochs === undefined || epochs.latest < 0) return { offset: null }
+    if (hasGroup || offset === null || epochs === undefined || epochs.latest < 0) return { offset: null }
     const copied = { epoch: this.view.leaderOf(runner).epoch - 1, endOffset: offset }
     const to = copied.epoch < 0 ? offset : epochs.divergingOffset(copied)
     if (to < offset) reportReset(this.reporter, { topic, partition, from: offset, to }, 'truncated')

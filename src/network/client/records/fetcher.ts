@@ -155,8 +155,10 @@ const partitionBytesMaxDefault = 1024 * 1024
 const firstRecordBytesMax = 32 * 1024
 const decompressedBytesMaxDefault = 128 * 1024 * 1024
 const pageRecordsMax = 500
-/** No request is sent while the feeds hold this much. They fetch ahead only below half of it, which leaves the rest to the fast ones. */
-const feedBytesMax = 24 * 1024 * 1024
+/** While the feeds hold this much, only those without records fetch. */
+const feedAheadBytesMax = 12 * 1024 * 1024
+/** No request is sent while the feeds hold this much. It takes over 100 slow partitions, each with a batch of the default maximum size. */
+const feedBytesMax = 128 * 1024 * 1024
 /** The feeds divide this among their requests, so that slow partitions do not use up `feedBytesMax`. */
 const feedRoundBytes = 6 * 1024 * 1024
 const feedRequestBytesMin = 16 * 1024
@@ -366,7 +368,7 @@ export class Fetcher {
   }
 
   private idleCursors(): Map<NodeId, Cursor[]> {
-    const resultsMax = this.feedBytes < feedBytesMax / 2 ? 1 : 0
+    const resultsMax = this.feedBytes < feedAheadBytesMax ? 1 : 0
     const byLeader = new Map<NodeId, Cursor[]>()
     for (const cursor of this.cursors) {
       if (cursor.isBusy || cursor.results.length > resultsMax) continue
