@@ -55,6 +55,11 @@ function codeOf(error: unknown): string {
   return error instanceof Error && 'code' in error ? String(error.code) : ''
 }
 
+function checkOwned(progress: readonly Progress[]): void {
+  if (progress.some((it) => it.runner.state === 'lost'))
+    throw new TransactionError('TRANSACTION_ABORTABLE', 'This member no longer has a partition of the transaction.', 'no')
+}
+
 /** Commits the runners' positions, one request or transaction at a time. Handlers continue meanwhile. */
 export class Committer {
   private readonly deps: CommitterDeps
@@ -149,9 +154,11 @@ export class Committer {
       const sends = progress.flatMap(({ runner, outputs }) => outputs.map((it) => this.send(transactions, runner, it)))
       for (const failure of await Promise.all(sends)) if (failure !== null) throw failure
       // A member that has rejoined meanwhile has a valid epoch again, which must not cover the work of its earlier ownership.
-      if (progress.some((it) => it.runner.state === 'lost'))
-        throw new TransactionError('TRANSACTION_ABORTABLE', 'A partition of the transaction has moved to another member.', 'no')
+      checkOwned(progress)
       await transactions.sendOffsets(this.deps.member, progress)
+      // The offsets went by topic name, so they would skip the records of a topic that was recreated before. That loses its runners.
+      await this.deps.view.refresh()
+      checkOwned(progress)
       await transactions.commit()
     } catch (error) {
       this.deps.rewind()

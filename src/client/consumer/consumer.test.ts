@@ -249,7 +249,7 @@ for (const exactlyOnce of [false, true]) {
     member.consumer.resume()
     await until(() => member.values().includes('e'))
     assert.deepEqual(member.values(), ['a', 'b', 'c', 'd', 'e'])
-    assert.ok(member.errors.includes('TOPIC_RECREATED'))
+    assert.ok(member.errors.includes('TOPIC_RECREATED'), String(member.errors))
   })
 }
 
@@ -261,7 +261,7 @@ test('a fenced member aborts its handler, commits nothing for it, and joins agai
     offset === 0 ? undefined : new Promise<void>((end) => calls.push({ signal, end })),
   )
   await until(() => member.events.some((it) => it.type === 'committed'))
-  const { groups } = await run(view.toCoordinator('g', apis.consumerGroupDescribe, { groupIds: ['g'] }))
+  const { groups } = await run(view.toCoordinator('g', apis.consumerGroupDescribe, { groupIds: ['g'], includeAuthorizedOperations: false }))
   const memberId = groups[0]?.members[0]?.memberId ?? ''
   await run(view.toCoordinator('g', apis.consumerGroupHeartbeat, { groupId: 'g', memberId, memberEpoch: -1 }))
   await until(() => calls[0]?.signal.aborted === true)
