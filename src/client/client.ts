@@ -17,7 +17,7 @@ import type { Reporter } from './events.ts'
 import { Sender, type SenderDeps } from './sender.ts'
 import { Transactions } from './transactions.ts'
 import type { Client, CloseOptions, ConsumeOptions, Consumer, HandlerContext, Send } from './types.ts'
-import { type AnyRecord, isPromise, mapInOrder, nameOf, RecordConverter } from './values.ts'
+import { type AnyRecord, copyOf, isPromise, mapInOrder, nameOf, RecordConverter } from './values.ts'
 
 export interface ClientOptions
   extends
@@ -123,8 +123,9 @@ class OpenClient {
     signal?.addEventListener('abort', this.onAbort)
   }
 
+  /** A handler that `close` waits for may still begin a transaction. */
   readonly transaction: Client['transaction'] = (work, options = {}) =>
-    this.closing === null
+    this.closing === null || this.consumerClosers.size > 0
       ? this.during(this.transactions.run(work, options))
       : Promise.reject(new TransactionError('CANCELLED', 'The client was closed.', 'no'))
 
@@ -199,8 +200,9 @@ class OpenClient {
     }
   }
 
+  /** The records are produced after the handler has ended, when it may have reused their buffers. */
   private stagingSender(stage: (topic: string, records: readonly RecordToProduce[]) => void): Sender {
-    const sendAll = async (topic: string, records: readonly RecordToProduce[]): Promise<void> => stage(topic, records)
+    const sendAll = async (topic: string, records: readonly RecordToProduce[]): Promise<void> => stage(topic, records.map(copyOf))
     return new Sender(this.senderDeps, { send: (topic, record) => sendAll(topic, [record]), sendAll })
   }
 
@@ -250,12 +252,10 @@ class OpenClient {
       })
       return wakeup.until(() => isDone, limitMs)
     }
-    const endTransactions = async (): Promise<void> => {
-      await within(timeoutMs, this.transactions.drain())
-      this.transactions.cancel()
-      await within(closeStepMs, this.transactions.drain())
-    }
-    await Promise.all([endTransactions(), ...[...this.consumerClosers].map((close) => close(timeoutMs))])
+    await Promise.all([...this.consumerClosers].map((close) => close(timeoutMs)))
+    await within(deadline - clock.mono(), this.transactions.drain())
+    this.transactions.cancel()
+    await within(closeStepMs, this.transactions.drain())
     const flushed = this.sender.drain().then(() => this.producer.flush())
     await within(Math.max(closeStepMs, deadline - clock.mono()), flushed)
     this.release()

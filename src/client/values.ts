@@ -56,6 +56,16 @@ export function toBuffer(value: unknown, name: string): Buffer {
   throw invalid(`The ${name} must be a string or a Uint8Array, but its type is ${typeof value}.${advice}`)
 }
 
+export function copyOf(record: RecordToProduce): RecordToProduce {
+  const { key, value, headers } = record
+  return {
+    ...record,
+    key: key && Buffer.from(key),
+    value: value && Buffer.from(value),
+    headers: headers.map((it) => ({ key: Buffer.from(it.key), value: it.value && Buffer.from(it.value) })),
+  }
+}
+
 function encodeHeaders(headers: unknown): readonly RawHeader[] {
   if (headers === undefined) return noRawHeaders
   const header = (key: unknown, value: unknown): RawHeader => ({

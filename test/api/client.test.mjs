@@ -137,6 +137,37 @@ test('a transaction with a record that cannot be encoded is aborted, even if nob
   assert.equal(String((await read(['ledger'], 1))[0].value), 'committed')
 })
 
+test('an exactly-once handler may reuse a buffer that it has sent', async () => {
+  await client.send('reuse.in', { value: 'a' })
+  await cluster.createTopic('reuse.out')
+  const consumer = client.consume({ group: 'reuse', topics: ['reuse.in'], exactlyOnce: true }, async (_, { send }) => {
+    const buffer = Buffer.alloc(1)
+    for (const it of 'xy') await send('reuse.out', { key: buffer.fill(it), value: buffer, headers: { h: buffer } })
+  })
+  const records = await read(['reuse.out'], 2).finally(consumer.close)
+  assert.deepEqual(
+    records.map(({ key, value, headers }) => `${key}${value}${headers.h}`),
+    ['xxx', 'yyy'],
+  )
+})
+
+test('a handler that close waits for can still run a transaction', async () => {
+  const own = await connect(options)
+  await own.send('closing', { value: 'a' })
+  let result
+  const release = await new Promise((onStart) =>
+    own.consume({ topics: ['closing'] }, async () => {
+      await new Promise(onStart)
+      result = await own.transaction(({ send }) => send('closing.out', { value: 'b' }))
+    }),
+  )
+  const closing = own.close({ timeoutMs: 60_000 })
+  release()
+  await closing
+  assert.equal(result?.partition, 0)
+  await assert.rejects(own.transaction(assert.fail), { code: 'CANCELLED' })
+})
+
 test('close ends a hung handler, codec and transaction', async () => {
   const own = await connect({ ...options, onError() {} })
   const never = () => new Promise(() => {})
