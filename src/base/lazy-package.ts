@@ -2,7 +2,7 @@ import { createRequire } from 'node:module'
 
 /** In an application that is bundled as CommonJS, `import.meta` is empty, and packages are found from the bundle's file. */
 export function packageLoader(): NodeJS.Require {
-  return createRequire((import.meta.url as string | undefined) ?? __filename)
+  return createRequire(import.meta.url ?? __filename)
 }
 
 let beforeLoading: (name: string) => void = () => {}

@@ -185,7 +185,11 @@ test('a bundle by esbuild has no broker code, reads every codec without node_mod
   const value = 'compressible '.repeat(500)
   for (const compression of codecs) {
     const writer = await connect({ ...options, compression })
-    await writer.send('codecs', { value }).finally(writer.close)
+    try {
+      await writer.send('codecs', { value })
+    } finally {
+      await writer.close()
+    }
   }
   const body = `async function main(options) {
     const refusal = await connect({ ...options, compression: 'lz4' }).catch((it) => it.code)

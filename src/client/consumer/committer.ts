@@ -152,7 +152,7 @@ export class Committer {
     try {
       await transactions.begin()
       const sends = progress.flatMap(({ runner, outputs }) => outputs.map((it) => this.send(transactions, runner, it)))
-      for (const failure of await Promise.all(sends)) if (failure !== null) throw failure
+      for (const result of await Promise.allSettled(sends)) if (result.status === 'rejected') throw result.reason
       // A member that has rejoined meanwhile has a valid epoch again, which must not cover the work of its earlier ownership.
       checkOwned(progress)
       await transactions.sendOffsets(this.deps.member, progress)
@@ -173,15 +173,13 @@ export class Committer {
     this.onCommitted(progress)
   }
 
-  /** Resolves to the failure, if there is one. */
-  private async send(transactions: TransactionalProducer, runner: PartitionRunner, { topic, records, input }: Output): Promise<unknown> {
+  private async send(transactions: TransactionalProducer, runner: PartitionRunner, { topic, records, input }: Output): Promise<void> {
     try {
       await transactions.sendAll(topic, records)
-      return null
     } catch (error) {
       const isCause = error instanceof SendError && !error.isSecondary
       if (isCause && refusedRecordCodes.includes(error.code)) runner.failures.add(input, error)
-      return error
+      throw error
     }
   }
 

@@ -15,8 +15,8 @@ export function checkFunction(name: string, value: unknown): (argument: unknown)
 }
 
 export function checkSignal(value: unknown): AbortSignal | undefined {
-  if (value === undefined || typeof (value as Partial<AbortSignal> | null)?.throwIfAborted === 'function')
-    return value as AbortSignal | undefined
+  if (value === undefined) return undefined
+  if (typeof value === 'object' && value !== null && typeof Reflect.get(value, 'throwIfAborted') === 'function') return value as AbortSignal
   throw check.invalid('signal', 'an AbortSignal', value)
 }
 

@@ -8,8 +8,8 @@ import { registrySettings, type SchemaRegistrySettings } from '../../config/sche
 import { senderKindOf } from '../../network/server/senders.ts'
 import { clientPorts } from '../../node/system/client-ports.ts'
 import { CodecUnavailableError, compress } from '../../protocol/compression/compression.ts'
-import { maybeLoadBundledDecoder } from '../../protocol/compression/libzstd.ts'
 import { openClient } from '../client.ts'
+import { maybeLoadBundledDecoder } from './bundled-zstd.ts'
 import type { Client, Compression, ConnectOptions, ConsumeOptions, Consumer } from '../types.ts'
 import { checkClose, checkConsume, checkFunction, checkPartitions, checkSend, checkSignal, checkTransaction } from './arguments.ts'
 import { codecServices } from './registry-access.ts'
@@ -58,7 +58,7 @@ export async function connectClient(options: ConnectOptions): Promise<Client> {
     return (consumeOptions: ConsumeOptions, handler: unknown): Consumer => {
       const checked = checkConsume(consumeOptions)
       const own = checked.onError && createReporter(clientId, checked.onError).onError
-      const consumer = client[method]({ ...checked, onError: own as ConsumeOptions['onError'] }, checkFunction('The handler', handler))
+      const consumer = client[method]({ ...checked, onError: own }, checkFunction('The handler', handler))
       return {
         ...consumer,
         pause: (partitions) => consumer.pause(checkPartitions(partitions)),

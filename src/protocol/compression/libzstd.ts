@@ -65,20 +65,9 @@ function load<T>(name: string, loader: (require: NodeJS.Require) => T): T {
   }
 }
 
-/** A bundled application has the code of `zstddec`, but not its file. This takes the module from that code, so call it before decoding. */
-export async function maybeLoadBundledDecoder(): Promise<void> {
-  if (decoderModule !== undefined) return
-  try {
-    packageLoader().resolve('zstddec/stream')
-  } catch {
-    const wrapper = new (await import('zstddec/stream')).ZSTDDecoder()
-    const initialize = wrapper._init.bind(wrapper)
-    wrapper._init = (result) => {
-      decoderModule = (result as { readonly module: object }).module
-      initialize(result)
-    }
-    await wrapper.init()
-  }
+/** Supplies the decoder's compiled module where the package's file cannot be read, as in a bundled application. */
+export function setDecoderModule(module: object): void {
+  decoderModule = module
 }
 
 /** One ZSTD_DStream in its own WebAssembly memory, which the garbage collector frees with this object. */

@@ -450,7 +450,7 @@ export class ClusterView {
         (response) => {
           if (settle()) resolve(response)
         },
-        (error: unknown) => {
+        (error: Error) => {
           if (!settle()) return
           if (endpoint !== null) this.suspect(endpoint)
           if (isBrokerUnavailable(error)) this.invalidate()

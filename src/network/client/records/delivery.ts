@@ -39,6 +39,7 @@ export class SendCall<Result extends SendResult | SendResult[]> implements Deliv
     this.signal = signal
     this.resolve = resolve
     this.reject = reject
+    // oxlint-disable-next-line unicorn/no-new-array -- results arrive in any order, and filling the array first would cost a pass
     this.results = count === null ? null : new Array<SendResult | SendError>(count)
     this.remaining = count ?? 1
   }

@@ -146,7 +146,7 @@ interface Result {
   readonly errorCode: number
   readonly tookMs: Millis
   /** An error that no retry removes, such as a refused login. */
-  readonly failure?: unknown
+  readonly failure?: Error
 }
 
 /** As in Kafka, the first batch of a response may exceed these limits. */
@@ -321,7 +321,7 @@ export class Fetcher {
         if (throttleMs > 0) await this.client.sleep(throttleMs)
         return this.resultsOf(fetched)
       }
-      void request().then(deliver, (failure: unknown) =>
+      void request().then(deliver, (failure: Error) =>
         deliver(new Map(cursors.map((it) => [it, { data: undefined, errorCode: ErrorCode.NONE, tookMs: 0, failure }]))),
       )
     }

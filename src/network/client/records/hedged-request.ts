@@ -33,13 +33,13 @@ export function hedgedRequest<T>(
     const unasked = [...candidates]
     const pending = new Set<Candidate>()
     let fallback: Hedged<T> | null = null
-    let failure: unknown = null
+    let failure: Error | null = null
     let timer: Timer | null = null
     let isDone = false
     const finish = (result: Hedged<T> | null): void => {
       isDone = true
       timer?.cancel()
-      if (result === null) reject(failure)
+      if (result === null) reject(failure ?? new Error('there is no node to ask'))
       else resolve(result)
     }
     const onRoundEnd = (): void => {
@@ -64,7 +64,7 @@ export function hedgedRequest<T>(
           fallback ??= result
           askNext()
         },
-        (error: unknown) => {
+        (error: Error) => {
           pending.delete(candidate)
           // A node that was reached says more about the cause.
           if (failure === null || !hasCode(error, 'UNREACHABLE', 'REQUEST_TIMED_OUT')) failure = error
