@@ -9,7 +9,7 @@ type Settings = Record<string, string>
 /** The checkers rely on these: records have no keys, and the seed decides how durable an acknowledged record is. */
 const fixedByCampaign = /^(cleanup\.policy|min\.insync\.replicas|unclean\.leader\.election\.enable|flush\.messages)$/
 /** Low values of these delete or reject records, which the checkers would report as lost data or as a stall. */
-const limitsRecords = /^(retention\.|max\.message\.bytes|message\.timestamp\.(before|after))/
+const limitsRecords = /^(retention\.|max\.(decompressed\.)?message\.bytes|message\.timestamp\.(before|after))/
 const generousLimit = 2 ** 31 - 1
 /** Broker settings that change only when and how background work runs. */
 const backgroundWork = /^(log\.cleaner\.(backoff|threads|dedupe|io)|.*\.check\.interval\.ms$|offsets\.load\.buffer\.size)/
