@@ -2,7 +2,18 @@
 // missing is skipped with the reason, or fails if ODRADEK_REQUIRE_PEERS=1. `node scripts/peers.mjs` installs the tools that can be fetched.
 import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
-import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import {
+  copyFileSync,
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
 import { availableParallelism, homedir } from 'node:os'
 import { delimiter, dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -134,29 +145,50 @@ export function nodeClientProgram(program, ...args) {
   return [join(nodeClientsRuntime, 'bin', 'node'), '--import', join(nodeClientsSource, 'resolve.mjs'), program, ...args]
 }
 
+const nodeClientsModules = join(nodeClientsDirectory, 'node_modules')
+const confluent = join(nodeClientsModules, '@confluentinc', 'kafka-javascript')
+const librdkafka = join(confluent, 'deps', 'librdkafka')
+
 /**
  * Confluent's install script downloads a binary from GitHub, or else the sources of OpenSSL and curl. This build needs only the package.
  * It leaves out TLS, Kerberos, zstd and optimization, and compiles the C++ files as one unit, to save minutes.
  */
 function buildConfluentAddon() {
-  const modules = join(nodeClientsDirectory, 'node_modules')
-  const cwd = join(modules, '@confluentinc', 'kafka-javascript')
-  const librdkafka = join(cwd, 'deps', 'librdkafka')
   const disabled = ['ssl', 'gssapi', 'curl', 'zstd', 'lz4-ext', 'optimization', 'debug-symbols'].map((name) => `--disable-${name}`)
   runOrThrow('bash', ['configure', '--no-download', ...disabled], { cwd: librdkafka })
   runOrThrow('make', ['-s', `-j${availableParallelism()}`, '-C', 'src', 'librdkafka.a'], { cwd: librdkafka })
+  compileConfluentAddon(confluent, [join(librdkafka, 'src', 'librdkafka.a')])
+}
+
+/** @param {string} cwd the directory of the package that gets the addon @param {string[]} args name librdkafka's C library */
+function compileConfluentAddon(cwd, args) {
   // The order matters: common.cc specializes templates, and librdkafka's files import a namespace with the addon's class names.
   const sources = new Set([
-    join(cwd, 'src', 'common.cc'),
-    ...filesBelow(join(cwd, 'src'), '.cc'),
+    join(confluent, 'src', 'common.cc'),
+    ...filesBelow(join(confluent, 'src'), '.cc'),
     ...filesBelow(join(librdkafka, 'src-cpp'), '.cpp'),
   ])
   writeFileSync(join(cwd, 'addon.cc'), [...sources].map((file) => `#include "${file}"\n`).join(''))
   const include = join(nodeClientsRuntime, 'include')
-  const headers = [cwd, join(modules, 'nan'), include, join(include, 'node'), join(librdkafka, 'src'), join(librdkafka, 'src-cpp')]
+  const nan = join(nodeClientsModules, 'nan')
+  const headers = [confluent, nan, include, join(include, 'node'), join(librdkafka, 'src'), join(librdkafka, 'src-cpp')]
   const flags = ['-std=c++20', '-w', '-shared', '-fPIC', ...headers.map((directory) => `-I${directory}`)]
   mkdirSync(join(cwd, 'build'))
-  runOrThrow('g++', [...flags, '-o', 'build/confluent-kafka-javascript.node', 'addon.cc', join(librdkafka, 'src', 'librdkafka.a')], { cwd })
+  runOrThrow('g++', [...flags, '-o', 'build/confluent-kafka-javascript.node', 'addon.cc', ...args], { cwd })
+}
+
+/**
+ * The directory of a copy of @confluentinc/kafka-javascript for benchmarks, which the first call builds. Its addon is optimized, and uses
+ * Confluent's release build of librdkafka from the Python client.
+ */
+export function optimizedConfluentPackage() {
+  const library = filesBelow(join(pythonEnvironment('requirements.txt'), 'lib'), '').find((file) => /\/librdkafka-[^/]*\.so/.test(file))
+  if (library === undefined) throw new Error(`the Python client has no librdkafka; ${FETCH}`)
+  return buildOnce('confluent-optimized', [library, join(confluent, 'package.json')], (out) => {
+    for (const name of ['package.json', 'librdkafka.js', 'lib']) cpSync(join(confluent, name), join(out, name), { recursive: true })
+    symlinkSync(nodeClientsModules, join(out, 'node_modules'))
+    compileConfluentAddon(out, ['-O2', library, `-Wl,-rpath,${dirname(library)}`])
+  })
 }
 
 /** @param {string} source the directory of the manifest and its lock file @param {string} directory */
@@ -219,6 +251,14 @@ export function mirrorMakerClassPath() {
   const directory = join(cache, 'mirror-maker-jars-4.3.1')
   if (!existsSync(join(directory, '.complete'))) fetchWithMaven(join(javaDirectory, 'mirror-maker', 'pom.xml'), directory)
   return join(directory, '*')
+}
+
+/** The class path of test/rig/java/apicurio. Only the full tier needs its jars, so the first call fetches them. */
+export function apicurioSerdesClassPath() {
+  const [source, directory] = [join(javaDirectory, 'apicurio'), join(cache, `apicurio-serdes-jars-${apicurioVersion}`)]
+  if (!existsSync(join(directory, '.complete'))) fetchWithMaven(join(source, 'pom.xml'), directory)
+  const [jars, sources] = [join(directory, '*'), filesBelow(source, '.java')]
+  return [jars, buildOnce('apicurio', sources, (out) => javac(out, jars, sources))].join(delimiter)
 }
 
 /** The class path of a Kafka 3.9 server. Its jars have no logging backend, so it uses the baseline's. */

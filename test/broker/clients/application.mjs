@@ -2,7 +2,7 @@
 //   keyed, keyless   producers that write `callSize` records to the topic `produced` in each call, and do not repeat a rejected call
 //   consumer         a member of `group` that reads the topic `input`
 //   transactions     a member of `copyGroup` that copies `input` to `copied`, with its offsets in the transaction; after an error, it
-//                    replaces its consumer and its producer
+//                    replaces its consumer and its producer, unless the library runs this loop itself
 // The program's argument is a Plan as JSON. It prints "ROLE ok VALUE…" for records that were acknowledged, read or committed,
 // "ROLE error MESSAGE" for a rejected call, and "ROLE stopped MESSAGE" if a role ends.
 // A value is "STREAM:SEQUENCE". The stream is the producer's role, or the partition of `input`.
@@ -26,6 +26,7 @@ const script = (name) => join(import.meta.dirname, 'node', `${name}.mjs`)
 
 /** `needs` names tools of rig/peers.mjs. `dropsRecords`: the client itself loses records when a leader moves, with Kafka too. */
 export const clients = {
+  odradek: { title: 'odradek/client', needs: [], program: () => [process.execPath, script('odradek')] },
   'confluent-js': {
     title: '@confluentinc/kafka-javascript',
     needs: ['nodeClients'],

@@ -7,18 +7,21 @@ import { test } from 'node:test'
 import { measureClients, missingPrerequisite } from './measure.mjs'
 import { directoryOf } from './table.mjs'
 
-const names = ['confluent-js', 'kafkajs-safe', 'java', 'franz-go']
+const names = ['odradek', 'confluent-js', 'kafkajs-safe', 'java', 'franz-go']
 
 for (const fault of ['kill', 'reassign']) {
   test(`${fault}: applications keep running, lose nothing and copy exactly once`, { skip: missingPrerequisite(names) }, async () => {
     const logDir = directoryOf('test', fault)
     const results = await measureClients({ fault, names, watchMs: 120_000, logDir })
     for (const name of names) {
-      for (const [role, { records, lost, duplicated, state }] of Object.entries(results[name])) {
+      for (const [role, { records, lost, duplicated, reordered, errors, state }] of Object.entries(results[name])) {
         const subject = `${name} ${role} (logs: ${logDir})`
         assert.ok(records > 0, subject)
         assert.deepEqual({ subject, lost, state }, { subject, lost: [], state: 'running' })
         if (role === 'transactions') assert.equal(duplicated, 0, subject)
+        if (name !== 'odradek') continue
+        assert.deepEqual({ subject, reordered, errors }, { subject, reordered: 0, errors: 0 })
+        if (role !== 'consumer') assert.equal(duplicated, 0, subject)
       }
     }
   })

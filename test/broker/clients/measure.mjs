@@ -13,9 +13,10 @@ import { ask } from '../../rig/wire.mjs'
 import { createOffsetsTopic, offsetsTopic } from '../../system/chaos/layout.mjs'
 import { Application, clients, producerRoles } from './application.mjs'
 import { Input, inputTopic } from './input.mjs'
+import { countDisorder } from './order.mjs'
 
 /** @typedef {import('../../system/chaos/layout.mjs').Cluster} Cluster */
-/** @typedef {{ records: number, lost: string[], duplicated: number, errors: number, state: State }} Outcome */
+/** @typedef {{ records: number, lost: string[], duplicated: number, reordered: number, errors: number, state: State }} Outcome */
 /** @typedef {'running' | 'stalled' | 'stopped' | 'not started'} State */
 
 const transactionsTopic = '__transaction_state'
@@ -148,14 +149,22 @@ async function waitForMarkers(cluster) {
 async function readCommitted(cluster, topic) {
   const brokers = cluster.responsive.map(({ port }) => `127.0.0.1:${port}`).join(',')
   const args = ['-C', '-e', '-q', '-b', brokers, '-t', topic, '-X', 'isolation.level=read_committed', '-X', 'fetch.wait.max.ms=10']
-  const { stdout } = await promisify(execFile)('kcat', args, { timeout: timeoutMs, killSignal: 'SIGKILL', maxBuffer: Infinity })
-  return stdout.split('\n').slice(0, -1)
+  const options = { timeout: timeoutMs, killSignal: 'SIGKILL', maxBuffer: Infinity }
+  const { stdout } = await promisify(execFile)('kcat', [...args, '-f', '%p %s\n'], options)
+  return [...stdout.matchAll(/^(\d+) (.*)$/gm)].map(([, partition, value]) => ({ partition, value }))
 }
 
-/** @param {string[]} expected @param {string[]} found */
+/** Order counts within a partition. @param {string[]} expected @param {{ partition?: string, value: string }[]} found */
 function compare(expected, found) {
-  const distinct = new Set(found)
-  return { records: expected.length, lost: expected.filter((value) => !distinct.has(value)), duplicated: found.length - distinct.size }
+  const distinct = new Set(found.map(({ value }) => value))
+  const numbered = found.map(({ partition = '', value }) => [`${partition} ${value.split(':')[0]}`, Number(value.split(':')[1])])
+  return {
+    records: expected.length,
+    lost: expected.filter((value) => !distinct.has(value)),
+    // A retry can store its copy in another partition.
+    duplicated: found.length - distinct.size,
+    reordered: countDisorder(numbered).reordered,
+  }
 }
 
 /**
@@ -168,7 +177,8 @@ async function outcomesOf(cluster, { plan, roles }, input, stateOf) {
   const outcomes = {}
   for (const [role, progress] of roles) {
     const expected = producerRoles.includes(role) ? progress.values : input.acknowledged.values.filter((it) => progress.hasReached(it))
-    const found = { consumer: progress.values, transactions: copied }[role] ?? produced.filter((it) => it.startsWith(`${role}:`))
+    const delivered = progress.values.map((value) => ({ value }))
+    const found = { consumer: delivered, transactions: copied }[role] ?? produced.filter(({ value }) => value.startsWith(`${role}:`))
     outcomes[role] = { ...compare(expected, found), errors: progress.errors, state: stateOf(progress) }
   }
   return outcomes

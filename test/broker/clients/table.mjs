@@ -17,9 +17,11 @@ export const saveResult = (kind, fault, client, outcomes) => writeFileSync(fileO
 function problemsOf(outcomes) {
   const sum = (count) => outcomes.reduce((total, it) => total + count(it), 0)
   const [lost, duplicated, errors] = [sum((it) => it.lost.length), sum((it) => it.duplicated), sum((it) => it.errors)]
+  const reordered = sum((it) => it.reordered)
   const states = new Set(outcomes.filter(({ state }) => state !== 'running').map(({ state }) => `**${state}**`))
   return [
     lost > 0 && `**${lost} lost**`,
+    reordered > 0 && `**${reordered} reordered**`,
     duplicated > 0 && `${duplicated} duplicated`,
     errors > 0 && `${errors} rejected`,
     ...states,

@@ -14,8 +14,12 @@ import { spawnBound } from '../../rig/processes.mjs'
 
 const intervalMs = 200
 
-/** docs/build/client-settings.md publishes the tuned settings. */
+/**
+ * docs/build/client-settings.md publishes the tuned settings. `isStrict`: the library must not duplicate, reorder or skip a record, and its
+ * probe reports every record from the start of the log.
+ */
 export const libraries = {
+  odradek: { title: 'odradek/client', isStrict: true, probe: () => [process.execPath, join(import.meta.dirname, 'odradek-probe.mjs')] },
   Java: {
     probe: () => javaProgram('odradek.peer.OutageProbe'),
     tuned: { 'request.timeout.ms': 2000, 'socket.connection.setup.timeout.ms': 1000, 'socket.connection.setup.timeout.max.ms': 1000 },
@@ -43,16 +47,27 @@ export const libraries = {
   },
 }
 
+/** The clients of a library. One without tuned settings has only the default profile. @param {string} library @param {readonly string[]} profiles */
+export const clientsOf = (library, profiles) =>
+  profiles.flatMap((profile) => {
+    const settings = profile === 'tuned' ? libraries[library].tuned : {}
+    return settings === undefined ? [] : [{ name: `${library}-${profile}`, settings }]
+  })
+
 /** The times at which one producer or consumer advanced on each partition. A record that is read again is no progress. */
 class Progress {
   /** @type {Map<number, number[]>} */
   times = new Map(Array.from({ length: partitionCount }, (_, partition) => [partition, []]))
   /** @type {Map<number, number>} */
   positions = new Map()
+  /** The positions that were passed without a report. */
+  skipped = 0
 
   /** @param {number} partition @param {number} position */
   record(partition, position) {
-    if (position <= (this.positions.get(partition) ?? -1)) return
+    const last = this.positions.get(partition) ?? -1
+    if (position <= last) return
+    this.skipped += position - last - 1
     this.positions.set(partition, position)
     this.times.get(partition)?.push(performance.now())
   }

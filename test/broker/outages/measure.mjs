@@ -10,7 +10,8 @@ import { clientsHost } from '../../system/chaos/network-model.mjs'
 import { prepareSlowDisk } from '../../system/chaos/slow-disks.mjs'
 import { root, without } from '../../rig/peers.mjs'
 import { until } from '../../rig/processes.mjs'
-import { Clients, libraries } from './clients.mjs'
+import { countDisorder } from '../clients/order.mjs'
+import { Clients, clientsOf, libraries } from './clients.mjs'
 import { faults } from './faults.mjs'
 
 export const resultsDir = join(root, '.build', 'outages')
@@ -28,36 +29,50 @@ export const missingPrerequisite = () => needsHosts() ?? without('java', 'python
 const haveFlowed = (clients, forMs) =>
   clients.stallsSince(performance.now() - forMs).every(({ write, read }) => Math.max(write.ms, read.ms) < flowingGapMs)
 
-/** Returns the acknowledged values that the topics lack. @param {import('../../system/chaos/hosts.mjs').Host} host @param {Clients} clients */
-async function findLost(host, { target, progress, acknowledged }) {
+/**
+ * Returns the acknowledged values that the topics lack, and the violations by strict clients.
+ * @param {import('../../system/chaos/hosts.mjs').Host} host @param {Clients} clients @param {string[]} strict client names
+ */
+async function checkRecords(host, { target, progress, acknowledged }, strict) {
   const read = (topic) => host.run(['timeout', '60', 'kcat', '-C', '-e', '-q', '-b', target.bootstrap, '-t', topic])
   const outputs = await Promise.all([...progress.keys()].map(read))
-  const stored = new Set(outputs.flatMap((it) => it.split('\n')))
-  return acknowledged.filter((value) => !stored.has(value))
+  const values = outputs.flatMap((it) => it.split('\n'))
+  const stored = new Set(values)
+  const violations = strict.flatMap((name) => {
+    const own = values.map((it) => it.split(' ')).filter(([writer]) => writer === name)
+    const disorder = countDisorder(own.map(([, , partition, sequence]) => [partition, Number(sequence)]))
+    const counts = Object.entries({ ...disorder, skipped: progress.get(name).read.skipped })
+    return counts.filter(([, count]) => count > 0).map(([what, count]) => `${name} ${what} ${count} records`)
+  })
+  return { lost: acknowledged.filter((value) => !stored.has(value)), violations }
 }
 
 /**
  * Starts a cluster and injects the fault. The watch ends when all clients have flowed for `steadyMs`, or after `watchMs`. A fault
  * that adds latency is watched at least until that is measured.
- * @param {{ kind: 'odradek' | 'kafka', fault: string, profiles: readonly ('default' | 'tuned')[], steadyMs: number, watchMs: number }} options
+ * @param {{
+ *   kind: 'odradek' | 'kafka', fault: string, names?: readonly string[], profiles: readonly ('default' | 'tuned')[], steadyMs: number,
+ *   watchMs: number,
+ * }} options `names` selects libraries
  */
-export async function measureOutage({ kind, fault, profiles, steadyMs, watchMs }) {
+export async function measureOutage({ kind, fault, names = Object.keys(libraries), profiles, steadyMs, watchMs }) {
   const { inject, hitsController = false, addsLatency = false } = faults[fault]
   const logDir = join(resultsDir, `${kind}-${fault}`)
   mkdirSync(logDir, { recursive: true })
   const { cluster, network, bootstrap, enter } = await startHostedCluster({ kind, prepare: ({ nodes }) => nodes.forEach(prepareSlowDisk) })
   const clients = new Clients({ enter, bootstrap, logDir })
-  const topics = Object.keys(libraries).flatMap((library) => profiles.map((profile) => `${library}-${profile}`))
+  const clientNames = (selected) => selected.flatMap((library) => clientsOf(library, profiles)).map(({ name }) => name)
+  const topics = clientNames(names)
   try {
     await createOffsetsTopic(cluster)
     await waitUntilStable(cluster)
     const { roles } = await applyLayout(cluster, 'spread', topics)
     const victim = hitsController ? roles.controller : roles.coordinator
-    for (const [library, { tuned }] of Object.entries(libraries)) {
-      const plans = profiles.map(async (profile) => {
-        const name = `${library}-${profile}`
-        return { name, group: await groupCoordinatedBy(cluster, victim.id, name), settings: profile === 'tuned' ? tuned : {} }
-      })
+    for (const library of names) {
+      const plans = clientsOf(library, profiles).map(async (it) => ({
+        ...it,
+        group: await groupCoordinatedBy(cluster, victim.id, it.name),
+      }))
       clients.start(library, await Promise.all(plans))
     }
     await until(`all clients write and read (logs: ${logDir})`, () => haveFlowed(clients, warmUpMs), { timeoutMs: 90_000, everyMs: 200 })
@@ -75,7 +90,9 @@ export async function measureOutage({ kind, fault, profiles, steadyMs, watchMs }
     await heal?.()
     // The victim must have truncated its log, or it could serve records that the cluster has lost.
     if (victim.isUp) await cluster.waitInSync(...topics)
-    return { stalls, latencies, lost: await findLost(network.lan.host(clientsHost), clients), acknowledged: clients.acknowledged.length }
+    const strict = clientNames(names.filter((library) => libraries[library].isStrict))
+    const checked = await checkRecords(network.lan.host(clientsHost), clients, strict)
+    return { stalls, latencies, ...checked, acknowledged: clients.acknowledged.length }
   } finally {
     clients.stop()
     for (const node of cluster.nodes) {

@@ -13,9 +13,9 @@ const steadyMs = 4000
 for (const fault of ['isolated-broker', 'followers-cut']) {
   void test(`${fault}: default clients resume during the fault, and no record is lost`, { skip: missingPrerequisite() }, async (t) => {
     const watchMs = maxStallMs + steadyMs
-    const { stalls, lost } = await measureOutage({ kind: 'odradek', fault, profiles: ['default'], steadyMs, watchMs })
+    const { stalls, lost, violations } = await measureOutage({ kind: 'odradek', fault, profiles: ['default'], steadyMs, watchMs })
     t.diagnostic(stalls.map(({ name, write, read }) => `${name} ${write.ms} / ${read.ms} ms`).join(', '))
-    assert.deepEqual(lost, [])
+    assert.deepEqual({ lost, violations }, { lost: [], violations: [] })
     assert.deepEqual(
       stalls.filter(({ write, read }) => [write, read].some(({ ms, isOngoing }) => isOngoing || ms > maxStallMs)),
       [],

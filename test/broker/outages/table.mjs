@@ -1,7 +1,7 @@
-// Stores the latest result of each fault and implementation, and formats the results as the tables of docs/reference/measurements.md.
+// Stores the latest result of each fault, implementation and client, and formats the results as the tables of docs/reference/measurements.md.
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { libraries } from './clients.mjs'
+import { clientsOf, libraries } from './clients.mjs'
 import { faults } from './faults.mjs'
 import { resultsDir } from './measure.mjs'
 
@@ -11,7 +11,15 @@ export const profiles = /** @type {const} */ (['default', 'tuned'])
 const fileOf = (kind, fault) => join(resultsDir, `${kind}-${fault}.json`)
 const seconds = ({ ms, isOngoing }) => (isOngoing ? `${Math.floor(ms / 1000)}+` : (ms / 1000).toFixed(ms < 9950 ? 1 : 0))
 
-export const saveResult = (kind, fault, result) => writeFileSync(fileOf(kind, fault), JSON.stringify(result))
+const readResult = (kind, fault) => (existsSync(fileOf(kind, fault)) ? JSON.parse(readFileSync(fileOf(kind, fault), 'utf8')) : {})
+
+/** Keeps the figures of the clients that this run left out. */
+export function saveResult(kind, fault, result) {
+  const earlier = readResult(kind, fault)
+  const merged = (figure) =>
+    result[figure]?.concat((earlier[figure] ?? []).filter(({ name }) => !result[figure].some((it) => it.name === name)))
+  writeFileSync(fileOf(kind, fault), JSON.stringify({ ...result, stalls: merged('stalls'), latencies: merged('latencies') }))
+}
 
 /** The stalls in seconds, and the latencies in milliseconds. */
 export function formatTables() {
@@ -24,16 +32,19 @@ export function formatTables() {
 
 /** @param {'stalls' | 'latencies'} figure @param {(client: any) => string} formatCell */
 function formatTable(figure, formatCell) {
-  const columns = profiles.flatMap((profile) => Object.keys(libraries).map((library) => `${library}-${profile}`))
-  const header = ['Fault', 'Cluster', ...columns.map((name) => name.replace('-', ', '))]
+  const columns = profiles.flatMap((profile) =>
+    Object.entries(libraries).flatMap(([library, { title = library }]) =>
+      clientsOf(library, [profile]).map(({ name }) => ({ name, heading: `${title}, ${profile}` })),
+    ),
+  )
+  const header = ['Fault', 'Cluster', ...columns.map(({ heading }) => heading)]
   const rows = [header, header.map(() => '---')]
   for (const fault of Object.keys(faults)) {
     for (const [kind, title] of Object.entries(implementations)) {
-      if (!existsSync(fileOf(kind, fault))) continue
-      const clients = JSON.parse(readFileSync(fileOf(kind, fault), 'utf8'))[figure]
+      const clients = readResult(kind, fault)[figure]
       if (clients === undefined) continue
-      const ordered = columns.map((column) => clients.find(({ name }) => name === column))
-      rows.push([`\`${fault}\``, title, ...ordered.map(formatCell)])
+      const ordered = columns.map((column) => clients.find(({ name }) => name === column.name))
+      rows.push([`\`${fault}\``, title, ...ordered.map((it) => (it === undefined ? 'not run' : formatCell(it)))])
     }
   }
   return rows.map((cells) => `| ${cells.join(' | ')} |\n`).join('')

@@ -1,6 +1,6 @@
-"""Confluent's serializers. Usage: schemas.py BOOTSTRAP REGISTRY_URL SCRATCH_DIRECTORY produce|check
+"""Confluent's serializers. Usage: schemas.py BOOTSTRAP REGISTRY_URL SCRATCH_DIRECTORY produce|copy|client
 
-`produce` writes one record to each topic of CASES. `check` fails unless the topic <name>-copy starts with an equal record.
+`produce` writes one record to each topic of CASES. Another action fails unless the topic <name>-<action> starts with an equal record.
 """
 import json
 import os
@@ -50,6 +50,11 @@ CASES = {
     "nested": (ProtobufSerializer(Order.Line, registry, conf), ProtobufDeserializer(Order.Line, conf),
                Order.Line(id=2**64 - 1, price={"cents": -5}, at=at)),
 }
+# In odradek/client, a JSON number is a double, and a Protobuf timestamp is a Date.
+ROUNDED = {
+    "json": {"id": 9223372036854776000},
+    "nested": Order.Line(id=2**64 - 1, price={"cents": -5}, at=at.replace(microsecond=678000)),
+}
 
 client = Producer({"bootstrap.servers": bootstrap}) if action == "produce" else Consumer({"bootstrap.servers": bootstrap, "group.id": "schemas"})
 for topic, (serialize, deserialize, value) in CASES.items():
@@ -58,6 +63,8 @@ for topic, (serialize, deserialize, value) in CASES.items():
         client.produce(topic, serialize(value, context))
         assert client.flush(30) == 0
     else:
-        client.assign([TopicPartition(f"{topic}-copy", 0, 0)])
+        client.assign([TopicPartition(f"{topic}-{action}", 0, 0)])
         copy = deserialize(client.poll(30).value(), context)
+        if action == "client":
+            value = ROUNDED.get(topic, value)
         assert copy == value, f"{topic}: {copy} != {value}"

@@ -4,6 +4,8 @@
 // The Java KafkaConsumer in groups of both protocols: delivery, offset commits and rebalances.
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
+import { isDeepStrictEqual } from 'node:util'
+import { connect } from 'odradek/client'
 import { until } from '../../rig/cluster.mjs'
 import {
   assertExactly,
@@ -224,6 +226,55 @@ describe('KafkaConsumer in groups', { skip: without('java') }, () => {
         )
         assert.ok(a.last.events.every(([what]) => what !== 'lost'))
         assert.deepEqual(await committed(group), all(partitions, sent))
+      })
+
+      test('odradek/client shares a group with this consumer, and no record is lost or duplicated', async (t) => {
+        const [topic, group] = [named('mixed'), named('mixed')]
+        const partitions = partitionsOf(topic, 6)
+        await create(topic, 6)
+        const client = await connect({ bootstrapServers: cluster.bootstrap })
+        t.after(() => client.close())
+        const own = { name: 'odradek/client', records: [], state() {} }
+        const members = [own]
+        const joinJava = async () => {
+          members.push(await factory.open(t, group, { topics: [topic], commit: 'sync', ...member() }))
+          return members.at(-1)
+        }
+        const waitForHalf = (one) => one.waitUntil('owns half of the partitions', ({ assignment }) => assignment.length === 3)
+        let sent = 0
+        /** Returns the number of records that odradek/client received. */
+        const round = async () => {
+          const earlier = own.records.length
+          await send(topic, 6, 10, sent)
+          sent += 10
+          await waitForRecords(members, sent * 6)
+          assertExactly(members, partitions, sent)
+          assertInOrder(...members)
+          return own.records.length - earlier
+        }
+        // A commit of the Java member can fail in a rebalance, and its records would then be repeated.
+        const waitForCommits = () =>
+          until('all offsets are committed', async () => isDeepStrictEqual(await committed(group), all(partitions, sent)))
+
+        const first = await joinJava()
+        await first.owns(partitions)
+        assert.equal(await round(), 0)
+        await waitForCommits()
+        const consumer = client.consume({ group, topics: [topic] }, ({ partition, offset, value }) => {
+          own.records.push([`${topic}-${partition}`, offset, String(value)])
+        })
+        await waitForHalf(first)
+        assert.equal(await round(), 30)
+        await waitForCommits()
+        await first.close()
+        assert.equal(await round(), 60)
+        const second = await joinJava()
+        await waitForHalf(second)
+        assert.equal(await round(), 30)
+        await waitForCommits()
+        await consumer.close()
+        await second.owns(partitions)
+        assert.equal(await round(), 0)
       })
 
       test('a pattern subscription picks up new topics and added partitions', async (t) => {

@@ -3,8 +3,10 @@
 // @needs little-cpu
 // @seconds 30
 // Apache Kafka's Java clients, unmodified and with default settings: AdminClient, KafkaProducer, and KafkaConsumer with assign.
+// They also exchange records with odradek/client.
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
+import { connect } from 'odradek/client'
 import { quorumMode, ascending, until } from '../../rig/cluster.mjs'
 import { Java } from '../../rig/java.mjs'
 import { without } from '../../rig/peers.mjs'
@@ -121,6 +123,48 @@ describe('Java clients', { skip: without('java') }, () => {
         { records: summary.records, gaps: summary.gaps, distinct: summary.distinct },
         { records: 5000, gaps: 0, distinct: 5000 },
       )
+    })
+  }
+
+  for (const codec of ['none', 'gzip', 'snappy', 'lz4', 'zstd']) {
+    test(`odradek/client and the Java clients read each other's ${codec} batches, and give a key the same partition`, async (t) => {
+      const topic = `shared-${codec}`
+      await run('createTopic', { topic, partitions: 7 })
+      const client = await connect({ bootstrapServers: cluster.bootstrap, compression: codec })
+      t.after(() => client.close())
+      // The lengths of the keys cover every remainder of murmur2's words, and the empty key. Values exceed a block of snappy and lz4.
+      const records = Array.from({ length: 100 }, (_, at) => ({
+        key: at === 0 ? '' : `${'ü'.repeat(at % 2)}${'k'.repeat(at % 9)}${at}`,
+        value: at === 1 ? null : `value ${at} `.repeat(at === 2 ? 20_000 : 50),
+        headers: [
+          ['trace', `é${at}`],
+          ['trace', null],
+        ],
+        timestamp: Date.now() - at,
+      }))
+      const ownRecords = records.map((it) => ({ ...it, headers: it.headers.map(([key, value]) => ({ key, value })) }))
+      const acks = [
+        ...(await client.send(topic, ownRecords)),
+        ...(await run('produce', { topic, records, props: { 'compression.type': codec } })),
+      ]
+      const partitions = acks.map(({ partition }) => partition)
+      assert.deepEqual(partitions.slice(0, records.length), partitions.slice(records.length))
+
+      const sorted = (list) =>
+        list
+          .map(({ partition, offset, key, value, headers, timestamp }) => ({ partition, offset, key, value, headers, timestamp }))
+          .sort((a, b) => a.partition - b.partition || a.offset - b.offset)
+      const expected = sorted(acks.map(({ partition, offset }, at) => ({ ...records[at % records.length], partition, offset })))
+      assert.deepEqual(sorted(await run('read', { topic })), expected)
+      const read = []
+      const textOf = (bytes) => bytes?.toString() ?? null
+      client.consume({ topics: [topic] }, (it) => {
+        const headers = it.rawHeaders.map(({ key, value }) => [textOf(key), textOf(value)])
+        const { partition, offset, timestamp } = it
+        read.push({ partition, offset, timestamp, key: textOf(it.key), value: textOf(it.value), headers })
+      })
+      await until('odradek/client has read every record', () => read.length >= expected.length)
+      assert.deepEqual(sorted(read), expected)
     })
   }
 

@@ -4,6 +4,7 @@
 // Kafka 3.9 in KRaft mode lacks pre-vote, and the newest versions of Fetch, ListOffsets, BrokerHeartbeat and WriteTxnMarkers.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { connect } from 'odradek/client'
 import { ErrorCode } from '../../rig/build.mjs'
 import { startCluster, until } from '../../rig/cluster.mjs'
 import { without } from '../../rig/peers.mjs'
@@ -50,6 +51,20 @@ async function assertForwarding(cluster, topic) {
   }
 }
 
+/** Either the coordinator is Kafka 3.9, or it runs at the feature levels of 3.9. @param {Cluster} cluster @param {string} topic */
+async function assertClientNamesMissingFeature(cluster, topic) {
+  const errors = []
+  const client = await connect({ bootstrapServers: cluster.bootstrap, onError: (error) => errors.push(error) })
+  try {
+    await client.send(topic, { value: 'needs no group' })
+    client.consume({ group: 'new-protocol', topics: [topic] }, () => {})
+    const error = await until('the client reports the cause', () => errors.find(({ code }) => code === 'UNSUPPORTED_VERSION'))
+    assert.match(error.message, /KIP-848 \(Kafka 4\.0\)/)
+  } finally {
+    await client.close()
+  }
+}
+
 test('Kafka 3.9 works in a mixed cluster, as a broker and as the active controller', { skip: without('java', 'zkdata') }, async (t) => {
   const kind = 'kafka39'
   const options = { security: 'plaintext', properties: loadProperties, formatFlags: ['--release-version', '3.9'] }
@@ -88,6 +103,7 @@ test('Kafka 3.9 works in a mixed cluster, as a broker and as the active controll
     }
     t.diagnostic(`${await load.verify()} acknowledged records`)
     assert.deepEqual(controllers, new Set([kind, 'odradek']))
+    await assertClientNamesMissingFeature(cluster, `under-${kind}`)
   } catch (error) {
     t.diagnostic(cluster.logTails())
     throw error

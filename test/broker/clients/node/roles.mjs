@@ -8,6 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
  * @property {() => Promise<(messages: Message[]) => Promise<unknown>>} openProducer
  * @property {(onRecord: (record: { value: unknown }) => void) => Promise<unknown>} consume settles when the consumer ends
  * @property {() => Copier} [createCopier]
+ * @property {(onCommitted: (record: { value: unknown }) => void) => Promise<unknown>} [copyExactlyOnce] the library's own copy loop
  */
 /**
  * @typedef {object} Copier
@@ -79,10 +80,9 @@ async function keepCopying(library) {
 export function runRoles(library) {
   const watch = (role, running) => void running.catch(describe).then((reason) => report(role, 'stopped', reason))
   for (const role of ['keyed', 'keyless']) watch(role, produce(library, role))
-  watch(
-    'consumer',
-    library.consume(({ value }) => report('consumer', 'ok', String(value))),
-  )
+  const reporter = (role) => (record) => report(role, 'ok', String(record.value))
+  watch('consumer', library.consume(reporter('consumer')))
+  if (library.copyExactlyOnce !== undefined) watch('transactions', library.copyExactlyOnce(reporter('transactions')))
   if (library.createCopier !== undefined) watch('transactions', keepCopying(library))
 }
 

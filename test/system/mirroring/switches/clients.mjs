@@ -17,6 +17,12 @@ const script = (name) => join(import.meta.dirname, 'node', `${name}.mjs`)
 
 /** `title` is the name in the manual's table, and `needs` names tools of rig/peers.mjs. */
 export const clients = {
+  odradek: {
+    title: 'odradek/client',
+    needs: [],
+    roles: ['idempotent', 'transactional', 'kip848', 'assign'],
+    program: () => [process.execPath, script('odradek')],
+  },
   java: {
     title: 'Java 4.4',
     needs: ['java', 'streams'],

@@ -1,5 +1,5 @@
 // @tier integration
-// @alone runs six nodes and eight client processes
+// @alone runs six nodes and nine client processes
 // @seconds 110
 // Runs every client that follows a switch according to the table in docs/reference/site-switches.md. ./run.mjs also runs the others.
 import assert from 'node:assert/strict'

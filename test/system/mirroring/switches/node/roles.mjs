@@ -9,7 +9,8 @@ export const tls = plan.login && { ca: readFileSync(plan.login.authority, 'utf8'
 /**
  * @typedef {object} Library
  * @property {(role: string, id: string) => Promise<any>} openProducer
- * @property {(producer: any) => Promise<{ commit(): Promise<void>, abort(): Promise<void> }>} begin
+ * @property {(producer: any) => Promise<{ commit(): Promise<void>, abort(): Promise<void> }>} [begin]
+ * @property {(producer: any, id: string, write: (transaction: any) => Promise<void>) => Promise<unknown>} [transact] instead of `begin`
  * @property {(producerOrTransaction: any, message: { partition: number, value: string }) => Promise<unknown>} send
  * @property {(role: string, id: string, onValue: (value: unknown) => void) => Promise<unknown>} consume settles when the consumer ends
  */
@@ -19,13 +20,17 @@ async function produce(library, role, id) {
   const producer = await library.openProducer(role, id)
   const size = role === 'transactional' ? plan.transactionSize : 1
   for (let first = 0; ; first += size) {
-    const transaction = role === 'transactional' ? await library.begin(producer) : undefined
+    const transaction = role === 'transactional' ? await library.begin?.(producer) : undefined
     const values = Array.from({ length: size }, (_, at) => `${id}:${first + at}`)
-    try {
+    const write = async (sender) => {
       for (const [at, value] of values.entries()) {
         await sleep(plan.intervalMs)
-        await library.send(transaction ?? producer, { partition: (first + at) % plan.partitions, value })
+        await library.send(sender, { partition: (first + at) % plan.partitions, value })
       }
+    }
+    try {
+      if (role === 'transactional' && transaction === undefined) await library.transact(producer, id, write)
+      else await write(transaction ?? producer)
       await transaction?.commit()
       report(role, 'ok', ...values)
     } catch (error) {

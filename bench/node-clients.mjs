@@ -1,0 +1,112 @@
+// Compares odradek/client with the other Node clients, on one Odradek broker. bench/README.md describes the method.
+//
+//   node bench/node-clients.mjs [--rounds 3] [--window-ms 800] [--clients odradek,kafkajs] [--only produce,consume-100]
+//                               [--call-size 500] [--concurrency 8]
+//
+// --only selects cases by their prefix. A producer keeps --concurrency calls of --call-size records pending.
+// It needs a build, an idle machine and the clients of scripts/peers.mjs. The first run compiles an addon, which takes about a minute.
+import { randomBytes } from 'node:crypto'
+import { join } from 'node:path'
+import { optionsOf } from '../scripts/lib/options.mjs'
+import { buildBatch } from '../test/rig/build.mjs'
+import { startCluster } from '../test/rig/cluster.mjs'
+import { CommandProcess } from '../test/rig/command-process.mjs'
+import { nodeClientProgram, optimizedConfluentPackage, without } from '../test/rig/peers.mjs'
+import { createTopic } from '../test/rig/records.mjs'
+import { loadAverage, machine } from './machine.mjs'
+import { median } from './results.mjs'
+
+const titles = {
+  odradek: 'odradek/client',
+  kafkajs: 'kafkajs',
+  platformatic: '@platformatic/kafka',
+  confluent: '@confluentinc/kafka-javascript',
+}
+const cases = [
+  { topic: 'produce-100', action: 'produce', title: 'Produce 100 B', recordBytes: 100 },
+  { topic: 'produce-1k', action: 'produce', title: 'Produce 1 KiB', recordBytes: 1024 },
+  { topic: 'consume-100', action: 'consume', title: 'Consume 100 B', recordBytes: 100, backlog: 1_800_000, batchSize: 500 },
+  { topic: 'consume-1k', action: 'consume', title: 'Consume 1 KiB', recordBytes: 1024, backlog: 420_000, batchSize: 50 },
+]
+const partitions = 6
+const properties = {
+  'offsets.topic.num.partitions': 1,
+  'group.initial.rebalance.delay.ms': 0,
+}
+
+const defaults = { rounds: 3, 'window-ms': 800, 'call-size': 500, concurrency: 8, clients: Object.keys(titles).join(), only: '' }
+const values = optionsOf(Object.fromEntries(Object.entries(defaults).map(([name, it]) => [name, { type: 'string', default: String(it) }])))
+const [rounds, windowMs, callSize, concurrency] = ['rounds', 'window-ms', 'call-size', 'concurrency'].map((name) => {
+  if (!/^[1-9]\d*$/.test(values[name])) throw new Error(`--${name} must be a positive integer`)
+  return Number(values[name])
+})
+const names = values.clients.split(',')
+if (!names.every((name) => name in titles)) throw new Error(`--clients must be among ${defaults.clients}`)
+const selected = cases.filter(({ topic }) => values.only.split(',').some((prefix) => topic.startsWith(prefix)))
+if (selected.length === 0) throw new Error(`--only must match one of ${cases.map(({ topic }) => topic).join()}`)
+const missing = without('nodeClients', 'python')
+if (missing !== false) throw new Error(`the benchmark ${missing}`)
+const confluentPackage = names.includes('confluent') ? optimizedConfluentPackage() : ''
+
+/** No library writes the backlog, so that none reads its own batch sizes. */
+async function writeBacklog(cluster, { topic, recordBytes, backlog, batchSize }) {
+  const batch = Array.from({ length: batchSize }, (_, at) => ({ key: Buffer.from(`key-${at}`), value: randomBytes(recordBytes) }))
+  const records = buildBatch({ timestamp: Date.now() }, batch)
+  const partitionData = Array.from({ length: partitions }, (_, index) => ({ index, records }))
+  const body = { transactionalId: null, acks: 1, timeoutMs: 30_000, topicData: [{ name: topic, partitionData }] }
+  for (let count = 0; count < backlog; count += partitions * batchSize) await cluster.ask('produce', 9, body)
+  const stored = await storedRecords(cluster, topic)
+  if (stored !== backlog) throw new Error(`${topic} has ${stored} records instead of ${backlog}`)
+}
+
+async function storedRecords(cluster, name) {
+  const latest = Array.from({ length: partitions }, (_, partitionIndex) => ({ partitionIndex, timestamp: -1 }))
+  const { topics } = await cluster.ask('listOffsets', 5, { replicaId: -1, topics: [{ name, partitions: latest }] })
+  return topics[0].partitions.reduce((sum, { offset }) => sum + Number(offset), 0)
+}
+
+/** Returns each client's windows, without the warm-up. Every case has a new broker and new client processes. */
+async function measure(benchCase) {
+  const { topic, action } = benchCase
+  const cluster = await startCluster({ kind: 'odradek', nodes: 1, security: 'plaintext', properties })
+  const program = (name) => nodeClientProgram(join(import.meta.dirname, 'node-clients', `${name}.mjs`), cluster.bootstrap, confluentPackage)
+  const clients = names.map((name) => ({ name, driver: new CommandProcess(program(name)), windows: [] }))
+  try {
+    await createTopic(cluster, topic, partitions)
+    if (action === 'consume') await writeBacklog(cluster, benchCase)
+    for (let round = 0; round <= rounds; round += 1) {
+      const first = round % clients.length
+      for (const { name, driver, windows } of [...clients.slice(first), ...clients.slice(0, first)]) {
+        const before = await storedRecords(cluster, topic)
+        const window = await driver.run(action, { ...benchCase, group: `${name}-${round}`, windowMs, callSize, concurrency })
+        const stored = (await storedRecords(cluster, topic)) - before
+        if (action === 'produce' && stored !== window.records)
+          throw new Error(`${name} sent ${window.records} records, and stored ${stored}`)
+        if (round > 0) windows.push(window)
+      }
+    }
+    return clients
+  } finally {
+    await Promise.all(clients.map(({ driver }) => driver.kill()))
+    await cluster.stop()
+  }
+}
+
+const rounded = (value, digits = 3) => Number(value.toPrecision(digits)).toLocaleString('en-US')
+
+console.log('| Case | Client | Records/s | CPU time per record | Peak RSS |\n| --- | --- | --- | --- | --- |')
+for (const benchCase of selected) {
+  for (const [at, { name, windows }] of (await measure(benchCase)).entries()) {
+    const rates = windows.map(({ records, seconds }) => records / seconds)
+    const cells = [
+      at === 0 ? benchCase.title : '',
+      titles[name],
+      `${rounded(median(rates))} (${rounded(Math.min(...rates))}–${rounded(Math.max(...rates))})`,
+      `${rounded(median(windows.map(({ records, cpuSeconds }) => (1e6 * cpuSeconds) / records)), 2)} µs`,
+      `${Math.round(windows.at(-1).peakMiB)} MiB`,
+    ]
+    console.log(`| ${cells.join(' | ')} |`)
+  }
+}
+const { processor, processors } = machine()
+console.log(`\nMedians and ranges of ${rounds} rounds on ${processors} cores of ${processor}; load average ${loadAverage()}.`)
