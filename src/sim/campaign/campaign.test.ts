@@ -39,6 +39,19 @@ test('a ZooKeeper-mode cluster survives node and ensemble faults, with the same 
   assert.equal(await expectPass(1, 'zookeeper'), await expectPass(1, 'zookeeper'))
 })
 
+/**
+ * Runs seeds from `firstSeed` on until one has all the events, and repeats that one. Every run must pass.
+ * One fixed seed would not do: any change of timing in the brokers changes what happens in it.
+ */
+async function expectRunWith(events, firstSeed, overrides) {
+  for (let seed = firstSeed; seed < firstSeed + 8; seed++) {
+    const { report, failure, timeline } = await runSeed(seed, { overrides })
+    assert.equal(failure === null ? '' : describeFailure(failure), '')
+    if (events.every((it) => it.test(timeline))) return assert.equal((await runSeed(seed, { overrides })).report?.digest, report?.digest)
+  }
+  assert.fail(`No run had all of ${events.join(', ')}`)
+}
+
 const transactional: TransactionOptions = {
   level: 0,
   upgradeAfterMs: 3_000,
@@ -54,11 +67,8 @@ const transactional: TransactionOptions = {
 for (const quorum of ['kraft', 'zookeeper'] as const) {
   test(`transactions survive faults and an upgrade to version 2, with the same digest in two runs (${quorum})`, async () => {
     const overrides = { quorum, transactions: transactional, producers: 1, faultsMs: 6_000 }
-    const { report, failure, timeline } = await runSeed(12, { overrides })
-    assert.equal(failure === null ? '' : describeFailure(failure), '')
-    for (const event of [/old protocol\): EndTxn: NONE/, /version 2\): EndTxn: NONE/, /TxnOffsetCommit: NONE/, /EndTxn, \d+ ms late/])
-      assert.match(timeline, event)
-    assert.equal((await runSeed(12, { overrides })).report?.digest, report?.digest)
+    const events = [/old protocol\): EndTxn: NONE/, /version 2\): EndTxn: NONE/, /TxnOffsetCommit: NONE/, /EndTxn, \d+ ms late/]
+    await expectRunWith(events, 12, overrides)
   })
 }
 
@@ -84,10 +94,7 @@ test('the scrubber may find corruption after the clients have stopped', async ()
 for (const quorum of ['kraft', 'zookeeper'] as const) {
   test(`a share group survives faults, with the same digest in two runs (${quorum})`, async () => {
     const overrides = { quorum, workload: 'share', share: { ...drawShare(2), failureProbability: 0.3 } } as const
-    const { report, failure, timeline } = await runSeed(2, { overrides })
-    assert.equal(failure === null ? '' : describeFailure(failure), '')
-    assert.match(timeline, /[1-9]\d* deliveries, [1-9]\d* dead letters/)
-    assert.equal((await runSeed(2, { overrides })).report?.digest, report?.digest)
+    await expectRunWith([/[1-9]\d* deliveries, [1-9]\d* dead letters/], 2, overrides)
   })
 }
 
