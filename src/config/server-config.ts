@@ -203,6 +203,9 @@ export interface TopicTiering {
 /** The effective, typed configuration of one topic. */
 export interface TopicConfig extends TopicTiering {
   readonly remoteRecoveryEnable: boolean
+  readonly shareDeliveryDelayMs: Millis
+  /** -1 if disabled. */
+  readonly shareFinishedRetentionMs: Millis
   readonly cleanupPolicy: readonly CleanupPolicy[]
   readonly compressionType: CompressionType
   readonly compressionGzipLevel: number

@@ -10,7 +10,13 @@ import type { Reader } from '../../log/remote/download-cache.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { clientErrorOf, SharePartition } from '../../coordinators/share/partition/share-partition.ts'
-import type { AcknowledgementBatch, AcquiredRecords, ArchivingRecords, StateWrite } from '../../coordinators/share/partition/types.ts'
+import type {
+  AcknowledgementBatch,
+  AcquiredRecords,
+  ArchivingRecords,
+  RecordCounts,
+  StateWrite,
+} from '../../coordinators/share/partition/types.ts'
 import type { ReadStateResult, SharePartitionKey, StateResult } from '../../coordinators/share/state/share-state.ts'
 import { compareStateVersions, noStateVersion } from '../../coordinators/share/state/state-version.ts'
 import { type CommittedRead, readCommitted } from '../replicas/committed-read.ts'
@@ -131,6 +137,12 @@ export class HostedSharePartition implements Sleeper {
 
   get inFlightCount(): number {
     return this.core?.inFlightCount ?? 0
+  }
+
+  /** The counts from the start offset to the end offset, which is exclusive. No later record was delivered. Null while loading. */
+  count(): (RecordCounts & { readonly startOffset: Offset; readonly endOffset: Offset }) | null {
+    const { core } = this
+    return core === null ? null : { ...core.count(this.now()), startOffset: core.startOffset, endOffset: core.endOffset }
   }
 
   /** Calls `watcher` whenever records may have become available, and when the partition is discarded. */

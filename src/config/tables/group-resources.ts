@@ -16,6 +16,17 @@ export const groupResourcesRows: readonly ConfigKey[] = [
     valid: atLeast(1),
     does: 'Time without a heartbeat after which a member is removed from the group.',
   }),
+  // Internal, so that tools which copy every described config to a Kafka cluster keep working.
+  long('odradek.share.retry.backoff.max.ms', 900000, 'medium', {
+    valid: atLeast(0),
+    internal: true,
+    does: 'Longest wait before a retry. A value below `odradek.share.retry.backoff.ms` makes every wait that long.',
+  }),
+  long('odradek.share.retry.backoff.ms', 0, 'medium', {
+    valid: atLeast(0),
+    internal: true,
+    does: 'Wait before a record is delivered again after its first failed attempt. It doubles with each further attempt.',
+  }),
   int('share.assignment.interval.ms', 1000, 'medium', {
     valid: atLeast(0),
     does: 'Minimum interval between assignment updates for this share group.',

@@ -88,6 +88,16 @@ export const topicRows: readonly ConfigKey[] = [
     internal: true,
     does: 'After an unclean election, the leader of a tiered partition waits for the store, and continues after the last uploaded record.',
   }),
+  long('odradek.share.delivery.delay.ms', 0, 'medium', {
+    valid: atLeast(0),
+    internal: true,
+    does: 'Time after its timestamp for which a record is held back from share groups.',
+  }),
+  long('odradek.share.finished.retention.ms', -1, 'medium', {
+    valid: atLeast(-1),
+    internal: true,
+    does: 'Age at which records are deleted once every share group of the partition has finished them. -1 disables this deletion.',
+  }),
   boolean('preallocate', false, 'medium'),
   long('remote.copy.lag.bytes', -1, 'medium', {
     valid: atLeast(-1),

@@ -35,6 +35,7 @@ import {
   type DeadLetterCause,
   type LoadedState,
   type OffsetRange,
+  type RecordCounts,
   type SharePartitionSettings,
   type StateWrite,
 } from './types.ts'
@@ -105,6 +106,11 @@ export class SharePartition {
   /** When to call `onTime`, or Infinity. It may be early. */
   get deadline(): number {
     return this.isFenced ? Infinity : Math.min(this.lockDeadline, this.retryAt ?? Infinity)
+  }
+
+  count(_now: number): RecordCounts {
+    const sizeIn = (state: number): number => this.records.ranges.reduce((sum, it) => sum + (it.state === state ? sizeOf(it) : 0), 0)
+    return { waiting: sizeIn(RecordState.AVAILABLE), delayed: 0, running: sizeIn(RecordState.ACQUIRED) }
   }
 
   /** The offset at which to read the log, or null while nothing can be acquired. */

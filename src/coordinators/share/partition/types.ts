@@ -75,6 +75,16 @@ export interface StateWrite {
   readonly stateBatches: readonly StateBatch[]
 }
 
+/** The incomplete offsets below the end offset. Those whose dead letter is being written are in no count. */
+export interface RecordCounts {
+  /** Can be acquired. */
+  readonly waiting: number
+  /** In a retry back-off, or held back by the topic's delivery delay. */
+  readonly delayed: number
+  /** Acquired. */
+  readonly running: number
+}
+
 export type DeadLetterCause = 'rejected' | 'delivery-limit'
 
 /** The range may include offsets whose records retention or compaction removed, and control records. */
