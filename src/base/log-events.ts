@@ -251,8 +251,11 @@ export const logEvents = {
     'group-member-removed': 'A member left its group, or missed the named deadline.',
     'group-converted': 'A group changed between the classic and the consumer protocol.',
     'group-deleted': 'A group was deleted, or expired with its offsets.',
+    'share-finished-records-deleted': 'The log start offset passed old records that all share groups have finished.',
     'share-offset-out-of-range':
       'The state of a share group reached past the end of a log, after an unclean election or an offset reset. Its start offset was reset.',
+    'share-records-expiring': "A share group's unfinished records have used half of their topic's retention.",
+    'share-records-lost': 'Retention or DeleteRecords removed records that a share group had not finished.',
     'share-state-change-failed':
       'The state of a share group could not be initialized or deleted. The next heartbeat repeats an initialization.',
     'client-state-refused':

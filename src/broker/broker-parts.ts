@@ -47,6 +47,9 @@ import { SchemasLeader } from './schema-registry/schemas-leader.ts'
 import { DeadLetterWriter } from './share/dead-letters/dead-letter-writer.ts'
 import { SharePartitionManager } from './share/share-partition-manager.ts'
 import { ShareStateService } from './share/share-state-service.ts'
+import { LostOffsets } from './share/unfinished/lost-offsets.ts'
+import { ShareProgress } from './share/unfinished/share-progress.ts'
+import { ShareRetention } from './share/unfinished/share-retention.ts'
 import { loadTiering, type TieringModule } from './tiered-storage/load.ts'
 import type { TieringDeps } from './tiered-storage/remote-log-manager.ts'
 import { MarkerWriter } from './transactions/marker-writer.ts'
@@ -98,6 +101,7 @@ export function createParts(nodePorts: Ports, config: ServerConfig, options: Bro
       shareState.coordinator.onTouched(partition)
       mirrors.onPartitionChanged(partition)
       shares.onPartitionChanged(partition)
+      shareProgress.onPartitionChanged(partition)
     },
     onDiskError,
     onOutOfSpace: (directory) => logDirs.onOutOfSpace(directory),
@@ -142,7 +146,9 @@ export function createParts(nodePorts: Ports, config: ServerConfig, options: Bro
   const deadLetters = new DeadLetterWriter(context, { hosted, appendQueues, controller, onDiskError })
   const shareState = new ShareStateService(context, controller, { leaseUntil, confirmLeader, onDiskError })
   const { persister } = shareState
+  const lost = new LostOffsets(ports)
   const shares = new SharePartitionManager(context, { persister, deadLetters, leaseUntil: readLeaseUntil, confirmLeader })
+  const shareProgress: ShareProgress = new ShareProgress({ clock, view, settings, persister, shares, lost })
   const groups = new GroupCoordinator({
     ...ports,
     clientState,
@@ -192,6 +198,7 @@ export function createParts(nodePorts: Ports, config: ServerConfig, options: Bro
   const mirrors = new MirrorService(context, { hosted, controller, onDiskError }, options.mirroring)
   const createTiering = () => loadTiering(context, { replicas, metadata, onDiskError, timing: options.tiering?.timing }, options.tiering)
   const exporterMetrics = new ExporterMetrics(context, hosted, groups, persister)
+  const shareRetention = new ShareRetention(context, { hosted, groups, progress: shareProgress, lost, leaseUntil: readLeaseUntil })
   const workarounds = new ClientWorkarounds({ ...context, hosted })
   const redirect = new RedirectStage(context, listeners, hosted)
   const schemasLeader = new SchemasLeader({ ports, settings, hosted, appendQueues, confirmLeader, onDiskError })
@@ -212,6 +219,9 @@ export function createParts(nodePorts: Ports, config: ServerConfig, options: Bro
     deadLetters,
     shareState,
     shares,
+    lostShareOffsets: lost,
+    shareProgress,
+    shareRetention,
     groups,
     transactions,
     logDirs,

@@ -27,6 +27,7 @@ import { describeProducersHandler } from './api/partitions/describe-producers.ts
 import { listOffsetsHandler } from './api/partitions/list-offsets.ts'
 import { offsetForLeaderEpochHandler } from './api/partitions/offset-for-leader-epoch.ts'
 import { produceHandler } from './api/produce/produce.ts'
+import { describeSharePartitionsHandler } from './api/share/describe-share-partitions.ts'
 import { shareAcknowledgeHandler } from './api/share/share-acknowledge.ts'
 import { shareFetchHandler } from './api/share/share-fetch.ts'
 import { shareStateHandlers } from './api/share/share-state-handlers.ts'
@@ -47,13 +48,14 @@ import { untieredRecordFindings } from './replicas/untiered-records.ts'
 import { corruptReplicaFindings } from './replicas/corrupt-replica-findings.ts'
 import { lostSchemasFindings } from './schema-registry/lost-schemas.ts'
 import { callSchemaRegistryHandler } from './schema-registry/registry-service.ts'
+import { listShareGroupTopics } from './share/unfinished/group-directory.ts'
 import type { RemoteLogManager } from './tiered-storage/remote-log-manager.ts'
 
 /** The handler table of a broker's listeners. A request passes the stages of `pipeline.ts` first. */
 export function brokerTable(parts: BrokerParts, tiering: () => RemoteLogManager | null): HandlerTable {
   const { ports, identity, view, settings, wakeQueue, recentChanges, clientState } = parts.context
   const { hosted, sessions, leaderThrottle, longAppends, appendQueues } = parts.replicas
-  const { transactions, shareState } = parts
+  const { transactions, shareState, shareRetention } = parts
   const { endOffsets, offsetsBeyondEnd } = parts.exporterMetrics
   const shared = {
     clock: ports.clock,
@@ -90,12 +92,27 @@ export function brokerTable(parts: BrokerParts, tiering: () => RemoteLogManager 
     ...others,
     ...transactionHandlers(context, transactions),
     ...shareStateHandlers(shareState.coordinator),
-    describeLogDirs: describeLogDirsHandler(context, { view, hosted, clientState, offsetsBeyondEnd, clock: ports.clock, log: ports.log }),
+    describeLogDirs: describeLogDirsHandler(context, {
+      view,
+      hosted,
+      clientState,
+      offsetsBeyondEnd,
+      shareRetention,
+      clock: ports.clock,
+      log: ports.log,
+    }),
     produce: produceHandler(shared),
     fetch: fetchHandler(shared),
     describeShareGroupOffsets: describeShareGroupOffsetsHandler(context, { persister: shareState.persister, endOffsets }),
     shareFetch: shareFetchHandler(shareDeps),
     shareAcknowledge: shareAcknowledgeHandler(shareDeps),
+    describeSharePartitions: describeSharePartitionsHandler({
+      ...shareDeps,
+      settings,
+      progress: parts.shareProgress,
+      lost: parts.lostShareOffsets,
+    }),
+    listShareGroupTopics: () => ({ errorCode: ErrorCode.NONE, ...listShareGroupTopics(parts.groups) }),
     describeMirrors: (request, sender) => parts.mirrors.describe(request, sender),
     inspectMirrorSource: (request) => parts.mirrors.inspect(request),
     appendRestored: (request) => parts.mirrors.appendRestored(request),

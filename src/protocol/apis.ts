@@ -82,6 +82,12 @@ import {
   syncSchemasRequest,
   syncSchemasResponse,
 } from './messages/schema-registry.ts'
+import {
+  describeSharePartitionsRequest,
+  describeSharePartitionsResponse,
+  listShareGroupTopicsRequest,
+  listShareGroupTopicsResponse,
+} from './messages/share-partitions.ts'
 import { syncRedirectRequest, syncRedirectResponse } from './messages/redirects.ts'
 import {
   resolveRemoteHistoryRequest,
@@ -463,6 +469,11 @@ export const apis = {
     ),
   }),
   syncSchemas: api(syncSchemasRequest, syncSchemasResponse, 'broker', betweenNodes),
+  describeSharePartitions: leaderApi(describeSharePartitionsRequest, describeSharePartitionsResponse, 'broker', {
+    group: onGroup('DESCRIBE'),
+    topic: onEach('DESCRIBE', 'Topic', 'last'),
+  }),
+  listShareGroupTopics: api(listShareGroupTopicsRequest, listShareGroupTopicsResponse, 'broker', betweenNodes),
   describeTls: api(describeTlsRequest, describeTlsResponse, 'controller', betweenNodes),
   reserveSchemaId: api(reserveSchemaIdRequest, reserveSchemaIdResponse, 'controller', betweenNodes),
 } as const

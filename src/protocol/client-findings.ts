@@ -8,11 +8,16 @@ export const clientFindingKinds = [
   'producer-state-lost',
   'hanging-transaction',
   'offset-beyond-log-end',
+  'share-records-expiring',
+  'share-records-lost',
 ] as const
 
 export interface ClientFinding {
   readonly kind: (typeof clientFindingKinds)[number]
-  /** The limit that was reached, as `key=value`, or the group id. It names no topic, because a user may not see all topics. */
+  /**
+   * The limit that was reached, as `key=value`, or the group id. For lost records, their number and a space precede the group id. It names
+   * no topic, because a user may not see all topics.
+   */
   readonly subject: string
   /** As `topic-0`. */
   readonly partitions: readonly string[]

@@ -408,5 +408,7 @@ export const privateApis: Readonly<Record<string, Description>> = {
   CallSchemaRegistry: { sender: 'tool', meaning: "Carries one request of the registry's REST API." },
   SyncSchemas: { sender: 'broker', meaning: "Synchronizes a broker's registry with the leader of `_schemas`." },
   ReserveSchemaId: { sender: 'broker', meaning: 'Reserves a schema id at the controller.' },
+  DescribeSharePartitions: { sender: 'tool', meaning: "Counts a share group's unfinished records on the leader of their partition." },
+  ListShareGroupTopics: { sender: 'broker', meaning: 'Asks a group coordinator for the topics of its share groups.' },
   DescribeTls: { sender: 'controller', meaning: 'Asks a standby controller for the state of its key and trust stores.' },
 }

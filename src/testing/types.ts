@@ -427,6 +427,8 @@ export type KafkaApiName =
   | 'SyncRedirect'
   | 'CallSchemaRegistry'
   | 'SyncSchemas'
+  | 'DescribeSharePartitions'
+  | 'ListShareGroupTopics'
 
 /** The errors of Kafka's protocol. */
 export type KafkaErrorName =

@@ -25,6 +25,8 @@ const pinnedKeys = {
   SyncSchemas: 20_071,
   ReserveSchemaId: 20_072,
   DescribeTls: 20_164,
+  DescribeSharePartitions: 20_088,
+  ListShareGroupTopics: 20_089,
 }
 const pinnedTags = {
   CommittedOffset: 20_292,

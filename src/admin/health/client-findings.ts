@@ -20,9 +20,20 @@ const wordings: Readonly<Record<ClientFinding['kind'], Wording>> = {
     `On broker ${broker}, a transaction${place} has outlived ${setting}, and blocks read_committed consumers. Find it with "odradek transaction find-hanging".`,
   'offset-beyond-log-end': (_broker, groupId, place) =>
     `Group ${quoted(groupId)} has committed offsets beyond the end of the log${place}, and will skip new records. Stop its consumers, and run "odradek group reset".`,
+  'share-records-expiring': (_broker, groupId, place) =>
+    `Share group ${quoted(groupId)} has unfinished records${place} that retention will delete: they have used half of it. Add consumers, or raise the topic's retention.ms and retention.bytes.`,
+  'share-records-lost': (_broker, subject, place) => {
+    const [count, ...groupId] = subject.split(' ')
+    return `Share group ${quoted(groupId.join(' '))} has lost up to ${Number(count)} unfinished record(s)${place} to retention or DeleteRecords. Send them again, and raise the topic's retention.`
+  },
 }
 
-const warningKinds: ReadonlySet<string> = new Set(['producer-state-evicted', 'offset-beyond-log-end'])
+const warningKinds: ReadonlySet<string> = new Set([
+  'producer-state-evicted',
+  'offset-beyond-log-end',
+  'share-records-expiring',
+  'share-records-lost',
+])
 
 export function clientFindingsOf(response: Tagged): readonly ClientFinding[] {
   return (clientFindingsField.read(response)?.findings ?? []).flatMap(({ kind: name, subject, partitions }) => {

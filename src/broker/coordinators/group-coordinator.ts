@@ -285,6 +285,17 @@ export class GroupCoordinator implements GroupCoordinatorPort {
     return this.stateMachines().flatMap((stateMachine) => stateMachine.views())
   }
 
+  /** Like `views`, for each partition of `__consumer_offsets` that is loaded. */
+  viewsByPartition(): ReadonlyMap<number, readonly GroupView[]> {
+    const views = new Map<number, readonly GroupView[]>()
+    if (this.options.clock.mono() >= this.options.leaseUntil()) return views
+    this.options.image.topics.byName(OFFSETS_TOPIC)?.partitions.forEach((_, index) => {
+      const { isActive = false, stateMachine = null } = this.partitions.get(index) ?? {}
+      if (isActive && stateMachine instanceof GroupStateMachine) views.set(index, stateMachine.views())
+    })
+    return views
+  }
+
   async completeTransaction(partition: number, marker: TransactionMarker): Promise<ErrorCode> {
     const coordinated = this.partitions.get(partition)
     if (coordinated === undefined) return ErrorCode.NOT_LEADER_OR_FOLLOWER

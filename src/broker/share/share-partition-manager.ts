@@ -123,6 +123,10 @@ export class SharePartitionManager {
     return partition
   }
 
+  loaded(groupId: string, hosted: HostedPartition): HostedSharePartition | undefined {
+    return this.byGroup.get(groupId)?.get(hosted)
+  }
+
   /** Applies the acknowledgements before it returns, and resolves when they are stored. An outcome without a write needs a confirmed leader. */
   async acknowledge(session: ShareSession, hosted: HostedPartition, batches: readonly AcknowledgementBatch[]): Promise<StateResult> {
     const outcome = this.byGroup.get(session.groupId)?.get(hosted)?.acknowledge(session.memberId, batches) ?? nothingAcquired

@@ -42,6 +42,16 @@ export const shareFamilies = {
     'Offsets between the start and the end of the share-partition. Delivery of new records pauses at share.partition.max.record.locks.',
     sharePartition,
   ),
+  expiring: gauge(
+    'odradek_share_records_expiring',
+    "1 if the group's unfinished records have used half of the topic's retention.ms or retention.bytes. Absent otherwise.",
+    sharePartition,
+  ),
+  lostRecords: counter(
+    'odradek_share_records_lost_total',
+    'Offsets that retention or DeleteRecords removed before the group finished them. Absent until the first.',
+    sharePartition,
+  ),
   sessions: gauge('kafka_server_sharesessioncache_sharesessionscount', 'Share sessions. The limit is group.share.max.share.sessions.'),
   sessionPartitions: gauge('kafka_server_sharesessioncache_sharepartitionscount', 'Partitions in all share sessions.'),
   sessionEvictions: counter(

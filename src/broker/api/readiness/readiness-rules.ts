@@ -69,6 +69,7 @@ export function readinessRules({ view, hosted, groups, transactions }: Readiness
       }),
     listOffsets: leaders,
     deleteRecords: leaders,
+    describeSharePartitions: leaders,
     joinGroup: group,
     consumerGroupHeartbeat: group,
     offsetCommit: group,

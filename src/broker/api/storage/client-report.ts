@@ -8,6 +8,7 @@ import { type ClientFinding, clientFindingsField } from '../../../protocol/clien
 import { healthRequestField } from '../../../protocol/health-fields.ts'
 import type { OffsetsBeyondEnd } from '../../lag/offsets-beyond-end.ts'
 import type { HostedPartitions } from '../../replicas/hosted-partitions.ts'
+import type { ShareRetention } from '../../share/unfinished/share-retention.ts'
 import { lateTransactionPartitions } from '../../transactions/late-transactions.ts'
 import type { ClientStateLimits } from '../../client-state/client-state-limits.ts'
 import { findingPartitionsMax } from '../../client-state/recent-findings.ts'
@@ -21,6 +22,7 @@ export interface ClientReportDeps {
   readonly hosted: HostedPartitions
   readonly clientState: ClientStateLimits
   readonly offsetsBeyondEnd: OffsetsBeyondEnd
+  readonly shareRetention: Pick<ShareRetention, 'findings'>
 }
 
 /** Adds the findings about clients to the responses to `health`, whose requests name no single partitions. */
@@ -31,7 +33,7 @@ export function withClientReport(deps: ClientReportDeps, describeLogDirs: Handle
   }
   return (request, context) => {
     if (healthRequestField.read(request) === null || (request.topics ?? []).length > 0) return describeLogDirs(request, context)
-    return deps.offsetsBeyondEnd.findings().then(async (offsets) => {
+    return Promise.all([deps.offsetsBeyondEnd.findings(), deps.shareRetention.findings()]).then(async ([offsets, shares]) => {
       const response = await describeLogDirs(request, context)
       const hanging = hangingTransactions(deps)
       for (const { subject, partitions } of hanging)
@@ -44,7 +46,7 @@ export function withClientReport(deps: ClientReportDeps, describeLogDirs: Handle
           'offset-beyond-log-end',
           `Group ${quoted(subject)} has committed offsets beyond the end of ${partitions.join(', ')}. Reset them.`,
         )
-      const findings = [...deps.clientState.findings(), ...hanging, ...offsets]
+      const findings = [...deps.clientState.findings(), ...hanging, ...offsets, ...shares]
       if (findings.length === 0 || typeof response !== 'object') return response
       return { ...response, ...clientFindingsField.write({ findings }, response) }
     })

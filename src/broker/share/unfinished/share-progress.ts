@@ -1,0 +1,119 @@
+import type { Clock } from '../../../base/ports.ts'
+import { type Millis, NO_EPOCH, NO_OFFSET, type Offset } from '../../../base/units.ts'
+import { type OffsetRange, RecordState } from '../../../coordinators/share/partition/types.ts'
+import { coordinatorKeyOf, type ReadStateResult, type SharePartitionKey } from '../../../coordinators/share/state/share-state.ts'
+import { offsetForTimestamp } from '../../../log/both-tiers.ts'
+import type { ClusterImage } from '../../../metadata/image.ts'
+import { isWritable } from '../../../metadata/mirrors.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
+import { SHARE_STATE_TOPIC } from '../../../protocol/internal-topics.ts'
+import type { Persister } from '../../coordinators/persister.ts'
+import type { TopicSettingsCache } from '../../metadata/topic-settings.ts'
+import type { HostedPartition } from '../../replicas/hosted-partition.ts'
+import { waitAtMost } from '../../scheduling/bounded-waits.ts'
+import type { SharePartitionManager } from '../share-partition-manager.ts'
+import { clipped, remoteReadMsMax, unfinishedRanges } from './count-records.ts'
+import type { LostOffsets } from './lost-offsets.ts'
+
+export interface ShareProgressDeps {
+  readonly clock: Clock
+  readonly view: { readonly image: ClusterImage }
+  readonly settings: TopicSettingsCache
+  readonly persister: Pick<Persister, 'read'>
+  readonly shares: Pick<SharePartitionManager, 'settingsOf' | 'loaded'>
+  readonly lost: LostOffsets
+}
+
+export interface Progress {
+  /** The group has durably finished every record below this offset. Null if it has not started, or its state is past the end of the log. */
+  readonly finishedBelow: Offset | null
+  /** The unfinished offsets that are in the log, and that the group may read. */
+  readonly unfinished: readonly OffsetRange[]
+  /** Those of them that wait for their dead letter. */
+  readonly archiving: readonly OffsetRange[]
+  readonly readCommitted: boolean
+}
+
+type Stored = Pick<ReadStateResult, 'startOffset' | 'stateBatches'>
+
+const notStarted: Stored = { startOffset: NO_OFFSET, stateBatches: [] }
+const stateTimeoutMs: Millis = 2_000
+
+/** Compares the stored state of share groups with the logs that this broker leads. It needs no member, and fences no leader. */
+export class ShareProgress {
+  private readonly deps: ShareProgressDeps
+  /** The persister retries for longer than a caller waits, so later callers share a pending read instead of adding one. */
+  private readonly reads = new Map<string, Promise<ReadStateResult>>()
+  /** For a queue whose group has not started: the offset from which the group is owed every record. */
+  private readonly queueStarts = new WeakMap<HostedPartition, Offset>()
+
+  constructor(deps: ShareProgressDeps) {
+    this.deps = deps
+  }
+
+  /** The group of a queue has its topic's name. Until its first member joins, it exists only as settings. */
+  queueGroupsOf({ topic }: HostedPartition): string[] {
+    return this.deps.shares.settingsOf(topic).offsetReset.kind === 'earliest' ? [topic] : []
+  }
+
+  onPartitionChanged(hosted: HostedPartition): void {
+    const isQueue = hosted.isLeader && isWritable(hosted.mirror) && this.deps.settings.of(hosted.topic).topic.shareFinishedRetentionMs >= 0
+    if (!isQueue) this.queueStarts.delete(hosted)
+    else if (!this.queueStarts.has(hosted)) this.queueStarts.set(hosted, hosted.log.logStartOffset)
+  }
+
+  /** Also counts the lost offsets. Null if the share coordinator is unavailable. Rejects as a search of either tier does. */
+  async of(groupId: string, hosted: HostedPartition): Promise<Progress | null> {
+    const { shares, lost } = this.deps
+    // A loaded share-partition counts its own losses, and may store later progress during the read.
+    const wasLoaded = shares.loaded(groupId, hosted) !== undefined
+    const logStartBefore = hosted.log.logStartOffset
+    const stored = await this.read({ groupId, topicId: hosted.topicId, partition: hosted.partition })
+    if (stored === null) return null
+    const hasStarted = stored.startOffset !== NO_OFFSET
+    const all = unfinishedRanges(hasStarted ? stored.startOffset : await this.firstOffset(groupId, hosted), stored.stateBatches)
+    const { log, replica } = hosted
+    if (hasStarted && this.queueStarts.has(hosted) && groupId === hosted.topic) this.queueStarts.set(hosted, Infinity)
+    const isSettled = !wasLoaded && shares.loaded(groupId, hosted) === undefined && logStartBefore === log.logStartOffset
+    // The groups of a mirror topic are copies, which lag behind its log start offset.
+    if (isSettled && hosted.isLeader && isWritable(hosted.mirror)) lost.onStoredState(groupId, hosted, all)
+    const { readCommitted } = shares.settingsOf(groupId)
+    const end = readCommitted ? log.lastStableOffset(replica.highWatermark) : replica.highWatermark
+    const isInRange = Math.max(stored.startOffset, (stored.stateBatches.at(-1)?.lastOffset ?? -1) + 1) <= log.logEndOffset
+    const archiving = stored.stateBatches.filter((it) => it.deliveryState === RecordState.ARCHIVING)
+    return {
+      finishedBelow: hasStarted && isInRange ? stored.startOffset : null,
+      unfinished: clipped(all, log.logStartOffset, end),
+      archiving: clipped(archiving, log.logStartOffset, end),
+      readCommitted,
+    }
+  }
+
+  /** Where `share.auto.offset.reset` would start the group now. */
+  private async firstOffset(groupId: string, hosted: HostedPartition): Promise<Offset> {
+    const { clock, shares } = this.deps
+    const { offsetReset } = shares.settingsOf(groupId)
+    const { logStartOffset } = hosted.log
+    if (offsetReset.kind === 'earliest')
+      return Math.min(logStartOffset, (groupId === hosted.topic ? this.queueStarts.get(hosted) : undefined) ?? Infinity)
+    if (offsetReset.kind !== 'by-duration') return hosted.replica.highWatermark
+    const timestamp = Math.max(0, Math.floor(clock.wall() - offsetReset.durationMs))
+    return (await offsetForTimestamp(hosted, timestamp, clock.mono() + remoteReadMsMax))?.offset ?? hosted.replica.highWatermark
+  }
+
+  private async read(key: SharePartitionKey): Promise<Stored | null> {
+    const { clock, view, persister } = this.deps
+    // A read would create the topic.
+    if (view.image.topics.byName(SHARE_STATE_TOPIC) === undefined) return notStarted
+    const name = coordinatorKeyOf(key)
+    const read = this.reads.get(name) ?? persister.read(key, NO_EPOCH).finally(() => this.reads.delete(name))
+    this.reads.set(name, read)
+    let stored: Stored | null = null
+    const store = (result: ReadStateResult): void => {
+      if (result.errorCode === ErrorCode.NONE) stored = result
+      else if (result.errorCode === ErrorCode.INVALID_REQUEST) stored = notStarted
+    }
+    await waitAtMost(clock, stateTimeoutMs, read.then(store))
+    return stored
+  }
+}
