@@ -2,6 +2,7 @@
 // @needs only-cpu
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import type { OptionOverrides } from './options.ts'
 import { describeFailure, runSeed } from './run-seed.ts'
 import { drawShare } from './share/options.ts'
 import type { TransactionOptions } from './transactions/options.ts'
@@ -43,7 +44,7 @@ test('a ZooKeeper-mode cluster survives node and ensemble faults, with the same 
  * Runs seeds from `firstSeed` on until one has all the events, and repeats that one. Every run must pass.
  * One fixed seed would not do: any change of timing in the brokers changes what happens in it.
  */
-async function expectRunWith(events, firstSeed, overrides) {
+async function expectRunWith(events: readonly RegExp[], firstSeed: number, overrides: OptionOverrides) {
   for (let seed = firstSeed; seed < firstSeed + 8; seed++) {
     const { report, failure, timeline } = await runSeed(seed, { overrides })
     assert.equal(failure === null ? '' : describeFailure(failure), '')
