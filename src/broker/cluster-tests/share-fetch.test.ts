@@ -87,9 +87,9 @@ class Queue {
     return (await this.world.run(this.broker.sharePersister.readSummary(this.key))).startOffset
   }
 
-  async configure(settings: Configs): Promise<void> {
+  async configure(settings: Configs, resource = { resourceType: groupResource, resourceName: groupId }): Promise<void> {
     const configs = Object.entries(settings).map(([name, value]) => ({ name, configOperation: 0, value }))
-    const resources = [{ resourceType: groupResource, resourceName: groupId, configs }]
+    const resources = [{ ...resource, configs }]
     const { responses } = await ask(this.world, this.leader, apis.incrementalAlterConfigs, { resources, validateOnly: false })
     assert.equal(responses[0]?.errorMessage, null)
     await this.world.clock.advance(50)
@@ -579,4 +579,96 @@ test('consumer_byte_rate limits a member without costing it a delivery', async (
   }
   const rate = (bytes * 1000) / (world.clock.mono() - from)
   assert.ok(records === 100 && throttled > 0 && Math.abs(rate / 10_000 - 1) < 0.15, `${records} records at ${rate} bytes per second`)
+})
+
+const backoffKey = 'odradek.share.retry.backoff.ms'
+const delayKey = 'odradek.share.delivery.delay.ms'
+
+function jobs(count: number, timestamp = written): Buffer {
+  return buildBatch(
+    { timestamp },
+    Array.from({ length: count }, (_unused, index) => ({ value: Buffer.from(`job ${index}`) })),
+  )
+}
+
+/** The ranges that one waiting fetch acquires, and the whole seconds from `start` until its response. */
+async function timedFetch(queue: Queue, member: Member, start: number): Promise<[string, number]> {
+  const acquired = await member.acquire({ maxWaitMs: 55_000 })
+  return [acquired, Math.floor((queue.world.clock.mono() - start) / 1_000)]
+}
+
+test('while one job waits for a minute, 100,000 later jobs of its partition complete', async () => {
+  const queue = await Queue.start({ group: { [backoffKey]: '60000', 'odradek.share.retry.backoff.max.ms': '60000' } })
+  await queue.produce(jobs(1), ...Array<Buffer>(50).fill(jobs(2_000)))
+  const member = queue.member('1')
+  assert.equal(await member.acquire({ maxRecords: 1 }), '0-0:1')
+  const start = queue.world.clock.mono()
+  assert.equal(await member.acknowledge([range(0, 0, RELEASE)]), 'NONE')
+  for (let first = 1; first <= 100_000; first += 2_000) {
+    assert.equal(await member.acquire(), `${first}-${first + 1_999}:1`)
+    assert.equal(await member.acknowledge([range(first, first + 1_999, ACCEPT)]), 'NONE')
+  }
+  await queue.world.clock.advance(10_000)
+  assert.deepEqual(await timedFetch(queue, member, start), ['0-0:2', 60])
+  assert.equal(await member.acknowledge([range(0, 0, ACCEPT)]), 'NONE')
+  assert.equal(await queue.storedStartOffset(), 100_001)
+})
+
+test('a back-off starts again on a new leader, but not for each new session', async () => {
+  const queue = await Queue.start({ nodes: 3, group: { [backoffKey]: '4000', 'odradek.share.retry.backoff.max.ms': '0' } })
+  const { world } = queue
+  await queue.produce(jobs(2))
+  const first = queue.member('1')
+  await first.acquire()
+  assert.equal(await first.acknowledge([range(0, 1, RELEASE, ACCEPT)]), 'NONE')
+  const previous = queue.leader
+  world.kill(previous)
+  await world.until(() => ![-1, previous].includes(queue.leader), 10_000)
+  await world.clock.advance(1_000)
+  const start = world.clock.mono()
+  for (const memberId of ['2', '3', '4']) {
+    const member = queue.member(memberId)
+    assert.equal(await member.acquire({ maxWaitMs: 1_000 }), '')
+    await member.acknowledge([], { shareSessionEpoch: -1 })
+  }
+  assert.deepEqual(await timedFetch(queue, queue.member('5'), start), ['0-0:2', 4])
+})
+
+test('a delay counts from the timestamp, or from the arrival if the timestamp is later or missing', async () => {
+  const queue = await Queue.start({ topic: { [delayKey]: '10000' } })
+  const { clock } = queue.world
+  const [start, now] = [clock.mono(), Math.floor(queue.world.node(1).clock.wall())]
+  await queue.produce(...[now + 3_000_000, now - 60_000, now - 6_500, -1].map((timestamp) => jobs(1, timestamp)))
+  await clock.advance(2_000)
+  const member = queue.member('1')
+  assert.deepEqual(await timedFetch(queue, member, start), ['1-1:1', 2])
+  assert.deepEqual(await timedFetch(queue, member, start), ['2-2:1', 3])
+  await clock.advance(start + 9_900 - clock.mono())
+  assert.equal(await member.acquire({ maxWaitMs: 0 }), '')
+  await clock.advance(500)
+  assert.equal(await member.acquire({ maxWaitMs: 0 }), '0-0:1 3-3:1')
+
+  await queue.produce(jobs(1, now + 10_000))
+  const waiting = member.send({ maxWaitMs: 50_000 })
+  await clock.advance(1_000)
+  await queue.configure({ [delayKey]: '0' }, { resourceType: 2, resourceName: 't' })
+  assert.equal((await queue.world.run(waiting, 1_000)).acquired, '4-4:1')
+})
+
+test('a response has only the acquired records of a large batch', async () => {
+  const queue = await Queue.start()
+  await queue.produce(jobs(600), jobs(400))
+  const member = queue.member('1')
+  const few = { shareAcquireMode: 1, maxRecords: 2 }
+  assert.deepEqual((await member.fetch(few)).values, ['job 0', 'job 1'])
+  await member.fetch({ ...few, maxRecords: 597 })
+  const { values, batches, sizeBytes } = await member.fetch(few)
+  assert.deepEqual(
+    [values, batches],
+    [
+      ['job 599', 'job 0'],
+      [0, 600],
+    ],
+  )
+  assert.ok(sizeBytes < 200)
 })

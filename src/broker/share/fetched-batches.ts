@@ -6,12 +6,17 @@ import {
   controlBit,
   lastOffsetAt,
   lengthAtByte,
+  maxTimestampAtByte,
   producerIdAtByte,
   recordsLogOverhead,
   transactionalBit,
 } from '../../protocol/records/batch-header.ts'
+import { trimBatch } from '../../protocol/records/trim-batch.ts'
 import type { FetchedBatch, OffsetRange } from '../../coordinators/share/partition/types.ts'
 import type { CommittedRead } from '../replicas/committed-read.ts'
+
+/** A batch is trimmed to its acquired records if that leaves out about this many bytes. */
+const trimmedBytesMin = 4096
 
 /** A batch of a read, with its position: bytes [from, to) of `piece`. */
 export interface LocatedBatch extends FetchedBatch {
@@ -41,6 +46,11 @@ function isTransactionalData(attributes: number): boolean {
   return (attributes & (transactionalBit | controlBit)) === transactionalBit
 }
 
+/** Null for a transaction marker. */
+export function maxTimestampOf({ piece, from }: LocatedBatch): number | null {
+  return (piece.readInt16BE(from + attributesAtByte) & controlBit) === 0 ? Number(piece.readBigInt64BE(from + maxTimestampAtByte)) : null
+}
+
 /**
  * The bytes of the batches that overlap the sorted ranges. A buffer of a read is reused as soon as one slice of it is sent, so a piece
  * whose selected batches are not adjacent is copied.
@@ -48,13 +58,25 @@ function isTransactionalData(attributes: number): boolean {
 export function bytesOfRanges(batches: readonly LocatedBatch[], ranges: readonly OffsetRange[]): readonly Buffer[] {
   const runs: { readonly piece: Buffer; readonly from: number; to: number }[] = []
   let next = 0
-  for (const { firstOffset, lastOffset, piece, from, to } of batches) {
+  for (const batch of batches) {
+    const { firstOffset, lastOffset, piece, from, to } = batch
     while ((ranges[next]?.lastOffset ?? Infinity) < firstOffset) next += 1
-    if ((ranges[next]?.firstOffset ?? Infinity) > lastOffset) continue
+    const firstAcquired = ranges[next]?.firstOffset ?? Infinity
+    if (firstAcquired > lastOffset) continue
+    while ((ranges[next + 1]?.firstOffset ?? Infinity) <= lastOffset) next += 1
+    const trimmed = maybeTrim(batch, Math.max(firstOffset, firstAcquired), Math.min(lastOffset, ranges[next]?.lastOffset ?? lastOffset))
     const last = runs.at(-1)
-    if (last?.piece === piece && last.to === from) last.to = to
+    if (trimmed !== null) runs.push({ piece: trimmed, from: 0, to: trimmed.length })
+    else if (last?.piece === piece && last.to === from) last.to = to
     else runs.push({ piece, from, to })
   }
   const slices = runs.map(({ piece, from, to }) => piece.subarray(from, to))
-  return runs.some((run, at) => runs[at - 1]?.piece === run.piece) ? [Buffer.concat(slices)] : slices
+  return new Set(runs.map((run) => run.piece)).size < runs.length ? [Buffer.concat(slices)] : slices
+}
+
+/** Members that take a few records at a time would otherwise each receive and parse the whole of a large batch. */
+function maybeTrim(batch: LocatedBatch, firstOffset: number, lastOffset: number): Buffer | null {
+  const { piece, from, to } = batch
+  const unused = 1 - (lastOffset - firstOffset + 1) / (batch.lastOffset - batch.firstOffset + 1)
+  return unused * (to - from) < trimmedBytesMin ? null : trimBatch(piece.subarray(from, to), firstOffset, lastOffset)
 }

@@ -15,6 +15,7 @@ import type {
   AcquiredRecords,
   ArchivingRecords,
   RecordCounts,
+  ReleaseCause,
   StateWrite,
 } from '../../coordinators/share/partition/types.ts'
 import type { ReadStateResult, SharePartitionKey, StateResult } from '../../coordinators/share/state/share-state.ts'
@@ -23,8 +24,9 @@ import { type CommittedRead, readCommitted } from '../replicas/committed-read.ts
 import { readForConsumer } from '../replicas/consumer-read.ts'
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
 import type { Sleeper, WakeQueue } from '../scheduling/wake-queue.ts'
+import type { ArrivalTimes } from './arrival-times.ts'
 import type { DeadLetters } from './dead-letters/dead-letter.ts'
-import { bytesOfRanges, locateBatches } from './fetched-batches.ts'
+import { bytesOfRanges, type LocatedBatch, locateBatches, maxTimestampOf } from './fetched-batches.ts'
 import type { Persister } from '../coordinators/persister.ts'
 import type { ShareSettings } from './share-settings.ts'
 
@@ -39,7 +41,9 @@ export interface SharePartitionDeps {
   skippedMs(): Millis
   /** Until this time, no other broker can have taken over this broker's partitions. */
   leaseUntil(): Millis
-  settingsOf(groupId: string): ShareSettings
+  settingsOf(groupId: string, hosted: HostedPartition): ShareSettings
+  /** Covers the offsets below the high watermark, on the clock of the record locks. */
+  arrivalsOf(hosted: HostedPartition): ArrivalTimes
   hasSessions(groupId: string): boolean
   isFirstEpoch(hosted: HostedPartition, leaderEpoch: Epoch): boolean
   onDiscarded(partition: HostedSharePartition): void
@@ -124,7 +128,7 @@ export class HostedSharePartition implements Sleeper {
     this.key = { groupId, topicId: hosted.topicId, partition: hosted.partition }
     this.hosted = hosted
     this.deps = deps
-    this.settings = deps.settingsOf(groupId)
+    this.settings = deps.settingsOf(groupId, hosted)
     this.leaderEpoch = hosted.replica.leaderEpoch
     this.latestLeaderEpoch = this.leaderEpoch
     this.inBackground(this.load())
@@ -142,7 +146,7 @@ export class HostedSharePartition implements Sleeper {
   /** The counts from the start offset to the end offset, which is exclusive. No later record was delivered. Null while loading. */
   count(): (RecordCounts & { readonly startOffset: Offset; readonly endOffset: Offset }) | null {
     const { core } = this
-    return core === null ? null : { ...core.count(this.now()), startOffset: core.startOffset, endOffset: core.endOffset }
+    return core === null ? null : { ...core.count(), startOffset: core.startOffset, endOffset: core.endOffset }
   }
 
   /** Calls `watcher` whenever records may have become available, and when the partition is discarded. */
@@ -188,21 +192,24 @@ export class HostedSharePartition implements Sleeper {
     return delivery
   }
 
-  acknowledge(memberId: string, batches: readonly AcknowledgementBatch[]): StateResult | Promise<StateResult> {
+  acknowledge(memberId: string, batches: readonly AcknowledgementBatch[], cause: ReleaseCause): StateResult | Promise<StateResult> {
     const { core } = this
     if (core === null) return { errorCode: ErrorCode.INVALID_RECORD_STATE, errorMessage: 'The member has acquired no records here.' }
-    const result = core.acknowledge(memberId, batches, this.now())
+    const result = core.acknowledge(memberId, batches, this.now(), cause)
     if (result.kind === 'refused') return result
     const outcome = result.kind === 'done' ? succeeded : this.outcomeOfWrite(result.writeId)
     this.runEffects()
+    // No write follows the return of a record.
+    if (cause === 'unstarted') this.notify()
     return outcome
   }
 
   /** Releases the records of a member whose session has ended. */
-  release(memberId: string): void {
+  release(memberId: string, cause: ReleaseCause): void {
     this.guarded(() => {
-      this.core?.releaseMember(memberId)
+      this.core?.releaseMember(memberId, cause, this.now())
       this.runEffects()
+      if (cause === 'unstarted') this.notify()
     })
   }
 
@@ -226,10 +233,12 @@ export class HostedSharePartition implements Sleeper {
   }
 
   reconfigure(settings: ShareSettings): void {
-    const mayDeliverMore = settings.maxRecordLocks > this.settings.maxRecordLocks || settings.readCommitted !== this.settings.readCommitted
+    const before = this.core?.nextFetchOffset()
+    const hasSameIsolation = settings.readCommitted === this.settings.readCommitted
     this.settings = settings
-    if (this.core !== null) this.core.settings = settings
-    if (mayDeliverMore) this.notify()
+    this.core?.reconfigure(settings, this.now())
+    this.deps.wakeQueue.schedule(this)
+    if (!hasSameIsolation || this.core?.nextFetchOffset() !== before) this.notify()
   }
 
   /** Frees the partition once its group has no session on this broker and all its changes are stored. */
@@ -264,8 +273,10 @@ export class HostedSharePartition implements Sleeper {
         this.leaseCheckAt = NEVER
         this.notify()
       }
+      const before = this.core?.nextFetchOffset()
       this.lockTimeouts += this.core?.onTime(this.now()) ?? 0
       this.runEffects()
+      if (this.core?.nextFetchOffset() !== before) this.notify()
     })
   }
 
@@ -297,7 +308,12 @@ export class HostedSharePartition implements Sleeper {
     this.version = stored.version ?? noStateVersion
     this.storedStart = stored.startOffset
     this.storedEnd = storedEnd
-    this.core = new SharePartition({ startOffset, stateBatches: stored.stateBatches, startOffsetStored }, this.settings)
+    const releasedAt = this.deps.arrivalsOf(this.hosted).since
+    this.core = new SharePartition(
+      { startOffset, stateBatches: stored.stateBatches, startOffsetStored, releasedAt },
+      this.settings,
+      this.now(),
+    )
     this.followLogStart()
     this.notify()
     return true
@@ -400,20 +416,32 @@ export class HostedSharePartition implements Sleeper {
   private acquire(request: DeliveryRequest, fetchOffset: Offset, read: CommittedRead): Delivery | null {
     const { core } = this
     if (core === null || read.sizeBytes === 0 || this.fetchOffset() === null || !request.isWanted()) return null
-    const batches = locateBatches(read)
+    const batches = this.withDelays(locateBatches(read))
     this.bytesPerOffset = read.sizeBytes / (read.endOffset - read.startOffset)
     this.batchBytes = Math.ceil(read.sizeBytes / batches.length)
     const { memberId, maxRecords, batchSize, recordLimit } = request
     const acquired = core.acquire({ memberId, fetchOffset, batches, maxRecords, batchSize, recordLimit }, this.now())
     this.runEffects()
     if (acquired.length === 0) {
-      // The read held only aborted or removed records, so the next one starts later.
+      // The read held only aborted, removed or delayed records, so the next one starts later.
       if (core.nextFetchOffset() !== fetchOffset) this.notify()
       return null
     }
     const records = bytesOfRanges(batches, acquired)
     const recordCount = acquired.reduce((sum, it) => sum + it.lastOffset - it.firstOffset + 1, 0)
     return { acquired, recordCount, records, sizeBytes: records.reduce((sum, it) => sum + it.length, 0) }
+  }
+
+  /** A delay counts from the batch's latest timestamp, or from its arrival if that is earlier or the batch has no timestamp. */
+  private withDelays(batches: readonly LocatedBatch[]): readonly LocatedBatch[] {
+    if (this.settings.deliveryDelayMs === 0) return batches
+    const arrivals = this.deps.arrivalsOf(this.hosted)
+    const wallToLockClock = this.now() - this.deps.clock.wall()
+    return batches.map((batch) => {
+      const timestamp = maxTimestampOf(batch)
+      if (timestamp === null) return batch
+      return { ...batch, delayedSince: Math.min(timestamp < 0 ? Infinity : timestamp + wallToLockClock, arrivals.of(batch.lastOffset)) }
+    })
   }
 
   private runEffects(): void {

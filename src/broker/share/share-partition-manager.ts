@@ -5,7 +5,7 @@ import { SHARE_VERSION } from '../../metadata/supported-features.ts'
 import { shareFamilies } from '../../base/metrics/families/share-groups.ts'
 import { labels, type MetricWriter } from '../../base/metrics/writer.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
-import { AcknowledgeType, type AcknowledgementBatch } from '../../coordinators/share/partition/types.ts'
+import { AcknowledgeType, type AcknowledgementBatch, type ReleaseCause } from '../../coordinators/share/partition/types.ts'
 import { type SessionRequest, type ShareSession, ShareSessions } from '../../coordinators/share/sessions/share-sessions.ts'
 import type { StateResult } from '../../coordinators/share/state/share-state.ts'
 import type { ConnectionContext } from '../../network/server/handlers.ts'
@@ -13,10 +13,11 @@ import type { BrokerContext } from '../context/broker-context.ts'
 import type { Confirmation, ConfirmLeader } from '../coordinators/leader-confirmation.ts'
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
 import { isFirstEpoch } from '../replicas/lost-records.ts'
+import { ArrivalTimes } from './arrival-times.ts'
 import { HostedSharePartition, type SharePartitionDeps } from './hosted-share-partition.ts'
-import { type ShareSettings, shareSettingsOf } from './share-settings.ts'
+import { type ShareGroupSettings, shareSettingsOf } from './share-settings.ts'
 
-type Context = Pick<BrokerContext, 'ports' | 'view' | 'wakeQueue'>
+type Context = Pick<BrokerContext, 'ports' | 'view' | 'settings' | 'wakeQueue'>
 
 type ManagerDeps = Pick<SharePartitionDeps, 'persister' | 'deadLetters' | 'leaseUntil'> & { readonly confirmLeader: ConfirmLeader }
 
@@ -43,10 +44,13 @@ const acknowledgeTypeNames = {
 export class SharePartitionManager {
   readonly sessions: ShareSessions
   private readonly view: Context['view']
+  private readonly topicSettings: Context['settings']
   private readonly deps: SharePartitionDeps
   private readonly confirmLeader: ConfirmLeader
   private readonly byGroup = new Map<string, Map<HostedPartition, HostedSharePartition>>()
   private readonly byPartition = new Map<HostedPartition, Set<HostedSharePartition>>()
+  /** They outlive the share-partitions, or a group whose members come and go would start its waits again each time. */
+  private readonly arrivals = new WeakMap<HostedPartition, ArrivalTimes>()
   /** For each session, the function that stops watching the connection that opened it. */
   private readonly connectionWatches = new Map<ShareSession, () => void>()
   /** Records, by acknowledge type. */
@@ -56,9 +60,10 @@ export class SharePartitionManager {
   private skippedMs: Millis = 0
   private isStopped = false
 
-  constructor({ ports, view, wakeQueue }: Context, { confirmLeader, ...deps }: ManagerDeps) {
+  constructor({ ports, view, settings, wakeQueue }: Context, { confirmLeader, ...deps }: ManagerDeps) {
     this.confirmLeader = confirmLeader
     this.view = view
+    this.topicSettings = settings
     this.sessions = new ShareSessions(view.config.sharePartitions.sessionsMax)
     this.deps = {
       ...deps,
@@ -67,19 +72,22 @@ export class SharePartitionManager {
       containedErrors: ports.containedErrors,
       wakeQueue,
       skippedMs: () => this.skippedMs,
-      settingsOf: (groupId) => this.settingsOf(groupId),
+      settingsOf: (groupId, hosted) => ({ ...this.settingsOf(groupId), deliveryDelayMs: this.delayOf(hosted) }),
+      arrivalsOf: (hosted) => this.observeArrivals(hosted),
       hasSessions: (groupId) => this.sessions.hasGroup(groupId),
       isFirstEpoch: (hosted, leaderEpoch) => isFirstEpoch(view.image, hosted, leaderEpoch),
       onDiscarded: (partition) => this.remove(partition),
     }
     this.unsubscribe = view.subscribe(() => this.onMetadataChanged())
+    // The cache of topic settings is cleared after the image has changed.
+    settings.onInvalidated(() => this.reconfigure())
   }
 
   get isEnabled(): boolean {
     return this.view.image.features.level(SHARE_VERSION) >= 1
   }
 
-  settingsOf(groupId: string): ShareSettings {
+  settingsOf(groupId: string): ShareGroupSettings {
     const { image, config } = this.view
     return shareSettingsOf(image.configs.of(ResourceType.GROUP, groupId), config.sharePartitions, this.deps.deadLetters.isEnabled(groupId))
   }
@@ -92,18 +100,18 @@ export class SharePartitionManager {
     if (replaced !== undefined) this.unwatchConnection(replaced)
     const unwatch = connection.onClose(() => {
       this.sessionEvictions += 1
-      this.closeSession(session)
+      this.closeSession(session, 'failed')
     })
     if (this.sessions.isOpen(session)) this.connectionWatches.set(session, unwatch)
     return session
   }
 
   /** Releases the member's records, also those of partitions that it has removed from the session. */
-  closeSession(session: ShareSession): void {
+  closeSession(session: ShareSession, cause: ReleaseCause = 'closed'): void {
     if (!this.sessions.close(session)) return
     this.unwatchConnection(session)
     for (const partition of this.byGroup.get(session.groupId)?.values() ?? []) {
-      partition.release(session.memberId)
+      partition.release(session.memberId, cause)
       partition.maybeDiscardIdle()
     }
   }
@@ -128,8 +136,13 @@ export class SharePartitionManager {
   }
 
   /** Applies the acknowledgements before it returns, and resolves when they are stored. An outcome without a write needs a confirmed leader. */
-  async acknowledge(session: ShareSession, hosted: HostedPartition, batches: readonly AcknowledgementBatch[]): Promise<StateResult> {
-    const outcome = this.byGroup.get(session.groupId)?.get(hosted)?.acknowledge(session.memberId, batches) ?? nothingAcquired
+  async acknowledge(
+    session: ShareSession,
+    hosted: HostedPartition,
+    batches: readonly AcknowledgementBatch[],
+    cause: ReleaseCause,
+  ): Promise<StateResult> {
+    const outcome = this.byGroup.get(session.groupId)?.get(hosted)?.acknowledge(session.memberId, batches, cause) ?? nothingAcquired
     const isWritten = outcome instanceof Promise
     if (!isWritten && (await replyTo<Confirmation>((resolve) => this.confirmLeader(hosted, resolve))) !== 'confirmed') return unconfirmed
     const result = await outcome
@@ -138,11 +151,12 @@ export class SharePartitionManager {
   }
 
   onPartitionChanged(hosted: HostedPartition): void {
+    if (hosted.isLeader && this.delayOf(hosted) > 0) this.observeArrivals(hosted)
     const partitions = this.byPartition.get(hosted)
     if (partitions !== undefined) for (const partition of partitions) partition.onPartitionChanged()
   }
 
-  /** For a test cluster: brings the expiry of every record lock forward. */
+  /** For a test cluster: brings the end of every record lock, back-off and delay forward. */
   skipTime(ms: Millis): void {
     this.skippedMs += ms
     for (const partition of this.partitions()) {
@@ -175,10 +189,27 @@ export class SharePartitionManager {
 
   private onMetadataChanged(): void {
     if (!this.isEnabled) for (const session of this.sessions.all()) this.closeSession(session)
+    this.reconfigure()
+  }
+
+  private reconfigure(): void {
     for (const [groupId, ofGroup] of this.byGroup) {
       const settings = this.settingsOf(groupId)
-      for (const partition of ofGroup.values()) partition.reconfigure(settings)
+      for (const partition of ofGroup.values()) partition.reconfigure({ ...settings, deliveryDelayMs: this.delayOf(partition.hosted) })
     }
+  }
+
+  private delayOf(hosted: HostedPartition): Millis {
+    return this.topicSettings.of(hosted.topic).topic.shareDeliveryDelayMs
+  }
+
+  private observeArrivals(hosted: HostedPartition): ArrivalTimes {
+    const { leaderEpoch, highWatermark } = hosted.replica
+    const now = this.deps.clock.mono() + this.skippedMs
+    let arrivals = this.arrivals.get(hosted)
+    if (arrivals?.leaderEpoch !== leaderEpoch) this.arrivals.set(hosted, (arrivals = new ArrivalTimes(leaderEpoch, now)))
+    arrivals.observe(highWatermark, now, this.delayOf(hosted))
+    return arrivals
   }
 
   private remove(partition: HostedSharePartition): void {

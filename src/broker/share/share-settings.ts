@@ -3,6 +3,7 @@ import { noLayer } from '../../config/layers.ts'
 import { type OffsetReset, parseOffsetReset } from '../../config/offset-reset.ts'
 import type { ConfigLayer } from '../../config/primitives.ts'
 import type { BoundedDefault, SharePartitionConfigs } from '../../config/share-partition-configs.ts'
+import { groupConfigs, keyOf } from '../../config/topic-configs.ts'
 import type { SharePartitionSettings } from '../../coordinators/share/partition/types.ts'
 import { clamped } from '../coordinators/group-settings.ts'
 
@@ -12,17 +13,23 @@ export interface ShareSettings extends SharePartitionSettings {
   readonly offsetReset: OffsetReset
 }
 
+/** The settings that do not come from the topic. */
+export type ShareGroupSettings = Omit<ShareSettings, 'deliveryDelayMs'>
+
 /** A group's overrides, else the broker's values. Numbers are clamped to this broker's bounds, and unparsable overrides are ignored. */
-export function shareSettingsOf(layer: ConfigLayer | undefined, config: SharePartitionConfigs, deadLetters: boolean): ShareSettings {
+export function shareSettingsOf(layer: ConfigLayer | undefined, config: SharePartitionConfigs, deadLetters: boolean): ShareGroupSettings {
   const own = layer ?? noLayer
   const bounded = (name: string, { value, min, max }: BoundedDefault): number => clamped(groupOverride(own, name) ?? value, min, max)
   const text = (name: string): string => own.get(name)?.trim() ?? ''
+  const orDefault = (name: string): number => groupOverride(own, name) ?? Number(keyOf(groupConfigs, name).default)
   return {
     deliveryCountLimit: bounded('share.delivery.count.limit', config.deliveryCountLimit),
     maxRecordLocks: bounded('share.partition.max.record.locks', config.recordLocksMax),
     recordLockDurationMs: bounded('share.record.lock.duration.ms', config.recordLockDurationMs),
     renewEnabled: text('share.renew.acknowledge.enable').toLowerCase() !== 'false',
     deadLetters,
+    retryBackoffMs: orDefault('odradek.share.retry.backoff.ms'),
+    retryBackoffMaxMs: orDefault('odradek.share.retry.backoff.max.ms'),
     readCommitted: text('share.isolation.level') === 'read_committed',
     offsetReset: parseOffsetReset(text('share.auto.offset.reset')) ?? { kind: 'latest' },
   }

@@ -33,8 +33,9 @@ function text(responses) {
 /**
  * Reports only the responses that differ, each with its request, which is easier to read than two long lists.
  * @param {readonly any[]} steps @param {{ request: string, answer: any }[]} actual @param {{ request: string, answer: any }[]} wanted
+ * @param {(ours: any, kafka: any) => any} adjust
  */
-function compare(steps, actual, wanted) {
+function compare(steps, actual, wanted, adjust) {
   assert.deepEqual(
     actual.map(({ request }) => request),
     wanted.map(({ request }) => request),
@@ -42,7 +43,7 @@ function compare(steps, actual, wanted) {
   )
   const differing = actual
     .map((it, index) => ({ ...it, kafka: wanted[index].answer }))
-    .filter(({ answer, kafka }, index) => steps[index].differs === undefined && !isDeepStrictEqual(answer, kafka))
+    .filter(({ answer, kafka }, index) => steps[index].differs === undefined && !isDeepStrictEqual(adjust(answer, kafka), kafka))
   const text = differing.map(
     ({ request, answer, kafka }) => `${request}\n  Kafka: ${JSON.stringify(kafka)}\n  ours:  ${JSON.stringify(answer)}`,
   )
@@ -74,9 +75,10 @@ async function createOffsetsTopic(port) {
  * @param {Record<string, readonly import('./replay.mjs').Sequence[]>} options.subjects
  * @param {Record<string, string | number>} options.properties of the node
  * @param {(port: number, topicIds: Record<string, string>) => Promise<unknown>} [options.prepare] runs before the first sequence
+ * @param {(ours: any, kafka: any) => any} [options.adjust] removes a deliberate difference from a response
  * @param {number} [options.concurrency] how many sequences run at the same time
  */
-export function compareWithKafka(title, { file, subjects, properties, prepare, concurrency = 6 }) {
+export function compareWithKafka(title, { file, subjects, properties, prepare, adjust = (ours) => ours, concurrency = 6 }) {
   const known = existsSync(file) ? JSON.parse(readFileSync(file, 'utf8')) : {}
   /** @type {Recording} */
   const recorded = Object.fromEntries(Object.keys(subjects).map((subject) => [subject, {}]))
@@ -111,7 +113,7 @@ export function compareWithKafka(title, { file, subjects, properties, prepare, c
           const steps = comparedSteps(sequence.steps)
           const actual = steps.map((step, index) => ({ request: describeStep(step), answer: responses[index] }))
           if (recording) recorded[subject][sequence.name] = actual
-          else compare(steps, actual, known[subject]?.[sequence.name] ?? [])
+          else compare(steps, actual, known[subject]?.[sequence.name] ?? [], adjust)
         })
       }
     }

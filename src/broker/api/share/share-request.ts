@@ -6,7 +6,7 @@ import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { accessOf } from '../../../network/server/authorization/access.ts'
 import type { RequestContext } from '../../../network/server/handlers.ts'
-import { AcknowledgeType, type AcknowledgementBatch } from '../../../coordinators/share/partition/types.ts'
+import { AcknowledgeType, type AcknowledgementBatch, type ReleaseCause } from '../../../coordinators/share/partition/types.ts'
 import { partitionKeyOf, type ShareSession, type TopicPartitionId } from '../../../coordinators/share/sessions/share-sessions.ts'
 import type { StateResult } from '../../../coordinators/share/state/share-state.ts'
 import type { MetadataView } from '../../metadata/metadata-view.ts'
@@ -78,6 +78,7 @@ export function acknowledgeAll(
   context: RequestContext,
   session: ShareSession,
   { topics, isRenewAck }: AcknowledgingRequest,
+  cause: ReleaseCause = 'failed',
 ): Promise<readonly PartitionOutcome[]> {
   const entries = topics.flatMap(({ topicId, partitions }) =>
     partitions.map((it) => ({ topicId, partition: it.partitionIndex, batches: it.acknowledgementBatches })),
@@ -87,7 +88,7 @@ export function acknowledgeAll(
     if (batches.length === 0 && (typeof hosted !== 'number' || hosted === ErrorCode.NOT_LEADER_OR_FOLLOWER)) return succeeded
     if (typeof hosted === 'number') return failure(hosted)
     if (!isRenewAck && batches.some((it) => it.acknowledgeTypes.includes(AcknowledgeType.RENEW))) return failure(ErrorCode.INVALID_REQUEST)
-    return deps.shares.acknowledge(session, hosted, batches)
+    return deps.shares.acknowledge(session, hosted, batches, cause)
   }
   // A partition has one outcome, so the batches of repeated entries succeed or fail together.
   const outcomes = [...grouped(entries, partitionKeyOf).values()].flatMap((same) =>

@@ -20,7 +20,7 @@ test('a member gets partitions only after their state is initialized', () => {
     errorCode: 0,
     memberId: 'a',
     memberEpoch: 2,
-    heartbeatIntervalMs: 5_000,
+    heartbeatIntervalMs: 50,
     assignment: { topicPartitions: [] },
   })
   assert.deepEqual(
@@ -40,6 +40,18 @@ test('a member gets partitions only after their state is initialized', () => {
   assert.deepEqual([memberEpoch, assignment], [3, all])
   const written = h.log.length
   assert.deepEqual([h.heartbeat('a').assignment, h.log.length], [null, written])
+})
+
+test('a member that awaits its first partitions gets a short heartbeat interval, and no assignment interval', () => {
+  const h = new ShareHarness()
+  h.config.assignmentIntervalMs = 60_000
+  h.join('a')
+  const intervals = [100, 1_900, 27_000].map((ms) => (h.advance(ms), h.heartbeat('a').heartbeatIntervalMs))
+  assert.deepEqual(intervals, [50, 500, 5_000])
+  h.complete()
+  const { assignment, heartbeatIntervalMs } = h.heartbeat('a')
+  assert.deepEqual([assignment, heartbeatIntervalMs], [all, 5_000])
+  assert.equal(h.join('b').heartbeatIntervalMs, 50)
 })
 
 test('a member that lost a response gets its assignment again, and other epochs are fenced', () => {

@@ -21,6 +21,7 @@ type Reply = ApiReplyOf<'shareGroupHeartbeat'>
 const api = 'shareGroupHeartbeat'
 /** The length of a UUID in its long form (KafkaApis.isMemberIdValid). */
 const memberIdLengthMax = 36
+const pendingHeartbeatIntervalMsMin = 50
 
 /** ShareGroupHeartbeat, with Kafka's order of checks and records (GroupMetadataManager.shareGroupHeartbeat). */
 export function shareGroupHeartbeat(state: GroupsState, result: ResultBuilder, command: Heartbeat): void {
@@ -97,6 +98,10 @@ function handleHeartbeat(
   const refused = writeAndStart(state, result, group, records, plan.change)
   if (refused !== null) return refused
   group.isUpToDate = plan.isComplete
+  group.incompleteSince = plan.isComplete ? null : (group.incompleteSince ?? result.now)
+  // A member that awaits its first partitions asks again soon, and less often the longer that takes
+  const pendingMs = group.incompleteSince === null || member.assigned.size > 0 ? Infinity : result.now - group.incompleteSince
+  const pendingIntervalMs = Math.max(pendingHeartbeatIntervalMsMin, Math.floor(pendingMs / 4))
   renewShareSession(state, result, groupId, memberId)
   // A member that sends its previous epoch has missed a response, and with it an assignment
   const sendsAssignment =
@@ -107,7 +112,7 @@ function handleHeartbeat(
     errorCode: ErrorCode.NONE,
     memberId,
     memberEpoch: member.memberEpoch,
-    heartbeatIntervalMs: deps.shareConfig(groupId).heartbeatIntervalMs,
+    heartbeatIntervalMs: Math.min(deps.shareConfig(groupId).heartbeatIntervalMs, pendingIntervalMs),
     assignment: sendsAssignment ? { topicPartitions: topicPartitionsOf(member.assigned) } : null,
   }
   return plan.change === null ? { api, response } : { api, response, stateChanges: [plan.change] }

@@ -43,7 +43,10 @@ export function rebalance(deps: GroupsDeps, now: Millis, group: ShareGroup, send
 
   const wallTime = deps.wallTime()
   const { assignmentIntervalMs } = deps.shareConfig(groupId)
-  const assigns = group.assignmentEpoch < groupEpoch && isTimeToAssign(group.assignmentTimestamp, assignmentIntervalMs, wallTime)
+  // The interval limits how often partitions move, so a group's first partitions do not wait for it.
+  const isFirst = assignable.size > 0 && [...group.targets.values()].every((target) => target.size === 0)
+  const assigns =
+    group.assignmentEpoch < groupEpoch && (isFirst || isTimeToAssign(group.assignmentTimestamp, assignmentIntervalMs, wallTime))
   const targets = assigns ? assign(group, members, topics, assignable) : group.targets
   const assignmentEpoch = assigns ? groupEpoch : group.assignmentEpoch
   if (assigns) records.push(...targetRecords(group, targets), assignmentEpochRecord(groupId, groupEpoch, wallTime))

@@ -29,6 +29,8 @@ export class ShareGroup implements AnyGroup {
 
   /** In memory: the last heartbeat found no work for the group, and neither the group nor any topic has changed since. */
   isUpToDate = false
+  /** In memory: since when an initialization or an assignment has been pending. */
+  incompleteSince: Millis | null = null
   /** In memory: the one state change that is running. It counts as lost from `expiresAt` on. */
   running: { readonly change: ShareStateChange; readonly expiresAt: Millis } | null = null
 

@@ -33,8 +33,10 @@ export class Acquisition {
     const { records, limits } = this
     let offset = limits.firstOffset
     while (offset <= limits.lastOffset && this.remaining > 0) {
-      const range = offset < records.endOffset ? records.at(offset) : null
-      if (range === null) offset = this.acquireNew(offset, limits.lastOffset)
+      const range = records.from(offset)
+      const next = range?.firstOffset ?? records.endOffset
+      if (offset < next) offset = next
+      else if (range === undefined) offset = this.acquireNew(offset, limits.lastOffset)
       else if (!this.isAcquirable(range)) offset = range.lastOffset + 1
       else if (range.batchFirstOffset === NO_BATCH) offset = this.acquireNew(offset, Math.min(range.lastOffset, limits.lastOffset))
       else offset = this.acquireAgain(offset, Math.min(range.batchFirstOffset + range.batchSize - 1, limits.lastOffset))

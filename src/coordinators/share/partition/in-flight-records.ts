@@ -1,4 +1,3 @@
-import { assert } from '../../../base/assert.ts'
 import { bisect } from '../../../base/lists.ts'
 import { RecordState, type DeadLetterCause } from './types.ts'
 
@@ -11,6 +10,8 @@ export interface InFlightRange {
   /** The holder of the acquisition lock and its expiry time. Valid while ACQUIRED. */
   memberId: string
   lockDeadline: number
+  /** The start of the back-off or the delivery delay, or NOT_WAITING. Valid while AVAILABLE. */
+  waitingSince: number
   /** The first state write that carries this state, or 0 if the state needs no write. */
   writeId: number
   /** The bounds of the first acquisition (Kafka's InFlightBatch), which set the size of redeliveries. NO_BATCH before it. */
@@ -21,16 +22,17 @@ export interface InFlightRange {
 }
 
 export const NO_BATCH = -1
+export const NOT_WAITING = -Infinity
 
-/** The states of the offsets from the start offset to the end offset, as sorted ranges without holes. */
+/** Sorted, disjoint ranges below the end offset. An offset in none of them is complete, or is one of the `WaitingRecords`. */
 export class InFlightRecords {
   readonly ranges: InFlightRange[] = []
-  startOffset: number
   /** Exclusive. */
   endOffset: number
+  /** The number of offsets in `ranges`. */
+  size = 0
 
   constructor(startOffset: number) {
-    this.startOffset = startOffset
     this.endOffset = startOffset
   }
 
@@ -44,19 +46,34 @@ export class InFlightRecords {
       deliveryCount: 0,
       memberId: '',
       lockDeadline: 0,
+      waitingSince: NOT_WAITING,
       writeId: 0,
       batchFirstOffset: NO_BATCH,
       batchSize: 0,
       cause: null,
     })
+    this.size += endOffset - this.endOffset
     this.endOffset = endOffset
   }
 
-  /** The range that holds `offset`. */
-  at(offset: number): InFlightRange {
-    const range = this.ranges[this.indexOf(offset)]
-    assert(range !== undefined && range.firstOffset <= offset, 'the offset is not in flight')
-    return range
+  /** The range that holds `offset`, or else the next one. */
+  from(offset: number): InFlightRange | undefined {
+    return this.ranges[this.indexOf(offset)]
+  }
+
+  /** Puts back a range that was removed. */
+  insert(range: InFlightRange): void {
+    this.ranges.splice(this.indexOf(range.firstOffset), 0, range)
+    this.size += sizeOf(range)
+  }
+
+  sizeBelow(offset: number): number {
+    let size = 0
+    for (const { firstOffset, lastOffset } of this.ranges) {
+      if (firstOffset >= offset) break
+      size += Math.min(lastOffset + 1, offset) - firstOffset
+    }
+    return size
   }
 
   /** The ranges that hold any of the offsets. */
@@ -73,12 +90,13 @@ export class InFlightRecords {
     return this.ranges.slice(from, this.splitAt(lastOffset + 1))
   }
 
-  /** Moves the start offset past the leading ranges that satisfy `isDone`. */
-  dropWhile(isDone: (range: InFlightRange) => boolean): void {
-    const kept = this.ranges.findIndex((range) => !isDone(range))
-    if (kept === 0) return
-    this.ranges.splice(0, kept === -1 ? this.ranges.length : kept)
-    this.startOffset = this.ranges[0]?.firstOffset ?? this.endOffset
+  removeIf(shouldRemove: (range: InFlightRange) => boolean): void {
+    let kept = 0
+    for (const range of this.ranges) {
+      if (shouldRemove(range)) this.size -= sizeOf(range)
+      else this.ranges[kept++] = range
+    }
+    this.ranges.length = kept
   }
 
   /** Returns the index of the first range that starts at or after `offset`. */

@@ -11,6 +11,7 @@ import {
   type ArchivingRecords,
   type FetchedBatch,
   type OffsetRange,
+  type ReleaseCause,
   type SharePartitionSettings,
   type StateWrite,
 } from './types.ts'
@@ -18,6 +19,7 @@ import {
 const { ACCEPT, RELEASE, REJECT, RENEW } = AcknowledgeType
 const members = ['a', 'b', 'c']
 const lockMs = 1_000
+const causes: readonly ReleaseCause[] = ['failed', 'failed', 'closed', 'unstarted']
 
 function offsetsOf({ firstOffset, lastOffset }: OffsetRange): number[] {
   return Array.from({ length: lastOffset - firstOffset + 1 }, (_unused, at) => firstOffset + at)
@@ -58,7 +60,9 @@ class Model {
   private lateWrites: StateWrite[] = []
   private letters: ArchivingRecords[] = []
   private waiting: { writeId: number; offset: number }[] = []
-  private readonly locks = new Map<number, { member: string; until: number }>()
+  private readonly locks = new Map<number, { member: string; until: number; count: number }>()
+  /** Since the last load: the delivery count of each offset's next delivery, and the earliest time for it. */
+  private readonly retries = new Map<number, { count: number; notBefore: number }>()
   private readonly accepted = new Set<number>()
   private readonly confirmed = new Set<number>()
   private readonly confirmedRejections = new Set<number>()
@@ -67,12 +71,15 @@ class Model {
   constructor(seed: number) {
     const prng = (this.prng = new Prng(seed))
     const limits = { deliveryCountLimit: prng.pick([2, 3, 5]), maxRecordLocks: prng.pick([10, 40, 2_000]) }
-    this.settings = { ...limits, recordLockDurationMs: lockMs, renewEnabled: true, deadLetters: true }
+    const waits = { retryBackoffMs: prng.pick([0, 100, 700]), retryBackoffMaxMs: 1_500, deliveryDelayMs: prng.pick([0, 0, 2_000]) }
+    this.settings = { ...limits, ...waits, recordLockDurationMs: lockMs, renewEnabled: true, deadLetters: true }
+    // A gap takes the later records past the offsets whose state is stored exactly.
+    const farOffsets = prng.chance(0.05) ? 2_000 : 0
     let offset = 0
-    while (offset < 120) {
-      const firstOffset = offset + (prng.chance(0.1) ? prng.between(1, 15) : 0)
+    while (offset < 120 + farOffsets) {
+      const firstOffset = offset + (prng.chance(0.1) ? prng.between(1, 15) : 0) + (this.log.length === 5 ? farOffsets : 0)
       offset = firstOffset + prng.between(1, 8)
-      this.log.push({ firstOffset, lastOffset: offset - 1, aborted: prng.chance(0.1) })
+      this.log.push({ firstOffset, lastOffset: offset - 1, aborted: prng.chance(0.1), delayedSince: prng.between(-4_000, 3_000) })
     }
     this.logEnd = offset
     this.partition = this.load()
@@ -92,6 +99,7 @@ class Model {
       else if (dice < 98) this.reload(prng.chance(0.7))
       else this.removeRecords()
       this.takeEffects()
+      this.checkCounts()
     }
     for (let step = 0; this.store.startOffset < this.logEnd; step++) {
       assert.ok(step < 1_000, `stalled at ${this.store.startOffset}`)
@@ -110,8 +118,9 @@ class Model {
 
   private load(): SharePartition {
     return new SharePartition(
-      { startOffset: this.store.startOffset, stateBatches: this.store.stateBatches, startOffsetStored: true },
+      { startOffset: this.store.startOffset, stateBatches: this.store.stateBatches, startOffsetStored: true, releasedAt: this.now },
       this.settings,
+      this.now,
     )
   }
 
@@ -125,6 +134,9 @@ class Model {
     this.letters = []
     this.waiting = []
     this.locks.clear()
+    this.retries.clear()
+    for (const { firstOffset, deliveryState, deliveryCount } of this.store.stateBatches)
+      if (deliveryState === RecordState.AVAILABLE) this.expectRetry(firstOffset, deliveryCount, 'failed', this.now)
   }
 
   private fetch(memberId: string): void {
@@ -155,7 +167,14 @@ class Model {
       assert.ok(!this.confirmed.has(offset), `${offset} is delivered after its confirmation`)
       assert.ok(offset >= Math.max(this.logStart, batches[0]?.firstOffset ?? Infinity) && offset <= (batches.at(-1)?.lastOffset ?? -1))
       assert.ok(!batches.some((it) => it.aborted && it.firstOffset <= offset && offset <= it.lastOffset), `${offset} is aborted`)
-      this.locks.set(offset, { member: memberId, until: this.now + lockMs })
+      const count = acquired.find((it) => it.firstOffset <= offset && offset <= it.lastOffset)?.deliveryCount ?? 0
+      const retry = this.retries.get(offset) ?? { count: 1, notBefore: 0 }
+      assert.equal(count, retry.count, `the delivery count of ${offset}`)
+      assert.ok(this.now >= retry.notBefore, `${offset} is delivered during its back-off`)
+      const { delayedSince = -Infinity } = batches.find((it) => it.firstOffset <= offset && offset <= it.lastOffset) ?? {}
+      const { deliveryDelayMs } = this.settings
+      assert.ok(deliveryDelayMs === 0 || this.now >= delayedSince + deliveryDelayMs, `${offset} is delivered during its delay`)
+      this.locks.set(offset, { member: memberId, until: this.now + lockMs, count })
     }
   }
 
@@ -169,11 +188,15 @@ class Model {
     const acknowledgeTypes = prng.chance(0.5) ? [prng.pick(choices)] : offsetsOf(range).map(() => prng.pick(choices))
     const batches = [{ ...range, acknowledgeTypes }]
     assert.equal(this.partition.acknowledge('stranger', batches, this.now).kind, 'refused')
-    const result = this.partition.acknowledge(member, batches, this.now)
-    assert.equal(result.kind, acknowledgeTypes.every((it) => it === RENEW) ? 'done' : 'pending')
+    const cause = prng.pick(causes)
+    const result = this.partition.acknowledge(member, batches, this.now, cause)
+    const needsNoWrite = acknowledgeTypes.every((it) => it === RENEW || (it === RELEASE && cause === 'unstarted'))
+    if (!needsNoWrite || firstOffset >= this.logStart) assert.equal(result.kind, needsNoWrite ? 'done' : 'pending')
     for (const offset of offsetsOf(range)) {
       const type = acknowledgeTypes[offset - firstOffset] ?? acknowledgeTypes[0]
-      if (type === RENEW) locks.set(offset, { member, until: this.now + lockMs })
+      const count = locks.get(offset)?.count ?? 0
+      if (type === RELEASE) this.expectRetry(offset, count, cause, this.now)
+      if (type === RENEW) locks.set(offset, { member, until: this.now + lockMs, count })
       else locks.delete(offset)
       if (type === ACCEPT) this.accepted.add(offset)
       if (result.kind === 'pending' && (type === ACCEPT || type === REJECT)) this.waiting.push({ writeId: result.writeId, offset })
@@ -208,12 +231,34 @@ class Model {
   private advance(ms: number): void {
     this.now += ms
     if (this.partition.deadline <= this.now) this.partition.onTime(this.now)
-    for (const [offset, { until }] of this.locks) if (until <= this.now) this.locks.delete(offset)
+    assert.ok(this.partition.deadline > this.now)
+    for (const [offset, { until, count }] of this.locks) {
+      if (until > this.now) continue
+      this.locks.delete(offset)
+      this.expectRetry(offset, count, 'failed', until)
+    }
   }
 
   private closeSession(member: string): void {
-    this.partition.releaseMember(member)
-    for (const [offset, lock] of this.locks) if (lock.member === member) this.locks.delete(offset)
+    const cause = this.prng.pick(causes)
+    this.partition.releaseMember(member, cause, this.now)
+    for (const [offset, lock] of this.locks) {
+      if (lock.member !== member) continue
+      this.locks.delete(offset)
+      this.expectRetry(offset, lock.count, cause, this.now)
+    }
+  }
+
+  private expectRetry(offset: number, count: number, cause: ReleaseCause, time: number): void {
+    const { retryBackoffMs, retryBackoffMaxMs } = this.settings
+    const waitMs = cause === 'failed' ? Math.min(retryBackoffMaxMs, retryBackoffMs * 2 ** (count - 1)) : 0
+    this.retries.set(offset, { count: cause === 'unstarted' ? count : count + 1, notBefore: time + waitMs })
+  }
+
+  private checkCounts(): void {
+    const { waiting, delayed, running } = this.partition.count()
+    assert.equal(running, this.locks.size)
+    assert.ok(delayed >= 0 && waiting + delayed + running <= this.partition.endOffset - this.partition.startOffset)
   }
 
   /** Retention or compaction. The last batch stays, as in a log. */
@@ -228,7 +273,7 @@ class Model {
   }
 }
 
-test('no record is lost, held twice or delivered after its confirmation', () => {
+test('no record is lost, held twice, delivered early or delivered after its confirmation', () => {
   for (let seed = 1; seed <= 300; seed++) {
     try {
       new Model(seed).run()

@@ -1,14 +1,25 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { SharePartition, WRITE_RETRY_BACKOFF_MS } from './share-partition.ts'
+import { combineBatches } from '../state/state-batches.ts'
+import type { StateBatch } from '../state/share-state.ts'
+import { DELAYED_RECORDS_AHEAD, INCOMPLETE_RECORDS_MAX, SharePartition, WRITE_RETRY_BACKOFF_MS } from './share-partition.ts'
 import { AcknowledgeType, RecordState, type AcquireRequest, type LoadedState, type SharePartitionSettings } from './types.ts'
 
 const { ACCEPT, RELEASE, REJECT, RENEW, GAP } = AcknowledgeType
-const defaults = { recordLockDurationMs: 1_000, deliveryCountLimit: 5, maxRecordLocks: 100, renewEnabled: true, deadLetters: false }
+const defaults = {
+  recordLockDurationMs: 1_000,
+  deliveryCountLimit: 5,
+  maxRecordLocks: 100,
+  renewEnabled: true,
+  deadLetters: false,
+  retryBackoffMs: 0,
+  retryBackoffMaxMs: 900_000,
+  deliveryDelayMs: 0,
+}
 
 function create(settings: Partial<SharePartitionSettings> = {}, loaded: Partial<LoadedState> = {}): SharePartition {
-  return new SharePartition({ startOffset: 0, stateBatches: [], startOffsetStored: true, ...loaded }, { ...defaults, ...settings })
+  return new SharePartition({ startOffset: 0, stateBatches: [], startOffsetStored: true, ...loaded }, { ...defaults, ...settings }, 0)
 }
 
 /** `log` lists batches such as '0-9 10-19!', where ! marks an aborted one. The result lists ranges with their delivery counts. */
@@ -30,10 +41,10 @@ function acknowledge(partition: SharePartition, firstOffset: number, lastOffset:
   return partition.acknowledge('a', [{ firstOffset, lastOffset, acknowledgeTypes }], 0)
 }
 
-function commit(partition: SharePartition) {
+function commit(partition: SharePartition, now = 0) {
   const write = partition.takeWrite()
   assert.ok(write !== null)
-  partition.onWritten(ErrorCode.NONE, 0)
+  partition.onWritten(ErrorCode.NONE, now)
   return write
 }
 
@@ -118,9 +129,9 @@ test('a lock expires unless it is renewed, and a closed session releases it', ()
   assert.equal(partition.onTime(999), 0)
   assert.equal(partition.onTime(partition.deadline), 6)
   assert.equal(partition.deadline, 1_600)
-  commit(partition)
+  commit(partition, 1_000)
   assert.equal(fetch(partition, '0-9', { memberId: 'b' }, 1_000), '4-9#2')
-  partition.releaseMember('a')
+  partition.releaseMember('a', 'failed', 0)
   commit(partition)
   assert.equal(fetch(partition, '0-9'), '0-3#2')
 })
@@ -129,7 +140,7 @@ test('redeliveries shrink towards the delivery limit, and then the record is arc
   const partition = create()
   const deliveries = Array.from({ length: 6 }, () => {
     const acquired = fetch(partition, '0-15')
-    partition.releaseMember('a')
+    partition.releaseMember('a', 'failed', 0)
     commit(partition)
     return acquired
   })
@@ -204,4 +215,94 @@ test('a dead letter follows its durable state, survives a leader change and hold
   assert.equal(fetch(next, '5000-5009'), '5000-5009#1')
   next.onDeadLetterWritten(letter)
   assert.equal(commit(next).startOffset, 5_000)
+})
+
+test('the back-off doubles up to its maximum, after a release, an expired lock or a lost connection', () => {
+  const partition = create({ retryBackoffMs: 2_000, retryBackoffMaxMs: 7_000 })
+  let now = 0
+  const release = () => partition.acknowledge('a', [{ firstOffset: 0, lastOffset: 0, acknowledgeTypes: [RELEASE] }], now)
+  const failures = [release, () => partition.onTime((now += 1_000)), () => partition.releaseMember('a', 'failed', now)]
+  for (const [index, fail] of failures.entries()) {
+    assert.equal(fetch(partition, '0-0', {}, now), `0-0#${index + 1}`)
+    fail()
+    commit(partition, now)
+    const wait = Math.min(7_000, 2_000 * 2 ** index)
+    partition.onTime(now + wait - 1)
+    assert.deepEqual([partition.nextFetchOffset(), partition.count()], [1, { waiting: 0, delayed: 1, running: 0 }])
+    assert.ok(partition.deadline <= now + Math.min(7_000, wait * 1.2))
+    partition.onTime((now = partition.deadline))
+    assert.deepEqual(partition.count(), { waiting: 1, delayed: 0, running: 0 })
+  }
+})
+
+test('a closed session causes no back-off, and an unstarted record uses no delivery either', () => {
+  const partition = create({ retryBackoffMs: 1_000, deliveryCountLimit: 2 })
+  fetch(partition, '0-1')
+  partition.releaseMember('a', 'closed', 0)
+  commit(partition)
+  assert.equal(fetch(partition, '0-1'), '0-1#2')
+  assert.deepEqual(partition.acknowledge('a', [{ firstOffset: 0, lastOffset: 1, acknowledgeTypes: [RELEASE] }], 0, 'unstarted'), {
+    kind: 'done',
+  })
+  assert.equal(fetch(partition, '0-1'), '0-1#2')
+})
+
+test('a changed back-off applies to waiting records, a new leader starts it again, and removed records stop waiting', () => {
+  const partition = create({ retryBackoffMs: 60_000 })
+  fetch(partition, '0-9')
+  acknowledge(partition, 0, 9, RELEASE)
+  const write = commit(partition)
+  const next = create({ retryBackoffMs: 60_000, retryBackoffMaxMs: 0 }, { ...write, releasedAt: -500 })
+  assert.deepEqual([next.nextFetchOffset(), next.deadline], [10, 59_500])
+  partition.onLogStartOffset(4)
+  assert.deepEqual([commit(partition).startOffset, partition.takeLost()], [4, [{ firstOffset: 0, lastOffset: 3 }]])
+  assert.equal(partition.nextFetchOffset(), 10)
+  partition.reconfigure({ ...defaults, retryBackoffMs: 100 }, 120)
+  assert.equal(fetch(partition, '0-9'), '4-9#2')
+})
+
+/** Works through 100,000 records, of which every `step`th is released and waits. Every 7th of the others is rejected. */
+function workPastFailures(step: number) {
+  const partition = create({ retryBackoffMs: 60_000, maxRecordLocks: 2_000 })
+  let stored: readonly StateBatch[] = []
+  let write = null
+  for (let first: number | null = 0; first !== null && first < 100_000; first = partition.nextFetchOffset()) {
+    const from: number = first
+    assert.equal(fetch(partition, `${from}-${from + 999}`, { maxRecords: 1_000 }), `${from}-${from + 999}#1`)
+    const types = Array.from({ length: 1_000 }, (_, at) => ((from + at) % step === 0 ? RELEASE : at % 7 === 0 ? REJECT : ACCEPT))
+    acknowledge(partition, from, from + 999, ...types)
+    write = commit(partition)
+    stored = combineBatches(stored, write.stateBatches, write.startOffset)
+  }
+  return { partition, stored, completed: write?.deliveryCompleteCount }
+}
+
+test('waiting records hold up no others, and the stored state does not grow with the complete ones', () => {
+  for (const waiting of [1, 5_000]) {
+    const { partition, stored, completed } = workPastFailures(100_000 / waiting)
+    assert.deepEqual([partition.startOffset, partition.inFlightCount, partition.count().delayed], [0, 0, waiting])
+    assert.equal(completed, 100_000 - waiting)
+    assert.ok(stored.length <= 2 * waiting + 600, `${stored.length} state batches`)
+    assert.equal(fetch(create({}, { stateBatches: stored }), '0-9'), '0-0#2')
+  }
+})
+
+test('the limit of incomplete records keeps the stored state below 1 MiB', () => {
+  const { partition, stored } = workPastFailures(2)
+  assert.deepEqual([partition.nextFetchOffset(), partition.count().delayed], [null, INCOMPLETE_RECORDS_MAX])
+  assert.ok(stored.length * 20 < 900_000)
+})
+
+test('a delayed batch waits while later ones are delivered, and the log is read ahead only so far', () => {
+  const partition = create({ deliveryDelayMs: 1_000 })
+  const acquire = (now: number, ...batches: (readonly [number, number, number])[]) => {
+    const read = batches.map(([firstOffset, lastOffset, delayedSince]) => ({ firstOffset, lastOffset, delayedSince, aborted: false }))
+    return fetch(partition, '0-0', { batches: read, recordLimit: true }, now)
+  }
+  assert.equal(acquire(1_000, [0, 4, 900], [5, 9, 0], [10, 14, 1]), '5-9#1')
+  assert.deepEqual([partition.nextFetchOffset(), partition.deadline], [15, 1_001])
+  assert.equal(acquire(1_000, [15, 14 + 2 * DELAYED_RECORDS_AHEAD, 950], [9_000, 9_001, 950]), '')
+  assert.deepEqual([partition.nextFetchOffset(), partition.count().delayed], [null, 10 + 2 * DELAYED_RECORDS_AHEAD])
+  partition.onTime(1_900)
+  assert.equal(acquire(1_900, [0, 4, 900], [5, 9, 0], [10, 14, 1]), '0-4#1 10-14#1')
 })

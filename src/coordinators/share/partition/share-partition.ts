@@ -5,25 +5,29 @@
  *   AVAILABLE → ARCHIVED      retention or compaction removed the record, or its transaction aborted
  *   ACQUIRED  → ACKNOWLEDGED  accept
  *   ACQUIRED  → AVAILABLE     release, lock expiry or session close, below the delivery limit
+ *   ACQUIRED  → AVAILABLE     the member returns a record that it has not started on; the delivery count falls back
  *   ACQUIRED  → ARCHIVING     reject, or a release at the delivery limit, with a dead-letter topic
  *   ACQUIRED  → ARCHIVED      the same without a dead-letter topic; a gap
  *   ARCHIVING → ARCHIVED      the dead letter is written
  *
  * Invariants:
  * 1. At most one member holds an offset.
- * 2. Every transition except an acquisition is stored, and has no consequence until its write commits: no confirmation, no redelivery, no dead
- *    letter, no move of the start offset.
+ * 2. Every transition except an acquisition and its return is stored, and has no consequence until its write commits: no confirmation, no
+ *    redelivery, no dead letter, no move of the start offset.
  * 3. A transition is never rolled back. A failed write may still commit, so the next write repeats its content. The coordinator keeps the highest
  *    (delivery count, state) of an offset, and each transition raises that pair, so a late or repeated write changes nothing.
  * 4. The start offset passes only ACKNOWLEDGED and ARCHIVED records. It waits for a lock or a dead letter even below the log start offset.
  * 5. One write is in flight at a time. It carries all transitions since the last committed write.
+ * 6. An incomplete offset below the end offset is either in `records` or in `waiting`. A stored complete one is in neither, so memory and
+ *    the cost of a fetch do not grow with the distance between the start offset and the end offset.
+ * 7. An AVAILABLE record is not acquired before its back-off or the delivery delay has ended (decision 0167).
  *
  * After each input the caller runs `takeWrite` and `takeDeadLetters`, and sets a timer for `deadline`.
  */
 import { assert } from '../../../base/assert.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { Acquisition } from './acquisition.ts'
-import { InFlightRecords, isTerminal, sizeOf, type InFlightRange } from './in-flight-records.ts'
+import { InFlightRecords, isTerminal, NOT_WAITING, sizeOf, type InFlightRange } from './in-flight-records.ts'
 import {
   AcknowledgeType,
   RecordState,
@@ -33,22 +37,42 @@ import {
   type AcquireRequest,
   type ArchivingRecords,
   type DeadLetterCause,
+  type FetchedBatch,
   type LoadedState,
   type OffsetRange,
   type RecordCounts,
+  type ReleaseCause,
   type SharePartitionSettings,
   type StateWrite,
 } from './types.ts'
+import { dueTimeOf, WaitingRecords } from './waiting-records.ts'
 
 /** The pause between a failed state write and the next one. */
 export const WRITE_RETRY_BACKOFF_MS = 100
 
+/**
+ * The delivery of new records pauses at this many incomplete records, waiting ones included. Each needs at most two state batches of 20
+ * bytes, and the state must fit in one record batch of 1 MiB.
+ */
+export const INCOMPLETE_RECORDS_MAX = 20_000
+/** The log is read past this many records that wait for the delivery delay. A read may add as many again. */
+export const DELAYED_RECORDS_AHEAD = 4_000
+/** From this distance to the start offset on, all complete records are stored alike, so the coordinator merges their state batches. */
+const EXACT_STATE_OFFSETS = 2_000
+/** Outranks every other state of an offset. */
+const COMPLETE = { state: RecordState.ARCHIVED, deliveryCount: 2 ** 15 - 1 }
+
 const MAX_INT32 = 2 ** 31 - 1
+const WAIT_SETTINGS = ['retryBackoffMs', 'retryBackoffMaxMs', 'deliveryDelayMs'] as const
+const NO_RANGES: readonly OffsetRange[] = []
 const DONE: AcknowledgeResult = { kind: 'done' }
 
 export class SharePartition {
+  /** Change them through `reconfigure`. */
   settings: SharePartitionSettings
   private readonly records: InFlightRecords
+  private readonly waiting = new WaitingRecords()
+  private lost: OffsetRange[] = []
   private logStartOffset = 0
   private isFenced = false
   /** No lock expires before this time. */
@@ -62,7 +86,7 @@ export class SharePartition {
   private startOffsetStored: boolean
   private mayHaveDeadLetters = true
 
-  constructor(loaded: LoadedState, settings: SharePartitionSettings) {
+  constructor(loaded: LoadedState, settings: SharePartitionSettings, now: number) {
     this.settings = settings
     this.startOffsetStored = loaded.startOffsetStored
     this.needsWrite = !loaded.startOffsetStored
@@ -76,16 +100,17 @@ export class SharePartition {
         range.deliveryCount = batch.deliveryCount
         range.batchFirstOffset = range.firstOffset
         range.batchSize = sizeOf(range)
+        if (batch.deliveryCount > 0) range.waitingSince = loaded.releasedAt ?? NOT_WAITING
         // Kafka's format has no field for the cause.
         if (range.state === RecordState.ARCHIVING)
           range.cause = batch.deliveryCount >= settings.deliveryCountLimit ? 'delivery-limit' : 'rejected'
       }
     }
-    this.records.dropWhile(isTerminal)
+    this.sweep(now)
   }
 
   get startOffset(): number {
-    return this.records.startOffset
+    return Math.min(this.records.ranges[0]?.firstOffset ?? this.records.endOffset, this.waiting.firstOffset)
   }
 
   /** The offset after the last one in flight. */
@@ -93,9 +118,9 @@ export class SharePartition {
     return this.records.endOffset
   }
 
-  /** The offsets that count towards `maxRecordLocks`. */
+  /** The offsets that count towards `maxRecordLocks`: those that neither wait nor are stored as complete. */
   get inFlightCount(): number {
-    return Math.max(0, this.records.endOffset - Math.max(this.records.startOffset, this.logStartOffset))
+    return this.records.size - this.records.sizeBelow(this.logStartOffset)
   }
 
   /** The coordinator refused a write for good. The caller discards this object and loads the state again. */
@@ -105,12 +130,20 @@ export class SharePartition {
 
   /** When to call `onTime`, or Infinity. It may be early. */
   get deadline(): number {
-    return this.isFenced ? Infinity : Math.min(this.lockDeadline, this.retryAt ?? Infinity)
+    return this.isFenced ? Infinity : Math.min(this.lockDeadline, this.retryAt ?? Infinity, this.waiting.deadline)
   }
 
-  count(_now: number): RecordCounts {
+  count(): RecordCounts {
     const sizeIn = (state: number): number => this.records.ranges.reduce((sum, it) => sum + (it.state === state ? sizeOf(it) : 0), 0)
-    return { waiting: sizeIn(RecordState.AVAILABLE), delayed: 0, running: sizeIn(RecordState.ACQUIRED) }
+    return { waiting: sizeIn(RecordState.AVAILABLE), delayed: this.waiting.size, running: sizeIn(RecordState.ACQUIRED) }
+  }
+
+  reconfigure(settings: SharePartitionSettings, now: number): void {
+    const before = this.settings
+    this.settings = settings
+    if (WAIT_SETTINGS.every((name) => settings[name] === before[name])) return
+    this.restore(this.waiting.takeDue(Infinity))
+    this.sweep(now)
   }
 
   /** The offset at which to read the log, or null while nothing can be acquired. */
@@ -119,27 +152,29 @@ export class SharePartition {
     for (const range of this.records.ranges) {
       if (range.state === RecordState.AVAILABLE && this.isDurable(range)) return range.firstOffset
     }
-    return this.inFlightCount < this.settings.maxRecordLocks ? this.records.endOffset : null
+    return this.freeLocks() > 0 && this.waiting.undelivered < DELAYED_RECORDS_AHEAD ? this.records.endOffset : null
   }
 
   /** Locks records of the fetched batches for a member. The result is sorted. If it is empty, `nextFetchOffset` may still have moved. */
   acquire(request: AcquireRequest, now: number): readonly AcquiredRecords[] {
     const { records, settings } = this
     const first = request.batches[0]
-    const last = request.batches.at(-1)
-    if (this.isFenced || !this.startOffsetStored || first === undefined || last === undefined || request.maxRecords <= 0) return []
+    if (this.isFenced || !this.startOffsetStored || first === undefined || request.maxRecords <= 0) return []
     if (request.fetchOffset > records.endOffset) return []
 
     // At the limit of record locks, only offsets that are already in flight can be acquired.
-    const freeLocks = settings.maxRecordLocks - this.inFlightCount
+    const freeLocks = this.freeLocks()
     this.archiveAvailable(request.fetchOffset, first.firstOffset - 1)
+    const batches = settings.deliveryDelayMs > 0 ? this.holdBack(request.batches, records.endOffset + freeLocks, now) : request.batches
+    const last = batches.at(-1)
+    if (last === undefined) return []
     const lastOffset = freeLocks > 0 ? last.lastOffset : Math.min(last.lastOffset, records.endOffset - 1)
-    const aborted = request.batches.filter((batch) => batch.aborted)
+    const aborted = batches.filter((batch) => batch.aborted)
     for (const batch of aborted) this.archiveAvailable(batch.firstOffset, Math.min(batch.lastOffset, records.endOffset - 1))
 
     const lockDeadline = now + settings.recordLockDurationMs
     const acquired = new Acquisition(records, request, {
-      firstOffset: Math.max(first.firstOffset, records.startOffset),
+      firstOffset: first.firstOffset,
       lastOffset,
       maxRecords: freeLocks > 0 ? Math.min(request.maxRecords, freeLocks) : request.maxRecords,
       deliveryCountLimit: settings.deliveryCountLimit,
@@ -155,7 +190,7 @@ export class SharePartition {
   }
 
   /** Applies all of the batches or none. As in Kafka, offsets below the start offset are ignored. */
-  acknowledge(memberId: string, batches: readonly AcknowledgementBatch[], now: number): AcknowledgeResult {
+  acknowledge(memberId: string, batches: readonly AcknowledgementBatch[], now: number, cause: ReleaseCause = 'failed'): AcknowledgeResult {
     if (this.isFenced) return refused(ErrorCode.NOT_LEADER_OR_FOLLOWER, 'The share partition is fenced.')
     let previousLastOffset = -1
     for (const batch of batches) {
@@ -171,11 +206,11 @@ export class SharePartition {
         while (to < types.length && types[to] === type) to++
         for (const range of this.records.isolate(firstOffset + from, to === types.length ? lastOffset : firstOffset + to - 1)) {
           if (type === AcknowledgeType.ACCEPT) this.transition(range, RecordState.ACKNOWLEDGED)
-          else if (type === AcknowledgeType.RELEASE) this.release(range)
+          else if (type === AcknowledgeType.RELEASE) this.release(range, cause, now)
           else if (type === AcknowledgeType.REJECT) this.giveUp(range, 'rejected')
           else if (type === AcknowledgeType.GAP) this.transition(range, RecordState.ARCHIVED)
           else this.renew(range, now)
-          changed ||= type !== AcknowledgeType.RENEW
+          changed ||= !this.isDurable(range)
         }
       }
     }
@@ -183,12 +218,16 @@ export class SharePartition {
   }
 
   /** Releases the records of a member whose share session closed. */
-  releaseMember(memberId: string): void {
-    for (const range of this.records.ranges) if (range.state === RecordState.ACQUIRED && range.memberId === memberId) this.release(range)
+  releaseMember(memberId: string, cause: ReleaseCause, now: number): void {
+    for (const range of this.records.ranges)
+      if (range.state === RecordState.ACQUIRED && range.memberId === memberId) this.release(range, cause, now)
   }
 
-  /** Releases expired locks and ends the pause after a failed write. Returns the number of offsets whose locks expired. */
+  /** Releases expired locks, and ends waits and the pause after a failed write. Returns the number of offsets whose locks expired. */
   onTime(now: number): number {
+    const due = this.waiting.takeDue(now)
+    for (const range of due) range.waitingSince = NOT_WAITING
+    this.restore(due)
     if (this.retryAt !== null && this.retryAt <= now) this.retryAt = null
     if (now < this.lockDeadline) return 0
     let expired = 0
@@ -199,7 +238,7 @@ export class SharePartition {
         this.lockDeadline = Math.min(this.lockDeadline, range.lockDeadline)
       } else {
         expired += sizeOf(range)
-        this.release(range)
+        this.release(range, 'failed', now)
       }
     }
     return expired
@@ -209,7 +248,16 @@ export class SharePartition {
   onLogStartOffset(logStartOffset: number): void {
     if (logStartOffset <= this.logStartOffset) return
     this.logStartOffset = logStartOffset
-    this.archiveAvailable(this.records.startOffset, logStartOffset - 1)
+    this.restore(this.waiting.takeBelow(logStartOffset))
+    this.archiveAvailable(this.startOffset, logStartOffset - 1)
+  }
+
+  /** The incomplete offsets that were archived because they are below the log start offset. Each is returned once. */
+  takeLost(): readonly OffsetRange[] {
+    const { lost } = this
+    if (lost.length === 0) return NO_RANGES
+    this.lost = []
+    return lost
   }
 
   /** The next state write, if one is due. The caller reports its outcome to `onWritten`. */
@@ -218,19 +266,15 @@ export class SharePartition {
     this.needsWrite = false
     this.writing = true
     // The write is atomic, so its start offset can already pass the records that it completes.
-    let startOffset = this.records.startOffset
-    let deliveryCompleteCount = 0
+    const { ranges, endOffset } = this.records
+    const startOffset = Math.min(ranges.find((range) => !isTerminal(range))?.firstOffset ?? endOffset, this.waiting.firstOffset)
+    let deliveryCompleteCount = endOffset - startOffset - this.waiting.size
     const stateBatches: { firstOffset: number; lastOffset: number; deliveryState: number; deliveryCount: number }[] = []
-    for (const range of this.records.ranges) {
-      const { firstOffset, lastOffset, state, deliveryCount } = range
-      if (isTerminal(range)) {
-        if (firstOffset === startOffset) {
-          startOffset = lastOffset + 1
-          continue
-        }
-        deliveryCompleteCount += sizeOf(range)
-      }
-      if (this.isDurable(range)) continue
+    for (const range of ranges) {
+      const { firstOffset, lastOffset } = range
+      if (!isTerminal(range)) deliveryCompleteCount -= sizeOf(range)
+      if (this.isDurable(range) || firstOffset < startOffset) continue
+      const { state, deliveryCount } = isTerminal(range) && firstOffset - startOffset >= EXACT_STATE_OFFSETS ? COMPLETE : range
       const previous = stateBatches.at(-1)
       if (previous?.lastOffset === firstOffset - 1 && previous.deliveryState === state && previous.deliveryCount === deliveryCount)
         previous.lastOffset = lastOffset
@@ -246,7 +290,7 @@ export class SharePartition {
     if (errorCode === ErrorCode.NONE) {
       this.committedWriteId = this.nextWriteId - 1
       this.startOffsetStored = true
-      this.records.dropWhile((range) => isTerminal(range) && this.isDurable(range))
+      this.sweep(now)
       this.mayHaveDeadLetters = true
     } else if (FENCING_ERRORS.has(errorCode)) {
       this.isFenced = true
@@ -279,7 +323,7 @@ export class SharePartition {
 
   private checkAcknowledgement(memberId: string, batch: AcknowledgementBatch, previousLastOffset: number): AcknowledgeResult | null {
     const { firstOffset, lastOffset, acknowledgeTypes: types } = batch
-    const { records } = this
+    const { records, startOffset } = this
     if (firstOffset > lastOffset || firstOffset < previousLastOffset || (types.length !== 1 && types.length !== sizeOf(batch))) {
       return refused(
         ErrorCode.INVALID_REQUEST,
@@ -288,21 +332,20 @@ export class SharePartition {
     }
     if (types.some((type) => type < AcknowledgeType.GAP || type > AcknowledgeType.RENEW))
       return refused(ErrorCode.INVALID_REQUEST, 'Invalid acknowledge type.')
-    if (lastOffset < records.startOffset) return null
-    if (records.ranges.length === 0)
+    if (lastOffset < startOffset) return null
+    if (startOffset === records.endOffset)
       return refused(ErrorCode.INVALID_RECORD_STATE, `Offsets ${firstOffset} to ${lastOffset} are not acquired.`)
     if (lastOffset >= records.endOffset) return refused(ErrorCode.INVALID_REQUEST, `Offset ${lastOffset} is past the acquired records.`)
-    if (firstOffset === previousLastOffset && firstOffset >= records.startOffset) {
+    if (firstOffset === previousLastOffset && firstOffset >= startOffset) {
       return refused(ErrorCode.INVALID_RECORD_STATE, `Offset ${firstOffset} is acknowledged twice.`)
     }
+    let offset = Math.max(firstOffset, startOffset)
     for (const range of records.overlapping(firstOffset, lastOffset)) {
-      if (range.state !== RecordState.ACQUIRED || range.memberId !== memberId) {
-        return refused(
-          ErrorCode.INVALID_RECORD_STATE,
-          `The member does not hold offset ${Math.max(firstOffset, range.firstOffset)}. Its lock may have expired.`,
-        )
-      }
+      if (range.firstOffset > offset || range.state !== RecordState.ACQUIRED || range.memberId !== memberId) break
+      offset = range.lastOffset + 1
     }
+    if (offset <= lastOffset)
+      return refused(ErrorCode.INVALID_RECORD_STATE, `The member does not hold offset ${offset}. Its lock may have expired.`)
     if (!this.settings.renewEnabled && types.includes(AcknowledgeType.RENEW)) {
       return refused(
         ErrorCode.INVALID_RECORD_STATE,
@@ -317,9 +360,67 @@ export class SharePartition {
     this.lockDeadline = Math.min(this.lockDeadline, range.lockDeadline)
   }
 
-  private release(range: InFlightRange): void {
-    if (range.deliveryCount >= this.settings.deliveryCountLimit) return this.giveUp(range, 'delivery-limit')
+  private release(range: InFlightRange, cause: ReleaseCause, now: number): void {
+    range.waitingSince = cause === 'failed' ? now : NOT_WAITING
+    if (cause === 'unstarted' && range.lastOffset >= this.logStartOffset) {
+      // This is the state before the acquisition, which is the stored one.
+      range.state = RecordState.AVAILABLE
+      range.deliveryCount--
+      return
+    }
+    if (cause !== 'unstarted' && range.deliveryCount >= this.settings.deliveryCountLimit) return this.giveUp(range, 'delivery-limit')
     this.transition(range, range.lastOffset < this.logStartOffset ? RecordState.ARCHIVED : RecordState.AVAILABLE)
+    this.noteIfLost(range)
+  }
+
+  private freeLocks(): number {
+    return Math.min(this.settings.maxRecordLocks, INCOMPLETE_RECORDS_MAX - this.waiting.size) - this.inFlightCount
+  }
+
+  /**
+   * Moves the undelivered records of the batches whose delay has not ended to `waiting`. Returns the batches before the first such batch
+   * for which there is no capacity. The offsets before a waiting batch are in flight, so it must start below `endOffsetMax`.
+   */
+  private holdBack(batches: readonly FetchedBatch[], endOffsetMax: number, now: number): readonly FetchedBatch[] {
+    const { records } = this
+    let capacity = 2 * DELAYED_RECORDS_AHEAD - this.waiting.undelivered
+    let index = 0
+    let hasHeld = false
+    for (; index < batches.length; index++) {
+      const batch = batches[index]
+      if (batch?.delayedSince === undefined || batch.aborted || batch.delayedSince + this.settings.deliveryDelayMs <= now) continue
+      if (batch.lastOffset >= records.endOffset && (capacity <= 0 || batch.firstOffset >= endOffsetMax)) break
+      this.archiveAvailable((batches[index - 1]?.lastOffset ?? Infinity) + 1, batch.firstOffset - 1)
+      records.extendTo(batch.lastOffset + 1)
+      for (const range of records.isolate(batch.firstOffset, batch.lastOffset)) {
+        if (range.state !== RecordState.AVAILABLE || range.deliveryCount > 0) continue
+        range.waitingSince = batch.delayedSince
+        capacity -= sizeOf(range)
+        hasHeld = true
+      }
+    }
+    if (hasHeld) this.sweep(now)
+    return batches.slice(0, index)
+  }
+
+  /** Forgets the ranges that are stored as complete, and moves those that must wait to `waiting`. */
+  private sweep(now: number): void {
+    this.records.removeIf((range) => {
+      if (!this.isDurable(range)) return false
+      if (range.state !== RecordState.AVAILABLE) return isTerminal(range)
+      const dueAt = dueTimeOf(range, this.settings)
+      if (dueAt > now) this.waiting.add(range, dueAt)
+      else range.waitingSince = NOT_WAITING
+      return dueAt > now
+    })
+  }
+
+  private restore(ranges: readonly InFlightRange[]): void {
+    for (const range of ranges.toSorted((a, b) => a.firstOffset - b.firstOffset)) this.records.insert(range)
+  }
+
+  private noteIfLost({ firstOffset, lastOffset }: OffsetRange): void {
+    if (lastOffset < this.logStartOffset) this.lost.push({ firstOffset, lastOffset })
   }
 
   private giveUp(range: InFlightRange, cause: DeadLetterCause): void {
@@ -332,7 +433,9 @@ export class SharePartition {
     if (firstOffset > lastOffset) return
     this.records.extendTo(lastOffset + 1)
     for (const range of this.records.isolate(firstOffset, lastOffset)) {
-      if (range.state === RecordState.AVAILABLE) this.transition(range, RecordState.ARCHIVED)
+      if (range.state !== RecordState.AVAILABLE) continue
+      this.transition(range, RecordState.ARCHIVED)
+      this.noteIfLost(range)
     }
   }
 

@@ -17,7 +17,7 @@ export interface AcquiredRecords extends OffsetRange {
   readonly deliveryCount: number
 }
 
-/** The group's settings. A change applies to later transitions. */
+/** The settings of the group and the topic. A change applies to later transitions, and to the records that wait. */
 export interface SharePartitionSettings {
   readonly recordLockDurationMs: number
   readonly deliveryCountLimit: number
@@ -25,6 +25,9 @@ export interface SharePartitionSettings {
   readonly renewEnabled: boolean
   /** Whether the group has a dead-letter topic. */
   readonly deadLetters: boolean
+  readonly retryBackoffMs: number
+  readonly retryBackoffMaxMs: number
+  readonly deliveryDelayMs: number
 }
 
 /** The state that the share coordinator returned. */
@@ -33,12 +36,16 @@ export interface LoadedState {
   readonly stateBatches: readonly StateBatch[]
   /** False if the coordinator had no start offset and `share.auto.offset.reset` chose this one. It is then stored before the first delivery. */
   readonly startOffsetStored: boolean
+  /** The time from which the back-offs of released records count, because the state has no times. Without it they are over. */
+  readonly releasedAt?: number
 }
 
 /** A record batch of the log. */
 export interface FetchedBatch extends OffsetRange {
   /** Part of an aborted transaction, for a group with `read_committed`. It is archived without a delivery. */
   readonly aborted: boolean
+  /** The time from which the delivery delay counts. Without it the batch is not delayed. */
+  readonly delayedSince?: number
 }
 
 export interface AcquireRequest {
@@ -58,6 +65,14 @@ export interface AcknowledgementBatch extends OffsetRange {
   /** One type for the whole range, or one for each offset. */
   readonly acknowledgeTypes: readonly number[]
 }
+
+/**
+ * Why a member no longer holds a record that it has not completed.
+ * - `failed`: a release, an expired lock or a lost connection. It uses a delivery, and a back-off follows.
+ * - `closed`: the member closed its session. It uses a delivery, or a record that makes consumers exit would return for ever (KAFKA-19972).
+ * - `unstarted`: the member states that it has not started on the record. The delivery does not count.
+ */
+export type ReleaseCause = 'failed' | 'closed' | 'unstarted'
 
 export type AcknowledgeResult =
   /** Nothing changed. */

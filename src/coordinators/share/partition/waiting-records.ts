@@ -1,0 +1,75 @@
+import { bisect } from '../../../base/lists.ts'
+import type { Millis, Offset } from '../../../base/units.ts'
+import { type InFlightRange, sizeOf } from './in-flight-records.ts'
+import type { SharePartitionSettings } from './types.ts'
+
+/** A retry waits up to this fraction longer, so that records which failed together do not return together. */
+const JITTER = 0.2
+
+/** When an available range can be acquired: after the topic's delay if it was never delivered, else after its back-off. */
+export function dueTimeOf({ waitingSince, deliveryCount, firstOffset }: InFlightRange, settings: SharePartitionSettings): Millis {
+  if (deliveryCount <= 0) return waitingSince + settings.deliveryDelayMs
+  const { retryBackoffMs, retryBackoffMaxMs } = settings
+  // A multiplicative hash in place of a random number keeps the core pure, and gives the same time after a change of other settings.
+  const fraction = (Math.imul(firstOffset + deliveryCount, 0x9e3779b1) >>> 0) / 2 ** 32
+  const doubled = retryBackoffMs * 2 ** Math.min(deliveryCount - 1, 64) * (1 + JITTER * fraction)
+  return waitingSince + Math.min(doubled, Math.max(retryBackoffMs, retryBackoffMaxMs))
+}
+
+/** The available ranges that wait for a back-off or the delivery delay. Fetches and state writes never iterate over them. */
+export class WaitingRecords {
+  /** The number of offsets. */
+  size = 0
+  /** The number of offsets that were never delivered. */
+  undelivered = 0
+  /** Infinity if no range waits. */
+  firstOffset: Offset = Infinity
+  /** Sorted by `dueAt`. */
+  private readonly entries: { readonly dueAt: Millis; readonly range: InFlightRange }[] = []
+
+  get deadline(): Millis {
+    return this.entries[0]?.dueAt ?? Infinity
+  }
+
+  add(range: InFlightRange, dueAt: Millis): void {
+    this.entries.splice(this.countDue(dueAt), 0, { dueAt, range })
+    this.account(range, 1)
+    this.firstOffset = Math.min(this.firstOffset, range.firstOffset)
+  }
+
+  takeDue(now: Millis): readonly InFlightRange[] {
+    return this.removed(this.entries.splice(0, this.countDue(now)).map((it) => it.range))
+  }
+
+  /** Removes the offsets below `offset`. The rest of a range keeps its due time. */
+  takeBelow(offset: Offset): readonly InFlightRange[] {
+    if (this.firstOffset >= offset) return []
+    const taken: InFlightRange[] = []
+    let kept = 0
+    for (const entry of this.entries) {
+      const { range } = entry
+      if (range.firstOffset < offset) taken.push({ ...range, lastOffset: Math.min(range.lastOffset, offset - 1) })
+      if (range.lastOffset < offset) continue
+      range.firstOffset = Math.max(range.firstOffset, offset)
+      this.entries[kept++] = entry
+    }
+    this.entries.length = kept
+    return this.removed(taken)
+  }
+
+  private countDue(now: Millis): number {
+    return bisect(this.entries.length, (at) => (this.entries[at]?.dueAt ?? Infinity) <= now)
+  }
+
+  private removed(ranges: readonly InFlightRange[]): readonly InFlightRange[] {
+    for (const range of ranges) this.account(range, -1)
+    if (ranges.some((it) => it.firstOffset === this.firstOffset))
+      this.firstOffset = this.entries.reduce((first, it) => Math.min(first, it.range.firstOffset), Infinity)
+    return ranges
+  }
+
+  private account(range: InFlightRange, sign: 1 | -1): void {
+    this.size += sign * sizeOf(range)
+    if (range.deliveryCount <= 0) this.undelivered += sign * sizeOf(range)
+  }
+}
