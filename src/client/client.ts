@@ -14,10 +14,12 @@ import { Consumer as RawConsumer } from './consumer/consumer.ts'
 import type { RawHandler } from './consumer/types.ts'
 import { Wakeup } from './consumer/wakeup.ts'
 import type { Reporter } from './events.ts'
+import { HandlerScope } from './handler-scope.ts'
 import { Sender, type SenderDeps } from './sender.ts'
 import { Transactions } from './transactions.ts'
-import type { Client, CloseOptions, ConsumeOptions, Consumer, HandlerContext, Send } from './types.ts'
-import { type AnyRecord, copyOf, isPromise, mapInOrder, nameOf, RecordConverter } from './values.ts'
+import type { Client, CloseOptions, ConsumeOptions, Consumer, HandlerContext, Send, Topic, TopicRef, Worker, WorkOptions } from './types.ts'
+import { copyOf, isPromise, mapInOrder, nameOf, RecordConverter } from './values.ts'
+import { Worker as RawWorker, type WorkerDeps } from './worker/worker.ts'
 
 export interface ClientOptions
   extends
@@ -37,6 +39,11 @@ export interface ClientOptions
 
 type Handler = (input: never, context: HandlerContext) => unknown
 
+interface Subscriber {
+  readonly ready: Promise<void>
+  close(timeoutMs: Millis): Promise<void>
+}
+
 const requestTimeoutMsDefault: Millis = 30_000
 const closeTimeoutMsDefault: Millis = 10_000
 /** After the timeout of `close`, the last sends and the aborts of transactions get this long each. */
@@ -51,6 +58,7 @@ export async function openClient(ports: PeerPorts, options: ClientOptions): Prom
     send: client.sender.send as Send,
     consume: (given, handler) => client.consume(given, handler, false),
     consumeBatches: (given, handler) => client.consume(given, handler, true),
+    work: (given, handler) => client.work(given, handler),
     transaction: client.transaction,
     close,
     [asyncDispose]: () => close(),
@@ -59,6 +67,10 @@ export async function openClient(ports: PeerPorts, options: ClientOptions): Prom
 
 function timeoutOf(options: CloseOptions | undefined): Millis {
   return Number(options?.timeoutMs ?? closeTimeoutMsDefault)
+}
+
+function typedTopics(topics: readonly TopicRef[]): ReadonlyMap<string, Topic> {
+  return new Map(topics.flatMap((it) => (typeof it === 'string' ? [] : [[it.name, it] as const])))
 }
 
 function positionOf(from: ConsumeOptions['from'] = 'start'): Position {
@@ -75,12 +87,12 @@ class OpenClient {
   private readonly producer: Producer
   private readonly senderDeps: SenderDeps
   private readonly transactions: Transactions
-  private readonly consumerClosers = new Set<(timeoutMs: Millis) => Promise<void>>()
-  private holds = 0
+  /** The open consumers and workers, by the function that closes them. */
+  private readonly subscribers = new Map<(timeoutMs: Millis) => Promise<void>, HandlerScope>()
+  /** The pending work that keeps the process alive. */
+  private busyCount = 0
   private isAwaitingSends = false
   private hasNewSends = false
-  /** True during the synchronous part of a handler, which must not wait for its own end. */
-  private isInHandler = false
   private closing: Promise<void> | null = null
 
   constructor(ports: PeerPorts, options: ClientOptions) {
@@ -97,7 +109,7 @@ class OpenClient {
       converter: new RecordConverter(options.codecServices?.(admin) ?? {}),
       timeoutMs: producer.sendTimeoutMs,
       checkCall: options.checkSend,
-      hold: (work) => void this.during(work),
+      keepAlive: (work) => void this.during(work),
     }
     this.sender = new Sender(this.senderDeps, {
       send: (topic, record, signal) => this.onSend(producer.send(topic, record, signal)),
@@ -125,63 +137,73 @@ class OpenClient {
 
   /** A handler that `close` waits for may still begin a transaction. */
   readonly transaction: Client['transaction'] = (work, options = {}) =>
-    this.closing === null || this.consumerClosers.size > 0
+    this.closing === null || this.subscribers.size > 0
       ? this.during(this.transactions.run(work, options))
       : Promise.reject(new TransactionError('CANCELLED', 'The client was closed.', 'no'))
 
   consume(options: ConsumeOptions, handler: Handler, batches: boolean): Consumer {
-    if (this.closing !== null) throw new OdradekError('CANCELLED', 'The client was closed.')
-    const { group, deadLetterTopic, attempts, exactlyOnce, signal, onError = this.options.reporter.onError } = options
+    const { group, deadLetterTopic, attempts, exactlyOnce } = options
     const { view, producer, producerOptions } = this
-    const consumer = new RawConsumer(
-      { view, producer, producerOptions, reporter: { ...this.options.reporter, onError } },
-      { group, topics: options.topics.map(nameOf), from: positionOf(options.from), deadLetterTopic, attempts, exactlyOnce, batches },
-      this.rawHandler(options, handler, batches),
-    )
-    let onClosed = (): void => {}
-    void this.during(new Promise<void>((resolve) => (onClosed = resolve)))
-    const closeWithin = async (timeoutMs: Millis): Promise<void> => {
-      signal?.removeEventListener('abort', onAbort)
-      await consumer.close(timeoutMs)
-      this.consumerClosers.delete(closeWithin)
-      onClosed()
-    }
-    const close = (given?: CloseOptions): Promise<void> => this.unlessInHandler(closeWithin(timeoutOf(given)))
-    const onAbort = (): void => void close()
-    this.consumerClosers.add(closeWithin)
-    signal?.addEventListener('abort', onAbort)
-    if (signal?.aborted === true) onAbort()
-    return {
-      ready: consumer.ready,
-      pause: (partitions) => consumer.pause(partitions),
-      resume: (partitions) => consumer.resume(partitions),
-      close,
-      [asyncDispose]: () => close(),
-    }
+    const [consumer, closable] = this.subscribe(options, (reporter, scope) => {
+      return new RawConsumer(
+        { view, producer, producerOptions, reporter, scope },
+        { group, topics: options.topics.map(nameOf), from: positionOf(options.from), deadLetterTopic, attempts, exactlyOnce, batches },
+        this.rawHandler(options, handler, batches),
+      )
+    })
+    return { ...closable, pause: (partitions) => consumer.pause(partitions), resume: (partitions) => consumer.resume(partitions) }
+  }
+
+  work(options: WorkOptions, handler: (job: never) => unknown): Worker {
+    const { group, topics, concurrency = 1 } = options
+    const typed = typedTopics(topics)
+    const decode: WorkerDeps['decode'] = (record) => this.senderDeps.converter.decode(typed.get(record.topic), record)
+    const [, closable] = this.subscribe(options, (reporter, scope) => {
+      const deps = { view: this.view, reporter, scope, decode, handler: handler as WorkerDeps['handler'] }
+      return new RawWorker(deps, { group, topics: topics.map(nameOf), concurrency })
+    })
+    return closable
   }
 
   close(timeoutMs: Millis): Promise<void> {
-    return this.unlessInHandler((this.closing ??= this.during(this.shutDown(timeoutMs))))
+    const isInHandler = [...this.subscribers.values()].some((it) => it.isInside)
+    this.closing ??= this.during(this.shutDown(timeoutMs))
+    return isInHandler ? Promise.resolve() : this.closing
   }
 
   private readonly onAbort = (): void => void this.close(closeTimeoutMsDefault)
 
-  private unlessInHandler(closing: Promise<void>): Promise<void> {
-    return this.isInHandler ? Promise.resolve() : closing
+  /** Creates a consumer or a worker, which keeps the client busy until it is closed. */
+  private subscribe<T extends Subscriber>(
+    { signal, onError = this.options.reporter.onError }: Pick<WorkOptions, 'signal' | 'onError'>,
+    create: (reporter: Reporter, scope: HandlerScope) => T,
+  ): [T, Worker] {
+    if (this.closing !== null) throw new OdradekError('CANCELLED', 'The client was closed.')
+    const scope = new HandlerScope()
+    const subscriber = create({ ...this.options.reporter, onError }, scope)
+    let onClosed = (): void => {}
+    void this.during(new Promise<void>((resolve) => (onClosed = resolve)))
+    const closeWithin = async (timeoutMs: Millis): Promise<void> => {
+      signal?.removeEventListener('abort', onAbort)
+      await subscriber.close(timeoutMs)
+      this.subscribers.delete(closeWithin)
+      onClosed()
+    }
+    const close = (given?: CloseOptions): Promise<void> => {
+      const closing = closeWithin(timeoutOf(given))
+      return scope.isInside ? Promise.resolve() : closing
+    }
+    const onAbort = (): void => void close()
+    this.subscribers.set(closeWithin, scope)
+    signal?.addEventListener('abort', onAbort)
+    if (signal?.aborted === true) onAbort()
+    return [subscriber, { ready: subscriber.ready, close, [asyncDispose]: () => close() }]
   }
 
   /** Decodes inside the handler, so that a record that cannot be decoded is the handler's failure. */
   private rawHandler({ topics }: ConsumeOptions, handler: Handler, batches: boolean): RawHandler {
     const { converter } = this.senderDeps
-    const typed = new Map(topics.flatMap((it) => (typeof it === 'string' ? [] : [[it.name, it] as const])))
-    const call = (input: AnyRecord | AnyRecord[], context: HandlerContext): unknown => {
-      this.isInHandler = true
-      try {
-        return handler(input as never, context)
-      } finally {
-        this.isInHandler = false
-      }
-    }
+    const typed = typedTopics(topics)
     return (records, from, to, { signal, attempt, stage }) => {
       const first = records[from]
       assert(first !== undefined, 'a handler gets at least one record')
@@ -189,13 +211,12 @@ class OpenClient {
       const outputs = stage === null ? null : this.stagingSender(stage)
       const context = { signal, attempt, send: (outputs ?? this.sender).send as HandlerContext['send'] }
       const input = batches ? mapInOrder(records.slice(from, to), (it) => converter.decode(topic, it)) : converter.decode(topic, first)
-      const run = (): unknown => {
-        if (!isPromise(input)) return call(input, context)
-        return input.then((decoded: AnyRecord | AnyRecord[]) => {
-          signal.throwIfAborted()
-          return call(decoded, context)
-        })
+      const whenDecoded = async (): Promise<void> => {
+        const decoded: unknown = await input
+        signal.throwIfAborted()
+        await handler(decoded as never, context)
       }
+      const run = (): unknown => (isPromise(input) ? whenDecoded() : handler(input as never, context))
       return outputs === null ? run() : this.withOutputs(outputs, run)
     }
   }
@@ -218,13 +239,13 @@ class OpenClient {
   }
 
   private during<T>(work: Promise<T>): Promise<T> {
-    if (this.holds++ === 0) this.options.onBusy?.(true)
+    if (this.busyCount++ === 0) this.options.onBusy?.(true)
     return work.finally(() => {
-      if (--this.holds === 0) this.options.onBusy?.(false)
+      if (--this.busyCount === 0) this.options.onBusy?.(false)
     })
   }
 
-  /** One hold covers all pending sends, so that a send costs no further promise. */
+  /** All pending sends count as one piece of work, so that a send costs no further promise. */
   private onSend<T>(sent: T): T {
     this.hasNewSends = true
     if (!this.isAwaitingSends) void this.during(this.awaitSends())
@@ -252,7 +273,7 @@ class OpenClient {
       })
       return wakeup.until(() => isDone, limitMs)
     }
-    await Promise.all([...this.consumerClosers].map((close) => close(timeoutMs)))
+    await Promise.all([...this.subscribers.keys()].map((close) => close(timeoutMs)))
     await within(deadline - clock.mono(), this.transactions.drain())
     this.transactions.cancel()
     await within(closeStepMs, this.transactions.drain())

@@ -19,7 +19,7 @@ export interface SenderDeps {
   /** Throws if the topic or the options of a call are invalid. */
   readonly checkCall: ((topic: unknown, options: unknown) => void) | undefined
   /** Keeps the process alive until `work` has settled. */
-  readonly hold: (work: Promise<unknown>) => void
+  readonly keepAlive: (work: Promise<unknown>) => void
 }
 
 type Encoded = RecordToProduce | RecordToProduce[]
@@ -76,7 +76,7 @@ export class Sender {
   }
 
   private passLater(topic: string, records: unknown, encoded: MaybePromise<Encoded>, signal: AbortSignal | undefined): Promise<unknown> {
-    const { clock, timeoutMs, hold } = this.deps
+    const { clock, timeoutMs, keepAlive } = this.deps
     const previous = this.tails.get(topic)
     return new Promise((resolve, reject) => {
       const passed = new Promise<void>((done) => {
@@ -100,7 +100,7 @@ export class Sender {
         () => void (this.tails.get(topic) === tail && this.tails.delete(topic)),
       )
       this.tails.set(topic, tail)
-      hold(tail)
+      keepAlive(tail)
     })
   }
 

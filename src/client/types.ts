@@ -49,6 +49,8 @@ export interface Client {
     options: ConsumeOptions<T>,
     handler: (records: RecordOf<T>[], context: HandlerContext) => unknown,
   ): Consumer
+  /** Runs the records of a share group as jobs, in no order. A job is complete when `handler` resolves, and is retried when it throws. */
+  work<const T extends TopicRef>(options: WorkOptions<T>, handler: (job: Job<T>) => unknown): Worker
   /** Commits the records that `work` sends when it resolves, and aborts them when it throws. */
   transaction<Result>(work: (transaction: Transaction) => Result, options?: TransactionOptions): Promise<Awaited<Result>>
   /** Finishes running handlers and sends, commits, and leaves the groups. It gives up after a timeout, and never rejects. */
@@ -143,7 +145,37 @@ export interface Consumer {
   /** Starts no further handler for these partitions, by default for all. The consumer stays in its group. */
   pause(partitions?: readonly TopicPartition[]): void
   resume(partitions?: readonly TopicPartition[]): void
-  /** Finishes running handlers, commits, and leaves the group. It gives up after a timeout, and never rejects. Do not await it in a handler. */
+  /** Finishes running handlers, commits, and leaves the group. It gives up after a timeout, and never rejects. In a handler, it does not wait. */
+  close(options?: CloseOptions): Promise<void>
+  [Symbol.asyncDispose](): Promise<void>
+}
+
+export interface WorkOptions<T extends TopicRef = TopicRef> {
+  /** The share group. Each job goes to one of its workers at a time. */
+  readonly group: string
+  readonly topics: readonly T[]
+  /** The number of handlers that run at once. Default: 1. */
+  readonly concurrency?: number | undefined
+  /** Closes the worker. */
+  readonly signal?: AbortSignal | undefined
+  /** Default: the client's `onError`. */
+  readonly onError?: ((error: ClientError) => void) | undefined
+}
+
+export type Job<T extends TopicRef = string> = RecordOf<T> & {
+  /** Counts from 1. */
+  readonly attempt: number
+  /** Aborts when the result no longer counts: the job's lock is lost, or `close` has timed out. */
+  readonly signal: AbortSignal
+}
+
+/** `returned`: the job went back without having run. */
+export type JobOutcome = 'completed' | 'retried' | 'rejected' | 'returned'
+
+export interface Worker {
+  /** Resolves when the worker has joined its group. Rejects if it is closed before. */
+  readonly ready: Promise<void>
+  /** Finishes running jobs, returns the others, and leaves the group. It gives up after a timeout, and never rejects. In a handler, it does not wait. */
   close(options?: CloseOptions): Promise<void>
   [Symbol.asyncDispose](): Promise<void>
 }
@@ -216,6 +248,12 @@ export type StandardResult<Output> =
       }[]
     }
 
+interface JobAttempt extends TopicPartition {
+  readonly group: string
+  readonly offset: number
+  readonly attempt: number
+}
+
 /** The messages of the diagnostics channel `odradek:client` also have a `clientId`. Later releases add types. */
 export type ClientEvent =
   /** A request failed, and is repeated. */
@@ -226,6 +264,12 @@ export type ClientEvent =
   | { readonly type: 'committed'; readonly group: string; readonly offsets: readonly (TopicPartition & { readonly offset: number })[] }
   | (TopicPartition & { readonly type: 'handler-failed'; readonly offset: number; readonly attempt: number; readonly error: unknown })
   | (TopicPartition & { readonly type: 'dead-letter'; readonly offset: number; readonly deadLetterTopic: string })
+  /** A job whose completion or rejection is `confirmed` never runs again. Otherwise it may. */
+  | (JobAttempt & { readonly type: 'job-settled'; readonly outcome: JobOutcome; readonly confirmed: boolean })
+  /** The lock of a running job was lost. Its signal has aborted, and its result does not count. */
+  | (JobAttempt & { readonly type: 'job-lost'; readonly error: ClientError })
+  /** A worker lacks a feature or a right. `onError` gets the error too. */
+  | { readonly type: 'warning'; readonly error: ClientError }
   /** The consumer's position is no longer in the log, and has moved. */
   | (TopicPartition & {
       readonly type: 'position-reset'

@@ -56,7 +56,7 @@ export function toBuffer(value: unknown, name: string): Buffer {
   throw invalid(`The ${name} must be a string or a Uint8Array, but its type is ${typeof value}.${advice}`)
 }
 
-export function copyOf(record: RecordToProduce): RecordToProduce {
+export function copyOf<T extends RecordToProduce | ConsumedRecord>(record: T): T {
   const { key, value, headers } = record
   return {
     ...record,

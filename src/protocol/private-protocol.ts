@@ -3,8 +3,8 @@
 /** Private tags and API keys start here. Kafka numbers both from 0. */
 export const privateNumberMin = 20_000
 
-/** `node` is a broker or a controller. `tool` is the command line, the console or the Node API. */
-type Sender = 'broker' | 'controller' | 'node' | 'coordinator' | 'mirror link' | 'watchdog' | 'tool'
+/** `node` is a broker or a controller. `tool` is the command line, the console or the Node API. `worker` is `client.work()`. */
+type Sender = 'broker' | 'controller' | 'node' | 'coordinator' | 'mirror link' | 'watchdog' | 'tool' | 'worker'
 
 interface Description {
   /** For a field in both a request and its response, the sender of the request. */
@@ -387,6 +387,18 @@ export const privateFields = {
     messages: ['TransactionLogValue'],
     sender: 'coordinator',
     meaning: 'The state of a transactional id that has moved between sites.',
+  },
+  UnstartedRecords: {
+    tag: 22_550,
+    messages: ['ShareAcknowledgeRequest'],
+    sender: 'worker',
+    meaning: 'The released records never ran, so they use no delivery attempt and get no back-off.',
+  },
+  QueueFeatures: {
+    tag: 22_551,
+    messages: ['ShareFetchResponse'],
+    sender: 'broker',
+    meaning: 'The broker has retry back-off, and knows UnstartedRecords.',
   },
 } as const satisfies Record<string, FieldDescription>
 

@@ -6,6 +6,7 @@ import { Producer } from '../../network/client/records/producer.ts'
 import type { ConsumedRecord } from '../../network/client/records/topic-record.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ClusterWorld } from '../../sim/cluster-world.ts'
+import { HandlerScope } from '../handler-scope.ts'
 import type { ClientEvent } from '../types.ts'
 import { Consumer } from './consumer.ts'
 import { commitOffsets, fetchOffsets } from './offsets.ts'
@@ -40,7 +41,12 @@ async function start(topics: Readonly<Record<string, number>>, replicationFactor
     const own = new ClusterView(world.admin())
     const [records, errors, events]: [ConsumedRecord[], string[], ClientEvent[]] = [[], [], []]
     const consumer = new Consumer(
-      { view: own, producer: new Producer(own, {}), reporter: { emit: (it) => events.push(it), onError: (it) => errors.push(it.code) } },
+      {
+        view: own,
+        scope: new HandlerScope(),
+        producer: new Producer(own, {}),
+        reporter: { emit: (it) => events.push(it), onError: (it) => errors.push(it.code) },
+      },
       { topics: ['in'], from: { type: 'start' }, ...options },
       async (page, from, to, context) => {
         for (const record of page.slice(from, to)) await handle?.(record, context)

@@ -1,19 +1,19 @@
 import { OdradekError } from '../../base/odradek-error.ts'
 import type { Clock } from '../../base/ports.ts'
 import { type Millis, partitionName, type TopicPartition } from '../../base/units.ts'
-import { brokerError } from '../../network/client/admin-error.ts'
 import type { ClusterView, ViewChange } from '../../network/client/records/cluster-view.ts'
 import { Fetcher } from '../../network/client/records/fetcher.ts'
 import type { Producer, ProducerOptions } from '../../network/client/records/producer.ts'
 import { TransactionalProducer } from '../../network/client/records/transactional-producer.ts'
-import { ErrorCode, isRetriable } from '../../protocol/errors.ts'
+import { ErrorCode } from '../../protocol/errors.ts'
 import type { Reporter } from '../events.ts'
+import type { HandlerScope } from '../handler-scope.ts'
 import { Committer } from './committer.ts'
 import { Failures } from './failures.ts'
 import { Member, rebalanceTimeoutMs } from './member.ts'
 import { PartitionRunner, type RunnerDeps, type Start } from './partition-runner.ts'
-import { Retries } from './retries.ts'
 import { Starts } from './starts.ts'
+import { watchTopics } from './topic-watch.ts'
 import type { AssignedPartition, ConsumerOptions, RawHandler } from './types.ts'
 import { Wakeup } from './wakeup.ts'
 
@@ -24,6 +24,7 @@ export interface ConsumerDeps {
   /** For the transactions of `exactlyOnce`. */
   readonly producerOptions?: ProducerOptions
   readonly reporter: Reporter
+  readonly scope: HandlerScope
 }
 
 /** A revoked partition's handler and commit get this long, which leaves time to keep the membership. */
@@ -35,8 +36,6 @@ const closeStepMsMin: Millis = 1_000
 const lostHandlerMsMax: Millis = 10_000
 /** A crashed member's transaction delays readers for this long. No transaction waits for a handler. */
 const transactionTimeoutMs: Millis = 10_000
-const refreshMs = { missingTopic: 500, otherwise: 5_000 }
-const missingTopicQuietMs: Millis = 10_000
 
 /** The numbers of the open consumers of each client. They name the fetch connections, which a later consumer reuses. */
 const slotsByView = new WeakMap<ClusterView, Set<number>>()
@@ -73,7 +72,7 @@ export class Consumer {
   private hasStarted = false
   private closing: Promise<void> | null = null
 
-  constructor({ view, producer, producerOptions, reporter }: ConsumerDeps, options: ConsumerOptions, handler: RawHandler) {
+  constructor({ view, producer, producerOptions, reporter, scope }: ConsumerDeps, options: ConsumerOptions, handler: RawHandler) {
     const { client } = view
     const { group, topics } = options
     this.view = view
@@ -91,15 +90,21 @@ export class Consumer {
       reporter,
       options,
       handler,
+      scope,
       onProgress: (outputs) => this.committer?.onProgress(outputs) ?? null,
     }
     if (group !== undefined) {
       const runners = () => this.runners.values()
-      const member = new Member(view, reporter, group, topics, {
-        held: () => [...runners()],
-        onTarget: () => this.reconcile(),
-        onLost: () => this.lose([...runners()]),
-      })
+      const member = new Member(
+        view,
+        reporter,
+        { type: 'consumer', groupId: group, topics },
+        {
+          held: () => [...runners()],
+          onTarget: () => this.reconcile(),
+          onLost: () => this.lose([...runners()]),
+        },
+      )
       // The member epoch fences zombies (KIP-447), so the id need not survive a restart.
       const transactionalId = `${group}-${client.randomUuid()}`
       const settings = { ...producerOptions, onRetry, transactionalId, transactionTimeoutMs }
@@ -148,7 +153,7 @@ export class Consumer {
 
   private async start(): Promise<void> {
     const { view, member, options } = this
-    void this.watchTopics()
+    void watchTopics(view, this.reporter, options.topics, this.wakeup, () => this.isClosed)
     // Another error would hide partitions that exist, and `from` would not apply to them.
     const isKnown = (topic: string): boolean =>
       view.partitionCount(topic) > 0 || view.topic(topic)?.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
@@ -169,28 +174,6 @@ export class Consumer {
     const isReady = (): boolean => isResolved && hasPartitions() && [...this.runners.values()].every(isPlaced)
     await this.wakeup.until(() => this.isClosed || isReady())
     if (this.isClosed) throw new OdradekError('CANCELLED', 'The consumer was closed before it was ready.')
-  }
-
-  /** Notices new topics and partitions also while nothing is fetched, and reports the topics that cannot be read. */
-  private async watchTopics(): Promise<void> {
-    const { view, clock } = this
-    const retries = new Retries(clock, this.reporter)
-    let completeAt = clock.mono()
-    while (!this.isClosed) {
-      const refusal = await view.refresh().catch((error: unknown) => error)
-      if (this.isClosed) return
-      const failure = refusal ?? view.failure
-      if (failure === null) retries.onSuccess()
-      const failurePauseMs = failure === null ? null : retries.onFailure(failure)
-      const codes = this.options.topics.map((topic) => ({ topic, code: view.topic(topic)?.errorCode ?? ErrorCode.NONE }))
-      const missing = codes.filter((it) => it.code !== ErrorCode.NONE)
-      if (missing.length === 0) completeAt = clock.mono()
-      const isLasting = clock.mono() - completeAt >= missingTopicQuietMs
-      for (const { topic, code } of missing)
-        if (isLasting || !isRetriable(code)) this.reporter.onError(brokerError(code, `read topic ${topic}`))
-      const pauseMs = missing.length > 0 && !isLasting ? refreshMs.missingTopic : refreshMs.otherwise
-      await this.wakeup.until(() => this.isClosed, failurePauseMs ?? pauseMs)
-    }
   }
 
   private allPartitions(): AssignedPartition[] {
@@ -270,8 +253,7 @@ export class Consumer {
     await this.wakeup.until(() => !runners.some(isHolding), handlerMs)
     for (const runner of runners.filter(isHolding)) {
       const place = `${partitionName(runner.topic, runner.partition)} at offset ${runner.position}`
-      const advice = this.isClosed ? ' If the handler calls close(), it must not await the result.' : ''
-      const text = `The handler for ${place} did not finish within ${handlerMs} ms. The record will be handled again.${advice}`
+      const text = `The handler for ${place} did not finish within ${handlerMs} ms. The record will be handled again.`
       runner.abandonHandler()
       this.reporter.onError(new OdradekError('HANDLER_TIMED_OUT', text))
     }

@@ -15,6 +15,12 @@ export interface PartitionId {
   readonly partition: number
 }
 
+export interface Subscription {
+  readonly type: 'consumer' | 'share'
+  readonly groupId: string
+  readonly topics: readonly string[]
+}
+
 export interface MemberHooks {
   /** The partitions that are still being processed or committed. */
   readonly held: () => readonly PartitionId[]
@@ -33,10 +39,14 @@ const leavePauseMs: Millis = 50
 const joinEpoch = 0
 const leaveEpoch = -1
 const fencedCodes: ReadonlySet<number> = new Set([ErrorCode.FENCED_MEMBER_EPOCH, ErrorCode.UNKNOWN_MEMBER_ID, ErrorCode.GROUP_ID_NOT_FOUND])
-const needs = { version: 1, feature: 'the consumer group protocol of KIP-848 (Kafka 4.0)' }
+export const shareGroupNeeds = { version: 1, feature: 'share groups (Kafka 4.2)' }
+const protocols = {
+  consumer: { needs: { version: 1, feature: 'the consumer group protocol of KIP-848 (Kafka 4.0)' }, level: 'group.version=1' },
+  share: { needs: shareGroupNeeds, level: 'share.version=1' },
+}
 
 /**
- * A member of a KIP-848 group: joining (epoch 0) → member → joining (fenced, session expired, or another cluster). Either state → left.
+ * A member of a KIP-848 group or a share group: joining (epoch 0) → member → joining (fenced, session expired, or another cluster). Either state → left.
  * Every heartbeat carries the whole state, so a lost response or a new coordinator needs no special case.
  */
 export class Member {
@@ -46,6 +56,7 @@ export class Member {
   /** The partitions that the coordinator lets this member have. Null while joining. */
   target: readonly PartitionId[] | null = null
   private readonly view: ClusterView
+  private readonly type: Subscription['type']
   private readonly topics: readonly string[]
   private readonly hooks: MemberHooks
   private readonly retries: Retries
@@ -55,9 +66,10 @@ export class Member {
   private isDue = false
   private isLeaving = false
 
-  constructor(view: ClusterView, reporter: Reporter, groupId: string, topics: readonly string[], hooks: MemberHooks) {
+  constructor(view: ClusterView, reporter: Reporter, { type, groupId, topics }: Subscription, hooks: MemberHooks) {
     const { clock } = view.client.ports
     this.view = view
+    this.type = type
     this.groupId = groupId
     this.topics = topics
     this.hooks = hooks
@@ -95,10 +107,9 @@ export class Member {
     this.heartbeatNow()
     let isOver = false
     const send = async (): Promise<void> => {
-      const { groupId, memberId } = this
+      const body = { groupId: this.groupId, memberId: this.memberId, memberEpoch: leaveEpoch }
       while (!isOver) {
-        const request = this.view.toCoordinator(groupId, apis.consumerGroupHeartbeat, { groupId, memberId, memberEpoch: leaveEpoch })
-        const errorCode = await request.then((it) => it.errorCode, codeOfFailure)
+        const errorCode = await this.send(body).then((it) => it.errorCode, codeOfFailure)
         if (isRetriable(errorCode)) await this.wakeup.until(() => false, leavePauseMs)
         else isOver = true
       }
@@ -111,8 +122,9 @@ export class Member {
 
   /** Returns the pause before the next one. */
   private async heartbeat(): Promise<Millis> {
-    const { groupId, memberId, memberEpoch, view } = this
-    const { clock } = view.client.ports
+    const { groupId, memberId, memberEpoch } = this
+    const { clock } = this.view.client.ports
+    const { needs, level } = protocols[this.type]
     // The target counts as owned, because one of its partitions may start before the response arrives.
     const owned = memberEpoch === joinEpoch ? [] : [...this.hooks.held(), ...(this.target ?? [])]
     const topicPartitions = [...grouped(owned, (it) => it.topicId)].map(([topicId, own]) => {
@@ -120,14 +132,14 @@ export class Member {
     })
     const body = { groupId, memberId, memberEpoch, rebalanceTimeoutMs, subscribedTopicNames: this.topics, topicPartitions }
     const sentAt = clock.mono()
-    const response = await view.toCoordinator(groupId, apis.consumerGroupHeartbeat, body, { needs })
+    const response = await this.send(body)
     if (this.isLeaving || this.memberId !== memberId || this.memberEpoch !== memberEpoch) return 0
     if (memberEpoch !== joinEpoch && fencedCodes.has(response.errorCode)) {
       this.becomeJoining()
       return 0
     }
     const isOff = response.errorCode === ErrorCode.UNSUPPORTED_VERSION
-    const detail = isOff ? `the cluster has not enabled ${needs.feature}; it needs group.version=1` : response.errorMessage
+    const detail = isOff ? `the cluster has not enabled ${needs.feature}; it needs ${level}` : response.errorMessage
     check(response.errorCode, `${memberEpoch === joinEpoch ? 'join' : 'stay in'} group ${groupId}`, detail)
     this.retries.onSuccess()
     this.sessionTimer?.cancel()
@@ -140,6 +152,15 @@ export class Member {
     this.target = target ?? this.target ?? []
     this.hooks.onTarget()
     return Math.min(response.heartbeatIntervalMs || Infinity, backoffMs(heartbeatBackoff, this.quietHeartbeats++))
+  }
+
+  /** A share group's heartbeat has a subset of the fields, and the same response. */
+  private send(body: { readonly groupId: string; readonly memberId: string; readonly memberEpoch: number }) {
+    const { view, groupId } = this
+    const { needs } = protocols[this.type]
+    return this.type === 'share'
+      ? view.toCoordinator(groupId, apis.shareGroupHeartbeat, body, { needs })
+      : view.toCoordinator(groupId, apis.consumerGroupHeartbeat, body, { needs })
   }
 
   private becomeJoining(): void {

@@ -6,6 +6,7 @@ import type { Producer } from '../../network/client/records/producer.ts'
 import { ReadEpochs } from '../../network/client/records/read-epochs.ts'
 import type { ConsumedRecord, RecordToProduce } from '../../network/client/records/topic-record.ts'
 import type { Reporter } from '../events.ts'
+import type { HandlerScope } from '../handler-scope.ts'
 import type { Failure, Failures } from './failures.ts'
 import { Retries } from './retries.ts'
 import type { AssignedPartition, ConsumerOptions, OffsetSpan, Output, RawContext, RawHandler } from './types.ts'
@@ -18,6 +19,7 @@ export interface RunnerDeps {
   readonly reporter: Reporter
   readonly options: ConsumerOptions
   readonly handler: RawHandler
+  readonly scope: HandlerScope
   /** The position has moved, and these outputs were added. Returns a promise if the runner must wait for a commit. */
   readonly onProgress: (outputs: readonly Output[]) => Promise<void> | null
 }
@@ -94,7 +96,7 @@ export class PartitionRunner implements AssignedPartition {
     // Without a commit, a restart would apply `from` to this partition.
     if (isCommitted || (offset === null && this.deps.options.from.type === 'start')) this.committed = this.position
     if (epochs !== undefined) this.epochs = epochs
-    this.finished = Promise.resolve(predecessor).then(() => this.loop())
+    this.finished = Promise.resolve(predecessor).then(() => this.deps.scope.run(() => this.loop()))
   }
 
   setPaused(isPaused: boolean): void {

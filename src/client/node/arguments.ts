@@ -2,11 +2,12 @@
 import { optional } from '../../admin/arguments/checks.ts'
 import { check } from '../../api/arguments.ts'
 import { isDate } from '../../schemas/plain-values.ts'
-import type { CloseOptions, Codec, ConsumeOptions, Topic, TopicPartition, TopicRef, TransactionOptions } from '../types.ts'
+import type { CloseOptions, Codec, ConsumeOptions, Topic, TopicPartition, TopicRef, TransactionOptions, WorkOptions } from '../types.ts'
 import { nameOf } from '../values.ts'
 
 const topicName = /^[\w.-]{1,249}$/
 const int32Max = 2 ** 31 - 1
+const concurrencyMax = 100_000
 const consumeKeys = ['group', 'topics', 'from', 'deadLetterTopic', 'attempts', 'exactlyOnce', 'signal', 'onError'] as const
 
 export function checkFunction(name: string, value: unknown): (argument: unknown) => unknown {
@@ -38,12 +39,26 @@ export function checkSend(topic: unknown, options: unknown): void {
   if (options !== undefined) checkSignal(check.options('the options of send', options, ['signal']).signal)
 }
 
+function checkTopics(topics: unknown): string[] {
+  if (!Array.isArray(topics) || topics.length === 0) throw check.invalid('topics', 'an array of one or more topics', topics)
+  const names = topics.map((it) => nameOf(checkTopic(it)))
+  if (new Set(names).size < names.length) throw check.error('topics names a topic twice.')
+  return names
+}
+
+export function checkWork(options: unknown): WorkOptions {
+  const given = check.options('the options of work', options, ['group', 'topics', 'concurrency', 'signal', 'onError'])
+  check.string('group', given.group)
+  checkTopics(given.topics)
+  optional(given.concurrency, (it) => check.integer('concurrency', it, 1, concurrencyMax))
+  checkSignal(given.signal)
+  optional(given.onError, (it) => checkFunction('onError', it))
+  return given as WorkOptions
+}
+
 export function checkConsume(options: unknown): ConsumeOptions {
   const given = check.options('the options of consume', options, consumeKeys)
-  if (!Array.isArray(given.topics) || given.topics.length === 0)
-    throw check.invalid('topics', 'an array of one or more topics', given.topics)
-  const names = given.topics.map((it) => nameOf(checkTopic(it)))
-  if (new Set(names).size < names.length) throw check.error('topics names a topic twice.')
+  const names = checkTopics(given.topics)
   const { from = 'start' } = given
   const isPosition = isDate(from) ? from.getTime() >= 0 : Number.isSafeInteger(from) && Number(from) >= 0
   if (from !== 'start' && from !== 'end' && !isPosition) throw check.invalid('from', "'start', 'end', a Date or an offset", from)

@@ -11,7 +11,16 @@ import { CodecUnavailableError, compress } from '../../protocol/compression/comp
 import { openClient } from '../client.ts'
 import { maybeLoadBundledDecoder } from './bundled-zstd.ts'
 import type { Client, Compression, ConnectOptions, ConsumeOptions, Consumer } from '../types.ts'
-import { checkClose, checkConsume, checkFunction, checkPartitions, checkSend, checkSignal, checkTransaction } from './arguments.ts'
+import {
+  checkClose,
+  checkConsume,
+  checkFunction,
+  checkPartitions,
+  checkSend,
+  checkSignal,
+  checkTransaction,
+  checkWork,
+} from './arguments.ts'
 import { codecServices } from './registry-access.ts'
 import { createReporter } from './reporter.ts'
 
@@ -71,6 +80,12 @@ export async function connectClient(options: ConnectOptions): Promise<Client> {
     send: client.send,
     consume: consumeWith('consume'),
     consumeBatches: consumeWith('consumeBatches'),
+    work(workOptions, handler) {
+      const checked = checkWork(workOptions)
+      const own = checked.onError && createReporter(clientId, checked.onError).onError
+      const worker = client.work({ ...checked, onError: own }, checkFunction('The handler', handler))
+      return { ...worker, close: (it) => worker.close(checkClose(it)) }
+    },
     async transaction(work, transactionOptions): Promise<Awaited<ReturnType<typeof work>>> {
       checkFunction('The first argument of transaction', work)
       return await client.transaction(work, checkTransaction(transactionOptions))

@@ -13,6 +13,7 @@ import type {
   StandardSchema,
   Topic,
 } from '../types.ts'
+import { RejectJob as RejectJobClass } from '../worker/reject-job.ts'
 import { bytesCodec, createTopic, jsonCodec, registryCodec, textCodec } from './codecs.ts'
 import { connectClient } from './connect.ts'
 
@@ -30,7 +31,7 @@ export function connect(options: ConnectOptions): Promise<Client> {
 }
 
 /**
- * Describes a topic's keys and values, for `send` and `consume`. It does not create the topic. The default codec is `bytes()`.
+ * Describes a topic's keys and values, for `send`, `consume` and `work`. It does not create the topic. The default codec is `bytes()`.
  *
  * @example
  * const orders = topic('orders', { key: text(), value: json(OrderSchema) })
@@ -107,3 +108,7 @@ export interface TransactionError extends ClientError {
   readonly committed: 'no' | 'unknown'
 }
 export const TransactionError: new (code: string, message: string, committed: 'no' | 'unknown') => TransactionError = TransactionErrorClass
+
+export type RejectJob = Error
+/** Throw it in the handler of `work` to give up on the job for good. The job goes to the group's dead-letter topic, if there is one. */
+export const RejectJob: new (message?: string, options?: { readonly cause?: unknown }) => RejectJob = RejectJobClass

@@ -94,11 +94,11 @@ export async function describeConfigs(
       const configs = result.configs.map(({ name, value, configSource, readOnly, isSensitive, synonyms }) => ({
         name,
         value,
-        source: sources[configSource] ?? 'UNKNOWN',
+        source: sourceOf(configSource),
         isReadOnly: readOnly,
         isSensitive,
         ...(includeSynonyms && {
-          synonyms: synonyms.map((it) => ({ name: it.name, value: it.value, source: sources[it.source] ?? 'UNKNOWN' })),
+          synonyms: synonyms.map((it) => ({ name: it.name, value: it.value, source: sourceOf(it.source) })),
         }),
       }))
       described.set(resource, { type: resource.type, name: resource.name, configs: configs.sort((a, b) => (a.name < b.name ? -1 : 1)) })
@@ -164,7 +164,11 @@ function brokerOf({ type, name }: ConfigResource): NodeId | null {
   return Number(name)
 }
 
-function wireResource({ type, name }: ConfigResource): WireResource {
+export function sourceOf(configSource: number): ConfigSource {
+  return sources[configSource] ?? 'UNKNOWN'
+}
+
+export function wireResource({ type, name }: ConfigResource): WireResource {
   return { resourceType: resourceTypes[type], resourceName: name }
 }
 

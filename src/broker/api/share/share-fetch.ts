@@ -1,5 +1,6 @@
 import { sleep } from '../../../base/time-slices.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
+import { queueFeaturesField } from '../../../protocol/share-returns.ts'
 import type { Handler, RequestContext, RequestOf, ResponseDraftOf } from '../../../network/server/handlers.ts'
 import { closingEpoch, openingEpoch, partitionKeyOf, type ShareSession } from '../../../coordinators/share/sessions/share-sessions.ts'
 import type { StateResult } from '../../../coordinators/share/state/share-state.ts'
@@ -18,6 +19,7 @@ import {
 type Request = RequestOf<'shareFetch'>
 type Response = ResponseDraftOf<'shareFetch'>
 
+const queueFeatures = queueFeaturesField.write({})
 const acquireModes: readonly number[] = Object.values(AcquireMode)
 
 /** A refused client tries again at once, so the refusal waits for the request's `maxWaitMs`, up to this time. */
@@ -101,5 +103,5 @@ function responseOf(
     }
   })
   const acquisitionLockTimeoutMs = deps.shares.settingsOf(session.groupId).recordLockDurationMs
-  return { errorCode: ErrorCode.NONE, acquisitionLockTimeoutMs, responses, nodeEndpoints: hints.endpoints() }
+  return { errorCode: ErrorCode.NONE, acquisitionLockTimeoutMs, responses, nodeEndpoints: hints.endpoints(), ...queueFeatures }
 }

@@ -1,5 +1,6 @@
 import { exactInt64At } from '../../../base/int64.ts'
 import type { TopicPartition } from '../../../base/units.ts'
+import { CodecUnavailableError, DecompressedTooLargeError } from '../../../protocol/compression/outcomes.ts'
 import { type Pause, WorkBudget } from '../../../protocol/compression/work-budget.ts'
 import { MalformedError, Reader } from '../../../protocol/reader.ts'
 import { baseTimestampAtByte, type BatchAt, maxTimestampAtByte } from '../../../protocol/records/batch-header.ts'
@@ -11,6 +12,11 @@ import type { ConsumedRecord, RawHeader } from './topic-record.ts'
 /** The bytes that are checksummed or decompressed between two pauses. */
 const sliceBytes = 262_144
 const headersPerSlice = 1_024
+export const decompressedBytesMaxDefault = 128 * 1024 * 1024
+
+export function isDecodingError(error: unknown): error is Error {
+  return error instanceof MalformedError || error instanceof DecompressedTooLargeError || error instanceof CodecUnavailableError
+}
 
 /**
  * Verifies and decodes one batch, a record at a time. It also yields pauses, at which the caller may let the event loop run.

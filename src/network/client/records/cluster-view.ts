@@ -79,7 +79,7 @@ function coordinatorName(key: CoordinatorKey): string {
   return typeof key === 'string' ? `group ${key}` : `transactional id ${key.transactionalId}`
 }
 
-function isSameEndpoint(a: Endpoint | undefined, b: Endpoint): boolean {
+export function isSameEndpoint(a: Endpoint | undefined, b: Endpoint): boolean {
   return a?.host === b.host && a.port === b.port
 }
 
@@ -152,6 +152,10 @@ export class ClusterView {
   topicName(id: string): string | undefined {
     for (const [name, topic] of this.topics) if (topic.id === id) return name
     return undefined
+  }
+
+  endpointOf(id: NodeId): Endpoint | undefined {
+    return this.brokers.get(id)
   }
 
   partitionCount(topic: string): number {

@@ -13,16 +13,14 @@ import {
 } from '../../../base/units.ts'
 import { VisibleBatches } from './visible-batches.ts'
 import { apis } from '../../../protocol/apis.ts'
-import { CodecUnavailableError, DecompressedTooLargeError } from '../../../protocol/compression/outcomes.ts'
 import type { Pause } from '../../../protocol/compression/work-budget.ts'
 import { ErrorCode, isRetriable } from '../../../protocol/errors.ts'
 import type { FetchResponse } from '../../../protocol/messages/fetch.ts'
-import { MalformedError } from '../../../protocol/reader.ts'
 import { type BatchHeader, batchHeaders } from '../../../protocol/records/batch-header.ts'
 import type { AdminClient } from '../admin-client.ts'
 import { AdminError, brokerError, isBrokerUnavailable } from '../admin-error.ts'
 import { possiblyRemote } from '../offsets.ts'
-import { batchRecords } from './batch-records.ts'
+import { batchRecords, decompressedBytesMaxDefault, isDecodingError } from './batch-records.ts'
 import { ClusterView, retryBackoffMs, unavailability } from './cluster-view.ts'
 import { singleAttempt } from './single-attempt.ts'
 import { resolvePosition } from './positions.ts'
@@ -153,7 +151,6 @@ interface Result {
 const responseBytesMax = 4 * 1024 * 1024
 const partitionBytesMaxDefault = 1024 * 1024
 const firstRecordBytesMax = 32 * 1024
-const decompressedBytesMaxDefault = 128 * 1024 * 1024
 const pageRecordsMax = 500
 /** While the feeds hold this much, only those without records fetch. */
 const feedAheadBytesMax = 12 * 1024 * 1024
@@ -179,10 +176,6 @@ function bytesOf(result: Result | undefined): number {
 
 function hasRecords(data: PartitionData | undefined): data is PartitionData {
   return data?.errorCode === ErrorCode.NONE && data.divergingEpoch.epoch < 0
-}
-
-function isDecodingError(error: unknown): error is Error {
-  return error instanceof MalformedError || error instanceof DecompressedTooLargeError || error instanceof CodecUnavailableError
 }
 
 /** The records before a corrupt batch stay readable. */

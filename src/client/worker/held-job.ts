@@ -1,0 +1,89 @@
+import type { OdradekError } from '../../base/odradek-error.ts'
+import type { Millis, Offset } from '../../base/units.ts'
+import type { ConsumedRecord } from '../../network/client/records/topic-record.ts'
+import type { AssignedPartition } from '../consumer/types.ts'
+import type { IncomingRecord, JobOutcome } from '../types.ts'
+import type { AnyRecord } from '../values.ts'
+
+/**
+ * An offset whose lock a share session holds.
+ *
+ *   waiting → decoding → running → finished → sent → over
+ *   waiting, decoding → finished    it is returned, or has no record to run
+ *   sent → finished                 the broker has not applied the request
+ *   any but sent → over             the lock is lost
+ */
+export class HeldJob {
+  state: 'waiting' | 'decoding' | 'running' | 'finished' | 'sent' | 'over' = 'waiting'
+  /** `gap` is for an offset without a record. */
+  outcome: JobOutcome | 'gap' = 'gap'
+  /** The broker refused a request with this job and others, without saying which of them it does not hold. */
+  isSuspect = false
+  readonly at: AssignedPartition
+  readonly offset: Offset
+  readonly attempt: number
+  readonly record: ConsumedRecord | null
+  /** When the request that took or renewed the lock was sent. The broker's lock starts later, so it also ends later. */
+  lockedAt: Millis
+  expiresAt: Millis
+  private controller: AbortController | null = null
+
+  constructor(at: AssignedPartition, offset: Offset, attempt: number, record: ConsumedRecord | null, lockedAt: Millis, lockMs: Millis) {
+    this.at = at
+    this.offset = offset
+    this.attempt = attempt
+    this.record = record
+    this.lockedAt = lockedAt
+    this.expiresAt = lockedAt + lockMs
+  }
+
+  get isUnstarted(): boolean {
+    return this.state === 'waiting' || this.state === 'decoding'
+  }
+
+  /** No outcome is known yet, and the lock must be renewed. */
+  get isOpen(): boolean {
+    return this.isUnstarted || this.state === 'running'
+  }
+
+  /** Created on demand, because a signal costs more than the rest of a job. */
+  get signal(): AbortSignal {
+    return (this.controller ??= new AbortController()).signal
+  }
+
+  abort(reason: OdradekError): void {
+    ;(this.controller ??= new AbortController()).abort(reason)
+  }
+}
+
+/** The argument of a handler. */
+export class RunningJob implements AnyRecord {
+  readonly topic: string
+  readonly partition: number
+  readonly offset: number
+  readonly timestamp: number
+  readonly key: unknown
+  readonly value: unknown
+  readonly headers: IncomingRecord['headers']
+  readonly rawHeaders: IncomingRecord['rawHeaders']
+  readonly attempt: number
+  /** Hidden from `JSON.stringify` and `console.log`. */
+  readonly #held: HeldJob
+
+  constructor(record: AnyRecord, held: HeldJob) {
+    this.topic = record.topic
+    this.partition = record.partition
+    this.offset = record.offset
+    this.timestamp = record.timestamp
+    this.key = record.key
+    this.value = record.value
+    this.headers = record.headers
+    this.rawHeaders = record.rawHeaders
+    this.attempt = held.attempt
+    this.#held = held
+  }
+
+  get signal(): AbortSignal {
+    return this.#held.signal
+  }
+}

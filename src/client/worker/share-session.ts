@@ -1,0 +1,515 @@
+import { grouped } from '../../base/grouped.ts'
+import { OdradekError } from '../../base/odradek-error.ts'
+import type { Clock } from '../../base/ports.ts'
+import { type Millis, NEVER, type NodeId, type Offset, partitionName, type Uuid } from '../../base/units.ts'
+import { type AdminError, brokerError, check } from '../../network/client/admin-error.ts'
+import type { Endpoint } from '../../network/client/connections.ts'
+import type { ClusterView } from '../../network/client/records/cluster-view.ts'
+import { apis } from '../../protocol/apis.ts'
+import { ErrorCode, isRetriable } from '../../protocol/errors.ts'
+import type { ShareFetchResponse } from '../../protocol/messages/share-fetch.ts'
+import { queueFeaturesField, unstartedField } from '../../protocol/share-returns.ts'
+import type { Retries } from '../consumer/retries.ts'
+import type { AssignedPartition } from '../consumer/types.ts'
+import { AcquiredRecords } from './acquired-records.ts'
+import { HeldJob } from './held-job.ts'
+import { SessionEpochs, type Ticket } from './session-epochs.ts'
+
+export interface SessionHooks {
+  /** Resolves when the broker may get a fetch. */
+  readonly beforeOpen: (id: NodeId) => Promise<void>
+  readonly onJobs: (session: ShareSession, jobs: readonly HeldJob[]) => void
+  /** `error` is null if the broker has confirmed the outcome. */
+  readonly onSettled: (job: HeldJob, error: OdradekError | null) => void
+  /** The job's handler is still running. */
+  readonly onLost: (job: HeldJob, error: OdradekError) => void
+  readonly onError: (error: OdradekError) => void
+  readonly warn: (error: OdradekError) => void
+  /** The session may have something to send, or has ended. */
+  readonly onChange: () => void
+}
+
+interface Partition extends AssignedPartition {
+  /** The latest delivery of each offset that is not over. */
+  readonly jobs: Map<Offset, HeldJob>
+  readonly records: AcquiredRecords
+  /** The offsets that were finished for good during the current fetch, whose response may be older than that. */
+  readonly confirmed: Set<Offset>
+}
+
+type FetchedPartition = ShareFetchResponse['responses'][number]['partitions'][number]
+
+const acknowledgeTypes = { gap: 0, completed: 1, retried: 2, returned: 2, rejected: 3, renew: 4 } as const
+const recordLimitMode = 1
+const closingEpoch = -1
+const needs = { version: 2, feature: 'the record limit and the lock renewal of share groups (Kafka 4.2)' }
+const pollMs: Millis = 500
+const responseBytesMax = 4 * 1024 * 1024
+/** A busy worker does not fetch, so only a renewal shows it that a lock is lost. */
+const renewalMsMax: Millis = 1_000
+/** The slots of a fetch whose broker is silent for this long go to other brokers. */
+const reservationMs: Millis = 250
+const errorPauseMs = { someFailed: 20, starting: 100 }
+/** The errors of a partition whose state the group coordinator has not initialized yet. */
+const startingCodes: ReadonlySet<number> = new Set([
+  ErrorCode.INVALID_REQUEST,
+  ErrorCode.UNKNOWN_SERVER_ERROR,
+  ErrorCode.GROUP_ID_NOT_FOUND,
+  ErrorCode.FENCED_STATE_EPOCH,
+])
+const movedCodes: ReadonlySet<number> = new Set([
+  ErrorCode.NOT_LEADER_OR_FOLLOWER,
+  ErrorCode.FENCED_LEADER_EPOCH,
+  ErrorCode.UNKNOWN_TOPIC_ID,
+])
+
+/**
+ * One share session with one broker, and the locks that it holds (decision 0169).
+ *
+ *   preparing → new → open → ended        any → ended, after a failed request; the worker then creates another session
+ *
+ * Invariants:
+ * 1. Fetches and renewals use the main connection, whose end releases the locks. A poll ends before the next renewal is due.
+ * 2. Outcomes use a second connection, so they wait for no poll, and no fetch waits for their replication.
+ * 3. An outcome is sent only under a lock that is valid by the local clock, and again only if the broker has certainly not applied it.
+ * 4. Each session has its own member id, so a late request of an earlier session changes no lock of this one.
+ */
+export class ShareSession {
+  state: 'preparing' | 'new' | 'open' | 'ended' = 'preparing'
+  readonly id: NodeId
+  readonly endpoint: Endpoint
+  /** The last fetch got fewer jobs than it asked for, so the next one is a long poll. */
+  isDrained = false
+  fetchedAt: Millis = -Infinity
+  /** The broker has back-off, and takes an unstarted job back without counting the attempt. */
+  hasQueueFeatures = false
+  /** After a failure: the pause before the next session. */
+  pauseMs: Millis = 0
+  private readonly view: ClusterView
+  private readonly clock: Clock
+  private readonly groupId: string
+  private readonly memberId: string
+  private readonly retries: Retries
+  private readonly hooks: SessionHooks
+  private readonly epochs = new SessionEpochs()
+  /** These two are keyed by topic id and partition. `registered` is the broker's view. */
+  private readonly partitions = new Map<string, Partition>()
+  private registered: ReadonlyMap<string, Partition> = new Map()
+  private outbox: HeldJob[] = []
+  private acknowledging: readonly HeldJob[] | null = null
+  private isMainBusy = false
+  private reservation = { count: 0, until: -Infinity }
+  private fetchNotBefore: Millis = -Infinity
+  private waitMs = pollMs
+  private renewalMs = renewalMsMax
+  private mayRenew = true
+  /** No lock needs a renewal, or expires, before these times. */
+  private renewAt: Millis = NEVER
+  private expiryAt: Millis = NEVER
+
+  constructor(view: ClusterView, groupId: string, id: NodeId, endpoint: Endpoint, retries: Retries, hooks: SessionHooks) {
+    this.view = view
+    this.clock = view.client.ports.clock
+    this.groupId = groupId
+    this.memberId = view.client.randomUuid()
+    this.id = id
+    this.endpoint = endpoint
+    this.retries = retries
+    this.hooks = hooks
+    this.inBackground(this.prepare())
+  }
+
+  get hasPartitions(): boolean {
+    return this.partitions.size > 0
+  }
+
+  get isFetching(): boolean {
+    return this.isMainBusy && !this.isEnded
+  }
+
+  /** No request is in flight, and no outcome is unsent. */
+  get isQuiet(): boolean {
+    return !this.isMainBusy && this.acknowledging === null && this.outbox.length === 0
+  }
+
+  /** The next time after `now` at which the session may have something to do. */
+  deadline(now: Millis): Millis {
+    const times = [this.renewAt, this.expiryAt, this.fetchNotBefore, this.epochs.notBefore, this.reservation.until]
+    return times.reduce((least, it) => (it > now && it < least ? it : least), NEVER)
+  }
+
+  /** The jobs that a fetch in flight is expected to bring. */
+  reserved(now: Millis): number {
+    return now < this.reservation.until ? this.reservation.count : 0
+  }
+
+  setPartitions(wanted: readonly AssignedPartition[]): void {
+    const byKey = new Map(wanted.map((it) => [partitionName(it.topicId, it.partition), it]))
+    for (const [key, partition] of this.partitions) {
+      if (byKey.has(key)) continue
+      this.partitions.delete(key)
+      this.loseAll(partition, 'the partition has another leader or was deleted')
+    }
+    for (const [key, it] of byKey)
+      if (!this.partitions.has(key))
+        this.partitions.set(key, { ...it, jobs: new Map(), records: new AcquiredRecords(it), confirmed: new Set() })
+  }
+
+  mayFetch(now: Millis): boolean {
+    const isUsable = (this.state === 'new' || this.state === 'open') && this.hasPartitions
+    return isUsable && !this.isMainBusy && now >= this.fetchNotBefore && this.epochs.mayTake(now)
+  }
+
+  fetch(maxRecords: number, now: Millis): void {
+    this.fetchedAt = now
+    if (!this.isDrained) this.reservation = { count: maxRecords, until: now + reservationMs }
+    const waitMs = this.isDrained ? Math.max(0, Math.floor(Math.min(this.waitMs, this.renewAt - now))) : 0
+    this.onMain(this.requestJobs(maxRecords, waitMs, now))
+  }
+
+  /** Records the job's outcome, unless its lock is lost. */
+  finish(job: HeldJob, outcome: HeldJob['outcome']): void {
+    if (!job.isOpen) return
+    job.state = 'finished'
+    job.outcome = outcome
+    this.outbox.push(job)
+  }
+
+  /** Gives up the expired locks, and sends the renewals that are due. */
+  maintainLocks(now: Millis): void {
+    const mayRenew = now >= this.renewAt && !this.isMainBusy && this.epochs.mayTake(now)
+    if (!mayRenew && now < this.expiryAt) return
+    const due: HeldJob[] = []
+    this.expiryAt = NEVER
+    this.renewAt = NEVER
+    for (const job of [...this.partitions.values()].flatMap((it) => [...it.jobs.values()])) {
+      if (now >= job.expiresAt) this.lose(job, 'it expired before the broker renewed it')
+      else if (job.state !== 'sent') this.watchLock(job)
+      if (job.isOpen && now >= job.lockedAt + this.renewalMs / 2) due.push(job)
+    }
+    if (mayRenew && now >= this.renewAt) this.onMain(this.renew(nextRequest(due), now))
+  }
+
+  maybeAcknowledge(now: Millis): void {
+    if (this.acknowledging !== null || this.outbox.length === 0 || !this.epochs.mayTake(now)) return
+    const finished = this.outbox.filter((it) => it.state === 'finished')
+    // One flag says for a whole request that its released jobs are unstarted.
+    const excluded =
+      finished.find((it) => it.outcome === 'returned' || it.outcome === 'retried')?.outcome === 'returned' ? 'retried' : 'returned'
+    const jobs = nextRequest(finished.filter((it) => it.outcome !== excluded))
+    for (const job of jobs) job.state = 'sent'
+    this.outbox = finished.filter((it) => it.state === 'finished')
+    if (jobs.length === 0) return
+    this.acknowledging = jobs
+    this.inBackground(this.acknowledge(jobs))
+  }
+
+  /** Releases the remaining locks. Call it when the session is quiet. */
+  close(): void {
+    if (this.state !== 'open') return this.end('the worker has closed its session')
+    const { groupId, memberId } = this
+    const body = { groupId, memberId, shareSessionEpoch: closingEpoch, topics: [] }
+    const closed = this.view.toLeader(this.id, [], apis.shareAcknowledge, body, { connection: this.connection('main') })
+    this.onMain(closed.then(() => this.end('the worker has closed its session')))
+  }
+
+  /** `reason` completes "The lock was lost: ". */
+  end(reason: string): void {
+    if (this.state === 'ended') return
+    this.state = 'ended'
+    for (const name of ['main', 'outcomes'] as const) this.view.client.connections.drop(this.endpoint, this.connection(name))
+    for (const job of this.acknowledging ?? []) this.settle(job, lockLost(job, reason))
+    for (const partition of this.partitions.values()) this.loseAll(partition, reason)
+    this.hooks.onChange()
+  }
+
+  private get isEnded(): boolean {
+    return this.state === 'ended'
+  }
+
+  private connection(name: 'main' | 'outcomes'): string {
+    return `${this.memberId} ${name}`
+  }
+
+  private inBackground(work: Promise<void>): void {
+    work.then(this.hooks.onChange, (error: unknown) => {
+      if (this.isEnded) return
+      this.pauseMs = this.retries.onFailure(error)
+      this.end(`the session with broker ${this.id} failed`)
+    })
+  }
+
+  private onMain(work: Promise<void>): void {
+    this.isMainBusy = true
+    this.inBackground(work.then(() => void (this.isMainBusy = false)))
+  }
+
+  /** Opens both connections first, so that no slot is reserved for a dead broker, and no epoch waits for a login. */
+  private async prepare(): Promise<void> {
+    const connect = (name: 'main' | 'outcomes') =>
+      this.view.toLeader(this.id, [], apis.metadata, { topics: [] }, { connection: this.connection(name) })
+    await Promise.all([connect('main'), connect('outcomes'), this.hooks.beforeOpen(this.id)])
+    if (!this.isEnded) this.state = 'new'
+  }
+
+  /** Returns false if the broker has not applied the request. Throws if the session is unusable. */
+  private isApplied(ticket: Ticket, response: { readonly errorCode: number; readonly errorMessage: string | null }): boolean {
+    if (this.isEnded) return false
+    if (response.errorCode === ErrorCode.INVALID_SHARE_SESSION_EPOCH && ticket.mayOvertake) {
+      this.epochs.onOvertaken(ticket, this.clock.mono())
+      return false
+    }
+    check(response.errorCode, `get jobs of group ${this.groupId} from broker ${this.id}`, response.errorMessage)
+    this.epochs.onApplied(ticket)
+    return true
+  }
+
+  private async requestJobs(maxRecords: number, waitMs: Millis, sentAt: Millis): Promise<void> {
+    const { groupId, memberId, registered } = this
+    const wanted = new Map(this.partitions)
+    for (const it of wanted.values()) it.confirmed.clear()
+    const missingIn = (all: typeof registered, other: typeof registered) => [...all].flatMap(([key, it]) => (other.has(key) ? [] : it))
+    const ticket = this.epochs.take()
+    const body = {
+      groupId,
+      memberId,
+      shareSessionEpoch: ticket.epoch,
+      maxWaitMs: waitMs,
+      minBytes: 1,
+      maxBytes: responseBytesMax,
+      maxRecords,
+      batchSize: maxRecords,
+      shareAcquireMode: recordLimitMode,
+      topics: byTopic(missingIn(wanted, registered), (it) => ({ partitionIndex: it.partition, acknowledgementBatches: [] })),
+      forgottenTopicsData: byTopic(missingIn(registered, wanted), (it) => it.partition),
+    }
+    const response = await this.view.toLeader(this.id, [], apis.shareFetch, body, { connection: this.connection('main'), waitMs, needs })
+    this.reservation = { count: 0, until: -Infinity }
+    if (!this.isApplied(ticket, response)) return
+    this.state = 'open'
+    this.registered = wanted
+    this.hasQueueFeatures = queueFeaturesField.read(response) !== null
+    const lockMs = response.acquisitionLockTimeoutMs
+    const jobs: HeldJob[] = []
+    const failures: { readonly error: AdminError; readonly errorCode: number }[] = []
+    let acquired = 0
+    for (const { topicId, partitions } of response.responses) {
+      for (const fetched of partitions) {
+        const { partitionIndex, errorCode, errorMessage } = fetched
+        const partition = this.partitions.get(partitionName(topicId, partitionIndex))
+        if (partition === undefined) continue
+        if (errorCode === ErrorCode.NONE) {
+          acquired += this.acquire(partition, fetched, sentAt, lockMs, jobs)
+          continue
+        }
+        failures.push({
+          error: brokerError(errorCode, `get jobs of ${partitionName(partition.topic, partitionIndex)}`, errorMessage),
+          errorCode,
+        })
+        this.onPartitionError(partition, fetched, response.nodeEndpoints)
+      }
+    }
+    this.isDrained = acquired < maxRecords
+    if (acquired === 0 && waitMs > 0) for (const it of wanted.values()) it.records.clear()
+    this.pace(failures, failures.length === wanted.size, acquired)
+    this.hooks.onJobs(this, jobs)
+  }
+
+  /** A partition's error lasts for a whole poll, so the polls are short while one may end soon. */
+  private pace(
+    failures: readonly { readonly error: AdminError; readonly errorCode: number }[],
+    haveAllFailed: boolean,
+    acquired: number,
+  ): void {
+    const isExpected = (it: { readonly errorCode: number }): boolean => startingCodes.has(it.errorCode) || isRetriable(it.errorCode)
+    const failure = failures.find((it) => !isExpected(it)) ?? failures[0]
+    this.waitMs = pollMs
+    if (failure === undefined) return this.retries.onSuccess()
+    const backoffMs = this.retries.onFailure(failure.error, isExpected(failure))
+    const pauseMs = isExpected(failure) ? Math.min(backoffMs, errorPauseMs.starting) : backoffMs
+    this.waitMs = Math.min(pollMs, pauseMs)
+    if (acquired === 0) this.fetchNotBefore = this.clock.mono() + (haveAllFailed ? pauseMs : errorPauseMs.someFailed)
+  }
+
+  /** Adds the jobs to `jobs`, and returns the number of acquired offsets. */
+  private acquire(partition: Partition, fetched: FetchedPartition, sentAt: Millis, lockMs: Millis, jobs: HeldJob[]): number {
+    if (fetched.acquiredRecords.length === 0) return 0
+    this.renewalMs = Math.min(renewalMsMax, lockMs / 3)
+    const read = partition.records.reader(fetched.records ?? Buffer.alloc(0))
+    let count = 0
+    let reported: Error | null = null
+    for (const { firstOffset, lastOffset, deliveryCount } of fetched.acquiredRecords.toSorted((a, b) => a.firstOffset - b.firstOffset)) {
+      count += lastOffset - firstOffset + 1
+      for (let offset = firstOffset; offset <= lastOffset; offset += 1) {
+        const earlier = partition.jobs.get(offset)
+        if (earlier !== undefined) this.lose(earlier, 'the broker has delivered the job again')
+        if (partition.confirmed.has(offset)) continue
+        const found = read(offset)
+        const job = new HeldJob(partition, offset, deliveryCount, found instanceof Error ? null : found, sentAt, lockMs)
+        partition.jobs.set(offset, job)
+        this.watchLock(job)
+        if (job.record !== null) jobs.push(job)
+        else this.finish(job, found === null ? 'gap' : 'retried')
+        if (!(found instanceof Error) || found === reported) continue
+        reported = found
+        const text = `Cannot read the batch with ${placeOf(job)} (attempt ${deliveryCount}): ${found.message}. Its jobs count as failed.`
+        this.hooks.onError(new OdradekError('CORRUPT_MESSAGE', text, { cause: found }))
+      }
+    }
+    return count
+  }
+
+  private onPartitionError(
+    partition: Partition,
+    { errorCode, currentLeader }: Pick<FetchedPartition, 'errorCode' | 'currentLeader'>,
+    endpoints: ShareFetchResponse['nodeEndpoints'],
+  ): void {
+    const hasMoved = movedCodes.has(errorCode)
+    if (hasMoved && !this.view.onLeaderHint(partition, currentLeader, endpoints)) this.view.invalidate()
+    if (errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) this.view.invalidate()
+  }
+
+  private async renew(jobs: readonly HeldJob[], sentAt: Millis): Promise<void> {
+    const result = await this.send(jobs, 'main')
+    if (result === null) return
+    for (const { own, error } of result.partitions) {
+      if (error?.code === 'INVALID_RECORD_STATE' && /renew/i.test(error.message)) {
+        this.mayRenew = false
+        const text = `Group ${this.groupId} does not allow renewing locks, so a job that outlasts share.record.lock.duration.ms runs again.`
+        this.hooks.warn(new OdradekError('RENEWAL_DISABLED', text, { cause: error }))
+      } else if (error === null) {
+        for (const job of own) Object.assign(job, { isSuspect: false, lockedAt: sentAt, expiresAt: sentAt + result.lockMs })
+        this.renewalMs = Math.min(renewalMsMax, result.lockMs / 3)
+      } else if (isAboutOneJob(error)) {
+        for (const job of own) {
+          if (own.length > 1) job.isSuspect = true
+          else if (job.isOpen) this.lose(job, 'the broker no longer holds it for this worker')
+        }
+      } else {
+        // A leader that cannot confirm its role may still have the locks. They last until the partition moves or they expire.
+        for (const job of own) job.lockedAt = sentAt
+      }
+    }
+    this.expiryAt = -Infinity
+  }
+
+  private async acknowledge(jobs: readonly HeldJob[]): Promise<void> {
+    const result = await this.send(jobs, 'outcomes')
+    if (this.isEnded) return
+    this.acknowledging = null
+    if (result === null) return this.sendAgain(jobs)
+    for (const { own, error } of result.partitions) {
+      if (error !== null && isAboutOneJob(error) && own.length > 1) {
+        for (const job of own) job.isSuspect = true
+        this.sendAgain(own)
+      } else {
+        for (const job of own) this.settle(job, error)
+      }
+    }
+  }
+
+  private sendAgain(jobs: readonly HeldJob[]): void {
+    for (const job of jobs) {
+      job.state = 'finished'
+      if (this.partitionOf(job)?.jobs.get(job.offset) !== job) this.lose(job, 'the job has moved')
+      else this.watchLock(job)
+    }
+    this.outbox = [...jobs, ...this.outbox]
+  }
+
+  /** Sends renewals on the main connection, or outcomes on the other. Null if the broker has not applied the request. */
+  private async send(jobs: readonly HeldJob[], connection: 'main' | 'outcomes') {
+    const { groupId, memberId } = this
+    const isRenewAck = connection === 'main'
+    const byPartition = [...grouped(jobs, (it) => it.at)].map(([at, own]) => ({ ...at, own }))
+    const topics = byTopic(byPartition, ({ partition, own }) => ({
+      partitionIndex: partition,
+      acknowledgementBatches: batchesOf(own, isRenewAck),
+    }))
+    const flag = !isRenewAck && jobs.some((it) => it.outcome === 'returned') ? unstartedField.write({}) : {}
+    const ticket = this.epochs.take()
+    const body = { groupId, memberId, shareSessionEpoch: ticket.epoch, isRenewAck, topics, ...flag }
+    const response = await this.view.toLeader(this.id, [], apis.shareAcknowledge, body, { connection: this.connection(connection), needs })
+    if (!this.isApplied(ticket, response)) return null
+    const partitions = byPartition.map(({ topic, topicId, partition, own }) => {
+      const result = response.responses.find((it) => it.topicId === topicId)?.partitions.find((it) => it.partitionIndex === partition)
+      const { errorCode = ErrorCode.UNKNOWN_SERVER_ERROR, errorMessage = null } = result ?? {}
+      if (errorCode === ErrorCode.NONE) return { own, error: null }
+      const known = this.partitions.get(partitionName(topicId, partition))
+      if (known !== undefined && result !== undefined) this.onPartitionError(known, result, response.nodeEndpoints)
+      return { own, error: brokerError(errorCode, `acknowledge jobs of ${partitionName(topic, partition)}`, errorMessage) }
+    })
+    return { partitions, lockMs: response.acquisitionLockTimeoutMs }
+  }
+
+  private partitionOf({ at }: HeldJob): Partition | undefined {
+    return this.partitions.get(partitionName(at.topicId, at.partition))
+  }
+
+  private watchLock(job: HeldJob): void {
+    this.expiryAt = Math.min(this.expiryAt, job.expiresAt)
+    if (job.isOpen && this.mayRenew) this.renewAt = Math.min(this.renewAt, job.lockedAt + this.renewalMs)
+  }
+
+  private settle(job: HeldJob, error: OdradekError | null): void {
+    const partition = this.partitionOf(job)
+    const latest = partition?.jobs.get(job.offset)
+    job.state = 'over'
+    if (latest === job) partition?.jobs.delete(job.offset)
+    if (error === null && (job.outcome === 'completed' || job.outcome === 'rejected')) {
+      // The broker may have delivered the offset again while the outcome was on its way.
+      if (this.isMainBusy) partition?.confirmed.add(job.offset)
+      if (latest !== job && latest !== undefined) this.lose(latest, 'an earlier attempt has finished the job')
+    }
+    this.hooks.onSettled(job, error)
+  }
+
+  /** The response decides about a job that has been sent. */
+  private lose(job: HeldJob, reason: string): void {
+    if (job.state === 'sent' || job.state === 'over') return
+    if (job.state === 'finished') return this.settle(job, lockLost(job, reason))
+    const wasRunning = job.state === 'running'
+    job.state = 'over'
+    this.partitionOf(job)?.jobs.delete(job.offset)
+    if (wasRunning) this.hooks.onLost(job, lockLost(job, reason))
+  }
+
+  private loseAll(partition: Partition, reason: string): void {
+    for (const job of [...partition.jobs.values()]) this.lose(job, reason)
+  }
+}
+
+export function placeOf({ at, offset }: HeldJob): string {
+  return `the job of ${partitionName(at.topic, at.partition)} at offset ${offset}`
+}
+
+function lockLost(job: HeldJob, reason: string): OdradekError {
+  return new OdradekError('LOCK_LOST', `The lock of ${placeOf(job)} was lost: ${reason}.`)
+}
+
+/** The broker refuses all acknowledgements of a partition if it does not hold one of them. */
+function isAboutOneJob({ code }: AdminError): boolean {
+  return code === 'INVALID_RECORD_STATE' || code === 'INVALID_REQUEST'
+}
+
+/** A suspect job is the only one of its partition in a request, so that it cannot fail others. */
+function nextRequest(jobs: readonly HeldJob[]): readonly HeldJob[] {
+  const others = jobs.filter((it) => !it.isSuspect)
+  const [first] = jobs
+  return first?.isSuspect === true ? [first, ...others.filter((it) => it.at !== first.at)] : others
+}
+
+function byTopic<T extends { readonly topicId: Uuid }, Entry>(items: readonly T[], entryOf: (item: T) => Entry) {
+  return [...grouped(items, (it) => it.topicId)].map(([topicId, own]) => ({ topicId, partitions: own.map(entryOf) }))
+}
+
+function batchesOf(jobs: readonly HeldJob[], isRenewal: boolean) {
+  const batches: { firstOffset: Offset; lastOffset: Offset; acknowledgeTypes: [number] }[] = []
+  for (const { offset, outcome } of jobs.toSorted((a, b) => a.offset - b.offset)) {
+    const type = acknowledgeTypes[isRenewal ? 'renew' : outcome]
+    const last = batches.at(-1)
+    if (last?.lastOffset === offset - 1 && last.acknowledgeTypes[0] === type) last.lastOffset = offset
+    else batches.push({ firstOffset: offset, lastOffset: offset, acknowledgeTypes: [type] })
+  }
+  return batches
+}

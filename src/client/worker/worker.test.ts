@@ -1,0 +1,243 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { sleep } from '../../base/time-slices.ts'
+import { alterConfigs } from '../../network/client/configs.ts'
+import { apis } from '../../protocol/apis.ts'
+import { ClusterWorld } from '../../sim/cluster-world.ts'
+import { openClient } from '../client.ts'
+import type { ClientEvent, Consumer, Job, TopicRef, Worker, WorkOptions } from '../types.ts'
+import { RejectJob } from './reject-job.ts'
+
+const limitMs = 120_000
+const numbers = (count: number, from = 0): string[] => Array.from({ length: count }, (_, at) => String(from + at))
+const sorted = (values: readonly string[]): string[] => values.toSorted((a, b) => Number(a) - Number(b))
+const properties = {
+  'offsets.topic.num.partitions': '1',
+  'transaction.state.log.num.partitions': '1',
+  'share.coordinator.state.topic.num.partitions': '1',
+}
+
+async function start(partitions: number, settings: Readonly<Record<string, string>> = {}) {
+  const world = new ClusterWorld(3, 1, properties)
+  await world.startAll()
+  const admin = world.admin()
+  const run = <T>(promise: Promise<T>): Promise<T> => world.run(promise, limitMs)
+  const create = async (): Promise<void> => {
+    const topics = [{ name: 'jobs', numPartitions: partitions, replicationFactor: 3, assignments: [], configs: [] }]
+    await run(admin.toController(apis.createTopics, { topics, timeoutMs: 5_000 }))
+    await world.clock.advance(200)
+  }
+  const changes = Object.entries(settings).map(([name, value]) => ({ name, value, operation: 'set' as const }))
+  if (changes.length > 0) await run(alterConfigs(admin, [{ type: 'group', name: 'g', changes }]))
+  await create()
+  const open = async (place = '') => {
+    const [errors, events]: [string[], ClientEvent[]] = [[], []]
+    const reporter = { emit: (it: ClientEvent) => events.push(it), onError: (it: { code: string }) => errors.push(it.code) }
+    return { client: await run(openClient(world.clientPorts(place), { bootstrap: world.endpoints, reporter })), errors, events }
+  }
+  const { client } = await open()
+  const send = (values: readonly string[], partition = 0) =>
+    run(
+      client.send(
+        'jobs',
+        values.map((value) => ({ value, partition })),
+      ),
+    )
+  const work = async (options: Partial<WorkOptions<TopicRef>>, handle?: (job: Job) => unknown) => {
+    const own = await open()
+    const started: Job[] = []
+    const worker = own.client.work({ group: 'g', topics: ['jobs'], ...options }, (job) => {
+      started.push(job as Job)
+      return handle?.(job as Job)
+    })
+    const settled = (outcome: string, confirmed = true) =>
+      own.events.filter((it) => it.type === 'job-settled' && it.outcome === outcome && it.confirmed === confirmed)
+    return { ...own, worker, started, settled, values: () => started.map((it) => String(it.value)) }
+  }
+  const until = async (condition: () => boolean, withinMs = limitMs): Promise<void> => {
+    await world.until(condition, withinMs)
+    assert.ok(condition())
+  }
+  return { world, admin, client, run, create, open, send, work, until }
+}
+
+test('two workers of a new group get the earlier jobs within a second, each job once', async () => {
+  const { send, work, until } = await start(3)
+  for (const partition of [0, 1, 2]) await send(numbers(300, 300 * partition), partition)
+  const workers = [await work({ concurrency: 5 }), await work({ concurrency: 5 })]
+  await until(() => workers.some((it) => it.started.length > 0), 1_000)
+  await until(() => workers.flatMap((it) => it.settled('completed')).length === 900)
+  assert.deepEqual(sorted(workers.flatMap((it) => it.values())), numbers(900))
+  assert.deepEqual(
+    workers.flatMap((it) => it.errors),
+    [],
+  )
+})
+
+test('an explicit share.auto.offset.reset is kept', async () => {
+  const { world, send, work, until } = await start(1, { 'share.auto.offset.reset': 'latest' })
+  await send(['old'])
+  const worker = await work({})
+  await world.clock.advance(3_000)
+  await send(['new'])
+  await until(() => worker.started.length > 0, 100)
+  assert.deepEqual(worker.values(), ['new'])
+})
+
+test('a failed job is retried, a rejected one is not, and an undecodable one uses up its attempts', async () => {
+  const { world, send, work } = await start(1, { 'share.delivery.count.limit': '3' })
+  await send(['fail', 'reject', 'undecodable', 'fine'])
+  const codec = {
+    encode: () => Buffer.alloc(0),
+    decode: (bytes: Buffer) => (String(bytes) === 'undecodable' ? assert.fail('bad value') : String(bytes)),
+  }
+  const worker = await work({ topics: [{ name: 'jobs', key: codec, value: codec, tombstones: false }] }, ({ value, attempt }) => {
+    if (String(value) === 'reject') throw new RejectJob('no')
+    if (String(value) === 'fail' && attempt === 1) throw new Error('not yet')
+  })
+  await world.clock.advance(5_000)
+  assert.deepEqual(worker.started.map((it) => `${String(it.value)} ${it.attempt}`).sort(), ['fail 1', 'fail 2', 'fine 1', 'reject 1'])
+  assert.deepEqual(
+    ['completed', 'retried', 'rejected'].map((it) => worker.settled(it).length),
+    [2, 4, 1],
+  )
+})
+
+test('a slow handler and a slow codec keep their locks, and a busy worker leaves the other jobs', async () => {
+  const { world, send, work, until } = await start(3, { 'share.record.lock.duration.ms': '15000' })
+  for (const partition of [0, 1, 2]) await send(numbers(10, 10 * partition), partition)
+  const codec = { encode: () => Buffer.alloc(0), decode: (bytes: Buffer) => sleep(world.clock, 16_000).then(() => bytes) }
+  const topics = [{ name: 'jobs', key: codec, value: codec, tombstones: false }]
+  const slow = await work({ concurrency: 2, topics }, () => sleep(world.clock, 16_000))
+  await world.clock.advance(2_000)
+  const quick = await work({})
+  await until(() => quick.started.length === 28, 1_000)
+  await until(() => slow.settled('completed').length === 2)
+  assert.deepEqual(sorted([...slow.values(), ...quick.values()]), numbers(30))
+  assert.ok([...slow.started, ...quick.started].every((it) => it.attempt === 1 && !it.signal.aborted))
+})
+
+test('one slot serves every broker, and an idle poll delays neither a job nor its confirmation', async () => {
+  const { world, send, work, until } = await start(3)
+  await send(numbers(40), 0)
+  const worker = await work({}, () => sleep(world.clock, 50))
+  await until(() => worker.started.length === 3)
+  for (const partition of [1, 2]) await send(['x'], partition)
+  await until(() => new Set(worker.started.map((it) => it.partition)).size === 3, 400)
+  await until(() => worker.settled('completed').length === 42)
+  for (const partition of [0, 1, 2]) {
+    await world.clock.advance(730)
+    await send(['y'], partition)
+    await until(() => worker.settled('completed').length === 43 + partition, 120)
+  }
+})
+
+test('close gives up on a hung handler, whose job runs again', async () => {
+  const { run, send, work, until } = await start(1)
+  await send(['hang'])
+  const first = await work({}, () => new Promise(() => {}))
+  await until(() => first.started.length === 1)
+  await run(first.worker.close({ timeoutMs: 500 }))
+  assert.deepEqual([first.started[0]?.signal.aborted, first.errors], [true, ['HANDLER_TIMED_OUT']])
+  const second = await work({})
+  await until(() => second.started[0]?.attempt === 2, 1_000)
+})
+
+for (const fault of ['kill', 'freeze'] as const) {
+  test(`after a leader's ${fault}, the signal aborts, every job completes, and no confirmed one runs again`, async () => {
+    const { world, send, work, until } = await start(3)
+    await send(['long'])
+    const repeated: string[] = []
+    const confirmed = () => new Set(worker.settled('completed').map((it) => ('offset' in it ? `${it.partition} ${it.offset}` : '')))
+    const worker = await work({ concurrency: 5 }, async ({ value, signal, partition, offset }) => {
+      if (confirmed().has(`${partition} ${offset}`)) repeated.push(String(value))
+      if (String(value) === 'long' && worker.started.length === 1) await new Promise((resolve) => signal.addEventListener('abort', resolve))
+      else await sleep(world.clock, 30)
+    })
+    await until(() => worker.started.length === 1)
+    for (const partition of [0, 1, 2]) await send(numbers(40), partition)
+    await until(() => worker.started.length > 30)
+    world[fault](world.leaderOf('jobs', 0))
+    await until(() => worker.started[0]?.signal.aborted === true, 5_000)
+    await until(() => worker.values().filter((it) => it === 'long').length === 2, 5_000)
+    await until(() => new Set(worker.started.map((it) => `${it.partition} ${it.offset}`)).size === 121, 5_000)
+    await world.clock.advance(2_000)
+    assert.deepEqual([repeated, worker.errors], [[], []])
+    assert.ok(worker.events.some((it) => it.type === 'job-lost' && it.offset === 0))
+  })
+}
+
+test('a worker that is cut off aborts its job when the lock expires by its own clock', async () => {
+  const { world, send, work, until } = await start(1, { 'share.record.lock.duration.ms': '15000' })
+  await send(['long'])
+  const worker = await work({}, ({ signal }) => new Promise((resolve) => signal.addEventListener('abort', resolve)))
+  await until(() => worker.started.length === 1)
+  for (const id of world.brokerIds) world.freeze(id)
+  await world.clock.advance(13_000)
+  assert.equal(worker.started[0]?.signal.aborted, false)
+  await until(() => worker.started[0]?.signal.aborted === true, 2_000)
+  await world.clock.advance(100)
+  assert.ok(worker.events.every((it) => it.type !== 'job-settled'))
+})
+
+test('added partitions and a recreated topic are run from their start', async () => {
+  const { admin, run, create, open, send, work, until } = await start(1)
+  await send(['0'])
+  const worker = await work({})
+  await until(() => worker.settled('completed').length === 1)
+  const sendAnew = async (value: string, partition: number) => run((await open()).client.send('jobs', { value, partition }))
+  await run(
+    admin.toController(apis.createPartitions, {
+      topics: [{ name: 'jobs', count: 2, assignments: null }],
+      timeoutMs: 5_000,
+      validateOnly: false,
+    }),
+  )
+  await sendAnew('1', 1)
+  await until(() => worker.settled('completed').length === 2, 3_000)
+  await run(admin.toController(apis.deleteTopics, { topics: [{ name: 'jobs' }], timeoutMs: 5_000 }))
+  await create()
+  await sendAnew('2', 0)
+  await until(() => worker.settled('completed').length === 3, 3_000)
+  assert.deepEqual(worker.values(), numbers(3))
+})
+
+test('aborted jobs and transaction markers do not run, and do not hold up the start offset', async () => {
+  const { world, admin, client, run, work, until } = await start(1)
+  const transact = (value: string) =>
+    client.transaction(async (tx) => {
+      await tx.send('jobs', { value })
+      assert.notEqual(value, 'aborted')
+    })
+  for (const value of ['0', 'aborted', '1']) await run(transact(value).catch(() => {}))
+  const worker = await work({})
+  await until(() => worker.started.length === 2)
+  await world.clock.advance(500)
+  const { groups } = await run(admin.toCoordinator('g', apis.describeShareGroupOffsets, { groups: [{ groupId: 'g', topics: null }] }))
+  assert.deepEqual([worker.values(), groups[0]?.topics[0]?.partitions[0]?.startOffset], [['0', '1'], 6])
+})
+
+for (const kind of ['consume', 'work'] as const) {
+  for (const target of ['itself', 'the client'] as const) {
+    test(`an async handler of ${kind} can await the close of ${target}`, async () => {
+      const { world, run, open, send, until } = await start(1)
+      await send(['a'])
+      const { client, errors, events } = await open()
+      let hasEnded = false
+      const handler = async (): Promise<void> => {
+        await sleep(world.clock, 10)
+        await (target === 'itself' ? subscriber : client).close()
+        await sleep(world.clock, 10)
+        hasEnded = true
+      }
+      const options = { group: 'g', topics: ['jobs'] }
+      const subscriber: Consumer | Worker = kind === 'work' ? client.work(options, handler) : client.consume(options, handler)
+      await until(() => hasEnded, 3_000)
+      await run(client.close())
+      assert.deepEqual(errors, [])
+      assert.ok(
+        events.some((it) => (it.type === 'job-settled' && it.confirmed) || (it.type === 'committed' && it.offsets[0]?.offset === 1)),
+      )
+    })
+  }
+}

@@ -1,0 +1,416 @@
+import { addTo } from '../../base/grouped.ts'
+import { OdradekError } from '../../base/odradek-error.ts'
+import type { Clock, Timer } from '../../base/ports.ts'
+import { type Millis, NEVER, type NodeId } from '../../base/units.ts'
+import { type ClusterView, isSameEndpoint, type ViewChange } from '../../network/client/records/cluster-view.ts'
+import type { ConsumedRecord } from '../../network/client/records/topic-record.ts'
+import { Member } from '../consumer/member.ts'
+import { messageOf, Retries } from '../consumer/retries.ts'
+import { watchTopics } from '../consumer/topic-watch.ts'
+import type { AssignedPartition } from '../consumer/types.ts'
+import { Wakeup } from '../consumer/wakeup.ts'
+import type { Reporter } from '../events.ts'
+import type { HandlerScope } from '../handler-scope.ts'
+import { type AnyRecord, isPromise, type MaybePromise } from '../values.ts'
+import { GroupStart } from './group-start.ts'
+import { type HeldJob, RunningJob } from './held-job.ts'
+import { RejectJob } from './reject-job.ts'
+import { placeOf, type SessionHooks, ShareSession } from './share-session.ts'
+
+export interface WorkerDeps {
+  readonly view: ClusterView
+  readonly reporter: Reporter
+  readonly scope: HandlerScope
+  readonly decode: (record: ConsumedRecord) => MaybePromise<AnyRecord>
+  readonly handler: (job: RunningJob) => unknown
+}
+
+export interface WorkerOptions {
+  readonly group: string
+  readonly topics: readonly string[]
+  readonly concurrency: number
+}
+
+interface Entry {
+  readonly job: HeldJob
+  readonly session: ShareSession
+  readonly receivedAt: Millis
+}
+
+/** Beyond its free slots, a worker takes as many jobs as it has started and finished in this time. */
+const aheadMs: Millis = 20
+const aheadJobsMax = 256
+/** A job that finds no slot in this time goes back to the broker, for another worker. */
+const slotWaitMsMax: Millis = 500
+/** The requests in flight to a broker that no longer leads a partition get this long. */
+const retireMsMax: Millis = 1_000
+/** After the handlers, `close` gives the last outcomes and the leave at least this long each. */
+const closeStepMsMin: Millis = 1_000
+
+/**
+ * Runs the jobs of a share group (decision 0169). It keeps one session with each leader of its topics, and divides its slots among them.
+ *
+ *   starting → working (it has joined the group) → closing (it fetches no more) → closed
+ *
+ * Invariants:
+ * 1. At most `concurrency` handlers run, including those whose lock is lost.
+ * 2. A handler starts only under a valid lock, and its signal aborts when the lock is lost.
+ * 3. A fetch is sent only while the worker has fewer jobs than it can run.
+ *
+ * Every input ends in `schedule`, and `step` then sends whatever is due.
+ */
+export class Worker {
+  /** Rejects if the worker is closed before it has joined its group. */
+  readonly ready: Promise<void>
+  private readonly deps: WorkerDeps
+  private readonly options: WorkerOptions
+  private readonly clock: Clock
+  private readonly wakeup: Wakeup
+  private readonly member: Member
+  private readonly groupStart: GroupStart
+  private readonly hooks: SessionHooks
+  private readonly sessions = new Map<NodeId, ShareSession>()
+  /** Sessions that are being closed, with the time limit for that. */
+  private readonly retiring = new Map<ShareSession, Millis>()
+  private readonly brokers = new Map<NodeId, { readonly retries: Retries; notBefore: Millis }>()
+  private readonly warned = new Set<string>()
+  private readonly cleanups: (() => void)[] = []
+  private waiting: Entry[] = []
+  private readonly running = new Set<Entry>()
+  private slots = 0
+  private readonly quickJobs = { since: 0, current: 0, previous: 0 }
+  private hasStarted = false
+  private hasJoined = false
+  /** `close` no longer waits for handlers. */
+  private hasStopped = false
+  /** The sessions are compared with the view at this time. */
+  private reconcileAt: Millis = NEVER
+  private isScheduled = false
+  private timer: Timer | null = null
+  private timerAt: Millis = NEVER
+  private closing: Promise<void> | null = null
+
+  constructor(deps: WorkerDeps, options: WorkerOptions) {
+    const { view, reporter } = deps
+    const { group, topics } = options
+    this.deps = deps
+    this.options = options
+    this.clock = view.client.ports.clock
+    this.wakeup = new Wakeup(this.clock)
+    this.groupStart = new GroupStart(view, group, topics, (it) => this.warn(it))
+    // Locks belong to sessions, so they outlast the membership.
+    this.member = new Member(
+      view,
+      reporter,
+      { type: 'share', groupId: group, topics },
+      { held: () => [], onTarget: () => this.onTarget(), onLost: () => {} },
+    )
+    this.hooks = {
+      beforeOpen: (id) => this.groupStart.checkBroker(id),
+      onJobs: (session, jobs) => this.onJobs(session, jobs),
+      onSettled: (job, error) => this.onSettled(job, error),
+      onLost: (job, error) => this.onLost(job, error),
+      onError: reporter.onError,
+      warn: (it) => this.warnOnce(it),
+      onChange: this.schedule,
+    }
+    this.cleanups.push(...topics.map((it) => view.watch(it)))
+    this.cleanups.push(view.subscribe((it) => this.onViewChange(it)))
+    this.ready = this.start()
+    this.ready.catch(() => {})
+  }
+
+  /** Returns the unstarted jobs, gives running handlers `timeoutMs`, and leaves. Never rejects. */
+  close(timeoutMs: Millis): Promise<void> {
+    this.closing ??= this.shutDown(timeoutMs)
+    this.wakeup.notify()
+    return this.closing
+  }
+
+  private readonly isClosed = (): boolean => this.closing !== null
+
+  private async start(): Promise<void> {
+    const { view, reporter } = this.deps
+    void watchTopics(view, reporter, this.options.topics, this.wakeup, this.isClosed)
+    void this.join()
+    await this.wakeup.until(() => this.isClosed() || this.hasJoined)
+    if (!this.hasJoined) throw new OdradekError('CANCELLED', 'The worker was closed before it was ready.')
+  }
+
+  private async join(): Promise<void> {
+    const retries = new Retries(this.clock, this.deps.reporter)
+    while (!this.isClosed()) {
+      const pauseMs = await this.groupStart.prepare().then(
+        () => null,
+        (error: unknown) => (this.isClosed() ? 0 : retries.onFailure(error)),
+      )
+      if (pauseMs === null) break
+      await this.wakeup.until(this.isClosed, pauseMs)
+    }
+    if (this.isClosed()) return
+    this.hasStarted = true
+    await this.member.run()
+  }
+
+  /** The assignment only reveals new partitions. The worker fetches from all, so that none waits for a busy or dead member. */
+  private onTarget(): void {
+    const { view } = this.deps
+    if (this.member.target?.some((it) => it.partition >= view.partitionCount(view.topicName(it.topicId) ?? '')) === true) view.invalidate()
+    if (this.hasJoined) return
+    this.hasJoined = true
+    this.reconcile()
+    this.wakeup.notify()
+  }
+
+  private onViewChange(change: ViewChange): void {
+    if (change.type === 'cluster') {
+      for (const it of this.allSessions()) it.end('the client has moved to another cluster')
+      this.groupStart.onClusterChanged()
+      this.member.onClusterChanged()
+    } else if (change.type === 'recreated') {
+      if (!this.options.topics.includes(change.topic)) return
+      this.groupStart.onRecreated(change.topic)
+      // A heartbeat makes the coordinator initialize the new partitions.
+      this.member.heartbeatNow()
+    } else {
+      this.reconcileAt = -Infinity
+      this.schedule()
+    }
+  }
+
+  private allSessions(): ShareSession[] {
+    return [...this.sessions.values(), ...this.retiring.keys()]
+  }
+
+  private reconcile(): void {
+    const { view, reporter } = this.deps
+    const now = this.clock.mono()
+    const byLeader = new Map<NodeId, AssignedPartition[]>()
+    for (const topic of this.options.topics) {
+      const { id: topicId = '', leaders = [] } = view.topic(topic) ?? {}
+      for (const partition of leaders.keys()) addTo(byLeader, view.leaderOf({ topic, partition }).id, { topic, topicId, partition })
+    }
+    this.reconcileAt = NEVER
+    for (const [id, session] of this.sessions) {
+      session.setPartitions(isSameEndpoint(view.endpointOf(id), session.endpoint) ? (byLeader.get(id) ?? []) : [])
+      const broker = this.brokers.get(id)
+      if (session.state === 'ended' && broker !== undefined) broker.notBefore = now + session.pauseMs
+      if (session.state === 'ended' || !session.hasPartitions) this.retire(session, now + retireMsMax)
+    }
+    for (const [id, partitions] of this.hasJoined && !this.isClosed() ? byLeader : []) {
+      const endpoint = view.endpointOf(id)
+      if (endpoint === undefined || this.sessions.has(id)) continue
+      const broker = this.brokers.get(id) ?? { retries: new Retries(this.clock, reporter), notBefore: now }
+      this.brokers.set(id, broker)
+      if (now < broker.notBefore) {
+        this.reconcileAt = Math.min(this.reconcileAt, broker.notBefore)
+        continue
+      }
+      const session = new ShareSession(view, this.options.group, id, endpoint, broker.retries, this.hooks)
+      session.setPartitions(partitions)
+      this.sessions.set(id, session)
+    }
+    for (const id of this.brokers.keys()) if (!byLeader.has(id)) this.brokers.delete(id)
+  }
+
+  private retire(session: ShareSession, until: Millis): void {
+    this.sessions.delete(session.id)
+    this.retiring.set(session, until)
+  }
+
+  /** The jobs that end in one event-loop iteration share their requests. */
+  private readonly schedule = (): void => {
+    if (this.isScheduled) return
+    this.isScheduled = true
+    this.clock.endOfIteration(() => {
+      this.isScheduled = false
+      this.step()
+    })
+  }
+
+  private step(): void {
+    const now = this.clock.mono()
+    if (now >= this.reconcileAt || [...this.sessions.values()].some((it) => it.state === 'ended')) this.reconcile()
+    const sessions = this.allSessions().filter((it) => it.state !== 'ended')
+    for (const it of sessions) it.maintainLocks(now)
+    this.returnSurplus(now)
+    // Kafka picks a fetch's first partition by the epoch. If fetches and outcomes alternated strictly, half of the partitions would starve.
+    const isFetchFirst = this.deps.view.client.ports.entropy.uint32() % 2 === 0
+    if (isFetchFirst) this.fetch(now)
+    for (const it of sessions) it.maybeAcknowledge(now)
+    if (!isFetchFirst) this.fetch(now)
+    for (const [session, until] of this.retiring) {
+      if (now >= until) session.end(`broker ${session.id} did not respond in time`)
+      else if (session.state !== 'ended' && session.isQuiet) session.close()
+      if (session.state === 'ended') this.retiring.delete(session)
+    }
+    const returnAt = (this.waiting.find((it) => it.session.hasQueueFeatures)?.receivedAt ?? NEVER) + slotWaitMsMax
+    this.stepAt(Math.min(this.reconcileAt, returnAt, ...this.retiring.values(), ...sessions.map((it) => it.deadline(now))), now)
+    if (this.isClosed()) this.wakeup.notify()
+  }
+
+  private stepAt(at: Millis, now: Millis): void {
+    if (at >= this.timerAt) return
+    this.timer?.cancel()
+    this.timerAt = at
+    this.timer = this.clock.after(Math.max(0, at - now), () => {
+      this.timerAt = NEVER
+      this.schedule()
+    })
+  }
+
+  /** Other brokers would count the attempt, so their jobs keep waiting. */
+  private returnSurplus(now: Millis): void {
+    const receivedBefore = this.isClosed() ? NEVER : now - slotWaitMsMax
+    for (const { job, session, receivedAt } of this.isClosed() ? [...this.waiting, ...this.running] : this.waiting)
+      if (receivedAt <= receivedBefore && job.isUnstarted && session.hasQueueFeatures) session.finish(job, 'returned')
+    this.waiting = this.waiting.filter((it) => it.job.state === 'waiting')
+  }
+
+  /**
+   * A broker with a backlog responds at once, so its fetch reserves slots, and such brokers take turns. A long poll reserves none, because it
+   * may stay empty. It asks for its broker's share, so all polls together bring about as many jobs as the worker had free slots.
+   */
+  private fetch(now: Millis): void {
+    if (this.isClosed()) return
+    const { concurrency } = this.options
+    const sessions = [...this.sessions.values()]
+    const ahead = Math.min(this.countQuickJobs(now, 0), sessions.every((it) => it.hasQueueFeatures) ? aheadJobsMax : concurrency)
+    let free = concurrency + ahead - this.running.size - this.waiting.length
+    if (free <= 0) return
+    const candidates = sessions.filter((it) => it.mayFetch(now))
+    const backlogged = candidates.filter((it) => !it.isDrained).sort((a, b) => (a.fetchedAt < b.fetchedAt ? -1 : 1))
+    for (const it of candidates) if (it.isDrained) it.fetch(Math.ceil(Math.min(free, concurrency) / sessions.length), now)
+    for (const it of sessions) free -= it.reserved(now)
+    for (const [at, session] of backlogged.entries()) {
+      const count = Math.ceil(free / (backlogged.length - at))
+      if (count <= 0) return
+      session.fetch(count, now)
+      free -= count
+    }
+  }
+
+  /** Adds to the count of quick jobs, and returns that of about the last `aheadMs`. */
+  private countQuickJobs(now: Millis, added: number): number {
+    const { quickJobs } = this
+    if (now - quickJobs.since >= aheadMs) {
+      quickJobs.previous = now - quickJobs.since < 2 * aheadMs ? quickJobs.current : 0
+      quickJobs.current = 0
+      quickJobs.since = now
+    }
+    quickJobs.current += added
+    return Math.max(quickJobs.previous, quickJobs.current)
+  }
+
+  private onJobs(session: ShareSession, jobs: readonly HeldJob[]): void {
+    if (!session.hasQueueFeatures && !this.warned.has('BACKOFF_UNSUPPORTED')) {
+      const text = `Broker ${session.id} has no retry back-off, as in Kafka. A failed job of group ${this.options.group} is delivered again at once.`
+      this.warnOnce(new OdradekError('BACKOFF_UNSUPPORTED', text))
+    }
+    const receivedAt = this.clock.mono()
+    for (const job of jobs) this.waiting.push({ job, session, receivedAt })
+    while (this.slots < this.options.concurrency && this.waiting.length > 0) void this.deps.scope.run(this.runSlot)
+  }
+
+  private readonly runSlot = async (): Promise<void> => {
+    const { decode, handler } = this.deps
+    this.slots += 1
+    for (let entry = this.waiting.shift(); entry !== undefined; entry = this.waiting.shift()) {
+      const { job, session } = entry
+      if (job.state !== 'waiting' || job.record === null) continue
+      const takenAt = this.clock.mono()
+      job.state = 'decoding'
+      this.running.add(entry)
+      try {
+        const decoded = decode(job.record)
+        const record = isPromise(decoded) ? await decoded : decoded
+        if (this.begin(entry, record === decoded ? takenAt : this.clock.mono())) {
+          await handler(new RunningJob(record, job))
+          session.finish(job, 'completed')
+        }
+      } catch (error) {
+        this.onFailure(entry, error)
+      }
+      this.running.delete(entry)
+      const now = this.clock.mono()
+      if (now - takenAt < aheadMs) this.countQuickJobs(now, 1)
+      this.schedule()
+    }
+    this.slots -= 1
+  }
+
+  /** A broker without queue features would count a returned job's attempt, so a closing worker still runs its jobs. */
+  private begin({ job, session }: Entry, now: Millis): boolean {
+    if (job.state !== 'decoding' || now >= job.expiresAt || this.hasStopped) return false
+    if (this.isClosed() && session.hasQueueFeatures) session.finish(job, 'returned')
+    else job.state = 'running'
+    return job.isOpen
+  }
+
+  private onFailure({ job, session }: Entry, error: unknown): void {
+    if (!job.isOpen) return
+    const { at, offset, attempt } = job
+    const isRejected = error instanceof RejectJob
+    session.finish(job, isRejected ? 'rejected' : 'retried')
+    this.deps.reporter.emit({ type: 'handler-failed', topic: at.topic, partition: at.partition, offset, attempt, error })
+    const text = `The handler ${isRejected ? 'rejected' : 'failed for'} ${placeOf(job)} (attempt ${attempt}): ${messageOf(error).replace(/\.$/, '')}.`
+    this.deps.reporter.onError(new OdradekError(isRejected ? 'JOB_REJECTED' : 'HANDLER_FAILED', text, { cause: error }))
+  }
+
+  private onSettled({ at: { topic, partition }, offset, attempt, outcome }: HeldJob, error: OdradekError | null): void {
+    const { reporter } = this.deps
+    if (outcome === 'gap') return
+    reporter.emit({ type: 'job-settled', group: this.options.group, topic, partition, offset, attempt, outcome, confirmed: error === null })
+    if (error?.code === 'TOPIC_AUTHORIZATION_FAILED') reporter.onError(error)
+  }
+
+  private onLost(job: HeldJob, error: OdradekError): void {
+    const { at, offset, attempt } = job
+    job.abort(error)
+    this.deps.reporter.emit({
+      type: 'job-lost',
+      group: this.options.group,
+      topic: at.topic,
+      partition: at.partition,
+      offset,
+      attempt,
+      error,
+    })
+  }
+
+  private warn(error: OdradekError): void {
+    this.deps.reporter.emit({ type: 'warning', error })
+    this.deps.reporter.onError(error)
+  }
+
+  private warnOnce(error: OdradekError): void {
+    if (!this.warned.has(error.code)) this.warn(error)
+    this.warned.add(error.code)
+  }
+
+  private async shutDown(timeoutMs: Millis): Promise<void> {
+    const { clock, wakeup } = this
+    const deadline = clock.mono() + timeoutMs
+    const remainingMs = (): Millis => Math.max(closeStepMsMin, deadline - clock.mono())
+    const unfinished = (): Entry[] => [...this.running].filter((it) => it.job.state === 'running')
+    this.schedule()
+    const mayGetJobs = (it: ShareSession): boolean => !it.hasQueueFeatures && it.state === 'open' && it.isFetching
+    const hasWork = (): boolean => [...this.waiting, ...this.running].some((it) => it.job.isOpen) || this.allSessions().some(mayGetJobs)
+    await wakeup.until(() => !hasWork(), timeoutMs)
+    this.hasStopped = true
+    for (const { job, session } of unfinished()) {
+      const text = `The handler for ${placeOf(job)} did not finish within ${timeoutMs} ms. The attempt counts as failed.`
+      const error = new OdradekError('HANDLER_TIMED_OUT', text)
+      session.finish(job, 'retried')
+      job.abort(error)
+      this.deps.reporter.onError(error)
+    }
+    const until = clock.mono() + remainingMs()
+    for (const session of [...this.sessions.values()]) this.retire(session, until)
+    this.schedule()
+    await wakeup.until(() => this.retiring.size === 0)
+    if (this.hasStarted) await this.member.leave(remainingMs())
+    this.timer?.cancel()
+    for (const cleanup of this.cleanups) cleanup()
+  }
+}
