@@ -148,7 +148,7 @@ export function createParts(nodePorts: Ports, config: ServerConfig, options: Bro
   const { persister } = shareState
   const lost = new LostOffsets(ports)
   const shares = new SharePartitionManager(context, { persister, deadLetters, leaseUntil: readLeaseUntil, confirmLeader })
-  const shareProgress: ShareProgress = new ShareProgress({ clock, view, settings, persister, shares, lost })
+  const shareProgress: ShareProgress = new ShareProgress({ ...ports, view, settings, persister, shares, lost })
   const groups = new GroupCoordinator({
     ...ports,
     clientState,

@@ -1,3 +1,4 @@
+import type { ContainedErrors } from '../../../base/containment.ts'
 import type { Clock } from '../../../base/ports.ts'
 import { type Millis, NO_EPOCH, NO_OFFSET, type Offset } from '../../../base/units.ts'
 import { type OffsetRange, RecordState } from '../../../coordinators/share/partition/types.ts'
@@ -17,6 +18,7 @@ import type { LostOffsets } from './lost-offsets.ts'
 
 export interface ShareProgressDeps {
   readonly clock: Clock
+  readonly containedErrors: ContainedErrors
   readonly view: { readonly image: ClusterImage }
   readonly settings: TopicSettingsCache
   readonly persister: Pick<Persister, 'read'>
@@ -34,6 +36,13 @@ export interface Progress {
   readonly readCommitted: boolean
 }
 
+/** The group of a queue is owed every record from `offset` on, even before its first fetch. Infinity once the group has started. */
+interface QueueStart {
+  offset: Offset
+  /** The latest log start offset. */
+  checkedUntil: Offset
+}
+
 type Stored = Pick<ReadStateResult, 'startOffset' | 'stateBatches'>
 
 const notStarted: Stored = { startOffset: NO_OFFSET, stateBatches: [] }
@@ -44,8 +53,7 @@ export class ShareProgress {
   private readonly deps: ShareProgressDeps
   /** The persister retries for longer than a caller waits, so later callers share a pending read instead of adding one. */
   private readonly reads = new Map<string, Promise<ReadStateResult>>()
-  /** For a queue whose group has not started: the offset from which the group is owed every record. */
-  private readonly queueStarts = new WeakMap<HostedPartition, Offset>()
+  private readonly queues = new WeakMap<HostedPartition, QueueStart>()
 
   constructor(deps: ShareProgressDeps) {
     this.deps = deps
@@ -58,8 +66,15 @@ export class ShareProgress {
 
   onPartitionChanged(hosted: HostedPartition): void {
     const isQueue = hosted.isLeader && isWritable(hosted.mirror) && this.deps.settings.of(hosted.topic).topic.shareFinishedRetentionMs >= 0
-    if (!isQueue) this.queueStarts.delete(hosted)
-    else if (!this.queueStarts.has(hosted)) this.queueStarts.set(hosted, hosted.log.logStartOffset)
+    if (!isQueue) return void this.queues.delete(hosted)
+    const { logStartOffset } = hosted.log
+    const start = this.queues.get(hosted)
+    if (start === undefined) return void this.queues.set(hosted, { offset: logStartOffset, checkedUntil: logStartOffset })
+    if (logStartOffset <= Math.max(start.offset, start.checkedUntil)) return
+    start.checkedUntil = logStartOffset
+    // The group's first fetch would start after the loss, and leave no trace of it.
+    for (const groupId of this.queueGroupsOf(hosted))
+      this.of(groupId, hosted).catch((error: unknown) => this.deps.containedErrors.report('task', `Failed to check ${hosted.name}`, error))
   }
 
   /** Also counts the lost offsets. Null if the share coordinator is unavailable. Rejects as a search of either tier does. */
@@ -73,7 +88,8 @@ export class ShareProgress {
     const hasStarted = stored.startOffset !== NO_OFFSET
     const all = unfinishedRanges(hasStarted ? stored.startOffset : await this.firstOffset(groupId, hosted), stored.stateBatches)
     const { log, replica } = hosted
-    if (hasStarted && this.queueStarts.has(hosted) && groupId === hosted.topic) this.queueStarts.set(hosted, Infinity)
+    const queueStart = this.queueStartOf(groupId, hosted)
+    if (hasStarted && queueStart !== undefined) queueStart.offset = Infinity
     const isSettled = !wasLoaded && shares.loaded(groupId, hosted) === undefined && logStartBefore === log.logStartOffset
     // The groups of a mirror topic are copies, which lag behind its log start offset.
     if (isSettled && hosted.isLeader && isWritable(hosted.mirror)) lost.onStoredState(groupId, hosted, all)
@@ -89,13 +105,16 @@ export class ShareProgress {
     }
   }
 
+  private queueStartOf(groupId: string, hosted: HostedPartition): QueueStart | undefined {
+    return groupId === hosted.topic ? this.queues.get(hosted) : undefined
+  }
+
   /** Where `share.auto.offset.reset` would start the group now. */
   private async firstOffset(groupId: string, hosted: HostedPartition): Promise<Offset> {
     const { clock, shares } = this.deps
     const { offsetReset } = shares.settingsOf(groupId)
     const { logStartOffset } = hosted.log
-    if (offsetReset.kind === 'earliest')
-      return Math.min(logStartOffset, (groupId === hosted.topic ? this.queueStarts.get(hosted) : undefined) ?? Infinity)
+    if (offsetReset.kind === 'earliest') return Math.min(logStartOffset, this.queueStartOf(groupId, hosted)?.offset ?? Infinity)
     if (offsetReset.kind !== 'by-duration') return hosted.replica.highWatermark
     const timestamp = Math.max(0, Math.floor(clock.wall() - offsetReset.durationMs))
     return (await offsetForTimestamp(hosted, timestamp, clock.mono() + remoteReadMsMax))?.offset ?? hosted.replica.highWatermark

@@ -207,7 +207,7 @@ export class ShareRetention {
     if (offset <= hosted.log.logStartOffset || this.finishedRetentionMs(hosted) === null) return
     hosted.moveLogStart(offset)
     const message = `${hosted.name}: incremented the log start offset to ${offset}, because all share groups have finished the earlier records`
-    this.context.ports.log.write('debug', 'share-finished-records-deleted', message)
+    this.context.ports.log.write('info', 'share-finished-records-deleted', message)
   }
 
   private async isAtRisk(hosted: HostedPartition, { unfinished, readCommitted }: Progress): Promise<boolean> {
