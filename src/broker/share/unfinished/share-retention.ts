@@ -41,8 +41,9 @@ interface GroupPartition {
 const riskFraction = 0.5
 /** A slow coordinator must not make this broker look unresponsive to `health`. */
 const healthWaitMsMax: Millis = 500
-/** `health` reuses a result for this long per share-partition: 10 s for 1,000. The console asks every few seconds. */
-const reuseMsPerSharePartition = 10
+/** `health` reuses a result for this multiple of the time that its round took. The console asks every few seconds. */
+const reuseFactor = 10
+const reuseMsMax: Millis = 30_000
 const intervalMinMs: Millis = 100
 /** A round that has taken longer deletes no more, because its list of groups is too old. */
 const groupListMsMax: Millis = 10_000
@@ -132,18 +133,16 @@ export class ShareRetention {
     const pending = [...hosted.all()].filter((it) => this.isServed(it))
     const atRisk: GroupPartition[] = []
     const slices = new TimeSlices(clock)
-    let checked = 0
     const work = async (): Promise<void> => {
       for (let next = pending.pop(); next !== undefined; next = pending.pop()) {
         const own = groupsOf(next)
-        checked += own.length
         if (own.length > 0) atRisk.push(...(await this.check(next, own, mayDelete)))
         if (slices.isOver) await slices.next()
       }
     }
     await Promise.all(Array.from({ length: Math.min(pending.length, concurrentPartitionsMax) }, work))
     this.atRisk = atRisk
-    this.reusableUntil = clock.mono() + checked * reuseMsPerSharePartition
+    this.reusableUntil = clock.mono() + Math.min(reuseMsMax, (clock.mono() - startedAt) * reuseFactor)
     lost.retain((groupId, it) => hosted.peek(it.topicId, it.partition) === it && (!isComplete || groupsOf(it).includes(groupId)))
     for (const { groupId, hosted: partition } of atRisk.slice(0, 1)) {
       const message = `Share group ${quoted(groupId)} has unfinished records in ${partition.name} that have used half of the topic's retention (${atRisk.length} such share-partition(s) on this broker). Add consumers, or raise retention.ms and retention.bytes.`
