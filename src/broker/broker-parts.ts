@@ -147,7 +147,7 @@ export function createParts(nodePorts: Ports, config: ServerConfig, options: Bro
   const shareState = new ShareStateService(context, controller, { leaseUntil, confirmLeader, onDiskError })
   const { persister } = shareState
   const lost = new LostOffsets(ports)
-  const shares = new SharePartitionManager(context, { persister, deadLetters, leaseUntil: readLeaseUntil, confirmLeader })
+  const shares = new SharePartitionManager(context, { persister, deadLetters, lost, leaseUntil: readLeaseUntil, confirmLeader })
   const shareProgress: ShareProgress = new ShareProgress({ ...ports, view, settings, persister, shares, lost })
   const groups = new GroupCoordinator({
     ...ports,

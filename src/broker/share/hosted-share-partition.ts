@@ -29,6 +29,7 @@ import type { DeadLetters } from './dead-letters/dead-letter.ts'
 import { bytesOfRanges, type LocatedBatch, locateBatches, maxTimestampOf } from './fetched-batches.ts'
 import type { Persister } from '../coordinators/persister.ts'
 import type { ShareSettings } from './share-settings.ts'
+import type { LostOffsets } from './unfinished/lost-offsets.ts'
 
 export interface SharePartitionDeps {
   readonly clock: Clock
@@ -37,6 +38,7 @@ export interface SharePartitionDeps {
   readonly containedErrors: ContainedErrors
   readonly persister: Persister
   readonly deadLetters: DeadLetters
+  readonly lost: Pick<LostOffsets, 'onArchived'>
   /** How far the clock of the record locks is ahead of the monotonic clock. Only a test cluster skips time. */
   skippedMs(): Millis
   /** Until this time, no other broker can have taken over this broker's partitions. */
@@ -448,6 +450,8 @@ export class HostedSharePartition implements Sleeper {
     const { core } = this
     if (core === null || this.isDiscarded) return
     if (core.fenced) return this.discard()
+    const lost = core.takeLost()
+    if (lost.length > 0) this.deps.lost.onArchived(this.key.groupId, this.hosted, lost)
     const write = core.takeWrite()
     if (write !== null) this.inBackground(this.store(core, write))
     for (const letter of core.takeDeadLetters()) this.writeDeadLetter(core, letter)

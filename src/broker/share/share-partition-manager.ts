@@ -19,7 +19,7 @@ import { type ShareGroupSettings, shareSettingsOf } from './share-settings.ts'
 
 type Context = Pick<BrokerContext, 'ports' | 'view' | 'settings' | 'wakeQueue'>
 
-type ManagerDeps = Pick<SharePartitionDeps, 'persister' | 'deadLetters' | 'leaseUntil'> & { readonly confirmLeader: ConfirmLeader }
+type ManagerDeps = Pick<SharePartitionDeps, 'persister' | 'deadLetters' | 'lost' | 'leaseUntil'> & { readonly confirmLeader: ConfirmLeader }
 
 const nothingAcquired = {
   errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
