@@ -8,6 +8,7 @@ import { TopicsView } from './views/topics.tsx'
 import { Overview } from './views/overview.tsx'
 import { MaintenanceView } from './views/maintenance.tsx'
 import { MirrorsView } from './views/mirrors.tsx'
+import { QueuesView } from './views/queues.tsx'
 import { SubjectView } from './views/schemas/subject.tsx'
 import { SubjectsView } from './views/schemas/subjects.tsx'
 import { AclsView } from './views/security/acls.tsx'
@@ -33,6 +34,9 @@ export const routes: readonly Route[] = [
   // Groups
   { path: '/groups', view: GroupsView, nav: 'Groups' },
   { path: '/groups/:groupId', view: GroupView },
+
+  // Queues
+  { path: '/queues', view: QueuesView, nav: 'Queues' },
 
   // Schemas
   { path: '/schemas', view: SubjectsView, nav: 'Schemas' },

@@ -11,6 +11,10 @@ import { countSettingLoss } from '../admin/loss/setting-loss.ts'
 import { countTopicLoss, recountDeleted } from '../admin/loss/topic-loss.ts'
 import { endMaintenance } from '../admin/maintenance.ts'
 import { changeConfigs } from '../admin/propagation.ts'
+import { createQueue as createNewQueue } from '../admin/queues/create-queue.ts'
+import { deleteQueue as deletePlannedQueue, planQueueDeletion } from '../admin/queues/delete-queue.ts'
+import { describeQueue as describeNamedQueue } from '../admin/queues/describe-queue.ts'
+import { retryQueue as retryNamedQueue } from '../admin/queues/retry-queue.ts'
 import * as topicChanges from '../admin/topic-changes.ts'
 import { describeTopicDetails, summarizeTopic } from '../admin/topic-details.ts'
 import { describeTopics } from '../admin/topics.ts'
@@ -18,9 +22,21 @@ import { AdminClient } from '../network/client/admin-client.ts'
 import { hasCode } from '../network/client/admin-error.ts'
 import type { ConfigChange } from '../network/client/configs.ts'
 import { check } from './arguments.ts'
-import type { DrainResult, GroupDescription, Health, OffsetChange, RecordLoss, TopicDescription, TopicSummary } from './index.ts'
+import type {
+  CreatedQueue,
+  QueueDescription,
+  RetriedQueue,
+  DrainResult,
+  GroupDescription,
+  Health,
+  OffsetChange,
+  RecordLoss,
+  TopicDescription,
+  TopicSummary,
+} from './index.ts'
 
 export { listGroups } from '../admin/groups/list-groups.ts'
+export { listQueues } from '../admin/queues/describe-queue.ts'
 
 export async function health(client: AdminClient): Promise<Health> {
   return evaluateHealth({ ...(await readHealthState(client)), mirrors: await readMirrors(client) })
@@ -96,6 +112,27 @@ export async function resetOffsets(client: AdminClient, groupId: unknown, option
 
 export async function deleteGroup(client: AdminClient, groupId: unknown): Promise<void> {
   await deleteEmptyGroup(client, check.string('groupId', groupId))
+}
+
+export async function describeQueue(client: AdminClient, name: unknown): Promise<QueueDescription> {
+  return describeNamedQueue(client, check.string('name', name))
+}
+
+export async function createQueue(client: AdminClient, name: unknown, options?: unknown): Promise<CreatedQueue> {
+  return createNewQueue(client, check.newQueue(name, options))
+}
+
+export async function retryQueue(client: AdminClient, name: unknown): Promise<RetriedQueue> {
+  return retryNamedQueue(client, check.string('name', name))
+}
+
+export async function deleteQueue(client: AdminClient, name: unknown, options?: unknown): Promise<RecordLoss> {
+  const dryRun = dryRunOf('deleteQueue', options)
+  const plan = await planQueueDeletion(client, check.string('name', name))
+  const loss = await countTopicLoss(client, plan.topics)
+  if (dryRun === true) return loss
+  await deletePlannedQueue(client, plan)
+  return recountDeleted(client, plan.topics, loss)
 }
 
 export async function drain(client: AdminClient, brokerId: unknown, options?: unknown): Promise<DrainResult> {

@@ -130,6 +130,16 @@ export interface Admin {
   resetOffsets(groupId: string, options: ResetOptions): Promise<readonly OffsetChange[]>
   deleteGroup(groupId: string): Promise<void>
 
+  /** Ordered by name. */
+  listQueues(): Promise<QueueSummary[]>
+  describeQueue(name: string): Promise<QueueDescription>
+  /** Creates a topic, a share group and a dead-letter topic. It is safe to repeat, and rejects if they exist with other settings. */
+  createQueue(name: string, options?: QueueOptions): Promise<CreatedQueue>
+  /** Sends each dead job to the queue again, once. It is safe to repeat after an error. */
+  retryQueue(name: string): Promise<RetriedQueue>
+  /** Deletes a queue that has no workers, with all its jobs. */
+  deleteQueue(name: string, options?: LossOptions): Promise<RecordLoss>
+
   /** Moves leadership off a broker; check `safe` before stopping it. `hold` keeps leadership off it, through restarts, until `undrain`. */
   drain(brokerId: number, options?: { readonly hold?: boolean | undefined }): Promise<DrainResult>
   /** Ends a hold, and gives the broker back the leadership of the partitions in which it is in sync. */
@@ -255,6 +265,69 @@ export interface OffsetChange {
   readonly partition: number
   readonly committedOffset: number | null
   readonly newOffset: number
+}
+
+export interface QueueOptions {
+  /** The deliveries of a job before it is dead. Default: 5. */
+  readonly attempts?: number | undefined
+  /** The pause before the second attempt. It doubles with each attempt, up to `maxBackoff`. Default: 1 s. */
+  readonly backoff?: Duration | undefined
+  /** Default: 15 min. */
+  readonly maxBackoff?: Duration | undefined
+  /** The time from the sending of each job to its first attempt. Default: 0. */
+  readonly delay?: Duration | undefined
+  /** The time after which the job of a silent worker goes to another one. Default: `group.share.record.lock.duration.ms`. */
+  readonly lockDuration?: Duration | undefined
+  /** The age at which finished jobs are deleted. Default: 1 day. */
+  readonly keepFinished?: Duration | undefined
+  readonly partitions?: number | undefined
+  readonly replicationFactor?: number | undefined
+}
+
+export interface CreatedQueue {
+  readonly name: string
+  readonly deadLetterTopic: string
+  /** False if the queue existed. */
+  readonly created: boolean
+  /** The settings that the cluster does not support, such as the back-off on Kafka. */
+  readonly missing: readonly { readonly setting: string; readonly message: string }[]
+}
+
+/** A number is null if a broker does not respond, or if it cannot report that number. */
+export interface QueueSummary {
+  readonly name: string
+  readonly deadLetterTopic: string
+  readonly partitions: number
+  readonly waiting: number | null
+  /** In a back-off, or within the queue's delay. */
+  readonly delayed: number | null
+  readonly running: number | null
+  readonly dead: number | null
+  /** Failed for good, but not yet in the dead-letter topic. */
+  readonly archiving: number | null
+  /** Unfinished jobs that retention or a deletion of records has removed. */
+  readonly lost: number | null
+  /** If false, `waiting` and `delayed` are upper bounds. */
+  readonly isExact: boolean
+  /** The age of the oldest unfinished job. Also null without such a job. */
+  readonly oldestAgeMs: number | null
+  readonly workers: number | null
+}
+
+export interface QueueDescription extends QueueSummary {
+  readonly settings: Readonly<
+    Record<'attempts' | 'backoffMs' | 'maxBackoffMs' | 'delayMs' | 'lockDurationMs' | 'keepFinishedMs', number | null>
+  >
+}
+
+export interface RetriedQueue {
+  readonly name: string
+  readonly deadLetterTopic: string
+  readonly retried: number
+  /** Dead letters of other groups or topics. They stay in the dead-letter topic. */
+  readonly foreign: number
+  /** Dead letters without a copy of their job. They stay too. */
+  readonly withoutCopy: number
 }
 
 export interface DrainResult {

@@ -1,6 +1,6 @@
 import { InvalidArgumentError, Option } from 'commander'
 import { readPosition } from '../admin/arguments/positions.ts'
-import { ranges, readDuration, readInteger, readRate, Refusal } from '../admin/arguments/values.ts'
+import { longDurationMsMax, ranges, readDuration, readInteger, readRate, Refusal } from '../admin/arguments/values.ts'
 
 function parserOf<T>(read: (text: string) => T | Refusal): (text: string) => T {
   return (text) => {
@@ -14,12 +14,17 @@ export function integerParser(min: number, max: number): (text: string) => numbe
   return parserOf((text) => readInteger(text.trim() === '' ? NaN : Number(text), min, max))
 }
 
+/** A number without a unit is in milliseconds, as in Kafka's tools. */
+function durationParser(min: number, max?: number): (text: string) => number {
+  return parserOf((text) => readDuration(/\d$/.test(text) ? `${text}ms` : text, min, max))
+}
+
 export const parseNodeId = integerParser(...ranges.nodeId)
 export const parsePartition = integerParser(...ranges.partition)
 export const parsePosition = parserOf((text) => readPosition(text, Date.now()))
 export const parseRate = parserOf(readRate)
-/** A number without a unit is in milliseconds, as in Kafka's tools. */
-export const parseDuration = parserOf((text) => readDuration(/\d$/.test(text) ? `${text}ms` : text, 1))
+export const parseDuration = durationParser(1)
+export const parseDurationOrZero = durationParser(0, longDurationMsMax)
 
 /** For a repeatable option whose value is a comma-separated list. */
 export function parsePartitions(text: string, before: readonly number[] | undefined): number[] {

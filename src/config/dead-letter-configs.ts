@@ -7,6 +7,7 @@ import { type ConfigValue, valueIfValid } from './values.ts'
 export const deadLetterKeys = {
   topicName: 'errors.deadletterqueue.topic.name',
   copyRecord: 'errors.deadletterqueue.copy.record.enable',
+  copyHeaders: 'odradek.share.dead.letter.headers.enable',
   topicEnable: 'errors.deadletterqueue.group.enable',
   namePrefix: 'errors.deadletterqueue.topic.name.prefix',
   autoCreate: 'errors.deadletterqueue.auto.create.topics.enable',
@@ -24,6 +25,10 @@ export function deadLetterTopicOf(group: ConfigLayer): string | null {
 
 export function copiesDeadLetters(group: ConfigLayer): boolean {
   return valueOf(groupConfigs, group, deadLetterKeys.copyRecord) === true
+}
+
+export function copiesDeadLetterHeaders(group: ConfigLayer): boolean {
+  return valueOf(groupConfigs, group, deadLetterKeys.copyHeaders) === true
 }
 
 export function acceptsDeadLetters(topic: ConfigLayer): boolean {

@@ -1,5 +1,6 @@
 // The messages between the facade and the cluster's worker thread. They arrive in order, so an event precedes the result that follows it.
 import type { TopicRequest } from '../admin/arguments/checks.ts'
+import type { NewQueue } from '../admin/queues/queue.ts'
 import type { Millis, NodeId, Offset, TopicPartition } from '../base/units.ts'
 import type {
   ClusterErrorCode,
@@ -16,12 +17,13 @@ import type {
 
 export type Fault = 'kill' | 'stop' | 'restart' | 'pause' | 'resume' | 'isolate' | 'reconnect'
 
-export interface StartOptions extends Omit<ClusterOptions, 'topics' | 'console' | 'schemaRegistry'> {
+export interface StartOptions extends Omit<ClusterOptions, 'topics' | 'queues' | 'console' | 'schemaRegistry'> {
   readonly brokers: number
   readonly consolePort: number | undefined
   readonly schemaRegistryPort: number | undefined
   readonly listenerPort?: number
   readonly topics: readonly TopicRequest[]
+  readonly queues: readonly NewQueue[]
   readonly timeoutMs: Millis
 }
 

@@ -31,6 +31,25 @@ export interface ClusterOptions {
   readonly secure?: boolean | undefined
   /** Topics to create, by name. A topic that already exists in `dataDir` is left unchanged. */
   readonly topics?: Readonly<Record<string, TopicOptions>> | undefined
+  /** Work queues to create, by name, as with `odradek queue create`. A queue that already exists in `dataDir` is left unchanged. */
+  readonly queues?: Readonly<Record<string, QueueOptions>> | undefined
+}
+
+export interface QueueOptions {
+  /** The deliveries of a job before it is dead. Default: 5. */
+  readonly attempts?: number | undefined
+  /** The pause before the second attempt. It doubles with each attempt, up to `maxBackoff`. Default: 1 s. */
+  readonly backoff?: Duration | undefined
+  /** Default: 15 min. */
+  readonly maxBackoff?: Duration | undefined
+  /** The time from the sending of each job to its first attempt. Default: 0. */
+  readonly delay?: Duration | undefined
+  /** The time after which the job of a silent worker goes to another one. Default: `group.share.record.lock.duration.ms`. */
+  readonly lockDuration?: Duration | undefined
+  /** The age at which finished jobs are deleted. Default: 1 day. */
+  readonly keepFinished?: Duration | undefined
+  readonly partitions?: number | undefined
+  readonly replicationFactor?: number | undefined
 }
 
 export interface TopicOptions {

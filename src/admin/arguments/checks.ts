@@ -4,11 +4,13 @@ import { inspect } from 'node:util'
 import { suggestion } from '../../base/spelling.ts'
 import type { Millis } from '../../base/units.ts'
 import type { ConfigChange } from '../../network/client/configs.ts'
+import type { NewQueue } from '../queues/queue.ts'
 import type { NewTopic } from '../topic-changes.ts'
-import { ranges, readDuration, readInteger, Refusal, settingOf } from './values.ts'
+import { longDurationMsMax, ranges, readDuration, readInteger, Refusal, settingOf } from './values.ts'
 
 export const timeoutMsDefault: Millis = 30_000
 const topicKeys = ['partitions', 'replicationFactor', 'config', 'ifNotExists'] as const
+const queueKeys = ['attempts', 'backoff', 'maxBackoff', 'delay', 'lockDuration', 'keepFinished', 'partitions', 'replicationFactor'] as const
 /** The protocol's limit for a string. */
 const stringBytesMax = 32_767
 
@@ -110,6 +112,28 @@ export class ArgumentChecks {
       ),
       configs: this.entries(`config of ${topic}`, config).map(([key, it]) => this.setting(`config of ${topic}`, key, it)),
       ifNotExists: this.flag('ifNotExists', ifNotExists),
+    }
+  }
+
+  /** The cluster checks its own limits. */
+  newQueue(queueName: unknown, options: unknown): NewQueue {
+    const name = this.string('The queue name', queueName)
+    const queue = `queue ${JSON.stringify(name)}`
+    const given = this.options(`the options of ${queue}`, options, queueKeys)
+    type Key = keyof typeof given
+    const integer = (key: Key, [min, max]: readonly [number, number]) =>
+      optional(given[key], (it) => this.integer(`${key} of ${queue}`, it, min, max))
+    const duration = (key: Key) => optional(given[key], (it) => this.duration(`${key} of ${queue}`, it, 0, longDurationMsMax))
+    return {
+      name,
+      attempts: integer('attempts', ranges.attempts),
+      backoffMs: duration('backoff'),
+      maxBackoffMs: duration('maxBackoff'),
+      delayMs: duration('delay'),
+      lockDurationMs: duration('lockDuration'),
+      keepFinishedMs: duration('keepFinished'),
+      partitions: integer('partitions', ranges.partitionCount),
+      replicationFactor: integer('replicationFactor', ranges.replicationFactor),
     }
   }
 

@@ -6,8 +6,12 @@ import type { ConfigChange } from '../../network/client/configs.ts'
 /** Also the limit of timers and of the protocol's timeout fields. */
 export const int32Max = 2 ** 31 - 1
 
+/** For a setting that no timer limits. */
+export const longDurationMsMax: Millis = 3_650 * 86_400_000
+
 /** The lowest and the highest value of each integer. */
 export const ranges = {
+  attempts: [1, int32Max],
   nodeId: [0, int32Max],
   partition: [0, int32Max],
   partitionCount: [1, int32Max],

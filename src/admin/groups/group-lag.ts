@@ -3,7 +3,7 @@ import type { AdminClient } from '../../network/client/admin-client.ts'
 import { check, onlyResult } from '../../network/client/admin-error.ts'
 import { briefWait } from '../brief-wait.ts'
 import { firstTimestamps } from '../records/read-records.ts'
-import { describeGroup, type GroupDescription, groupErrorCodes } from './describe-group.ts'
+import { describeGroup, type GroupDescription } from './describe-group.ts'
 import { shareOffsets } from './share-offsets.ts'
 import { nameOf, partitionsIn } from '../topics.ts'
 import { type CommittedOffset, lagTotals, type MeasuredLag, measureLag } from './measure-lag.ts'
@@ -18,11 +18,22 @@ export interface PartitionLag extends Omit<MeasuredLag, 'position'> {
 /** Version 10 identifies topics only by id. */
 export const offsetFetchByNameMax = 9
 
-export async function committedOffsets(client: AdminClient, { groupId, type }: GroupDescription): Promise<CommittedOffset[]> {
-  if (type === 'share') return shareOffsets(client, groupId)
+export function committedOffsets(client: AdminClient, { groupId, type }: GroupDescription): Promise<CommittedOffset[]> {
+  return type === 'share' ? shareOffsets(client, groupId) : fetchOffsets(client, groupId)
+}
+
+/** `requireStable` waits for the offsets of transactions that have not completed. */
+export async function fetchOffsets(client: AdminClient, groupId: string, { requireStable = false } = {}): Promise<CommittedOffset[]> {
   const action = `fetch the offsets of group ${groupId}`
-  const options = { versionMax: offsetFetchByNameMax, errorCodes: groupErrorCodes }
-  const response = await client.toCoordinator(groupId, apis.offsetFetch, { groups: [{ groupId, topics: null }] }, options)
+  const response = await client.toCoordinator(
+    groupId,
+    apis.offsetFetch,
+    { groups: [{ groupId, topics: null }], requireStable },
+    {
+      versionMax: offsetFetchByNameMax,
+      errorCodes: ({ groups }) => groups.flatMap((it) => [it, ...it.topics.flatMap((topic) => topic.partitions)]).map((it) => it.errorCode),
+    },
+  )
   const group = onlyResult(response.groups, action)
   check(group.errorCode, action)
   return group.topics.flatMap(({ name: topic, partitions }) =>

@@ -6,6 +6,7 @@ import { addHealthCommand } from './health.ts'
 import { addMetadataCommands } from './metadata.ts'
 import { addMirrorCommands } from './mirror.ts'
 import { addNodeCommands } from './node.ts'
+import { addQueueCommands } from './queue.ts'
 import { addQuorumCommands } from './quorum.ts'
 import { addRebalanceCommands } from './rebalance.ts'
 import { addGroupCommands } from './group.ts'
@@ -36,6 +37,7 @@ export function addClusterCommands(program: Command, terminal: Terminal): void {
   addRecordCommands(program, run)
   addSchemaCommands(program, run)
   addGroupCommands(program, run)
+  addQueueCommands(program, run)
   addConfigCommands(program, run)
   addAclCommands(program, run)
   addUserCommands(program, run)

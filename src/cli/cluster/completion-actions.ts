@@ -9,7 +9,7 @@ const lookupMsMax: Millis = 1_500
 /** bash and zsh insert a candidate unquoted, so a name with other characters could run a command. Any client can choose a group's name. */
 const safeName = /^[\w.@+][\w.@+/-]*$/
 
-type Kind = 'topic' | 'group' | 'link' | 'subject' | 'file'
+type Kind = 'topic' | 'group' | 'queue' | 'link' | 'subject' | 'file'
 
 /** The library's handlers are synchronous. One that lacks its candidates throws this before anything is printed. */
 class CandidatesNeeded extends Error {
@@ -80,7 +80,7 @@ function declare(root: RootCommand, target: TabCommand, command: Command, names:
 }
 
 function kindOf(name: string): Kind | null {
-  if (name === 'link' || name === 'subject') return name
+  if (name === 'link' || name === 'queue' || name === 'subject') return name
   if (/^(?:topic|group)s?$/.test(name)) return name.startsWith('topic') ? 'topic' : 'group'
   return /^(?:file|directory|.*\.(?:properties|json))$/.test(name) ? 'file' : null
 }
@@ -97,6 +97,7 @@ async function namesInCluster(kind: Exclude<Kind, 'file'>, words: readonly strin
       const url = /(?:^| )--schema-registry[ =](\S+)/.exec(words.join(' '))?.[1]
       return await (await import('./schema-source.ts')).openRegistry(context, url && shellValue(url, terminal.env)).client.subjects()
     }
+    if (kind === 'queue') return (await (await import('../../admin/queues/queue.ts')).findQueues(client)).map((it) => it.name)
     if (kind === 'link') return (await client.toAny(apis.describeMirrors, { topics: [] })).links.map((it) => it.name).sort()
     const { topics, brokers } = await client.metadata(kind === 'topic' ? null : [])
     if (kind === 'topic') return topics.flatMap((it) => it.name ?? []).sort()

@@ -20,6 +20,10 @@ export const deadLetterGroupRows: readonly ConfigKey[] = [
   string('errors.deadletterqueue.topic.name', '', 'medium', {
     does: 'Topic for the records of a share group that are rejected or reach the delivery limit. Empty means none.',
   }),
+  boolean('odradek.share.dead.letter.headers.enable', false, 'medium', {
+    internal: true,
+    does: "Copies a record's own headers to its dead letter too. It needs `errors.deadletterqueue.copy.record.enable`.",
+  }),
 ]
 
 export const deadLetterTopicRows: readonly ConfigKey[] = [

@@ -19,6 +19,7 @@ const sources = [
   'DYNAMIC_CLIENT_METRICS_CONFIG',
   'DYNAMIC_GROUP_CONFIG',
 ] as const
+const forbiddenCodes: readonly number[] = [ErrorCode.GROUP_AUTHORIZATION_FAILED, ErrorCode.CLUSTER_AUTHORIZATION_FAILED]
 /** Bounds the size of one request and its response. */
 const resourcesPerRequestMax = 500
 
@@ -73,6 +74,8 @@ interface DescribeOptions extends RetryOptions {
   readonly keys?: readonly string[]
   /** Omits topics that do not exist, instead of rejecting. */
   readonly ignoreMissing?: boolean
+  /** Omits the groups and brokers that the user may not describe. */
+  readonly ignoreForbidden?: boolean
   readonly includeSynonyms?: boolean
 }
 
@@ -80,7 +83,7 @@ interface DescribeOptions extends RetryOptions {
 export async function describeConfigs(
   client: AdminClient,
   resources: readonly ConfigResource[],
-  { keys, ignoreMissing = false, includeSynonyms = false, ...retry }: DescribeOptions = {},
+  { keys, ignoreMissing = false, ignoreForbidden = false, includeSynonyms = false, ...retry }: DescribeOptions = {},
 ): Promise<ResourceConfigs[]> {
   const described = new Map<ConfigResource, ResourceConfigs>()
   await inBatches(resources, async (broker, batch) => {
@@ -90,6 +93,7 @@ export async function describeConfigs(
       : client.toNode(broker, apis.describeConfigs, body, retry))
     for (const [resource, result] of matched(batch, results)) {
       if (ignoreMissing && result.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) continue
+      if (ignoreForbidden && forbiddenCodes.includes(result.errorCode)) continue
       check(result.errorCode, `describe the configuration of ${resourceLabel(resource)}`, result.errorMessage)
       const configs = result.configs.map(({ name, value, configSource, readOnly, isSensitive, synonyms }) => ({
         name,

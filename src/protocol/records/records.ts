@@ -74,7 +74,7 @@ function part(bytes: Buffer, at: number, length: number): Buffer | null {
 
 const NO_HEADERS: readonly RecordHeader[] = Object.freeze([])
 
-function headersAt(bytes: Buffer, at: number, count: number): readonly RecordHeader[] {
+export function headersAt(bytes: Buffer, at: number, count: number): readonly RecordHeader[] {
   if (count === 0) return NO_HEADERS
   const reader = new Reader(bytes, at)
   const out: RecordHeader[] = []

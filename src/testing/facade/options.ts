@@ -20,9 +20,13 @@ export function checkClusterOptions(value: unknown): StartOptions {
     'schemaRegistry',
     'secure',
     'topics',
+    'queues',
   ])
   const brokers = optional(options.brokers, (it) => check.integer('brokers', it, 1, brokersMax)) ?? 1
   const topics = optional(options.topics, (it) => check.entries('topics', it)) ?? []
+  const queues = optional(options.queues, (it) => check.entries('queues', it)) ?? []
+  const [twice] = queues.find(([name]) => topics.some(([it]) => it === name)) ?? []
+  if (twice !== undefined) throw check.error(`${JSON.stringify(twice)} is in both topics and queues. A queue creates its own topic.`)
   return {
     brokers,
     combined: check.flag('combined', options.combined),
@@ -34,6 +38,7 @@ export function checkClusterOptions(value: unknown): StartOptions {
     logLevel: optional(options.logLevel, (it) => check.oneOf('logLevel', it, ['debug', 'info', 'warn', 'error'] as const)),
     secure: check.flag('secure', options.secure),
     topics: topics.map(([name, it]) => checkTopic(name, it, brokers)),
+    queues: queues.map(([name, it]) => check.newQueue(name, it)),
     timeoutMs: timeoutMsDefault,
   }
 }

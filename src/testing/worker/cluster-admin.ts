@@ -1,5 +1,7 @@
 import type { TopicRequest } from '../../admin/arguments/checks.ts'
 import { offsetFetchByNameMax } from '../../admin/groups/group-lag.ts'
+import { createQueue } from '../../admin/queues/create-queue.ts'
+import type { NewQueue } from '../../admin/queues/queue.ts'
 import { creatableTopic } from '../../admin/topic-changes.ts'
 import { passwordRequest } from '../../admin/users.ts'
 import { sleep } from '../../base/time-slices.ts'
@@ -72,6 +74,15 @@ export class ClusterAdmin {
       if (error.code === 'TOPIC_ALREADY_EXISTS' && (ifNotExists || attempts > 1)) return
       if (error.code === 'TOPIC_ALREADY_EXISTS') throw alreadyExists
       throw refusal(error.code === 'INVALID_REPLICATION_FACTOR' ? 'INVALID_STATE' : 'INVALID_ARGUMENT', error)
+    }
+  }
+
+  /** Only for the start, when no broker is paused. */
+  async createQueue(queue: NewQueue): Promise<void> {
+    try {
+      await this.deadline.until(() => this.attempt((client) => createQueue(client, queue)))
+    } catch (error) {
+      throw error instanceof AdminError ? refusal('INVALID_ARGUMENT', error) : error
     }
   }
 

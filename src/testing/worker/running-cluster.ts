@@ -69,11 +69,12 @@ export class RunningCluster implements Operations {
   }
 
   /** Creates the initial topics, and waits until clients need no retries. */
-  async prepare({ topics, config, brokers, timeoutMs }: StartOptions): Promise<Started> {
+  async prepare({ topics, queues, config, brokers, timeoutMs }: StartOptions): Promise<Started> {
     const { host } = this
     const deadline = this.deadline(timeoutMs, 'the cluster to become ready')
     const createTopics = async (admin: ClusterAdmin): Promise<void> => {
       for (const topic of topics) if (host.image().topics.byName(topic.name) === undefined) await admin.createTopic(topic)
+      for (const queue of queues) if (host.image().topics.byName(queue.name) === undefined) await admin.createQueue(queue)
     }
     // A coordinator lookup creates its topic. Without it, the first group or transaction would wait for its client's retry backoff.
     const loadGroups = (admin: ClusterAdmin): Promise<Offset> =>

@@ -27,7 +27,7 @@ export function requireAlterCluster({ caller }: RequestContext, action: string):
 }
 
 /** As `requireAlterCluster`, for a topic. */
-export function requireOnTopic({ caller }: RequestContext, operation: 'WRITE' | 'DELETE', topic: string, action: string): void {
+export function requireOnTopic({ caller }: RequestContext, operation: 'READ' | 'WRITE' | 'DELETE', topic: string, action: string): void {
   if (!caller.may(operation, 'Topic', topic))
     throw new ApiError(403, 'TOPIC_AUTHORIZATION_FAILED', `Cannot ${action}: this user lacks ${operation} on topic ${topic}.`)
 }

@@ -9,6 +9,7 @@ import { groupRoutes } from './groups.ts'
 import { mirrorsRoute } from './mirrors.ts'
 import { openApiRoute } from './openapi.ts'
 import { permissionsRoute } from './permissions.ts'
+import { queueRoutes } from './queues.ts'
 import { recordRoutes } from './records.ts'
 import { reassignmentRoutes } from './reassignments.ts'
 import type { Route } from './route.ts'
@@ -28,6 +29,7 @@ export const apiRoutes: readonly Route[] = [
   ...topicChangeRoutes,
   ...deletedTopicRoutes,
   ...groupRoutes,
+  ...queueRoutes,
   ...sessionRoutes,
   incidentsRoute,
   ...recordRoutes,

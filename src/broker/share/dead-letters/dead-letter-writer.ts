@@ -293,7 +293,7 @@ export class DeadLetterWriter implements DeadLetters, Sleeper {
     const unreadable = (why: string): Problem => ({ kind: 'source', text: `The records cannot be read: ${why}. ${advice}`, mayPass: true })
     if (source?.isLeader !== true) return unreadable('this broker is not their leader')
     try {
-      const records = new SourceRecords(clock, (offset) => readBatch(source, offset, clock.mono() + remoteReadMsMax))
+      const records = new SourceRecords(clock, (offset) => readBatch(source, offset, clock.mono() + remoteReadMsMax), target)
       return await buildDeadLetterBatch(jobs, records, options)
     } catch (error) {
       if (error instanceof FatalError || !(error instanceof Error)) throw error

@@ -25,8 +25,12 @@ const causeMessages: Readonly<Record<DeadLetterCause, string>> = {
   'delivery-limit': 'Offset delivery count exceeded the threshold.',
 }
 
-/** The dead-letter record for one offset, as Kafka 4.4.0 writes it. A copy has the key and value of the source, but not its headers. */
-export function deadLetterRecord(letter: DeadLetter, offset: Offset, source: Pick<NewRecord, 'key' | 'value'> | undefined): NewRecord {
+/** The dead-letter record for one offset, as Kafka 4.4.0 writes it. Own headers come first, so a reader of the last one gets the broker's. */
+export function deadLetterRecord(
+  letter: DeadLetter,
+  offset: Offset,
+  source: Pick<NewRecord, 'key' | 'value' | 'headers'> | undefined,
+): NewRecord {
   const context = {
     topic: letter.topic,
     partition: letter.partition,
@@ -36,5 +40,5 @@ export function deadLetterRecord(letter: DeadLetter, offset: Offset, source: Pic
     message: causeMessages[letter.cause],
   }
   const headers = Object.entries(context).map(([name, value]) => ({ key: `__dlq.errors.${name}`, value: Buffer.from(String(value)) }))
-  return { key: source?.key ?? null, value: source?.value ?? null, headers }
+  return { key: source?.key ?? null, value: source?.value ?? null, headers: [...(source?.headers ?? []), ...headers] }
 }

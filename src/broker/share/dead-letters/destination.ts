@@ -1,6 +1,7 @@
 import { type Epoch, NO_NODE, type NodeId, partitionName, type Uuid } from '../../../base/units.ts'
 import {
   acceptsDeadLetters,
+  copiesDeadLetterHeaders,
   copiesDeadLetters,
   createsDeadLetterTopics,
   deadLetterKeys as keys,
@@ -35,6 +36,7 @@ export interface Target {
   /** Lets the writer notice that an ISR below its minimum has grown. */
   readonly isrSize: number
   readonly copiesRecords: boolean
+  readonly copiesHeaders: boolean
   readonly batchBytesMax: number
 }
 
@@ -74,6 +76,7 @@ export function destinationOf(image: ClusterImage, settings: TopicSettingsCache,
     leaderEpoch: state.leaderEpoch,
     isrSize: state.isr.length,
     copiesRecords: copiesDeadLetters(group),
+    copiesHeaders: copiesDeadLetterHeaders(group),
     batchBytesMax: Math.min(maxMessageBytes, segmentBytes),
   }
 }

@@ -6,12 +6,19 @@ import { readSliceBytes, runInSlices } from '../../../log/run-in-slices.ts'
 import { WorkBudget } from '../../../protocol/compression/work-budget.ts'
 import { MalformedError } from '../../../protocol/reader.ts'
 import { batchCrcIsValid, readBatchHeader } from '../../../protocol/records/batch-header.ts'
-import { RecordCursor } from '../../../protocol/records/record-cursor.ts'
-import { recordBytesInSlices } from '../../../protocol/records/records.ts'
+import { checkedHeadersMax, RecordCursor } from '../../../protocol/records/record-cursor.ts'
+import { headersAt, type RecordHeader, recordBytesInSlices } from '../../../protocol/records/records.ts'
 
 export interface SourceRecord {
   readonly key: Buffer | null
   readonly value: Buffer | null
+  readonly headers?: readonly RecordHeader[]
+}
+
+interface IndexedRecord extends SourceRecord {
+  /** The encoded headers, which are decoded only for a dead letter. */
+  readonly headerBytes: Buffer | null
+  readonly headerCount: number
 }
 
 /** A batch may hold millions of records, so only this many offsets are indexed at a time. */
@@ -21,11 +28,13 @@ const windowOffsetsMax = 10_000
 export class SourceRecords {
   private readonly clock: Clock
   private readonly readBatch: (offset: Offset) => Promise<ReadOutcome>
-  private readonly window = new Map<Offset, SourceRecord>()
+  private readonly copiesHeaders: boolean
+  private readonly window = new Map<Offset, IndexedRecord>()
   private windowStart: Offset = 0
   private windowEnd: Offset = 0
 
-  constructor(clock: Clock, readBatch: (offset: Offset) => Promise<ReadOutcome>) {
+  constructor(clock: Clock, readBatch: (offset: Offset) => Promise<ReadOutcome>, { copiesHeaders = false } = {}) {
+    this.copiesHeaders = copiesHeaders
     this.clock = clock
     this.readBatch = readBatch
   }
@@ -37,7 +46,10 @@ export class SourceRecords {
   async at(offset: Offset): Promise<SourceRecord | undefined> {
     if (offset < this.windowStart || offset >= this.windowEnd) await this.load(offset)
     const found = this.window.get(offset)
-    return found && { key: found.key && Buffer.from(found.key), value: found.value && Buffer.from(found.value) }
+    if (found === undefined) return undefined
+    const { key, value, headerBytes, headerCount } = found
+    const headers = headerBytes && { headers: headersAt(Buffer.from(headerBytes), 0, headerCount) }
+    return { key: key && Buffer.from(key), value: value && Buffer.from(value), ...headers }
   }
 
   private async load(offset: Offset): Promise<void> {
@@ -59,8 +71,18 @@ export class SourceRecords {
       cursor.next()
       const own = header.baseOffset + cursor.offsetDelta
       if (own >= end) break
-      if (own >= offset)
-        this.window.set(own, { key: part(cursor.keyAt, cursor.keyLength), value: part(cursor.valueAt, cursor.valueLength) })
+      if (own >= offset) {
+        const { headerCount } = cursor
+        // Decoding more headers would stall the broker.
+        const hasHeaders = this.copiesHeaders && headerCount > 0 && headerCount <= checkedHeadersMax
+        const headerBytes = hasHeaders ? plain.subarray(cursor.headersAt, cursor.position) : null
+        this.window.set(own, {
+          key: part(cursor.keyAt, cursor.keyLength),
+          value: part(cursor.valueAt, cursor.valueLength),
+          headerBytes,
+          headerCount,
+        })
+      }
       if (slices.isOver) await slices.next()
     }
     this.windowEnd = end

@@ -1,0 +1,236 @@
+// Creates the dead-letter topic, then the group's settings, and the topic last. Brokers apply metadata in order, so a broker that accepts a
+// job has the settings. Each step is atomic, and a repeated call performs the missing ones.
+import { shellQuoted } from '../../base/shell-quoted.ts'
+import type { Millis } from '../../base/units.ts'
+import { deadLetterKeys, deadLetterPrefixOf } from '../../config/dead-letter-configs.ts'
+import type { ConfigLayer } from '../../config/primitives.ts'
+import { SHARE_VERSION } from '../../metadata/supported-features.ts'
+import type { AdminClient } from '../../network/client/admin-client.ts'
+import { AdminError, hasCode } from '../../network/client/admin-error.ts'
+import { alterConfigs, describeConfigs, type ResourceChanges } from '../../network/client/configs.ts'
+import { SHARE_STATE_TOPIC } from '../../protocol/internal-topics.ts'
+import { liveBrokers } from '../broker-settings.ts'
+import { counted } from '../counted.ts'
+import { type Feature, listFeatures } from '../features.ts'
+import { findGroup } from '../groups/describe-group.ts'
+import { changeConfigs } from '../propagation.ts'
+import { createTopic, type NewTopic } from '../topic-changes.ts'
+import { findTopic, type NewQueue, type Queue, queueKeys, Settings } from './queue.ts'
+
+export interface CreatedQueue extends Queue {
+  /** False if all parts existed. */
+  readonly created: boolean
+  /** The settings that the cluster does not support, each with the consequence. */
+  readonly missing: readonly { readonly setting: string; readonly message: string }[]
+}
+
+interface Setting {
+  readonly name: string
+  readonly value: string
+  /** The user has not chosen the value, so an existing queue may have another one. */
+  readonly isDefault?: boolean
+}
+
+const attemptsDefault = 5
+const backoffMsDefault: Millis = 1_000
+const keepFinishedMsDefault: Millis = 86_400_000
+/** A dead letter is not compressed, so it can be far larger than its job. This stays below the default `socket.request.max.bytes`. */
+const deadLetterBytesMin = 96 * 2 ** 20
+const deadLetterHeaderBytes = 4_096
+/** Kafka 4.4.0 writes dead letters only at this level of `share.version`. */
+const kafkaDeadLetterLevel = 2
+const racesMax = 10
+const raceBackoffMs: Millis = 200
+const stateReplicasKey = 'share.coordinator.state.topic.replication.factor'
+
+/** The keys that Kafka and earlier releases lack. A queue works without them. */
+const consequences: ReadonlyMap<string, string> = new Map([
+  [queueKeys.backoffMs, 'a failed job is retried at once'],
+  [queueKeys.maxBackoffMs, 'the back-off has no maximum of its own'],
+  [queueKeys.delayMs, 'jobs are delivered without a delay'],
+  [queueKeys.keepFinishedMs, 'finished jobs stay in the topic until you delete them'],
+  [deadLetterKeys.copyHeaders, 'a dead job loses its headers'],
+])
+
+/** Rejects without a change if the cluster refuses a setting, or if a part exists with other settings. */
+export async function createQueue(client: AdminClient, queue: NewQueue, { validateOnly = false } = {}): Promise<CreatedQueue> {
+  for (let races = 0; ; races += 1) {
+    try {
+      return await attemptCreation(client, queue, validateOnly)
+    } catch (error) {
+      // Another call, or a producer, has created a topic since the check.
+      if (!hasCode(error, 'TOPIC_ALREADY_EXISTS') || races === racesMax) throw error
+      await client.sleep(raceBackoffMs)
+    }
+  }
+}
+
+async function attemptCreation(client: AdminClient, queue: NewQueue, validateOnly: boolean): Promise<CreatedQueue> {
+  const { name, partitions, replicationFactor } = queue
+  if ((queue.backoffMs ?? 0) > (queue.maxBackoffMs ?? Infinity)) throw refusal(name, 'the back-off is longer than its maximum')
+  const share = (await listFeatures(client)).find((it) => it.name === SHARE_VERSION)
+  const broker = await checkCluster(client, name, share)
+  const topic = await existingTopic(client, name)
+  const group = await Settings.of(client, 'group', name)
+  const type = (await findGroup(client, name))?.type ?? 'share'
+  if (type !== 'share') throw refusal(name, `group ${name} is a ${type} group. Choose another name, or delete that group`)
+  const isGroupReady = Boolean(group.get(deadLetterKeys.topicName))
+  const deadLetterTopic = group.get(deadLetterKeys.topicName) || deadLetterPrefixOf(broker) + name
+  const dead = { name: deadLetterTopic === name ? `dlq.${name}` : deadLetterTopic, partitions: 1, replicationFactor }
+  const deadTopic = await existingTopic(client, dead.name)
+
+  const groupChanges = (settings: readonly Setting[]): ResourceChanges => {
+    return { type: 'group', name, changes: settings.map((it) => ({ ...it, operation: 'set' })) }
+  }
+  const validateTopic = (it: NewTopic, exists: boolean): Promise<unknown> =>
+    exists
+      ? alterConfigs(client, [{ ...groupChanges(it.configs ?? []), type: 'topic', name: it.name }], { validateOnly: true })
+      : createTopic(client, it, { validateOnly: true })
+  const missing: string[] = []
+  const wanted = settingsOf(queue, dead.name, Number(topic?.settings.get('max.message.bytes') ?? broker.get('message.max.bytes') ?? 0))
+  const main = { name, partitions, replicationFactor }
+  const configs = await supported(wanted.topic, missing, (it) => validateTopic({ ...main, configs: it }, topic !== null))
+  const groupConfigs = await supported(wanted.group, missing, (it) => alterConfigs(client, [groupChanges(it)], { validateOnly: true }))
+  await validateTopic({ ...dead, configs: wanted.dead }, deadTopic !== null)
+  if (missing.includes(queueKeys.backoffMs) && share !== undefined && share.level < Math.min(kafkaDeadLetterLevel, share.maxLevel))
+    throw refusal(name, `dead-letter topics need a higher ${SHARE_VERSION}. ${upgradeAdvice(kafkaDeadLetterLevel)}`)
+
+  const newGroupConfigs = isGroupReady ? [] : groupConfigs.filter((it) => !group.ownKeys.includes(it.name))
+  const differences = [
+    ...(topic === null ? [] : [...layoutDifferences(queue, topic), ...differencesOf('topic', name, topic.settings, configs)]),
+    ...differencesOf(
+      'group',
+      name,
+      group,
+      groupConfigs.filter((it) => !newGroupConfigs.includes(it)),
+    ),
+    ...(deadTopic === null ? [] : differencesOf('topic', dead.name, deadTopic.settings, wanted.dead)),
+  ]
+  if (differences.length > 0) throw refusal(name, `it exists in part or whole, with other settings. ${differences.join(' ')}`)
+
+  const result = {
+    name,
+    deadLetterTopic: dead.name,
+    created: topic === null || deadTopic === null || !isGroupReady,
+    missing: missing.map((setting) => ({ setting, message: `The cluster does not support ${setting}, so ${consequences.get(setting)}.` })),
+  }
+  if (validateOnly) return result
+  if (deadTopic === null) await createTopic(client, { ...dead, configs: wanted.dead })
+  if (!isGroupReady) await changeConfigs(client, groupChanges(newGroupConfigs))
+  if (topic === null) await createTopic(client, { ...main, configs })
+  return result
+}
+
+function settingsOf(queue: NewQueue, deadLetterTopic: string, jobBytesMax: number): Record<'topic' | 'group' | 'dead', Setting[]> {
+  const option = (key: keyof typeof queueKeys, fallback?: number): Setting[] => {
+    const value = queue[key] ?? fallback
+    return value === undefined ? [] : [{ name: queueKeys[key], value: String(Math.round(value)), isDefault: queue[key] === undefined }]
+  }
+  const keepsRecords = [
+    { name: 'cleanup.policy', value: 'delete' },
+    { name: 'retention.ms', value: '-1' },
+    { name: 'retention.bytes', value: '-1' },
+  ]
+  return {
+    topic: [...keepsRecords, ...option('keepFinishedMs', keepFinishedMsDefault), ...option('delayMs')],
+    group: [
+      { name: 'share.auto.offset.reset', value: 'earliest' },
+      { name: 'share.isolation.level', value: 'read_committed' },
+      { name: deadLetterKeys.topicName, value: deadLetterTopic },
+      { name: deadLetterKeys.copyRecord, value: 'true' },
+      { name: deadLetterKeys.copyHeaders, value: 'true' },
+      ...option('attempts', attemptsDefault),
+      ...option('backoffMs', Math.min(backoffMsDefault, queue.maxBackoffMs ?? Infinity)),
+      ...option('maxBackoffMs'),
+      ...option('lockDurationMs'),
+    ],
+    dead: [
+      ...keepsRecords,
+      { name: deadLetterKeys.topicEnable, value: 'true' },
+      { name: 'max.message.bytes', value: String(Math.max(deadLetterBytesMin, jobBytesMax + deadLetterHeaderBytes)), isDefault: true },
+    ],
+  }
+}
+
+/** Returns the settings that the cluster accepts, and adds the other optional ones to `missing`. */
+async function supported(
+  settings: readonly Setting[],
+  missing: string[],
+  validate: (settings: readonly Setting[]) => Promise<unknown>,
+): Promise<readonly Setting[]> {
+  try {
+    await validate(settings)
+    return settings
+  } catch (error) {
+    if (!hasCode(error, 'INVALID_CONFIG')) throw error
+    const refused = settings.find((it) => error.message.includes(it.name))
+    if (refused === undefined) throw error
+    if (!/Unknown \w+ config name|Cannot set /.test(error.message)) throw new AdminError(error.code, error.message + limitAdvice(refused))
+    if (!consequences.has(refused.name))
+      throw new AdminError(error.code, `${error.message} A queue needs Odradek, or Kafka 4.4 or later, on every node.`)
+    missing.push(refused.name)
+    return supported(
+      settings.filter((it) => it !== refused),
+      missing,
+      validate,
+    )
+  }
+}
+
+function limitAdvice({ name }: Setting): string {
+  const bounds = (key: string): string => ` The brokers' group.share.min.${key} and group.share.max.${key} set the range`
+  if (name === queueKeys.attempts)
+    return `${bounds('delivery.count.limit')}, within 2 to 25. To run a job only once, reject it when it fails.`
+  return name === queueKeys.lockDurationMs ? `${bounds('record.lock.duration.ms')}.` : ''
+}
+
+/** Returns a broker's settings; none if the user may not describe them. */
+async function checkCluster(client: AdminClient, name: string, share: Feature | undefined): Promise<ConfigLayer> {
+  if (share === undefined) throw refusal(name, 'the cluster has no share groups. A queue needs Odradek, or Kafka 4.4 or later')
+  if (share.level < 1) throw refusal(name, `share groups are disabled. ${upgradeAdvice(share.maxLevel)}`)
+  const brokers = await liveBrokers(client)
+  const keys = [deadLetterKeys.namePrefix, stateReplicasKey, 'message.max.bytes']
+  const describe = (id: number) => describeConfigs(client, [{ type: 'broker', name: String(id) }], { keys, ignoreForbidden: true })
+  // A broker that has just died is still listed.
+  const described = await Promise.any(brokers.map(describe)).catch((error: AggregateError) => Promise.reject(error.errors[0] as Error))
+  const settings = new Map(described.flatMap((it) => it.configs).map((it) => [it.name, it.value ?? '']))
+  const replicas = Number(settings.get(stateReplicasKey) ?? 1)
+  if (replicas > brokers.length && (await client.metadata([SHARE_STATE_TOPIC])).topics[0]?.partitions.length === 0) {
+    const reason = `${stateReplicasKey} is ${replicas}, but the cluster has ${counted(brokers.length, 'live broker')}`
+    throw refusal(name, `${reason}. Start more brokers, or lower that setting and share.coordinator.state.topic.min.isr`)
+  }
+  return settings
+}
+
+async function existingTopic(client: AdminClient, name: string) {
+  const topic = await findTopic(client, name)
+  if (topic === null) return null
+  const settings = await Settings.of(client, 'topic', name)
+  return { partitions: topic.partitions.length, replicationFactor: topic.partitions[0]?.replicas.length, settings }
+}
+
+function layoutDifferences(wanted: NewQueue, topic: Pick<NewQueue, 'partitions' | 'replicationFactor'>): string[] {
+  const labels = [
+    ['partitions', 'partition count'],
+    ['replicationFactor', 'replication factor'],
+  ] as const
+  return labels
+    .filter(([key]) => (wanted[key] ?? topic[key]) !== topic[key])
+    .map(([key, label]) => `Topic ${wanted.name} has ${label} ${topic[key]}, not ${wanted[key]}.`)
+}
+
+function differencesOf(type: 'topic' | 'group', name: string, actual: Settings, wanted: readonly Setting[]): string[] {
+  const differing = wanted.filter((it) => actual.get(it.name) !== it.value && !(it.isDefault === true && actual.ownKeys.includes(it.name)))
+  if (differing.length === 0) return []
+  const values = differing.map((it) => `${it.name}=${actual.get(it.name) ?? ''} instead of ${it.value}`)
+  const command = ['odradek config set', `--${type}`, shellQuoted(name), ...differing.map((it) => `${it.name}=${it.value}`)].join(' ')
+  return [`${type === 'topic' ? 'Topic' : 'Group'} ${name} has ${values.join(', ')}; to change that, run "${command}".`]
+}
+
+function upgradeAdvice(level: number): string {
+  return `Run "odradek feature upgrade --feature ${SHARE_VERSION}=${level}"`
+}
+
+function refusal(name: string, reason: string): AdminError {
+  return new AdminError('INVALID_CONFIG', `Cannot create queue ${name}: ${reason.replace(/\.$/, '')}.`)
+}

@@ -1,0 +1,45 @@
+import type { AdminClient } from '../../network/client/admin-client.ts'
+import { AdminError, hasCode } from '../../network/client/admin-error.ts'
+import { deleteGroup } from '../groups/delete-group.ts'
+import { findGroup } from '../groups/describe-group.ts'
+import { listGroups } from '../groups/list-groups.ts'
+import { changeConfigs } from '../propagation.ts'
+import { deleteTopic } from '../topic-changes.ts'
+import { describeTopics, type TopicDescription } from '../topics.ts'
+import { retryGroupsOf } from './dead-jobs.ts'
+import { findQueue, findTopic, type Queue, withDeadLetterTopics } from './queue.ts'
+
+export interface QueueDeletion extends Queue {
+  /** Omits a dead-letter topic that other groups may use. */
+  readonly topics: readonly TopicDescription[]
+  readonly groupIds: readonly string[]
+  readonly groupKeys: readonly string[]
+}
+
+/** Changes nothing. Rejects if the queue has workers. */
+export async function planQueueDeletion(client: AdminClient, name: string): Promise<QueueDeletion> {
+  const { deadLetterTopic, group } = await findQueue(client, name)
+  const groups = (await Promise.all([name, ...retryGroupsOf(name)].map((it) => findGroup(client, it)))).filter((it) => it !== null)
+  const active = groups.find((it) => it.members.length > 0)
+  if (active !== undefined)
+    throw new AdminError('NON_EMPTY_GROUP', `Cannot delete queue ${name}: group ${active.groupId} has members. Stop its workers first.`)
+  const names = (await describeTopics(client, null)).map((it) => it.name)
+  const users = await withDeadLetterTopics(client, [...new Set([...names, ...(await listGroups(client)).map((it) => it.groupId)])])
+  // The user may be unable to see the other groups, so the topic's name counts too.
+  const isShared = !deadLetterTopic.endsWith(name) || users.some((it) => it.name !== name && it.deadLetterTopic === deadLetterTopic)
+  const topics = await Promise.all((isShared ? [name] : [name, deadLetterTopic]).map((it) => findTopic(client, it)))
+  const groupIds = groups.map((it) => it.groupId)
+  return { name, deadLetterTopic, topics: topics.filter((it) => it !== null), groupIds, groupKeys: group.ownKeys }
+}
+
+/** The group's settings go last, so that a repeated call finds the rest of an interrupted one. */
+export async function deleteQueue(client: AdminClient, { name, topics, groupIds, groupKeys }: QueueDeletion): Promise<void> {
+  for (const topic of topics) await deleteTopic(client, topic)
+  for (const groupId of groupIds) {
+    await deleteGroup(client, groupId).catch((error: unknown) => {
+      // A group without members may go with its last offsets.
+      if (!hasCode(error, 'GROUP_ID_NOT_FOUND')) throw error
+    })
+  }
+  await changeConfigs(client, { type: 'group', name, changes: groupKeys.map((key) => ({ name: key, operation: 'delete' })) })
+}

@@ -1,0 +1,95 @@
+// A queue is a topic and a share group of the same name, where the group has a dead-letter topic. It has no state beyond their settings.
+import type { Millis } from '../../base/units.ts'
+import { deadLetterKeys } from '../../config/dead-letter-configs.ts'
+import type { AdminClient } from '../../network/client/admin-client.ts'
+import { AdminError, hasCode } from '../../network/client/admin-error.ts'
+import { type ConfigEntry, type ConfigResource, describeConfigs, ownSource } from '../../network/client/configs.ts'
+import { describeTopic, describeTopics, type TopicDescription } from '../topics.ts'
+
+export interface Queue {
+  readonly name: string
+  readonly deadLetterTopic: string
+}
+
+export interface QueueOptions {
+  readonly attempts?: number | undefined
+  readonly backoffMs?: Millis | undefined
+  readonly maxBackoffMs?: Millis | undefined
+  readonly delayMs?: Millis | undefined
+  readonly lockDurationMs?: Millis | undefined
+  readonly keepFinishedMs?: Millis | undefined
+}
+
+export interface NewQueue extends QueueOptions {
+  readonly name: string
+  readonly partitions?: number | undefined
+  readonly replicationFactor?: number | undefined
+}
+
+/** The configuration key of each option. */
+export const queueKeys = {
+  attempts: 'share.delivery.count.limit',
+  backoffMs: 'odradek.share.retry.backoff.ms',
+  maxBackoffMs: 'odradek.share.retry.backoff.max.ms',
+  delayMs: 'odradek.share.delivery.delay.ms',
+  lockDurationMs: 'share.record.lock.duration.ms',
+  keepFinishedMs: 'odradek.share.finished.retention.ms',
+} as const satisfies Record<keyof QueueOptions, string>
+
+/** The effective configuration of a topic or group. */
+export class Settings {
+  private readonly resource: ConfigResource
+  private readonly entries: readonly ConfigEntry[]
+
+  private constructor(resource: ConfigResource, entries: readonly ConfigEntry[]) {
+    this.resource = resource
+    this.entries = entries
+  }
+
+  static async of(client: AdminClient, type: 'topic' | 'group', name: string): Promise<Settings> {
+    const described = await describeConfigs(client, [{ type, name }])
+    return new Settings({ type, name }, described[0]?.configs ?? [])
+  }
+
+  /** Null if the cluster does not report the key. */
+  get(key: string): string | null {
+    return this.entries.find((it) => it.name === key)?.value ?? null
+  }
+
+  /** The keys that are set on the resource itself. */
+  get ownKeys(): string[] {
+    return this.entries.filter((it) => it.source === ownSource(this.resource)).map((it) => it.name)
+  }
+}
+
+/** Those of the groups that have a dead-letter topic, and whose configuration the user may describe. */
+export async function withDeadLetterTopics(client: AdminClient, groupIds: readonly string[]): Promise<Queue[]> {
+  const resources = groupIds.map((name) => ({ type: 'group', name }) as const)
+  const groups = await describeConfigs(client, resources, { keys: [deadLetterKeys.topicName], ignoreForbidden: true })
+  return groups.flatMap(({ name, configs }) => (configs[0]?.value ? [{ name, deadLetterTopic: configs[0].value }] : []))
+}
+
+/** Ordered by name. */
+export async function findQueues(client: AdminClient): Promise<Queue[]> {
+  const topics = await describeTopics(client, null)
+  return withDeadLetterTopics(
+    client,
+    topics.filter((it) => !it.isInternal).map((it) => it.name),
+  )
+}
+
+/** Also finds a queue without topics, whose creation or deletion was interrupted. */
+export async function findQueue(client: AdminClient, name: string): Promise<Queue & { readonly group: Settings }> {
+  const group = await Settings.of(client, 'group', name)
+  const deadLetterTopic = group.get(deadLetterKeys.topicName)
+  if (deadLetterTopic) return { name, deadLetterTopic, group }
+  throw new AdminError('RESOURCE_NOT_FOUND', `Queue ${name} does not exist: group ${name} has no ${deadLetterKeys.topicName}.`)
+}
+
+/** Null if the topic does not exist. */
+export function findTopic(client: AdminClient, name: string): Promise<TopicDescription | null> {
+  return describeTopic(client, name).catch((error: unknown) => {
+    if (!hasCode(error, 'UNKNOWN_TOPIC_OR_PARTITION')) throw error
+    return null
+  })
+}

@@ -1,0 +1,162 @@
+// Sends dead jobs to their queue again. A transaction sends some jobs and commits the offset after their dead letters, so an interruption
+// neither loses nor repeats a job. All runs have one transactional id: a new run ends the open transaction of an earlier one, and fences it.
+import { crc32c } from '../../protocol/records/crc32c.ts'
+import { OdradekError } from '../../base/odradek-error.ts'
+import type { Millis, Offset, TopicPartition } from '../../base/units.ts'
+import { AdminClient } from '../../network/client/admin-client.ts'
+import { AdminError, type AdminErrorCode } from '../../network/client/admin-error.ts'
+import { ClusterView } from '../../network/client/records/cluster-view.ts'
+import { Fetcher } from '../../network/client/records/fetcher.ts'
+import type { ResolvedPosition } from '../../network/client/records/positions.ts'
+import { type ConsumedRecord, contentBytes, type RecordToProduce } from '../../network/client/records/topic-record.ts'
+import { TransactionalProducer } from '../../network/client/records/transactional-producer.ts'
+import { counted } from '../counted.ts'
+import { deleteRecords } from '../records/delete-records.ts'
+import { describeTopic } from '../topics.ts'
+import { countOf, deadRanges, keepOffset, retryIdOf } from './dead-jobs.ts'
+import { findQueue, type Queue } from './queue.ts'
+
+export interface RetriedQueue extends Queue {
+  readonly retried: number
+  /** Dead letters of other groups or topics. They stay in the dead-letter topic. */
+  readonly foreign: number
+  /** Dead letters without a copy of their job. They stay too. */
+  readonly withoutCopy: number
+}
+
+export interface RetryOptions {
+  readonly onProgress?: (retried: number, total: number) => void
+}
+
+const headerPrefix = '__dlq.errors.'
+const transactionJobsMax = 5_000
+const transactionBytesMax = 8 * 2 ** 20
+/** The open transaction of a killed run delays the later jobs of its partitions for this long, unless another run ends it. */
+const transactionTimeoutMs: Millis = 20_000
+/** The two dead letters of one job are close together, so this many recent ones are compared. */
+const recentLettersMax = 100_000
+const fencedCodes: readonly string[] = ['PRODUCER_FENCED', 'INVALID_PRODUCER_EPOCH']
+
+/** Stops at the end offsets that it sees at its start, so a job that dies again is not retried twice. */
+export async function retryQueue(client: AdminClient, name: string, { onProgress }: RetryOptions = {}): Promise<RetriedQueue> {
+  const { deadLetterTopic } = await findQueue(client, name)
+  const partitionCount = (await describeTopic(client, name)).partitions.length
+  // A cancelled run still ends its transaction.
+  const { signal: _signal, ...options } = client.options
+  const writer = new AdminClient(client.ports, options)
+  const producer = new TransactionalProducer(new ClusterView(writer), {
+    transactionalId: retryIdOf(name),
+    transactionTimeoutMs,
+    sendTimeoutMs: transactionTimeoutMs,
+    createsTopics: false,
+  })
+  const run = new RetryRun(client, producer, { name, deadLetterTopic }, partitionCount)
+  try {
+    await run.retryAll(onProgress)
+    return { name, deadLetterTopic, ...run.counts }
+  } catch (error) {
+    if (!(error instanceof OdradekError)) throw error
+    const code = error.code as AdminErrorCode
+    const reason = fencedCodes.includes(code) ? 'Another retry has taken over, or the transaction has timed out.' : error.message
+    const advice =
+      code === 'MESSAGE_TOO_LARGE' ? `Raise the max.message.bytes of topic ${name}, and retry again` : 'It is safe to retry again'
+    throw new AdminError(code, `The retry of queue ${name} stopped after ${counted(run.counts.retried, 'job')}. ${reason} ${advice}.`)
+  } finally {
+    await producer.abort()
+    producer.close()
+    writer.close()
+  }
+}
+
+class RetryRun {
+  readonly counts = { retried: 0, foreign: 0, withoutCopy: 0 }
+  private readonly client: AdminClient
+  private readonly producer: TransactionalProducer
+  private readonly queue: Queue
+  private readonly partitionCount: number
+
+  constructor(client: AdminClient, producer: TransactionalProducer, queue: Queue, partitionCount: number) {
+    this.client = client
+    this.producer = producer
+    this.queue = queue
+    this.partitionCount = partitionCount
+  }
+
+  async retryAll(onProgress: RetryOptions['onProgress']): Promise<void> {
+    if ((await deadRanges(this.client, this.queue)).every((it) => it.logStartOffset >= it.endOffset)) return
+    // The offsets are final only after earlier runs are fenced.
+    await this.producer.begin()
+    await this.producer.abort()
+    const ranges = await deadRanges(this.client, this.queue, { requireStable: true })
+    for (const range of ranges) await this.retryPartition(range, () => onProgress?.(this.counts.retried, countOf(ranges)))
+  }
+
+  /** Reads from the log start, because earlier records may be duplicated later, or may have to stay. */
+  private async retryPartition(range: ResolvedPosition, onCommit: () => void): Promise<void> {
+    const { client, queue } = this
+    const recent = new RecentKeys()
+    let deletableEnd = range.endOffset
+    let jobs: RecordToProduce[] = []
+    let bytes = 0
+    const fetcher = new Fetcher(client, [{ ...range, offset: range.logStartOffset }], { toEnd: true, readCommitted: true })
+    for await (const { records } of fetcher.pages()) {
+      for (const record of records) {
+        const letter = this.read(record)
+        if (typeof letter === 'string') {
+          this.counts[letter] += 1
+          deletableEnd = Math.min(deletableEnd, record.offset)
+        } else if (recent.add(letter.identity) && record.offset >= range.offset) {
+          jobs.push(letter.job)
+          bytes += contentBytes(letter.job)
+          if (jobs.length < transactionJobsMax && bytes < transactionBytesMax) continue
+          await this.commit(jobs, range, record.offset + 1)
+          onCommit()
+          await keepOffset(client, queue.name, range, record.offset + 1)
+          jobs = []
+          bytes = 0
+        }
+      }
+    }
+    if (range.offset < range.endOffset) await this.commit(jobs, range, range.endOffset)
+    onCommit()
+    if (deletableEnd < range.endOffset) await keepOffset(client, queue.name, range, range.endOffset)
+    await deleteRecords(client, [{ ...range, offset: deletableEnd }]).catch(async (error: unknown) => {
+      await keepOffset(client, queue.name, range, range.endOffset)
+      throw error
+    })
+  }
+
+  private async commit(jobs: readonly RecordToProduce[], { topic, partition }: TopicPartition, offset: Offset): Promise<void> {
+    const { producer, queue } = this
+    await producer.begin()
+    await producer.sendAll(queue.name, jobs)
+    await producer.sendOffsets({ groupId: retryIdOf(queue.name), memberId: '', memberEpoch: -1 }, [{ topic, partition, offset }])
+    await producer.commit()
+    this.counts.retried += jobs.length
+  }
+
+  private read({ key, value, headers }: ConsumedRecord): { job: RecordToProduce; identity: string } | 'foreign' | 'withoutCopy' {
+    const context = (field: string) => headers.findLast((it) => it.key.toString() === headerPrefix + field)?.value?.toString()
+    if (context('group') !== this.queue.name || context('topic') !== this.queue.name) return 'foreign'
+    const own = headers.filter((it) => !it.key.toString().startsWith(headerPrefix))
+    if (key === null && value === null && own.length === 0) return 'withoutCopy'
+    const partition = Number(context('partition'))
+    // The checksums distinguish the jobs that a recreated topic has at the same offset.
+    const identity = [partition, context('offset'), ...[key, value].map((it) => it && crc32c(it))].join()
+    return { job: { key, value, headers: own, partition: partition < this.partitionCount ? partition : undefined }, identity }
+  }
+}
+
+/** Holds at least the latest `recentLettersMax` keys. */
+class RecentKeys {
+  private current = new Set<string>()
+  private previous = new Set<string>()
+
+  /** Returns false if the key is present. */
+  add(key: string): boolean {
+    if (this.current.has(key) || this.previous.has(key)) return false
+    if (this.current.size === recentLettersMax) [this.previous, this.current] = [this.current, new Set()]
+    this.current.add(key)
+    return true
+  }
+}

@@ -1,0 +1,144 @@
+import { countTopicLoss, recountDeleted } from '../../admin/loss/topic-loss.ts'
+import { createQueue } from '../../admin/queues/create-queue.ts'
+import { countOf, deadRanges } from '../../admin/queues/dead-jobs.ts'
+import { deleteQueue, planQueueDeletion } from '../../admin/queues/delete-queue.ts'
+import { describeQueue, listQueues, type QueueSummary } from '../../admin/queues/describe-queue.ts'
+import { findQueue, findQueues } from '../../admin/queues/queue.ts'
+import { retryQueue } from '../../admin/queues/retry-queue.ts'
+import type { Millis } from '../../base/units.ts'
+import { confirmLoss, noteFinalLoss } from './confirm-loss.ts'
+import type { Context } from './context.ts'
+import { counted, table } from './output.ts'
+
+export interface DryRunFlags {
+  readonly dryRun: boolean
+}
+
+export interface CreateFlags extends DryRunFlags {
+  readonly attempts?: number
+  readonly backoff?: Millis
+  readonly maxBackoff?: Millis
+  readonly delay?: Millis
+  readonly lockDuration?: Millis
+  readonly keepFinished?: Millis
+  readonly partitions?: number
+  readonly replicationFactor?: number
+}
+
+export async function create(context: Context, name: string, flags: CreateFlags): Promise<void> {
+  const { attempts, partitions, replicationFactor, dryRun } = flags
+  const times = {
+    backoffMs: flags.backoff,
+    maxBackoffMs: flags.maxBackoff,
+    delayMs: flags.delay,
+    lockDurationMs: flags.lockDuration,
+    keepFinishedMs: flags.keepFinished,
+  }
+  const queue = await createQueue(context.client, { name, attempts, partitions, replicationFactor, ...times }, { validateOnly: dryRun })
+  for (const { message } of queue.missing) context.note(`Warning: ${message}`)
+  context.print({ ...queue, created: queue.created && !dryRun }, () => [
+    queue.created
+      ? `${dryRun ? 'Would create' : 'Created'} queue ${name}, with dead-letter topic ${queue.deadLetterTopic}.`
+      : `Queue ${name} already exists.`,
+  ])
+}
+
+export async function list(context: Context): Promise<void> {
+  if (context.flags.output === 'name') {
+    const names = (await findQueues(context.client)).map((it) => it.name)
+    return context.print(names, () => names)
+  }
+  const queues = await listQueues(context.client)
+  context.print(queues, () =>
+    table(
+      ['NAME', 'WAITING', 'DELAYED', 'RUNNING', 'DEAD', 'OLDEST', 'WORKERS'],
+      queues.map((it) => [it.name, it.waiting, it.delayed, it.running, it.dead, ageOf(it), it.workers]),
+    ),
+  )
+}
+
+export async function describe(context: Context, name: string): Promise<void> {
+  const queue = await describeQueue(context.client, name)
+  const { settings, archiving, lost, deadLetterTopic } = queue
+  const bounded = (count: number | null) => (count && !queue.isExact ? `up to ${count}` : count)
+  context.print(queue, () => [
+    ...table(
+      [],
+      [
+        ['Queue:', name],
+        ['Waiting:', bounded(queue.waiting)],
+        ['Delayed:', bounded(queue.delayed)],
+        ['Running:', queue.running],
+        ['Dead:', queue.dead],
+        ['Oldest job:', ageOf(queue)],
+        ['Workers:', queue.workers],
+        ['Partitions:', queue.partitions],
+        ['Attempts:', settings.attempts],
+        ['Back-off:', durationText(settings.backoffMs)],
+        ['Max back-off:', durationText(settings.maxBackoffMs)],
+        ['Delay:', durationText(settings.delayMs)],
+        ['Lock duration:', durationText(settings.lockDurationMs)],
+        ['Keep finished:', durationText(settings.keepFinishedMs)],
+        ['Dead-letter topic:', deadLetterTopic],
+      ],
+    ),
+    ...(archiving ? [`Not yet written to ${deadLetterTopic}: ${counted(archiving, 'dead job')}.`] : []),
+    ...(lost ? [`Warning: retention or a deletion of records has removed up to ${counted(lost, 'unfinished job')}.`] : []),
+  ])
+}
+
+export async function retry(context: Context, name: string, { dryRun }: DryRunFlags): Promise<void> {
+  const { client } = context
+  if (dryRun) {
+    const dead = countOf(await deadRanges(client, await findQueue(client, name)))
+    return context.print({ name, dead, retried: 0 }, () => [`Would retry up to ${counted(dead, 'dead job')} of queue ${name}.`])
+  }
+  const onProgress = (retried: number, total: number): void => {
+    if (retried < total) context.progress(`Retried ${retried} of up to ${counted(total, 'dead job')}.`)
+  }
+  const result = await retryQueue(client, name, { onProgress })
+  const { deadLetterTopic, withoutCopy, foreign } = result
+  if (foreign > 0) context.note(`Left ${counted(foreign, 'record')} of other groups or topics in ${deadLetterTopic}.`)
+  if (withoutCopy > 0) {
+    context.note(`Warning: cannot retry ${counted(withoutCopy, 'dead letter')} without a copy of the job.`)
+    context.note(
+      `Their headers have the jobs' offsets: ${context.commandLine('consume', deadLetterTopic, '--from', 'start', '-o', 'json')}`,
+    )
+  }
+  context.print(result, () => [`Retried ${counted(result.retried, 'dead job')} of queue ${name}.`])
+}
+
+export async function remove(context: Context, name: string, { dryRun }: DryRunFlags): Promise<void> {
+  const { client } = context
+  const plan = await planQueueDeletion(client, name)
+  const topics = plan.topics.map((it) => it.name)
+  const question = `Delete queue ${name} with all its jobs?`
+  let loss = await confirmLoss(context, () => countTopicLoss(client, plan.topics), { question, dryRun })
+  if (!dryRun) {
+    await deleteQueue(client, plan)
+    loss = noteFinalLoss(context, loss, await recountDeleted(client, plan.topics, loss))
+  }
+  context.print({ name, topics, deleted: !dryRun, loss }, () => [
+    `${dryRun ? 'Would delete' : 'Deleted'} queue ${name}${topics.length === 0 ? '' : ` (topics: ${topics.join(', ')})`}.`,
+  ])
+}
+
+const units = [
+  ['d', 86_400_000],
+  ['h', 3_600_000],
+  ['m', 60_000],
+  ['s', 1_000],
+] as const
+
+/** In the largest unit that is exact, as the options take it. */
+function durationText(ms: Millis | null): string | null {
+  if (ms === null) return null
+  const [unit, size] = units.find((it) => ms > 0 && ms % it[1] === 0) ?? ['ms', 1]
+  return `${ms / size}${unit}`
+}
+
+function ageOf({ oldestAgeMs: ms }: QueueSummary): string | null {
+  if (ms === null) return null
+  const [unit, size] = units.find((it) => ms >= 2 * it[1]) ?? ['ms', 1]
+  return `${Math.floor(ms / size)}${unit}`
+}

@@ -1,0 +1,47 @@
+import type { Command } from 'commander'
+import { ranges } from '../../admin/arguments/values.ts'
+import { integerParser, parseDurationOrZero } from '../option-parsers.ts'
+import { clusterCommand, dryRunOption, type Run, yesOption } from './command.ts'
+import type { CreateFlags, DryRunFlags } from './queue-actions.ts'
+
+const actions = () => import('./queue-actions.ts')
+
+export function addQueueCommands(program: Command, run: Run): void {
+  const queue = program.command('queue').description('create, list, describe and delete work queues, and retry their dead jobs')
+
+  clusterCommand(queue, 'create', 'create a topic, a share group and a dead-letter topic; safe to repeat')
+    .argument('<name>', 'name of the new queue, and of its topic and group')
+    .option('--attempts <n>', 'deliveries of a job before it is dead (default: 5)', integerParser(...ranges.attempts))
+    .option('--backoff <duration>', 'pause before the second attempt, which doubles with each one (default: 1s)', parseDurationOrZero)
+    .option('--max-backoff <duration>', 'longest pause between two attempts (default: 15m)', parseDurationOrZero)
+    .option('--delay <duration>', 'time from the sending of each job to its first attempt (default: none)', parseDurationOrZero)
+    .option('--lock-duration <duration>', 'time after which the job of a silent worker goes to another one', parseDurationOrZero)
+    .option('--keep-finished <duration>', 'age at which finished jobs are deleted (default: 1d)', parseDurationOrZero)
+    .option('-p, --partitions <n>', "number of partitions (default: the brokers' num.partitions)", integerParser(...ranges.partitionCount))
+    .option(
+      '-r, --replication-factor <n>',
+      "replicas of each partition (default: the brokers' default.replication.factor)",
+      integerParser(...ranges.replicationFactor),
+    )
+    .addOption(dryRunOption())
+    .action((name: string, flags: CreateFlags, command: Command) => run(command, async (it) => (await actions()).create(it, name, flags)))
+
+  clusterCommand(queue, 'list', 'list the queues with their counts', ['table', 'json', 'name']).action(
+    (_flags: unknown, command: Command) => run(command, async (it) => (await actions()).list(it)),
+  )
+
+  clusterCommand(queue, 'describe', "count a queue's waiting, delayed, running and dead jobs, and show its settings")
+    .argument('<queue>', 'name of the queue')
+    .action((name: string, _flags: unknown, command: Command) => run(command, async (it) => (await actions()).describe(it, name)))
+
+  clusterCommand(queue, 'retry', 'send the dead jobs to the queue again; safe to interrupt and to repeat')
+    .argument('<queue>', 'name of the queue')
+    .addOption(dryRunOption())
+    .action((name: string, flags: DryRunFlags, command: Command) => run(command, async (it) => (await actions()).retry(it, name, flags)))
+
+  clusterCommand(queue, 'delete', 'delete a queue that has no workers, with all its jobs; asks first')
+    .argument('<queue>', 'name of the queue')
+    .addOption(dryRunOption())
+    .addOption(yesOption())
+    .action((name: string, flags: DryRunFlags, command: Command) => run(command, async (it) => (await actions()).remove(it, name, flags)))
+}

@@ -1,0 +1,31 @@
+// @tier integration
+// @seconds 4
+// The console's list of queues, and its retry of dead jobs.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { startCluster } from '../../../dist/testing/index.js'
+import { assertNoSidewaysScroll, startBrowser, withoutChromium } from '../../rig/browser.mjs'
+
+test('shows the counts of a queue, and retries its dead jobs after a confirmation', { skip: withoutChromium }, async (t) => {
+  const [browser, cluster] = await Promise.all([startBrowser(), startCluster({ console: true, queues: { jobs: {}, mail: {} } })])
+  const context = { topic: 'jobs', partition: '0', offset: '0', group: 'jobs' }
+  const headers = Object.fromEntries(Object.entries(context).map(([name, value]) => [`__dlq.errors.${name}`, value]))
+  try {
+    await cluster.produce('jobs', [{ value: 'a' }, { value: 'b' }])
+    await cluster.produce('dlq.jobs', [{ value: 'dead', headers }])
+    const page = await browser.open(t, new URL('/queues', cluster.consoleUrl).href)
+    await page
+      .getByRole('row', { name: /^jobs 2 0 0 1 / })
+      .getByRole('button', { name: 'Retry dead jobs' })
+      .click()
+    await page.getByText(/^odradek queue retry jobs/).waitFor()
+    assert.equal((await cluster.records('jobs')).length, 2)
+    await page.getByRole('button', { name: 'Retry the jobs' }).click()
+    await page.getByText('Retried 1 dead job of jobs.').waitFor()
+    await page.getByRole('row', { name: /^jobs \d 0 0 0 / }).waitFor()
+    await assertNoSidewaysScroll(page)
+    await page.close()
+  } finally {
+    t.after(() => Promise.all([browser.stop(), cluster.stop()]))
+  }
+})

@@ -1,0 +1,113 @@
+// @tier integration
+// @seconds 4
+// The queue commands and their counterparts in the Node API. The tests write the dead letters themselves.
+import assert from 'node:assert/strict'
+import { after, test } from 'node:test'
+import { connectAdmin } from '../../dist/api/index.js'
+import { connect } from '../../dist/client/node/index.js'
+import { startCluster } from '../../dist/testing/index.js'
+import { cliFor } from '../rig/cli.mjs'
+import { until } from '../rig/processes.mjs'
+
+const cluster = await startCluster({ brokers: 3, queues: { mail: { attempts: 3, backoff: '2s', delay: '1h', partitions: 2 } } })
+const { bootstrapServers } = cluster
+const [admin, client] = await Promise.all([connectAdmin({ bootstrapServers }), connect({ bootstrapServers })])
+const cli = cliFor(bootstrapServers)
+after(() => Promise.all([admin.close(), client.close()]).then(() => cluster.stop()))
+
+const topicNames = async () => (await admin.listTopics()).map((it) => it.name)
+
+function deadLetter(queue, offset, record, group = queue) {
+  const context = Object.entries({ topic: queue, partition: 0, offset, group }).map(([name, it]) => [`__dlq.errors.${name}`, String(it)])
+  return { value: null, ...record, headers: { ...record.headers, ...Object.fromEntries(context) } }
+}
+
+test('startCluster creates a queue, whose jobs are counted', async () => {
+  await client.send('mail', [{ value: 'a' }, { value: 'b' }])
+  const { waiting, delayed, running, dead, workers, oldestAgeMs, settings } = await admin.describeQueue('mail')
+  assert.deepEqual([waiting, delayed, running, dead, workers, typeof oldestAgeMs], [0, 2, 0, 0, 0, 'number'])
+  assert.deepEqual(settings, {
+    attempts: 3,
+    backoffMs: 2_000,
+    maxBackoffMs: 900_000,
+    delayMs: 3_600_000,
+    lockDurationMs: 30_000,
+    keepFinishedMs: 86_400_000,
+  })
+  assert.match(await cli.ok('queue list'), /^mail +0 +2 +0 +0 +\d+\w+ +0$/m)
+  assert.match(await cli.ok('queue describe mail'), /^Back-off: +2s$/m)
+  await assert.rejects(admin.describeQueue('dlq.mail'), { code: 'RESOURCE_NOT_FOUND' })
+})
+
+test('create can be repeated, run twice at once, and completes an interrupted run', async () => {
+  const create = 'queue create jobs --attempts 5 --backoff 1s'
+  assert.match(await cli.ok(`${create} --dry-run`), /^Would create queue jobs/)
+  assert.ok(!(await topicNames()).includes('dlq.jobs'))
+  await Promise.all([cli.ok(create), cli.ok(create)])
+  assert.equal(await cli.ok(create), 'Queue jobs already exists.\n')
+  await admin.deleteTopic('jobs')
+  assert.equal(await cli.ok(create), 'Created queue jobs, with dead-letter topic dlq.jobs.\n')
+  assert.equal((await admin.createQueue('mail')).created, false)
+})
+
+test('create refuses other settings and values beyond the limits, and changes nothing', async () => {
+  await admin.createTopic('plain')
+  await admin.resetOffsets('readers', { to: 'start', topics: ['plain'] })
+  const before = await topicNames()
+  const refuses = (name, options, message) => assert.rejects(admin.createQueue(name, options), { code: 'INVALID_CONFIG', message })
+  await refuses(
+    'mail',
+    { attempts: 4, partitions: 3 },
+    /partition count 2, not 3\. Group mail has share.delivery.count.limit=3 instead of 4/,
+  )
+  await refuses('plain', {}, /Topic plain has retention.ms=604800000 instead of -1.* "odradek config set --topic plain retention.ms=-1 /)
+  await refuses('readers', {}, /group readers is a classic group/)
+  await refuses('new', { attempts: 1 }, /at least 2.* reject it/)
+  await refuses('new', { attempts: 25 }, /range 2 to 10 .* group.share.max.delivery.count.limit/)
+  await refuses('new', { lockDuration: '1h' }, /group.share.max.record.lock.duration.ms/)
+  await assert.rejects(admin.createQueue('x'.repeat(248)), { code: 'INVALID_TOPIC_EXCEPTION' })
+  await assert.rejects(admin.createQueue('new', { backof: 1 }), { code: 'INVALID_ARGUMENT', message: /Did you mean "backoff"/ })
+  assert.deepEqual(await topicNames(), before)
+})
+
+test('retry sends each own job once, and leaves the other records', async () => {
+  await admin.createQueue('mixed')
+  const first = deadLetter('mixed', 0, { key: 'k', value: 'first', headers: { trace: 't' } })
+  const others = [deadLetter('mixed', 1, { value: 'foreign' }, 'other'), deadLetter('mixed', 2, {})]
+  await client.send('dlq.mixed', [first, first, ...others, deadLetter('mixed', 3, { value: 'last' })])
+  assert.match(await cli.ok('queue retry mixed --dry-run'), /^Would retry up to 5 dead jobs/)
+  const { stdout, stderr } = await cli.run('queue retry mixed')
+  assert.equal(stdout, 'Retried 2 dead jobs of queue mixed.\n')
+  assert.match(stderr, /Left 1 record of other groups .*\nWarning: cannot retry 1 dead letter without a copy/)
+  assert.equal((await admin.describeQueue('mixed')).dead, 0)
+  assert.deepEqual(
+    (await cluster.records('dlq.mixed')).map((it) => it.offset),
+    [2, 3, 4],
+  )
+
+  // The group's offsets expire in the same way.
+  await until('the transaction has completed', () => admin.deleteGroup('mixed.retry').then(() => true))
+  assert.equal((await admin.retryQueue('mixed')).retried, 0)
+  const jobs = (await cluster.records('mixed')).map((it) => [it.key?.toString(), String(it.value), it.headers.map(({ key }) => key)])
+  assert.deepEqual(jobs, [
+    ['k', 'first', ['trace']],
+    [undefined, 'last', []],
+  ])
+})
+
+test('delete asks, removes all parts, and spares a shared dead-letter topic', async () => {
+  assert.equal((await cli.run('queue delete mixed')).status, 64)
+  assert.equal(await cli.ok('queue delete mixed --yes'), 'Deleted queue mixed (topics: mixed, dlq.mixed).\n')
+  assert.deepEqual(
+    (await admin.listGroups()).filter((it) => it.groupId.startsWith('mixed')),
+    [],
+  )
+  assert.equal((await admin.createQueue('mixed', { attempts: 2 })).created, true)
+
+  await cli.ok('config set --group mixed errors.deadletterqueue.topic.name=dlq.mail')
+  assert.equal((await admin.deleteQueue('mail')).records, 2)
+  assert.deepEqual(
+    (await topicNames()).filter((it) => it.endsWith('mail')),
+    ['dlq.mail'],
+  )
+})
