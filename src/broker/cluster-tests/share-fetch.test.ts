@@ -7,6 +7,7 @@ import { errorName } from '../../protocol/errors.ts'
 import { buildBatch } from '../../protocol/records/batch-builder.ts'
 import { batchHeaders } from '../../protocol/records/batch-header.ts'
 import { decodeRecords } from '../../protocol/records/records.ts'
+import { unstartedField } from '../../protocol/share-returns.ts'
 import { deny } from '../../network/security/acls/fixture.test.ts'
 import type { RequestOf } from '../../network/server/handlers.ts'
 import { AcknowledgeType, type AcknowledgementBatch, RecordState } from '../../coordinators/share/partition/types.ts'
@@ -632,6 +633,27 @@ test('a back-off starts again on a new leader, but not for each new session', as
     await member.acknowledge([], { shareSessionEpoch: -1 })
   }
   assert.deepEqual(await timedFetch(queue, queue.member('5'), start), ['0-0:2', 4])
+})
+
+test('a back-off outlasts the only member, and a closed session or an unstarted record causes none', async () => {
+  const queue = await Queue.start({ group: { [backoffKey]: '4000', 'odradek.share.retry.backoff.max.ms': '0' } })
+  const { clock } = queue.world
+  await queue.produce(jobs(1))
+  const [first, second, third] = [queue.member('1'), queue.member('2'), queue.member('3')]
+  await first.acquire()
+  const start = clock.mono()
+  first.peer.close()
+  await clock.advance(1_000)
+  assert.deepEqual(await timedFetch(queue, second, start), ['0-0:2', 4])
+  await second.acknowledge([], { shareSessionEpoch: -1 })
+  await clock.advance(100)
+  assert.equal(await third.acquire(), '0-0:3')
+  assert.equal(await third.acknowledge([range(0, 0, RELEASE)], unstartedField.write({})), 'NONE')
+  assert.equal(await third.acquire(), '0-0:3')
+  const waiting = queue.member('4').send({ maxWaitMs: 50_000 })
+  await clock.advance(100)
+  await third.acknowledge([], { shareSessionEpoch: -1, ...unstartedField.write({}) })
+  assert.equal((await queue.world.run(waiting, 1_000)).acquired, '0-0:3')
 })
 
 test('a delay counts from the timestamp, or from the arrival if the timestamp is later or missing', async () => {

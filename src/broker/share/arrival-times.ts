@@ -1,20 +1,12 @@
-import type { Epoch, Millis, Offset } from '../../base/units.ts'
+import type { Millis, Offset } from '../../base/units.ts'
 
 /** An arrival time is too late by at most the delivery delay divided by this. It is also about the number of marks. */
 const marksPerDelay = 100
 
 /** Upper bounds of the times at which a partition's records were committed, as far as its leader has seen them in one leader epoch. */
 export class ArrivalTimes {
-  readonly leaderEpoch: Epoch
-  /** The bound for everything that happened under earlier leaders. */
-  readonly since: Millis
   /** In order. The offsets below `endOffset` had arrived at `time`. */
   private readonly marks: { endOffset: Offset; time: Millis; readonly openedAt: Millis }[] = []
-
-  constructor(leaderEpoch: Epoch, now: Millis) {
-    this.leaderEpoch = leaderEpoch
-    this.since = now
-  }
 
   observe(highWatermark: Offset, now: Millis, delayMs: Millis): void {
     const { marks } = this

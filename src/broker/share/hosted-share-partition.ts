@@ -31,6 +31,15 @@ import type { Persister } from '../coordinators/persister.ts'
 import type { ShareSettings } from './share-settings.ts'
 import type { LostOffsets } from './unfinished/lost-offsets.ts'
 
+/** The knowledge of a partition's leader that outlives its share-partitions, within one leader epoch. */
+export interface LeaderMemory {
+  readonly leaderEpoch: Epoch
+  /** On the clock of the record locks. */
+  readonly arrivals: ArrivalTimes
+  /** The groups whose share-partition was freed after all its back-offs had ended. They do not start again at the next load. */
+  readonly idleGroups: Set<string>
+}
+
 export interface SharePartitionDeps {
   readonly clock: Clock
   readonly log: Log
@@ -44,8 +53,8 @@ export interface SharePartitionDeps {
   /** Until this time, no other broker can have taken over this broker's partitions. */
   leaseUntil(): Millis
   settingsOf(groupId: string, hosted: HostedPartition): ShareSettings
-  /** Covers the offsets below the high watermark, on the clock of the record locks. */
-  arrivalsOf(hosted: HostedPartition): ArrivalTimes
+  /** Its arrival times cover the offsets below the high watermark. */
+  memoryOf(hosted: HostedPartition): LeaderMemory
   hasSessions(groupId: string): boolean
   isFirstEpoch(hosted: HostedPartition, leaderEpoch: Epoch): boolean
   onDiscarded(partition: HostedSharePartition): void
@@ -238,15 +247,19 @@ export class HostedSharePartition implements Sleeper {
     const before = this.core?.nextFetchOffset()
     const hasSameIsolation = settings.readCommitted === this.settings.readCommitted
     this.settings = settings
-    this.core?.reconfigure(settings, this.now())
-    this.deps.wakeQueue.schedule(this)
+    this.guarded(() => {
+      this.core?.reconfigure(settings, this.now())
+      this.runEffects()
+    })
     if (!hasSameIsolation || this.core?.nextFetchOffset() !== before) this.notify()
   }
 
-  /** Frees the partition once its group has no session on this broker and all its changes are stored. */
+  /** Frees the partition once its group has no session on this broker, all its changes are stored and all back-offs have ended. */
   maybeDiscardIdle(): void {
     const isBusy = this.writeInFlight !== null || this.hasFailedWrite || this.deadLetterCancels.size > 0
-    if (!isBusy && !this.deps.hasSessions(this.key.groupId)) this.discard()
+    if (isBusy || this.isDiscarded || this.core?.hasBackoffs === true || this.deps.hasSessions(this.key.groupId)) return
+    if (this.core !== null && this.settings.retryBackoffMs > 0) this.deps.memoryOf(this.hosted).idleGroups.add(this.key.groupId)
+    this.discard()
   }
 
   discard(): void {
@@ -310,9 +323,9 @@ export class HostedSharePartition implements Sleeper {
     this.version = stored.version ?? noStateVersion
     this.storedStart = stored.startOffset
     this.storedEnd = storedEnd
-    const releasedAt = this.deps.arrivalsOf(this.hosted).since
+    const restartsBackoffs = !this.deps.memoryOf(this.hosted).idleGroups.delete(this.key.groupId)
     this.core = new SharePartition(
-      { startOffset, stateBatches: stored.stateBatches, startOffsetStored, releasedAt },
+      { startOffset, stateBatches: stored.stateBatches, startOffsetStored, restartsBackoffs },
       this.settings,
       this.now(),
     )
@@ -437,7 +450,7 @@ export class HostedSharePartition implements Sleeper {
   /** A delay counts from the batch's latest timestamp, or from its arrival if that is earlier or the batch has no timestamp. */
   private withDelays(batches: readonly LocatedBatch[]): readonly LocatedBatch[] {
     if (this.settings.deliveryDelayMs === 0) return batches
-    const arrivals = this.deps.arrivalsOf(this.hosted)
+    const { arrivals } = this.deps.memoryOf(this.hosted)
     const wallToLockClock = this.now() - this.deps.clock.wall()
     return batches.map((batch) => {
       const timestamp = maxTimestampOf(batch)

@@ -14,7 +14,7 @@ import type { Confirmation, ConfirmLeader } from '../coordinators/leader-confirm
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
 import { isFirstEpoch } from '../replicas/lost-records.ts'
 import { ArrivalTimes } from './arrival-times.ts'
-import { HostedSharePartition, type SharePartitionDeps } from './hosted-share-partition.ts'
+import { HostedSharePartition, type LeaderMemory, type SharePartitionDeps } from './hosted-share-partition.ts'
 import { type ShareGroupSettings, shareSettingsOf } from './share-settings.ts'
 
 type Context = Pick<BrokerContext, 'ports' | 'view' | 'settings' | 'wakeQueue'>
@@ -39,7 +39,7 @@ const acknowledgeTypeNames = {
 
 /**
  * The share sessions of a broker, and the share-partitions of the partitions that it leads (Kafka's SharePartitionManager). A
- * share-partition is loaded by the first fetch, and discarded with the leadership or after its group's last session.
+ * share-partition is loaded by the first fetch, and discarded with the leadership or after its group's last session and back-off.
  */
 export class SharePartitionManager {
   readonly sessions: ShareSessions
@@ -49,8 +49,7 @@ export class SharePartitionManager {
   private readonly confirmLeader: ConfirmLeader
   private readonly byGroup = new Map<string, Map<HostedPartition, HostedSharePartition>>()
   private readonly byPartition = new Map<HostedPartition, Set<HostedSharePartition>>()
-  /** They outlive the share-partitions, or a group whose members come and go would start its waits again each time. */
-  private readonly arrivals = new WeakMap<HostedPartition, ArrivalTimes>()
+  private readonly memories = new WeakMap<HostedPartition, LeaderMemory>()
   /** For each session, the function that stops watching the connection that opened it. */
   private readonly connectionWatches = new Map<ShareSession, () => void>()
   /** Records, by acknowledge type. */
@@ -73,7 +72,7 @@ export class SharePartitionManager {
       wakeQueue,
       skippedMs: () => this.skippedMs,
       settingsOf: (groupId, hosted) => ({ ...this.settingsOf(groupId), deliveryDelayMs: this.delayOf(hosted) }),
-      arrivalsOf: (hosted) => this.observeArrivals(hosted),
+      memoryOf: (hosted) => this.updateMemory(hosted),
       hasSessions: (groupId) => this.sessions.hasGroup(groupId),
       isFirstEpoch: (hosted, leaderEpoch) => isFirstEpoch(view.image, hosted, leaderEpoch),
       onDiscarded: (partition) => this.remove(partition),
@@ -151,7 +150,7 @@ export class SharePartitionManager {
   }
 
   onPartitionChanged(hosted: HostedPartition): void {
-    if (hosted.isLeader && this.delayOf(hosted) > 0) this.observeArrivals(hosted)
+    if (hosted.isLeader && this.delayOf(hosted) > 0) this.updateMemory(hosted)
     const partitions = this.byPartition.get(hosted)
     if (partitions !== undefined) for (const partition of partitions) partition.onPartitionChanged()
   }
@@ -203,13 +202,13 @@ export class SharePartitionManager {
     return this.topicSettings.of(hosted.topic).topic.shareDeliveryDelayMs
   }
 
-  private observeArrivals(hosted: HostedPartition): ArrivalTimes {
+  private updateMemory(hosted: HostedPartition): LeaderMemory {
     const { leaderEpoch, highWatermark } = hosted.replica
-    const now = this.deps.clock.mono() + this.skippedMs
-    let arrivals = this.arrivals.get(hosted)
-    if (arrivals?.leaderEpoch !== leaderEpoch) this.arrivals.set(hosted, (arrivals = new ArrivalTimes(leaderEpoch, now)))
-    arrivals.observe(highWatermark, now, this.delayOf(hosted))
-    return arrivals
+    const known = this.memories.get(hosted)
+    const memory = known?.leaderEpoch === leaderEpoch ? known : { leaderEpoch, arrivals: new ArrivalTimes(), idleGroups: new Set<string>() }
+    if (memory !== known) this.memories.set(hosted, memory)
+    memory.arrivals.observe(highWatermark, this.deps.clock.mono() + this.skippedMs, this.delayOf(hosted))
+    return memory
   }
 
   private remove(partition: HostedSharePartition): void {

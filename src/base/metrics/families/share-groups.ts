@@ -39,7 +39,7 @@ export const shareFamilies = {
   ),
   inFlightRecords: gauge(
     'kafka_server_sharepartitionmetrics_inflightmessagecount',
-    'Offsets between the start and the end of the share-partition. Delivery of new records pauses at share.partition.max.record.locks.',
+    'Incomplete records of the share-partition that do not wait for a back-off or delay. Delivery of new records pauses at share.partition.max.record.locks.',
     sharePartition,
   ),
   expiring: gauge(

@@ -1,11 +1,13 @@
 import { ErrorCode } from '../../../protocol/errors.ts'
+import { unstartedField } from '../../../protocol/share-returns.ts'
 import type { Handler } from '../../../network/server/handlers.ts'
 import { closingEpoch } from '../../../coordinators/share/sessions/share-sessions.ts'
 import { acknowledgeAll, byTopic, leaderHintOf, leaderHintsFor, memberOf, type ShareRequestDeps } from './share-request.ts'
 
 /**
  * ShareAcknowledge (79), versions 1–2. The acknowledgements of a partition succeed or fail together, and succeed only when the share
- * coordinator has committed them. The closing epoch ends the session and releases the member's other records.
+ * coordinator has committed them. The closing epoch ends the session and releases the member's other records. With the private field
+ * UnstartedRecords, neither kind of release uses a delivery.
  */
 export function shareAcknowledgeHandler(deps: ShareRequestDeps): Handler<'shareAcknowledge'> {
   const { shares } = deps
@@ -15,8 +17,9 @@ export function shareAcknowledgeHandler(deps: ShareRequestDeps): Handler<'shareA
     const epoch = request.shareSessionEpoch
     const session = shares.sessions.resume({ ...member, epoch, added: [], forgotten: [] })
     if (typeof session === 'number') return { errorCode: session, responses: [], nodeEndpoints: [] }
-    const acknowledged = acknowledgeAll(deps, context, session, request)
-    if (epoch === closingEpoch) shares.closeSession(session)
+    const isUnstarted = unstartedField.read(request) !== null
+    const acknowledged = acknowledgeAll(deps, context, session, request, isUnstarted ? 'unstarted' : 'failed')
+    if (epoch === closingEpoch) shares.closeSession(session, isUnstarted ? 'unstarted' : 'closed')
     const hints = leaderHintsFor(deps, context)
     const responses = byTopic(await acknowledged, (it) => ({
       partitionIndex: it.partition,

@@ -118,7 +118,7 @@ class Model {
 
   private load(): SharePartition {
     return new SharePartition(
-      { startOffset: this.store.startOffset, stateBatches: this.store.stateBatches, startOffsetStored: true, releasedAt: this.now },
+      { startOffset: this.store.startOffset, stateBatches: this.store.stateBatches, startOffsetStored: true, restartsBackoffs: true },
       this.settings,
       this.now,
     )

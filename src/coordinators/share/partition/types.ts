@@ -36,8 +36,8 @@ export interface LoadedState {
   readonly stateBatches: readonly StateBatch[]
   /** False if the coordinator had no start offset and `share.auto.offset.reset` chose this one. It is then stored before the first delivery. */
   readonly startOffsetStored: boolean
-  /** The time from which the back-offs of released records count, because the state has no times. Without it they are over. */
-  readonly releasedAt?: number
+  /** The state has no times, so the back-offs of released records either start again or count as over. */
+  readonly restartsBackoffs?: boolean
 }
 
 /** A record batch of the log. */
