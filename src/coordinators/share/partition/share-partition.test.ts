@@ -255,7 +255,7 @@ test('a changed back-off applies to waiting records, a new leader starts it agai
   const next = create({ retryBackoffMs: 60_000, retryBackoffMaxMs: 0 }, { ...write, restartsBackoffs: true })
   assert.deepEqual([next.nextFetchOffset(), next.deadline], [10, 60_000])
   partition.onLogStartOffset(4)
-  assert.equal(commit(partition).startOffset, 4)
+  assert.deepEqual([commit(partition).startOffset, partition.takeLost()], [4, [{ firstOffset: 0, lastOffset: 3 }]])
   assert.equal(partition.nextFetchOffset(), 10)
   partition.reconfigure({ ...defaults, retryBackoffMs: 100 }, 120)
   assert.equal(fetch(partition, '0-9'), '4-9#2')

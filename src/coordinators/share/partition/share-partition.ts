@@ -64,6 +64,7 @@ const COMPLETE = { state: RecordState.ARCHIVED, deliveryCount: 2 ** 15 - 1 }
 
 const MAX_INT32 = 2 ** 31 - 1
 const WAIT_SETTINGS = ['retryBackoffMs', 'retryBackoffMaxMs', 'deliveryDelayMs'] as const
+const NO_RANGES: readonly OffsetRange[] = []
 const DONE: AcknowledgeResult = { kind: 'done' }
 
 export class SharePartition {
@@ -71,6 +72,7 @@ export class SharePartition {
   settings: SharePartitionSettings
   private readonly records: InFlightRecords
   private readonly waiting = new WaitingRecords()
+  private lost: OffsetRange[] = []
   private logStartOffset = 0
   private isFenced = false
   /** No lock expires before this time. */
@@ -255,6 +257,14 @@ export class SharePartition {
     this.archiveAvailable(this.startOffset, logStartOffset - 1)
   }
 
+  /** The incomplete offsets that were archived because they are below the log start offset. Each is returned once. */
+  takeLost(): readonly OffsetRange[] {
+    const { lost } = this
+    if (lost.length === 0) return NO_RANGES
+    this.lost = []
+    return lost
+  }
+
   /** The next state write, if one is due. The caller reports its outcome to `onWritten`. */
   takeWrite(): StateWrite | null {
     if (!this.needsWrite || this.writing || this.retryAt !== null || this.isFenced) return null
@@ -365,6 +375,7 @@ export class SharePartition {
     }
     if (cause !== 'unstarted' && range.deliveryCount >= this.settings.deliveryCountLimit) return this.giveUp(range, 'delivery-limit')
     this.transition(range, range.lastOffset < this.logStartOffset ? RecordState.ARCHIVED : RecordState.AVAILABLE)
+    this.noteIfLost(range)
   }
 
   private freeLocks(): number {
@@ -413,6 +424,10 @@ export class SharePartition {
     for (const range of ranges.toSorted((a, b) => a.firstOffset - b.firstOffset)) this.records.insert(range)
   }
 
+  private noteIfLost({ firstOffset, lastOffset }: OffsetRange): void {
+    if (lastOffset < this.logStartOffset) this.lost.push({ firstOffset, lastOffset })
+  }
+
   private giveUp(range: InFlightRange, cause: DeadLetterCause): void {
     this.transition(range, this.settings.deadLetters ? RecordState.ARCHIVING : RecordState.ARCHIVED)
     if (this.settings.deadLetters) range.cause = cause
@@ -423,7 +438,9 @@ export class SharePartition {
     if (firstOffset > lastOffset) return
     this.records.extendTo(lastOffset + 1)
     for (const range of this.records.isolate(firstOffset, lastOffset)) {
-      if (range.state === RecordState.AVAILABLE) this.transition(range, RecordState.ARCHIVED)
+      if (range.state !== RecordState.AVAILABLE) continue
+      this.transition(range, RecordState.ARCHIVED)
+      this.noteIfLost(range)
     }
   }
 
