@@ -9,7 +9,7 @@ import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { promisify } from 'node:util'
 import { buildSync } from 'esbuild'
-import { avro, connect, json, jsonSchema, OdradekError, protobuf, SendError, text, topic } from 'odradek/client'
+import { avro, connect, json, jsonSchema, OdradekError, protobuf, RejectJob, SendError, text, topic } from 'odradek/client'
 import { startCluster } from 'odradek/testing'
 import * as v from 'valibot'
 import { root } from '../rig/peers.mjs'
@@ -71,6 +71,30 @@ test('wrong arguments are refused with the reason', async () => {
   await assert.rejects(client.send('plain', [{ value: 'a' }, { vaule: 'b' }]), /no field "vaule"/)
   await assert.rejects(client.send('a b', { value: 'a' }), { code: 'INVALID_ARGUMENT' })
   assert.throws(() => client.consume({ topics: ['plain'], attempts: 3 }, () => {}), /needs deadLetterTopic/)
+  assert.throws(() => client.work({ topics: ['plain'] }, () => {}), /group/)
+  assert.throws(() => client.work({ group: 'g', topics: ['plain'], concurrency: 0 }, () => {}), /concurrency/)
+})
+
+test('a worker runs the typed jobs that were sent before its group, and its handler can await close', async () => {
+  const jobs = topic('jobs', { value: json() })
+  await client.send(jobs, [{ value: { size: 0 } }, { value: { size: 1 } }])
+  const [runs, errors] = [[], []]
+  const worker = client.work({ group: 'jobs', topics: [jobs], onError: (it) => errors.push(it.code) }, async ({ value, attempt }) => {
+    runs.push(`${value.size} ${attempt}`)
+    if (value.size === 0) throw new RejectJob('empty')
+    if (attempt === 1) throw new Error('not yet')
+    await client.send('done', { value: 'a' })
+    await worker.close()
+    runs.push('closing')
+  })
+  await until('the handler has closed the worker', () => runs.includes('closing'), { timeoutMs: 60_000 }).finally(worker.close)
+  assert.deepEqual(
+    [runs.sort(), errors.sort()],
+    [
+      ['0 1', '1 1', '1 2', 'closing'],
+      ['HANDLER_FAILED', 'JOB_REJECTED'],
+    ],
+  )
 })
 
 test('records keep the order of the calls while their codec waits, and a bad one fails alone', async () => {

@@ -128,7 +128,8 @@ export class GroupStart {
     // An existing group may also name a topic that this user cannot see.
     if (errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED) return false
     if (errorCode === ErrorCode.GROUP_ID_NOT_FOUND) return true
-    view.forgetCoordinator(group)
+    if (errorCode !== ErrorCode.NONE) view.forgetCoordinator(group)
+    checkEnabled(errorCode, action)
     check(errorCode, action, errorMessage)
     return false
   }
@@ -140,9 +141,8 @@ export class GroupStart {
     const { groups } = await view.toCoordinator(group, apis.describeShareGroupOffsets, body, { needs })
     const action = `describe the offsets of group ${group}`
     const { errorCode, errorMessage, topics } = onlyResult(groups, action)
-    view.forgetCoordinator(group)
-    // Without share groups, the heartbeat reports the cause.
-    if (errorCode === ErrorCode.UNSUPPORTED_VERSION) return []
+    if (errorCode !== ErrorCode.NONE) view.forgetCoordinator(group)
+    checkEnabled(errorCode, action)
     if (isRetriable(errorCode)) check(errorCode, action, errorMessage)
     const started = topics.filter(({ partitions }) => partitions.length > 0 && partitions.every((it) => it.startOffset >= 0))
     return this.topics.filter((name) => !started.some((it) => it.topicName === name))
@@ -156,6 +156,11 @@ export class GroupStart {
   }
 }
 
+function checkEnabled(errorCode: number, action: string): void {
+  if (errorCode === ErrorCode.UNSUPPORTED_VERSION)
+    check(errorCode, action, 'the cluster has not enabled share groups; it needs share.version=1')
+}
+
 function isRefusal(error: unknown): error is AdminError {
-  return hasCode(error, 'GROUP_AUTHORIZATION_FAILED', 'POLICY_VIOLATION', 'INVALID_REQUEST', 'INVALID_CONFIG', 'UNSUPPORTED_VERSION')
+  return hasCode(error, 'GROUP_AUTHORIZATION_FAILED', 'POLICY_VIOLATION', 'INVALID_REQUEST', 'INVALID_CONFIG')
 }

@@ -24,6 +24,10 @@ export class SessionEpochs {
   private refusals = 0
   private readonly inFlight = new Set<Ticket>()
 
+  get isIdle(): boolean {
+    return this.inFlight.size === 0
+  }
+
   mayTake(now: Millis): boolean {
     return this.rewindTo === Infinity && (this.inFlight.size === 0 || now >= this.notBefore)
   }

@@ -1,7 +1,6 @@
-import { grouped } from '../../base/grouped.ts'
 import { OdradekError } from '../../base/odradek-error.ts'
 import type { Clock } from '../../base/ports.ts'
-import { type Millis, NEVER, type NodeId, type Offset, partitionName, type Uuid } from '../../base/units.ts'
+import { type Millis, NEVER, type NodeId, type Offset, partitionName } from '../../base/units.ts'
 import { type AdminError, brokerError, check } from '../../network/client/admin-error.ts'
 import type { Endpoint } from '../../network/client/connections.ts'
 import type { ClusterView } from '../../network/client/records/cluster-view.ts'
@@ -11,6 +10,7 @@ import type { ShareFetchResponse } from '../../protocol/messages/share-fetch.ts'
 import { queueFeaturesField, unstartedField } from '../../protocol/share-returns.ts'
 import type { Retries } from '../consumer/retries.ts'
 import type { AssignedPartition } from '../consumer/types.ts'
+import { batchesOf, byPartition, byTopic, isAboutOneJob, nextRequest, type PartitionResult, resultsOf } from './acknowledgements.ts'
 import { AcquiredRecords } from './acquired-records.ts'
 import { HeldJob } from './held-job.ts'
 import { SessionEpochs, type Ticket } from './session-epochs.ts'
@@ -39,11 +39,12 @@ interface Partition extends AssignedPartition {
 
 type FetchedPartition = ShareFetchResponse['responses'][number]['partitions'][number]
 
-const acknowledgeTypes = { gap: 0, completed: 1, retried: 2, returned: 2, rejected: 3, renew: 4 } as const
 const recordLimitMode = 1
 const closingEpoch = -1
 const needs = { version: 2, feature: 'the record limit and the lock renewal of share groups (Kafka 4.2)' }
 const pollMs: Millis = 500
+/** The delay that a poll may add to an outcome, if they cannot be in flight together. */
+const serialPollMs: Millis = 50
 const responseBytesMax = 4 * 1024 * 1024
 /** A busy worker does not fetch, so only a renewal shows it that a lock is lost. */
 const renewalMsMax: Millis = 1_000
@@ -70,7 +71,8 @@ const movedCodes: ReadonlySet<number> = new Set([
  *
  * Invariants:
  * 1. Fetches and renewals use the main connection, whose end releases the locks. A poll ends before the next renewal is due.
- * 2. Outcomes use a second connection, so they wait for no poll, and no fetch waits for their replication.
+ * 2. Outcomes use a second connection, so they wait for no poll, and no fetch waits for their replication. Kafka drops the records of a
+ *    fetch if a later request arrives meanwhile. There, one request is in flight, a fetch carries outcomes, and polls are short while jobs run.
  * 3. An outcome is sent only under a lock that is valid by the local clock, and again only if the broker has certainly not applied it.
  * 4. Each session has its own member id, so a late request of an earlier session changes no lock of this one.
  */
@@ -157,14 +159,16 @@ export class ShareSession {
 
   mayFetch(now: Millis): boolean {
     const isUsable = (this.state === 'new' || this.state === 'open') && this.hasPartitions
-    return isUsable && !this.isMainBusy && now >= this.fetchNotBefore && this.epochs.mayTake(now)
+    return isUsable && !this.isMainBusy && now >= this.fetchNotBefore && this.maySend(now)
   }
 
   fetch(maxRecords: number, now: Millis): void {
     this.fetchedAt = now
     if (!this.isDrained) this.reservation = { count: maxRecords, until: now + reservationMs }
-    const waitMs = this.isDrained ? Math.max(0, Math.floor(Math.min(this.waitMs, this.renewAt - now))) : 0
-    this.onMain(this.requestJobs(maxRecords, waitMs, now))
+    const outcomes = this.hasQueueFeatures ? [] : this.takeOutcomes()
+    const mayDelayOutcome = !this.hasQueueFeatures && [...this.partitions.values()].some((it) => it.jobs.size > 0)
+    const waitMs = Math.min(this.waitMs, this.renewAt - now, mayDelayOutcome ? serialPollMs : pollMs)
+    this.onMain(this.requestJobs(maxRecords, this.isDrained && outcomes.length === 0 ? Math.max(0, Math.floor(waitMs)) : 0, outcomes, now))
   }
 
   /** Records the job's outcome, unless its lock is lost. */
@@ -177,7 +181,7 @@ export class ShareSession {
 
   /** Gives up the expired locks, and sends the renewals that are due. */
   maintainLocks(now: Millis): void {
-    const mayRenew = now >= this.renewAt && !this.isMainBusy && this.epochs.mayTake(now)
+    const mayRenew = now >= this.renewAt && !this.isMainBusy && this.maySend(now)
     if (!mayRenew && now < this.expiryAt) return
     const due: HeldJob[] = []
     this.expiryAt = NEVER
@@ -191,17 +195,8 @@ export class ShareSession {
   }
 
   maybeAcknowledge(now: Millis): void {
-    if (this.acknowledging !== null || this.outbox.length === 0 || !this.epochs.mayTake(now)) return
-    const finished = this.outbox.filter((it) => it.state === 'finished')
-    // One flag says for a whole request that its released jobs are unstarted.
-    const excluded =
-      finished.find((it) => it.outcome === 'returned' || it.outcome === 'retried')?.outcome === 'returned' ? 'retried' : 'returned'
-    const jobs = nextRequest(finished.filter((it) => it.outcome !== excluded))
-    for (const job of jobs) job.state = 'sent'
-    this.outbox = finished.filter((it) => it.state === 'finished')
-    if (jobs.length === 0) return
-    this.acknowledging = jobs
-    this.inBackground(this.acknowledge(jobs))
+    const jobs = this.maySend(now) ? this.takeOutcomes() : []
+    if (jobs.length > 0) this.inBackground(this.send(jobs, 'outcomes').then((it) => this.onAcknowledged(it?.partitions ?? null)))
   }
 
   /** Releases the remaining locks. Call it when the session is quiet. */
@@ -225,6 +220,10 @@ export class ShareSession {
 
   private get isEnded(): boolean {
     return this.state === 'ended'
+  }
+
+  private maySend(now: Millis): boolean {
+    return this.hasQueueFeatures ? this.epochs.mayTake(now) : this.epochs.isIdle
   }
 
   private connection(name: 'main' | 'outcomes'): string {
@@ -264,11 +263,12 @@ export class ShareSession {
     return true
   }
 
-  private async requestJobs(maxRecords: number, waitMs: Millis, sentAt: Millis): Promise<void> {
+  private async requestJobs(maxRecords: number, waitMs: Millis, outcomes: readonly HeldJob[], sentAt: Millis): Promise<void> {
     const { groupId, memberId, registered } = this
     const wanted = new Map(this.partitions)
     for (const it of wanted.values()) it.confirmed.clear()
     const missingIn = (all: typeof registered, other: typeof registered) => [...all].flatMap(([key, it]) => (other.has(key) ? [] : it))
+    const added = missingIn(wanted, registered).map(({ topicId, partition }) => ({ topicId, partition, own: [] }))
     const ticket = this.epochs.take()
     const body = {
       groupId,
@@ -280,12 +280,17 @@ export class ShareSession {
       maxRecords,
       batchSize: maxRecords,
       shareAcquireMode: recordLimitMode,
-      topics: byTopic(missingIn(wanted, registered), (it) => ({ partitionIndex: it.partition, acknowledgementBatches: [] })),
+      topics: byTopic([...added, ...byPartition(outcomes)], (it) => ({
+        partitionIndex: it.partition,
+        acknowledgementBatches: batchesOf(it.own, false),
+      })),
       forgottenTopicsData: byTopic(missingIn(registered, wanted), (it) => it.partition),
     }
     const response = await this.view.toLeader(this.id, [], apis.shareFetch, body, { connection: this.connection('main'), waitMs, needs })
     this.reservation = { count: 0, until: -Infinity }
     if (!this.isApplied(ticket, response)) return
+    if (outcomes.length > 0)
+      this.onAcknowledged(resultsOf(outcomes, response.responses, (it) => [it.acknowledgeErrorCode, it.acknowledgeErrorMessage]))
     this.state = 'open'
     this.registered = wanted
     this.hasQueueFeatures = queueFeaturesField.read(response) !== null
@@ -380,9 +385,9 @@ export class ShareSession {
       } else if (error === null) {
         for (const job of own) Object.assign(job, { isSuspect: false, lockedAt: sentAt, expiresAt: sentAt + result.lockMs })
         this.renewalMs = Math.min(renewalMsMax, result.lockMs / 3)
-      } else if (isAboutOneJob(error)) {
+      } else if (isAboutOneJob(error) || error.code === 'UNKNOWN_TOPIC_OR_PARTITION') {
         for (const job of own) {
-          if (own.length > 1) job.isSuspect = true
+          if (own.length > 1 && isAboutOneJob(error)) job.isSuspect = true
           else if (job.isOpen) this.lose(job, 'the broker no longer holds it for this worker')
         }
       } else {
@@ -393,12 +398,27 @@ export class ShareSession {
     this.expiryAt = -Infinity
   }
 
-  private async acknowledge(jobs: readonly HeldJob[]): Promise<void> {
-    const result = await this.send(jobs, 'outcomes')
+  /** The jobs for the next request. The caller reports its result to `onAcknowledged`. */
+  private takeOutcomes(): readonly HeldJob[] {
+    if (this.acknowledging !== null || this.outbox.length === 0) return []
+    const finished = this.outbox.filter((it) => it.state === 'finished')
+    // One flag says for a whole request that its released jobs are unstarted.
+    const firstRelease = finished.find((it) => it.outcome === 'returned' || it.outcome === 'retried')
+    const excluded = firstRelease?.outcome === 'returned' ? 'retried' : 'returned'
+    const jobs = nextRequest(finished.filter((it) => it.outcome !== excluded))
+    for (const job of jobs) job.state = 'sent'
+    this.outbox = finished.filter((it) => it.state === 'finished')
+    if (jobs.length > 0) this.acknowledging = jobs
+    return jobs
+  }
+
+  /** Null means that the broker has not applied the request. */
+  private onAcknowledged(results: readonly PartitionResult[] | null): void {
     if (this.isEnded) return
+    const jobs = this.acknowledging ?? []
     this.acknowledging = null
-    if (result === null) return this.sendAgain(jobs)
-    for (const { own, error } of result.partitions) {
+    if (results === null) return this.sendAgain(jobs)
+    for (const { own, error } of results) {
       if (error !== null && isAboutOneJob(error) && own.length > 1) {
         for (const job of own) job.isSuspect = true
         this.sendAgain(own)
@@ -421,8 +441,7 @@ export class ShareSession {
   private async send(jobs: readonly HeldJob[], connection: 'main' | 'outcomes') {
     const { groupId, memberId } = this
     const isRenewAck = connection === 'main'
-    const byPartition = [...grouped(jobs, (it) => it.at)].map(([at, own]) => ({ ...at, own }))
-    const topics = byTopic(byPartition, ({ partition, own }) => ({
+    const topics = byTopic(byPartition(jobs), ({ partition, own }) => ({
       partitionIndex: partition,
       acknowledgementBatches: batchesOf(own, isRenewAck),
     }))
@@ -431,15 +450,16 @@ export class ShareSession {
     const body = { groupId, memberId, shareSessionEpoch: ticket.epoch, isRenewAck, topics, ...flag }
     const response = await this.view.toLeader(this.id, [], apis.shareAcknowledge, body, { connection: this.connection(connection), needs })
     if (!this.isApplied(ticket, response)) return null
-    const partitions = byPartition.map(({ topic, topicId, partition, own }) => {
-      const result = response.responses.find((it) => it.topicId === topicId)?.partitions.find((it) => it.partitionIndex === partition)
-      const { errorCode = ErrorCode.UNKNOWN_SERVER_ERROR, errorMessage = null } = result ?? {}
-      if (errorCode === ErrorCode.NONE) return { own, error: null }
-      const known = this.partitions.get(partitionName(topicId, partition))
-      if (known !== undefined && result !== undefined) this.onPartitionError(known, result, response.nodeEndpoints)
-      return { own, error: brokerError(errorCode, `acknowledge jobs of ${partitionName(topic, partition)}`, errorMessage) }
-    })
-    return { partitions, lockMs: response.acquisitionLockTimeoutMs }
+    for (const { topicId, partitions } of response.responses) {
+      for (const it of partitions) {
+        const partition = this.partitions.get(partitionName(topicId, it.partitionIndex))
+        if (partition !== undefined) this.onPartitionError(partition, it, response.nodeEndpoints)
+      }
+    }
+    return {
+      partitions: resultsOf(jobs, response.responses, (it) => [it.errorCode, it.errorMessage]),
+      lockMs: response.acquisitionLockTimeoutMs,
+    }
   }
 
   private partitionOf({ at }: HeldJob): Partition | undefined {
@@ -485,31 +505,4 @@ export function placeOf({ at, offset }: HeldJob): string {
 
 function lockLost(job: HeldJob, reason: string): OdradekError {
   return new OdradekError('LOCK_LOST', `The lock of ${placeOf(job)} was lost: ${reason}.`)
-}
-
-/** The broker refuses all acknowledgements of a partition if it does not hold one of them. */
-function isAboutOneJob({ code }: AdminError): boolean {
-  return code === 'INVALID_RECORD_STATE' || code === 'INVALID_REQUEST'
-}
-
-/** A suspect job is the only one of its partition in a request, so that it cannot fail others. */
-function nextRequest(jobs: readonly HeldJob[]): readonly HeldJob[] {
-  const others = jobs.filter((it) => !it.isSuspect)
-  const [first] = jobs
-  return first?.isSuspect === true ? [first, ...others.filter((it) => it.at !== first.at)] : others
-}
-
-function byTopic<T extends { readonly topicId: Uuid }, Entry>(items: readonly T[], entryOf: (item: T) => Entry) {
-  return [...grouped(items, (it) => it.topicId)].map(([topicId, own]) => ({ topicId, partitions: own.map(entryOf) }))
-}
-
-function batchesOf(jobs: readonly HeldJob[], isRenewal: boolean) {
-  const batches: { firstOffset: Offset; lastOffset: Offset; acknowledgeTypes: [number] }[] = []
-  for (const { offset, outcome } of jobs.toSorted((a, b) => a.offset - b.offset)) {
-    const type = acknowledgeTypes[isRenewal ? 'renew' : outcome]
-    const last = batches.at(-1)
-    if (last?.lastOffset === offset - 1 && last.acknowledgeTypes[0] === type) last.lastOffset = offset
-    else batches.push({ firstOffset: offset, lastOffset: offset, acknowledgeTypes: [type] })
-  }
-  return batches
 }

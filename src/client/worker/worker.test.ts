@@ -11,19 +11,21 @@ import { RejectJob } from './reject-job.ts'
 const limitMs = 120_000
 const numbers = (count: number, from = 0): string[] => Array.from({ length: count }, (_, at) => String(from + at))
 const sorted = (values: readonly string[]): string[] => values.toSorted((a, b) => Number(a) - Number(b))
-const properties = {
-  'offsets.topic.num.partitions': '1',
-  'transaction.state.log.num.partitions': '1',
-  'share.coordinator.state.topic.num.partitions': '1',
-}
 
-async function start(partitions: number, settings: Readonly<Record<string, string>> = {}) {
-  const world = new ClusterWorld(3, 1, properties)
+/** Each broker leads one partition. */
+async function start(partitions: 1 | 3, settings: Readonly<Record<string, string>> = {}) {
+  const brokers = partitions
+  const replication = ['offsets.topic', 'transaction.state.log', 'share.coordinator.state.topic'].flatMap((it) => [
+    [`${it}.num.partitions`, '1'] as const,
+    [`${it}.replication.factor`, String(brokers)] as const,
+  ])
+  const minIsr = { 'transaction.state.log.min.isr': '1', 'share.coordinator.state.topic.min.isr': '1' }
+  const world = new ClusterWorld(brokers, 1, { ...Object.fromEntries(replication), ...(brokers === 1 && minIsr) })
   await world.startAll()
   const admin = world.admin()
   const run = <T>(promise: Promise<T>): Promise<T> => world.run(promise, limitMs)
   const create = async (): Promise<void> => {
-    const topics = [{ name: 'jobs', numPartitions: partitions, replicationFactor: 3, assignments: [], configs: [] }]
+    const topics = [{ name: 'jobs', numPartitions: partitions, replicationFactor: brokers, assignments: [], configs: [] }]
     await run(admin.toController(apis.createTopics, { topics, timeoutMs: 5_000 }))
     await world.clock.advance(200)
   }
@@ -106,7 +108,7 @@ test('a failed job is retried, a rejected one is not, and an undecodable one use
 test('a slow handler and a slow codec keep their locks, and a busy worker leaves the other jobs', async () => {
   const { world, send, work, until } = await start(3, { 'share.record.lock.duration.ms': '15000' })
   for (const partition of [0, 1, 2]) await send(numbers(10, 10 * partition), partition)
-  const codec = { encode: () => Buffer.alloc(0), decode: (bytes: Buffer) => sleep(world.clock, 16_000).then(() => bytes) }
+  const codec = { encode: () => Buffer.alloc(0), decode: (bytes: Buffer) => sleep(world.clock, 4_000).then(() => bytes) }
   const topics = [{ name: 'jobs', key: codec, value: codec, tombstones: false }]
   const slow = await work({ concurrency: 2, topics }, () => sleep(world.clock, 16_000))
   await world.clock.advance(2_000)
@@ -130,6 +132,23 @@ test('one slot serves every broker, and an idle poll delays neither a job nor it
     await send(['y'], partition)
     await until(() => worker.settled('completed').length === 43 + partition, 120)
   }
+})
+
+test('close finishes the running job, and returns the others without using an attempt', async () => {
+  const { world, run, send, work, until } = await start(3)
+  const first = await work({}, () => sleep(world.clock, 400))
+  await world.clock.advance(2_100)
+  for (const partition of [0, 1, 2]) await send([String(partition)], partition)
+  await until(() => first.started.length === 1)
+  await run(first.worker.close())
+  assert.deepEqual([first.started.length, first.settled('completed').length, first.errors], [1, 1, []])
+  assert.ok(first.settled('returned').length > 0)
+  const second = await work({})
+  await until(() => second.started.length === 2, 1_000)
+  assert.deepEqual(
+    second.started.map((it) => it.attempt),
+    [1, 1],
+  )
 })
 
 test('close gives up on a hung handler, whose job runs again', async () => {

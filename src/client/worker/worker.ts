@@ -235,7 +235,7 @@ export class Worker {
     for (const it of sessions) it.maintainLocks(now)
     this.returnSurplus(now)
     // Kafka picks a fetch's first partition by the epoch. If fetches and outcomes alternated strictly, half of the partitions would starve.
-    const isFetchFirst = this.deps.view.client.ports.entropy.uint32() % 2 === 0
+    const isFetchFirst = this.deps.view.client.ports.entropy.uint32() % 8 !== 0
     if (isFetchFirst) this.fetch(now)
     for (const it of sessions) it.maybeAcknowledge(now)
     if (!isFetchFirst) this.fetch(now)
@@ -341,10 +341,10 @@ export class Worker {
 
   /** A broker without queue features would count a returned job's attempt, so a closing worker still runs its jobs. */
   private begin({ job, session }: Entry, now: Millis): boolean {
-    if (job.state !== 'decoding' || now >= job.expiresAt || this.hasStopped) return false
+    if (job.state !== 'decoding' || now >= job.expiresAt) return false
     if (this.isClosed() && session.hasQueueFeatures) session.finish(job, 'returned')
-    else job.state = 'running'
-    return job.isOpen
+    else if (!this.hasStopped) job.state = 'running'
+    return job.state === 'running'
   }
 
   private onFailure({ job, session }: Entry, error: unknown): void {

@@ -1,5 +1,5 @@
 // Compiled as an ES module and as CommonJS.
-import { connect, json, SendError, text, topic } from 'odradek/client'
+import { connect, json, RejectJob, SendError, text, topic } from 'odradek/client'
 import { startCluster } from 'odradek/testing'
 import * as v from 'valibot'
 
@@ -16,6 +16,11 @@ async function main(): Promise<void> {
     client.consume({ topics: [orders, stock] }, (record) => resolve(record.topic === 'orders' ? record.value.item : record.value)),
   )
   console.log(item)
+  await using worker = client.work({ group: 'packers', topics: [orders], concurrency: 2 }, ({ value, attempt, signal }) => {
+    signal.throwIfAborted()
+    if (value.item === '') throw new RejectJob(`No item in attempt ${attempt}.`)
+  })
+  await worker.ready
 }
 
 void main()

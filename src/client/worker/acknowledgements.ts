@@ -1,0 +1,60 @@
+// The acknowledgements of held jobs, as ShareFetch and ShareAcknowledge carry them.
+import { grouped } from '../../base/grouped.ts'
+import { type Offset, partitionName, type Uuid } from '../../base/units.ts'
+import { type AdminError, brokerError } from '../../network/client/admin-error.ts'
+import { ErrorCode } from '../../protocol/errors.ts'
+import type { HeldJob } from './held-job.ts'
+
+export interface PartitionResult {
+  readonly own: readonly HeldJob[]
+  readonly error: AdminError | null
+}
+
+const acknowledgeTypes = { gap: 0, completed: 1, retried: 2, returned: 2, rejected: 3, renew: 4 } as const
+
+/** The broker refuses all acknowledgements of a partition if it does not hold one of them. */
+export function isAboutOneJob({ code }: AdminError): boolean {
+  return code === 'INVALID_RECORD_STATE' || code === 'INVALID_REQUEST'
+}
+
+/** A suspect job is the only one of its partition in a request, so that it cannot fail others. */
+export function nextRequest(jobs: readonly HeldJob[]): readonly HeldJob[] {
+  const others = jobs.filter((it) => !it.isSuspect)
+  const [first] = jobs
+  return first?.isSuspect === true ? [first, ...others.filter((it) => it.at !== first.at)] : others
+}
+
+export function byTopic<T extends { readonly topicId: Uuid }, Entry>(items: readonly T[], entryOf: (item: T) => Entry) {
+  return [...grouped(items, (it) => it.topicId)].map(([topicId, own]) => ({ topicId, partitions: own.map(entryOf) }))
+}
+
+export function batchesOf(jobs: readonly HeldJob[], isRenewal: boolean) {
+  const batches: { firstOffset: Offset; lastOffset: Offset; acknowledgeTypes: [number] }[] = []
+  for (const { offset, outcome } of jobs.toSorted((a, b) => a.offset - b.offset)) {
+    const type = acknowledgeTypes[isRenewal ? 'renew' : outcome]
+    const last = batches.at(-1)
+    if (last?.lastOffset === offset - 1 && last.acknowledgeTypes[0] === type) last.lastOffset = offset
+    else batches.push({ firstOffset: offset, lastOffset: offset, acknowledgeTypes: [type] })
+  }
+  return batches
+}
+
+export function byPartition(jobs: readonly HeldJob[]) {
+  return [...grouped(jobs, (it) => it.at)].map(([{ topic, topicId, partition }, own]) => ({ topic, topicId, partition, own }))
+}
+
+/** A partition that the response lacks is not confirmed. */
+export function resultsOf<Entry extends { readonly partitionIndex: number }>(
+  jobs: readonly HeldJob[],
+  responses: readonly { readonly topicId: Uuid; readonly partitions: readonly Entry[] }[],
+  errorOf: (entry: Entry) => readonly [code: number, message: string | null],
+): PartitionResult[] {
+  return byPartition(jobs).map(({ topic, topicId, partition, own }) => {
+    const entry = responses.find((it) => it.topicId === topicId)?.partitions.find((it) => it.partitionIndex === partition)
+    const [code, message] = entry === undefined ? [ErrorCode.UNKNOWN_SERVER_ERROR, null] : errorOf(entry)
+    return {
+      own,
+      error: code === ErrorCode.NONE ? null : brokerError(code, `acknowledge jobs of ${partitionName(topic, partition)}`, message),
+    }
+  })
+}
