@@ -143,7 +143,7 @@ export class GroupStart {
     const { errorCode, errorMessage, topics } = onlyResult(groups, action)
     if (errorCode !== ErrorCode.NONE) view.forgetCoordinator(group)
     checkEnabled(errorCode, action)
-    if (isRetriable(errorCode)) check(errorCode, action, errorMessage)
+    if (isRetriable(errorCode) || errorCode === ErrorCode.GROUP_AUTHORIZATION_FAILED) check(errorCode, action, errorMessage)
     const started = topics.filter(({ partitions }) => partitions.length > 0 && partitions.every((it) => it.startOffset >= 0))
     return this.topics.filter((name) => !started.some((it) => it.topicName === name))
   }

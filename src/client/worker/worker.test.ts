@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { createAcls } from '../../admin/acls.ts'
 import { sleep } from '../../base/time-slices.ts'
 import { alterConfigs } from '../../network/client/configs.ts'
 import { apis } from '../../protocol/apis.ts'
@@ -13,14 +14,18 @@ const numbers = (count: number, from = 0): string[] => Array.from({ length: coun
 const sorted = (values: readonly string[]): string[] => values.toSorted((a, b) => Number(a) - Number(b))
 
 /** Each broker leads one partition. */
-async function start(partitions: 1 | 3, settings: Readonly<Record<string, string>> = {}) {
+async function start(
+  partitions: 1 | 3,
+  settings: Readonly<Record<string, string>> = {},
+  properties: Readonly<Record<string, string>> = {},
+) {
   const brokers = partitions
   const replication = ['offsets.topic', 'transaction.state.log', 'share.coordinator.state.topic'].flatMap((it) => [
     [`${it}.num.partitions`, '1'] as const,
     [`${it}.replication.factor`, String(brokers)] as const,
   ])
   const minIsr = { 'transaction.state.log.min.isr': '1', 'share.coordinator.state.topic.min.isr': '1' }
-  const world = new ClusterWorld(brokers, 1, { ...Object.fromEntries(replication), ...(brokers === 1 && minIsr) })
+  const world = new ClusterWorld(brokers, 1, { ...Object.fromEntries(replication), ...(brokers === 1 && minIsr), ...properties })
   await world.startAll()
   const admin = world.admin()
   const run = <T>(promise: Promise<T>): Promise<T> => world.run(promise, limitMs)
@@ -84,6 +89,33 @@ test('an explicit share.auto.offset.reset is kept', async () => {
   await send(['new'])
   await until(() => worker.started.length > 0, 100)
   assert.deepEqual(worker.values(), ['new'])
+})
+
+test('a worker with only READ warns that a new group may skip jobs, and not once the group has started', async () => {
+  const authorizer = 'org.apache.kafka.metadata.authorizer.StandardAuthorizer'
+  const { world, admin, run, send, work, until } = await start(
+    1,
+    {},
+    { 'authorizer.class.name': authorizer, 'allow.everyone.if.no.acl.found': 'true' },
+  )
+  const entry = { principal: 'User:ANONYMOUS', host: '*', permission: 'ALLOW', operation: 'READ' } as const
+  await run(createAcls(admin, [{ ...entry, resourceType: 'GROUP', patternType: 'LITERAL', resourceName: 'g' }]))
+  await send(['old'])
+  const first = await work({})
+  await world.clock.advance(1_000)
+  await run(first.worker.close())
+  await send(['new'])
+  const second = await work({})
+  await until(() => second.started.length > 0)
+  assert.deepEqual([first.errors, second.errors, second.values()], [['JOBS_MAY_BE_SKIPPED'], [], ['new']])
+})
+
+test('a group that forbids renewals gets one warning, and its jobs complete', async () => {
+  const { world, send, work, until } = await start(1, { 'share.renew.acknowledge.enable': 'false' })
+  await send(['0', '1'])
+  const worker = await work({ concurrency: 2 }, () => sleep(world.clock, 3_000))
+  await until(() => worker.settled('completed').length === 2, 5_000)
+  assert.deepEqual(worker.errors, ['RENEWAL_DISABLED'])
 })
 
 test('a failed job is retried, a rejected one is not, and an undecodable one uses up its attempts', async () => {
