@@ -18,7 +18,10 @@ export function QueuesView() {
   return (
     <Page title="Queues" subtitle="Topics whose share group retries failed jobs, and keeps the dead ones">
       {result !== undefined && (
-        <Notice tone={result.withoutCopy > 0 ? 'warn' : 'info'} title={`Retried ${plural(result.retried, 'dead job')} of ${result.name}.`}>
+        <Notice
+          tone={result.withoutCopy > 0 ? 'warn' : 'info'}
+          title={`Retried ${plural(result.retried, 'dead job')} of queue ${result.name}.`}
+        >
           {result.withoutCopy > 0 && `Cannot retry ${plural(result.withoutCopy, 'dead letter')} without a copy of the job.`}
         </Notice>
       )}
@@ -27,7 +30,7 @@ export function QueuesView() {
           <>
             {queues.map(({ name, lost }) =>
               lost ? (
-                <Notice tone="bad">{`Retention or a deletion of records has removed up to ${plural(lost, 'unfinished job')} of ${name}.`}</Notice>
+                <Notice tone="bad">{`Retention or a deletion of records has removed up to ${plural(lost, 'unfinished job')} of queue ${name}.`}</Notice>
               ) : null,
             )}
             <Card flush={queues.length > 0}>
@@ -46,14 +49,14 @@ export function QueuesView() {
         <ConfirmDialog<QueueRetry>
           title={`Retry the dead jobs of ${retrying}`}
           confirmLabel="Retry the jobs"
-          preview={() => api('POST', apiPath('queues', retrying, 'retry'), { query: { dryRun: true }, body: {} })}
+          preview={() => api('POST', apiPath('queues', retrying, 'retry'), { query: { dryRun: true } })}
           impact={(it) => (
             <p>
               This moves up to {plural(it.dead, 'dead job')} from <Text value={it.deadLetterTopic} /> back to the queue. Each job gets all
               its attempts again.
             </p>
           )}
-          apply={async () => setResult(await api<RetryResult>('POST', apiPath('queues', retrying, 'retry'), { body: {} }))}
+          apply={async () => setResult(await api<RetryResult>('POST', apiPath('queues', retrying, 'retry')))}
           onDone={() => list.reload()}
           onClose={() => setRetrying(undefined)}
         />

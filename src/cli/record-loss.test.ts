@@ -28,7 +28,7 @@ const otherCommands =
   migrate check, migrate from-zookeeper, migrate to-zookeeper`)
 
 const otherRoutes = list(`applyPlan, cancelReassignments, controlDevLoad, controlDevNode, copyRecord, createAcls, createPartitions,
-  createTopic, deleteAcl, deleteGroup, deleteUser, drainBroker, holdBroker, produceRecord, removeLeftoverThrottle, resetGroupOffsets,
+  createQueue, createTopic, deleteAcl, deleteGroup, deleteUser, drainBroker, holdBroker, produceRecord, removeLeftoverThrottle, resetGroupOffsets,
   restoreLeaders, retryQueue, setPassword, setReassignmentThrottle, undrainBroker`)
 
 function leavesOf(command: Command, path: readonly string[] = []): [string, Command][] {

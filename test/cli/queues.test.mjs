@@ -1,15 +1,20 @@
 // @tier integration
 // @seconds 4
-// The queue commands and their counterparts in the Node API. The tests write the dead letters themselves.
+// The queue commands and their counterparts in the Node and HTTP APIs. The tests write the dead letters themselves.
 import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
 import { connectAdmin } from '../../dist/api/index.js'
 import { connect } from '../../dist/client/node/index.js'
 import { startCluster } from '../../dist/testing/index.js'
+import { apiOf } from '../rig/api.mjs'
 import { cliFor } from '../rig/cli.mjs'
 import { until } from '../rig/processes.mjs'
 
-const cluster = await startCluster({ brokers: 3, queues: { mail: { attempts: 3, backoff: '2s', delay: '1h', partitions: 2 } } })
+const cluster = await startCluster({
+  brokers: 3,
+  console: true,
+  queues: { mail: { attempts: 3, backoff: '2s', delay: '1h', partitions: 2 } },
+})
 const { bootstrapServers } = cluster
 const [admin, client] = await Promise.all([connectAdmin({ bootstrapServers }), connect({ bootstrapServers })])
 const cli = cliFor(bootstrapServers)
@@ -110,4 +115,14 @@ test('delete asks, removes all parts, and spares a shared dead-letter topic', as
     (await topicNames()).filter((it) => it.endsWith('mail')),
     ['dlq.mail'],
   )
+})
+
+test('the HTTP API creates, describes and deletes a queue', async () => {
+  const api = apiOf(new URL(cluster.consoleUrl).origin)
+  const body = { name: 'web', maxBackoffMs: 5_000 }
+  assert.match((await api.request('POST', '/queues?dryRun=true', body)).body.command, /^odradek queue create web --max-backoff 5000/)
+  assert.equal((await api.request('POST', '/queues', body)).body.created, true)
+  assert.equal((await api.get('/queues/web')).settings.maxBackoffMs, 5_000)
+  assert.deepEqual((await api.request('DELETE', '/queues/web')).body.topics, ['web', 'dlq.web'])
+  assert.equal((await api.request('GET', '/queues/web')).status, 404)
 })

@@ -26,10 +26,11 @@ export interface RetriedQueue extends Queue {
 
 export interface RetryOptions {
   readonly onProgress?: (retried: number, total: number) => void
+  readonly transactionJobsMax?: number
 }
 
 const headerPrefix = '__dlq.errors.'
-const transactionJobsMax = 5_000
+const transactionJobsMaxDefault = 5_000
 const transactionBytesMax = 8 * 2 ** 20
 /** The open transaction of a killed run delays the later jobs of its partitions for this long, unless another run ends it. */
 const transactionTimeoutMs: Millis = 20_000
@@ -38,21 +39,21 @@ const recentLettersMax = 100_000
 const fencedCodes: readonly string[] = ['PRODUCER_FENCED', 'INVALID_PRODUCER_EPOCH']
 
 /** Stops at the end offsets that it sees at its start, so a job that dies again is not retried twice. */
-export async function retryQueue(client: AdminClient, name: string, { onProgress }: RetryOptions = {}): Promise<RetriedQueue> {
+export async function retryQueue(client: AdminClient, name: string, options: RetryOptions = {}): Promise<RetriedQueue> {
   const { deadLetterTopic } = await findQueue(client, name)
   const partitionCount = (await describeTopic(client, name)).partitions.length
   // A cancelled run still ends its transaction.
-  const { signal: _signal, ...options } = client.options
-  const writer = new AdminClient(client.ports, options)
+  const { signal: _signal, ...uncancelled } = client.options
+  const writer = new AdminClient(client.ports, uncancelled)
   const producer = new TransactionalProducer(new ClusterView(writer), {
     transactionalId: retryIdOf(name),
     transactionTimeoutMs,
     sendTimeoutMs: transactionTimeoutMs,
     createsTopics: false,
   })
-  const run = new RetryRun(client, producer, { name, deadLetterTopic }, partitionCount)
+  const run = new RetryRun(client, writer, producer, { name, deadLetterTopic }, partitionCount)
   try {
-    await run.retryAll(onProgress)
+    await run.retryAll(options)
     return { name, deadLetterTopic, ...run.counts }
   } catch (error) {
     if (!(error instanceof OdradekError)) throw error
@@ -71,28 +72,32 @@ export async function retryQueue(client: AdminClient, name: string, { onProgress
 class RetryRun {
   readonly counts = { retried: 0, foreign: 0, withoutCopy: 0 }
   private readonly client: AdminClient
+  /** Stays open after a cancellation. */
+  private readonly writer: AdminClient
   private readonly producer: TransactionalProducer
   private readonly queue: Queue
   private readonly partitionCount: number
 
-  constructor(client: AdminClient, producer: TransactionalProducer, queue: Queue, partitionCount: number) {
+  constructor(client: AdminClient, writer: AdminClient, producer: TransactionalProducer, queue: Queue, partitionCount: number) {
     this.client = client
+    this.writer = writer
     this.producer = producer
     this.queue = queue
     this.partitionCount = partitionCount
   }
 
-  async retryAll(onProgress: RetryOptions['onProgress']): Promise<void> {
+  async retryAll({ onProgress, transactionJobsMax = transactionJobsMaxDefault }: RetryOptions): Promise<void> {
     if ((await deadRanges(this.client, this.queue)).every((it) => it.logStartOffset >= it.endOffset)) return
     // The offsets are final only after earlier runs are fenced.
     await this.producer.begin()
     await this.producer.abort()
     const ranges = await deadRanges(this.client, this.queue, { requireStable: true })
-    for (const range of ranges) await this.retryPartition(range, () => onProgress?.(this.counts.retried, countOf(ranges)))
+    for (const range of ranges)
+      await this.retryPartition(range, transactionJobsMax, () => onProgress?.(this.counts.retried, countOf(ranges)))
   }
 
   /** Reads from the log start, because earlier records may be duplicated later, or may have to stay. */
-  private async retryPartition(range: ResolvedPosition, onCommit: () => void): Promise<void> {
+  private async retryPartition(range: ResolvedPosition, transactionJobsMax: number, onCommit: () => void): Promise<void> {
     const { client, queue } = this
     const recent = new RecentKeys()
     let deletableEnd = range.endOffset
@@ -111,7 +116,7 @@ class RetryRun {
           if (jobs.length < transactionJobsMax && bytes < transactionBytesMax) continue
           await this.commit(jobs, range, record.offset + 1)
           onCommit()
-          await keepOffset(client, queue.name, range, record.offset + 1)
+          await keepOffset(this.writer, queue.name, range, record.offset + 1)
           jobs = []
           bytes = 0
         }
@@ -119,15 +124,17 @@ class RetryRun {
     }
     if (range.offset < range.endOffset) await this.commit(jobs, range, range.endOffset)
     onCommit()
-    if (deletableEnd < range.endOffset) await keepOffset(client, queue.name, range, range.endOffset)
+    if (deletableEnd < range.endOffset) await keepOffset(this.writer, queue.name, range, range.endOffset)
     await deleteRecords(client, [{ ...range, offset: deletableEnd }]).catch(async (error: unknown) => {
-      await keepOffset(client, queue.name, range, range.endOffset)
+      await keepOffset(this.writer, queue.name, range, range.endOffset)
       throw error
     })
   }
 
   private async commit(jobs: readonly RecordToProduce[], { topic, partition }: TopicPartition, offset: Offset): Promise<void> {
     const { producer, queue } = this
+    // Rejects if the run is cancelled.
+    await this.client.sleep(0)
     await producer.begin()
     await producer.sendAll(queue.name, jobs)
     await producer.sendOffsets({ groupId: retryIdOf(queue.name), memberId: '', memberEpoch: -1 }, [{ topic, partition, offset }])

@@ -21,7 +21,7 @@ test('shows the counts of a queue, and retries its dead jobs after a confirmatio
     await page.getByText(/^odradek queue retry jobs/).waitFor()
     assert.equal((await cluster.records('jobs')).length, 2)
     await page.getByRole('button', { name: 'Retry the jobs' }).click()
-    await page.getByText('Retried 1 dead job of jobs.').waitFor()
+    await page.getByText('Retried 1 dead job of queue jobs.').waitFor()
     await page.getByRole('row', { name: /^jobs \d 0 0 0 / }).waitFor()
     await assertNoSidewaysScroll(page)
     await page.close()

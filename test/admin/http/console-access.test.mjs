@@ -127,6 +127,7 @@ const bodies = {
   'POST /topics/{topic}/empty': {},
   'POST /deleted-topics/{topic}/restore': {},
   'POST /groups/{groupId}/reset': { to: 'start' },
+  'POST /queues': { name: 'queued' },
   'POST /reassignments': { clusterId, moves: [{ topic, partition: 0, from: [1, 2, 3], to: [1, 2] }] },
   'PUT /reassignments/throttle': { bytesPerSecond: 1_000_000 },
   'PATCH /broker-configs': { broker: null, set: [{ name: 'log.retention.ms', value: '1000' }] },
@@ -137,7 +138,7 @@ const bodies = {
 
 test('a user without ACLs gets an empty list or a refusal from every route', async () => {
   const api = apiOf(urlOf(1), { ...json, ...basic('nobody') })
-  const lists = ['/topics', '/groups', '/permissions', '/subjects']
+  const lists = ['/topics', '/groups', '/queues', '/permissions', '/subjects']
   for (const route of guarded.filter((it) => !['/openapi.json', '/events'].includes(it.path))) {
     const name = `${route.method} ${route.path}`
     if (route.events !== undefined) {

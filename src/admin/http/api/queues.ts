@@ -1,5 +1,9 @@
 import * as v from 'valibot'
+import { longDurationMsMax, ranges } from '../../arguments/values.ts'
+import { countTopicLoss, recountDeleted } from '../../loss/topic-loss.ts'
+import { createQueue } from '../../queues/create-queue.ts'
 import { countOf, deadRanges, retryIdOf } from '../../queues/dead-jobs.ts'
+import { deleteQueue, planQueueDeletion } from '../../queues/delete-queue.ts'
 import { describeQueue, listQueues } from '../../queues/describe-queue.ts'
 import { findQueue } from '../../queues/queue.ts'
 import { retryQueue } from '../../queues/retry-queue.ts'
@@ -7,7 +11,8 @@ import { commandLine, withOperand } from './command.ts'
 import type { RequestContext } from './context.ts'
 import { ApiError } from './errors.ts'
 import { requireOnTopic } from './permissions.ts'
-import { change, described, route, type Shape } from './route.ts'
+import { recordLoss } from './record-loss.ts'
+import { change, described, integerField, route, type Shape } from './route.ts'
 import { topicName } from './topics.ts'
 
 const params = v.object({ queue: topicName })
@@ -39,6 +44,25 @@ const settings = v.object({
   keepFinishedMs: numberOrNull,
 })
 
+const duration = v.optional(integerField(0, longDurationMsMax))
+const newQueue = v.strictObject({
+  name: topicName,
+  attempts: v.optional(integerField(...ranges.attempts)),
+  backoffMs: duration,
+  maxBackoffMs: duration,
+  delayMs: duration,
+  lockDurationMs: duration,
+  keepFinishedMs: duration,
+  partitions: v.optional(integerField(...ranges.partitionCount)),
+  replicationFactor: v.optional(integerField(...ranges.replicationFactor)),
+})
+const creation = v.object({
+  ...names,
+  created: described(v.boolean(), 'False if the queue existed.'),
+  missing: described(v.array(v.object({ setting: v.string(), message: v.string() })), 'The settings that the cluster does not support.'),
+})
+const deletion = v.object({ name: v.string(), topics: v.array(v.string()), loss: recordLoss })
+
 const queueRetry = v.object({ command: v.string(), ...names, dead: described(v.number(), 'An upper bound, from the offsets.') })
 export type QueueRetry = Shape<typeof queueRetry>
 
@@ -63,6 +87,21 @@ async function retriableQueue(context: RequestContext, name: string) {
   return { name, deadLetterTopic }
 }
 
+/** `maxBackoffMs` becomes `--max-backoff`. */
+function createOptions({ name: _name, ...options }: Shape<typeof newQueue>): string[] {
+  return Object.entries(options).flatMap(([key, value]) => [
+    `--${key.replace(/Ms$/, '').replace(/[A-Z]/g, (it) => `-${it.toLowerCase()}`)}`,
+    String(value),
+  ])
+}
+
+async function planDeletion(context: RequestContext, name: string) {
+  const plan = await planQueueDeletion(context.admin, name)
+  const topics = plan.topics.map((it) => it.name)
+  for (const topic of topics) requireOnTopic(context, 'DELETE', topic, `delete queue ${name}`)
+  return { plan, result: { name, topics, loss: await countTopicLoss(context.admin, plan.topics) } }
+}
+
 export const queueRoutes = [
   route({
     id: 'listQueues',
@@ -80,6 +119,39 @@ export const queueRoutes = [
     params,
     response: v.object({ ...summary.entries, settings }),
     handle: ({ admin }, { params: { queue } }) => describeQueue(admin, queue),
+  }),
+  change({
+    id: 'createQueue',
+    method: 'POST',
+    path: '/queues',
+    summary: 'Create a topic, a share group and a dead-letter topic. It is safe to repeat.',
+    body: newQueue,
+    audit: ({ body }) => [body.name, ...createOptions(body)].join(' '),
+    impact: v.object({ command: v.string(), ...creation.entries }),
+    response: creation,
+    preview: async (context, { body }) => ({
+      command: commandLine(context, ['queue', 'create', ...withOperand(body.name, createOptions(body))]),
+      ...(await createQueue(context.admin, body, { validateOnly: true })),
+    }),
+    apply: ({ admin }, { body }) => createQueue(admin, body),
+  }),
+  change({
+    id: 'deleteQueue',
+    method: 'DELETE',
+    path: '/queues/{queue}',
+    summary: 'Delete a queue that has no workers, with all its jobs.',
+    params,
+    impact: v.object({ command: v.string(), ...deletion.entries }),
+    response: deletion,
+    preview: async (context, { params: { queue } }) => ({
+      command: commandLine(context, ['queue', 'delete', ...withOperand(queue)]),
+      ...(await planDeletion(context, queue)).result,
+    }),
+    apply: async (context, { params: { queue } }) => {
+      const { plan, result } = await planDeletion(context, queue)
+      await deleteQueue(context.admin, plan)
+      return { ...result, loss: await recountDeleted(context.admin, plan.topics, result.loss) }
+    },
   }),
   change({
     id: 'retryQueue',
