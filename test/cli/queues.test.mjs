@@ -123,6 +123,6 @@ test('the HTTP API creates, describes and deletes a queue', async () => {
   assert.match((await api.request('POST', '/queues?dryRun=true', body)).body.command, /^odradek queue create web --max-backoff 5000/)
   assert.equal((await api.request('POST', '/queues', body)).body.created, true)
   assert.equal((await api.get('/queues/web')).settings.maxBackoffMs, 5_000)
-  assert.deepEqual((await api.request('DELETE', '/queues/web')).body.topics, ['web', 'dlq.web'])
+  assert.deepEqual((await api.request('DELETE', '/queues/web', {})).body.topics, ['web', 'dlq.web'])
   assert.equal((await api.request('GET', '/queues/web')).status, 404)
 })
