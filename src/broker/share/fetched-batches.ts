@@ -11,7 +11,7 @@ import {
   recordsLogOverhead,
   transactionalBit,
 } from '../../protocol/records/batch-header.ts'
-import { trimBatch } from '../../protocol/records/trim-batch.ts'
+import type { BatchTrimmer } from '../../protocol/records/batch-trimmer.ts'
 import type { FetchedBatch, OffsetRange } from '../../coordinators/share/partition/types.ts'
 import type { CommittedRead } from '../replicas/committed-read.ts'
 
@@ -55,7 +55,7 @@ export function maxTimestampOf({ piece, from }: LocatedBatch): number | null {
  * The bytes of the batches that overlap the sorted ranges. A buffer of a read is reused as soon as one slice of it is sent, so a piece
  * whose selected batches are not adjacent is copied.
  */
-export function bytesOfRanges(batches: readonly LocatedBatch[], ranges: readonly OffsetRange[]): readonly Buffer[] {
+export function bytesOfRanges(batches: readonly LocatedBatch[], ranges: readonly OffsetRange[], trimmer: BatchTrimmer): readonly Buffer[] {
   const runs: { readonly piece: Buffer; readonly from: number; to: number }[] = []
   let next = 0
   for (const batch of batches) {
@@ -64,7 +64,12 @@ export function bytesOfRanges(batches: readonly LocatedBatch[], ranges: readonly
     const firstAcquired = ranges[next]?.firstOffset ?? Infinity
     if (firstAcquired > lastOffset) continue
     while ((ranges[next + 1]?.firstOffset ?? Infinity) <= lastOffset) next += 1
-    const trimmed = maybeTrim(batch, Math.max(firstOffset, firstAcquired), Math.min(lastOffset, ranges[next]?.lastOffset ?? lastOffset))
+    const trimmed = maybeTrim(
+      trimmer,
+      batch,
+      Math.max(firstOffset, firstAcquired),
+      Math.min(lastOffset, ranges[next]?.lastOffset ?? lastOffset),
+    )
     const last = runs.at(-1)
     if (trimmed !== null) runs.push({ piece: trimmed, from: 0, to: trimmed.length })
     else if (last?.piece === piece && last.to === from) last.to = to
@@ -75,8 +80,8 @@ export function bytesOfRanges(batches: readonly LocatedBatch[], ranges: readonly
 }
 
 /** Members that take a few records at a time would otherwise each receive and parse the whole of a large batch. */
-function maybeTrim(batch: LocatedBatch, firstOffset: number, lastOffset: number): Buffer | null {
+function maybeTrim(trimmer: BatchTrimmer, batch: LocatedBatch, firstOffset: number, lastOffset: number): Buffer | null {
   const { piece, from, to } = batch
   const unused = 1 - (lastOffset - firstOffset + 1) / (batch.lastOffset - batch.firstOffset + 1)
-  return unused * (to - from) < trimmedBytesMin ? null : trimBatch(piece.subarray(from, to), firstOffset, lastOffset)
+  return unused * (to - from) < trimmedBytesMin ? null : trimmer.trim(piece.subarray(from, to), firstOffset, lastOffset)
 }

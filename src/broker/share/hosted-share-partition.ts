@@ -9,6 +9,7 @@ import { CorruptLogError, RemoteTimeoutError, RemoteUnreadableError } from '../.
 import type { Reader } from '../../log/remote/download-cache.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
+import { BatchTrimmer } from '../../protocol/records/batch-trimmer.ts'
 import { clientErrorOf, SharePartition } from '../../coordinators/share/partition/share-partition.ts'
 import type {
   AcknowledgementBatch,
@@ -130,6 +131,7 @@ export class HostedSharePartition implements Sleeper {
   private readonly writeWaiters = new Map<number, ((result: StateResult) => void)[]>()
   private readonly deadLetterCancels = new Set<() => void>()
   private readonly watchers = new Set<() => void>()
+  private readonly trimmer = new BatchTrimmer()
   private reading: Promise<unknown> | null = null
   private bytesPerOffset: number | null = null
   private batchBytes = 0
@@ -442,7 +444,7 @@ export class HostedSharePartition implements Sleeper {
       if (core.nextFetchOffset() !== fetchOffset) this.notify()
       return null
     }
-    const records = bytesOfRanges(batches, acquired)
+    const records = bytesOfRanges(batches, acquired, this.trimmer)
     const recordCount = acquired.reduce((sum, it) => sum + it.lastOffset - it.firstOffset + 1, 0)
     return { acquired, recordCount, records, sizeBytes: records.reduce((sum, it) => sum + it.length, 0) }
   }

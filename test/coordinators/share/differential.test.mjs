@@ -33,9 +33,9 @@ const properties = {
 /** The first share group creates __share_group_state. No sequence should wait for that. */
 const warmUp = { name: 'warm-up', steps: [...queue([1]), new Session('a').open()] }
 
-/** A member that awaits its first partitions gets a shorter heartbeat interval than from Kafka. */
-function withKafkasInterval(ours, kafka) {
-  const isShortened = ours?.heartbeatIntervalMs >= 50 && ours.heartbeatIntervalMs < kafka?.heartbeatIntervalMs
+/** Only Odradek sends the field QueueFeatures, and shortens the heartbeat interval of a member that awaits its first partitions. */
+function withoutExtensions({ unknownTags: _private, ...ours }, kafka) {
+  const isShortened = ours.heartbeatIntervalMs >= 50 && ours.heartbeatIntervalMs < kafka.heartbeatIntervalMs
   return isShortened && !ours.assignment?.topicPartitions.length ? { ...ours, heartbeatIntervalMs: kafka.heartbeatIntervalMs } : ours
 }
 
@@ -44,6 +44,6 @@ compareWithKafka("share group responses match Kafka's", {
   subjects: { membership, sessions, acquisition, acknowledgements, offsets, 'group ids': groupIds },
   properties,
   prepare: (port, topicIds) => replay(port, warmUp, 'warm-up', topicIds),
-  adjust: withKafkasInterval,
+  adjust: withoutExtensions,
   concurrency: 10,
 })

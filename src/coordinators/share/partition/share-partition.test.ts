@@ -291,6 +291,8 @@ test('the limit of incomplete records keeps the stored state below 1 MiB', () =>
   const { partition, stored } = workPastFailures(2)
   assert.deepEqual([partition.nextFetchOffset(), partition.count().delayed], [null, INCOMPLETE_RECORDS_MAX])
   assert.ok(stored.length * 20 < 900_000)
+  partition.onTime(66_000)
+  assert.ok(partition.deadline > 66_000 && Math.abs(partition.count().delayed - 10_000) < 500, 'jitter spreads the retries')
 })
 
 test('a delayed batch waits while later ones are delivered, and the log is read ahead only so far', () => {

@@ -45,7 +45,7 @@ import {
   type SharePartitionSettings,
   type StateWrite,
 } from './types.ts'
-import { dueTimeOf, WaitingRecords } from './waiting-records.ts'
+import { dueTimeOf, type WaitingRange, WaitingRecords } from './waiting-records.ts'
 
 /** The pause between a failed state write and the next one. */
 export const WRITE_RETRY_BACKOFF_MS = 100
@@ -410,14 +410,16 @@ export class SharePartition {
 
   /** Forgets the ranges that are stored as complete, and moves those that must wait to `waiting`. */
   private sweep(now: number): void {
+    const waiting: WaitingRange[] = []
     this.records.removeIf((range) => {
       if (!this.isDurable(range)) return false
       if (range.state !== RecordState.AVAILABLE) return isTerminal(range)
       const dueAt = dueTimeOf(range, this.settings)
-      if (dueAt > now) this.waiting.add(range, dueAt)
+      if (dueAt > now) waiting.push({ dueAt, range })
       else range.waitingSince = NOT_WAITING
       return dueAt > now
     })
+    this.waiting.add(waiting)
   }
 
   private restore(ranges: readonly InFlightRange[]): void {

@@ -5,6 +5,8 @@ import type { SharePartitionSettings } from './types.ts'
 
 /** A retry waits up to this fraction longer, so that records which failed together do not return together. */
 const JITTER = 0.2
+/** For more ranges than this, one sort is faster than an insertion for each. */
+const INSERTIONS_MAX = 100
 
 /** When an available range can be acquired: after the topic's delay if it was never delivered, else after its back-off. */
 export function dueTimeOf({ waitingSince, deliveryCount, firstOffset }: InFlightRange, settings: SharePartitionSettings): Millis {
@@ -16,6 +18,11 @@ export function dueTimeOf({ waitingSince, deliveryCount, firstOffset }: InFlight
   return waitingSince + Math.min(doubled, Math.max(retryBackoffMs, retryBackoffMaxMs))
 }
 
+export interface WaitingRange {
+  readonly dueAt: Millis
+  readonly range: InFlightRange
+}
+
 /** The available ranges that wait for a back-off or the delivery delay. Fetches and state writes never iterate over them. */
 export class WaitingRecords {
   /** The number of offsets. */
@@ -25,16 +32,21 @@ export class WaitingRecords {
   /** Infinity if no range waits. */
   firstOffset: Offset = Infinity
   /** Sorted by `dueAt`. */
-  private readonly entries: { readonly dueAt: Millis; readonly range: InFlightRange }[] = []
+  private readonly entries: WaitingRange[] = []
 
   get deadline(): Millis {
     return this.entries[0]?.dueAt ?? Infinity
   }
 
-  add(range: InFlightRange, dueAt: Millis): void {
-    this.entries.splice(this.countDue(dueAt), 0, { dueAt, range })
-    this.account(range, 1)
-    this.firstOffset = Math.min(this.firstOffset, range.firstOffset)
+  add(added: readonly WaitingRange[]): void {
+    const sorts = added.length > INSERTIONS_MAX
+    for (const entry of added) {
+      if (sorts) this.entries.push(entry)
+      else this.entries.splice(this.countDue(entry.dueAt), 0, entry)
+      this.account(entry.range, 1)
+      this.firstOffset = Math.min(this.firstOffset, entry.range.firstOffset)
+    }
+    if (sorts) this.entries.sort((a, b) => a.dueAt - b.dueAt)
   }
 
   takeDue(now: Millis): readonly InFlightRange[] {

@@ -1,3 +1,4 @@
+import { bisect } from '../../../base/lists.ts'
 import type { Offset } from '../../../base/units.ts'
 import type { StateBatch } from './share-state.ts'
 
@@ -19,7 +20,12 @@ export function combineBatches(
   added: readonly StateBatch[],
   startOffset: Offset,
 ): readonly StateBatch[] {
-  return overlay(normalized, normalizeBatches(added, startOffset), startOffset)
+  const right = normalizeBatches(added, startOffset)
+  const [first] = right
+  if (first === undefined || (normalized[0]?.firstOffset ?? startOffset) < startOffset) return overlay(normalized, right, startOffset)
+  // Behind waiting records the list can be long, and most writes change only its end.
+  const unchanged = bisect(normalized.length, (at) => (normalized[at]?.lastOffset ?? Infinity) < first.firstOffset - 1)
+  return normalized.slice(0, unchanged).concat(overlay(normalized.slice(unchanged), right, startOffset))
 }
 
 /** Merges two sorted, disjoint lists in one pass. */
