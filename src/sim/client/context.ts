@@ -5,12 +5,17 @@ import type { ClientContext } from '../campaign/clients/client.ts'
 import type { Journal } from './journal.ts'
 import type { ApplicationOptions } from './options.ts'
 
-/** The context that all applications share. */
-export interface ApplicationContext extends Pick<ClientContext, 'world' | 'eventLog' | 'seed' | 'topic' | 'partitions'> {
-  readonly options: ApplicationOptions
-  readonly journal: Journal
+export interface SupervisorContext extends Pick<ClientContext, 'world' | 'eventLog' | 'seed' | 'topic' | 'partitions'> {
+  readonly options: Pick<ApplicationOptions, 'failureProbability' | 'uptimeMs' | 'disruptions'>
+  readonly journal: Pick<Journal, 'count'>
   /** Applications are disrupted, and make their own mistakes, only in the phase 'faults'. Nothing is sent from 'draining' on. */
   phase: 'starting' | 'faults' | 'recovery' | 'draining'
+}
+
+/** The context that all applications share. */
+export interface ApplicationContext extends SupervisorContext {
+  readonly options: ApplicationOptions
+  readonly journal: Journal
 }
 
 /** One process of an application, as its program sees it. */
@@ -20,6 +25,8 @@ export interface ApplicationProcess {
   readonly application: string
   readonly client: Client
   readonly prng: Prng
+  /** The process is frozen or dead. */
+  readonly isStopped: boolean
   readonly isClosing: boolean
   /** Never resolves after a crash. */
   sleep(ms: Millis): Promise<void>

@@ -69,7 +69,7 @@ export class ClientWorkload {
     for (const application of this.applications) {
       this.running += 1
       // A violation is an unhandled rejection, which fails the run.
-      void application.run().then(() => (this.running -= 1))
+      void application.supervisor.run().then(() => (this.running -= 1))
     }
     const stalled = this.watchProgress()
     const lacksCoordinator = (): boolean => options.pipelineInstances > 0 && world.partition('__transaction_state', 0) === undefined
@@ -101,7 +101,7 @@ export class ClientWorkload {
   async stopProducers(): Promise<void> {
     this.context.phase = 'draining'
     const producers = this.applications.filter((it) => it.group === null)
-    for (const producer of producers) producer.stop()
+    for (const producer of producers) producer.supervisor.stop()
     await this.until(() => (this.running > this.applications.length - producers.length ? ['a producer has not closed'] : []))
   }
 
@@ -113,7 +113,7 @@ export class ClientWorkload {
     checkConsumers(this.journal.steps, input)
     await this.until(() => this.groups().flatMap((group) => this.lagOf(group, input)))
     for (const group of this.groups()) if (group === handlerGroup || group === pipelineGroup) await this.untilCommitted(group, input)
-    for (const application of this.applications) application.stop()
+    for (const application of this.applications) application.supervisor.stop()
     await this.until(() => (this.running > 0 ? ['a consumer has not closed'] : []))
   }
 
