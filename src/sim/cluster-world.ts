@@ -114,7 +114,7 @@ export interface ClusterWorldOptions {
   readonly metadataDelayMs?: (id: NodeId) => Millis
   readonly responseBytesMax?: number
   /** Replaces request handlers on every broker. */
-  readonly wrapHandlers?: (handlers: Handlers) => Handlers
+  readonly wrapHandlers?: (handlers: Handlers, node: NodeId) => Handlers
   /** The metadata quorum. Default: ODRADEK_QUORUM, or `kraft` if that is unset. */
   readonly quorum?: 'kraft' | 'zookeeper'
   readonly ensemble?: ModelOptions
@@ -307,6 +307,7 @@ export class ClusterWorld {
     }
     const controllerPorts = threads.controller.ports(ports)
     const { zookeeper } = node.config
+    const { wrapHandlers } = this.options
     const metadataPerSlice = this.options.brokerMetadataPerSlice ?? this.options.metadataPerSlice
     const incarnation: NodeIncarnation = {
       process,
@@ -322,7 +323,7 @@ export class ClusterWorld {
         onFatal: (reason) => (incarnation.failure ??= reason),
         ...(this.options.longAppends === undefined ? {} : { longAppends: this.options.longAppends }),
         ...(metadataPerSlice === undefined ? {} : { metadataPerSlice }),
-        ...(this.options.wrapHandlers === undefined ? {} : { wrapHandlers: this.options.wrapHandlers }),
+        ...(wrapHandlers === undefined ? {} : { wrapHandlers: (handlers) => wrapHandlers(handlers, node.id) }),
         ...(this.options.responseBytesMax === undefined ? {} : { responseBytesMax: this.options.responseBytesMax }),
         createSchemaAnalyzer: async () => (await import('./schema-analyzer.ts')).inlineAnalyzer,
         mirroring: { MirrorManager },

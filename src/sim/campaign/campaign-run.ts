@@ -30,7 +30,7 @@ import { QuorumChecker } from './quorum-checker.ts'
 import { repairProperties } from './repair/options.ts'
 import { RepairWorkload } from './repair/workload.ts'
 import { ReplicaChecker } from './replica-checker.ts'
-import { shareProperties } from './share/options.ts'
+import { shareProperties, shareStateTopic, shareTopicSettings } from './share/options.ts'
 import { sharePlacesOf, ShareWorkload } from './share/workload.ts'
 import { SlowFaultWorkload } from './slow/workload.ts'
 import { transactionPlacesOf, TransactionWorkload } from './transactions/workload.ts'
@@ -118,7 +118,7 @@ export class CampaignRun {
     this.lossPolicy = new DataLossPolicy(this.world, this.nodes, this.corruption, options.durable)
     const { world, networkFaults, nodes, eventLog, prng, lossPolicy, corruption } = this
     this.faults = new Faults({ world, networkFaults, nodes, eventLog, prng, lossPolicy, corruption, clients, topic })
-    this.replicaChecker = new ReplicaChecker(world, corruption)
+    this.replicaChecker = new ReplicaChecker(world, corruption, [shareStateTopic, ...(this.deletesRecords ? [topic] : [])])
     this.quorumChecker = world.ensemble === null ? new QuorumChecker(world) : new EnsembleChecker(world, world.ensemble)
     this.context = { world, recorder: this.recorder, eventLog, seed: options.seed, topic, partitions: options.partitions, topicId: null }
     this.workload = new Workload(options, this.context)
@@ -139,6 +139,11 @@ export class CampaignRun {
 
   private get acknowledged(): number {
     return (this.applications ?? this.defaultClients ?? this.workload).acknowledged
+  }
+
+  /** The topic loses the records that the share group has finished. */
+  private get deletesRecords(): boolean {
+    return (this.options.share?.finishedRetentionMs ?? -1) >= 0
   }
 
   private createWorld(): ClusterWorld {
@@ -162,6 +167,7 @@ export class CampaignRun {
       hasThreads: options.slow !== null,
       hasInternalListener: options.partial?.hasInternalListener ?? false,
       ...(options.applications === null ? {} : { wrapHandlers: (it) => this.applications?.watchCommits(it) ?? it }),
+      ...(options.share === null ? {} : { wrapHandlers: (it, node) => this.share?.observer.watch(it, node) ?? it }),
       ...quorumSettings,
     })
     for (const node of world.nodes.values()) {
@@ -190,7 +196,8 @@ export class CampaignRun {
       true,
     )
     const limits = options.applications === null ? {} : { 'max.message.bytes': String(batchBytesMax) }
-    const configs = { ...settings, ...limits, 'min.insync.replicas': String(options.partial?.minIsr ?? 2) }
+    const queue = options.share === null ? {} : shareTopicSettings(options.share)
+    const configs = { ...settings, ...limits, ...queue, 'min.insync.replicas': String(options.partial?.minIsr ?? 2) }
     this.context.topicId = await createTopic(world, topic, options.replicationFactor, configs, options.partitions)
     await this.transactions?.prepare(options.replicationFactor, configs)
     await this.share?.start()
@@ -218,13 +225,14 @@ export class CampaignRun {
 
   private report(): RunReport {
     const { clock } = this.world
+    const journal = (this.applications ?? this.share)?.journal
     return {
       seed: this.options.seed,
       digest: this.digest.text,
       simulatedMs: clock.mono(),
       events: clock.events,
       faults: this.defaultClients === null ? this.faults.counts : new Map([[this.options.slow?.part ?? 'partial', 1]]),
-      ...(this.applications === null ? {} : { outcomes: this.applications.journal.outcomes }),
+      ...(journal === undefined ? {} : { outcomes: journal.outcomes }),
       acknowledged: this.acknowledged,
       commits: (this.transactions ?? this.applications)?.commits ?? 0,
       moves: this.repair?.checker.completedMoves ?? 0,
@@ -234,6 +242,7 @@ export class CampaignRun {
   }
 
   private check(): void {
+    this.share?.observer.sample()
     this.repair?.checker.check()
     this.replicaChecker.check()
     this.transactions?.checker.check()
@@ -365,8 +374,9 @@ export class CampaignRun {
     await this.applications?.stopProducers()
     // A disconnected follower stays in the ISR for a long time, so the cluster can look healthy before TCP has retransmitted.
     await this.passUntil(world.network.links.passableAt(world.clock.mono()) + 1_500)
-    // The applications' records are not in the history, and have their own checker.
-    if (this.applications === null) await world.run(drain(this.context, 'drain'), quietMsMax + drainMsPerRecord * this.acknowledged)
+    // The applications' records are not in the history, and deleted records cannot be read. Both have their own checkers.
+    if (this.applications === null && !this.deletesRecords)
+      await world.run(drain(this.context, 'drain'), quietMsMax + drainMsPerRecord * this.acknowledged)
     await this.untilIdle()
     if (this.transactions !== null) {
       await this.transactions.finish((ms) => this.pass(ms))

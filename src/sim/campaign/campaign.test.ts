@@ -94,7 +94,16 @@ test('the scrubber may find corruption after the clients have stopped', async ()
 
 for (const quorum of ['kraft', 'zookeeper'] as const) {
   test(`a share group survives faults, with the same digest in two runs (${quorum})`, async () => {
-    const overrides = { quorum, workload: 'share', share: { ...drawShare(2), failureProbability: 0.3 } } as const
+    const queue = {
+      consumers: 1,
+      workers: 2,
+      concurrency: 4,
+      backoffMs: 100,
+      backoffMsMax: 300,
+      deliveryDelayMs: 200,
+      finishedRetentionMs: 0,
+    }
+    const overrides = { quorum, workload: 'share', share: { ...drawShare(2), ...queue, failureProbability: 0.3 } } as const
     await expectRunWith([/[1-9]\d* deliveries, [1-9]\d* dead letters/], 2, overrides)
   })
 }

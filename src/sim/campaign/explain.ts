@@ -76,9 +76,15 @@ function describeTransactionalClients({ level, upgradeAfterMs, producers, hasCop
   )
 }
 
-function describeShareGroup({ consumers, deliveryCountLimit, createsDeadLetterTopicLate }: ShareOptions): string {
-  const created = createsDeadLetterTopicLate ? 'after' : 'before'
-  return `The share group: ${countOf(consumers, 'consumer')} and a delivery limit of ${deliveryCountLimit}. Its dead-letter topic is created ${created} the faults.`
+function describeShareGroup(options: ShareOptions): string {
+  const { consumers, workers, deliveryCountLimit, backoffMs, deliveryDelayMs, finishedRetentionMs } = options
+  return [
+    `The share group: ${countOf(consumers, 'consumer')}, ${countOf(workers, 'worker')} and a delivery limit of ${deliveryCountLimit}.`,
+    `Its dead-letter topic is created ${options.createsDeadLetterTopicLate ? 'after' : 'before'} the faults.`,
+    ...(backoffMs > 0 ? [`The first back-off is ${backoffMs} ms.`] : []),
+    ...(deliveryDelayMs > 0 ? [`The delivery delay is ${deliveryDelayMs} ms.`] : []),
+    ...(finishedRetentionMs >= 0 ? [`Finished records are deleted at an age of ${finishedRetentionMs} ms.`] : []),
+  ].join(' ')
 }
 
 function describeFaults({ faults, faultsMs, faultsAtOnceMax, healsInTwoSteps }: CampaignOptions): string {

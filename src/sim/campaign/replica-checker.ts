@@ -50,11 +50,11 @@ export class ReplicaChecker {
   private readonly checked = new Map<string, { readonly bytes: Buffer; readonly epoch: Epoch; readonly next: Offset }>()
 
   private readonly corruption: CorruptionTracker
-  private readonly prunedTopic: string
+  private readonly prunedTopics: readonly string[]
 
-  /** The log start offset of `prunedTopic` advances, and each replica deletes its segments on its own schedule. */
-  constructor(world: ClusterWorld, corruption: CorruptionTracker, prunedTopic = shareStateTopic) {
-    this.prunedTopic = prunedTopic
+  /** The log start offsets of `prunedTopics` advance, and each replica deletes its segments on its own schedule. */
+  constructor(world: ClusterWorld, corruption: CorruptionTracker, prunedTopics = [shareStateTopic]) {
+    this.prunedTopics = prunedTopics
     this.world = world
     this.corruption = corruption
   }
@@ -81,7 +81,7 @@ export class ReplicaChecker {
       if (first === undefined) continue
       const sizes = replicas.map(({ node, bytes }) => `node ${node} has ${bytes.length} bytes`).join(', ')
       for (const other of others) {
-        const found = differenceOf(first, other, Infinity, this.prunedTopic)
+        const found = differenceOf(first, other, Infinity, this.prunedTopics)
         checkRule(found === null, 'REP-15', () => `the replicas of ${key} differ at ${found}: ${sizes}`)
       }
     }
@@ -168,7 +168,7 @@ export class ReplicaChecker {
       if (member.isCorrupt || member === leader || !electable.members.includes(member.node)) continue
       // The common case, and much cheaper than a comparison by batch.
       if (member.bytes.subarray(0, whole.length).equals(whole)) continue
-      const found = member.hosted.log.logEndOffset < end ? 'its end' : differenceOf(leader, member, end, this.prunedTopic)
+      const found = member.hosted.log.logEndOffset < end ? 'its end' : differenceOf(leader, member, end, this.prunedTopics)
       checkRule(
         found === null,
         'REP-2',
@@ -196,8 +196,8 @@ export class ReplicaChecker {
 }
 
 /** Compares two replicas below `end`. */
-function differenceOf(one: ReplicaState, other: ReplicaState, end: Offset, prunedTopic: string): string | null {
-  const start = one.hosted.topic === prunedTopic ? Math.max(one.hosted.log.logStartOffset, other.hosted.log.logStartOffset) : 0
+function differenceOf(one: ReplicaState, other: ReplicaState, end: Offset, prunedTopics: readonly string[]): string | null {
+  const start = prunedTopics.includes(one.hosted.topic) ? Math.max(one.hosted.log.logStartOffset, other.hosted.log.logStartOffset) : 0
   const compared = ({ bytes }: ReplicaState): Buffer => before(bytes, end).subarray(before(bytes, start).length)
   return difference(compared(one), compared(other), one.hosted.log.config.cleanupCompact)
 }

@@ -25,8 +25,6 @@ export interface ApplicationProcess {
   readonly application: string
   readonly client: Client
   readonly prng: Prng
-  /** The process is frozen or dead. */
-  readonly isStopped: boolean
   readonly isClosing: boolean
   /** Never resolves after a crash. */
   sleep(ms: Millis): Promise<void>

@@ -69,9 +69,6 @@ export class Supervisor {
       application: this.name,
       client,
       prng,
-      get isStopped() {
-        return host.isStopped
-      },
       get isClosing() {
         return isClosing
       },

@@ -1,6 +1,6 @@
 import { Prng } from '../../base/prng.ts'
 import type { Millis } from '../../base/units.ts'
-import { drawShare, type ShareOptions, shareProperties } from '../campaign/share/options.ts'
+import { drawShare, type ShareOptions, shareProperties, withoutQueueFeatures } from '../campaign/share/options.ts'
 import { cleanupProperties } from '../mirroring/cleaned-topic.ts'
 import { shuffled } from '../restores/context.ts'
 import { tieringProperties } from '../tiered-storage/options.ts'
@@ -47,7 +47,7 @@ export function drawOptions(seed: number, overrides: Partial<CombinedOptions> = 
     steps: drawSteps(prng),
     changes: changeKinds.filter((it) => prng.chance(it === 'link' ? 0.25 : 0.5)),
     groupProtocol: prng.pick(['classic', 'consumer']),
-    share: { ...drawShare(seed), consumers: 1, createsDeadLetterTopicLate: false },
+    share: { ...drawShare(seed), ...withoutQueueFeatures, consumers: 1, createsDeadLetterTopicLate: false },
     tiersExpiringTopic: prng.chance(0.5),
     followsFromLastTiered: prng.chance(0.5),
     hasStandbys: prng.chance(0.5),

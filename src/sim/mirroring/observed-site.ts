@@ -95,7 +95,7 @@ export class ObservedSite {
   /** Checks replication inside the site, except during a failback, which removes committed records on purpose. @throws Violation */
   checkReplicas(): void {
     if (this.role === 'failing-back') return
-    this.replicaChecker ??= new ReplicaChecker(this.world, new CorruptionTracker(this.world), cleanedTopic)
+    this.replicaChecker ??= new ReplicaChecker(this.world, new CorruptionTracker(this.world), [cleanedTopic])
     this.replicaChecker.check()
   }
 

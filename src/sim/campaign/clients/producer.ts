@@ -1,19 +1,25 @@
 import { messageOf } from '../../../base/log-text.ts'
 import type { Prng } from '../../../base/prng.ts'
 import { type Millis, partitionName } from '../../../base/units.ts'
+import type { NewRecord } from '../../../protocol/records/batch-builder.ts'
 import { type CampaignClient, type ClientContext, sleep, prngFor } from './client.ts'
 
 const batchMax = 3
 const requestTimeoutMs: Millis = 8_000
 /** A send that takes this long is written to the event log. */
 const slowSendMs: Millis = 500
+/** Below the default of `message.timestamp.after.max.ms`, and far beyond the end of a run. */
+export const farFutureMs: Millis = 1_800_000
 
 interface Traffic {
   readonly pauseMsMax: Millis
   readonly valueBytesMin: number
+  /** The probability that a record has a timestamp far in the future. */
+  readonly futureProbability?: number
 }
 
 export const frequentSmallRecords: Traffic = { pauseMsMax: 40, valueBytesMin: 0 }
+export const someFutureRecords: Traffic = { ...frequentSmallRecords, futureProbability: 0.01 }
 /** Fills the logs with few requests, which cost little CPU. */
 export const rareLargeRecords: Traffic = { pauseMsMax: 500, valueBytesMin: 500 }
 
@@ -47,10 +53,13 @@ export class Producer implements CampaignClient {
     const { world, seed } = this.context
     const prng = prngFor(seed, process)
     const client = world.client(process, this.place)
+    const { futureProbability = 0 } = this.traffic
+    const stamp = (record: NewRecord): NewRecord =>
+      futureProbability > 0 && prng.chance(futureProbability) ? { ...record, timestamp: world.clock.wall() + farFutureMs } : record
     for (let n = 0; !this.isStopped;) {
       const values = Array.from({ length: prng.between(1, batchMax) }, () => `${process}-${n++}`.padEnd(this.traffic.valueBytesMin))
       await this.send(process, partition, values, (records) =>
-        client.produce({ topic: this.context.topic, partition }, records, { timeoutMs: requestTimeoutMs }),
+        client.produce({ topic: this.context.topic, partition }, records.map(stamp), { timeoutMs: requestTimeoutMs }),
       )
       await this.pause(prng)
     }

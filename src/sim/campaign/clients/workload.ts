@@ -5,7 +5,7 @@ import type { CampaignClient, ClientContext } from './client.ts'
 import { ConsumerMembership } from './consumer-member.ts'
 import { GroupMember } from './group-member.ts'
 import type { CampaignOptions } from '../options.ts'
-import { frequentSmallRecords, Producer, rareLargeRecords } from './producer.ts'
+import { frequentSmallRecords, Producer, rareLargeRecords, someFutureRecords } from './producer.ts'
 import { Reader } from './reader.ts'
 
 const classicHeartbeatMs: Millis = 300
@@ -21,7 +21,8 @@ export class Workload {
 
   constructor(options: CampaignOptions, context: ClientContext) {
     this.context = context
-    const traffic = options.repair === null ? frequentSmallRecords : rareLargeRecords
+    const small = (options.share?.deliveryDelayMs ?? 0) > 0 ? someFutureRecords : frequentSmallRecords
+    const traffic = options.repair === null ? small : rareLargeRecords
     this.producers = several(options.producers, (name) => new Producer(`producer ${name}`, context, traffic))
     const readers = several(options.readers, (name) => new Reader(`reader ${name}`, context))
     const classic = several(

@@ -5,6 +5,7 @@
  */
 import type { Epoch, Millis, Offset } from '../../../base/units.ts'
 import { checkRule } from '../../violation.ts'
+import { lockDurationMs } from './options.ts'
 
 /** One request. The broker served it in one of the leader epochs from `firstEpoch` to `lastEpoch`. */
 export interface Exchange {
@@ -20,6 +21,8 @@ export interface Delivery extends Exchange {
   readonly offset: Offset
   readonly value: string
   readonly deliveryCount: number
+  /** When a worker called its handler. */
+  readonly startedAt?: Millis
   /** The broker releases a session's records when its connection closes. The session certainly existed until `aliveAt`. */
   readonly session: { readonly aliveAt: Millis }
   /** The lock cannot expire before this time. */
@@ -28,9 +31,12 @@ export interface Delivery extends Exchange {
   outcome: { readonly type: 'accept' | 'release' | 'reject'; readonly sentAt: Millis; confirmed: Exchange | null } | null
 }
 
-export interface SourceRecord {
+export interface Position {
   readonly partition: number
   readonly offset: Offset
+}
+
+export interface SourceRecord extends Position {
   readonly value: string
 }
 
@@ -100,20 +106,22 @@ function heldUntil({ lockedUntil, outcome, session }: Delivery): Millis {
 function followsCompletion({ outcome }: Delivery, later: Delivery): boolean {
   if (outcome === null || outcome.type === 'release' || outcome.confirmed === null) return false
   const { lastEpoch, receivedAt } = outcome.confirmed
-  return later.firstEpoch > lastEpoch || later.sentAt >= receivedAt
+  // A worker may start a job from a former leader until its own clock says that the lock has expired.
+  return later.firstEpoch > lastEpoch || later.sentAt >= receivedAt || (later.startedAt ?? 0) > receivedAt + lockDurationMs
 }
 
-function keyOf({ partition, offset }: SourceRecord): string {
+export function keyOf({ partition, offset }: Position): string {
   return `offset ${offset} of partition ${partition}`
 }
 
 function describe(delivery: Delivery): string {
-  const { consumer, deliveryCount, outcome } = delivery
+  const { consumer, deliveryCount, outcome, startedAt } = delivery
   const when = (it: Exchange): string =>
     `${it.sentAt.toFixed(0)} to ${it.receivedAt.toFixed(0)} ms, leader epoch ${it.firstEpoch} to ${it.lastEpoch}`
+  const held = startedAt === undefined ? `held until ${heldUntil(delivery).toFixed(0)}` : `started at ${startedAt.toFixed(0)}`
   const end =
     outcome === null
       ? 'no acknowledgement'
       : `${outcome.type} ${outcome.confirmed === null ? 'not confirmed' : `confirmed (${when(outcome.confirmed)})`}`
-  return `delivery ${deliveryCount} to ${consumer} (${when(delivery)}), held until ${heldUntil(delivery).toFixed(0)} ms: ${end}`
+  return `delivery ${deliveryCount} to ${consumer} (${when(delivery)}), ${held} ms: ${end}`
 }

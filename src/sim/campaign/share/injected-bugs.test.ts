@@ -6,7 +6,7 @@ import { test } from 'node:test'
 import { SharePartition } from '../../../coordinators/share/partition/share-partition.ts'
 import { AcknowledgeType } from '../../../coordinators/share/partition/types.ts'
 import { runSeed } from '../run-seed.ts'
-import { drawShare } from './options.ts'
+import { drawShare, withoutQueueFeatures } from './options.ts'
 
 const { prototype } = SharePartition
 const real: Pick<SharePartition, 'acknowledge' | 'acquire' | 'takeWrite'> = Object.create(null, Object.getOwnPropertyDescriptors(prototype))
@@ -15,6 +15,7 @@ const real: Pick<SharePartition, 'acknowledge' | 'acquire' | 'takeWrite'> = Obje
 async function violatedRule(): Promise<string | undefined> {
   const share = {
     ...drawShare(1),
+    ...withoutQueueFeatures,
     consumers: 3,
     failureProbability: 0.1,
     deliveryCountLimit: 5,
