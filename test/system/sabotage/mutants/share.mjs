@@ -1,9 +1,32 @@
-// Bugs in share groups: the share-partition and the share coordinator.
+// Bugs in share groups: the share-partition, the share coordinator, and the queue features with their worker.
 const partition = 'coordinators/share/partition/share-partition'
 const coordinator = 'coordinators/share/state/share-state-machine'
 
 /** One edit of a module, which the module's own unit tests must detect. */
 const edit = (module, find, replace) => ({ edits: [{ file: `${module}.ts`, find, replace }], detectors: [{ test: `${module}.test.ts` }] })
+
+const queue = {
+  consumers: 0,
+  workers: 2,
+  concurrency: 4,
+  uptimeMs: 4_000,
+  disruptions: ['close', 'crash', 'freeze'],
+  failureProbability: 0.3,
+  deliveryCountLimit: 5,
+  maxRecordLocks: 2_000,
+  updatesPerSnapshot: 20,
+  createsDeadLetterTopicLate: false,
+  backoffMs: 400,
+  backoffMsMax: 1_200,
+  deliveryDelayMs: 200,
+  finishedRetentionMs: 0,
+}
+
+/** One edit, which the share simulation must detect. */
+const simulated = (module, find, replace, overrides = {}) => ({
+  edits: [{ file: `${module}.ts`, find, replace }],
+  detectors: [{ simulation: 'cluster', seeds: 20, overrides: { workload: 'share', share: queue, partitions: 1, ...overrides } }],
+})
 
 /** @type {readonly import('../mutants.mjs').Mutant[]} */
 export const shareMutants = [
@@ -82,5 +105,66 @@ export const shareMutants = [
     history: 'The next coordinator has no state for an idle share-partition',
     rule: 'Q-6',
     ...edit(coordinator, 'Math.min(pruneOffset, snapshotOffset)', 'Math.max(pruneOffset, snapshotOffset)'),
+  },
+  {
+    name: 'a back-off does not double',
+    history: 'A short outage of a database uses up all attempts',
+    rule: 'Q-7',
+    ...simulated('coordinators/share/partition/waiting-records', '2 ** Math.min(deliveryCount - 1, 64)', '1'),
+  },
+  {
+    name: 'a back-off ignores its maximum',
+    history: 'A job returns much later than the settings say',
+    rule: 'Q-7',
+    ...simulated(
+      'coordinators/share/partition/waiting-records',
+      'Math.min(doubled, Math.max(retryBackoffMs, retryBackoffMaxMs))',
+      'doubled',
+      {
+        share: { ...queue, backoffMsMax: queue.backoffMs },
+      },
+    ),
+  },
+  {
+    name: 'a new leader forgets the back-offs',
+    history: 'The stored state has no times',
+    rule: 'Q-7',
+    ...simulated(partition, 'loaded.restartsBackoffs === true', 'false', { faults: ['stop'] }),
+  },
+  {
+    name: 'a future timestamp is not limited to the arrival time',
+    history: 'One producer with a wrong clock holds a job back for as long as its error',
+    rule: 'Q-6',
+    ...simulated('broker/share/hosted-share-partition', 'arrivals.of(batch.lastOffset)', 'Infinity'),
+  },
+  {
+    name: 'a delayed record is due at its timestamp',
+    history: 'The topic setting has no effect',
+    rule: 'Q-8',
+    ...simulated('coordinators/share/partition/waiting-records', 'waitingSince + settings.deliveryDelayMs', 'waitingSince'),
+  },
+  {
+    name: 'retention deletes records past the start offset of a share group',
+    history: 'As in Kafka: jobs vanish while the workers are down',
+    rule: 'Q-9',
+    ...simulated('broker/share/unfinished/share-retention', 'it.progress?.finishedBelow ?? 0', 'Infinity'),
+  },
+  {
+    name: 'a worker runs every job that it has fetched',
+    history: 'Fetches from several brokers can bring more jobs than there are free slots',
+    rule: 'Q-10',
+    ...simulated('client/worker/worker', 'this.slots < this.options.concurrency && ', '', { partitions: 3 }),
+  },
+  {
+    name: 'a worker does not signal a lost lock',
+    history: 'Two handlers work on one job, and neither knows',
+    rule: 'Q-10',
+    ...simulated('client/worker/worker', 'job.abort(error)\n    this.deps.reporter.emit', 'this.deps.reporter.emit'),
+  },
+  {
+    name: 'a worker reports a failed acknowledgement as confirmed',
+    history: 'The application believes that the job cannot run again',
+    rule: 'Q-3',
+    ...simulated('client/worker/worker', 'confirmed: error === null', 'confirmed: true'),
   },
 ]
