@@ -50,7 +50,7 @@ export const groupResourcesRows: readonly ConfigKey[] = [
   }),
   int('share.partition.max.record.locks', 2000, 'medium', {
     valid: atLeast(100),
-    does: 'Number of incomplete records of a share-partition at which the delivery of new records pauses. Those in a back-off or delay do not count.',
+    does: 'Number of in-flight records of a share-partition at which the delivery of new records pauses.',
   }),
   int('share.record.lock.duration.ms', 30000, 'medium', {
     valid: atLeast(1000),

@@ -81,7 +81,7 @@ export const shareGroupsRows: readonly ConfigKey[] = [
   }),
   int('group.share.partition.max.record.locks', 2000, 'medium', {
     valid: between(100, 10000),
-    does: 'Number of incomplete records of a share-partition at which the delivery of new records pauses. Those in a back-off or delay do not count.',
+    does: 'Number of in-flight records of a share-partition at which the delivery of new records pauses.',
   }),
   string('group.share.persister.class.name', 'org.apache.kafka.server.share.persister.DefaultStatePersister', 'medium', { internal: true }),
   int('group.share.record.lock.duration.ms', 30000, 'medium', {

@@ -96,6 +96,20 @@ test('at the limit of record locks only released records are delivered', () => {
   assert.equal(fetch(partition, log), '5-6#2')
 })
 
+test('complete records count towards the limit of record locks only without a back-off or delay', () => {
+  for (const [settings, next] of [
+    [{}, null],
+    [{ retryBackoffMs: 1 }, 100],
+    [{ deliveryDelayMs: 1 }, 100],
+  ] as const) {
+    const partition = create(settings)
+    fetch(partition, '0-99')
+    acknowledge(partition, 1, 99, ACCEPT)
+    commit(partition)
+    assert.equal(partition.nextFetchOffset(), next)
+  }
+})
+
 test('a refused acknowledgement changes nothing', () => {
   const partition = create({ renewEnabled: false })
   fetch(partition, '0-9')

@@ -118,7 +118,7 @@ export class SharePartition {
     return this.records.endOffset
   }
 
-  /** The offsets that count towards `maxRecordLocks`: those that neither wait nor are stored as complete. */
+  /** The offsets that neither wait nor are stored as complete. */
   get inFlightCount(): number {
     return this.records.size - this.records.sizeBelow(this.logStartOffset)
   }
@@ -379,7 +379,11 @@ export class SharePartition {
   }
 
   private freeLocks(): number {
-    return Math.min(this.settings.maxRecordLocks, INCOMPLETE_RECORDS_MAX - this.waiting.size) - this.inFlightCount
+    const { maxRecordLocks, retryBackoffMs, deliveryDelayMs } = this.settings
+    if (retryBackoffMs > 0 || deliveryDelayMs > 0)
+      return Math.min(maxRecordLocks, INCOMPLETE_RECORDS_MAX - this.waiting.size) - this.inFlightCount
+    // A leader that runs Kafka stops at a state that ends in more complete records than the limit, so other groups count as Kafka does.
+    return maxRecordLocks - Math.max(0, this.records.endOffset - Math.max(this.startOffset, this.logStartOffset))
   }
 
   /**
