@@ -89,7 +89,7 @@ test('a worker runs the typed jobs that were sent before its group, and its hand
   })
   await until('the handler has closed the worker', () => runs.includes('closing'), { timeoutMs: 60_000 }).finally(worker.close)
   assert.deepEqual(
-    [runs.sort(), errors.sort()],
+    [runs, errors].map((all) => all.toSorted((a, b) => a.localeCompare(b))),
     [
       ['0 1', '1 1', '1 2', 'closing'],
       ['HANDLER_FAILED', 'JOB_REJECTED'],
