@@ -8,13 +8,16 @@ import { SHARE_VERSION } from '../../metadata/supported-features.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError, hasCode } from '../../network/client/admin-error.ts'
 import { alterConfigs, describeConfigs, type ResourceChanges } from '../../network/client/configs.ts'
+import { apis } from '../../protocol/apis.ts'
 import { SHARE_STATE_TOPIC } from '../../protocol/internal-topics.ts'
+import { briefWait } from '../brief-wait.ts'
 import { liveBrokers } from '../broker-settings.ts'
 import { counted } from '../counted.ts'
 import { type Feature, listFeatures } from '../features.ts'
 import { findGroup } from '../groups/describe-group.ts'
 import { changeConfigs } from '../propagation.ts'
 import { createTopic, type NewTopic } from '../topic-changes.ts'
+import { describeTopic } from '../topics.ts'
 import { findTopic, type NewQueue, type Queue, queueKeys, Settings } from './queue.ts'
 
 export interface CreatedQueue extends Queue {
@@ -39,6 +42,7 @@ const deadLetterBytesMin = 96 * 2 ** 20
 const deadLetterHeaderBytes = 4_096
 /** Kafka 4.4.0 writes dead letters only at this level of `share.version`. */
 const kafkaDeadLetterLevel = 2
+const shareKeyType = 2
 const racesMax = 10
 const raceBackoffMs: Millis = 200
 const stateReplicasKey = 'share.coordinator.state.topic.replication.factor'
@@ -118,7 +122,21 @@ async function attemptCreation(client: AdminClient, queue: NewQueue, validateOnl
   if (deadTopic === null) await createTopic(client, { ...dead, configs: wanted.dead })
   if (!isGroupReady) await changeConfigs(client, groupChanges(newGroupConfigs))
   if (topic === null) await createTopic(client, { ...main, configs })
+  await prepareShareState(client, name)
   return result
+}
+
+/** The first lookup of a share coordinator creates its topic. If the lookup fails, the first worker waits for that instead. */
+async function prepareShareState(client: AdminClient, name: string): Promise<void> {
+  try {
+    const body = { keyType: shareKeyType, coordinatorKeys: [`${name}:${(await describeTopic(client, name)).id}:0`] }
+    await client.toAny(apis.findCoordinator, body, {
+      ...briefWait(client),
+      errorCodes: (it) => it.coordinators.map(({ errorCode }) => errorCode),
+    })
+  } catch (error) {
+    if (!(error instanceof AdminError)) throw error
+  }
 }
 
 function settingsOf(queue: NewQueue, deadLetterTopic: string, jobBytesMax: number): Record<'topic' | 'group' | 'dead', Setting[]> {
@@ -153,7 +171,7 @@ function settingsOf(queue: NewQueue, deadLetterTopic: string, jobBytesMax: numbe
 }
 
 /** Returns the settings that the cluster accepts, and adds the other optional ones to `missing`. */
-async function supported(
+export async function supported(
   settings: readonly Setting[],
   missing: string[],
   validate: (settings: readonly Setting[]) => Promise<unknown>,
@@ -163,7 +181,9 @@ async function supported(
     return settings
   } catch (error) {
     if (!hasCode(error, 'INVALID_CONFIG')) throw error
-    const refused = settings.find((it) => error.message.includes(it.name))
+    // One key can be part of another, so only whole words count.
+    const words: readonly string[] = error.message.match(/\w+(?:\.\w+)*/g) ?? []
+    const refused = settings.find((it) => words.includes(it.name))
     if (refused === undefined) throw error
     if (!/Unknown \w+ config name|Cannot set /.test(error.message)) throw new AdminError(error.code, error.message + limitAdvice(refused))
     if (!consequences.has(refused.name))

@@ -1,6 +1,5 @@
 // Sends dead jobs to their queue again. A transaction sends some jobs and commits the offset after their dead letters, so an interruption
 // neither loses nor repeats a job. All runs have one transactional id: a new run ends the open transaction of an earlier one, and fences it.
-import { crc32c } from '../../protocol/records/crc32c.ts'
 import { OdradekError } from '../../base/odradek-error.ts'
 import type { Millis, Offset, TopicPartition } from '../../base/units.ts'
 import { AdminClient } from '../../network/client/admin-client.ts'
@@ -10,6 +9,7 @@ import { Fetcher } from '../../network/client/records/fetcher.ts'
 import type { ResolvedPosition } from '../../network/client/records/positions.ts'
 import { type ConsumedRecord, contentBytes, type RecordToProduce } from '../../network/client/records/topic-record.ts'
 import { TransactionalProducer } from '../../network/client/records/transactional-producer.ts'
+import { crc32c } from '../../protocol/records/crc32c.ts'
 import { counted } from '../counted.ts'
 import { deleteRecords } from '../records/delete-records.ts'
 import { describeTopic } from '../topics.ts'

@@ -99,6 +99,7 @@ test('a cancelled retry continues where it stopped, also after its offsets have 
 test('over ZooKeeper, a compressed job above the size limit dies and returns with its key and headers', async () => {
   const world = await start(1, { quorum: 'zookeeper' })
   await world.run(createQueue(world.admin(), { name }))
+  assert.ok(world.image().topics.byName('__share_group_state'))
   const job = { key: Buffer.from('k'), value: Buffer.alloc(2 ** 21), headers: [{ key: 'trace', value: Buffer.from('t') }] }
   await produce(world, name, buildBatch({ timestamp: 1, codec: 'gzip' }, [job]))
   const topicId = world.image().topics.byName(name)?.id ?? ''
