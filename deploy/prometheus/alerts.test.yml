@@ -492,6 +492,44 @@ tests:
               summary: 7 records of g cannot be written to its dead-letter topic
               runbook: docs/operations/alerts.md#kafkadeadlettersheld
 
+  - name: KafkaShareRecordsExpiring fires while the series exists
+    interval: 1m
+    input_series:
+      - series: 'odradek_share_records_expiring{job="odradek",instance="n1",group="g",topic="t",partition="0"}'
+        values: _x5 1x5
+    alert_rule_test:
+      - { eval_time: 3m, alertname: KafkaShareRecordsExpiring, exp_alerts: [] }
+      - eval_time: 8m
+        alertname: KafkaShareRecordsExpiring
+        exp_alerts:
+          - exp_labels: { severity: warning, job: odradek, group: g, topic: t }
+            exp_annotations:
+              summary: Unfinished records of g have used half of the retention of t
+              runbook: docs/operations/alerts.md#kafkasharerecordsexpiring
+
+  - name: KafkaShareRecordsLost fires for an hour after the first loss and after a later one
+    interval: 1m
+    input_series:
+      - series: 'odradek_share_records_lost_total{job="odradek",instance="n1",group="g",topic="t",partition="0"}'
+        values: _x5 3x90 4x10
+    alert_rule_test:
+      - { eval_time: 3m, alertname: KafkaShareRecordsLost, exp_alerts: [] }
+      - eval_time: 8m
+        alertname: KafkaShareRecordsLost
+        exp_alerts:
+          - exp_labels: { severity: critical, job: odradek, group: g, topic: t }
+            exp_annotations:
+              summary: Records of t were deleted before g finished them
+              runbook: docs/operations/alerts.md#kafkasharerecordslost
+      - { eval_time: 80m, alertname: KafkaShareRecordsLost, exp_alerts: [] }
+      - eval_time: 100m
+        alertname: KafkaShareRecordsLost
+        exp_alerts:
+          - exp_labels: { severity: critical, job: odradek, group: g, topic: t }
+            exp_annotations:
+              summary: Records of t were deleted before g finished them
+              runbook: docs/operations/alerts.md#kafkasharerecordslost
+
   - name: KafkaStreamsGroupNotReady ignores an application that starts
     interval: 1m
     input_series:

@@ -252,6 +252,22 @@ groups:
         annotations:
           summary: '{{ $value }} records of {{ $labels.group }} cannot be written to its dead-letter topic'
           runbook: docs/operations/alerts.md#kafkadeadlettersheld
+      - alert: KafkaShareRecordsExpiring
+        expr: max by (job, namespace, kafka_cluster, group, topic) (odradek_share_records_expiring) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: 'Unfinished records of {{ $labels.group }} have used half of the retention of {{ $labels.topic }}'
+          runbook: docs/operations/alerts.md#kafkasharerecordsexpiring
+      - alert: KafkaShareRecordsLost
+        # The series starts with the first loss, which increase() does not see.
+        expr: >-
+          sum by (job, namespace, kafka_cluster, group, topic)
+          ((odradek_share_records_lost_total unless last_over_time(odradek_share_records_lost_total[1d] offset 1h))
+          or increase(odradek_share_records_lost_total[1h])) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: 'Records of {{ $labels.topic }} were deleted before {{ $labels.group }} finished them'
+          runbook: docs/operations/alerts.md#kafkasharerecordslost
       - alert: KafkaStreamsGroupNotReady
         expr: sum by (job, namespace, kafka_cluster) (kafka_server_group_coordinator_metrics_streams_group_count{state="NotReady"}) > 0
         for: 10m
