@@ -235,6 +235,50 @@ for (const quorum of ['kraft', 'zookeeper'] as const) {
   })
 }
 
+for (const resetTo of [null, 5]) {
+  test(`after an unclean election, jobs at reused offsets are kept and delivered${resetTo === null ? '' : ', unless a reset skips them'}`, async () => {
+    const queue = await Queue.start({ nodes: 3 })
+    const { world } = queue
+    await ask(world, 1, apis.deleteTopics, { topicNames: [topic], timeoutMs: 5_000 }, 5)
+    const settings = { ...keepsJobs, 'unclean.leader.election.enable': 'true', 'min.insync.replicas': '1' }
+    queue.topicId = await createTopic(world, topic, 2, settings)
+    const first = queue.leader
+    const isReplica = (node: NodeId) => [...queue.broker(node).partitions].some((it) => it.topicId === queue.topicId)
+    await queue.reset(topic, 0)
+    await queue.produce(2)
+    const second = world.brokerIds.find((it) => it !== first && isReplica(it)) ?? assert.fail('no follower')
+    world.kill(second)
+    await world.clock.advance(12_000)
+    await queue.produce(3)
+    const member = await queue.member(topic, 5)
+    await member.acknowledge(0, ACCEPT, ACCEPT, ACCEPT, ACCEPT, ACCEPT)
+    member.close()
+    world.kill(first)
+    world.start(second)
+    await world.until(() => queue.leader === second, 30_000)
+    await world.clock.advance(5_000)
+    await queue.produce(4)
+    assert.deepEqual([await queue.logStart(), await queue.counts()], [2, { ...nothing, waiting: 4 }])
+    if (resetTo !== null) await queue.reset(topic, resetTo)
+    const next = resetTo ?? 2
+    const later = await queue.member(topic, 1)
+    assert.equal(later.firstOffset, next)
+    await later.acknowledge(next, ACCEPT)
+    later.close()
+    assert.deepEqual([await queue.logStart(), (await queue.member(topic, 1)).firstOffset], [next + 1, resetTo === null ? 3 : undefined])
+  })
+}
+
+test('a compacted topic without the delete policy keeps its finished records', async () => {
+  const queue = await Queue.start()
+  await queue.produce(2)
+  await queue.configure(ResourceType.TOPIC, topic, { 'cleanup.policy': 'compact' })
+  await queue.reset(topic, 1)
+  assert.equal(await queue.logStart(), 0)
+  await queue.configure(ResourceType.TOPIC, topic, { 'cleanup.policy': 'compact,delete' })
+  assert.equal(await queue.logStart(), 1)
+})
+
 test('beside brokers of an earlier release nothing is deleted, and the counts are the lag', async () => {
   const wrapHandlers = ({ describeSharePartitions: _counts, listShareGroupTopics: _groups, ...others }: Handlers) => others
   const queue = await Queue.start({ nodes: 3, wrapHandlers })

@@ -1,6 +1,6 @@
 import { DiskError } from '../../base/ports.ts'
 import { replyTo } from '../../base/reply-to.ts'
-import { type Millis, NEVER, type Offset } from '../../base/units.ts'
+import { type Millis, NEVER, NO_EPOCH, type Offset } from '../../base/units.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { SHARE_STATE_TOPIC } from '../../protocol/internal-topics.ts'
 import { buildBatch } from '../../protocol/records/batch-builder.ts'
@@ -163,6 +163,7 @@ export class ShareCoordinator implements ShareCoordinatorPort {
           batchBytesMax,
           wallTime: () => ports.clock.wall(),
           partitionCount: (topicId) => view.image.topics.byId(topicId)?.partitions.length ?? 0,
+          uncleanEpoch: ({ topicId, partition }) => view.image.partition(topicId, partition)?.uncleanEpoch ?? NO_EPOCH,
         }),
       records: (header, bytes, at) => this.decodeBatch(header, bytes, at),
       batch: (records) => buildBatch({ timestamp: ports.clock.wall(), codec }, records.map(encodeShareStateRecord)),

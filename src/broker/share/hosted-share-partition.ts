@@ -3,7 +3,7 @@ import { addTo } from '../../base/grouped.ts'
 import { quoted } from '../../base/log-text.ts'
 import { type Clock, DiskError, type Log } from '../../base/ports.ts'
 import { sleep } from '../../base/time-slices.ts'
-import { type Epoch, type Millis, NEVER, NO_OFFSET, type Offset } from '../../base/units.ts'
+import { type Epoch, type Millis, NEVER, NO_EPOCH, NO_OFFSET, type Offset } from '../../base/units.ts'
 import { offsetForTimestamp, TieredRead } from '../../log/both-tiers.ts'
 import { CorruptLogError, RemoteTimeoutError, RemoteUnreadableError } from '../../log/outcomes.ts'
 import type { Reader } from '../../log/remote/download-cache.ts'
@@ -29,6 +29,7 @@ import type { ArrivalTimes } from './arrival-times.ts'
 import type { DeadLetters } from './dead-letters/dead-letter.ts'
 import { bytesOfRanges, type LocatedBatch, locateBatches, maxTimestampOf } from './fetched-batches.ts'
 import type { Persister } from '../coordinators/persister.ts'
+import { firstReusedOffset } from './reused-offsets.ts'
 import type { ShareSettings } from './share-settings.ts'
 import type { LostOffsets } from './unfinished/lost-offsets.ts'
 
@@ -58,6 +59,7 @@ export interface SharePartitionDeps {
   memoryOf(hosted: HostedPartition): LeaderMemory
   hasSessions(groupId: string): boolean
   isFirstEpoch(hosted: HostedPartition, leaderEpoch: Epoch): boolean
+  uncleanEpochOf(hosted: HostedPartition): Epoch
   onDiscarded(partition: HostedSharePartition): void
 }
 
@@ -236,6 +238,8 @@ export class HostedSharePartition implements Sleeper {
     const { leaderEpoch } = this.hosted.replica
     // Another broker may have been the leader in a skipped epoch.
     if (!this.hosted.isLeader || leaderEpoch > this.latestLeaderEpoch + 1) return this.discard()
+    // The stored leader epoch must show that the state is newer than an unclean election.
+    if (leaderEpoch !== this.latestLeaderEpoch && this.deps.uncleanEpochOf(this.hosted) === leaderEpoch) return this.discard()
     this.latestLeaderEpoch = leaderEpoch
     this.guarded(() => this.followLogStart())
     this.notify()
@@ -300,6 +304,11 @@ export class HostedSharePartition implements Sleeper {
   private async load(): Promise<void> {
     const { clock, persister } = this.deps
     while (!this.isDiscarded) {
+      const uncleanEpoch = this.deps.uncleanEpochOf(this.hosted)
+      if (uncleanEpoch > 0 && !(await this.resetReusedOffsets(uncleanEpoch))) {
+        await sleep(clock, retryBackoffMs)
+        continue
+      }
       const stored = await persister.read(this.key, this.leaderEpoch)
       const errorCode = clientErrorOf(stored.errorCode)
       if (errorCode === ErrorCode.NONE && (await this.activate(stored))) return
@@ -315,7 +324,10 @@ export class HostedSharePartition implements Sleeper {
     if (this.isDiscarded) return true
     const storedEnd = endOf(stored)
     if (storedEnd > this.hosted.log.logEndOffset) {
-      await this.resetOutOfRange(stored, storedEnd)
+      const { hosted } = this
+      // If an election truncated the log, this leader's records reuse the lost offsets. Otherwise an offset reset is the cause.
+      const validEnd = this.deps.isFirstEpoch(hosted, this.leaderEpoch) ? hosted.log.logEndOffset : hosted.replica.epochStartOffset
+      await this.resetOutOfRange(stored, validEnd, `which ends at ${hosted.log.logEndOffset}`)
       return false
     }
     const startOffsetStored = stored.startOffset !== NO_OFFSET
@@ -336,23 +348,35 @@ export class HostedSharePartition implements Sleeper {
     return true
   }
 
-  /** Replaces state that reaches past the end of the log, under which new records would count as complete. A write cannot lower offsets. */
-  private async resetOutOfRange(stored: ReadStateResult, storedEnd: Offset): Promise<void> {
+  /** After an unclean election, the log may have grown past the state again. Returns false if the check must be repeated. */
+  private async resetReusedOffsets(uncleanEpoch: Epoch): Promise<boolean> {
+    const { persister } = this.deps
+    const validEnd = await firstReusedOffset(persister, this.key, this.hosted, uncleanEpoch)
+    if (validEnd === null || validEnd === Infinity) return validEnd !== null
+    const stored = await persister.read(this.key, NO_EPOCH)
+    if (this.isDiscarded) return false
+    // The group has no state. The next read reports that.
+    if (stored.errorCode === ErrorCode.INVALID_REQUEST) return true
+    if (stored.errorCode !== ErrorCode.NONE) return false
+    if (endOf(stored) <= validEnd) return true
+    await this.resetOutOfRange(stored, validEnd, `where an unclean election may have replaced the records from offset ${validEnd} on`)
+    return false
+  }
+
+  /** Replaces state that reaches past `validEnd`, under which new records would count as complete. A write cannot lower offsets. */
+  private async resetOutOfRange(stored: ReadStateResult, validEnd: Offset, reason: string): Promise<void> {
     const { stateEpoch, startOffset: storedStart, version: read = noStateVersion } = stored
     // Without the lease, another leader may have a longer log.
     if (!this.hasLease()) return
     const { hosted, key } = this
-    const { logEndOffset } = hosted.log
-    // If an election truncated the log, this leader's records reuse the lost offsets. Otherwise an offset reset is the cause.
-    const hadElection = !this.deps.isFirstEpoch(hosted, this.leaderEpoch)
-    const startOffset = Math.min(storedStart, hadElection ? hosted.replica.epochStartOffset : logEndOffset)
+    const startOffset = Math.min(storedStart, validEnd)
     const { errorCode } = await this.deps.persister.initialize(key, {
       stateEpoch,
       startOffset,
       version: { ...read, resets: read.resets + 1 },
     })
     if (errorCode !== ErrorCode.NONE) return
-    const message = `Offset ${storedEnd} of share group ${quoted(key.groupId)} is out of range for ${hosted.name}, which ends at ${logEndOffset}. Resetting the start offset to ${startOffset}.`
+    const message = `Offset ${endOf(stored)} of share group ${quoted(key.groupId)} is out of range for ${hosted.name}, ${reason}. Resetting the start offset to ${startOffset}.`
     this.deps.log.write('warn', 'share-offset-out-of-range', message, { groupId: key.groupId })
   }
 

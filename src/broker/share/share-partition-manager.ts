@@ -1,5 +1,5 @@
 import { replyTo } from '../../base/reply-to.ts'
-import type { Millis } from '../../base/units.ts'
+import { type Millis, NO_EPOCH } from '../../base/units.ts'
 import { ResourceType } from '../../metadata/configs-image.ts'
 import { SHARE_VERSION } from '../../metadata/supported-features.ts'
 import { shareFamilies } from '../../base/metrics/families/share-groups.ts'
@@ -75,6 +75,7 @@ export class SharePartitionManager {
       memoryOf: (hosted) => this.updateMemory(hosted),
       hasSessions: (groupId) => this.sessions.hasGroup(groupId),
       isFirstEpoch: (hosted, leaderEpoch) => isFirstEpoch(view.image, hosted, leaderEpoch),
+      uncleanEpochOf: ({ topicId, partition }) => view.image.partition(topicId, partition)?.uncleanEpoch ?? NO_EPOCH,
       onDiscarded: (partition) => this.remove(partition),
     }
     this.unsubscribe = view.subscribe(() => this.onMetadataChanged())

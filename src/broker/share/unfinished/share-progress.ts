@@ -12,6 +12,7 @@ import type { Persister } from '../../coordinators/persister.ts'
 import type { TopicSettingsCache } from '../../metadata/topic-settings.ts'
 import type { HostedPartition } from '../../replicas/hosted-partition.ts'
 import { waitAtMost } from '../../scheduling/bounded-waits.ts'
+import { firstReusedOffset } from '../reused-offsets.ts'
 import type { SharePartitionManager } from '../share-partition-manager.ts'
 import { clipped, remoteReadMsMax, unfinishedRanges } from './count-records.ts'
 import type { LostOffsets } from './lost-offsets.ts'
@@ -21,7 +22,7 @@ export interface ShareProgressDeps {
   readonly containedErrors: ContainedErrors
   readonly view: { readonly image: ClusterImage }
   readonly settings: TopicSettingsCache
-  readonly persister: Pick<Persister, 'read'>
+  readonly persister: Pick<Persister, 'read' | 'readSummary'>
   readonly shares: Pick<SharePartitionManager, 'settingsOf' | 'loaded'>
   readonly lost: LostOffsets
 }
@@ -52,7 +53,7 @@ const stateTimeoutMs: Millis = 2_000
 export class ShareProgress {
   private readonly deps: ShareProgressDeps
   /** The persister retries for longer than a caller waits, so later callers share a pending read instead of adding one. */
-  private readonly reads = new Map<string, Promise<ReadStateResult>>()
+  private readonly reads = new Map<string, Promise<Stored | null>>()
   private readonly queues = new WeakMap<HostedPartition, QueueStart>()
 
   constructor(deps: ShareProgressDeps) {
@@ -83,7 +84,7 @@ export class ShareProgress {
     // A loaded share-partition counts its own losses, and may store later progress during the read.
     const wasLoaded = shares.loaded(groupId, hosted) !== undefined
     const logStartBefore = hosted.log.logStartOffset
-    const stored = await this.read({ groupId, topicId: hosted.topicId, partition: hosted.partition })
+    const stored = await this.read({ groupId, topicId: hosted.topicId, partition: hosted.partition }, hosted)
     if (stored === null) return null
     const hasStarted = stored.startOffset !== NO_OFFSET
     const all = unfinishedRanges(hasStarted ? stored.startOffset : await this.firstOffset(groupId, hosted), stored.stateBatches)
@@ -120,19 +121,29 @@ export class ShareProgress {
     return (await offsetForTimestamp(hosted, timestamp, clock.mono() + remoteReadMsMax))?.offset ?? hosted.replica.highWatermark
   }
 
-  private async read(key: SharePartitionKey): Promise<Stored | null> {
-    const { clock, view, persister } = this.deps
+  private async read(key: SharePartitionKey, hosted: HostedPartition): Promise<Stored | null> {
+    const { clock, view } = this.deps
     // A read would create the topic.
     if (view.image.topics.byName(SHARE_STATE_TOPIC) === undefined) return notStarted
-    const name = coordinatorKeyOf(key)
-    const read = this.reads.get(name) ?? persister.read(key, NO_EPOCH).finally(() => this.reads.delete(name))
+    // A read from an earlier leader epoch may have missed an unclean election.
+    const name = `${coordinatorKeyOf(key)}:${hosted.replica.leaderEpoch}`
+    const read = this.reads.get(name) ?? this.readValid(key, hosted).finally(() => this.reads.delete(name))
     this.reads.set(name, read)
     let stored: Stored | null = null
-    const store = (result: ReadStateResult): void => {
-      if (result.errorCode === ErrorCode.NONE) stored = result
-      else if (result.errorCode === ErrorCode.INVALID_REQUEST) stored = notStarted
-    }
+    const store = (result: Stored | null): void => void (stored = result)
     await waitAtMost(clock, stateTimeoutMs, read.then(store))
     return stored
+  }
+
+  /** State at offsets that an unclean election has reused is left out, as at the group's next fetch. */
+  private async readValid(key: SharePartitionKey, hosted: HostedPartition): Promise<Stored | null> {
+    const { view, persister } = this.deps
+    const uncleanEpoch = view.image.partition(key.topicId, key.partition)?.uncleanEpoch ?? NO_EPOCH
+    const validEnd = await firstReusedOffset(persister, key, hosted, uncleanEpoch)
+    if (validEnd === null) return null
+    const { errorCode, startOffset, stateBatches } = await persister.read(key, NO_EPOCH)
+    if (errorCode !== ErrorCode.NONE) return errorCode === ErrorCode.INVALID_REQUEST ? notStarted : null
+    const isValid = stateBatches.every((it) => it.lastOffset < validEnd)
+    return { startOffset: Math.min(startOffset, validEnd), stateBatches: isValid ? stateBatches : [] }
   }
 }
