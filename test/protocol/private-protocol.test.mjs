@@ -94,6 +94,8 @@ const pinnedTags = {
   SessionExtension: 22_300,
   AnnouncedBatch: 22_301,
   HungDirectory: 22_400,
+  UnstartedRecords: 22_550,
+  QueueFeatures: 22_551,
   TruncatedTopics: 23_200,
   MoveState: 23_300,
 }
