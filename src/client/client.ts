@@ -180,7 +180,7 @@ class OpenClient {
   ): [T, Worker] {
     if (this.closing !== null) throw new OdradekError('CANCELLED', 'The client was closed.')
     const scope = new HandlerScope()
-    const subscriber = create({ ...this.options.reporter, onError }, scope)
+    const subscriber = create(scope.outside({ ...this.options.reporter, onError }), scope)
     let onClosed = (): void => {}
     void this.during(new Promise<void>((resolve) => (onClosed = resolve)))
     const closeWithin = async (timeoutMs: Millis): Promise<void> => {

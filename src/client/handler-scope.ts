@@ -1,3 +1,5 @@
+import type { Reporter } from './events.ts'
+
 let scopeCount = 0
 
 /**
@@ -10,6 +12,7 @@ export class HandlerScope {
   /** Pass a loop that awaits handlers. */
   readonly run: (work: () => Promise<void>) => Promise<void>
   private readonly name = `odradekHandlers${++scopeCount}`
+  private reportDepth = 0
 
   constructor() {
     this.run = async (work) => {
@@ -18,7 +21,23 @@ export class HandlerScope {
     Object.defineProperty(this.run, 'name', { value: this.name })
   }
 
+  /** The loop calls the reporter's listeners but does not await them, so they are not inside. */
+  outside(reporter: Reporter): Reporter {
+    const wrap =
+      <T>(report: (value: T) => void) =>
+      (value: T): void => {
+        this.reportDepth += 1
+        try {
+          report(value)
+        } finally {
+          this.reportDepth -= 1
+        }
+      }
+    return { emit: wrap(reporter.emit), onError: wrap(reporter.onError) }
+  }
+
   get isInside(): boolean {
+    if (this.reportDepth > 0) return false
     const { stackTraceLimit } = Error
     const prepare: unknown = Reflect.get(Error, 'prepareStackTrace')
     const hasFrame = (_: Error, frames: readonly NodeJS.CallSite[]): boolean => frames.some((it) => it.getFunctionName() === this.name)

@@ -398,7 +398,7 @@ export const privateFields = {
     tag: 22_551,
     messages: ['ShareFetchResponse'],
     sender: 'broker',
-    meaning: 'The broker has retry back-off, and knows UnstartedRecords.',
+    meaning: 'The broker has retry back-off, and knows UnstartedRecords. It also reports whether the group starts at the earliest offset.',
   },
 } as const satisfies Record<string, FieldDescription>
 

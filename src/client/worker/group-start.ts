@@ -29,6 +29,8 @@ export class GroupStart {
   private prepared: Promise<readonly string[]> | null = null
   private preparedAt: Millis = 0
   private refusal: AdminError | null = null
+  /** After a refusal: the topics that had no start offset, until a warning has named them. */
+  private unstarted: readonly string[] = []
 
   constructor(view: ClusterView, group: string, topics: readonly string[], warn: (error: OdradekError) => void) {
     this.view = view
@@ -70,7 +72,14 @@ export class GroupStart {
   }
 
   onRecreated(topic: string): void {
-    if (this.refusal !== null) this.warnOfSkip([topic], this.refusal)
+    if (this.refusal !== null && !this.unstarted.includes(topic)) this.unstarted = [...this.unstarted, topic]
+  }
+
+  /** A worker that may not read the group's settings warns, unless the broker reports that no job is skipped. */
+  onFetched(startsAtEarliest: boolean): void {
+    if (startsAtEarliest || this.refusal === null || this.unstarted.length === 0) return
+    this.warnOfSkip(this.unstarted, this.refusal)
+    this.unstarted = []
   }
 
   private async configure(): Promise<readonly string[]> {
@@ -89,8 +98,7 @@ export class GroupStart {
     } catch (error) {
       if (!isRefusal(error)) throw error
       this.refusal = error
-      const unstarted = await this.topicsWithoutStart()
-      if (unstarted.length > 0) this.warnOfSkip(unstarted, error)
+      this.unstarted = await this.topicsWithoutStart()
       return []
     }
   }
@@ -150,7 +158,7 @@ export class GroupStart {
 
   private warnOfSkip(topics: readonly string[], cause: AdminError): void {
     const text =
-      `Group ${this.group} has no start offset in ${topics.join(', ')}, and skips the earlier jobs unless it has ${resetKey}=earliest, ` +
+      `Group ${this.group} had no start offset in ${topics.join(', ')}, and skips the earlier jobs unless it has ${resetKey}=earliest, ` +
       `as a queue from \`odradek queue create\` does. ${cause.message} To run skipped jobs, stop the workers and reset the group.`
     this.warn(new OdradekError('JOBS_MAY_BE_SKIPPED', text, { cause }))
   }

@@ -18,6 +18,7 @@ import { SessionEpochs, type Ticket } from './session-epochs.ts'
 export interface SessionHooks {
   /** Resolves when the broker may get a fetch. */
   readonly beforeOpen: (id: NodeId) => Promise<void>
+  /** Called after every fetch, also an empty one. */
   readonly onJobs: (session: ShareSession, jobs: readonly HeldJob[]) => void
   /** `error` is null if the broker has confirmed the outcome. */
   readonly onSettled: (job: HeldJob, error: OdradekError | null) => void
@@ -85,6 +86,8 @@ export class ShareSession {
   fetchedAt: Millis = -Infinity
   /** The broker has back-off, and takes an unstarted job back without counting the attempt. */
   hasQueueFeatures = false
+  /** The broker has reported that the group has `share.auto.offset.reset=earliest`. */
+  startsAtEarliest = false
   /** After a failure: the pause before the next session. */
   pauseMs: Millis = 0
   private readonly view: ClusterView
@@ -293,7 +296,9 @@ export class ShareSession {
       this.onAcknowledged(resultsOf(outcomes, response.responses, (it) => [it.acknowledgeErrorCode, it.acknowledgeErrorMessage]))
     this.state = 'open'
     this.registered = wanted
-    this.hasQueueFeatures = queueFeaturesField.read(response) !== null
+    const features = queueFeaturesField.read(response)
+    this.hasQueueFeatures = features !== null
+    this.startsAtEarliest = features?.startsAtEarliest === true
     const lockMs = response.acquisitionLockTimeoutMs
     const jobs: HeldJob[] = []
     const failures: { readonly error: AdminError; readonly errorCode: number }[] = []

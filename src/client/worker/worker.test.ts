@@ -4,6 +4,7 @@ import { createAcls } from '../../admin/acls.ts'
 import { sleep } from '../../base/time-slices.ts'
 import { alterConfigs } from '../../network/client/configs.ts'
 import { apis } from '../../protocol/apis.ts'
+import { queueFeaturesField } from '../../protocol/share-returns.ts'
 import { ClusterWorld } from '../../sim/cluster-world.ts'
 import { openClient } from '../client.ts'
 import type { ClientEvent, Consumer, Job, TopicRef, Worker, WorkOptions } from '../types.ts'
@@ -91,15 +92,24 @@ test('an explicit share.auto.offset.reset is kept', async () => {
   assert.deepEqual(worker.values(), ['new'])
 })
 
-test('a worker with only READ warns that a new group may skip jobs, and not once the group has started', async () => {
+async function startWithOnlyRead(settings: Readonly<Record<string, string>>) {
   const authorizer = 'org.apache.kafka.metadata.authorizer.StandardAuthorizer'
-  const { world, admin, run, send, work, until } = await start(
-    1,
-    {},
-    { 'authorizer.class.name': authorizer, 'allow.everyone.if.no.acl.found': 'true' },
-  )
+  const started = await start(1, settings, { 'authorizer.class.name': authorizer, 'allow.everyone.if.no.acl.found': 'true' })
   const entry = { principal: 'User:ANONYMOUS', host: '*', permission: 'ALLOW', operation: 'READ' } as const
-  await run(createAcls(admin, [{ ...entry, resourceType: 'GROUP', patternType: 'LITERAL', resourceName: 'g' }]))
+  await started.run(createAcls(started.admin, [{ ...entry, resourceType: 'GROUP', patternType: 'LITERAL', resourceName: 'g' }]))
+  return started
+}
+
+test('a worker with only READ does not warn if the group starts at the earliest offset', async () => {
+  const { send, work, until } = await startWithOnlyRead({ 'share.auto.offset.reset': 'earliest' })
+  await send(['old'])
+  const worker = await work({})
+  await until(() => worker.settled('completed').length === 1)
+  assert.deepEqual(worker.errors, [])
+})
+
+test('a worker with only READ warns that a new group may skip jobs, and not once the group has started', async () => {
+  const { world, run, send, work, until } = await startWithOnlyRead({})
   await send(['old'])
   const first = await work({})
   await world.clock.advance(1_000)
@@ -181,6 +191,63 @@ test('close finishes the running job, and returns the others without using an at
     second.started.map((it) => it.attempt),
     [1, 1],
   )
+})
+
+test('a worker with quick handlers takes no job in advance behind a retried one', async () => {
+  const { world, send, work, until } = await start(1, { 'share.delivery.count.limit': '3' })
+  await send(['a', 'b'])
+  const first = await work({}, ({ attempt }) => (attempt < 3 ? assert.fail('not yet') : new Promise(() => {})))
+  await until(() => first.started.at(-1)?.attempt === 3)
+  await world.clock.advance(1_000)
+  assert.deepEqual(first.settled('returned'), [])
+})
+
+test('handlers that start to block the event loop lose no outcome, and the jobs in advance go back', async (t) => {
+  const { world, send, work, until } = await start(1, { 'share.record.lock.duration.ms': '15000' })
+  await send(numbers(200))
+  let hasYielded = true
+  let isStarved = false
+  const worker = await work({}, ({ offset }) => {
+    if (offset < 100 || offset > 102) return
+    isStarved ||= !hasYielded
+    hasYielded = false
+    world.clock.after(0, () => (hasYielded = true))
+    blockedMs += 600
+  })
+  let blockedMs = 0
+  const mono = world.clock.mono.bind(world.clock)
+  t.mock.method(world.clock, 'mono', () => mono() + blockedMs)
+  await until(() => worker.settled('completed').length === 200)
+  assert.deepEqual([isStarved, worker.settled('returned').length > 0, sorted(worker.values())], [false, true, numbers(200)])
+})
+
+test('without queue features, a worker warns once, retries, and runs the jobs that it holds when it closes', async (t) => {
+  t.mock.method(queueFeaturesField, 'read', () => null)
+  const { world, run, send, work, until } = await start(1)
+  await send(numbers(30))
+  const first = await work({ concurrency: 3 }, async ({ offset, attempt }) => {
+    if (offset === 0 && attempt === 1) throw new Error('not yet')
+    if (offset >= 10) await sleep(world.clock, 1_500)
+  })
+  await until(() => first.started.some((it) => it.offset === 12))
+  await run(first.worker.close())
+  const second = await work({})
+  await until(() => first.settled('completed').length + second.settled('completed').length === 30)
+  const retried = [...first.started, ...second.started].filter((it) => it.attempt > 1).map((it) => it.offset)
+  assert.deepEqual([retried, first.settled('returned'), first.errors], [[0], [], ['BACKOFF_UNSUPPORTED', 'HANDLER_FAILED']])
+})
+
+test('a close in onError waits for the running handlers', async () => {
+  const { world, send, work, until } = await start(1)
+  await send(['slow', 'fail'])
+  let completedAtClose: number | null = null
+  const onError = (): void => void own.worker.close().then(() => (completedAtClose ??= own.settled('completed').length))
+  const own = await work({ concurrency: 2, onError }, async ({ offset }) => {
+    await sleep(world.clock, offset === 0 ? 2_000 : 1_000)
+    assert.equal(offset, 0)
+  })
+  await until(() => completedAtClose !== null)
+  assert.equal(completedAtClose, 1)
 })
 
 test('close gives up on a hung handler, whose job runs again', async () => {

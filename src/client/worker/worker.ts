@@ -1,6 +1,7 @@
 import { addTo } from '../../base/grouped.ts'
 import { OdradekError } from '../../base/odradek-error.ts'
 import type { Clock, Timer } from '../../base/ports.ts'
+import { sleep } from '../../base/time-slices.ts'
 import { type Millis, NEVER, type NodeId } from '../../base/units.ts'
 import { type ClusterView, isSameEndpoint, type ViewChange } from '../../network/client/records/cluster-view.ts'
 import type { ConsumedRecord } from '../../network/client/records/topic-record.ts'
@@ -86,6 +87,7 @@ export class Worker {
   /** The sessions are compared with the view at this time. */
   private reconcileAt: Millis = NEVER
   private isScheduled = false
+  private steppedAt: Millis = -Infinity
   private timer: Timer | null = null
   private timerAt: Millis = NEVER
   private closing: Promise<void> | null = null
@@ -230,6 +232,7 @@ export class Worker {
 
   private step(): void {
     const now = this.clock.mono()
+    this.steppedAt = now
     if (now >= this.reconcileAt || [...this.sessions.values()].some((it) => it.state === 'ended')) this.reconcile()
     const sessions = this.allSessions().filter((it) => it.state !== 'ended')
     for (const it of sessions) it.maintainLocks(now)
@@ -275,8 +278,7 @@ export class Worker {
     if (this.isClosed()) return
     const { concurrency } = this.options
     const sessions = [...this.sessions.values()]
-    const ahead = Math.min(this.countQuickJobs(now, 0), sessions.every((it) => it.hasQueueFeatures) ? aheadJobsMax : concurrency)
-    let free = concurrency + ahead - this.running.size - this.waiting.length
+    let free = concurrency + this.jobsAhead(now) - this.running.size - this.waiting.length
     if (free <= 0) return
     const candidates = sessions.filter((it) => it.mayFetch(now))
     const backlogged = candidates.filter((it) => !it.isDrained).sort((a, b) => (a.fetchedAt < b.fetchedAt ? -1 : 1))
@@ -288,6 +290,13 @@ export class Worker {
       session.fetch(count, now)
       free -= count
     }
+  }
+
+  /** A retried job may have crashed its last worker. Another crash would use up the attempts of the jobs that wait behind it. */
+  private jobsAhead(now: Millis): number {
+    const count = this.countQuickJobs(now, 0)
+    if (count === 0 || [...this.running, ...this.waiting].some((it) => it.job.attempt > 1)) return 0
+    return Math.min(count, [...this.sessions.values()].every((it) => it.hasQueueFeatures) ? aheadJobsMax : this.options.concurrency)
   }
 
   /** Adds to the count of quick jobs, and returns that of about the last `aheadMs`. */
@@ -303,6 +312,7 @@ export class Worker {
   }
 
   private onJobs(session: ShareSession, jobs: readonly HeldJob[]): void {
+    this.groupStart.onFetched(session.startsAtEarliest)
     if (!session.hasQueueFeatures && !this.warned.has('BACKOFF_UNSUPPORTED')) {
       const text = `Broker ${session.id} has no retry back-off, as in Kafka. A failed job of group ${this.options.group} is delivered again at once.`
       this.warnOnce(new OdradekError('BACKOFF_UNSUPPORTED', text))
@@ -335,6 +345,8 @@ export class Worker {
       const now = this.clock.mono()
       if (now - takenAt < aheadMs) this.countQuickJobs(now, 1)
       this.schedule()
+      // Handlers that never wait for I/O would keep the event loop from sending outcomes, renewals and returns.
+      if (now - this.steppedAt >= aheadMs && this.waiting.length > 0) await sleep(this.clock, 0)
     }
     this.slots -= 1
   }

@@ -19,7 +19,10 @@ import {
 type Request = RequestOf<'shareFetch'>
 type Response = ResponseDraftOf<'shareFetch'>
 
-const queueFeatures = queueFeaturesField.write({})
+const queueFeatures = {
+  earliest: queueFeaturesField.write({ startsAtEarliest: true }),
+  other: queueFeaturesField.write({ startsAtEarliest: false }),
+}
 const acquireModes: readonly number[] = Object.values(AcquireMode)
 
 /** A refused client tries again at once, so the refusal waits for the request's `maxWaitMs`, up to this time. */
@@ -102,6 +105,7 @@ function responseOf(
       acquiredRecords: delivery?.acquired ?? [],
     }
   })
-  const acquisitionLockTimeoutMs = deps.shares.settingsOf(session.groupId).recordLockDurationMs
-  return { errorCode: ErrorCode.NONE, acquisitionLockTimeoutMs, responses, nodeEndpoints: hints.endpoints(), ...queueFeatures }
+  const { recordLockDurationMs: acquisitionLockTimeoutMs, offsetReset } = deps.shares.settingsOf(session.groupId)
+  const features = offsetReset.kind === 'earliest' ? queueFeatures.earliest : queueFeatures.other
+  return { errorCode: ErrorCode.NONE, acquisitionLockTimeoutMs, responses, nodeEndpoints: hints.endpoints(), ...features }
 }
