@@ -16,7 +16,7 @@ const tieredStorage = [
   'test/cli/tiering',
 ]
 const groups = ['test/coordinators/groups/', 'src/sim/groups/', `${compat}groups-`]
-const shareGroups = ['test/coordinators/share/', `${compat}share-groups`, 'test/broker/failover/dead-letters']
+const shareGroups = ['test/coordinators/share/', `${compat}share-groups`, `${compat}queues`, 'test/broker/failover/dead-letters']
 const transactions = ['test/coordinators/transactions/', `${compat}transactions-`]
 const schemaRegistry = [
   'test/schemas/',
@@ -75,7 +75,7 @@ export const areas = {
   'src/cli/cluster/': [runbooks],
   'src/cli/dev/': ['test/cli/dev-', 'test/system/examples/first-minutes'],
   'src/cli/kafka-tools/': ['test/node/deploy/scripts'],
-  'src/client/': ['test/api/client', 'test/system/examples/', 'test/broker/clients/'],
+  'src/client/': ['test/api/client', `${compat}queues`, 'test/system/examples/', 'test/broker/clients/'],
   'src/controller/': ['test/controller/', `${compat}controller-tools`, ...failover, 'test/system/mixed/'],
   'src/coordinators/groups/': groups,
   'src/coordinators/share/': shareGroups,

@@ -20,6 +20,7 @@ func share(ctx context.Context, seeds []string, group string, topic string, coun
 			}
 		})))
 	defer client.Close()
+	start := time.Now()
 	deliveries := []map[string]any{}
 	for len(deliveries) < count {
 		fetches := client.PollFetches(ctx)
@@ -28,7 +29,8 @@ func share(ctx context.Context, seeds []string, group string, topic string, coun
 			plan := strings.Split(string(r.Value), ",")
 			name := plan[min(int(r.DeliveryCount()), len(plan))-1]
 			r.Ack(acknowledgements[name])
-			deliveries = append(deliveries, map[string]any{"partition": r.Partition, "offset": r.Offset, "count": r.DeliveryCount(), "type": name})
+			deliveries = append(deliveries, map[string]any{"partition": r.Partition, "offset": r.Offset, "count": r.DeliveryCount(), "type": name,
+				"polledAt": time.Since(start).Microseconds()})
 		})
 		check(client.FlushAcks(ctx))
 	}
