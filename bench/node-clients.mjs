@@ -7,12 +7,12 @@
 // It needs a build, an idle machine and the clients of scripts/peers.mjs. The first run compiles an addon, which takes about a minute.
 import { randomBytes } from 'node:crypto'
 import { join } from 'node:path'
-import { optionsOf } from '../scripts/lib/options.mjs'
 import { buildBatch } from '../test/rig/build.mjs'
 import { startCluster } from '../test/rig/cluster.mjs'
 import { CommandProcess } from '../test/rig/command-process.mjs'
 import { nodeClientProgram, optimizedConfluentPackage, without } from '../test/rig/peers.mjs'
 import { createTopic } from '../test/rig/records.mjs'
+import { comparisonOptions, inTurn, medianAndRange, rounded } from './comparison.mjs'
 import { loadAverage, machine } from './machine.mjs'
 import { median } from './results.mjs'
 
@@ -35,11 +35,8 @@ const properties = {
 }
 
 const defaults = { rounds: 3, 'window-ms': 800, 'call-size': 500, concurrency: 8, clients: Object.keys(titles).join(), only: '' }
-const values = optionsOf(Object.fromEntries(Object.entries(defaults).map(([name, it]) => [name, { type: 'string', default: String(it) }])))
-const [rounds, windowMs, callSize, concurrency] = ['rounds', 'window-ms', 'call-size', 'concurrency'].map((name) => {
-  if (!/^[1-9]\d*$/.test(values[name])) throw new Error(`--${name} must be a positive integer`)
-  return Number(values[name])
-})
+const values = comparisonOptions(defaults)
+const { rounds, 'window-ms': windowMs, 'call-size': callSize, concurrency } = values
 const names = values.clients.split(',')
 if (!names.every((name) => name in titles)) throw new Error(`--clients must be among ${defaults.clients}`)
 const selected = cases.filter(({ topic }) => values.only.split(',').some((prefix) => topic.startsWith(prefix)))
@@ -75,8 +72,7 @@ async function measure(benchCase) {
     await createTopic(cluster, topic, partitions)
     if (action === 'consume') await writeBacklog(cluster, benchCase)
     for (let round = 0; round <= rounds; round += 1) {
-      const first = round % clients.length
-      for (const { name, driver, windows } of [...clients.slice(first), ...clients.slice(0, first)]) {
+      for (const { name, driver, windows } of inTurn(clients, round)) {
         const before = await storedRecords(cluster, topic)
         const window = await driver.run(action, { ...benchCase, group: `${name}-${round}`, windowMs, callSize, concurrency })
         const stored = (await storedRecords(cluster, topic)) - before
@@ -92,8 +88,6 @@ async function measure(benchCase) {
   }
 }
 
-const rounded = (value, digits = 3) => Number(value.toPrecision(digits)).toLocaleString('en-US')
-
 console.log('| Case | Client | Records/s | CPU time per record | Peak RSS |\n| --- | --- | --- | --- | --- |')
 for (const benchCase of selected) {
   for (const [at, { name, windows }] of (await measure(benchCase)).entries()) {
@@ -101,7 +95,7 @@ for (const benchCase of selected) {
     const cells = [
       at === 0 ? benchCase.title : '',
       titles[name],
-      `${rounded(median(rates))} (${rounded(Math.min(...rates))}–${rounded(Math.max(...rates))})`,
+      medianAndRange(rates),
       `${rounded(median(windows.map(({ records, cpuSeconds }) => (1e6 * cpuSeconds) / records)), 2)} µs`,
       `${Math.round(windows.at(-1).peakMiB)} MiB`,
     ]

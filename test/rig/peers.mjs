@@ -219,6 +219,18 @@ export function installNodeSerializers() {
   writeFileSync(join(nodeSerializersDirectory, '.complete'), '')
 }
 
+/** A directory whose node_modules has BullMQ. Only a benchmark needs it, so the first call installs it. */
+export function bullmqDirectory() {
+  const source = join(root, 'bench', 'queues', 'bullmq')
+  const hash = createHash('sha1').update(readFileSync(join(source, 'package-lock.json')))
+  const directory = join(cache, `bullmq-${hash.digest('hex').slice(0, 16)}`)
+  if (!existsSync(join(directory, '.complete'))) {
+    installPackages(source, directory)
+    writeFileSync(join(directory, '.complete'), '')
+  }
+  return directory
+}
+
 const apicurioVersion = '2.6.13.Final'
 const apicurioDirectory = join(cache, `apicurio-${apicurioVersion}`)
 export const apicurioJar = join(apicurioDirectory, `apicurio-registry-app-${apicurioVersion}-runner.jar`)
@@ -432,6 +444,7 @@ const missing = {
   kcat() {
     return onPath('kcat') === undefined ? 'needs kcat (Debian: apt-get install kcat)' : undefined
   },
+  redis: () => (onPath('redis-server') === undefined ? 'needs Redis (Debian: apt-get install redis-server)' : undefined),
   cc: () => (onPath('cc') === undefined ? 'needs a C compiler (Debian: apt-get install g++)' : undefined),
   seaweedfs: () => (existsSync(seaweedBinary) ? undefined : `needs SeaweedFS; set SEAWEEDFS_BINARY, or ${FETCH} (requires micromamba)`),
   minio: () => (existsSync(minioBinary) ? undefined : `needs MinIO; set MINIO_BINARY, or ${FETCH} (requires micromamba)`),
