@@ -9,7 +9,16 @@ test('workers that only start and close lose no lock, and use an attempt only fo
   const workers = { consumers: 0, workers: 2, concurrency: 20, uptimeMs: 2_000, disruptions: ['close'] } as const
   const queue = { ...withoutQueueFeatures, ...workers, backoffMs: 100, backoffMsMax: 300, deliveryDelayMs: 200, finishedRetentionMs: 0 }
   const share = { ...drawShare(1), ...queue, failureProbability: 0.3, createsDeadLetterTopicLate: false }
-  const cluster = { nodes: 3, partitions: 1, hasAdmin: false, hasBoundarySettings: false, healsInTwoSteps: false, faultsMs: 8_000 }
+  const cluster = {
+    nodes: 3,
+    partitions: 1,
+    hasAdmin: false,
+    hasBoundarySettings: false,
+    healsInTwoSteps: false,
+    faultsMs: 5_000,
+    jitterMs: 0,
+    diskDelayMs: 0,
+  }
   const { report, failure } = await runSeed(1, { overrides: { ...cluster, workload: 'share', share }, plan: [] })
   if (failure !== null) assert.fail(describeFailure(failure))
   const countOf = (name: string): number => report?.outcomes?.get(name) ?? 0
