@@ -56,7 +56,7 @@ export class BrokerObserver {
         const confirm = this.onAcknowledgements(request)
         const response = await shareAcknowledge(request, context)
         if (typeof response !== 'object') return response
-        for (const topic of response.responses ?? []) for (const it of topic.partitions ?? []) confirm(it.partitionIndex, it.errorCode)
+        for (const topic of response.responses) for (const it of topic.partitions) confirm(it.partitionIndex, it.errorCode)
         return response
       },
       shareFetch: async (request, context) => {
@@ -65,8 +65,8 @@ export class BrokerObserver {
         const confirm = this.onAcknowledgements(request)
         const response = await shareFetch(request, context)
         if (typeof response !== 'object') return response
-        for (const it of (response.responses ?? []).flatMap((topic) => topic.partitions ?? [])) {
-          const { partitionIndex: partition = 0, acquiredRecords = [] } = it
+        for (const it of response.responses.flatMap((topic) => topic.partitions)) {
+          const { partitionIndex: partition, acquiredRecords } = it
           confirm(partition, it.acknowledgeErrorCode)
           if (acquiredRecords.length === 0) continue
           const bytes = Buffer.concat([it.records].flat().filter((piece) => Buffer.isBuffer(piece)))
@@ -82,7 +82,7 @@ export class BrokerObserver {
             wall: clock.wall(),
             wallAheadMs: this.wallAheadMs,
           }
-          for (const { firstOffset = 0, lastOffset = 0, deliveryCount = 0 } of acquiredRecords) {
+          for (const { firstOffset, lastOffset, deliveryCount } of acquiredRecords) {
             for (let offset = firstOffset; offset <= lastOffset; offset++) {
               const { value = 'missing', timestamp = NaN } = records.get(offset) ?? {}
               const acquisition = { ...common, offset, deliveryCount, value: String(value), timestamp, release: null }
@@ -96,7 +96,7 @@ export class BrokerObserver {
   }
 
   /** Returns a function that takes each partition's result, and records the successful releases. */
-  private onAcknowledgements(request: Request): (partition: number | undefined, errorCode: number | undefined) => void {
+  private onAcknowledgements(request: Request): (partition: number, errorCode: number | undefined) => void {
     const { clock } = this.context.world
     const requestedAt = clock.mono()
     const member = this.memberOf(request)

@@ -67,8 +67,10 @@ export class Worker implements Program {
     if (event.outcome === 'returned') return
     const runs = this.ended.get(`${process}: ${keyOf(event)}`) ?? []
     const at = runs.findLastIndex((it) => it.deliveryCount === event.attempt && settledAs[it.outcome?.type ?? 'accept'] === event.outcome)
-    const [{ outcome = null, firstEpoch = -1 } = {}] = at < 0 ? [] : runs.splice(at, 1)
-    if (outcome === null) return this.fail(process, event, `is reported as ${event.outcome}, which no handler has decided`)
+    const [run] = at < 0 ? [] : runs.splice(at, 1)
+    if (run === undefined || run.outcome === null)
+      return this.fail(process, event, `is reported as ${event.outcome}, which no handler has decided`)
+    const { outcome, firstEpoch } = run
     if (event.confirmed) outcome.confirmed = { sentAt: outcome.sentAt, receivedAt: world.clock.mono(), firstEpoch, lastEpoch: Infinity }
   }
 
