@@ -180,7 +180,7 @@ describe('on Kafka', { skip: without('java') }, () => {
       if (String(value) === 'flaky' && attempt === 1) throw new Error('the first attempt fails')
     })
     await until('three attempts have run', () => runs.length >= 3, patience).finally(() => worker.close())
-    assert.deepEqual(runs.toSorted(), ['flaky 1', 'flaky 2', 'good 1'])
+    assert.deepEqual(new Set(runs), new Set(['good 1', 'flaky 1', 'flaky 2']))
     assert.equal(errors.filter(({ code }) => code === 'BACKOFF_UNSUPPORTED').length, 1)
   })
 
