@@ -423,12 +423,10 @@ test('deleting the topic completes a waiting fetch, and a new topic of the same 
   assert.deepEqual((await recreated.member('1').fetch()).values, ['new'])
 })
 
-test('read_committed waits for an open transaction, and never sends aborted records', async () => {
-  const broker = { 'transaction.partition.verification.enable': 'false' }
-  const queue = await Queue.start({ broker, group: { 'share.isolation.level': 'read_committed' } })
-  const { world } = queue
+/** Writes transactional records and markers to a broker that does not verify them. */
+function transactionsOf({ world }: Queue, timestamp: number) {
   const transactional = async (producerId: number, value: string): Promise<void> => {
-    const header = { timestamp: written, producerId, producerEpoch: 0, baseSequence: 0, isTransactional: true }
+    const header = { timestamp, producerId, producerEpoch: 0, baseSequence: 0, isTransactional: true }
     const topicData = [{ name: 't', partitionData: [{ index: 0, records: buildBatch(header, [{ value: Buffer.from(value) }]) }] }]
     const { responses } = await ask(world, 1, apis.produce, { transactionalId: 'tx', acks: -1, timeoutMs: 1_000, topicData }, 11)
     assert.equal(errorName(responses[0]?.partitionResponses[0]?.errorCode ?? -1), 'NONE')
@@ -437,6 +435,13 @@ test('read_committed waits for an open transaction, and never sends aborted reco
     const marker = { producerId, producerEpoch: 0, transactionResult, coordinatorEpoch: 0, topics: [{ name: 't', partitionIndexes: [0] }] }
     return ask(world, 1, apis.writeTxnMarkers, { markers: [marker] }, 1)
   }
+  return { transactional, end }
+}
+
+test('read_committed waits for an open transaction, and never sends aborted records', async () => {
+  const broker = { 'transaction.partition.verification.enable': 'false' }
+  const queue = await Queue.start({ broker, group: { 'share.isolation.level': 'read_committed' } })
+  const { transactional, end } = transactionsOf(queue, written)
   await queue.produce(batchOf('plain'))
   await transactional(1, 'aborted')
   await transactional(2, 'committed')
@@ -675,6 +680,25 @@ test('a delay counts from the timestamp, or from the arrival if the timestamp is
   await clock.advance(1_000)
   await queue.configure({ [delayKey]: '0' }, { resourceType: 2, resourceName: 't' })
   assert.equal((await queue.world.run(waiting, 1_000)).acquired, '4-4:1')
+})
+
+test('a delayed transactional record waits for its delay and its commit, and an aborted one is never sent', async () => {
+  const broker = { 'transaction.partition.verification.enable': 'false' }
+  const queue = await Queue.start({ broker, group: { 'share.isolation.level': 'read_committed' }, topic: { [delayKey]: '10000' } })
+  const { transactional, end } = transactionsOf(queue, Math.floor(queue.world.node(1).clock.wall()))
+  const member = queue.member('1')
+  const valuesAfter = async (ms: number) => {
+    await queue.world.clock.advance(ms)
+    return (await member.fetch({ maxWaitMs: 100 })).values
+  }
+  await transactional(1, 'aborted')
+  await transactional(2, 'committed')
+  await end(1, false)
+  await end(2, true)
+  await transactional(3, 'open')
+  assert.deepEqual([await valuesAfter(0), await valuesAfter(8_000), await valuesAfter(3_000)], [[], [], ['committed']])
+  await end(3, true)
+  assert.deepEqual(await valuesAfter(0), ['open'])
 })
 
 test('a response has only the acquired records of a large batch', async () => {

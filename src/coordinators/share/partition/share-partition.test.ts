@@ -5,6 +5,7 @@ import { combineBatches } from '../state/state-batches.ts'
 import type { StateBatch } from '../state/share-state.ts'
 import { DELAYED_RECORDS_AHEAD, INCOMPLETE_RECORDS_MAX, SharePartition, WRITE_RETRY_BACKOFF_MS } from './share-partition.ts'
 import { AcknowledgeType, RecordState, type AcquireRequest, type LoadedState, type SharePartitionSettings } from './types.ts'
+import { RESTARTED_BACKOFF_MS_MAX } from './waiting-records.ts'
 
 const { ACCEPT, RELEASE, REJECT, RENEW, GAP } = AcknowledgeType
 const defaults = {
@@ -273,6 +274,48 @@ test('a changed back-off applies to waiting records, a new leader starts it agai
   assert.equal(partition.nextFetchOffset(), 10)
   partition.reconfigure({ ...defaults, retryBackoffMs: 100 }, 120)
   assert.equal(fetch(partition, '0-9'), '4-9#2')
+})
+
+test('a new leader shortens a long back-off, so that daily restarts do not hold its record for ever', () => {
+  const settings = { retryBackoffMs: 2 * 86_400_000 }
+  const partition = create(settings)
+  fetch(partition, '0-0')
+  acknowledge(partition, 0, 0, RELEASE)
+  const write = commit(partition)
+  const next = create(settings, { ...write, restartsBackoffs: true })
+  assert.equal(next.deadline, RESTARTED_BACKOFF_MS_MAX)
+  next.onTime(next.deadline)
+  assert.equal(fetch(next, '0-0', {}, RESTARTED_BACKOFF_MS_MAX), '0-0#2')
+})
+
+test('a delay of an hour delivers 72,000 delayed records on time, also through a leader change', () => {
+  const settings = { deliveryDelayMs: 3_600_000, maxRecordLocks: 2_000 }
+  // Each second, one batch of 20 records arrives.
+  const batchAt = (second: number) => ({
+    firstOffset: second * 20,
+    lastOffset: second * 20 + 19,
+    aborted: false,
+    delayedSince: second * 1_000,
+  })
+  let partition = create(settings)
+  for (let second = 0; second < 7_200; second++) {
+    const now = second * 1_000
+    if (second === 5_000) partition = create(settings, { startOffset: partition.startOffset })
+    partition.onTime(now)
+    const delivered: number[] = []
+    for (let at = partition.nextFetchOffset(); at !== null && at <= second * 20; at = partition.nextFetchOffset()) {
+      const first = at / 20
+      const batches = Array.from({ length: Math.min(10, second - first + 1) }, (_, index) => batchAt(first + index))
+      const request = { memberId: 'a', fetchOffset: at, batches, maxRecords: 500, batchSize: 500, recordLimit: false }
+      for (const { firstOffset, lastOffset } of partition.acquire(request, now)) {
+        delivered.push(firstOffset, lastOffset)
+        acknowledge(partition, firstOffset, lastOffset, ACCEPT)
+        commit(partition, now)
+      }
+    }
+    const due = batchAt(second - 3_600)
+    assert.deepEqual(delivered, second < 3_600 ? [] : [due.firstOffset, due.lastOffset])
+  }
 })
 
 /** Works through 100,000 records, of which every `step`th is released and waits. Every 7th of the others is rejected. */

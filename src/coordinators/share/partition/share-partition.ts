@@ -20,7 +20,8 @@
  * 5. One write is in flight at a time. It carries all transitions since the last committed write.
  * 6. An incomplete offset below the end offset is either in `records` or in `waiting`. A stored complete one is in neither, so memory and
  *    the cost of a fetch do not grow with the distance between the start offset and the end offset.
- * 7. An AVAILABLE record is not acquired before its back-off or the delivery delay has ended (decision 0167).
+ * 7. An AVAILABLE record is not acquired before its back-off or the delivery delay has ended. A new leader shortens a long back-off
+ *    (decision 0167).
  *
  * After each input the caller runs `takeWrite` and `takeDeadLetters`, and sets a timer for `deadline`.
  */
@@ -45,7 +46,7 @@ import {
   type SharePartitionSettings,
   type StateWrite,
 } from './types.ts'
-import { dueTimeOf, type WaitingRange, WaitingRecords } from './waiting-records.ts'
+import { dueTimeOf, restartTimeOf, type WaitingRange, WaitingRecords } from './waiting-records.ts'
 
 /** The pause between a failed state write and the next one. */
 export const WRITE_RETRY_BACKOFF_MS = 100
@@ -100,7 +101,7 @@ export class SharePartition {
         range.deliveryCount = batch.deliveryCount
         range.batchFirstOffset = range.firstOffset
         range.batchSize = sizeOf(range)
-        if (batch.deliveryCount > 0 && loaded.restartsBackoffs === true) range.waitingSince = now
+        if (batch.deliveryCount > 0 && loaded.restartsBackoffs === true) range.waitingSince = restartTimeOf(range, settings, now)
         // Kafka's format has no field for the cause.
         if (range.state === RecordState.ARCHIVING)
           range.cause = batch.deliveryCount >= settings.deliveryCountLimit ? 'delivery-limit' : 'rejected'

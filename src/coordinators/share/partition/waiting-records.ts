@@ -7,6 +7,8 @@ import type { SharePartitionSettings } from './types.ts'
 const JITTER = 0.2
 /** For more ranges than this, one sort is faster than an insertion for each. */
 const INSERTIONS_MAX = 100
+/** A longer back-off that every new leader started again would never end in a cluster that restarts daily. */
+export const RESTARTED_BACKOFF_MS_MAX = 3_600_000
 
 /** When an available range can be acquired: after the topic's delay if it was never delivered, else after its back-off. */
 export function dueTimeOf({ waitingSince, deliveryCount, firstOffset }: InFlightRange, settings: SharePartitionSettings): Millis {
@@ -16,6 +18,12 @@ export function dueTimeOf({ waitingSince, deliveryCount, firstOffset }: InFlight
   const fraction = (Math.imul(firstOffset + deliveryCount, 0x9e3779b1) >>> 0) / 2 ** 32
   const doubled = retryBackoffMs * 2 ** Math.min(deliveryCount - 1, 64) * (1 + JITTER * fraction)
   return waitingSince + Math.min(doubled, Math.max(retryBackoffMs, retryBackoffMaxMs))
+}
+
+/** The time from which a new leader counts the back-off of a range that an earlier leader released. */
+export function restartTimeOf(range: InFlightRange, settings: SharePartitionSettings, now: Millis): Millis {
+  const backoffMs = dueTimeOf({ ...range, waitingSince: 0 }, settings)
+  return now - Math.max(0, backoffMs - RESTARTED_BACKOFF_MS_MAX)
 }
 
 export interface WaitingRange {
