@@ -11,6 +11,8 @@ export function developmentPreset(brokers: number, given: Readonly<Record<string
     'offsets.topic.replication.factor': replicas,
     'transaction.state.log.replication.factor': replicas,
     'share.coordinator.state.topic.replication.factor': replicas,
+    // The first share group waits until all partitions of this topic are created.
+    'share.coordinator.state.topic.num.partitions': replicas,
     'group.initial.rebalance.delay.ms': 0,
     'group.streams.initial.rebalance.delay.ms': 0,
     'group.min.session.timeout.ms': 100,

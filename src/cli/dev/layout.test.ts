@@ -81,6 +81,7 @@ test('a single node gets replication factor 1, and --set overrides the generated
   assert.equal(only.get('offsets.topic.replication.factor'), '1')
   assert.equal(only.get('transaction.state.log.replication.factor'), '1')
   assert.equal(only.get('transaction.state.log.min.isr'), '1')
+  assert.equal(only.get('share.coordinator.state.topic.num.partitions'), '1')
   assert.equal(only.get('num.partitions'), '7')
   layout.release()
 })
