@@ -34,6 +34,9 @@ const expected = [
   '3: 3 RELEASE',
   '4: 1 ACCEPT',
 ]
+/** Large enough that the broker trims their batch to the records that it delivers again. */
+const largePlans = plans.map((plan) => plan + `,${plan.split(',').at(-1)}`.repeat(800))
+const oneBatch = { 'batch.size': 100_000, 'linger.ms': 200 }
 const summary = (deliveries) => deliveries.map(({ offset, count, type }) => `${offset}: ${count} ${type}`).sort()
 const accepted = (count) => Array.from({ length: count }, () => 'ACCEPT')
 
@@ -54,7 +57,7 @@ describe('share groups', { skip: without('java') }, () => {
   }
 
   /** Creates a topic of one partition, and configures the group of the same name to read it from the beginning. */
-  async function createQueue(name, values) {
+  async function createQueue(name, values, props = {}) {
     const configs = [{ name: 'share.auto.offset.reset', value: 'earliest', configOperation: 0 }]
     const { responses } = await cluster.ask('incrementalAlterConfigs', 1, {
       resources: [{ resourceType: 32, resourceName: name, configs }],
@@ -63,7 +66,7 @@ describe('share groups', { skip: without('java') }, () => {
     // A broker that knows the topic has applied the earlier group configs too.
     await call('createTopic', { topic: name, partitions: 1 })
     await cluster.waitInSync(name)
-    await send(name, values)
+    await send(name, values, props)
   }
 
   /** Waits until the stored state shows that the group has finished every record. */
@@ -99,7 +102,7 @@ describe('share groups', { skip: without('java') }, () => {
   })
 
   test('KafkaShareConsumer accepts, releases, rejects and renews records', async () => {
-    await createQueue('java', [...plans, 'RENEW,ACCEPT'])
+    await createQueue('java', [...largePlans, 'RENEW,ACCEPT'], oneBatch)
     await startWorker('java')
     await finish('java')
     assert.deepEqual(summary(deliveries), [...expected, '5: 1 ACCEPT', '5: 1 RENEW'])
@@ -131,7 +134,7 @@ describe('share groups', { skip: without('java') }, () => {
   })
 
   test("franz-go's share consumer accepts, releases and rejects records", { skip: without('franz') }, async () => {
-    await createQueue('go', plans)
+    await createQueue('go', largePlans, oneBatch)
     const { stdout } = await promisify(execFile)(franzBinary(), ['share', cluster.bootstrap, 'go', 'go', String(expected.length)])
     assert.deepEqual(summary(JSON.parse(stdout)), expected)
     await waitUntilDrained('go')
