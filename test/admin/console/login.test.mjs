@@ -94,7 +94,7 @@ describe('login', { skip: withoutChromium }, () => {
     await consumer.getByRole('link', { name: data.topic }).waitFor()
     await consumer
       .getByRole('navigation', { name: 'Views' })
-      .filter({ hasText: /^TopicsGroupsSchemas$/ })
+      .filter({ hasText: /^TopicsGroupsQueuesSchemas$/ })
       .waitFor()
 
     await page.getByLabel('Search resources').fill(data.topic)
