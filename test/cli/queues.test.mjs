@@ -91,7 +91,7 @@ test('retry sends each own job once, and leaves the other records', async () => 
   )
 
   // The group's offsets expire in the same way.
-  await until('the transaction has completed', () => admin.deleteGroup('mixed.retry').then(() => true))
+  await until('the transaction has completed', () => admin.deleteGroup('mixed:retry').then(() => true))
   assert.equal((await admin.retryQueue('mixed')).retried, 0)
   const jobs = (await cluster.records('mixed')).map((it) => [it.key?.toString(), String(it.value), it.headers.map(({ key }) => key)])
   assert.deepEqual(jobs, [

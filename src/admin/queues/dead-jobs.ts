@@ -12,14 +12,14 @@ import type { Queue } from './queue.ts'
 const retentionVersionMax = 4
 const centuryMs: Millis = 100 * 365 * 86_400_000
 
-/** The transactional id of retries, and the group of their offsets. */
+/** The transactional id of retries, and the group of their offsets. No topic name has a colon, so this is not another queue's group. */
 export function retryIdOf(name: string): string {
-  return `${name}.retry`
+  return `${name}:retry`
 }
 
 /** The second group holds a copy of the offsets that does not expire. A transaction cannot commit such offsets. */
 export function retryGroupsOf(name: string): readonly [string, string] {
-  return [retryIdOf(name), `${name}.retried`]
+  return [retryIdOf(name), `${name}:retried`]
 }
 
 /** For each partition of the dead-letter topic, the dead jobs are those from `offset` to `endOffset`. */

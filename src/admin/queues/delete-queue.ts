@@ -10,7 +10,7 @@ import { retryGroupsOf } from './dead-jobs.ts'
 import { findQueue, findTopic, type Queue, withDeadLetterTopics } from './queue.ts'
 
 export interface QueueDeletion extends Queue {
-  /** Omits a dead-letter topic that other groups may use. */
+  /** Omits a dead-letter topic that other groups may use, or that is a queue itself. */
   readonly topics: readonly TopicDescription[]
   readonly groupIds: readonly string[]
   readonly groupKeys: readonly string[]
@@ -26,7 +26,9 @@ export async function planQueueDeletion(client: AdminClient, name: string): Prom
   const names = (await describeTopics(client, null)).map((it) => it.name)
   const users = await withDeadLetterTopics(client, [...new Set([...names, ...(await listGroups(client)).map((it) => it.groupId)])])
   // The user may be unable to see the other groups, so the topic's name counts too.
-  const isShared = !deadLetterTopic.endsWith(name) || users.some((it) => it.name !== name && it.deadLetterTopic === deadLetterTopic)
+  const isShared =
+    !deadLetterTopic.endsWith(name) ||
+    users.some((it) => it.name === deadLetterTopic || (it.name !== name && it.deadLetterTopic === deadLetterTopic))
   const topics = await Promise.all((isShared ? [name] : [name, deadLetterTopic]).map((it) => findTopic(client, it)))
   const groupIds = groups.map((it) => it.groupId)
   return { name, deadLetterTopic, topics: topics.filter((it) => it !== null), groupIds, groupKeys: group.ownKeys }

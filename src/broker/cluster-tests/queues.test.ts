@@ -1,12 +1,19 @@
 // The admin layer's queue operations, through interruptions and faults.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { createAcls } from '../../admin/acls.ts'
 import { updateFeatures } from '../../admin/features.ts'
+import { findGroup } from '../../admin/groups/describe-group.ts'
+import { changeConfigs } from '../../admin/propagation.ts'
 import { createQueue } from '../../admin/queues/create-queue.ts'
+import { deleteQueue, planQueueDeletion } from '../../admin/queues/delete-queue.ts'
 import { describeQueue } from '../../admin/queues/describe-queue.ts'
 import { retryQueue } from '../../admin/queues/retry-queue.ts'
+import { deleteTopic } from '../../admin/topic-changes.ts'
+import { describeTopic } from '../../admin/topics.ts'
 import { AdminClient } from '../../network/client/admin-client.ts'
 import { readRecords } from '../../admin/records/read-records.ts'
+import { apis } from '../../protocol/apis.ts'
 import { buildBatch } from '../../protocol/records/batch-builder.ts'
 import { produceRaw, requestMs } from '../../sim/cluster-requests.ts'
 import { ClusterWorld, type ClusterWorldOptions } from '../../sim/cluster-world.ts'
@@ -94,6 +101,54 @@ test('a cancelled retry continues where it stopped, also after its offsets have 
   await world.clock.advance(90_000)
   assert.equal((await world.run(retryQueue(world.admin(), name))).retried, 3)
   await assertRetriedOnce(world, 5)
+})
+
+test('a retry needs only the rights that the manual lists', async () => {
+  const authorizer = 'org.apache.kafka.metadata.authorizer.StandardAuthorizer'
+  const world = await start(1, {}, { 'authorizer.class.name': authorizer, 'allow.everyone.if.no.acl.found': 'true' })
+  await world.run(createQueue(world.admin(), { name }))
+  await addDeadLetters(world, 0, 3)
+  const rights = [
+    ['WRITE', 'TOPIC', name],
+    ['WRITE', 'TRANSACTIONAL_ID', 'jobs:retry'],
+    ['READ', 'TOPIC', 'dlq.jobs'],
+    ['DELETE', 'TOPIC', 'dlq.jobs'],
+    ['READ', 'GROUP', 'jobs:retry'],
+    ['READ', 'GROUP', 'jobs:retried'],
+    ['DESCRIBE_CONFIGS', 'GROUP', name],
+    // Any ACL of the cluster denies the other operations on it.
+    ['CLUSTER_ACTION', 'CLUSTER', 'kafka-cluster'],
+  ] as const
+  const entry = { principal: 'User:ANONYMOUS', host: '*', permission: 'ALLOW', patternType: 'LITERAL' } as const
+  const acls = rights.map(([operation, resourceType, resourceName]) => ({ ...entry, operation, resourceType, resourceName }))
+  await world.run(createAcls(world.admin(), acls))
+  await world.clock.advance(1_000)
+  assert.equal((await world.run(retryQueue(world.admin(), name, { transactionJobsMax: 2 }))).retried, 3)
+  await assert.rejects(committedJobs(world), { code: 'TOPIC_AUTHORIZATION_FAILED' })
+})
+
+test('the offsets of a deleted dead-letter topic hide no job of its successor', async () => {
+  const world = await start(1)
+  await world.run(createQueue(world.admin(), { name }))
+  await addDeadLetters(world, 0, 2)
+  await world.run(retryQueue(world.admin(), name, { transactionJobsMax: 2 }))
+  await world.run(deleteTopic(world.admin(), await world.run(describeTopic(world.admin(), 'dlq.jobs'))))
+  await world.run(createQueue(world.admin(), { name }))
+  await addDeadLetters(world, 2, 3)
+  await world.run(retryQueue(world.admin(), name))
+  await assertRetriedOnce(world, 5)
+})
+
+test('delete spares the queues whose names derive from the deleted one', async () => {
+  const world = await start(1)
+  for (const it of [name, 'jobs.retry']) await world.run(createQueue(world.admin(), { name: it }))
+  const changes = [{ name: 'errors.deadletterqueue.topic.name', value: 'dlq.last', operation: 'set' }] as const
+  await world.run(changeConfigs(world.admin(), { type: 'group', name: 'dlq.jobs', changes }))
+  const body = { groupId: 'jobs.retry', topics: [{ topicName: 'jobs.retry', partitions: [{ partitionIndex: 0, startOffset: 0 }] }] }
+  await world.run(world.admin().toCoordinator(body.groupId, apis.alterShareGroupOffsets, body))
+  await world.run(deleteQueue(world.admin(), await world.run(planQueueDeletion(world.admin(), name))))
+  assert.ok(world.image().topics.byName('dlq.jobs'))
+  assert.equal((await world.run(findGroup(world.admin(), 'jobs.retry')))?.type, 'share')
 })
 
 test('over ZooKeeper, a compressed job above the size limit dies and returns with its key and headers', async () => {
