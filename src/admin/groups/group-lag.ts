@@ -18,12 +18,17 @@ export interface PartitionLag extends Omit<MeasuredLag, 'position'> {
 /** Version 10 identifies topics only by id. */
 export const offsetFetchByNameMax = 9
 
-export function committedOffsets(client: AdminClient, { groupId, type }: GroupDescription): Promise<CommittedOffset[]> {
-  return type === 'share' ? shareOffsets(client, groupId) : fetchOffsets(client, groupId)
+export async function committedOffsets(client: AdminClient, { groupId, type }: GroupDescription): Promise<CommittedOffset[]> {
+  if (type === 'share') return shareOffsets(client, groupId)
+  return (await fetchOffsets(client, groupId)).map(({ metadata: _metadata, ...it }) => it)
 }
 
 /** `requireStable` waits for the offsets of transactions that have not completed. */
-export async function fetchOffsets(client: AdminClient, groupId: string, { requireStable = false } = {}): Promise<CommittedOffset[]> {
+export async function fetchOffsets(
+  client: AdminClient,
+  groupId: string,
+  { requireStable = false } = {},
+): Promise<(CommittedOffset & { readonly metadata: string })[]> {
   const action = `fetch the offsets of group ${groupId}`
   const response = await client.toCoordinator(
     groupId,
@@ -37,9 +42,9 @@ export async function fetchOffsets(client: AdminClient, groupId: string, { requi
   const group = onlyResult(response.groups, action)
   check(group.errorCode, action)
   return group.topics.flatMap(({ name: topic, partitions }) =>
-    partitions.flatMap(({ partitionIndex: partition, committedOffset: offset, errorCode }) => {
+    partitions.flatMap(({ partitionIndex: partition, committedOffset: offset, metadata, errorCode }) => {
       check(errorCode, action)
-      return offset < 0 ? [] : [{ topic, partition, offset }]
+      return offset < 0 ? [] : [{ topic, partition, offset, metadata: metadata ?? '' }]
     }),
   )
 }

@@ -1,5 +1,5 @@
 // The dead jobs of a queue are the records of its dead-letter topic from the offsets that `retryQueue` has committed.
-import type { Millis, Offset, TopicPartition } from '../../base/units.ts'
+import type { Millis } from '../../base/units.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { type ResolvedPosition, resolvePosition, selectPartitions } from '../../network/client/records/positions.ts'
 import { apis } from '../../protocol/apis.ts'
@@ -7,6 +7,12 @@ import { check } from '../../network/client/admin-error.ts'
 import { fetchOffsets } from '../groups/group-lag.ts'
 import { offsetCommitOptions } from '../groups/reset-offsets.ts'
 import type { Queue } from './queue.ts'
+import { epochsIn, metadataOf, type RetryPosition, verifiedOffset } from './retry-position.ts'
+
+export interface DeadRange extends ResolvedPosition {
+  /** The committed position from which `offset` derives. Null if `offset` is the log start. */
+  readonly retried: RetryPosition | null
+}
 
 /** The last version of OffsetCommit with a retention time. */
 const retentionVersionMax = 4
@@ -23,15 +29,22 @@ export function retryGroupsOf(name: string): readonly [string, string] {
 }
 
 /** For each partition of the dead-letter topic, the dead jobs are those from `offset` to `endOffset`. */
-export async function deadRanges(client: AdminClient, queue: Queue, { requireStable = false } = {}): Promise<ResolvedPosition[]> {
+export async function deadRanges(client: AdminClient, queue: Queue, { requireStable = false } = {}): Promise<DeadRange[]> {
   const { name, deadLetterTopic: topic } = queue
   const committed = (await Promise.all(retryGroupsOf(name).map((it) => fetchOffsets(client, it, { requireStable })))).flat()
   const ranges = await resolvePosition(client, await selectPartitions(client, topic), { type: 'start' }, { readCommitted: true })
-  return ranges.map((range) => {
-    // An offset beyond the end belongs to records that the log has lost, and must not hide their successors.
-    const own = committed.filter((it) => it.topic === topic && it.partition === range.partition && it.offset <= range.endOffset)
-    return { ...range, offset: Math.max(range.offset, ...own.map((it) => it.offset)) }
-  })
+  const afterRetried = async (whole: ResolvedPosition): Promise<DeadRange> => {
+    let range: DeadRange = { ...whole, retried: null }
+    for (const { metadata, ...at } of committed) {
+      if (at.topic !== topic || at.partition !== range.partition || at.offset <= range.offset) continue
+      const retried = { ...at, epochs: epochsIn(metadata) }
+      const offset = await verifiedOffset(client, retried)
+      // An offset beyond the end belongs to records that the log has lost, and must not hide their successors.
+      if (offset > range.offset && offset <= range.endOffset) range = { ...range, offset, retried }
+    }
+    return range
+  }
+  return Promise.all(ranges.map(afterRetried))
 }
 
 /** An upper bound if several groups share the dead-letter topic, or if a dead letter was written twice. */
@@ -40,9 +53,11 @@ export function countOf(ranges: readonly ResolvedPosition[]): number {
 }
 
 /** Keeps retried jobs that are still in the topic from counting as dead again after `offsets.retention.minutes`. */
-export async function keepOffset(client: AdminClient, name: string, at: TopicPartition, offset: Offset): Promise<void> {
+export async function keepOffset(client: AdminClient, name: string, at: RetryPosition): Promise<void> {
   const [, groupId] = retryGroupsOf(name)
-  const topics = [{ name: at.topic, partitions: [{ partitionIndex: at.partition, committedOffset: offset, committedMetadata: '' }] }]
+  const topics = [
+    { name: at.topic, partitions: [{ partitionIndex: at.partition, committedOffset: at.offset, committedMetadata: metadataOf(at) }] },
+  ]
   const options = { ...offsetCommitOptions, versionMax: retentionVersionMax }
   const response = await client.toCoordinator(groupId, apis.offsetCommit, { groupId, retentionTimeMs: centuryMs, topics }, options)
   for (const code of options.errorCodes(response)) check(code, `commit the offsets of group ${groupId}`)

@@ -1,20 +1,22 @@
 // Sends dead jobs to their queue again. A transaction sends some jobs and commits the offset after their dead letters, so an interruption
 // neither loses nor repeats a job. All runs have one transactional id: a new run ends the open transaction of an earlier one, and fences it.
 import { OdradekError } from '../../base/odradek-error.ts'
-import type { Millis, Offset, TopicPartition } from '../../base/units.ts'
+import { type Millis, type Offset, partitionName, type TopicPartition } from '../../base/units.ts'
 import { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError, type AdminErrorCode } from '../../network/client/admin-error.ts'
 import { ClusterView } from '../../network/client/records/cluster-view.ts'
 import { Fetcher } from '../../network/client/records/fetcher.ts'
-import type { ResolvedPosition } from '../../network/client/records/positions.ts'
+import { ReadEpochs } from '../../network/client/records/read-epochs.ts'
 import { type ConsumedRecord, contentBytes, type RecordToProduce } from '../../network/client/records/topic-record.ts'
 import { TransactionalProducer } from '../../network/client/records/transactional-producer.ts'
+import type { BatchHeader } from '../../protocol/records/batch-header.ts'
 import { crc32c } from '../../protocol/records/crc32c.ts'
 import { counted } from '../counted.ts'
 import { deleteRecords } from '../records/delete-records.ts'
 import { describeTopic } from '../topics.ts'
-import { countOf, deadRanges, keepOffset, retryIdOf } from './dead-jobs.ts'
+import { countOf, type DeadRange, deadRanges, keepOffset, retryIdOf } from './dead-jobs.ts'
 import { findQueue, type Queue } from './queue.ts'
+import { metadataOf, type RetryPosition, verifiedOffset } from './retry-position.ts'
 
 export interface RetriedQueue extends Queue {
   readonly retried: number
@@ -97,14 +99,26 @@ class RetryRun {
   }
 
   /** Reads from the log start, because earlier records may be duplicated later, or may have to stay. */
-  private async retryPartition(range: ResolvedPosition, transactionJobsMax: number, onCommit: () => void): Promise<void> {
+  private async retryPartition(range: DeadRange, transactionJobsMax: number, onCommit: () => void): Promise<void> {
     const { client, queue } = this
     const recent = new RecentKeys()
     let deletableEnd = range.endOffset
     let jobs: RecordToProduce[] = []
     let bytes = 0
-    const fetcher = new Fetcher(client, [{ ...range, offset: range.logStartOffset }], { toEnd: true, readCommitted: true })
-    for await (const { records } of fetcher.pages()) {
+    const epochs = new ReadEpochs()
+    const positionAt = (offset: Offset): RetryPosition => ({
+      topic: range.topic,
+      partition: range.partition,
+      offset,
+      epochs: epochs.allBefore(offset),
+    })
+    const selectsBatch = (_at: TopicPartition, header: BatchHeader): boolean => {
+      epochs.onBatch(header.leaderEpoch, header.baseOffset)
+      return true
+    }
+    const fetcher = new Fetcher(client, [{ ...range, offset: range.logStartOffset }], { toEnd: true, readCommitted: true, selectsBatch })
+    for await (const { records, reset } of fetcher.pages()) {
+      if (reset !== undefined && reset.to < reset.from) throw truncatedError(range)
       for (const record of records) {
         const letter = this.read(record)
         if (typeof letter === 'string') {
@@ -114,30 +128,42 @@ class RetryRun {
           jobs.push(letter.job)
           bytes += contentBytes(letter.job)
           if (jobs.length < transactionJobsMax && bytes < transactionBytesMax) continue
-          await this.commit(jobs, range, record.offset + 1)
+          await this.commit(jobs, range, positionAt(record.offset + 1))
           onCommit()
-          await keepOffset(this.writer, queue.name, range, record.offset + 1)
+          await keepOffset(this.writer, queue.name, positionAt(record.offset + 1))
           jobs = []
           bytes = 0
         }
       }
     }
-    if (range.offset < range.endOffset) await this.commit(jobs, range, range.endOffset)
+    const end = positionAt(range.endOffset)
+    if (range.offset < range.endOffset) await this.commit(jobs, range, end)
+    else await this.checkSkipped(range)
     onCommit()
-    if (deletableEnd < range.endOffset) await keepOffset(this.writer, queue.name, range, range.endOffset)
+    // After a truncation during this run, other dead letters may have the offsets that were read.
+    deletableEnd = Math.min(deletableEnd, await verifiedOffset(this.writer, end))
+    if (deletableEnd < range.endOffset) await keepOffset(this.writer, queue.name, end)
     await deleteRecords(client, [{ ...range, offset: deletableEnd }]).catch(async (error: unknown) => {
-      await keepOffset(this.writer, queue.name, range, range.endOffset)
+      await keepOffset(this.writer, queue.name, end)
       throw error
     })
   }
 
-  private async commit(jobs: readonly RecordToProduce[], { topic, partition }: TopicPartition, offset: Offset): Promise<void> {
+  /** Rejects if a truncation has replaced dead letters that this run skips as retried. */
+  private async checkSkipped(range: DeadRange): Promise<void> {
+    if (range.retried !== null && (await verifiedOffset(this.client, range.retried)) < range.offset) throw truncatedError(range)
+  }
+
+  private async commit(jobs: readonly RecordToProduce[], range: DeadRange, position: RetryPosition): Promise<void> {
     const { producer, queue } = this
     // Rejects if the run is cancelled.
     await this.client.sleep(0)
+    await this.checkSkipped(range)
     await producer.begin()
     await producer.sendAll(queue.name, jobs)
-    await producer.sendOffsets({ groupId: retryIdOf(queue.name), memberId: '', memberEpoch: -1 }, [{ topic, partition, offset }])
+    await producer.sendOffsets({ groupId: retryIdOf(queue.name), memberId: '', memberEpoch: -1 }, [
+      { ...position, metadata: metadataOf(position) },
+    ])
     await producer.commit()
     this.counts.retried += jobs.length
   }
@@ -152,6 +178,10 @@ class RetryRun {
     const identity = [partition, context('offset'), ...[key, value].map((it) => it && crc32c(it))].join()
     return { job: { key, value, headers: own, partition: partition < this.partitionCount ? partition : undefined }, identity }
   }
+}
+
+function truncatedError({ topic, partition }: TopicPartition): AdminError {
+  return new AdminError('OFFSET_OUT_OF_RANGE', `The log of ${partitionName(topic, partition)} was truncated during the retry.`)
 }
 
 /** Holds at least the latest `recentLettersMax` keys. */

@@ -15,7 +15,7 @@ import { AdminClient } from '../../network/client/admin-client.ts'
 import { readRecords } from '../../admin/records/read-records.ts'
 import { apis } from '../../protocol/apis.ts'
 import { buildBatch } from '../../protocol/records/batch-builder.ts'
-import { produceRaw, requestMs } from '../../sim/cluster-requests.ts'
+import { createTopic, produceRaw, requestMs } from '../../sim/cluster-requests.ts'
 import { ClusterWorld, type ClusterWorldOptions } from '../../sim/cluster-world.ts'
 
 const name = 'jobs'
@@ -101,6 +101,31 @@ test('a cancelled retry continues where it stopped, also after its offsets have 
   await world.clock.advance(90_000)
   assert.equal((await world.run(retryQueue(world.admin(), name))).retried, 3)
   await assertRetriedOnce(world, 5)
+})
+
+test('after an unclean election, a retry sends the dead letters at reused offsets, and no earlier one again', async () => {
+  const world = await start(3)
+  await world.run(createQueue(world.admin(), { name, replicationFactor: 3 }))
+  await world.run(deleteTopic(world.admin(), await world.run(describeTopic(world.admin(), 'dlq.jobs'))))
+  await createTopic(world, 'dlq.jobs', 2, { 'unclean.leader.election.enable': 'true', 'min.insync.replicas': '1' })
+  const partition = () => world.partition('dlq.jobs', 0) ?? assert.fail('no partition')
+  const { leader, replicas } = partition()
+  const follower = replicas.find((it) => it !== leader) ?? assert.fail('no follower')
+  await addDeadLetters(world, 0, 2)
+  await world.stop(follower)
+  await world.until(() => partition().isr.length === 1, 60_000)
+  await addDeadLetters(world, 2, 3)
+  assert.equal((await world.run(retryQueue(world.admin(), name, { transactionJobsMax: 5 }))).retried, 5)
+  world.start(follower)
+  world.kill(leader)
+  await world.until(() => partition().leader === follower, 60_000)
+  world.start(leader)
+  await world.untilAllServe(30_000)
+  await world.until(() => partition().isr.length === 2, 60_000)
+  await addDeadLetters(world, 5, 4)
+  assert.equal((await world.run(describeQueue(world.admin(), name))).dead, 4)
+  assert.equal((await world.run(retryQueue(world.admin(), name))).retried, 4)
+  await assertRetriedOnce(world, 9)
 })
 
 test('a retry needs only the rights that the manual lists', async () => {

@@ -3,10 +3,16 @@ import { type Epoch, NO_EPOCH, type Offset } from '../../../base/units.ts'
 /** After a truncation of more epochs than this, reading continues at the offset that the leader names. */
 const epochsMax = 100
 
+export interface ReadEpoch {
+  readonly epoch: Epoch
+  /** The first offset that was read in the epoch. */
+  readonly offset: Offset
+}
+
 /** The leader epochs of the batches that a consumer has read from one partition. They reveal a truncation of the log (KIP-320). */
 export class ReadEpochs {
-  /** Ascending. `offset` is the first offset that was read in the epoch. */
-  private entries: { readonly epoch: Epoch; readonly offset: Offset }[] = []
+  /** Ascending. */
+  private entries: ReadEpoch[] = []
 
   get latest(): Epoch {
     return this.entries.at(-1)?.epoch ?? NO_EPOCH
@@ -15,6 +21,10 @@ export class ReadEpochs {
   /** The epoch to commit with `offset`. */
   before(offset: Offset): Epoch {
     return this.entries.findLast((it) => it.offset < offset)?.epoch ?? NO_EPOCH
+  }
+
+  allBefore(offset: Offset): ReadEpoch[] {
+    return this.entries.filter((it) => it.offset < offset)
   }
 
   onBatch(epoch: Epoch, offset: Offset): void {
@@ -27,6 +37,6 @@ export class ReadEpochs {
   }
 
   truncateFrom(offset: Offset): void {
-    this.entries = this.entries.filter((it) => it.offset < offset)
+    this.entries = this.allBefore(offset)
   }
 }

@@ -27,6 +27,7 @@ export interface GroupMember {
 export interface TransactionOffset extends TopicPartition {
   readonly offset: Offset
   readonly leaderEpoch?: number
+  readonly metadata?: string
 }
 
 interface Transaction {
@@ -148,8 +149,8 @@ export class TransactionalProducer {
     const action = `commit the offsets of group ${groupId} in a transaction`
     const topics = [...grouped(offsets, (it) => it.topic)].map(([name, own]) => ({
       name,
-      partitions: own.map(({ partition, offset, leaderEpoch = -1 }) => {
-        return { partitionIndex: partition, committedOffset: offset, committedLeaderEpoch: leaderEpoch, committedMetadata: '' }
+      partitions: own.map(({ partition, offset, leaderEpoch = -1, metadata = '' }) => {
+        return { partitionIndex: partition, committedOffset: offset, committedLeaderEpoch: leaderEpoch, committedMetadata: metadata }
       }),
     }))
     return this.call(async (transaction) => {
