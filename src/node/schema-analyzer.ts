@@ -36,12 +36,19 @@ export function schemaAnalyzer(clock: Clock, stopped: AbortSignal, heapBytes: nu
   }
 
   return {
-    async canonicalForm(source, normalize) {
-      const { text, identity } = await run<{ text: string; identity: string }>({ type: 'analyze', kind: 'canonical', source, normalize })
+    async canonicalForm(source, normalize, lenient = false) {
+      const { text, identity } = await run<{ text: string; identity: string }>({
+        type: 'analyze',
+        kind: 'canonical',
+        source,
+        normalize,
+        lenient,
+      })
       return { text, identity: digest(identity) }
     },
     incompatibilities: (reader, writer) => run({ type: 'analyze', kind: 'compare', reader, writer }),
     serializedForm: (source) => run({ type: 'analyze', kind: 'serialize', source }),
+    resolvedForm: (source) => run({ type: 'analyze', kind: 'resolve', source }),
   }
 }
 

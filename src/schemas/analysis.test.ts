@@ -1,7 +1,7 @@
 // Canonical forms, validation, references, messages and limits. test/schemas/pairs.mjs has the verdicts for ordinary changes.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { canonicalForm, incompatibilities, serializedForm } from './analysis.ts'
+import { canonicalForm, incompatibilities, resolvedForm, serializedForm } from './analysis.ts'
 import type { SchemaSource } from './codec.ts'
 import { protobufCodec } from './protobuf/codec.ts'
 
@@ -34,6 +34,37 @@ test('spelling does not change the identity, but docs, defaults and properties d
   assert.equal(identities([json('{"minimum":0.0,"maximum":1e2}'), json('{ "maximum": 100, "minimum": 0 }')]), 1)
   assert.equal(identities([json({}), json({ title: 'T' }), json('{"__proto__":{"a":1}}')]), 3)
   assert.equal(identities([proto3('message M { M m = 1; }'), proto3('// text\nmessage M{.M m=0x1[json_name="m"];;}')]), 1)
+})
+
+test('an Avro schema equals the form that Java prints, with each referenced type defined at its first use', () => {
+  const unit = { type: 'enum', name: 'Unit', symbols: ['KG'] }
+  const weight = (type: unknown): object => ({ type: 'record', name: 'Weight', namespace: 'y', fields: [{ name: 'unit', type }] })
+  const fields = (...types: unknown[]): object => ({
+    type: 'record',
+    name: 'R',
+    namespace: 'x',
+    fields: types.map((type, at) => ({ name: `f${at}`, type })),
+  })
+  const source = avro(fields(['null', 'y.Weight'], { type: 'array', items: 'y.Weight' }, 'R'), { Unit: unit, 'y.Weight': weight('Unit') })
+  const inlined = fields(
+    ['null', weight({ type: 'enum', name: 'Unit', namespace: '', symbols: ['KG'] })],
+    { type: 'array', items: 'y.Weight' },
+    'R',
+  )
+  assert.equal(resolvedForm(source), JSON.stringify(inlined))
+  assert.equal(identities([source, avro(inlined)]), 1)
+
+  const [first, second] = ['A', 'B'].map((name) => ({ type: 'record', name, fields: [{ name: 'unit', type: unit }] }))
+  const secondByName = { ...second, fields: [{ name: 'unit', type: 'Unit' }] }
+  assert.equal(identities([avro(['A', 'B'], { A: first, B: second }), avro([first, secondByName])]), 1)
+})
+
+test("the identity of an Avro schema omits what Java's parser drops", () => {
+  const withField = (...fields: object[]): number => identities(fields.map((it) => avro(record(it))))
+  assert.equal(withField({ type: 'string' }, { type: { type: 'string', doc: 'd' } }), 1)
+  assert.equal(withField({ type: { type: 'array', items: 'int' } }, { type: { type: 'array', items: 'int', name: 'n' } }), 1)
+  assert.equal(withField({ type: 'double', default: 1.5 }, { type: 'double', default: '1.50' }), 1)
+  assert.equal(withField({ type: 'string' }, { type: { type: 'string', 'avro.java.string': 'String' } }), 2)
 })
 
 test('normalizing sorts members and fields', () => {
@@ -83,10 +114,10 @@ test('invalid schemas are refused with the reason', () => {
   for (const [source, message] of cases) assert.throws(() => canonicalForm(source, false), { name: 'SchemaError', message }, source.schema)
 })
 
-test('an invalid Avro default is refused when normalizing, or when a reader needs it', () => {
+test('an invalid Avro default is refused in a new schema, or when a reader needs it', () => {
   const source = avro(record({ type: 'string', default: null }))
-  assert.match(canonicalForm(source, false).text, /"default":null/)
-  assert.throws(() => canonicalForm(source, true), /field x.R.a: the default null is not of the type string/)
+  assert.match(canonicalForm(source, false, true).text, /"default":null/)
+  assert.throws(() => canonicalForm(source, false), /field x.R.a: the default null is not of the type string/)
   assertWidens(avro(record({}, { fields: [] })), source, /^At a: .* Correct the default\.$/)
 })
 

@@ -1,4 +1,6 @@
 // Validates and compares schemas for the registry. These functions are pure, and throw only `SchemaError`.
+import { toBinary } from '@bufbuild/protobuf'
+import { FileDescriptorProtoSchema } from '@bufbuild/protobuf/wkt'
 import { truncated } from '../base/log-text.ts'
 import type { SchemaSource } from './codec.ts'
 import { parseAvroModel } from './compatibility/avro-model.ts'
@@ -9,30 +11,61 @@ import { parseJsonModel } from './compatibility/json-model.ts'
 import { jsonProblems } from './compatibility/json-rules.ts'
 import { protobufProblems } from './compatibility/protobuf-rules.ts'
 import { parseWithLimits } from './compile.ts'
-import { parseExact } from './exact-json.ts'
+import { type ExactJson, isObject, mismatch, parseExact } from './exact-json.ts'
 import { canonicalProto, serializedProto } from './protobuf/canonical.ts'
 import { linkSchema } from './protobuf/linker.ts'
-import { LimitError } from './traversal.ts'
+import { parseProtoText } from './protobuf/proto-text.ts'
+import { exceedsLimit, LimitError } from './traversal.ts'
 
 const problemsShownMax = 20
 const pathLengthMax = 200
 const reasonLengthMax = 600
 
-/** Validates the schema. `text` is the form to store. Equal schemas have one `identity`, which omits their type and references. */
-export function canonicalForm(source: SchemaSource, normalize: boolean): { text: string; identity: string } {
+/**
+ * `text` is the form to store. Equal schemas have one `identity`, which omits their type and the list of their references.
+ * With `lenient`, the schema only has to parse: a stored schema must be found even if it would be refused as a new one.
+ */
+export function canonicalForm(source: SchemaSource, normalize: boolean, lenient = false): { text: string; identity: string } {
   return parseWithLimits(source, () => {
-    if (source.type === 'PROTOBUF') {
-      const text = canonicalProto(source, normalize)
-      return { text, identity: text }
-    }
+    if (source.type === 'PROTOBUF') return protobufForm(source, normalize, lenient)
     if (source.type === 'AVRO') {
-      const { json } = parseAvroModel(source, normalize)
-      return { text: compactJson(json), identity: jsonIdentity(json) }
+      const { json } = parseAvroModel(source, { normalize, lenient })
+      // Java's serializer sends a schema with its references inlined.
+      return { text: compactJson(json), identity: jsonIdentity(resolvedAvro(source) ?? json) }
     }
-    parseJsonModel(source)
+    if (!lenient) parseJsonModel(source)
     const json = parseExact(source.schema)
+    if (!isObject(json) && typeof json !== 'boolean') throw mismatch('an object or a boolean', json)
     return { text: compactJson(normalize ? sortedJson(json) : json), identity: jsonIdentity(json) }
   })
+}
+
+function protobufForm(source: SchemaSource, normalize: boolean, lenient: boolean): { text: string; identity: string } {
+  try {
+    const text = canonicalProto(source, normalize, !lenient)
+    return { text, identity: text }
+  } catch (error) {
+    // Without its imports, a schema cannot be printed, so its text stays. A descriptor has no text.
+    if (!lenient || !/[;{]/.test(source.schema)) throw error
+    const descriptor = toBinary(FileDescriptorProtoSchema, parseProtoText(source.schema))
+    return { text: source.schema, identity: Buffer.from(descriptor).toString('base64') }
+  }
+}
+
+/** Undefined if the result would exceed the limit on nesting. */
+function resolvedAvro(source: SchemaSource): ExactJson | undefined {
+  try {
+    return parseAvroModel(source, { lenient: true, resolve: true }).json
+  } catch (error) {
+    if (exceedsLimit(error)) return undefined
+    throw error
+  }
+}
+
+/** The schema for `?format=resolved`: Avro with its references inlined, otherwise the text. */
+export function resolvedForm(source: SchemaSource): string {
+  if (source.type !== 'AVRO') return source.schema
+  return parseWithLimits(source, () => compactJson(parseAvroModel(source, { lenient: true, resolve: true }).json))
 }
 
 /** Empty if `reader` can read all data of `writer`. A comparison that cannot be decided is an entry too. */
@@ -68,6 +101,6 @@ function problemsOf(reader: SchemaSource, writer: SchemaSource): readonly Proble
   if (reader.type !== writer.type) {
     return [{ path: '', reason: `the reader's schema type is ${reader.type}, but the writer's is ${writer.type}. Use another subject` }]
   }
-  if (reader.type === 'AVRO') return compare((it) => parseAvroModel(it, false).type, avroProblems)
+  if (reader.type === 'AVRO') return compare((it) => parseAvroModel(it, { lenient: true }).type, avroProblems)
   return reader.type === 'JSON' ? compare(parseJsonModel, jsonProblems) : compare(linkSchema, protobufProblems)
 }

@@ -2,7 +2,7 @@
 import { parentPort, workerData } from 'node:worker_threads'
 import { messageOf } from '../../base/log-text.ts'
 import type { Millis } from '../../base/units.ts'
-import { canonicalForm, incompatibilities, serializedForm } from '../../schemas/analysis.ts'
+import { canonicalForm, incompatibilities, resolvedForm, serializedForm } from '../../schemas/analysis.ts'
 import type { SchemaCodec, SchemaSource } from '../../schemas/codec.ts'
 import { compileSchema } from '../../schemas/compile.ts'
 import { BoundedCache } from '../../base/bounded-cache.ts'
@@ -12,9 +12,9 @@ import type { Problem } from './schema-cache.ts'
 
 /** For the built-in registry. The result is JSON. */
 export type AnalysisTask = { readonly type: 'analyze' } & (
-  | { readonly kind: 'canonical'; readonly source: SchemaSource; readonly normalize: boolean }
+  | { readonly kind: 'canonical'; readonly source: SchemaSource; readonly normalize: boolean; readonly lenient: boolean }
   | { readonly kind: 'compare'; readonly reader: SchemaSource; readonly writer: SchemaSource }
-  | { readonly kind: 'serialize'; readonly source: SchemaSource }
+  | { readonly kind: 'serialize' | 'resolve'; readonly source: SchemaSource }
 )
 
 export type ThreadTask = CodecTask | AnalysisTask
@@ -47,7 +47,8 @@ function codecOf(schema: Schema): SchemaCodec | Problem {
 }
 
 function analyze(task: AnalysisTask): unknown {
-  if (task.kind === 'canonical') return canonicalForm(task.source, task.normalize)
+  if (task.kind === 'canonical') return canonicalForm(task.source, task.normalize, task.lenient)
+  if (task.kind === 'resolve') return resolvedForm(task.source)
   return task.kind === 'compare' ? incompatibilities(task.reader, task.writer) : serializedForm(task.source)
 }
 

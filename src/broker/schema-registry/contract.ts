@@ -22,9 +22,10 @@ export const requestBodyBytesMax = 2 * 1024 * 1024
 
 /** Runs the functions of `schemas/analysis.ts` with time and memory limits. The methods reject with SchemaError. */
 export interface SchemaAnalyzer {
-  canonicalForm(source: SchemaSource, normalize: boolean): Promise<{ readonly text: string; readonly identity: string }>
+  canonicalForm(source: SchemaSource, normalize: boolean, lenient?: boolean): Promise<{ readonly text: string; readonly identity: string }>
   incompatibilities(reader: SchemaSource, writer: SchemaSource): Promise<readonly string[]>
   serializedForm(source: SchemaSource): Promise<string>
+  resolvedForm(source: SchemaSource): Promise<string>
 }
 
 /** Aborting `stopped` releases the analyzer's thread. */

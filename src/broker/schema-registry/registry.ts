@@ -22,6 +22,7 @@ const requestOverheadBytes = 2 * 1024
 
 export class Registry {
   private readonly ports: TopicContext['ports']
+  private readonly clusterId: string
   private readonly analyzer: SchemaAnalyzer
   private readonly store: SchemaStore
   private readonly pendingBytesMax: number
@@ -34,6 +35,7 @@ export class Registry {
     if (stopped.aborted) topic.close()
     else stopped.addEventListener('abort', () => topic.close())
     this.ports = context.ports
+    this.clusterId = context.identity.clusterId
     this.analyzer = analyzer
     this.store = new SchemaStore(context.ports, topic, schemasBytes, stopped)
     this.pendingBytesMax = schemasBytes / 4
@@ -59,13 +61,13 @@ export class Registry {
   }
 
   private callOf({ method, path, body, user, may }: RegistryRequest, query: string): Call {
-    const { ports, store, analyzer } = this
+    const { ports, clusterId, store, analyzer } = this
     const write: Call['write'] = async (decide) => {
       const { records, result } = await store.write(decide)
       const message = `Schema registry change by user ${quoted(user ?? 'ANONYMOUS')}: ${method} ${path}`
       if (records.length > 0) ports.log.write('info', 'schema-registry-change', printable(message))
       return result
     }
-    return { ports, store, analyzer, body, may, write, query: new URLSearchParams(query) }
+    return { ports, clusterId, store, analyzer, body, may, write, query: new URLSearchParams(query) }
   }
 }

@@ -14,7 +14,7 @@ import { lostSchemasFindings } from './lost-schemas.ts'
 import { RestError } from './rest-error.ts'
 import { outcome, type SchemasLeader, type SyncRequest, type SyncResponse } from './schemas-leader.ts'
 
-export type TopicContext = Pick<BrokerContext, 'ports' | 'view' | 'links' | 'settings'>
+export type TopicContext = Pick<BrokerContext, 'ports' | 'identity' | 'view' | 'links' | 'settings'>
 
 const commitTimeoutMs: Millis = 3_000
 const requestTimeoutMs: Millis = 5_000

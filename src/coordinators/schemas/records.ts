@@ -67,7 +67,11 @@ const schemaVersion = v.object({
 })
 export type SchemaVersion = Readonly<v.InferOutput<typeof schemaVersion>>
 
-const config = v.object({ compatibilityLevel: absentIfNull(v.picklist(compatibilityLevels)), normalize: absentIfNull(v.boolean()) })
+const config = v.object({
+  compatibilityLevel: absentIfNull(v.picklist(compatibilityLevels)),
+  normalize: absentIfNull(v.boolean()),
+  validateNewSchemas: absentIfNull(v.boolean()),
+})
 export type Config = Readonly<v.InferOutput<typeof config>>
 
 /** Null stands for the whole registry. */

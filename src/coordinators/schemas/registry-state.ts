@@ -114,6 +114,7 @@ export class RegistryState {
     return {
       compatibilityLevel: own?.compatibilityLevel ?? global?.compatibilityLevel ?? 'BACKWARD',
       normalize: own?.normalize ?? global?.normalize,
+      validateNewSchemas: own?.validateNewSchemas ?? global?.validateNewSchemas,
     }
   }
 

@@ -1,14 +1,17 @@
 // Validates an Avro schema, and yields its canonical JSON and the details that schema resolution needs. The codec's parser is more
 // lenient, because it must read any schema that another registry has accepted.
+import { LosslessNumber } from 'lossless-json'
 import { SchemaError, type SchemaSource } from '../codec.ts'
 import { type ExactJson, type ExactObject, isNumber, isObject, mismatch, parseExact, scaledInteger } from '../exact-json.ts'
 import { Traversal } from '../traversal.ts'
-import { compactJson, sortedMembers } from './canonical-json.ts'
+import { compactJson, jsonIdentity, sortedMembers } from './canonical-json.ts'
 import { Budget } from './comparison.ts'
 
 const primitives = ['null', 'boolean', 'int', 'long', 'float', 'double', 'bytes', 'string'] as const
 /** A named type such as `shop.bytes` needs its full name. */
 const keywords = new Set([...primitives, 'record', 'error', 'enum', 'fixed', 'array', 'map'])
+/** Avro's Java library drops these members from a type that has no use for them. */
+const reservedMembers = new Set(['doc', 'fields', 'items', 'name', 'namespace', 'size', 'symbols', 'values', 'aliases'])
 
 interface Named {
   readonly name: string
@@ -38,12 +41,20 @@ interface Parsed {
   readonly json: ExactJson
 }
 
-/** Many schemas in use have a default of the wrong type. As in Confluent's registry, only normalizing refuses them. */
-export function parseAvroModel(source: SchemaSource, normalize: boolean): Parsed {
-  const parser = new ModelParser(normalize)
-  for (const reference of source.references) parser.parseText(reference.schema)
-  const parsed = parser.parseText(source.schema)
-  if (normalize) parser.checkDefaults()
+interface ParseOptions {
+  /** Sorts custom properties. */
+  readonly normalize?: boolean
+  /** Accepts invalid names and defaults, which other registries and earlier releases have stored. */
+  readonly lenient?: boolean
+  /** Yields the JSON that Avro's Java library prints: each referenced type is defined at its first use. */
+  readonly resolve?: boolean
+}
+
+export function parseAvroModel(source: SchemaSource, options: ParseOptions): Parsed {
+  const parser = new ModelParser(options)
+  for (const reference of source.references) parser.parseReference(reference.schema)
+  const parsed = parser.parseRoot(source.schema)
+  if (options.lenient !== true) parser.checkDefaults()
   return parsed
 }
 
@@ -56,7 +67,8 @@ export function simpleName(name: string): string {
   return name.slice(name.lastIndexOf('.') + 1)
 }
 
-export function isValidDefault(type: AvroModel, value: ExactJson | undefined, budget: Budget): boolean {
+/** With `anySymbol`, an enum takes any string, as in the parser of Avro's Java library. */
+export function isValidDefault(type: AvroModel, value: ExactJson | undefined, budget: Budget, anySymbol = false): boolean {
   budget.spend()
   switch (type.kind) {
     case 'null':
@@ -73,17 +85,17 @@ export function isValidDefault(type: AvroModel, value: ExactJson | undefined, bu
       // Avro's Java library also parses strings.
       return isNumber(value) || value === 'NaN' || (typeof value === 'string' && value !== '' && !Number.isNaN(Number(value)))
     case 'enum':
-      return typeof value === 'string' && type.symbols.has(value)
+      return typeof value === 'string' && (anySymbol || type.symbols.has(value))
     case 'array':
-      return Array.isArray(value) && value.every((it) => isValidDefault(type.items, it, budget))
+      return Array.isArray(value) && value.every((it) => isValidDefault(type.items, it, budget, anySymbol))
     case 'map':
-      return isObject(value) && Object.values(value).every((it) => isValidDefault(type.items, it, budget))
+      return isObject(value) && Object.values(value).every((it) => isValidDefault(type.items, it, budget, anySymbol))
     case 'union':
-      return type.branches.some((it) => isValidDefault(it, value, budget))
+      return type.branches.some((it) => isValidDefault(it, value, budget, anySymbol))
     case 'record':
       if (!isObject(value)) return false
       return [...type.fields.values()].every((it) =>
-        isValidDefault(it.type, Object.hasOwn(value, it.name) ? value[it.name] : it.defaultValue, budget),
+        isValidDefault(it.type, Object.hasOwn(value, it.name) ? value[it.name] : it.defaultValue, budget, anySymbol),
       )
     default:
       return typeof value === 'string'
@@ -95,14 +107,22 @@ class ModelParser {
   /** The types of the current text. Two references may each define the same name. */
   private readonly ownTypes = new Map<string, AvroModel>()
   private readonly traversal = new Traversal()
-  private readonly normalize: boolean
+  /** The JSON of each named type of the references, with an explicit namespace. */
+  private readonly definitions = new Map<string, ExactObject>()
+  private readonly options: ParseOptions
+  private isInlining = false
 
-  constructor(normalize: boolean) {
-    this.normalize = normalize
+  constructor(options: ParseOptions) {
+    this.options = options
   }
 
-  parseText(text: string): Parsed {
+  parseReference(text: string): void {
+    this.traversal.run(() => this.parse(parseExact(text), ''))
     this.ownTypes.clear()
+  }
+
+  parseRoot(text: string): Parsed {
+    this.isInlining = this.options.resolve === true
     return this.traversal.run(() => this.parse(parseExact(text), ''))
   }
 
@@ -111,7 +131,7 @@ class ModelParser {
     for (const record of this.ownTypes.values()) {
       if (record.kind !== 'record') continue
       for (const { name, type, defaultValue } of record.fields.values()) {
-        if (defaultValue === undefined || isValidDefault(type, defaultValue, budget)) continue
+        if (defaultValue === undefined || isValidDefault(type, defaultValue, budget, true)) continue
         throw new SchemaError(`field ${record.name}.${name}: the default ${compactJson(defaultValue)} is not of the type ${typeName(type)}`)
       }
     }
@@ -133,7 +153,7 @@ class ModelParser {
     if (kind !== 'array' && kind !== 'map') return this.parseName(kind, schema, namespace)
     const key = kind === 'array' ? 'items' : 'values'
     const { type, json } = this.parse(schema[key], namespace)
-    return { type: { kind, items: type }, json: this.withProperties({ type: kind, [key]: json }, schema) }
+    return { type: { kind, items: type }, json: this.withProperties({ type: kind, [key]: json }, this.withoutReserved(schema)) }
   }
 
   private parseName(name: string, schema: ExactObject, namespace: string): Parsed {
@@ -141,9 +161,13 @@ class ModelParser {
     const named = this.types.get(qualified(name, namespace)) ?? this.types.get(name)
     const type = kind === undefined ? named : { kind, decimal: kind === 'bytes' ? decimalOf(schema) : null }
     if (type === undefined) throw new SchemaError(`the type ${name} is not defined in the schema or its references`)
+    const definition = 'name' in type && !this.ownTypes.has(type.name) && this.isInlining ? this.definitions.get(type.name) : undefined
+    if (definition !== undefined) return this.parseDefinition(definition, namespace)
     const text =
       'name' in type && namespaceOf(type.name) === namespace && !keywords.has(simpleName(type.name)) ? simpleName(type.name) : name
-    return { type, json: Object.keys(schema).length > 1 ? this.withProperties({ type: text }, schema) : text }
+    // Java ignores the properties beside the name of a defined type.
+    const json = this.withProperties({ type: text }, this.isInlining && 'name' in type ? {} : this.withoutReserved(schema))
+    return { type, json: Object.keys(json).length > 1 ? json : text }
   }
 
   private parseDefinition(schema: ExactObject, enclosing: string): Parsed {
@@ -152,17 +176,22 @@ class ModelParser {
     if (typeof declared !== 'string') throw mismatch('a namespace', declared)
     const name = qualified(schema.name, declared)
     const namespace = namespaceOf(name)
+    if (!this.isInlining) this.definitions.set(name, { ...schema, name: simpleName(name), namespace })
+    else if (this.ownTypes.has(name) && this.definitions.has(name)) return this.parseName(name, {}, enclosing)
     const named = { name, aliases: aliasesOf(schema).map((it) => qualified(it, namespace)) }
     const head = {
       type: schema.type,
       // Namespaces are not checked: connectors derive them from names with hyphens.
-      name: checkedName(simpleName(name)),
+      name: this.checkedName(simpleName(name)),
       namespace: namespace === enclosing ? undefined : namespace,
       doc: schema.doc ?? undefined,
     }
     const body = this.parseBody(schema, named)
     const aliases = named.aliases.map((it) => (namespaceOf(it) === namespace ? simpleName(it) : `${namespaceOf(it)}.${simpleName(it)}`))
-    return { type: body.type, json: this.withProperties({ ...head, ...body.json, aliases: aliasesJson(aliases) }, schema) }
+    return {
+      type: body.type,
+      json: this.withProperties({ ...head, ...body.json, aliases: aliasesJson(aliases) }, this.withoutReserved(schema)),
+    }
   }
 
   private parseBody(schema: ExactObject, named: Named): { type: AvroModel; json: ExactObject } {
@@ -173,7 +202,7 @@ class ModelParser {
     }
     if (schema.type === 'enum') {
       if (!Array.isArray(schema.symbols)) throw mismatch('a list of symbols', schema.symbols)
-      const symbols = new Set(schema.symbols.map(checkedName))
+      const symbols = new Set(schema.symbols.map((it) => this.checkedName(it)))
       if (symbols.size < schema.symbols.length) throw new SchemaError(`${named.name} has the same symbol twice`)
       const fallback = schema.default
       const hasDefault = typeof fallback === 'string'
@@ -188,7 +217,7 @@ class ModelParser {
 
   private addField(field: ExactJson, fields: Map<string, FieldModel>, recordName: string): ExactJson {
     if (!isObject(field)) throw mismatch(`a field of ${recordName}`, field)
-    const name = checkedName(field.name)
+    const name = this.checkedName(field.name)
     if (fields.has(name)) throw new SchemaError(`${recordName} has two fields named ${name}`)
     return this.traversal.enter(name, () => {
       const { type, json } = this.parse(field.type, namespaceOf(recordName))
@@ -196,7 +225,8 @@ class ModelParser {
       const order = typeof field.order === 'string' ? field.order.toLowerCase() : (field.order ?? 'ascending')
       if (order !== 'ascending' && order !== 'descending' && order !== 'ignore') throw mismatch('ascending, descending or ignore', order)
       fields.set(name, { name, aliases, type, defaultValue: field.default })
-      const head = { name, type: json, doc: field.doc ?? undefined, default: field.default }
+      const isReal = this.isInlining && (type.kind === 'float' || type.kind === 'double')
+      const head = { name, type: json, doc: field.doc ?? undefined, default: isReal ? asDouble(field.default) : field.default }
       return this.withProperties({ ...head, order: order === 'ascending' ? undefined : order, aliases: aliasesJson(aliases) }, field)
     })
   }
@@ -209,11 +239,20 @@ class ModelParser {
     return type
   }
 
+  private checkedName(name: ExactJson | undefined): string {
+    if (typeof name === 'string' && (this.options.lenient === true || /^[\p{L}_][\p{L}\p{Nd}_]*$/u.test(name))) return name
+    throw mismatch('a name of letters, digits and underscores that does not start with a digit', name)
+  }
+
+  private withoutReserved(schema: ExactObject): ExactObject {
+    return this.isInlining ? Object.fromEntries(Object.entries(schema).filter(([name]) => !reservedMembers.has(name))) : schema
+  }
+
   /** The defined members of `standard`, followed by the members that only `schema` has. */
   private withProperties(standard: Record<string, ExactJson | undefined>, schema: ExactObject): ExactObject {
     const defined = Object.entries(standard).filter((it): it is [string, ExactJson] => it[1] !== undefined)
     const custom = Object.entries(schema).filter(([name]) => !Object.hasOwn(standard, name))
-    return Object.fromEntries([...defined, ...(this.normalize ? sortedMembers(custom) : custom)])
+    return Object.fromEntries([...defined, ...(this.options.normalize === true ? sortedMembers(custom) : custom)])
   }
 }
 
@@ -225,9 +264,12 @@ function namespaceOf(name: string): string {
   return name.slice(0, Math.max(0, name.lastIndexOf('.')))
 }
 
-function checkedName(name: ExactJson | undefined): string {
-  if (typeof name === 'string' && /^[\p{L}_][\p{L}\p{Nd}_]*$/u.test(name)) return name
-  throw mismatch('a name of letters, digits and underscores that does not start with a digit', name)
+/** Java reads the default of a float or double into a double, even from a string. */
+function asDouble(value: ExactJson | undefined): ExactJson | undefined {
+  const text = isNumber(value) ? value.value : value
+  if (typeof text !== 'string' || text === '' || !Number.isFinite(Number(text))) return value
+  const keepsSpelling = isNumber(value) && jsonIdentity(value) === jsonIdentity(new LosslessNumber(String(Number(text))))
+  return keepsSpelling ? value : new LosslessNumber(String(Number(text)))
 }
 
 function aliasesOf({ aliases = [] }: ExactObject): string[] {

@@ -11,9 +11,9 @@ import { validateProto } from './validation.ts'
 /** Confluent's clients use this name for a schema that is not an import. */
 const fileName = 'default'
 
-export function canonicalProto(source: SchemaSource, normalize: boolean): string {
+export function canonicalProto(source: SchemaSource, normalize: boolean, validate = true): string {
   const linked = linkWithOptions(source)
-  validateProto(linked)
+  if (validate) validateProto(linked)
   const schema = printProto(linked, normalize)
   // A descriptor can hold things that the language cannot express. Such text must not be stored.
   if (schema !== source.schema) linkWithOptions({ ...source, schema })

@@ -11,6 +11,7 @@ import type { Decide, SchemaStore } from '../schema-store.ts'
 
 export interface Call extends Pick<RegistryRequest, 'body' | 'may'> {
   readonly ports: Pick<Ports, 'clock' | 'entropy'>
+  readonly clusterId: string
   readonly query: URLSearchParams
   readonly store: Pick<SchemaStore, 'read' | 'cached'>
   readonly analyzer: SchemaAnalyzer

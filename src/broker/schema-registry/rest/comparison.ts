@@ -1,15 +1,19 @@
 // Compares a submitted schema with stored ones.
+import { TimeSlices } from '../../../base/time-slices.ts'
 import type { SchemaContent, SchemaVersion } from '../../../coordinators/schemas/records.ts'
 import type { RegistryState } from '../../../coordinators/schemas/registry-state.ts'
+import { crc32c } from '../../../protocol/records/crc32c.ts'
 import { SchemaError, type SchemaReference, type SchemaSource } from '../../../schemas/codec.ts'
 import { type Call, hasFlag, live } from './call.ts'
+import { contractOf } from './data-contract.ts'
 import { requireReadable } from './rights.ts'
 
-/** A submitted schema, validated and in its canonical form. */
+/** A submitted schema in its canonical form. It has parsed, but only `requireValid` validates it. */
 export interface Candidate {
   readonly content: SchemaContent
-  readonly source: SchemaSource
-  readonly identity: string
+  readonly submittedText: string
+  /** Null for a stored text that this release cannot parse. */
+  readonly identity: string | null
   readonly normalize: boolean
 }
 
@@ -17,9 +21,12 @@ export interface Candidate {
 const referencesMax = 100
 const sourceCharsMax = 2 * 1024 * 1024
 const messagesMax = 20
+/** Bounds the analyses in the search for an equal schema in other subjects. */
+const lookAlikesMax = 20
 
 /** A stored text may come from another registry or release, so it is not compared directly. */
 const identities = { plain: new WeakMap<SchemaVersion, string>(), normalized: new WeakMap<SchemaVersion, string>() }
+const vocabularies = new WeakMap<SchemaContent, number>()
 /** One request can be compared with thousands of versions. */
 const referenceTexts = new WeakMap<SchemaContent['references'], string>()
 
@@ -57,14 +64,33 @@ export async function candidateOf(call: Call, state: RegistryState, subject: str
   })
   const { schemaType, metadata, ruleSet } = submitted
   const normalize = hasFlag(call, 'normalize') || state.config(subject).normalize === true
-  const source = sourceOf(state, { ...submitted, references })
-  const { text, identity } = await call.analyzer.canonicalForm(source, normalize)
-  return { content: { schemaType, references, metadata, ruleSet, schema: text }, source: { ...source, schema: text }, identity, normalize }
+  const content = { schemaType, references, metadata, ruleSet, schema: submitted.schema }
+  try {
+    const { text, identity } = await call.analyzer.canonicalForm(sourceOf(state, content), normalize, true)
+    return { content: { ...content, schema: text }, submittedText: content.schema, identity, normalize }
+  } catch (error) {
+    if (!(error instanceof SchemaError) || !state.withText(content.schema).some((it) => hasSameReferences(it, content))) throw error
+    return { content, submittedText: content.schema, identity: null, normalize }
+  }
+}
+
+/** Applies the rules for a new schema. Rejects with SchemaError. */
+export async function requireValid(call: Call, state: RegistryState, subject: string, candidate: Candidate): Promise<void> {
+  const { content, submittedText, normalize } = candidate
+  if (content.schemaType === 'AVRO' && state.config(subject).validateNewSchemas === false) return
+  await call.analyzer.canonicalForm(sourceOf(state, { ...content, schema: submittedText }), normalize)
+}
+
+/** Also compares the type. */
+function hasSameReferences(a: SchemaContent, b: SchemaContent): boolean {
+  return a.schemaType === b.schemaType && referencesText(a) === referencesText(b)
 }
 
 /** Compares everything except the text. */
 export function hasSameProperties(a: SchemaContent, b: SchemaContent): boolean {
-  return a.schemaType === b.schemaType && a.metadata === b.metadata && a.ruleSet === b.ruleSet && referencesText(a) === referencesText(b)
+  if (!hasSameReferences(a, b)) return false
+  const [x, y] = [contractOf(a), contractOf(b)]
+  return x.metadata === y.metadata && x.ruleSet === y.ruleSet && x.version === y.version
 }
 
 function referencesText({ references }: SchemaContent): string {
@@ -78,31 +104,80 @@ function referencesText({ references }: SchemaContent): string {
   return text
 }
 
-/** A schema without metadata or rules takes them from `from`, so that a serializer does not drop a subject's rules. */
-export function inheriting(content: SchemaContent, from: SchemaContent | undefined): SchemaContent {
-  return { ...content, metadata: content.metadata ?? from?.metadata, ruleSet: content.ruleSet ?? from?.ruleSet }
+/** A request may omit the metadata, the rule set and the property `confluent:version`. */
+function matchesContract(submitted: SchemaContent, stored: SchemaVersion): boolean {
+  const [x, y] = [contractOf(submitted), contractOf(stored)]
+  return (
+    (submitted.metadata === undefined || x.metadata === y.metadata) &&
+    (submitted.ruleSet === undefined || x.ruleSet === y.ruleSet) &&
+    (x.version === undefined || x.version === (y.version ?? String(stored.version)))
+  )
 }
 
-/** The latest of `versions` that has the candidate's schema. */
+/** Null if the schema does not parse. An overloaded analyzer rejects with another error, which must reach the client. */
+async function identityOf({ analyzer }: Call, state: RegistryState, version: SchemaVersion, normalize: boolean): Promise<string | null> {
+  const known = normalize ? identities.normalized : identities.plain
+  try {
+    if (!known.has(version)) known.set(version, (await analyzer.canonicalForm(sourceOf(state, version), normalize, true)).identity)
+  } catch (error) {
+    if (!(error instanceof SchemaError)) throw error
+  }
+  return known.get(version) ?? null
+}
+
+/**
+ * The version that has the candidate's schema, as in Confluent's `ParsedSchema.canLookup`. A version with exactly the candidate's properties
+ * wins over one whose data contract the request omits, and that wins over one whose references it omits. Then the latest wins.
+ */
 export async function findSame(
-  { analyzer }: Call,
+  call: Call,
   state: RegistryState,
-  { content, identity, normalize }: Candidate,
+  { content, submittedText, identity, normalize }: Candidate,
   versions: readonly SchemaVersion[],
 ): Promise<SchemaVersion | undefined> {
-  const known = normalize ? identities.normalized : identities.plain
-  const similar = versions.filter((it) => hasSameProperties(inheriting(content, it), it)).reverse()
-  const exact = similar.find((it) => it.schema === content.schema)
-  if (exact !== undefined) return exact
-  for (const version of similar) {
-    try {
-      if (!known.has(version)) known.set(version, (await analyzer.canonicalForm(sourceOf(state, version), normalize)).identity)
-    } catch (error) {
-      if (!(error instanceof SchemaError)) throw error
-    }
-    if (known.get(version) === identity) return version
+  const similar = versions.filter((it) => it.schemaType === content.schemaType && matchesContract(content, it)).reverse()
+  const groups = [
+    similar.filter((it) => hasSameProperties(content, it)),
+    similar.filter((it) => hasSameReferences(content, it) && !hasSameProperties(content, it)),
+    similar.filter((it) => content.references.length === 0 && it.references.length > 0),
+  ]
+  for (const group of groups) {
+    const exact = group.find((it) => it.schema === content.schema) ?? group.find((it) => it.schema === submittedText)
+    if (exact !== undefined) return exact
+    if (identity === null) continue
+    for (const version of group) if ((await identityOf(call, state, version, normalize)) === identity) return version
   }
   return undefined
+}
+
+/** The versions of all subjects that have the candidate's schema and references, with any data contract. Those with its text come first. */
+export async function findEqual(call: Call, state: RegistryState, candidate: Candidate): Promise<SchemaVersion[]> {
+  const { content, submittedText, normalize } = candidate
+  const texts = new Set([content.schema, ...(normalize ? [] : [submittedText])])
+  const equal = [...texts].flatMap((text) => state.withText(text).filter((it) => hasSameReferences(it, content)))
+  if (candidate.identity === null) return equal
+  // A normalized schema must not share the id of one that only becomes equal by normalizing.
+  const { identity } = normalize ? await call.analyzer.canonicalForm(sourceOf(state, content), false, true) : candidate
+  const wanted = [vocabularyOf(content), vocabularyOf({ ...content, schema: submittedText })]
+  const verdicts = new Map<string, boolean>()
+  const slices = new TimeSlices(call.ports.clock)
+  for (const subject of state.subjects()) {
+    for (const version of state.versionsOf(subject)) {
+      if (slices.isOver) await slices.next()
+      if (texts.has(version.schema) || !hasSameReferences(version, content) || !wanted.includes(vocabularyOf(version))) continue
+      if (!verdicts.has(version.schema) && verdicts.size < lookAlikesMax)
+        verdicts.set(version.schema, (await identityOf(call, state, version, false)) === identity)
+      if (verdicts.get(version.schema) === true) equal.push(version)
+    }
+  }
+  return equal
+}
+
+/** A hash of the words in a schema. It survives changes of layout and order, and so spares the analysis of nearly all other schemas. */
+function vocabularyOf(content: SchemaContent): number {
+  const hash = vocabularies.get(content) ?? crc32c(Buffer.from([...new Set(content.schema.match(/\b[a-z_]\w*/gi))].sort().join()))
+  vocabularies.set(content, hash)
+  return hash
 }
 
 /** The reasons why the subject's compatibility level forbids the candidate after `versions`. It stops at the first version that has any. */
@@ -110,7 +185,7 @@ export async function incompatibilities(
   call: Call,
   state: RegistryState,
   subject: string,
-  { source }: Candidate,
+  { content }: Candidate,
   versions: readonly SchemaVersion[],
 ): Promise<string[]> {
   const level = state.config(subject).compatibilityLevel
@@ -119,9 +194,11 @@ export async function incompatibilities(
     (await call.analyzer.incompatibilities(reader, writer)).slice(0, messagesMax).map((it) => `${roles}: ${it}`)
   for (const earlier of versions.slice(level.endsWith('_TRANSITIVE') ? 0 : -1).reverse()) {
     const name = `version ${earlier.version}`
-    if (earlier.schemaType !== source.type) return [`The new schema has the type ${source.type}, but ${name} has ${earlier.schemaType}.`]
+    if (earlier.schema === content.schema && hasSameReferences(earlier, content)) continue
+    if (earlier.schemaType !== content.schemaType)
+      return [`The new schema has the type ${content.schemaType}, but ${name} has ${earlier.schemaType}.`]
     try {
-      const old = sourceOf(state, earlier)
+      const [source, old] = [sourceOf(state, content), sourceOf(state, earlier)]
       const backward = level.startsWith('FORWARD') ? [] : await check(`With the new schema as reader and ${name} as writer`, source, old)
       const forward = level.startsWith('BACKWARD') ? [] : await check(`With ${name} as reader and the new schema as writer`, old, source)
       if (backward.length + forward.length > 0) return [...backward, ...forward]

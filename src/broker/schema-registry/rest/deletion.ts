@@ -17,7 +17,7 @@ export function deleteSubject(call: Call, subject: string): Promise<number[]> {
     const versions = isPermanent ? all : live(all)
     requireDeletable(state, subject, versions)
     const marker: SchemaRecord = { keytype: 'DELETE_SUBJECT', subject, value: isPermanent ? null : { version: last.version } }
-    const records = isPermanent ? versions.map((it) => recordOf(it, null)) : withoutSettings(subject)
+    const records = isPermanent ? [...versions.map((it) => recordOf(it, null)), ...withoutSettings(subject)] : []
     return { records: [marker, ...records], result: versions.map((it) => it.version) }
   })
 }
@@ -31,8 +31,7 @@ export function deleteVersion(call: Call, subject: string, version: string): Pro
     if (found.deleted !== isPermanent) throw wrongStep('version', `Version ${found.version} of subject '${subject}'`, isPermanent)
     requireDeletable(state, subject, [found])
     const records = [recordOf(found, isPermanent ? null : { ...found, deleted: true })]
-    if (!isPermanent && live(all).length === 1) records.push(...withoutSettings(subject))
-    if (isPermanent && all.length === 1) records.push({ keytype: 'DELETE_SUBJECT', subject, value: null })
+    if (isPermanent && all.length === 1) records.push({ keytype: 'DELETE_SUBJECT', subject, value: null }, ...withoutSettings(subject))
     return { records, result: found.version }
   })
 }

@@ -2,10 +2,11 @@
 import type { Millis } from '../../../base/units.ts'
 import { contentJson, schemaContent, type SchemaVersion, versionJson } from '../../../coordinators/schemas/records.ts'
 import type { RegistryState } from '../../../coordinators/schemas/registry-state.ts'
+import { SchemaError } from '../../../schemas/codec.ts'
 import { waitAtMost } from '../../scheduling/bounded-waits.ts'
 import { RestError } from '../rest-error.ts'
 import { type Call, findVersion, hasFlag, isLatest, live, paged, parseBody, selected, subjectNotFound } from './call.ts'
-import { candidateOf, findSame, incompatibilities, sourceOf } from './comparison.ts'
+import { candidateOf, findEqual, findSame, incompatibilities, requireValid, sourceOf } from './comparison.ts'
 import { hasRight, mayReadAny, requireReadable, requireRight } from './rights.ts'
 
 const outageAfterMs: Millis = 1_000
@@ -24,8 +25,11 @@ async function readUnlessUnavailable({ store, ports }: Call, has: (cached: Regis
 }
 
 export async function formatted(call: Call, state: RegistryState, found: SchemaVersion): Promise<SchemaVersion> {
-  if (call.query.get('format') !== 'serialized' || found.schemaType !== 'PROTOBUF') return found
-  return { ...found, schema: await call.analyzer.serializedForm(sourceOf(state, found)) }
+  const format = `${found.schemaType} ${call.query.get('format')?.toLowerCase()}`
+  if (format === 'PROTOBUF serialized') return { ...found, schema: await call.analyzer.serializedForm(sourceOf(state, found)) }
+  if (format === 'AVRO resolved' && found.references.length > 0)
+    return { ...found, schema: await call.analyzer.resolvedForm(sourceOf(state, found)) }
+  return found
 }
 
 async function findById(call: Call, id: number | string): Promise<{ state: RegistryState; found: SchemaVersion }> {
@@ -44,7 +48,17 @@ export async function schemaWithId(call: Call, id: number | string): Promise<Sch
 
 export async function describeId(call: Call, id: number | string): Promise<object> {
   const found = await schemaWithId(call, id)
-  return { guid: found.guid, ...contentJson(found), ...(hasFlag(call, 'fetchMaxId') && { maxId: call.store.cached.highestId }) }
+  const { cached } = call.store
+  // An id can belong to several subjects, and the response must not name one that the user may not see.
+  const visible = typeof id === 'number' ? cached.withId(id).filter((it) => hasRight(call, 'DESCRIBE', it.subject)) : []
+  const asked = visible.filter((it) => it.subject === call.query.get('subject'))
+  const { subject, version } = live(asked)[0] ?? asked[0] ?? live(visible)[0] ?? visible[0] ?? {}
+  return { subject, version, guid: found.guid, ...contentJson(found), ...(hasFlag(call, 'fetchMaxId') && { maxId: cached.highestId }) }
+}
+
+export async function idsWithGuid(call: Call, guid: string): Promise<{ context: string; id: number }[]> {
+  const { state } = await findById(call, guid)
+  return [...new Set(state.withId(guid).map((it) => it.id))].sort((a, b) => a - b).map((id) => ({ context: '.', id }))
 }
 
 export async function versionsWithId(call: Call, id: number): Promise<{ subject: string; version: number }[]> {
@@ -126,6 +140,15 @@ export async function checkCompatibility(call: Call, subject: string, version?: 
   const state = await call.store.read()
   const all = live(state.versionsOf(subject))
   const versions = version === undefined || (isLatest(version) && all.length === 0) ? all : [findVersion(subject, all, version)]
-  const messages = await incompatibilities(call, state, subject, await candidateOf(call, state, subject, submitted), versions)
-  return { is_compatible: messages.length === 0, ...(hasFlag(call, 'verbose') && { messages }) }
+  const isVerbose = hasFlag(call, 'verbose')
+  try {
+    const candidate = await candidateOf(call, state, subject, submitted)
+    if ((await findEqual(call, state, candidate)).length === 0) await requireValid(call, state, subject, candidate)
+    const messages = await incompatibilities(call, state, subject, candidate, versions)
+    return { is_compatible: messages.length === 0, ...(isVerbose && { messages }) }
+  } catch (error) {
+    // As in Confluent's registry: without messages, only the status 422 can tell the client that the schema is invalid.
+    if (!(error instanceof SchemaError) || !isVerbose) throw error
+    return { is_compatible: false, messages: [`The schema is not usable: ${error.message}.`] }
+  }
 }

@@ -1,10 +1,18 @@
 // POST /subjects/{subject}/versions.
 import * as v from 'valibot'
-import { absentIfNull, int32, schemaContent, type SchemaVersion, versionJson } from '../../../coordinators/schemas/records.ts'
+import {
+  absentIfNull,
+  int32,
+  type SchemaContent,
+  schemaContent,
+  type SchemaVersion,
+  versionJson,
+} from '../../../coordinators/schemas/records.ts'
 import type { RegistryState } from '../../../coordinators/schemas/registry-state.ts'
 import { RestError } from '../rest-error.ts'
 import { type Call, live, parseBody, requireChangeable, requireValidSubject } from './call.ts'
-import { type Candidate, candidateOf, findSame, hasSameProperties, incompatibilities, inheriting } from './comparison.ts'
+import { type Candidate, candidateOf, findEqual, findSame, hasSameProperties, incompatibilities, requireValid } from './comparison.ts'
+import { contractOf, inheriting, withVersionProperty } from './data-contract.ts'
 import { formatted } from './reading.ts'
 import { hasRight, mayReadAny, requireRight } from './rights.ts'
 
@@ -12,10 +20,11 @@ import { hasRight, mayReadAny, requireRight } from './rights.ts'
 const importedNumberMax = 2_000_000_000
 const versionsPerSubjectMax = 10_000
 
-/** Clients send 0 or -1 to leave the choice to the registry. */
+/** Clients send 0 or -1 to leave the choice to the registry. The version -1 also asks that the schema become the latest. */
 const chosenNumber = v.nullish(v.pipe(int32, v.maxValue(importedNumberMax)), 0)
 const registration = v.object({
   ...schemaContent.entries,
+  schema: v.nullish(v.string(), ''),
   id: chosenNumber,
   version: chosenNumber,
   guid: absentIfNull(v.pipe(v.string(), v.toLowerCase(), v.regex(/^(?:[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12})?$/))),
@@ -33,10 +42,26 @@ export async function register(call: Call, subject: string): Promise<object> {
 async function findRegistered(call: Call, state: RegistryState, request: Request): Promise<SchemaVersion | undefined> {
   const { subject, id, version } = request
   const maySee = (versions: readonly SchemaVersion[]): boolean => hasRight(call, 'WRITE', subject) || mayReadAny(call, state, versions)
-  const versions = live(state.versionsOf(subject)).filter((it) => (id <= 0 || it.id === id) && (version <= 0 || it.version === version))
+  const mustBeLatest = (version === -1 && id <= 0) || changesOnlyContract(request)
+  const versions = live(state.versionsOf(subject))
+    .slice(mustBeLatest ? -1 : 0)
+    .filter((it) => (id <= 0 || it.id === id) && (version <= 0 || it.version === version))
   if (versions.length === 0 || !maySee(versions)) return undefined
-  const found = await findSame(call, state, await candidateOf(call, state, subject, request), versions)
+  const found = await findSame(call, state, await candidateOf(call, state, subject, contentOf(state, request)), versions)
   return found !== undefined && maySee([found]) ? found : undefined
+}
+
+function changesOnlyContract({ schema, metadata, ruleSet }: Request): boolean {
+  return schema.trim() === '' && (metadata ?? ruleSet) !== undefined
+}
+
+/** A request with only metadata or rules applies them to the latest schema. */
+function contentOf(state: RegistryState, request: Request): SchemaContent {
+  if (request.schema.trim() !== '') return request
+  const latest = changesOnlyContract(request) ? live(state.versionsOf(request.subject)).at(-1) : undefined
+  if (latest === undefined)
+    throw new RestError('invalidSchema', 'The schema is empty. Only a request with metadata or rules for an existing subject may omit it.')
+  return { ...latest, metadata: request.metadata, ruleSet: request.ruleSet }
 }
 
 function addVersion(call: Call, request: Request): Promise<SchemaVersion> {
@@ -50,7 +75,7 @@ function addVersion(call: Call, request: Request): Promise<SchemaVersion> {
     requireChangeable(state, subject)
     if (state.versionsOf(subject).length >= versionsPerSubjectMax)
       throw new RestError('notPermitted', `Subject '${subject}' has ${versionsPerSubjectMax} versions. Delete some permanently.`)
-    const candidate = await candidateOf(call, state, subject, request)
+    const candidate = await candidateOf(call, state, subject, contentOf(state, request))
     const value = await (state.mode(subject) === 'IMPORT'
       ? imported(call, state, request, candidate)
       : evolved(call, state, request, candidate, newId))
@@ -75,6 +100,8 @@ async function evolved(
   const deleted = candidate.content.references.find((it) => state.version(it)?.deleted !== false)
   if (deleted !== undefined)
     throw new RestError('invalidSchema', `The referenced version ${deleted.version} of subject '${deleted.subject}' is deleted.`)
+  const equal = await findEqual(call, state, candidate)
+  if (equal.length === 0) await requireValid(call, state, subject, candidate)
   const reasons = await incompatibilities(call, state, subject, candidate, earlier)
   if (reasons.length > 0) {
     const level = state.config(subject).compatibilityLevel
@@ -83,12 +110,14 @@ async function evolved(
       `The schema is incompatible with an earlier schema for subject '${subject}' (${level}). ${reasons.join(' ')}`,
     )
   }
-  const content = inheriting(candidate.content, earlier.at(-1))
-  const twin = state.withText(content.schema).find((it) => hasSameProperties(it, content))
+  const inherited = inheriting(candidate.content, earlier.at(-1))
+  const isNumbered = request.version !== 0 || contractOf(inherited).version !== undefined
+  const content = isNumbered ? withVersionProperty(inherited, version) : inherited
+  const twin = equal.find((it) => hasSameProperties(it, content))
   return { ...(twin ?? { ...content, id: await newId(), guid: newGuid(call) }), subject, version, deleted: false }
 }
 
-/** Checks no compatibility, but never changes the meaning of an id or of a version. */
+/** Checks neither validity nor compatibility, but never changes the meaning of an id or of a version. */
 async function imported(call: Call, state: RegistryState, request: Request, candidate: Candidate): Promise<SchemaVersion> {
   const { subject, id } = request
   if (id <= 0) throw new RestError('notPermitted', `Subject '${subject}' is in import mode, so the request needs an id.`)

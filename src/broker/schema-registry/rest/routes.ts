@@ -1,3 +1,4 @@
+import { version as release } from '../../../base/version.ts'
 import { schemaTypes, versionJson } from '../../../coordinators/schemas/records.ts'
 import { RestError } from '../rest-error.ts'
 import { type Call, paged } from './call.ts'
@@ -14,9 +15,17 @@ type Handle = (call: Call, ...params: string[]) => Result | Promise<Result>
 const routes: Readonly<Record<string, Readonly<Record<string, Handle>>>> = {
   '': { GET: () => ({}) },
   '/contexts': { GET: () => ['.'] },
+  '/v1/metadata/id': {
+    GET: ({ clusterId }) => ({
+      id: '',
+      scope: { path: [], clusters: { 'kafka-cluster': clusterId, 'schema-registry-cluster': 'schema-registry' } },
+    }),
+  },
+  '/v1/metadata/version': { GET: () => ({ version: release, commitId: 'unknown' }) },
   '/schemas': { GET: reading.listSchemas },
   '/schemas/types': { GET: () => schemaTypes },
   '/schemas/guids/*': { GET: (call, guid) => reading.describeId(call, guid.toLowerCase()) },
+  '/schemas/guids/*/ids': { GET: (call, guid) => reading.idsWithGuid(call, guid.toLowerCase()) },
   '/schemas/ids/*': { GET: (call, id) => reading.describeId(call, parseId(id)) },
   '/schemas/ids/*/schema': { GET: async (call, id) => (await reading.schemaWithId(call, parseId(id))).schema },
   '/schemas/ids/*/versions': { GET: async (call, id) => paged(call, await reading.versionsWithId(call, parseId(id))) },

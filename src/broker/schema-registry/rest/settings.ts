@@ -9,8 +9,9 @@ const configChange = v.objectWithRest(
   {
     compatibility: absentIfNull(v.pipe(v.string(), v.toUpperCase(), v.picklist(compatibilityLevels))),
     normalize: absentIfNull(v.boolean()),
+    validateNewSchemas: absentIfNull(v.boolean()),
   },
-  v.union([v.null(), v.literal(false), v.literal('')], 'Only "compatibility" and "normalize" are supported.'),
+  v.union([v.null(), v.literal(false), v.literal('')], 'Only "compatibility", "normalize" and "validateNewSchemas" are supported.'),
 )
 const modeChange = v.object({ mode: v.pipe(v.string(), v.toUpperCase(), v.picklist(modes)) })
 
@@ -29,12 +30,16 @@ export async function getConfig(call: Call, subject: string | null = null): Prom
 
 export function setConfig(call: Call, subject: string | null = null): Promise<object> {
   requireAlter(call, subject)
-  const { compatibility, normalize } = parseBody(call, configChange, 'invalidConfig')
+  const { compatibility, normalize, validateNewSchemas } = parseBody(call, configChange, 'invalidConfig')
   return call.write((state) => {
     requireChangeable(state, subject)
     const before = state.ownConfig(subject)
-    const value = { compatibilityLevel: compatibility ?? before?.compatibilityLevel, normalize: normalize ?? before?.normalize }
-    return { records: [{ keytype: 'CONFIG', subject, value }], result: { compatibility, normalize } }
+    const value = {
+      compatibilityLevel: compatibility ?? before?.compatibilityLevel,
+      normalize: normalize ?? before?.normalize,
+      validateNewSchemas: validateNewSchemas ?? before?.validateNewSchemas,
+    }
+    return { records: [{ keytype: 'CONFIG', subject, value }], result: { compatibility, normalize, validateNewSchemas } }
   })
 }
 
