@@ -42,8 +42,7 @@ export function canonicalForm(source: SchemaSource, normalize: boolean, lenient 
 
 function protobufForm(source: SchemaSource, normalize: boolean, lenient: boolean): { text: string; identity: string } {
   try {
-    const text = canonicalProto(source, normalize, !lenient)
-    return { text, identity: text }
+    return canonicalProto(source, normalize, !lenient)
   } catch (error) {
     // Without its imports, a schema cannot be printed, so its text stays. A descriptor has no text.
     if (!lenient || !/[;{]/.test(source.schema)) throw error

@@ -1,5 +1,12 @@
 // The interface of the Avro, Protobuf and JSON Schema codecs. This file imports no package, so any code can import it.
 
+/** The registry and its client share these limits, so that the client can read every schema that the registry accepts. */
+export const referencesMax = 2_000
+export const sourceCharsMax = 8 * 1024 * 1024
+
+/** Ends a stored Protobuf text whose map fields precede a nested message. Release 0.4.0 also printed descriptors so, without this line. */
+export const uncountedMapsComment = '// Indexes do not count the entries of maps.\n'
+
 export interface SchemaReference {
   /** An Avro full name, a Protobuf import path or a `$ref` URL. */
   readonly name: string
@@ -11,6 +18,8 @@ export interface SchemaSource {
   readonly schema: string
   /** All direct and indirect references, each after those that it uses. */
   readonly references: readonly SchemaReference[]
+  /** The schema is a Protobuf descriptor from a serializer that does not count map entries in message indexes. */
+  readonly skipsMapEntries?: boolean
 }
 
 export interface EncodedPayload {

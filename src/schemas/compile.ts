@@ -4,11 +4,10 @@ import { decodeAvro } from './avro/decoder.ts'
 import { encodeAvro } from './avro/encoder.ts'
 import { avroSample } from './avro/sample.ts'
 import { parseAvroSchema } from './avro/schema.ts'
-import { type SchemaCodec, SchemaError, type SchemaSource } from './codec.ts'
+import { type SchemaCodec, SchemaError, type SchemaSource, sourceCharsMax } from './codec.ts'
 import { jsonSchemaCodec } from './json-schema.ts'
 import { protobufCodec } from './protobuf/codec.ts'
 
-const schemaLengthMax = 8 * 1024 * 1024
 const errorLengthMax = 1000
 
 const formats = {
@@ -36,7 +35,7 @@ export function compileSchema(source: SchemaSource): SchemaCodec {
 /** Enforces the limit on size, and reports any error of `parse` as an invalid schema. */
 export function parseWithLimits<T>(source: SchemaSource, parse: (source: SchemaSource) => T): T {
   const length = source.references.reduce((sum, it) => sum + it.schema.length, source.schema.length)
-  if (length > schemaLengthMax) throw new SchemaError(`the schema and its references are larger than ${schemaLengthMax / 2 ** 20} MiB`)
+  if (length > sourceCharsMax) throw new SchemaError(`the schema and its references are larger than ${sourceCharsMax / 2 ** 20} MiB`)
   return withSchemaErrors(() => parse(source), `invalid ${formats[source.type].name} schema: `)
 }
 

@@ -38,13 +38,16 @@ test('text and descriptors convert without loss', { skip: without('schemaRegistr
   const files = compiled.file.map((file) => {
     const { name } = file
     if (!names.includes(name)) return file
-    const form = canonicalForm(source(Buffer.from(toBinary(FileDescriptorProtoSchema, file)).toString('base64')), false)
+    // protoc refuses the declared map entries that the text would otherwise have.
+    const descriptor = { ...source(Buffer.from(toBinary(FileDescriptorProtoSchema, file)).toString('base64')), skipsMapEntries: true }
+    const form = canonicalForm(descriptor, false)
     assert.deepEqual(canonicalForm(source(readFileSync(join(originals, name), 'utf8')), false), form)
     // @kafkajs/confluent-schema-registry parses the text with protobufjs, which does not support groups in a oneof.
     if (name !== 'legacy.proto') assert.doesNotThrow(() => protobuf.parse(form.text), form.text)
     writeFileSync(join(printed, name), form.text)
     references.push({ name, schema: form.text })
-    return Object.assign(fromBinary(FileDescriptorProtoSchema, Buffer.from(serializedForm(source(form.text)), 'base64')), { name })
+    const stored = canonicalForm({ ...descriptor, skipsMapEntries: false }, false).text
+    return Object.assign(fromBinary(FileDescriptorProtoSchema, Buffer.from(serializedForm(source(stored)), 'base64')), { name })
   })
   const serialized = { ...compiled, file: files }
   const contents = (set) => toJson(FileDescriptorSetSchema, set, { registry: createFileRegistry(set) })

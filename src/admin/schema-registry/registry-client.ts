@@ -3,7 +3,7 @@ import { jsonObjectOf } from '../../base/json.ts'
 import { truncated } from '../../base/log-text.ts'
 import type { Clock, HttpResponse } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
-import type { SchemaSource } from '../../schemas/codec.ts'
+import { referencesMax, type SchemaSource, sourceCharsMax } from '../../schemas/codec.ts'
 import { type SchemaId, schemaTypes } from '../records/decoded-record.ts'
 import { RegistryError, unlessMissing } from './registry-error.ts'
 
@@ -30,8 +30,9 @@ export interface SubjectVersion {
 /** A failure is remembered for this long, so that it does not delay every record. */
 export const retryAfterMs: Millis = 10_000
 export const schemaBytesMax = 2 * 1024 * 1024
-export const referencesMax = 100
 const referencesTimeoutMs: Millis = 20_000
+/** Added for each reference, because they are requested one by one, possibly from another region. */
+const timeoutPerReferenceMs: Millis = 200
 const messageCharsMax = 4_000
 
 const int32 = v.pipe(v.number(), v.integer(), v.minValue(-1), v.maxValue(2 ** 31 - 1))
@@ -132,20 +133,24 @@ export class RegistryClient {
   }
 
   async withReferences(root: StoredSchema): Promise<Schema> {
-    const deadline = this.clock.mono() + referencesTimeoutMs
+    const startedAt = this.clock.mono()
+    // As in the registry, the root's own choice of a version wins over that of a reference.
+    const direct = new Map(root.references.map((it) => [it.name, it]))
     const references: { name: string; schema: string }[] = []
     const seen = new Set<string>()
     let chars = root.schema.length
     const visit = async (parent: StoredSchema): Promise<void> => {
-      for (const { name, subject, version } of parent.references) {
+      for (const reference of parent.references) {
+        const { name, subject, version } = direct.get(reference.name) ?? reference
         if (seen.has(name)) continue
         if (seen.add(name).size > referencesMax) throw new RegistryError('unusable', `the schema has more than ${referencesMax} references`)
-        if (this.clock.mono() > deadline)
-          throw new RegistryError('unusable', `the references of the schema did not arrive within ${referencesTimeoutMs} ms`)
+        const timeoutMs = referencesTimeoutMs + seen.size * timeoutPerReferenceMs
+        if (this.clock.mono() > startedAt + timeoutMs)
+          throw new RegistryError('unusable', `the references of the schema did not arrive within ${timeoutMs} ms`)
         // Records outlive the soft deletion of their schemas.
         const child = await this.version(subject, version, { deleted: true })
         chars += name.length + child.schema.length
-        if (chars > schemaBytesMax) throw new RegistryError('unusable', `the schema and its references exceed ${schemaBytesMax} bytes`)
+        if (chars > sourceCharsMax) throw new RegistryError('unusable', `the schema and its references exceed ${sourceCharsMax} bytes`)
         await visit(child)
         references.push({ name, schema: child.schema })
       }

@@ -1,7 +1,8 @@
 // Schemas in the files of users: their format, and the other files that they need. Only the codec thread parses them fully.
 import { jsonObjectOf } from '../../base/json.ts'
+import { referencesMax, sourceCharsMax } from '../../schemas/codec.ts'
 import type { SchemaType } from '../records/decoded-record.ts'
-import { referencesMax, type Schema, schemaBytesMax } from './registry-client.ts'
+import type { Schema } from './registry-client.ts'
 import { RegistryError } from './registry-error.ts'
 
 export interface SchemaFile {
@@ -16,7 +17,7 @@ export interface LinkedFile extends SchemaFile {
 
 export type FileFinder = (reference: string, importer: SchemaFile) => SchemaFile | undefined
 
-const builtInImports = /^(?:google\/(?:protobuf|type)\/|confluent\/(?:meta|types?\/decimal)\.proto$)/
+const builtInImports = /^(?:google\/(?:protobuf|type)\/|confluent\/(?:meta|types?\/decimal|type\/variant)\.proto$)/
 const depthMax = 200
 const avroKinds = /^(?:null|boolean|int|long|float|double|bytes|string|array|map|record|error|enum|fixed)$/
 
@@ -55,7 +56,7 @@ export function linkFiles(type: SchemaType, root: SchemaFile, find: FileFinder):
   let chars = 0
   function link(file: SchemaFile): LinkedFile {
     chars += file.text.length
-    if (chars > schemaBytesMax) throw new RegistryError('refused', `the schema and its references exceed ${schemaBytesMax} bytes`)
+    if (chars > sourceCharsMax) throw new RegistryError('refused', `the schema and its references exceed ${sourceCharsMax} bytes`)
     const imports = new Map<string, LinkedFile>()
     for (const name of new Set(referenceNames(type, file.text))) {
       if (!linked.has(name)) {

@@ -141,7 +141,7 @@ test('circular references end, and endless ones are refused', async (t) => {
   assert.deepEqual((await registry.client.schema(1)).references, [{ name: 'same', schema: '{}' }])
   assert.equal(requests[1]?.url, 'http://a.test/subjects/a%2Fb/versions/1?deleted=true')
   let count = 0
-  await assert.rejects(setUp(t, () => referring(String(count++))).registry.client.schema(1), /more than 100 references/)
+  await assert.rejects(setUp(t, () => referring(String(count++))).registry.client.schema(1), /more than 2000 references/)
 })
 
 test('an OAuth token is requested once and sent with every request', async (t) => {

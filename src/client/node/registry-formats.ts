@@ -86,7 +86,11 @@ export class RegistryFormats implements Formats {
     const schema = ownSchema(format)
     if (schema === undefined) return this.registry.subject(subject)
     const stored = { schema: schema.schema, schemaType: schema.type, references: [] }
-    return { id: (await this.registry.lookUp(subject, stored))?.id ?? (await this.registry.register(subject, stored)), schema }
+    const found = await this.registry.lookUp(subject, stored)
+    const id = found?.id ?? (await this.registry.register(subject, stored))
+    if (schema.type !== 'PROTOBUF') return { id, schema }
+    // Readers resolve message indexes in the registered text. With normalization, it can count map entries differently.
+    return { id, schema: { ...schema, schema: (found ?? (await this.registry.stored(id))).schema } }
   }
 
   /** Repeats until the client is closed. Each send has its own timeout. */

@@ -15,24 +15,27 @@ const interchangeable = [
   ['string', 'bytes'],
 ]
 
+type AddPair = (read: DescMessage | undefined, written: DescMessage) => void
+
 export function protobufProblems(reader: LinkedSchema, writer: LinkedSchema, budget: Budget): readonly Problem[] {
   if (reader.file.package !== writer.file.package) {
     return problem(`the reader's package is "${reader.file.package}", but the writer's is "${writer.file.package}". Keep the package`)
   }
   const file = writer.registry.getFile(writer.file.name)
-  // The loop adds the imported messages that both schemas use.
-  const messages = new Set([...(file ? nestedTypes(file) : [])].filter((it) => it.kind === 'message'))
+  // The loop adds the imported messages that both schemas use. Those may have moved to another package.
+  const pairs = new Map<string, { read: DescMessage | undefined; written: DescMessage }>()
+  const addPair: AddPair = (read, written) => pairs.set(`${read?.typeName} ${written.typeName}`, { read, written })
+  for (const it of file ? nestedTypes(file) : []) if (it.kind === 'message') addPair(reader.registry.getMessage(it.typeName), it)
   const problems: Problem[][] = []
-  for (const written of messages) {
-    const read = reader.registry.getMessage(written.typeName)
+  for (const { read, written } of pairs.values()) {
     budget.spend(written.fields.length)
-    const found = read ? compareMessages(read, written, messages) : problem('the reader lacks this message of the writer. Keep the message')
+    const found = read ? compareMessages(read, written, addPair) : problem('the reader lacks this message of the writer. Keep the message')
     problems.push(within(written.typeName, found))
   }
   return problems.flat()
 }
 
-function compareMessages(reader: DescMessage, writer: DescMessage, used: Set<DescMessage>): Problem[] {
+function compareMessages(reader: DescMessage, writer: DescMessage, addPair: AddPair): Problem[] {
   const readerFields = new Map(reader.fields.map((it) => [it.number, it]))
   const writerFields = new Map(writer.fields.map((it) => [it.number, it]))
   const readerOneofs = new Set(reader.oneofs.map((it) => it.name))
@@ -45,7 +48,7 @@ function compareMessages(reader: DescMessage, writer: DescMessage, used: Set<Des
     if (encodingOf(read) !== encodingOf(written)) {
       const types = `${typeOf(read)} in the reader, but ${typeOf(written)} in the writer`
       report(read, `field ${read.number} is ${types}. Keep the type, or use a new field number`)
-    } else if (written.message !== undefined) used.add(written.message)
+    } else if (written.message !== undefined) addPair(read.message, written.message)
   }
   for (const written of writer.fields) {
     const read = readerFields.get(written.number)
@@ -82,5 +85,7 @@ function typeOf(field: DescField, rename = (type: string) => type): string {
 /** Only numbers can be packed, so `repeated` does not change the encoding of other types. */
 function encodingOf(field: DescField): string {
   const type = typeOf(field, (name) => interchangeable.find((it) => it.includes(name))?.[0] ?? name)
-  return type.replace(/^repeated (?=string|message|group)/, '')
+  const packageName = field.message?.file.proto.package
+  // The package of a message is not encoded.
+  return (packageName ? type.replace(` ${packageName}.`, ' ') : type).replace(/^repeated (?=string|message|group)/, '')
 }

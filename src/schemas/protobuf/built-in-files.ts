@@ -69,7 +69,8 @@ const googleTypes = {
 }
 
 const file = (packageName: string, body: string): string => `syntax = "proto3"; package ${packageName}; ${body}`
-const meta = message('Meta', 'string doc', 'map<string, string> params = 2; repeated string tags = 3;')
+const meta = message('Meta', 'string doc', 'map<string, string> params = 2; repeated string tags = 3; repeated Rule rules = 4;')
+const rule = message('Rule', 'string name, string doc, string expr, string sql')
 const metaOptions = Object.entries({ File: 'file', Message: 'message', Field: 'field', Enum: 'enum', EnumValue: 'enum_value' }).map(
   ([target, name]) => `extend google.protobuf.${target}Options { Meta ${name}_meta = 1088; }`,
 )
@@ -77,7 +78,8 @@ const confluentDecimal = file('confluent.type', message('Decimal', 'bytes value,
 
 export const builtInTexts: ReadonlyMap<string, string> = new Map([
   ...Object.entries(googleTypes).map(([name, body]) => [`google/type/${name}.proto`, file('google.type', body)] as const),
-  ['confluent/meta.proto', file('confluent', imports('descriptor') + meta + metaOptions.join(''))],
+  ['confluent/meta.proto', file('confluent', imports('descriptor') + meta + rule + metaOptions.join(''))],
   ['confluent/type/decimal.proto', confluentDecimal],
   ['confluent/types/decimal.proto', confluentDecimal],
+  ['confluent/type/variant.proto', file('confluent.type', message('Variant', 'bytes metadata, bytes value'))],
 ])

@@ -1,29 +1,35 @@
-// Message indexes are a path through the nested messages of a file. Confluent's Python serializer counts the entry messages of map
-// fields, and the Java serializer does not when it normalizes. So a path can have two meanings when decoding. Encoding counts the
-// messages as the registered schema lists them.
+// Message indexes are a path through the nested messages of a file. Confluent's serializers for Python, Go and .NET count the entry
+// messages of map fields. The one for Node does not, and the one for Java counts the messages that the registered text declares. So a path
+// can have several meanings when decoding. Encoding counts as Java does.
 import type { DescriptorProto, FileDescriptorProto } from '@bufbuild/protobuf/wkt'
 import { grouped } from '../../base/grouped.ts'
 import { SchemaError } from '../codec.ts'
-import { generatedMapEntries } from './proto-text.ts'
+import { inlineMessages } from './proto-text.ts'
 
 export interface IndexedMessage {
   readonly name: string
   readonly indexes: number[]
 }
 
-type Convention = (message: DescriptorProto) => boolean
+/** Puts the messages of one parent at their indexes. */
+type Convention = (messages: readonly DescriptorProto[]) => readonly DescriptorProto[]
 
-const asRegistered: Convention = (message) => !generatedMapEntries.has(message)
-const withoutMapEntries: Convention = (message) => message.options?.mapEntry !== true
-const withMapEntries: Convention = () => true
+const withoutMapEntries: Convention = (messages) => messages.filter((it) => !it.options?.mapEntry)
+const withMapEntries: Convention = (messages) => messages
+
+/** In this order, a message has the same index in a descriptor as in the text. Groups precede the map entries. */
+export function declaredFirst(messages: readonly DescriptorProto[]): DescriptorProto[] {
+  const rank = (it: DescriptorProto): number => (inlineMessages.has(it) ? 1 + Number(it.options?.mapEntry === true) : 0)
+  return messages.toSorted((a, b) => rank(a) - rank(b))
+}
 
 export class MessageIndexes {
   private readonly messages: readonly IndexedMessage[]
   private readonly byPath: ReadonlyMap<string, readonly IndexedMessage[]>
 
   constructor(file: FileDescriptorProto) {
-    const list = (isCounted: Convention): IndexedMessage[] => listMessages(file.messageType, { name: file.package, indexes: [] }, isCounted)
-    this.messages = list(asRegistered)
+    const list = (order: Convention): IndexedMessage[] => listMessages(file.messageType, { name: file.package, indexes: [] }, order)
+    this.messages = list(declaredFirst)
     this.byPath = grouped([...this.messages, ...list(withoutMapEntries), ...list(withMapEntries)], (it) => it.indexes.join())
   }
 
@@ -46,10 +52,10 @@ export class MessageIndexes {
   }
 }
 
-function listMessages(messages: readonly DescriptorProto[], parent: IndexedMessage, isCounted: Convention): IndexedMessage[] {
-  return messages.filter(isCounted).flatMap((message, index) => {
+function listMessages(messages: readonly DescriptorProto[], parent: IndexedMessage, order: Convention): IndexedMessage[] {
+  return order(messages).flatMap((message, index) => {
     if (message.options?.mapEntry === true) return []
     const indexed = { name: parent.name === '' ? message.name : `${parent.name}.${message.name}`, indexes: [...parent.indexes, index] }
-    return [indexed, ...listMessages(message.nestedType, indexed, isCounted)]
+    return [indexed, ...listMessages(message.nestedType, indexed, order)]
   })
 }

@@ -4,17 +4,9 @@ import * as wkt from '@bufbuild/protobuf/wkt'
 import { FieldDescriptorProto_Label as Label, FieldDescriptorProto_Type as FieldType } from '@bufbuild/protobuf/wkt'
 import { grouped } from '../../base/grouped.ts'
 import { shortestFloat } from '../exact-json.ts'
-import type { LinkedSchema } from './linker.ts'
+import { type LinkedSchema, scopeOf } from './linker.ts'
 import { type Options, printOptions } from './options.ts'
-import {
-  type Container,
-  declaredMapEntries,
-  defaultJsonName,
-  enumNumberMax,
-  fieldNumberMax,
-  mapEntryName,
-  messagesOf,
-} from './proto-text.ts'
+import { type Container, defaultJsonName, enumNumberMax, fieldNumberMax, inlineMessages, mapEntryName, messagesOf } from './proto-text.ts'
 import { escaped, unescaped } from './proto-tokens.ts'
 
 type Field = wkt.FieldDescriptorProto
@@ -47,7 +39,7 @@ class ProtoPrinter {
       file.package === '' ? [syntax] : [syntax, `package ${file.package};`],
       [...new Set(this.normalize ? imports.sort() : imports), ...file.optionDependency.map((it) => `import option ${quoted(it)};`)],
       this.optionLines(file.options),
-      ...this.declarations(file, file.package === '' ? '' : `.${file.package}`),
+      ...this.declarations(file, scopeOf(file)),
       ...file.service.map((it) => block(`service ${it.name}`, this.optionLines(it.options), ...it.method.map((rpc) => this.method(rpc)))),
     ]
     return sections.flatMap((lines) => (lines.length === 0 ? [] : [...lines, ''])).join('\n')
@@ -57,7 +49,7 @@ class ProtoPrinter {
   private declarations(parent: Container, scope: string): string[][] {
     const declared = 'field' in parent ? parent.field : []
     const fields = [...(this.normalize ? declared.toSorted((a, b) => a.number - b.number) : declared), ...parent.extension]
-    const inline = this.inlineMessages(fields, messagesOf(parent), scope)
+    const inline = this.messagesToInline(fields, messagesOf(parent), scope)
     const inlined = new Set(inline.values())
     const remaining = messagesOf(parent).toReversed()
     const result: string[][] = []
@@ -82,14 +74,14 @@ class ProtoPrinter {
     return [...result, ...parent.enumType.map((it) => this.enumeration(it))]
   }
 
-  private inlineMessages(
+  private messagesToInline(
     fields: readonly Field[],
     messages: readonly wkt.DescriptorProto[],
     scope: string,
   ): Map<Field, wkt.DescriptorProto> {
-    // Clients that read text count only declared messages, so a declared entry stays if the index of another message depends on it.
+    // Java counts only declared messages. So the entry of a descriptor, or a declared one, stays if another message's index depends on it.
     const last = this.normalize ? -1 : messages.findLastIndex((it) => !it.options?.mapEntry)
-    const candidates = messages.filter((it, index) => index > last || !declaredMapEntries.has(it))
+    const candidates = messages.filter((it, index) => index > last || !it.options?.mapEntry || inlineMessages.has(it))
     const byName = new Map(candidates.map((it) => [`${scope}.${it.name}`, it]))
     const inline = new Map<Field, wkt.DescriptorProto>()
     for (const field of fields) {

@@ -28,10 +28,8 @@ const visibilities = new Map([
   ['local', wkt.SymbolVisibility.VISIBILITY_LOCAL],
 ])
 
-/** The entry messages that stand for a `map<K, V>` in the text. */
-export const generatedMapEntries = new WeakSet<wkt.DescriptorProto>()
-/** The entry messages that the text declares with `option map_entry`, as Confluent's Java serializer prints them. */
-export const declaredMapEntries = new WeakSet<wkt.DescriptorProto>()
+/** The messages that stand for a `map<K, V>` or a group in the text. Message indexes in Java do not count them. */
+export const inlineMessages = new WeakSet<wkt.DescriptorProto>()
 
 export function parseProtoText(text: string): wkt.FileDescriptorProto {
   return new ProtoParser(text).parseFile()
@@ -39,6 +37,11 @@ export function parseProtoText(text: string): wkt.FileDescriptorProto {
 
 export function messagesOf(parent: Container): wkt.DescriptorProto[] {
   return 'messageType' in parent ? parent.messageType : parent.nestedType
+}
+
+/** The file and all messages in it. */
+export function allContainers(parent: Container): Container[] {
+  return [parent, ...messagesOf(parent).flatMap(allContainers)]
 }
 
 export function defaultJsonName(name: string): string {
@@ -165,7 +168,6 @@ class ProtoParser {
       } else if (!this.maybeDeclaration(message)) message.field.push(this.field(message, {}))
     })
     addSyntheticOneofs(message)
-    if (message.options?.mapEntry) declaredMapEntries.add(message)
     return message
   }
 
@@ -230,7 +232,9 @@ class ProtoParser {
     field.number = this.number(fieldNumberMax)
     if (field.type === FieldType.GROUP) {
       this.maybeBrackets(() => this.fieldOption(field))
-      messagesOf(parent).push(this.message({ name: field.typeName }))
+      const group = this.message({ name: field.typeName })
+      inlineMessages.add(group)
+      messagesOf(parent).push(group)
     } else this.endWithOptions(() => this.fieldOption(field))
     return field
   }
@@ -256,7 +260,7 @@ class ProtoParser {
     field.name = tokens.name()
     field.typeName = mapEntryName(field.name)
     const entry = create(wkt.DescriptorProtoSchema, { name: field.typeName, field: [key, value], options: { mapEntry: true } })
-    generatedMapEntries.add(entry)
+    inlineMessages.add(entry)
     return entry
   }
 

@@ -103,7 +103,7 @@ test('after a map field, the payload decides which nested message the indexes me
 test('invalid schemas, payloads and input are refused with the reason', () => {
   assert.throws(() => compile('message {'), /invalid Protobuf schema: .*line 1/)
   assert.throws(() => compile(`${proto3} message M { N n = 1; }`), /field M.n: the type N is not defined/)
-  assert.throws(() => compile('import "a";'), /imports a, which is not among its references/)
+  assert.throws(() => compile('import "a"; message M { optional A a = 1; }'), /imports a, which is not among its references/)
   assert.throws(() => compile('import "a";', { a: 'import "a";' }), /circular/)
   const codec = compile(`${proto3} message M { M m = 1; string s = 2; int64 n = 3; }`)
   assert.throws(() => codec.decode(Buffer.from('1205', 'hex')), /SchemaError: field s: /)

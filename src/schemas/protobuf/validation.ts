@@ -3,12 +3,14 @@ import { type DescEnum, type DescExtension, type DescField, type DescMessage, Sc
 import { nestedTypes } from '@bufbuild/protobuf/reflect'
 import { FieldDescriptorProto_Label as Label, FieldDescriptorProto_Type as FieldType } from '@bufbuild/protobuf/wkt'
 import { SchemaError } from '../codec.ts'
-import type { LinkedSchema } from './linker.ts'
+import { type LinkedSchema, missingImport } from './linker.ts'
 import { hasDefault } from './printer.ts'
 import { type Container, fieldNumberMax, messagesOf } from './proto-text.ts'
 import { identifier } from './proto-tokens.ts'
 
-export function validateProto({ file, registry }: LinkedSchema): void {
+export function validateProto({ file, registry, missingImports, impliedImports }: LinkedSchema): void {
+  for (const path of missingImports) throw new SchemaError(missingImport(path))
+  for (const [path, usedBy] of impliedImports) fail(usedBy, `it uses a type of ${path}. Import that file`)
   const types = [...nestedTypes(registry.getFile(file.name) ?? fail('the file', 'it cannot be loaded'))]
   if (types.length + file.dependency.length === 0 && file.package === '') fail('the file', 'it declares nothing')
   if (file.package !== '') for (const part of file.package.split('.')) checkName(part, 'the package')
@@ -120,7 +122,7 @@ function isValidDefault(field: DescField | DescExtension, text: string): boolean
 function checkEnum(type: DescEnum): void {
   const { proto, values } = type
   if (values.length === 0) fail(type, 'it has no values')
-  if (type.open && values[0]?.number !== 0) fail(type, 'the first value must be 0')
+  if (type.open && proto.value[0]?.number !== 0) fail(type, 'the first value must be 0')
   if (!proto.options?.allowAlias)
     checkUnique(
       values.map((it) => it.number),

@@ -2,6 +2,7 @@
 import * as v from 'valibot'
 import { BoundedCache } from '../../../base/bounded-cache.ts'
 import { selectPartitions } from '../../../network/client/records/positions.ts'
+import { referencesMax } from '../../../schemas/codec.ts'
 import { schemaTypes } from '../../records/decoded-record.ts'
 import type { SchemaChoice } from '../../schema-registry/schema-registry.ts'
 import { perNode, type RequestContext } from './context.ts'
@@ -15,7 +16,8 @@ interface Upload extends SchemaChoice {
   readonly fileName: string
 }
 
-const filesMax = 100
+const filesMax = 1 + referencesMax
+const uploadBytesMax = 4 * 1024 * 1024
 const nameCharsMax = 1_024
 const keptCharsMax = 8 * 1024 * 1024
 const entryOverheadChars = 4_096
@@ -49,6 +51,7 @@ export const schemaFileRoute: Route = route({
     ),
     message: messageName,
   }),
+  bodyBytesMax: uploadBytesMax,
   response: uploadedFile,
   handle: async (context, { params, body: { files, message } }) => {
     const { node, admin, caller } = context

@@ -3,7 +3,7 @@ import { TimeSlices } from '../../../base/time-slices.ts'
 import type { SchemaContent, SchemaVersion } from '../../../coordinators/schemas/records.ts'
 import type { RegistryState } from '../../../coordinators/schemas/registry-state.ts'
 import { crc32c } from '../../../protocol/records/crc32c.ts'
-import { SchemaError, type SchemaReference, type SchemaSource } from '../../../schemas/codec.ts'
+import { referencesMax, SchemaError, type SchemaReference, type SchemaSource, sourceCharsMax } from '../../../schemas/codec.ts'
 import { type Call, hasFlag, live } from './call.ts'
 import { contractOf } from './data-contract.ts'
 import { requireReadable } from './rights.ts'
@@ -17,9 +17,6 @@ export interface Candidate {
   readonly normalize: boolean
 }
 
-/** The limits of Odradek's own client, so that it can read every schema that the registry accepts. */
-const referencesMax = 100
-const sourceCharsMax = 2 * 1024 * 1024
 const messagesMax = 20
 /** Bounds the analyses in the search for an equal schema in other subjects. */
 const lookAlikesMax = 20
