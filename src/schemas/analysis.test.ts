@@ -154,7 +154,7 @@ test('undecidable parts are refused only if they change', () => {
   const parts: ((name: string) => object)[] = [
     (name) => ({ pattern: `^(?=${name})` }),
     (name) => ({ anyOf: [{ properties: { [name]: {} } }], unevaluatedProperties: false }),
-    (name) => ({ oneOf: [{ required: [name] }, { required: ['z'] }] }),
+    (name) => ({ oneOf: [{ pattern: name }, { pattern: 'z' }] }),
   ]
   for (const part of parts) {
     const writer = json({ items: part('a'), maxItems: 1 })

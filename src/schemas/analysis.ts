@@ -7,7 +7,7 @@ import { parseAvroModel } from './compatibility/avro-model.ts'
 import { avroProblems } from './compatibility/avro-rules.ts'
 import { compactJson, jsonIdentity, sortedJson } from './compatibility/canonical-json.ts'
 import { Budget, type Problem } from './compatibility/comparison.ts'
-import { parseJsonModel } from './compatibility/json-model.ts'
+import { parseJsonModel, parseStoredJsonModel } from './compatibility/json-model.ts'
 import { jsonProblems } from './compatibility/json-rules.ts'
 import { protobufProblems } from './compatibility/protobuf-rules.ts'
 import { parseWithLimits } from './compile.ts'
@@ -101,5 +101,5 @@ function problemsOf(reader: SchemaSource, writer: SchemaSource): readonly Proble
     return [{ path: '', reason: `the reader's schema type is ${reader.type}, but the writer's is ${writer.type}. Use another subject` }]
   }
   if (reader.type === 'AVRO') return compare((it) => parseAvroModel(it, { lenient: true }).type, avroProblems)
-  return reader.type === 'JSON' ? compare(parseJsonModel, jsonProblems) : compare(linkSchema, protobufProblems)
+  return reader.type === 'JSON' ? compare(parseStoredJsonModel, jsonProblems) : compare(linkSchema, protobufProblems)
 }

@@ -5,13 +5,20 @@ import { messageOf } from '../base/log-text.ts'
 import { type SchemaCodec, SchemaError, type SchemaSource } from './codec.ts'
 import { isObject, mismatch, parseExact, utf8Text } from './exact-json.ts'
 import { type JsonSchema, type LinkedJsonSchema, linkJsonSchema } from './json/linker.ts'
+import { allowingOverlap } from './json/overlap.ts'
 import { jsonSample } from './json/sample.ts'
 
 const violationsShownMax = 3
 
-export function jsonSchemaCodec(source: SchemaSource): SchemaCodec {
+interface JsonSchemaCodec extends SchemaCodec {
+  /** Validates like `encode`, but the value may match several branches of a `oneOf`. */
+  checkReadable(json: string): void
+}
+
+export function jsonSchemaCodec(source: SchemaSource): JsonSchemaCodec {
   const schema = parseSchema(source.schema)
   let linked: LinkedJsonSchema | undefined
+  let forReading: LinkedJsonSchema | undefined
   function withLinked<T>(work: (linked: LinkedJsonSchema) => T): T {
     try {
       linked ??= linkJsonSchema(schema, new Map(source.references.map((it) => [it.name.replace(/#.*/, ''), parseSchema(it.schema)])))
@@ -21,7 +28,17 @@ export function jsonSchemaCodec(source: SchemaSource): SchemaCodec {
       throw new SchemaError(`cannot apply the JSON schema: ${messageOf(error).replace(/\.?\s+(Absolute URI|Known schemas).*/s, '')}`)
     }
   }
+  function check(json: string, select: (linked: LinkedJsonSchema) => LinkedJsonSchema): void {
+    // Refuses conflicting values for one name, of which validation would see only the last.
+    parseExact(json)
+    const violations = withLinked((it) => {
+      const { root, draft, targets } = select(it)
+      return validate(JSON.parse(json), root, draft, targets).errors
+    })
+    if (violations.length > 0) throw new SchemaError(describeViolations(violations))
+  }
   return {
+    checkReadable: (json) => check(json, (it) => (forReading ??= allowingOverlap(it))),
     decode(payload) {
       const text = utf8Text(payload)
       try {
@@ -32,10 +49,7 @@ export function jsonSchemaCodec(source: SchemaSource): SchemaCodec {
       return jsonChildren(`[${text}]`).join('')
     },
     encode(json) {
-      // Refuses conflicting values for one name, of which validation would see only the last.
-      parseExact(json)
-      const violations = withLinked(({ root, draft, targets }) => validate(JSON.parse(json), root, draft, targets).errors)
-      if (violations.length > 0) throw new SchemaError(describeViolations(violations))
+      check(json, (it) => it)
       return { payload: Buffer.from(json), messageIndexes: null }
     },
     sample: () => withLinked(jsonSample),

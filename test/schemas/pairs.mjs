@@ -134,6 +134,7 @@ const open = (properties, more) => ({ type: 'object', properties, ...more })
 const closed = (properties, more) => open(properties, { additionalProperties: false, ...more })
 const s = string()
 const tagged = (tag) => open({ tag: { const: tag } }, { required: ['tag'] })
+const event = (name) => open({ [name]: s }, { required: [name] })
 const referring = (name, type) => open({ a: { $ref: `#/definitions/${name}` } }, { definitions: { [name]: type } })
 const tree = (value) => closed({ value, children: array({ $ref: '#' }) })
 const draft4 = { $schema: 'http://json-schema.org/draft-04/schema#' }
@@ -190,6 +191,7 @@ const json = [
   ['extend a closed tuple', array([s], { additionalItems: false }), array([s, s], { additionalItems: false }), 'BACKWARD'],
   ['extend anyOf', { anyOf: [s, number()] }, { anyOf: [s, number(), array(s)] }, 'BACKWARD'],
   ['extend a tagged oneOf', { oneOf: ['a', 'b'].map(tagged) }, { oneOf: ['a', 'b', 'c'].map(tagged) }, 'BACKWARD'],
+  ['extend a oneOf of open objects', { oneOf: ['a', 'b'].map(event) }, { oneOf: ['a', 'b', 'c'].map(event) }, 'BACKWARD'],
   ['add an overlapping branch to oneOf', { oneOf: [s, integer()] }, { oneOf: [s, integer(), number()] }, 'NONE', overlaps('BACKWARD')],
   ['oneOf to anyOf', { oneOf: [integer(), number()] }, { anyOf: [integer(), number()] }, 'BACKWARD'],
   ['extend allOf', { allOf: [open({ a: s })] }, { allOf: [open({ a: s }), open({ b: s })] }, 'FORWARD'],

@@ -1,5 +1,4 @@
 // The keywords of JSON Schema drafts 4 to 2020-12, and the values that they take.
-import { SchemaError } from '../codec.ts'
 import { type ExactJson, type ExactObject, isNumber, isObject, mismatch, scaledInteger } from '../exact-json.ts'
 
 type Test = (value: ExactJson) => boolean
@@ -62,13 +61,17 @@ export function declaredDraft({ $schema }: ExactObject): number | undefined {
   return match === null ? undefined : Number(match[1])
 }
 
-/** Validates the members of one schema object, and drops the keywords of later drafts. */
-export function checkedKeywords(schema: ExactObject, draft: number, pointer: string): ExactObject {
-  const members = Object.entries(schema).filter(([keyword]) => (firstDrafts.get(keyword) ?? 0) <= draft)
-  for (const [keyword, value] of members) {
+type OnInvalid = (keyword: string, value: ExactJson, reason: string) => void
+
+/** Drops the invalid members of one schema object, and the keywords of later drafts. */
+export function checkedKeywords(schema: ExactObject, draft: number, onInvalid: OnInvalid): ExactObject {
+  const members = Object.entries(schema).filter(([keyword, value]) => {
+    if ((firstDrafts.get(keyword) ?? 0) > draft) return false
     const rule = rules.get(keyword)
-    if (rule?.test(value) === false) throw new SchemaError(`${pointer}/${keyword}: ${mismatch(rule.expected, value).message}`)
-  }
+    if (rule === undefined || rule.test(value)) return true
+    onInvalid(keyword, value, mismatch(rule.expected, value).message)
+    return false
+  })
   return Object.fromEntries(members)
 }
 

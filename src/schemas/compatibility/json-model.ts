@@ -31,15 +31,34 @@ interface Resource {
   readonly scope: Scope
 }
 
+/** An invalid keyword or an unresolved reference. The model has the opaque `part` in its place. */
+interface Fault {
+  readonly part: Constraints
+  readonly message: string
+  readonly isRefusedIfUnused: boolean
+}
+
+/** For a new schema. As in Confluent's registry, a definition that nothing uses may have an unresolved reference. */
 export function parseJsonModel(source: SchemaSource): Constraints {
-  const parser = new ModelParser()
-  for (const { name, schema } of source.references) parser.addDocument(name.replace(/#.*/, ''), schema)
-  const root = parser.addDocument('', source.schema)
-  parser.link()
+  const { root, faults } = parseDocuments(source)
+  if (faults[0] !== undefined) throw new SchemaError(faults[0].message)
   return root
 }
 
+/** For a stored schema, which another registry may have accepted. Its invalid parts are compatible while they do not change. */
+export function parseStoredJsonModel(source: SchemaSource): Constraints {
+  return parseDocuments(source).root
+}
+
+function parseDocuments(source: SchemaSource): { root: Constraints; faults: Fault[] } {
+  const parser = new ModelParser()
+  for (const { name, schema } of source.references) parser.addDocument(name.replace(/#.*/, ''), schema)
+  const root = parser.addDocument('', source.schema)
+  return { root, faults: parser.link(root) }
+}
+
 class ModelParser {
+  private readonly faults: Fault[] = []
   private readonly documents = new Map<string, Resource>()
   /** By URL, which has a fragment for an anchor. */
   private readonly resources = new Map<string, Resource>()
@@ -57,7 +76,8 @@ class ModelParser {
     return this.parse(json, scope)
   }
 
-  link(): void {
+  /** Returns the faults that make a new schema invalid. */
+  link(root: Constraints): Fault[] {
     let context: string | undefined
     // Resolving a link can add further links.
     for (const { keyword, target, scope, parts } of this.links) {
@@ -67,11 +87,19 @@ class ModelParser {
         parts.push({ opaque: { keyword: `${keyword} at ${scope.pointer}`, context } })
       } else if (found !== undefined) parts.push(this.parse(found.json, found.scope))
       else if (/^https?:\/\/json-schema\.org\//.test(target)) parts.push({ opaque: { keyword: `$ref to ${target}`, context: '' } })
-      else throw new SchemaError(`${scope.pointer}/${keyword}: ${target} is not defined in the schema or its references`)
+      else {
+        const part = { opaque: { keyword: `${keyword} to ${target}`, context: scope.url } }
+        const message = `${scope.pointer}/${keyword}: ${target} is not defined in the schema or its references`
+        parts.push(part)
+        this.faults.push({ part, message, isRefusedIfUnused: false })
+      }
     }
-    checkCycles(this.parsed.values())
+    const used = reachableFrom(root)
+    const schemas = [...this.parsed.values()].filter((it) => used.has(it))
+    checkCycles(schemas)
     const budget = new Budget()
-    for (const schema of this.parsed.values()) simplifyUnevaluated(schema, budget)
+    for (const schema of schemas) simplifyUnevaluated(schema, budget)
+    return this.faults.filter((it) => it.isRefusedIfUnused || used.has(it.part))
   }
 
   private find(target: string, from: Scope): Resource | undefined {
@@ -97,14 +125,24 @@ class ModelParser {
     const known = this.parsed.get(json)
     if (known !== undefined) return known
     const scope = scopeOf(json, { ...outer, pointer: outer.pointer + step })
-    const schema = checkedKeywords(json, scope.draft, scope.pointer)
+    const invalid: Constraints[] = []
+    const schema = checkedKeywords(json, scope.draft, (keyword, value, reason) => {
+      const part = { opaque: { keyword: `invalid ${keyword} at ${scope.pointer}`, context: jsonIdentity(value) } }
+      invalid.push(part)
+      // The author of a schema cannot correct the stored schemas that it refers to.
+      this.faults.push({ part, message: `${scope.pointer}/${keyword}: ${reason}`, isRefusedIfUnused: scope.pointer.startsWith('#') })
+    })
     if (scope.url !== outer.url) this.resources.set(scope.url, { json, scope })
     for (const anchor of [schema.$anchor, schema.$dynamicAnchor, idOf(json, scope.draft).split('#')[1]]) {
       if (typeof anchor === 'string') this.resources.set(`${scope.url}#${anchor}`, { json, scope })
     }
     if (schema.$dynamicAnchor !== undefined || schema.$recursiveAnchor === true) this.dynamicScopes.add(scope.url)
     for (const keyword of ['definitions', '$defs']) this.parseMap(schema, keyword, scope)
-    const all = { ...scalarConstraints(schema), ...this.parseContents(schema, scope), allOf: this.parseParts(schema, scope) }
+    const all = {
+      ...scalarConstraints(schema),
+      ...this.parseContents(schema, scope),
+      allOf: [...this.parseParts(schema, scope), ...invalid],
+    }
     // Up to draft 7, `$ref` replaces the keywords beside it.
     const result = schema.$ref !== undefined && scope.draft <= 7 ? { allOf: [] } : all
     for (const keyword of ['$ref', '$dynamicRef', '$recursiveRef']) {
@@ -161,6 +199,16 @@ class ModelParser {
   private parseMap(schema: ExactObject, keyword: string, scope: Scope): Map<string, Constraints> {
     return new Map(membersOf(schema[keyword]).map(([name, it]) => [name, this.parse(it, scope, `/${keyword}/${name}`)]))
   }
+}
+
+/** The constraints that apply to a value or its parts, and the collections that hold them. */
+function reachableFrom(root: Constraints): Set<object> {
+  const all = new Set<object>([root])
+  for (const holder of all) {
+    const members: Iterable<unknown> = holder instanceof Map ? holder.values() : Object.values(holder)
+    for (const it of members) if (typeof it === 'object' && it !== null) all.add(it)
+  }
+  return all
 }
 
 function membersOf(value: ExactJson | undefined): [string, ExactJson][] {

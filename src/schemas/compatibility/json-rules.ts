@@ -1,6 +1,7 @@
 // Proves that every value that is valid for the writer is valid for the reader. The proof is sound but incomplete: it may overestimate
 // the writer's values and underestimate the reader's, never the reverse. Each predicate returns false if it does not know.
-// As in Confluent's registry, the reader is expected to fill in the default of a required property that a value lacks.
+// As in Confluent's registry, the reader is expected to fill in the default of a required property that a value lacks, and to accept an
+// object that matches several branches of a `oneOf`. Open objects always overlap, so a topic could otherwise never gain an event type.
 import { RE2JS } from 're2js'
 import { type Budget, type Problem, problem, Verdicts, within } from './comparison.ts'
 import { anything, conjuncts, type Constraints, defaults, literalOf, nothing, one, typeOfKind } from './json-constraints.ts'
@@ -29,7 +30,7 @@ class SubsetCheck {
   private readonly patterns = new Map<string, RE2JS | null>()
   private readonly budget: Budget
   private readonly tags: TagFilter
-  /** The check that ignores defaults, or null if this is that check. Defaults must not decide which values the writer has. */
+  /** The check without those two allowances, or null if this is that check. They must not decide which values the writer has. */
   private readonly strict: SubsetCheck | null
 
   constructor(budget: Budget, strict: SubsetCheck | null) {
@@ -135,20 +136,24 @@ class SubsetCheck {
     const branches = anyOf ?? oneOf
     if (branches === undefined) return []
     const plausible = this.tags.plausible(branches, writer)
+    const isExclusive = oneOf !== undefined && (writer.kind !== 'object' || this.strict === null)
+    // Testing each branch for disjointness takes cubic time in a large union.
+    if (oneOf && !isExclusive && plausible.length > 1 && plausible.some((it) => this.check(it, writer).length === 0)) return []
     const candidates = plausible.length === 1 ? plausible : plausible.filter((it) => !this.isDisjoint(it, writer))
-    if (oneOf && candidates.length > 1) {
+    if (isExclusive && candidates.length > 1) {
       return problem(
         "cannot decide whether exactly one branch of the reader's oneOf matches, because the branches may overlap. " +
-          'Use anyOf, or give each branch a required property with its own const',
+          'Use anyOf, or branches that have no value in common',
       )
     }
     const closest =
       candidates.length > 0 ? candidates : branches.filter((it) => conjuncts([it]).every((part) => allowsKind(part, writer.kind)))
     const [best] = closest.map((it) => this.check(it, writer)).sort((a, b) => a.length - b.length)
+    const keyword = anyOf ? 'anyOf' : 'oneOf'
     if (best === undefined || (writer.literal && plausible.length === 0))
-      return missingValue(writer, `Add a branch to the reader's ${anyOf ? 'anyOf' : 'oneOf'}`)
+      return missingValue(writer, `Add a branch to the reader's ${keyword}`)
     if (closest.length === 1) return best
-    const summary = candidates.length > 1 ? "cannot decide, because no single branch of the reader's anyOf" : 'no branch of the reader'
+    const summary = candidates.length > 1 ? `cannot decide, because no single branch of the reader's ${keyword}` : 'no branch of the reader'
     return prefixed(`${summary} accepts all of the writer's values. In the closest branch, `, best)
   }
 

@@ -6,6 +6,7 @@ import avsc from 'avsc'
 import fc from 'fast-check'
 import { incompatibilities } from '../analysis.ts'
 import type { SchemaSource } from '../codec.ts'
+import { jsonSchemaValues } from '../json/values.ts'
 
 type Pick = <T>(...choices: [T, ...T[]]) => T
 
@@ -99,15 +100,40 @@ function jsonSchema(pick: Pick, depth = 2): object {
   return { ...keyword(), ...keyword(), ...(depth === 2 ? keyword() : {}) }
 }
 
-test('a compatible JSON schema accepts every sample that the writer accepts', () => {
+/** A oneOf of open objects. The last branch is optional, so that some pairs differ by a branch. */
+function eventTypes(pick: Pick): object {
+  const branch = (): object => ({ type: 'object', required: [pick('a', 'b', 'c')], properties: { a: { type: pick('integer', 'number') } } })
+  const union = { oneOf: [branch(), branch(), branch()].slice(0, pick(1, 2, 3)) }
+  return pick<object>(union, union, { items: union }, { not: union }, { contains: union })
+}
+
+/** Returns the number of samples that only an overlap in a oneOf makes invalid for a compatible reader. */
+function checkJsonPairs(generate: (pick: Pick) => object): number {
   let compatible = 0
-  for (const pair of randomPairs(jsonSchema)) {
+  let overlaps = 0
+  for (const pair of randomPairs(generate)) {
     assert.ok(canRead('JSON', pair[0], { ...pair[0], title: 'Other' }), JSON.stringify(pair[0]))
     if (!canRead('JSON', ...pair)) continue
     compatible += 1
     const [reader, writer] = pair.map((it) => new Validator(structuredClone(it) as Schema, '2020-12'))
     const lost = instances.filter((it) => writer?.validate(it).valid && !reader?.validate(it).valid)
-    assert.deepEqual(lost, [], JSON.stringify(pair))
+    const codec = jsonSchemaValues({ type: 'JSON', schema: JSON.stringify(pair[0]), references: [] })
+    for (const sample of lost) {
+      const [text, context] = [JSON.stringify(sample), JSON.stringify([sample, ...pair])]
+      const isOverlap = reader?.validate(sample).errors.some((it) => it.keyword === 'oneOf' && !it.error.includes('(0 matches)'))
+      assert.ok(isOverlap && text.includes('{'), context)
+      assert.doesNotThrow(() => codec.decode(Buffer.from(text)), context)
+    }
+    overlaps += lost.length
   }
   assert.ok(compatible > 50, `only ${compatible} pairs are compatible`)
+  return overlaps
+}
+
+test('a compatible JSON schema accepts every sample that the writer accepts', () => {
+  assert.equal(checkJsonPairs(jsonSchema), 0)
+})
+
+test('a compatible oneOf of open objects refuses only samples that match several branches, and our codec reads those', () => {
+  assert.ok(checkJsonPairs(eventTypes) > 0)
 })

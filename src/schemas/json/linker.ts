@@ -72,7 +72,7 @@ export function linkJsonSchema(root: JsonSchema, references: ReadonlyMap<string,
   return { root, draft: draftOf(root), targets }
 }
 
-function isSchemaObject(value: unknown): value is Schema {
+export function isSchemaObject(value: unknown): value is Schema {
   return typeof value === 'object' && value !== null && !Array.isArray(value)
 }
 

@@ -10,7 +10,7 @@ export function jsonSchemaValues(source: SchemaSource, reader?: SchemaSource): V
     encode: (value) => codec.encode(JSON.stringify(value)),
     decode(payload) {
       const text = utf8Text(payload)
-      validator.encode(text)
+      validator.checkReadable(text)
       return JSON.parse(text) as unknown
     },
   }
