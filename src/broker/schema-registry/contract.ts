@@ -8,6 +8,8 @@ export interface RegistryRequest {
   /** Percent-encoded, with the query. */
   readonly path: string
   readonly body: string
+  /** The header Confluent-Client-Version, such as `javascript/1.6.0`. */
+  readonly clientVersion?: string | null
   /** For the log. Null without authentication. */
   readonly user: string | null
   readonly may: (operation: Operation, resource: Resource, name: string) => boolean

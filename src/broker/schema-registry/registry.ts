@@ -60,7 +60,7 @@ export class Registry {
     }
   }
 
-  private callOf({ method, path, body, user, may }: RegistryRequest, query: string): Call {
+  private callOf({ method, path, body, clientVersion, user, may }: RegistryRequest, query: string): Call {
     const { ports, clusterId, store, analyzer } = this
     const write: Call['write'] = async (decide) => {
       const { records, result } = await store.write(decide)
@@ -68,6 +68,7 @@ export class Registry {
       if (records.length > 0) ports.log.write('info', 'schema-registry-change', printable(message))
       return result
     }
-    return { ports, clusterId, store, analyzer, body, may, write, query: new URLSearchParams(query) }
+    const skipsMapEntries = clientVersion?.startsWith('javascript/') === true
+    return { ports, clusterId, store, analyzer, body, may, write, skipsMapEntries, query: new URLSearchParams(query) }
   }
 }

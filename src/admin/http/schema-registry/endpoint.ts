@@ -37,6 +37,7 @@ export function registryEndpoint(deps: RegistryEndpointDeps): RegistryEndpoint {
       method: method === 'HEAD' ? 'GET' : method,
       path: exchange.path,
       body: await exchange.body(),
+      clientVersion: exchange.request.headers.get('confluent-client-version'),
       user,
       may: (operation, resource, name) =>
         !isRestricted || broker.security.authorizer?.allows(requester, operation, resource, name) === true,

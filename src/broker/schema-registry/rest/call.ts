@@ -13,6 +13,8 @@ export interface Call extends Pick<RegistryRequest, 'body' | 'may'> {
   readonly ports: Pick<Ports, 'clock' | 'entropy'>
   readonly clusterId: string
   readonly query: URLSearchParams
+  /** Confluent's Node serializer registers a Protobuf descriptor, but does not count its map entries in message indexes. */
+  readonly skipsMapEntries: boolean
   readonly store: Pick<SchemaStore, 'read' | 'cached'>
   readonly analyzer: SchemaAnalyzer
   readonly write: <Result>(decide: Decide<Result>) => Promise<Result>

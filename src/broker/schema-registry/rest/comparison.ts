@@ -3,7 +3,14 @@ import { TimeSlices } from '../../../base/time-slices.ts'
 import type { SchemaContent, SchemaVersion } from '../../../coordinators/schemas/records.ts'
 import type { RegistryState } from '../../../coordinators/schemas/registry-state.ts'
 import { crc32c } from '../../../protocol/records/crc32c.ts'
-import { referencesMax, SchemaError, type SchemaReference, type SchemaSource, sourceCharsMax } from '../../../schemas/codec.ts'
+import {
+  referencesMax,
+  SchemaError,
+  type SchemaReference,
+  type SchemaSource,
+  sourceCharsMax,
+  uncountedMapsComment,
+} from '../../../schemas/codec.ts'
 import { type Call, hasFlag, live } from './call.ts'
 import { contractOf } from './data-contract.ts'
 import { requireReadable } from './rights.ts'
@@ -63,7 +70,8 @@ export async function candidateOf(call: Call, state: RegistryState, subject: str
   const normalize = hasFlag(call, 'normalize') || state.config(subject).normalize === true
   const content = { schemaType, references, metadata, ruleSet, schema: submitted.schema }
   try {
-    const { text, identity } = await call.analyzer.canonicalForm(sourceOf(state, content), normalize, true)
+    const source = { ...sourceOf(state, content), skipsMapEntries: call.skipsMapEntries }
+    const { text, identity } = await call.analyzer.canonicalForm(source, normalize, true)
     return { content: { ...content, schema: text }, submittedText: content.schema, identity, normalize }
   } catch (error) {
     if (!(error instanceof SchemaError) || !state.withText(content.schema).some((it) => hasSameReferences(it, content))) throw error
@@ -142,9 +150,35 @@ export async function findSame(
     const exact = group.find((it) => it.schema === content.schema) ?? group.find((it) => it.schema === submittedText)
     if (exact !== undefined) return exact
     if (identity === null) continue
-    for (const version of group) if ((await identityOf(call, state, version, normalize)) === identity) return version
+    for (const version of group) {
+      if ((await identityOf(call, state, version, normalize)) !== identity) continue
+      // Normalization hides that the stored text counts map entries. Records of a writer that does not would be misread.
+      const skipsMapEntries = call.skipsMapEntries || /\bmap\s*</.test(submittedText)
+      if (!normalize || !skipsMapEntries || !(await countsMapEntries(call, state, version))) return version
+    }
   }
   return undefined
+}
+
+/** Whether the index of a nested Protobuf message depends on a declared map entry. The canonical text declares no other entries. */
+async function countsMapEntries({ analyzer }: Call, state: RegistryState, version: SchemaVersion): Promise<boolean> {
+  if (version.schemaType !== 'PROTOBUF' || !version.schema.includes('map_entry')) return false
+  return (await analyzer.canonicalForm(sourceOf(state, version), false, true)).text.includes('option map_entry = true;')
+}
+
+/** Release 0.4.0 stored a Protobuf descriptor with `map<K, V>`. A serializer that cannot add a version must still find that one. */
+export async function findFormerDescriptor(
+  call: Call,
+  state: RegistryState,
+  subject: string,
+  submitted: SchemaContent,
+  versions: readonly SchemaVersion[],
+): Promise<SchemaVersion | undefined> {
+  const former = versions.filter(
+    (it) => it.schemaType === 'PROTOBUF' && it.schema.includes('map<') && !it.schema.endsWith(uncountedMapsComment),
+  )
+  if (former.length === 0) return undefined
+  return findSame(call, state, await candidateOf({ ...call, skipsMapEntries: true }, state, subject, submitted), former)
 }
 
 /** The versions of all subjects that have the candidate's schema and references, with any data contract. Those with its text come first. */

@@ -6,7 +6,7 @@ import { SchemaError } from '../../../schemas/codec.ts'
 import { waitAtMost } from '../../scheduling/bounded-waits.ts'
 import { RestError } from '../rest-error.ts'
 import { type Call, findVersion, hasFlag, isLatest, live, paged, parseBody, selected, subjectNotFound } from './call.ts'
-import { candidateOf, findEqual, findSame, incompatibilities, requireValid, sourceOf } from './comparison.ts'
+import { candidateOf, findEqual, findFormerDescriptor, findSame, incompatibilities, requireValid, sourceOf } from './comparison.ts'
 import { hasRight, mayReadAny, requireReadable, requireRight } from './rights.ts'
 
 const outageAfterMs: Millis = 1_000
@@ -126,7 +126,8 @@ export async function lookUp(call: Call, subject: string): Promise<object> {
   // Protobuf serializers look up each file that their schema imports.
   const versions = selected(call, state.versionsOf(subject))
   const found = mayReadAny(call, state, versions)
-    ? await findSame(call, state, await candidateOf(call, state, subject, submitted), versions)
+    ? ((await findSame(call, state, await candidateOf(call, state, subject, submitted), versions)) ??
+      (await findFormerDescriptor(call, state, subject, submitted, versions)))
     : undefined
   if (found !== undefined && mayReadAny(call, state, [found])) return versionJson(await formatted(call, state, found))
   requireRight(call, 'DESCRIBE', subject)

@@ -11,7 +11,16 @@ import {
 import type { RegistryState } from '../../../coordinators/schemas/registry-state.ts'
 import { RestError } from '../rest-error.ts'
 import { type Call, live, parseBody, requireChangeable, requireValidSubject } from './call.ts'
-import { type Candidate, candidateOf, findEqual, findSame, hasSameProperties, incompatibilities, requireValid } from './comparison.ts'
+import {
+  type Candidate,
+  candidateOf,
+  findEqual,
+  findFormerDescriptor,
+  findSame,
+  hasSameProperties,
+  incompatibilities,
+  requireValid,
+} from './comparison.ts'
 import { contractOf, inheriting, withVersionProperty } from './data-contract.ts'
 import { formatted } from './reading.ts'
 import { hasRight, mayReadAny, requireRight } from './rights.ts'
@@ -34,7 +43,7 @@ type Request = v.InferOutput<typeof registration> & { readonly subject: string }
 export async function register(call: Call, subject: string): Promise<object> {
   requireValidSubject(subject)
   const request = { ...parseBody(call, registration, 'invalidSchema'), subject }
-  const registered = (await findRegistered(call, await call.store.read(), request)) ?? (await addVersion(call, request))
+  const registered = (await findRegistered(call, await call.store.read(), request)) ?? (await addVersionOrFindFormer(call, request))
   return versionJson(await formatted(call, call.store.cached, registered))
 }
 
@@ -62,6 +71,21 @@ function contentOf(state: RegistryState, request: Request): SchemaContent {
   if (latest === undefined)
     throw new RestError('invalidSchema', 'The schema is empty. Only a request with metadata or rules for an existing subject may omit it.')
   return { ...latest, metadata: request.metadata, ruleSet: request.ruleSet }
+}
+
+/** A refusal must not stop a serializer whose schema an earlier release registered. */
+async function addVersionOrFindFormer(call: Call, request: Request): Promise<SchemaVersion> {
+  try {
+    return await addVersion(call, request)
+  } catch (error) {
+    const isRefusal = error instanceof RestError && ['denied', 'notPermitted', 'incompatible'].includes(error.kind)
+    if (!isRefusal || request.id > 0 || request.version !== 0 || request.schema.trim() === '') throw error
+    const state = call.store.cached
+    const versions = live(state.versionsOf(request.subject)).filter((it) => mayReadAny(call, state, [it]))
+    const former = await findFormerDescriptor(call, state, request.subject, request, versions)
+    if (former === undefined) throw error
+    return former
+  }
 }
 
 function addVersion(call: Call, request: Request): Promise<SchemaVersion> {
