@@ -57,6 +57,8 @@ test('an Avro schema equals the form that Java prints, with each referenced type
   const [first, second] = ['A', 'B'].map((name) => ({ type: 'record', name, fields: [{ name: 'unit', type: unit }] }))
   const secondByName = { ...second, fields: [{ name: 'unit', type: 'Unit' }] }
   assert.equal(identities([avro(['A', 'B'], { A: first, B: second }), avro([first, secondByName])]), 1)
+  const redefining = ['G', 'T'].map((it) => avro(fields('Unit', { ...unit, namespace: '', symbols: [it] }), { Unit: unit }))
+  assert.equal(identities(redefining), 2)
 })
 
 test("the identity of an Avro schema omits what Java's parser drops", () => {

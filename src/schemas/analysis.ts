@@ -2,7 +2,7 @@
 import { toBinary } from '@bufbuild/protobuf'
 import { FileDescriptorProtoSchema } from '@bufbuild/protobuf/wkt'
 import { truncated } from '../base/log-text.ts'
-import type { SchemaSource } from './codec.ts'
+import { SchemaError, type SchemaSource } from './codec.ts'
 import { parseAvroModel } from './compatibility/avro-model.ts'
 import { avroProblems } from './compatibility/avro-rules.ts'
 import { compactJson, jsonIdentity, sortedJson } from './compatibility/canonical-json.ts'
@@ -15,7 +15,7 @@ import { type ExactJson, isObject, mismatch, parseExact } from './exact-json.ts'
 import { canonicalProto, serializedProto } from './protobuf/canonical.ts'
 import { linkSchema } from './protobuf/linker.ts'
 import { parseProtoText } from './protobuf/proto-text.ts'
-import { exceedsLimit, LimitError } from './traversal.ts'
+import { LimitError } from './traversal.ts'
 
 const problemsShownMax = 20
 const pathLengthMax = 200
@@ -51,12 +51,12 @@ function protobufForm(source: SchemaSource, normalize: boolean, lenient: boolean
   }
 }
 
-/** Undefined if the result would exceed the limit on nesting. */
+/** Undefined if the result is nested too deeply, or if the schema redefines a referenced type that it has used. */
 function resolvedAvro(source: SchemaSource): ExactJson | undefined {
   try {
     return parseAvroModel(source, { lenient: true, resolve: true }).json
   } catch (error) {
-    if (exceedsLimit(error)) return undefined
+    if (error instanceof SchemaError) return undefined
     throw error
   }
 }

@@ -111,6 +111,8 @@ class ModelParser {
   private readonly definitions = new Map<string, ExactObject>()
   private readonly options: ParseOptions
   private isInlining = false
+  /** Above 0 inside a referenced type, where a repeated definition becomes a name. */
+  private inlinedDepth = 0
 
   constructor(options: ParseOptions) {
     this.options = options
@@ -162,7 +164,12 @@ class ModelParser {
     const type = kind === undefined ? named : { kind, decimal: kind === 'bytes' ? decimalOf(schema) : null }
     if (type === undefined) throw new SchemaError(`the type ${name} is not defined in the schema or its references`)
     const definition = 'name' in type && !this.ownTypes.has(type.name) && this.isInlining ? this.definitions.get(type.name) : undefined
-    if (definition !== undefined) return this.parseDefinition(definition, namespace)
+    if (definition !== undefined) {
+      this.inlinedDepth += 1
+      const inlined = this.parseDefinition(definition, namespace)
+      this.inlinedDepth -= 1
+      return inlined
+    }
     const text =
       'name' in type && namespaceOf(type.name) === namespace && !keywords.has(simpleName(type.name)) ? simpleName(type.name) : name
     // Java ignores the properties beside the name of a defined type.
@@ -177,7 +184,7 @@ class ModelParser {
     const name = qualified(schema.name, declared)
     const namespace = namespaceOf(name)
     if (!this.isInlining) this.definitions.set(name, { ...schema, name: simpleName(name), namespace })
-    else if (this.ownTypes.has(name) && this.definitions.has(name)) return this.parseName(name, {}, enclosing)
+    else if (this.inlinedDepth > 0 && this.ownTypes.has(name)) return this.parseName(name, {}, enclosing)
     const named = { name, aliases: aliasesOf(schema).map((it) => qualified(it, namespace)) }
     const head = {
       type: schema.type,
