@@ -51,3 +51,13 @@ test('a descriptor that release 0.4.0 stored is found until it gets a version th
   assert.deepEqual(await call('POST /subjects/s', descriptor), added)
   assert.deepEqual(await call('GET /subjects/s/versions/1'), stored)
 })
+
+test('a schema may have as many imports as a Google Ads file', async () => {
+  const { call } = await startRegistry(1)
+  const names = Array.from({ length: 183 }, (_, at) => `${at}.proto`)
+  await call('POST /subjects/empty/versions', { ...text, schema: 'package empty;' })
+  const references = names.map((name) => ({ name, subject: 'empty', version: 1 }))
+  const imports = names.map((it) => `import "${it}";`).join('')
+  const { id } = await call('POST /subjects/s/versions', { ...text, schema: `${imports} message M {}`, references })
+  assert.equal((await call(`GET /schemas/ids/${id}?format=serialized`)).references.length, 183)
+})
