@@ -59,6 +59,11 @@ test('an Avro schema equals the form that Java prints, with each referenced type
   assert.equal(identities([avro(['A', 'B'], { A: first, B: second }), avro([first, secondByName])]), 1)
   const redefining = ['G', 'T'].map((it) => avro(fields('Unit', { ...unit, namespace: '', symbols: [it] }), { Unit: unit }))
   assert.equal(identities(redefining), 2)
+
+  const otherUnit = { ...second, fields: [{ name: 'unit', type: { ...unit, symbols: ['T', 'KG'] } }] }
+  const conflicting = avro(['A', 'B'], { A: first, B: otherUnit })
+  assert.equal(identities([conflicting, avro([first, secondByName])]), 2)
+  assert.equal(resolvedForm(conflicting), conflicting.schema)
 })
 
 test("the identity of an Avro schema omits what Java's parser drops", () => {

@@ -51,7 +51,7 @@ function protobufForm(source: SchemaSource, normalize: boolean, lenient: boolean
   }
 }
 
-/** Undefined if the result is nested too deeply, or if the schema redefines a referenced type that it has used. */
+/** Undefined if the result is nested too deeply, if a name has different definitions, or if the schema redefines a type that it has used. */
 function resolvedAvro(source: SchemaSource): ExactJson | undefined {
   try {
     return parseAvroModel(source, { lenient: true, resolve: true }).json
@@ -61,10 +61,13 @@ function resolvedAvro(source: SchemaSource): ExactJson | undefined {
   }
 }
 
-/** The schema for `?format=resolved`: Avro with its references inlined, otherwise the text. */
+/** The schema for `?format=resolved`: Avro with its references inlined if that is possible, otherwise the text. */
 export function resolvedForm(source: SchemaSource): string {
   if (source.type !== 'AVRO') return source.schema
-  return parseWithLimits(source, () => compactJson(parseAvroModel(source, { lenient: true, resolve: true }).json))
+  return parseWithLimits(source, () => {
+    const json = resolvedAvro(source)
+    return json === undefined ? source.schema : compactJson(json)
+  })
 }
 
 /** Empty if `reader` can read all data of `writer`. A comparison that cannot be decided is an entry too. */

@@ -35,6 +35,20 @@ test('an Avro schema with inlined references finds the version that has referenc
   assert.equal(await codeOf('POST /compatibility/subjects/d/versions?verbose=true', referrer), 50002)
 })
 
+test('a schema that needs references is not found without them', async () => {
+  const { call, codeOf } = await startRegistry(1)
+  for (const [schemaType, part, schema] of [
+    ['JSON', '{"type":"string"}', '{"properties":{"a":{"$ref":"part"}}}'],
+    ['PROTOBUF', 'syntax = "proto3"; message P {}', 'syntax = "proto3"; import "part"; message M { P p = 1; }'],
+  ] as const) {
+    await call(`POST /subjects/${schemaType}-part/versions`, { schemaType, schema: part })
+    const references = [{ name: 'part', subject: `${schemaType}-part`, version: 1 }]
+    const stored = await call(`POST /subjects/${schemaType}/versions`, { schemaType, schema, references })
+    assert.equal(await codeOf(`POST /subjects/${schemaType}`, { schemaType, schema: stored.schema }), 40403)
+    assert.equal(await codeOf(`POST /subjects/${schemaType}/versions`, { schemaType, schema: stored.schema }), 42201)
+  }
+})
+
 test('a schema that is refused as new can be imported, looked up and registered again', async () => {
   const { call, codeOf } = await startRegistry(1)
   const schemas = [

@@ -109,6 +109,7 @@ class ModelParser {
   private readonly traversal = new Traversal()
   /** The JSON of each named type of the references, with an explicit namespace. */
   private readonly definitions = new Map<string, ExactObject>()
+  private readonly layouts = new Map<string, string>()
   private readonly options: ParseOptions
   private isInlining = false
   /** Above 0 inside a referenced type, where a repeated definition becomes a name. */
@@ -194,11 +195,19 @@ class ModelParser {
       doc: schema.doc ?? undefined,
     }
     const body = this.parseBody(schema, named)
+    if (this.options.resolve === true) this.requireOneLayout(name, body.type)
     const aliases = named.aliases.map((it) => (namespaceOf(it) === namespace ? simpleName(it) : `${namespaceOf(it)}.${simpleName(it)}`))
     return {
       type: body.type,
       json: this.withProperties({ ...head, ...body.json, aliases: aliasesJson(aliases) }, this.withoutReserved(schema)),
     }
+  }
+
+  /** An inlined schema has one definition of each name, so it cannot stand for two that encode differently. */
+  private requireOneLayout(name: string, type: AvroModel): void {
+    const layout = layoutOf(type, true)
+    if ((this.layouts.get(name) ?? layout) !== layout) throw new SchemaError(`${name} has two different definitions`)
+    this.layouts.set(name, layout)
   }
 
   private parseBody(schema: ExactObject, named: Named): { type: AvroModel; json: ExactObject } {
@@ -261,6 +270,16 @@ class ModelParser {
     const custom = Object.entries(schema).filter(([name]) => !Object.hasOwn(standard, name))
     return Object.fromEntries([...defined, ...(this.options.normalize === true ? sortedMembers(custom) : custom)])
   }
+}
+
+/** The binary encoding of a type. A named type inside it appears only by its name. */
+function layoutOf(type: AvroModel, isRoot = false): string {
+  if ('name' in type && !isRoot) return type.name
+  if (type.kind === 'record') return `{${[...type.fields.values()].map((it) => `${it.name}:${layoutOf(it.type)}`).join()}}`
+  if (type.kind === 'enum') return `enum(${[...type.symbols].join()})`
+  if (type.kind === 'union') return `[${type.branches.map((it) => layoutOf(it)).join()}]`
+  if ('items' in type) return `${type.kind}<${layoutOf(type.items)}>`
+  return `${type.kind}(${'size' in type ? type.size : ''},${type.decimal?.scale ?? ''})`
 }
 
 function qualified(name: string, namespace: string): string {

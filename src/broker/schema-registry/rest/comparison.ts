@@ -27,6 +27,7 @@ export interface Candidate {
 const messagesMax = 20
 /** Bounds the analyses in the search for an equal schema in other subjects. */
 const lookAlikesMax = 20
+const searchWordsMax = 16
 
 /** A stored text may come from another registry or release, so it is not compared directly. */
 const identities = { plain: new WeakMap<SchemaVersion, string>(), normalized: new WeakMap<SchemaVersion, string>() }
@@ -147,6 +148,8 @@ export async function findSame(
     similar.filter((it) => content.references.length === 0 && it.references.length > 0),
   ]
   for (const group of groups) {
+    // A schema that needs the references which it omits does not say which of their versions its records have.
+    if (group === groups[2] && group.length > 0 && !(await isSelfContained(call, content))) break
     const exact = group.find((it) => it.schema === content.schema) ?? group.find((it) => it.schema === submittedText)
     if (exact !== undefined) return exact
     if (identity === null) continue
@@ -158,6 +161,17 @@ export async function findSame(
     }
   }
   return undefined
+}
+
+/** An Avro schema with an undefined name does not parse, but the other types parse without their imports. */
+async function isSelfContained({ analyzer }: Call, { schemaType: type, schema }: SchemaContent): Promise<boolean> {
+  try {
+    if (type !== 'AVRO') await analyzer.canonicalForm({ type, schema, references: [] }, false)
+    return true
+  } catch (error) {
+    if (error instanceof SchemaError) return false
+    throw error
+  }
 }
 
 /** Whether the index of a nested Protobuf message depends on a declared map entry. The canonical text declares no other entries. */
@@ -190,12 +204,18 @@ export async function findEqual(call: Call, state: RegistryState, candidate: Can
   // A normalized schema must not share the id of one that only becomes equal by normalizing.
   const { identity } = normalize ? await call.analyzer.canonicalForm(sourceOf(state, content), false, true) : candidate
   const wanted = [vocabularyOf(content), vocabularyOf({ ...content, schema: submittedText })]
+  // The search for a few long words is much faster than the hash, whose first use on a full registry would delay writes by seconds.
+  const words = wordsOf(content.schema)
+    .sort((a, b) => b.length - a.length)
+    .slice(0, searchWordsMax)
+    .filter((it) => submittedText.includes(it))
   const verdicts = new Map<string, boolean>()
   const slices = new TimeSlices(call.ports.clock)
   for (const subject of state.subjects()) {
     for (const version of state.versionsOf(subject)) {
       if (slices.isOver) await slices.next()
-      if (texts.has(version.schema) || !hasSameReferences(version, content) || !wanted.includes(vocabularyOf(version))) continue
+      if (texts.has(version.schema) || !hasSameReferences(version, content)) continue
+      if (!words.every((it) => version.schema.includes(it)) || !wanted.includes(vocabularyOf(version))) continue
       if (!verdicts.has(version.schema) && verdicts.size < lookAlikesMax)
         verdicts.set(version.schema, (await identityOf(call, state, version, false)) === identity)
       if (verdicts.get(version.schema) === true) equal.push(version)
@@ -204,9 +224,13 @@ export async function findEqual(call: Call, state: RegistryState, candidate: Can
   return equal
 }
 
+function wordsOf(text: string): string[] {
+  return [...new Set(text.match(/\b[a-z_]\w*/gi))]
+}
+
 /** A hash of the words in a schema. It survives changes of layout and order, and so spares the analysis of nearly all other schemas. */
 function vocabularyOf(content: SchemaContent): number {
-  const hash = vocabularies.get(content) ?? crc32c(Buffer.from([...new Set(content.schema.match(/\b[a-z_]\w*/gi))].sort().join()))
+  const hash = vocabularies.get(content) ?? crc32c(Buffer.from(wordsOf(content.schema).sort().join()))
   vocabularies.set(content, hash)
   return hash
 }

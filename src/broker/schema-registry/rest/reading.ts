@@ -144,7 +144,9 @@ export async function checkCompatibility(call: Call, subject: string, version?: 
   const isVerbose = hasFlag(call, 'verbose')
   try {
     const candidate = await candidateOf(call, state, subject, submitted)
-    if ((await findEqual(call, state, candidate)).length === 0) await requireValid(call, state, subject, candidate)
+    await requireValid(call, state, subject, candidate).catch(async (error: unknown) => {
+      if (!(error instanceof SchemaError) || (await findEqual(call, state, candidate)).length === 0) throw error
+    })
     const messages = await incompatibilities(call, state, subject, candidate, versions)
     return { is_compatible: messages.length === 0, ...(isVerbose && { messages }) }
   } catch (error) {
