@@ -1,6 +1,7 @@
 // The records of `_schemas`, in the format of Confluent Schema Registry. Keys and values are JSON.
 import * as v from 'valibot'
 import { jsonObjectOf } from '../../base/json.ts'
+import { derivedGuid, guidOfDigest } from './guid.ts'
 
 export const compatibilityLevels = [
   'NONE',
@@ -57,14 +58,20 @@ export const schemaContent = v.object({
 })
 export type SchemaContent = Readonly<v.InferOutput<typeof schemaContent>>
 
-const schemaVersion = v.object({
+const storedVersion = v.object({
   subject: v.string(),
   version: int32,
   id: int32,
   guid: absentIfNull(v.string()),
+  /** Confluent's registry stores the digest, in base64, if it has encrypted sensitive metadata. */
+  md5: absentIfNull(v.string()),
   ...schemaContent.entries,
   deleted: v.nullish(v.boolean(), false),
 })
+const schemaVersion = v.pipe(
+  storedVersion,
+  v.transform(({ md5, guid, ...it }) => ({ ...it, guid: guid || (md5 ? guidOfDigest(Buffer.from(md5, 'base64')) : derivedGuid(it)) })),
+)
 export type SchemaVersion = Readonly<v.InferOutput<typeof schemaVersion>>
 
 const config = v.object({

@@ -1,9 +1,11 @@
+import { derivedGuid } from './guid.ts'
 import {
   type CompatibilityLevel,
   type Config,
   keyText,
   type Mode,
   parseRecord,
+  type SchemaContent,
   type SchemaRecord,
   type SchemaVersion,
   valueText,
@@ -54,7 +56,9 @@ export class RegistryState {
   private readonly indexes = {
     name: new Index((it) => [nameOf(it)]),
     subject: new Index((it) => [it.subject]),
-    id: new Index<number | string>((it) => (it.guid === undefined ? [it.id] : [it.id, it.guid])),
+    id: new Index<number | string>((it) => [it.id, it.guid]),
+    // Release 0.4.0 stored random GUIDs, also for schemas that it imported from Confluent's registry.
+    derivedGuid: new Index((it) => [derivedGuid(it)].filter((guid) => guid !== it.guid)),
     text: new Index((it) => [it.schema]),
     reference: new Index((it) => it.references.map(nameOf)),
   }
@@ -94,7 +98,16 @@ export class RegistryState {
 
   /** A string is a GUID. */
   withId(id: number | string): SchemaVersion[] {
-    return this.indexes.id.get(id)
+    const versions = this.indexes.id.get(id)
+    return versions.length === 0 && typeof id === 'string' ? this.indexes.derivedGuid.get(id) : versions
+  }
+
+  /** The GUID for a new schema: Confluent's, unless it names another schema, such as the same text in another format. */
+  guidFor(content: SchemaContent): string {
+    const propertiesOf = (it: SchemaContent): string => JSON.stringify([it.schemaType, it.references, it.metadata, it.ruleSet])
+    const [guid, properties] = [derivedGuid(content), propertiesOf(content)]
+    const isFree = this.withId(guid).every((it) => propertiesOf(it) === properties)
+    return isFree ? guid : derivedGuid({ ...content, schema: properties + content.schema })
   }
 
   withText(schema: string): SchemaVersion[] {

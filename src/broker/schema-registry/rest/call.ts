@@ -10,7 +10,7 @@ import { RestError, type RestErrorKind } from '../rest-error.ts'
 import type { Decide, SchemaStore } from '../schema-store.ts'
 
 export interface Call extends Pick<RegistryRequest, 'body' | 'may'> {
-  readonly ports: Pick<Ports, 'clock' | 'entropy'>
+  readonly ports: Pick<Ports, 'clock'>
   readonly clusterId: string
   readonly query: URLSearchParams
   /** Confluent's Node serializer registers a Protobuf descriptor, but does not count its map entries in message indexes. */

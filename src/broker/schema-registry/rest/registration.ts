@@ -138,7 +138,7 @@ async function evolved(
   const isNumbered = request.version !== 0 || contractOf(inherited).version !== undefined
   const content = isNumbered ? withVersionProperty(inherited, version) : inherited
   const twin = equal.find((it) => hasSameProperties(it, content))
-  return { ...(twin ?? { ...content, id: await newId(), guid: newGuid(call) }), subject, version, deleted: false }
+  return { ...(twin ?? { ...content, id: await newId(), guid: state.guidFor(content) }), subject, version, deleted: false }
 }
 
 /** Checks neither validity nor compatibility, but never changes the meaning of an id or of a version. */
@@ -152,7 +152,7 @@ async function imported(call: Call, state: RegistryState, request: Request, cand
     throw new RestError('notPermitted', `Another schema has the id ${id}, and cannot be overwritten.`)
   const takenBy = state.version({ subject, version })?.id ?? id
   if (takenBy !== id) throw new RestError('idMismatch', `Version ${version} of subject '${subject}' has the id ${takenBy}, not ${id}.`)
-  const guid = request.guid || newGuid(call)
+  const guid = request.guid || state.guidFor({ ...candidate.content, schema: request.schema })
   const [guidHolder] = state.withId(guid)
   if (guidHolder !== undefined && (await findSame(call, state, candidate, [guidHolder])) === undefined)
     throw new RestError('notPermitted', `Another schema has the GUID ${guid}, and cannot be overwritten.`)
@@ -161,10 +161,4 @@ async function imported(call: Call, state: RegistryState, request: Request, cand
 
 function nextVersion(state: RegistryState, subject: string): number {
   return (state.versionsOf(subject).at(-1)?.version ?? 0) + 1
-}
-
-function newGuid({ ports }: Call): string {
-  return Buffer.from(ports.entropy.uuid(), 'base64url')
-    .toString('hex')
-    .replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-')
 }
