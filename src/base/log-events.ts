@@ -141,7 +141,7 @@ export const logEvents = {
     'schema-registry-change': 'A user registered or deleted a schema, or changed a setting.',
     'schemas-lost': 'The registry created `_schemas` again after its deletion. Records with earlier schema ids cannot be decoded.',
     'schema-record-skipped':
-      'The registry cannot use a record that another program wrote to `_schemas`, such as a schema in a context. Inspect it with `odradek consume`.',
+      'The registry cannot use data that another program wrote to `_schemas`, such as a schema in a context or an alias. There is one line for each subject.',
   },
   'Tiered storage': {
     'remote-segment-copied': 'A closed segment was uploaded.',

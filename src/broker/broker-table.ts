@@ -133,7 +133,7 @@ export function brokerTable(parts: BrokerParts, tiering: () => RemoteLogManager 
 }
 
 function handlerContext(
-  { context, metadata, replicas, groups, verifier }: BrokerParts,
+  { context, metadata, replicas, groups, verifier, schemaRegistry }: BrokerParts,
   tiering: () => RemoteLogManager | null,
 ): GroupHandlersContext {
   const { ports, identity, view, settings, directories, links } = context
@@ -171,6 +171,7 @@ function handlerContext(
       ...pausedCleanupFindings({ ports, view, settings }, hosted.all(), (it, limits) => tiering()?.partitionOf(it)?.retainedStart(limits)),
       ...untieredRecordFindings(view.config.nodeId, hosted.all()),
       ...lostSchemasFindings(view),
+      ...(schemaRegistry?.findings() ?? []),
       ...corruptReplicaFindings(view.config.nodeId, hosted.all()),
     ],
     log: ports.log,

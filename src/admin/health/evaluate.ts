@@ -41,6 +41,7 @@ export const problemKinds = [
   'certificate-unusable',
   'maintenance',
   'schemas-lost',
+  'schemas-damaged',
   ...clientFindingKinds,
   'mirror-failed',
   'mirror-problem',

@@ -9,6 +9,7 @@ import { BoundedCache } from '../../base/bounded-cache.ts'
 import { type CodecTask, convert } from './conversions.ts'
 import type { Schema } from './registry-client.ts'
 import type { Problem } from './schema-cache.ts'
+import { ownStatPath } from './thread-cpu.ts'
 
 /** For the built-in registry. The result is JSON. */
 export type AnalysisTask = { readonly type: 'analyze' } & (
@@ -28,6 +29,7 @@ const problemCharsMax = 500
 const sliceMs: Millis = 50
 const sliceCharsMax = 1024 * 1024
 
+/** The index of the task in progress. It is -1 once the results are on their way. */
 const runningTask = workerData as Int32Array
 const codecs = new BoundedCache<string, SchemaCodec | Problem>(cachedCharsMax)
 
@@ -70,6 +72,7 @@ parentPort?.on('message', (tasks: readonly ThreadTask[]) => {
     chars += typeof result === 'string' ? result.length : 0
     if (chars > sliceCharsMax || performance.now() > deadline) break
   }
+  Atomics.store(runningTask, 0, -1)
   parentPort?.postMessage(results)
 })
-parentPort?.postMessage('ready')
+parentPort?.postMessage(ownStatPath())

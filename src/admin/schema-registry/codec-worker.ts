@@ -5,14 +5,22 @@ import type { Millis } from '../../base/units.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
 import type { CodecResult, ThreadTask } from './codec-thread.ts'
 import type { Problem } from './schema-cache.ts'
+import { cpuTimeMs } from './thread-cpu.ts'
 import { unlimitedMemory } from '../../config/memory-plan.ts'
 
 export const taskTimeoutMs: Millis = 5_000
 const idleMs: Millis = 60_000
+/** With a limit on CPU time, a task that gets too little of it is stopped after this many periods of the limit. */
+const periodsMax = 12
 
 /** The task at `index` exceeded a limit, and the thread was stopped. */
 interface Overrun extends Problem {
   readonly index: number
+}
+
+/** The thread got too little CPU time to finish its task, which says nothing about the task. */
+export class StarvedThreadError extends Error {
+  override readonly name = 'StarvedThreadError'
 }
 
 /** Runs codecs in a thread with time and memory limits, because schemas and records are untrusted. The thread ends when it is idle. */
@@ -21,11 +29,15 @@ export class CodecWorker {
   private readonly heapBytes: number
   private readonly closed: AbortSignal
   private readonly runningTask = new Int32Array(new SharedArrayBuffer(4))
+  private readonly cpuLimitMs: Millis | null
   private worker: Worker | null = null
+  private statPath: string | null = null
   private idleTimer: Timer | null = null
   private last: Promise<unknown> = Promise.resolve()
 
-  constructor(clock: Clock, closed: AbortSignal, heapBytes = unlimitedMemory.codecHeapBytes) {
+  /** `cpuLimitMs` replaces the limit on elapsed time, which a pause or a busy machine uses up too. */
+  constructor(clock: Clock, closed: AbortSignal, heapBytes = unlimitedMemory.codecHeapBytes, cpuLimitMs: Millis | null = null) {
+    this.cpuLimitMs = cpuLimitMs
     this.heapBytes = heapBytes
     this.clock = clock
     this.closed = closed
@@ -58,21 +70,22 @@ export class CodecWorker {
     const abort = new AbortController()
     const cancel = (): void => abort.abort()
     this.closed.addEventListener('abort', cancel)
-    let timer: Timer | undefined
+    let timer: Pick<Timer, 'cancel'> | undefined
     try {
       this.closed.throwIfAborted()
       const worker = this.worker ?? (await this.start())
       Atomics.store(this.runningTask, 0, 0)
-      timer = this.clock.after(taskTimeoutMs, cancel)
+      timer = this.watch((reason) => abort.abort(reason))
       worker.postMessage(tasks)
       const [results] = (await once(worker, 'message', { signal: abort.signal })) as [CodecResult[]]
       worker.unref()
       this.idleTimer = this.clock.after(idleMs, () => this.stop())
       return results
     } catch (error) {
-      const index = Atomics.load(this.runningTask, 0)
+      const index = Math.max(0, Atomics.load(this.runningTask, 0))
       this.stop()
       if (this.closed.aborted) throw new AdminError('CANCELLED', 'The operation was cancelled.')
+      if (abort.signal.reason instanceof StarvedThreadError) throw abort.signal.reason
       if (abort.signal.aborted) return { index, problem: `a record of this schema took more than ${taskTimeoutMs} ms` }
       if ((error as NodeJS.ErrnoException).code !== 'ERR_WORKER_OUT_OF_MEMORY') throw error
       return { index, problem: 'a record of this schema exceeded the heap limit' }
@@ -82,12 +95,31 @@ export class CodecWorker {
     }
   }
 
+  private watch(onLimit: (reason?: StarvedThreadError) => void): Pick<Timer, 'cancel'> {
+    const { cpuLimitMs, statPath } = this
+    const periodMs = cpuLimitMs ?? taskTimeoutMs
+    const startCpuMs = cpuLimitMs === null ? null : cpuTimeMs(statPath)
+    const check = (periods: number): void => {
+      // After a stall of this thread, timers run before the message with the results.
+      if (Atomics.load(this.runningTask, 0) === -1) return
+      if (cpuLimitMs === null) return onLimit()
+      const usedMs = startCpuMs === null ? 0 : (cpuTimeMs(statPath) ?? 0) - startCpuMs
+      if (usedMs >= cpuLimitMs) return onLimit()
+      if (periods >= periodsMax) return onLimit(new StarvedThreadError())
+      const delayMs = Math.max(periodMs - usedMs, periodMs / 5)
+      timer = this.clock.after(delayMs, () => check(periods + delayMs / periodMs))
+    }
+    let timer = this.clock.after(periodMs, () => check(1))
+    return { cancel: () => timer.cancel() }
+  }
+
   private async start(): Promise<Worker> {
     const options = { workerData: this.runningTask, resourceLimits: { maxOldGenerationSizeMb: this.heapBytes / 2 ** 20 }, execArgv: [] }
     // An error event without a listener would stop the process.
     const worker = new Worker(new URL('./codec-thread.js', import.meta.url), options).on('error', () => {})
     this.worker = worker
-    await once(worker, 'message', { signal: this.closed })
+    const [statPath] = (await once(worker, 'message', { signal: this.closed })) as [string | null]
+    this.statPath = statPath
     return worker
   }
 

@@ -1,4 +1,5 @@
 // Copies a registry with its ids and version numbers. A repeated run copies only the changes.
+import { settingsBesides } from '../../coordinators/schemas/dropped.ts'
 import type { RegistryClient, StoredVersion } from './registry-client.ts'
 import { RegistryError, unlessMissing } from './registry-error.ts'
 
@@ -8,6 +9,8 @@ export interface ImportResult {
   /** The changed compatibility levels. The subject null is the registry's default. */
   readonly levels: { readonly subject: string | null; readonly compatibility: string }[]
   readonly failed: { readonly subject: string; readonly version: number; readonly problem: string }[]
+  /** Settings and GUIDs that the target does not have afterwards. The subject null is the registry's default. */
+  readonly dropped: { readonly subject: string | null; readonly item: string }[]
   alreadyPresent: number
 }
 
@@ -30,8 +33,9 @@ export async function importSchemas(
   target: RegistryClient,
   { dryRun, onProgress }: ImportOptions,
 ): Promise<ImportResult> {
-  const result: ImportResult = { imported: [], softDeleted: [], levels: [], failed: [], alreadyPresent: 0 }
-  const defaultLevel = await target.setting('compatibility', null)
+  const result: ImportResult = { imported: [], softDeleted: [], levels: [], failed: [], dropped: [], alreadyPresent: 0 }
+  // This fails early if the target has no registry.
+  await target.setting('compatibility', null)
   const subjects = await source.subjects({ deleted: true })
   const versions = referencesFirst(await readVersions(source, subjects, onProgress))
   const referenced = new Set(versions.flatMap((it) => it.stored.references.map(keyOf)))
@@ -41,11 +45,18 @@ export async function importSchemas(
     const { subject, version, id } = stored
     const lacking = stored.references.map(keyOf).find((it) => failed.has(it))
     if (lacking !== undefined) throw new RegistryError('refused', `its reference ${lacking} was not imported`)
-    if (await isPresent(target, stored)) result.alreadyPresent += 1
+    const wasPresent = await isPresent(target, stored)
+    const holder = stored.guid ? await unlessMissing(target.stored(stored.guid)) : null
+    // Confluent's registry gives one GUID to the same text in two formats.
+    const isTaken = holder !== null && holder.schemaType !== stored.schemaType
+    if (wasPresent) result.alreadyPresent += 1
     else {
-      if (!dryRun) await registerWithId(target, stored)
+      if (!dryRun) await registerWithId(target, isTaken ? { ...stored, guid: undefined } : stored)
       result.imported.push({ subject, version, id })
     }
+    if (!stored.guid) return
+    const isUnknown = holder === null && (wasPresent || (!dryRun && (await unlessMissing(target.stored(stored.guid))) === null))
+    if (isTaken || isUnknown) result.dropped.push({ subject, item: `the GUID ${stored.guid} of version ${version}` })
   }
 
   async function softDelete({ subject, version }: StoredVersion): Promise<void> {
@@ -79,14 +90,32 @@ export async function importSchemas(
   }
   for (const it of versions.toReversed()) if (it.isDeleted && referenced.has(keyOf(it.stored))) await attempt(softDelete, it)
 
+  // Some registries have no modes.
+  const defaultMode = await source.setting('mode', null).catch(nullIfUnsupported)
   for (const subject of [null, ...subjects]) {
-    const compatibility = await (subject === null ? source.setting('compatibility', null) : source.ownSetting('compatibility', subject))
-    if (compatibility === null || compatibility === (subject === null ? defaultLevel : await target.ownSetting('compatibility', subject)))
-      continue
-    if (!dryRun) await target.changeSetting('compatibility', subject, compatibility)
-    result.levels.push({ subject, compatibility })
+    const [config, present] = [(await source.config(subject)) ?? {}, (await target.config(subject)) ?? {}]
+    const mode = subject === null || defaultMode === null ? defaultMode : await source.ownSetting('mode', subject).catch(nullIfUnsupported)
+    const isModeSet = mode !== null && mode !== (subject === null ? 'READWRITE' : defaultMode)
+    const kept = Object.keys(config).filter((it) => it === 'compatibilityLevel' || config[it] === present[it])
+    const settings = settingsBesides(kept, { ...config, ...(isModeSet && { mode }) })
+    const { compatibilityLevel: compatibility } = config
+    try {
+      if (typeof compatibility === 'string' && compatibility !== present['compatibilityLevel']) {
+        if (!dryRun) await target.changeSetting('compatibility', subject, compatibility)
+        result.levels.push({ subject, compatibility })
+      }
+    } catch (error) {
+      if (!(error instanceof RegistryError) || error.kind !== 'refused') throw error
+      settings.push(`compatibilityLevel=${JSON.stringify(compatibility)}`)
+    }
+    result.dropped.push(...settings.map((it) => ({ subject, item: `the setting ${it}` })))
   }
   return result
+}
+
+function nullIfUnsupported(error: unknown): null {
+  if (error instanceof RegistryError && error.kind !== 'unavailable') return null
+  throw error
 }
 
 async function readVersions(

@@ -43,7 +43,7 @@ const schemaResponse = v.object({
   metadata: v.optional(v.unknown()),
   ruleSet: v.optional(v.unknown()),
 })
-const versionResponse = v.object({ ...schemaResponse.entries, id: int32, version: int32 })
+const versionResponse = v.object({ ...schemaResponse.entries, id: int32, version: int32, guid: v.nullish(v.string()) })
 const checkResponse = v.object({ is_compatible: v.boolean(), messages: v.nullish(v.array(v.string()), []) })
 const settingResponse = v.union([v.object({ compatibilityLevel: v.string() }), v.object({ mode: v.string() })])
 
@@ -123,6 +123,11 @@ export class RegistryClient {
   /** Null if the subject follows the registry's default. */
   async ownSetting(name: SettingName, subject: string): Promise<string | null> {
     return unlessMissing(this.readSetting(name, settingPath(name, subject)))
+  }
+
+  /** All fields of the subject's own configuration. Null if it has none. */
+  config(subject: string | null): Promise<Record<string, unknown> | null> {
+    return unlessMissing(this.call('GET', settingPath('compatibility', subject), 'configuration', v.record(v.string(), v.unknown())))
   }
 
   /** The value null restores the default. `force` allows the mode IMPORT although schemas exist. */

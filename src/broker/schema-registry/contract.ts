@@ -22,7 +22,7 @@ export interface RegistryResponse {
 
 export const requestBodyBytesMax = 2 * 1024 * 1024
 
-/** Runs the functions of `schemas/analysis.ts` with time and memory limits. The methods reject with SchemaError. */
+/** Runs the functions of `schemas/analysis.ts` with time and memory limits. The methods reject with SchemaError, or with RestError under load. */
 export interface SchemaAnalyzer {
   canonicalForm(source: SchemaSource, normalize: boolean, lenient?: boolean): Promise<{ readonly text: string; readonly identity: string }>
   incompatibilities(reader: SchemaSource, writer: SchemaSource): Promise<readonly string[]>

@@ -2,8 +2,10 @@ import { messageOf } from '../../base/log-text.ts'
 import { accessOf } from '../../network/server/authorization/access.ts'
 import type { Handler } from '../../network/server/handlers.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
+import type { NodeFinding } from '../../protocol/health-fields.ts'
 import type { ControllerChannel } from '../channels/controller-channel.ts'
 import { type CreateAnalyzer, type RegistryRequest, type RegistryResponse, requestBodyBytesMax } from './contract.ts'
+import { cleanupPolicyProblem, damageFindings, logStartProblem } from './damage.ts'
 import type { Registry } from './registry.ts'
 import { RestError } from './rest-error.ts'
 import type { SchemasLeader } from './schemas-leader.ts'
@@ -21,6 +23,7 @@ export class SchemaRegistryService {
   private readonly deps: ServiceDeps
   private readonly stopped = new AbortController()
   private loading: Promise<Registry> | null = null
+  private registry: Registry | null = null
 
   constructor(context: TopicContext, deps: ServiceDeps) {
     this.context = context
@@ -29,6 +32,12 @@ export class SchemaRegistryService {
 
   stop(): void {
     this.stopped.abort()
+  }
+
+  /** The content of the topic is checked only after this broker's first request. */
+  findings(): readonly NodeFinding[] {
+    const ofTopic = [cleanupPolicyProblem(this.context), logStartProblem(this.deps.leader.logStartOffset)]
+    return damageFindings([...ofTopic, ...(this.registry?.problems() ?? [])])
   }
 
   /** Never rejects. */
@@ -47,7 +56,8 @@ export class SchemaRegistryService {
     const stopped = this.stopped.signal
     try {
       const [{ Registry }, analyzer] = await Promise.all([import('./registry.ts'), this.deps.createAnalyzer(stopped)])
-      return new Registry(this.context, { ...this.deps, analyzer, stopped })
+      this.registry = new Registry(this.context, { ...this.deps, analyzer, stopped })
+      return this.registry
     } catch (error) {
       this.loading = null
       throw error

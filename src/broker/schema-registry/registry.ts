@@ -4,6 +4,7 @@ import { printable } from '../../config/look-alikes.ts'
 import { SchemaError } from '../../schemas/codec.ts'
 import type { ControllerChannel } from '../channels/controller-channel.ts'
 import type { RegistryRequest, RegistryResponse, SchemaAnalyzer } from './contract.ts'
+import { contentProblems } from './damage.ts'
 import type { Call } from './rest/call.ts'
 import { dispatch } from './rest/routes.ts'
 import { RestError } from './rest-error.ts'
@@ -39,6 +40,14 @@ export class Registry {
     this.analyzer = analyzer
     this.store = new SchemaStore(context.ports, topic, schemasBytes, stopped)
     this.pendingBytesMax = schemasBytes / 4
+  }
+
+  /** As of the last read. */
+  problems(): string[] {
+    const problems = contentProblems(this.store.cached)
+    // A repair through another broker must also end the warning of an idle one.
+    if (problems.length > 0) this.store.read().catch(() => {})
+    return problems
   }
 
   /** Rejects only because of a bug, or during a shutdown. */

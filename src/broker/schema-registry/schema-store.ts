@@ -1,9 +1,13 @@
 import { type Backoff, backoffMs } from '../../base/backoff.ts'
-import { messageOf } from '../../base/log-text.ts'
+import { BoundedCache } from '../../base/bounded-cache.ts'
+import { grouped } from '../../base/grouped.ts'
+import { messageOf, truncated } from '../../base/log-text.ts'
 import type { Ports } from '../../base/ports.ts'
 import { sleep, yieldToEventLoop } from '../../base/time-slices.ts'
 import type { Millis, Offset } from '../../base/units.ts'
+import { printable } from '../../config/look-alikes.ts'
 import { inMebibytes } from '../../config/memory-plan.ts'
+import type { Dropped } from '../../coordinators/schemas/dropped.ts'
 import type { SchemaRecord } from '../../coordinators/schemas/records.ts'
 import { type RecordText, RegistryState } from '../../coordinators/schemas/registry-state.ts'
 import { ErrorCode, isRetriable } from '../../protocol/errors.ts'
@@ -28,7 +32,6 @@ interface Replay {
   readonly generation: string
   readonly state: RegistryState
   offset: Offset
-  hasSkipped: boolean
 }
 
 /** An append that may have been stored, although it was not acknowledged. */
@@ -45,6 +48,8 @@ const retryBackoff: Backoff = { firstMs: 5, maxMs: 100 }
 const readTimeoutMs: Millis = 5_000
 const writeTimeoutMs: Millis = 20_000
 const decompressedBytesMax = 8 * 1024 * 1024
+const droppedCharsMax = 2_000
+const loggedCharsMax = 2 * 1024 * 1024
 
 /**
  * This broker's copy of the registry (decision 0150). The methods reject with RestError.
@@ -61,6 +66,9 @@ export class SchemaStore {
   private complete = newReplay(noTopic)
   /** The same as `complete`, except while a new generation loads. */
   private latest = this.complete
+  private readonly loggedEntries = new WeakSet<Dropped>()
+  /** Each election reloads the topic, and must not repeat the warnings. */
+  private readonly loggedMessages = new BoundedCache<string, true>(loggedCharsMax)
   private attempts: Attempt[] = []
   private runningRead: Promise<unknown> = Promise.resolve()
   private nextRead: Promise<RegistryState> | null = null
@@ -151,6 +159,7 @@ export class SchemaStore {
       await yieldToEventLoop(this.ports.clock)
     }
     this.complete = this.latest
+    this.logDropped()
     // Clients now learn ids that a mirror link or another registry wrote. Reads do not wait for the controller; the next write does.
     if (this.cached.highestId > highestId) this.topic.markIdsUsed(this.cached.highestId).catch(() => {})
     return this.cached
@@ -188,7 +197,7 @@ export class SchemaStore {
           `The topic ${SCHEMAS_TOPIC} has more than the ${inMebibytes(2 * this.bytesMax)} that this broker loads.`,
         )
       const texts = header.isControl ? [] : this.textsIn(bytes, at, header.baseOffset)
-      for (const text of texts) if (!latest.state.replay(text)) this.onSkipped(header.baseOffset, 'it is malformed or unsupported')
+      for (const text of texts) latest.state.replay(text)
       this.attempts.find((it) => it.offset === header.baseOffset && JSON.stringify(it.texts) === JSON.stringify(texts))?.onStored()
       latest.offset = header.lastOffset + 1
     })
@@ -199,19 +208,25 @@ export class SchemaStore {
     try {
       return decodeRecords(bytes, at, decompressedBytesMax).map((it) => ({ key: String(it.key), value: it.value?.toString() ?? null }))
     } catch (error) {
-      this.onSkipped(baseOffset, messageOf(error))
+      const owner = `the batch at offset ${baseOffset}`
+      this.latest.state.setDropped(owner, { owner, reason: messageOf(error), isWholeRecord: true })
       return []
     }
   }
 
-  private onSkipped(offset: Offset, reason: string): void {
-    if (this.latest.hasSkipped) return
-    this.latest.hasSkipped = true
-    const message = `The schema registry skips a record in the batch at offset ${offset} of ${SCHEMAS_TOPIC}: ${reason}. Later ones are not logged.`
-    this.ports.log.write('warn', 'schema-record-skipped', message, { offset })
+  /** Runs after a complete read, because a later record can replace one that is not usable. */
+  private logDropped(): void {
+    const entries = [...this.cached.dropped.values()].filter((it) => !this.loggedEntries.has(it))
+    for (const [owner, ofOwner] of grouped(entries, (it) => it.owner)) {
+      const reasons = truncated(ofOwner.map((it) => it.reason).join('; '), droppedCharsMax)
+      const message = printable(`The schema registry skips data of ${owner} in ${SCHEMAS_TOPIC}: ${reasons}.`)
+      if (this.loggedMessages.get(message) === undefined) this.ports.log.write('warn', 'schema-record-skipped', message)
+      this.loggedMessages.set(message, true, message.length)
+    }
+    for (const it of entries) this.loggedEntries.add(it)
   }
 }
 
 function newReplay(generation: string): Replay {
-  return { generation, state: new RegistryState(), offset: 0, hasSkipped: false }
+  return { generation, state: new RegistryState(), offset: 0 }
 }

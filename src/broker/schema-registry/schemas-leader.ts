@@ -1,7 +1,7 @@
 import { DiskError, type Ports } from '../../base/ports.ts'
 import { replyTo } from '../../base/reply-to.ts'
 import { sleep } from '../../base/time-slices.ts'
-import type { Millis } from '../../base/units.ts'
+import type { Millis, Offset } from '../../base/units.ts'
 import { CorruptLogError } from '../../log/outcomes.ts'
 import type { PartitionLog } from '../../log/partition-log.ts'
 import { runInSlices } from '../../log/run-in-slices.ts'
@@ -61,6 +61,12 @@ export class SchemasLeader {
       if (error instanceof DiskError && request.batch.length > 0) this.deps.onDiskError(partition, error)
       return outcome(ErrorCode.KAFKA_STORAGE_ERROR)
     }
+  }
+
+  /** 0 unless this broker is the leader. */
+  get logStartOffset(): Offset {
+    const partition = this.deps.hosted.byName(SCHEMAS_TOPIC, 0)
+    return partition?.isLeader === true ? partition.log.logStartOffset : 0
   }
 
   /** Changes whenever a reader that continues could end with another state than one that starts again. */

@@ -3,18 +3,21 @@ import { mirrorOf } from '../../metadata/mirrors.ts'
 import { schemaIdsOf } from '../../metadata/schema-ids.ts'
 import { PeerError } from '../../network/client/peer.ts'
 import { apis } from '../../protocol/apis.ts'
-import { ErrorCode, errorName } from '../../protocol/errors.ts'
+import { ErrorCode, errorName, isRetriable } from '../../protocol/errors.ts'
 import { SCHEMAS_TOPIC } from '../../protocol/internal-topics.ts'
 import { creatableTopic } from '../channels/auto-topics.ts'
 import { BrokerChannel } from '../channels/broker-channel.ts'
 import { type ControllerChannel, NoControllerError } from '../channels/controller-channel.ts'
 import type { BrokerContext } from '../context/broker-context.ts'
 import { readOnlyRefusal } from '../replicas/mirror-rules.ts'
+import { cleanupPolicyProblem } from './damage.ts'
 import { lostSchemasFindings } from './lost-schemas.ts'
 import { RestError } from './rest-error.ts'
 import { outcome, type SchemasLeader, type SyncRequest, type SyncResponse } from './schemas-leader.ts'
 
 export type TopicContext = Pick<BrokerContext, 'ports' | 'identity' | 'view' | 'links' | 'settings'>
+
+type Outcome = Pick<SyncResponse, 'errorCode' | 'errorMessage'>
 
 const commitTimeoutMs: Millis = 3_000
 const requestTimeoutMs: Millis = 5_000
@@ -42,20 +45,20 @@ export class SchemasTopic {
     // The controller may have lost the topic and the counter of ids.
     if (this.context.view.blockReason !== null)
       throw new RestError('unavailable', 'The metadata conflicts with the data of a broker. Run "odradek health".')
-    return this.context.view.image.topics.byName(SCHEMAS_TOPIC) !== undefined || (await this.reserve(0, false)).hasTopic
+    if (this.context.view.image.topics.byName(SCHEMAS_TOPIC) !== undefined) return true
+    try {
+      return (await this.reserve(0, false)).hasTopic
+    } catch (error) {
+      if (!this.hasOlderController()) throw error
+      return (await this.requestCreation({ validateOnly: true }))[0]?.errorCode === ErrorCode.TOPIC_ALREADY_EXISTS
+    }
   }
 
   async create(): Promise<void> {
     const [loss] = lostSchemasFindings(this.context.view)
-    const request = { topics: [creatableTopic(SCHEMAS_TOPIC, this.context.view.config)], timeoutMs: requestTimeoutMs }
-    const { topics } = await this.controller
-      .request(apis.createTopics, apis.createTopics.versionMax, request, {
-        timeoutMs: requestTimeoutMs,
-        errorOf: (it) => it.topics[0]?.errorCode ?? ErrorCode.NONE,
-      })
-      .catch(withoutController)
+    const topics = await this.requestCreation({ validateOnly: false })
     const failed = topics.find((it) => it.errorCode !== ErrorCode.NONE && it.errorCode !== ErrorCode.TOPIC_ALREADY_EXISTS)
-    if (failed !== undefined) throw new RestError('storeFailed', `Cannot create the topic ${SCHEMAS_TOPIC}: ${reasonOf(failed)}`)
+    if (failed !== undefined) throw failure(`Cannot create the topic ${SCHEMAS_TOPIC}`, failed)
     if (loss !== undefined && topics[0]?.errorCode === ErrorCode.NONE)
       this.context.ports.log.write(
         'error',
@@ -65,14 +68,13 @@ export class SchemasTopic {
   }
 
   requireWritable(): void {
-    const { view, settings } = this.context
+    const { view } = this.context
     if (view.image.topics.byName(SCHEMAS_TOPIC) === undefined) return
     const mirror = mirrorOf(view.image, SCHEMAS_TOPIC)
     const readOnly = mirror && readOnlyRefusal(SCHEMAS_TOPIC, mirror)
     if (readOnly !== null) throw new RestError('notPermitted', readOnly.message)
-    if (!settings.of(SCHEMAS_TOPIC).log.cleanupDelete) return
-    const command = `odradek topic alter ${SCHEMAS_TOPIC} --config cleanup.policy=compact`
-    throw new RestError('storeFailed', `Retention would delete the schemas in the topic ${SCHEMAS_TOPIC}. Run "${command}".`)
+    const problem = cleanupPolicyProblem(this.context)
+    if (problem !== null) throw new RestError('storeFailed', problem)
   }
 
   /** One attempt. A lost connection is returned as an error code. */
@@ -103,15 +105,48 @@ export class SchemasTopic {
   }
 
   private async reserve(highestId: number, needsNewId: boolean): Promise<{ readonly highestId: number; readonly hasTopic: boolean }> {
+    this.requireCurrentController()
     const response = await this.controller
       .request(apis.reserveSchemaId, 0, { highestId, needsNewId }, { timeoutMs: requestTimeoutMs, errorOf: (it) => it.errorCode })
-      .catch(withoutController)
-    if (response.errorCode !== ErrorCode.NONE) throw new RestError('storeFailed', `Cannot reserve a schema id: ${reasonOf(response)}`)
+      .catch((error: unknown) => {
+        // The versions may have become known during the request.
+        this.requireCurrentController()
+        return withoutController(error)
+      })
+    if (response.errorCode !== ErrorCode.NONE) throw failure('Cannot reserve a schema id', response)
     return response
+  }
+
+  private async requestCreation({ validateOnly }: { readonly validateOnly: boolean }): Promise<readonly Outcome[]> {
+    const request = { topics: [creatableTopic(SCHEMAS_TOPIC, this.context.view.config)], timeoutMs: requestTimeoutMs, validateOnly }
+    const { topics } = await this.controller
+      .request(apis.createTopics, apis.createTopics.versionMax, request, {
+        timeoutMs: requestTimeoutMs,
+        errorOf: (it) => it.topics[0]?.errorCode ?? ErrorCode.NONE,
+      })
+      .catch(withoutController)
+    return topics
+  }
+
+  private hasOlderController(): boolean {
+    const { versions } = this.controller
+    return versions !== null && versions.best(apis.reserveSchemaId) === undefined
+  }
+
+  private requireCurrentController(): void {
+    if (this.hasOlderController())
+      throw new RestError(
+        'unavailable',
+        'The active controller runs Kafka or a release without the registry, so no new schema can be stored. Try again after its upgrade.',
+      )
   }
 }
 
-export function reasonOf({ errorCode, errorMessage }: Pick<SyncResponse, 'errorCode' | 'errorMessage'>): string {
+function failure(summary: string, result: Outcome): RestError {
+  return new RestError(isRetriable(result.errorCode) ? 'unavailable' : 'storeFailed', `${summary}: ${reasonOf(result)}`)
+}
+
+export function reasonOf({ errorCode, errorMessage }: Outcome): string {
   return errorMessage ?? errorName(errorCode)
 }
 

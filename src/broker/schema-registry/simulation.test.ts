@@ -97,6 +97,7 @@ for (const quorum of ['kraft', 'zookeeper'] as const) {
     await loadRegistries(world)
     assert.deepEqual(await call('GET /subjects'), ['Kept'])
     assert.equal((await call('POST /subjects/New/versions', avro('New'))).id, 4)
+    for (const id of [1, 2, 3]) assert.deepEqual(world.node(id).incarnation?.broker.schemaRegistry?.findings(), [])
   })
 }
 

@@ -140,7 +140,8 @@ export async function importFrom(context: Context, { from, dryRun }: ImportFlags
     context.progress(text)
   }
   const result = await explained('import the schemas', () => importSchemas(source, target, { dryRun, onProgress }), { absent: '' })
-  const { imported, softDeleted, levels, failed, alreadyPresent } = result
+  const { imported, softDeleted, levels, failed, dropped, alreadyPresent } = result
+  for (const it of dropped) context.note(`Not imported from ${it.subject ?? 'the default configuration'}: ${it.item}.`)
   for (const it of failed) context.note(`Cannot import version ${it.version} of ${it.subject}: ${it.problem}.`)
   context.print(result, () => [
     `${dryRun ? 'Would import' : 'Imported'} ${counted(imported.length, 'version')}, ${counted(softDeleted.length, 'soft deletion')} and ${counted(levels.length, 'compatibility level')}. Already present: ${alreadyPresent}. Failed: ${failed.length}.`,

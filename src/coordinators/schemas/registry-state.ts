@@ -1,3 +1,4 @@
+import { type Dropped, droppedFrom } from './dropped.ts'
 import { derivedGuid } from './guid.ts'
 import {
   type CompatibilityLevel,
@@ -21,6 +22,8 @@ type VersionName = Pick<SchemaVersion, 'subject' | 'version'>
 /** The memory of a record's objects and index entries. */
 const recordOverheadBytes = 1024
 const referenceOverheadBytes = 256
+const droppedMax = 10_000
+const droppedKeyCharsMax = 1_200
 
 /** Finds versions by one of their properties. */
 class Index<Key> {
@@ -53,6 +56,8 @@ export class RegistryState {
   highestId = 0
   /** An estimate of the memory in use. */
   bytes = 0
+  /** By the record's key. A later record with that key replaces the entry. */
+  readonly dropped = new Map<string, Dropped>()
   private readonly indexes = {
     name: new Index((it) => [nameOf(it)]),
     subject: new Index((it) => [it.subject]),
@@ -67,13 +72,17 @@ export class RegistryState {
   /** The size of each live record: by `keyText`, and then by the stored key, which another registry may have spelled differently. */
   private readonly stored = new Map<string, Map<string, number>>()
 
-  /** Returns false, and changes nothing, if the record is not understood. */
-  replay(text: RecordText): boolean {
+  /** A record that is not understood changes only `dropped`. */
+  replay(text: RecordText): void {
     const record = parseRecord(text.key, text.value)
-    if (record === null) return false
+    this.setDropped(record === null ? text.key : keyText(record), droppedFrom(text.key, text.value, record))
+    if (record === null) return
     this.account(record, text)
     this.apply(record)
-    return true
+  }
+
+  setDropped(key: string, dropped: Dropped | null): void {
+    if (dropped === null || this.dropped.size < droppedMax) setOrDelete(this.dropped, key.slice(0, droppedKeyCharsMax), dropped)
   }
 
   /** A tombstone is written for every spelling of its key. Otherwise compaction would bring the deleted value back. */
@@ -116,6 +125,13 @@ export class RegistryState {
 
   referrersOf(name: VersionName): SchemaVersion[] {
     return this.indexes.reference.get(nameOf(name))
+  }
+
+  /** Confluent's registry lets the references of a soft-deleted version be removed, so those versions do not count. */
+  withMissingReferences(): SchemaVersion[] {
+    const missing = [...this.indexes.reference.entries].filter(([name]) => !this.indexes.name.entries.has(name))
+    // The version -1 stands for the latest.
+    return missing.filter(([name]) => !name.startsWith('-')).flatMap(([, referrers]) => [...referrers].filter((it) => !it.deleted))
   }
 
   ownConfig(subject: string | null): Config | undefined {
