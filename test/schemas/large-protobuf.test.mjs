@@ -28,7 +28,10 @@ function writeFiles() {
 test('the command line registers it, and reads and writes the same records as the client', async (t) => {
   const cluster = await startCluster({ brokers: 1, schemaRegistry: true, config: { 'num.partitions': 1 } })
   const client = await connect({ bootstrapServers: cluster.bootstrapServers })
-  t.after(() => client.close().finally(() => cluster.stop()))
+  t.after(async () => {
+    await client.close()
+    await cluster.stop()
+  })
   const cli = cliFor(cluster.bootstrapServers)
   await cli.ok(['schema', 'register', 'ads-value', writeFiles()])
 
@@ -38,6 +41,7 @@ test('the command line registers it, and reads and writes the same records as th
   assert.equal(await cli.ok('consume ads -e'), '{"c91":"VALUE_29"}\n{"c0":"VALUE_1"}\n')
   const values = []
   const consumer = client.consume({ topics: [ads] }, ({ value }) => void values.push(value))
-  await until('both records are read', () => values.length >= 2, { timeoutMs: 60_000 }).finally(consumer.close)
+  await until('both records are read', () => values.length >= 2, { timeoutMs: 60_000 })
+  await consumer.close()
   assert.deepEqual(values, [{ c91: 'VALUE_29' }, { c0: 'VALUE_1' }])
 })
