@@ -43,6 +43,8 @@ export interface SchemaCodec {
 export interface ValueCodec {
   decode(payload: Buffer, messageIndexes?: readonly number[]): unknown
   encode(value: unknown): EncodedPayload
+  /** Only for Protobuf. */
+  readonly hasMessageAt?: (messageIndexes: readonly number[]) => boolean
 }
 
 /** A schema, a payload or JSON input is invalid, or exceeds a limit. */

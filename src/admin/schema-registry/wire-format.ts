@@ -66,6 +66,20 @@ export function startsWithMessageIndexes(body: Buffer): boolean {
   return (body[0] ?? protobufTagMin) < protobufTagMin
 }
 
+/** Null if the body has no indexes. The count of four or more looks like a field's tag, so such a path must lead to a message. */
+export function maybeSplitMessageIndexes(
+  body: Buffer,
+  hasMessageAt: (indexes: readonly number[]) => boolean,
+): ReturnType<typeof splitMessageIndexes> | null {
+  if (startsWithMessageIndexes(body)) return splitMessageIndexes(body)
+  try {
+    const parts = splitMessageIndexes(body)
+    return hasMessageAt(parts.messageIndexes) ? parts : null
+  } catch {
+    return null
+  }
+}
+
 export function joinMessageIndexes(messageIndexes: readonly number[], payload: Buffer): Buffer {
   const varint = (value: number): number[] => (value < 0x80 ? [value] : [(value & 0x7f) | 0x80, ...varint(value >>> 7)])
   const path = messageIndexes.length === 1 && messageIndexes[0] === 0 ? [] : messageIndexes

@@ -3,13 +3,7 @@ import type { SchemaId } from '../../admin/records/decoded-record.ts'
 import { RegistryClient, type RegistryTransport } from '../../admin/schema-registry/registry-client.ts'
 import { RegistryError } from '../../admin/schema-registry/registry-error.ts'
 import { clusterTransport, urlTransport } from '../../admin/schema-registry/transports.ts'
-import {
-  framed,
-  frameIn,
-  joinMessageIndexes,
-  splitMessageIndexes,
-  startsWithMessageIndexes,
-} from '../../admin/schema-registry/wire-format.ts'
+import { framed, frameIn, joinMessageIndexes, maybeSplitMessageIndexes } from '../../admin/schema-registry/wire-format.ts'
 import { backoffMs } from '../../base/backoff.ts'
 import { OdradekError } from '../../base/odradek-error.ts'
 import type { SchemaRegistrySettings } from '../../config/schema-registry-settings.ts'
@@ -75,9 +69,8 @@ export class RegistryFormats implements Formats {
       compile(format, await this.retrying(retriedWhenReading, () => this.registry.schema(id)), ownSchema(format)),
     )
     return andThen(reader, (codec) => {
-      if (format.type !== 'PROTOBUF' || !startsWithMessageIndexes(body)) return codec.decode(body)
-      const { payload, messageIndexes } = splitMessageIndexes(body)
-      return codec.decode(payload, messageIndexes)
+      const indexed = codec.hasMessageAt && maybeSplitMessageIndexes(body, codec.hasMessageAt)
+      return indexed ? codec.decode(indexed.payload, indexed.messageIndexes) : codec.decode(body)
     })
   }
 

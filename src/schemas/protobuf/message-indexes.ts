@@ -33,6 +33,10 @@ export class MessageIndexes {
     this.byPath = grouped([...this.messages, ...list(withoutMapEntries), ...list(withMapEntries)], (it) => it.indexes.join())
   }
 
+  has(indexes: readonly number[]): boolean {
+    return this.byPath.has(indexes.join())
+  }
+
   /** Every message that a serializer can mean by the path. */
   namesAt(indexes: readonly number[]): string[] {
     const found = this.byPath.get(indexes.length === 0 ? '0' : indexes.join())

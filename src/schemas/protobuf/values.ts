@@ -28,6 +28,7 @@ export function protobufValues(source: SchemaSource, reader?: SchemaSource, mess
     return name
   }
   return {
+    hasMessageAt: (indexes) => messages.has(indexes),
     encode(value) {
       const { name, indexes } = messages.find(message)
       const type = typeNamed(name)
