@@ -30,6 +30,7 @@ import {
   nodeSerializersComplete,
   oldPythonRequirements,
   onPath,
+  protobufSerdeClassPath,
   python,
   python22Requirements,
   saramaBinary,
@@ -103,6 +104,7 @@ if (missingTool('buildah') === undefined) await step('a minimal Debian, the base
 if (!process.argv.includes('--download')) {
   await step('Java programs of test/rig/java', () => javaClassPath())
   await step('Kafka Streams application of test/rig/java/streams', () => streamsClassPath())
+  await step('Protobuf serializer of test/rig/java/protobuf', () => protobufSerdeClassPath())
   await step("class data sharing archive of Kafka's jars", async () => {
     if (existsSync(classArchive)) return
     // The cluster harness loads the compiled project.

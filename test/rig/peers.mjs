@@ -273,6 +273,15 @@ export function apicurioSerdesClassPath() {
   return [jars, buildOnce('apicurio', sources, (out) => javac(out, jars, sources))].join(delimiter)
 }
 
+/** The class path of test/rig/java/protobuf. Apicurio Registry includes its libraries: Square's Wire, protobuf-java and Gson. */
+export function protobufSerdeClassPath() {
+  const jars = filesBelow(join(apicurioDirectory, 'lib'), '.jar')
+    .filter((it) => /\/(com\.squareup\.|com\.google\.(protobuf|guava|code\.gson)\.|org\.jetbrains\.kotlin\.)[^/]*$/.test(it))
+    .join(delimiter)
+  const sources = filesBelow(join(javaDirectory, 'protobuf'), '.java')
+  return [jars, buildOnce('protobuf', sources, (out) => javac(out, jars, sources))].join(delimiter)
+}
+
 /** The class path of a Kafka 3.9 server. Its jars have no logging backend, so it uses the baseline's. */
 export function kafka39ClassPath() {
   const logging = readdirSync(jarsDirectory()).filter((name) => /^log4j-(api|core|slf4j-impl)-/.test(name))

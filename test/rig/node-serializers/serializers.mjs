@@ -1,5 +1,7 @@
 // The Node serializers with default settings, driven by ../command-process.mjs. Usage: serializers.mjs confluent|kafkajs REGISTRY_URL
 // `encode` registers a schema and its reference, and returns a value's bytes in hex. `decode` fetches them again, and returns the value.
+// Confluent's library also takes Protobuf descriptors with `load`. `writeMessage` then encodes ProtoJSON as one of their messages, with the
+// subject's latest version unless it `registers` its own. `readMessage` returns the name that a record's indexes select, and the ProtoJSON.
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
@@ -11,12 +13,24 @@ const referencesTo = ({ name }) => [{ name, subject: name, version: 1 }]
 
 function confluent() {
   const serde = require('@confluentinc/schemaregistry')
-  const { create, createFileRegistry, fromJson } = require('@bufbuild/protobuf')
+  const { create, createFileRegistry, fromBinary, fromJson, toJson } = require('@bufbuild/protobuf')
   const { FileDescriptorSetSchema } = require('@bufbuild/protobuf/wkt')
   const registry = new serde.SchemaRegistryClient({ baseURLs: [url] })
   const prefixes = { AVRO: 'Avro', JSON: 'Json', PROTOBUF: 'Protobuf' }
   const open = (type, role, config) => new serde[prefixes[type] + role](registry, serde.SerdeType.VALUE, config)
+  let loaded
   return {
+    load({ descriptors }) {
+      loaded = createFileRegistry(fromBinary(FileDescriptorSetSchema, Buffer.from(descriptors, 'base64')))
+    },
+    writeMessage({ topic, message, value, registers }) {
+      const serializer = open('PROTOBUF', 'Serializer', { registry: loaded, autoRegisterSchemas: registers, useLatestVersion: !registers })
+      return serializer.serialize(topic, fromJson(loaded.getMessage(message), value))
+    },
+    async readMessage({ topic }, bytes) {
+      const message = await open('PROTOBUF', 'Deserializer', {}).deserialize(topic, bytes)
+      return { message: message.$typeName, value: toJson(loaded.getMessage(message.$typeName), message) }
+    },
     async encode({ type, topic, schema, reference, descriptors, value }) {
       if (type === 'PROTOBUF') {
         const order = createFileRegistry(fromJson(FileDescriptorSetSchema, { file: descriptors })).getMessage(`${topic}.Order`)
@@ -53,11 +67,8 @@ const print = (message) => process.stdout.write(`${JSON.stringify(message, (key,
 for await (const line of createInterface({ input: process.stdin })) {
   const command = JSON.parse(line)
   try {
-    const ok =
-      command.do === 'encode'
-        ? (await client.encode(command)).toString('hex')
-        : await client.decode(command, Buffer.from(command.hex, 'hex'))
-    print({ id: command.id, ok })
+    const result = await client[command.do](command, Buffer.from(command.hex ?? '', 'hex'))
+    print({ id: command.id, ok: Buffer.isBuffer(result) ? result.toString('hex') : result })
   } catch (error) {
     print({ id: command.id, error: `${library} failed to ${command.do} ${command.topic}: ${error.stack}` })
   }

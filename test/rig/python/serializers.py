@@ -1,7 +1,9 @@
 """Confluent's serializers with default settings, driven by test/rig/command-process.mjs. Usage: serializers.py REGISTRY_URL SCRATCH_DIRECTORY
 
-The commands are those of test/rig/node-serializers/serializers.mjs.
+The commands are those of test/rig/node-serializers/serializers.mjs. In place of `load`, `compile` runs protoc and returns the descriptors.
+`writeMessage` always registers its own schema.
 """
+import base64
 import json
 import os
 import sys
@@ -14,7 +16,8 @@ from confluent_kafka.schema_registry.avro import AvroDeserializer, AvroSerialize
 from confluent_kafka.schema_registry.json_schema import JSONDeserializer, JSONSerializer
 from confluent_kafka.schema_registry.protobuf import ProtobufDeserializer, ProtobufSerializer
 from confluent_kafka.serialization import MessageField, SerializationContext
-from google.protobuf.json_format import MessageToDict
+from google.protobuf import descriptor_pool, message_factory
+from google.protobuf.json_format import MessageToDict, ParseDict
 from grpc_tools import protoc
 
 url, directory = sys.argv[1:]
@@ -52,10 +55,36 @@ def decode(case, context):
     return deserialize(payload, context)
 
 
+def compile_files(case, _context):
+    assert protoc.main(["protoc", f"-I{case['directory']}", "--python_out=.", "--descriptor_set_out=files.bin", *case["files"]]) == 0
+    sys.path_importer_cache.clear()
+    for name in case["files"]:
+        import_module(name.replace(".proto", "_pb2"))
+    return base64.b64encode(Path("files.bin").read_bytes()).decode()
+
+
+def compiled_class(case):
+    return message_factory.GetMessageClass(descriptor_pool.Default().FindMessageTypeByName(case["message"]))
+
+
+def write_message(case, context):
+    message = compiled_class(case)
+    return ProtobufSerializer(message, registry)(ParseDict(case["value"], message()), context).hex()
+
+
+def read_message(case, context):
+    # The deserializer returns the class that it was given. Only the subject name strategy sees the type that the indexes name.
+    names = []
+    config = {"subject.name.strategy": lambda _context, name: names.append(name)}
+    message = ProtobufDeserializer(compiled_class(case), config, registry)(bytes.fromhex(case["hex"]), context)
+    return {"message": names[-1], "value": MessageToDict(message)}
+
+
+handlers = {"encode": encode, "decode": decode, "compile": compile_files, "writeMessage": write_message, "readMessage": read_message}
 for line in sys.stdin:
     command = json.loads(line)
     try:
-        result = {"ok": {"encode": encode, "decode": decode}[command["do"]](command, SerializationContext(command["topic"], MessageField.VALUE))}
+        result = {"ok": handlers[command["do"]](command, SerializationContext(command.get("topic"), MessageField.VALUE))}
     except Exception:
         result = {"error": traceback.format_exc()}
     print(json.dumps({"id": command["id"], **result}), flush=True)

@@ -1,14 +1,23 @@
 // @tier integration
-// @seconds 15
+// @seconds 20
 // Unmodified serializers use the one registry URL of `odradek dev` while each node is killed.
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { DevProcess, freeDevPort } from '../../cli/dev-process.mjs'
 import { CommandProcess } from '../../rig/command-process.mjs'
-import { nodeClientProgram, python, root, schemaPythonRequirements, without } from '../../rig/peers.mjs'
+import {
+  nodeClientProgram,
+  protobufSerdeClassPath,
+  python,
+  root,
+  schemaPythonRequirements,
+  shortLivedJvm,
+  without,
+} from '../../rig/peers.mjs'
 import { temporaryDirectory, until } from '../../rig/processes.mjs'
 import { ask } from '../../rig/wire.mjs'
+import { exchangeMessages } from './message-indexes.mjs'
 
 const value = { price: { cents: 250 } }
 
@@ -71,6 +80,13 @@ test(
       kafkajs: new CommandProcess(nodeClientProgram(program, 'kafkajs', url)),
     }
     t.after(() => Promise.all(Object.values(clients).map((it) => it.kill())))
+
+    await t.test('nested Protobuf messages keep their type between libraries', { skip: without('java', 'schemaRegistry') }, async (t) => {
+      const java = new CommandProcess(['java', ...shortLivedJvm, '-cp', protobufSerdeClassPath(), 'odradek.protobuf.Serde', url])
+      t.after(() => java.kill())
+      const peers = { python: clients.python, node: clients.confluent, java }
+      t.diagnostic(`${await exchangeMessages({ url, bootstrapServers: `127.0.0.1:${port}`, peers })} records were read`)
+    })
 
     const records = []
     const write = async (writer, round) => {
