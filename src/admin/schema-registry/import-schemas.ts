@@ -113,8 +113,9 @@ export async function importSchemas(
   return result
 }
 
+/** Registries refuse an unsupported route with various statuses. An outage also fails the requests for configurations. */
 function nullIfUnsupported(error: unknown): null {
-  if (error instanceof RegistryError && error.kind !== 'unavailable') return null
+  if (error instanceof RegistryError) return null
   throw error
 }
 

@@ -125,6 +125,7 @@ test('a replica of _schemas that missed a tombstone starts over, and does not br
   await world.until(() => world.leaderOf('_schemas', 0) === 3, 10_000)
   await loadRegistries(world)
   for (let node = 0; node < 3; node += 1) assert.deepEqual(await call('GET /subjects?deleted=true'), ['Kept'])
+  assert.deepEqual(world.node(3).incarnation?.broker.schemaRegistry?.findings(), [])
 })
 
 test('a deletion whose response is lost removes one version', async () => {
