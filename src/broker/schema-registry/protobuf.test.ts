@@ -3,7 +3,7 @@
 // Which Protobuf version a serializer gets, given how it counts map entries.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { toBinary } from '@bufbuild/protobuf'
+import { fromBinary, toBinary } from '@bufbuild/protobuf'
 import { FileDescriptorProtoSchema } from '@bufbuild/protobuf/wkt'
 import { parseProtoText } from '../../schemas/protobuf/proto-text.ts'
 import { inlineAnalyzer } from '../../sim/schema-analyzer.ts'
@@ -12,6 +12,40 @@ import { startRegistry } from './fixture.test.ts'
 const schema = 'syntax = "proto3";\n\nmessage M {\n  map<string, bool> a = 1;\n  message N {}\n}\n'
 const text = { schemaType: 'PROTOBUF', schema }
 const descriptor = { ...text, schema: Buffer.from(toBinary(FileDescriptorProtoSchema, parseProtoText(schema))).toString('base64') }
+const declared = {
+  ...text,
+  schema: `syntax = "proto3"; message M { repeated .M.AEntry a = 1;
+    message AEntry { option map_entry = true; string key = 1; bool value = 2; } message N {} }`,
+}
+
+function nestedNames({ schema }: { schema: string }): string | undefined {
+  const [message] = fromBinary(FileDescriptorProtoSchema, Buffer.from(schema, 'base64')).messageType
+  return message?.nestedType.map((it) => it.name).join()
+}
+
+test('Java with normalization gets a version that does not count its declared entries', async () => {
+  const { call } = await startRegistry(1)
+  const counting = await call('POST /subjects/s/versions', descriptor)
+  const { id } = await call('POST /subjects/s/versions?normalize=true', declared)
+  assert.notEqual(id, counting.id)
+  assert.equal(nestedNames(await call(`GET /schemas/ids/${id}?format=serialized`)), 'N,AEntry')
+  assert.equal((await call('POST /subjects/s?normalize=true', declared)).id, id)
+})
+
+test('an import keeps the message indexes of the source registry, and its serializers find their schemas', async () => {
+  const { world, call } = await startRegistry(1)
+  await call('PUT /mode', { mode: 'IMPORT' })
+  await call('POST /subjects/released/versions', { ...text, id: 1 })
+  await call('POST /subjects/confluent/versions', { ...text, schema: schema.replace('  message N', '\n  message N'), id: 2 })
+  await call('POST /subjects/node/versions', { ...declared, id: 3 })
+  assert.equal(nestedNames(await call('GET /schemas/ids/1?format=serialized')), 'AEntry,N')
+  assert.equal(nestedNames(await call('GET /schemas/ids/2?format=serialized')), 'N,AEntry')
+  assert.equal((await call('POST /subjects/released', descriptor)).id, 1)
+
+  const registry = world.node(1).incarnation?.broker.schemaRegistry ?? assert.fail('the node is down')
+  const request = { method: 'POST', path: '/subjects/node', body: JSON.stringify(descriptor), user: null, may: () => true }
+  assert.equal(JSON.parse((await world.run(registry.handle({ ...request, clientVersion: 'javascript/1.6.0' }))).body).id, 3)
+})
 
 test('serializers that count map entries differently get different versions', async () => {
   const { world, call, codeOf } = await startRegistry(1)

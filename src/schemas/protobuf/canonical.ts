@@ -17,7 +17,8 @@ const fileName = 'default'
 export function canonicalProto(source: SchemaSource, normalize: boolean, validate = true): { text: string; identity: string } {
   const linked = linkWithOptions(source)
   const containers = allContainers(linked.file)
-  if (source.skipsMapEntries && isDescriptor(source.schema))
+  // Java submits a text with declared entries, and does not count them if it normalizes.
+  if (isDescriptor(source.schema) ? source.skipsMapEntries : normalize)
     for (const it of containers.flatMap(messagesOf)) if (it.options?.mapEntry) inlineMessages.add(it)
   // Java's normalization puts negative values first.
   if (normalize) putZeroFirst(linked.file)
@@ -36,7 +37,7 @@ export function serializedProto(source: SchemaSource): string {
   const linked = linkWithOptions(source)
   const { file } = linked
   const containers = allContainers(file)
-  // Only release 0.4.0 stored such a text without the comment. It may stand for a descriptor, so it keeps the order of protoc.
+  // Without the comment, such a text stands for a normalized descriptor or is from release 0.4.0, so it keeps the order of protoc.
   const keepsOrder = !containers.some(hasUncountedMap) || printProto(linked, false) === source.schema
   if (!keepsOrder) for (const it of containers) if ('nestedType' in it) it.nestedType = declaredFirst(it.nestedType)
   // Protobuf's C++ library refuses options that it cannot resolve, faulty imports, and an open enum that does not start with 0.

@@ -156,7 +156,8 @@ export async function findSame(
     for (const version of group) {
       if ((await identityOf(call, state, version, normalize)) !== identity) continue
       // Normalization hides that the stored text counts map entries. Records of a writer that does not would be misread.
-      const skipsMapEntries = call.skipsMapEntries || /\bmap\s*</.test(submittedText)
+      // Java is such a writer with any text, if it asks for the normalization itself.
+      const skipsMapEntries = call.skipsMapEntries || (hasFlag(call, 'normalize') ? /[;{]/ : /\bmap\s*</).test(submittedText)
       if (!normalize || !skipsMapEntries || !(await countsMapEntries(call, state, version))) return version
     }
   }
@@ -180,7 +181,10 @@ async function countsMapEntries({ analyzer }: Call, state: RegistryState, versio
   return (await analyzer.canonicalForm(sourceOf(state, version), false, true)).text.includes('option map_entry = true;')
 }
 
-/** Release 0.4.0 stored a Protobuf descriptor with `map<K, V>`. A serializer that cannot add a version must still find that one. */
+/**
+ * Release 0.4.0 stored every Protobuf descriptor with `map<K, V>`, and Confluent's registry declares the entries even for Node's serializer.
+ * A serializer that cannot add a version must still find that one.
+ */
 export async function findFormerDescriptor(
   call: Call,
   state: RegistryState,
@@ -188,11 +192,12 @@ export async function findFormerDescriptor(
   submitted: SchemaContent,
   versions: readonly SchemaVersion[],
 ): Promise<SchemaVersion | undefined> {
-  const former = versions.filter(
-    (it) => it.schemaType === 'PROTOBUF' && it.schema.includes('map<') && !it.schema.endsWith(uncountedMapsComment),
-  )
+  const hasOtherForm = (text: string): boolean =>
+    call.skipsMapEntries ? text.includes('map_entry') : text.includes('map<') && !text.endsWith(uncountedMapsComment)
+  const former = versions.filter((it) => it.schemaType === 'PROTOBUF' && hasOtherForm(it.schema))
   if (former.length === 0) return undefined
-  return findSame(call, state, await candidateOf({ ...call, skipsMapEntries: true }, state, subject, submitted), former)
+  const candidate = await candidateOf({ ...call, skipsMapEntries: !call.skipsMapEntries }, state, subject, submitted)
+  return findSame({ ...call, skipsMapEntries: false }, state, candidate, former)
 }
 
 /** The versions of all subjects that have the candidate's schema and references, with any data contract. Those with its text come first. */

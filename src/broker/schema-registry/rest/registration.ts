@@ -9,6 +9,7 @@ import {
   versionJson,
 } from '../../../coordinators/schemas/records.ts'
 import type { RegistryState } from '../../../coordinators/schemas/registry-state.ts'
+import { uncountedMapsComment } from '../../../schemas/codec.ts'
 import { RestError } from '../rest-error.ts'
 import { type Call, live, parseBody, requireChangeable, requireValidSubject } from './call.ts'
 import {
@@ -156,7 +157,9 @@ async function imported(call: Call, state: RegistryState, request: Request, cand
   const [guidHolder] = state.withId(guid)
   if (guidHolder !== undefined && (await findSame(call, state, candidate, [guidHolder])) === undefined)
     throw new RestError('notPermitted', `Another schema has the GUID ${guid}, and cannot be overwritten.`)
-  return { ...(twin ?? { ...candidate.content, id, guid }), subject, version, deleted: false }
+  // A text in our own layout without the comment may stand for a descriptor. The comment would change its message indexes.
+  const schema = candidate.content.schema === request.schema + uncountedMapsComment ? request.schema : candidate.content.schema
+  return { ...(twin ?? { ...candidate.content, schema, id, guid }), subject, version, deleted: false }
 }
 
 function nextVersion(state: RegistryState, subject: string): number {
