@@ -113,9 +113,9 @@ export async function importSchemas(
   return result
 }
 
-/** Registries refuse an unsupported route with various statuses. An outage also fails the requests for configurations. */
+/** Registries refuse an unsupported route with various statuses. An outage must fail the import, because it would hide a mode. */
 function nullIfUnsupported(error: unknown): null {
-  if (error instanceof RegistryError) return null
+  if (error instanceof RegistryError && error.kind !== 'unavailable') return null
   throw error
 }
 

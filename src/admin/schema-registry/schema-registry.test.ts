@@ -202,3 +202,10 @@ test('transient failures are retried three times, after the delay that the serve
   assert.equal(await countAfter(2_000, 2_000, 2_000, 2_000), 8)
   await failed
 })
+
+test('a route that the registry does not implement is not an outage', async (t) => {
+  const { registry, statuses } = setUp(t, () => ({ schema: '"int"' }))
+  statuses.push(501)
+  await assert.rejects(registry.client.setting('mode', null), { kind: 'unusable' })
+  assert.equal((await registry.client.schema(1)).schema, '"int"')
+})

@@ -14,6 +14,7 @@ export type RegistryPorts = Pick<Ports, 'clock' | 'entropy'> & { readonly http: 
 
 /** The statuses that Confluent's clients retry. */
 const transientStatuses = new Set([408, 429, 500, 502, 503, 504])
+const notImplemented = 501
 /** A server that refuses connections or times out is not retried, because that would delay every reader during an outage. */
 const transientCodes = new Set(['ECONNRESET', 'EPIPE', 'EAI_AGAIN'])
 const retryDelaysMs: readonly Millis[] = [200, 600, 1_800]
@@ -69,7 +70,9 @@ export function urlTransport(
       })
       if (response.status === 401) tokens?.onRejected()
       const isTransient = transientStatuses.has(response.status)
-      return isTransient || response.status > 500 ? { reason: `HTTP status ${response.status}`, isTransient, response } : response
+      // A registry that does not implement one route, such as /mode, still serves the others.
+      const isOutage = response.status > 500 && response.status !== notImplemented
+      return isTransient || isOutage ? { reason: `HTTP status ${response.status}`, isTransient, response } : response
     } catch (error) {
       if (error instanceof LoginError) return { reason: error.message, isTransient: false }
       if (!(error instanceof NetworkError)) throw error
