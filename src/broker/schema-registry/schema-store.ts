@@ -197,7 +197,7 @@ export class SchemaStore {
           `The topic ${SCHEMAS_TOPIC} has more than the ${inMebibytes(2 * this.bytesMax)} that this broker loads.`,
         )
       const texts = header.isControl ? [] : this.textsIn(bytes, at, header.baseOffset)
-      for (const text of texts) latest.state.replay(text)
+      for (const text of texts) latest.state.replay(text, header.baseOffset)
       this.attempts.find((it) => it.offset === header.baseOffset && JSON.stringify(it.texts) === JSON.stringify(texts))?.onStored()
       latest.offset = header.lastOffset + 1
     })
@@ -209,7 +209,7 @@ export class SchemaStore {
       return decodeRecords(bytes, at, decompressedBytesMax).map((it) => ({ key: String(it.key), value: it.value?.toString() ?? null }))
     } catch (error) {
       const owner = `the batch at offset ${baseOffset}`
-      this.latest.state.setDropped(owner, { owner, reason: messageOf(error), isWholeRecord: true })
+      this.latest.state.setDropped(owner, { owner, reason: messageOf(error), isWholeRecord: true }, baseOffset)
       return []
     }
   }
@@ -220,7 +220,8 @@ export class SchemaStore {
     for (const [owner, ofOwner] of grouped(entries, (it) => it.owner)) {
       const reasons = truncated(ofOwner.map((it) => it.reason).join('; '), droppedCharsMax)
       const message = printable(`The schema registry skips data of ${owner} in ${SCHEMAS_TOPIC}: ${reasons}.`)
-      if (this.loggedMessages.get(message) === undefined) this.ports.log.write('warn', 'schema-record-skipped', message)
+      const offset = ofOwner.reduce((first, it) => Math.min(first, it.offset), Infinity)
+      if (this.loggedMessages.get(message) === undefined) this.ports.log.write('warn', 'schema-record-skipped', message, { offset })
       this.loggedMessages.set(message, true, message.length)
     }
     for (const it of entries) this.loggedEntries.add(it)

@@ -1,3 +1,4 @@
+import type { Offset } from '../../base/units.ts'
 import { type Dropped, droppedFrom } from './dropped.ts'
 import { derivedGuid } from './guid.ts'
 import {
@@ -57,7 +58,7 @@ export class RegistryState {
   /** An estimate of the memory in use. */
   bytes = 0
   /** By the record's key. A later record with that key replaces the entry. */
-  readonly dropped = new Map<string, Dropped>()
+  readonly dropped = new Map<string, Dropped & { readonly offset: Offset }>()
   private readonly indexes = {
     name: new Index((it) => [nameOf(it)]),
     subject: new Index((it) => [it.subject]),
@@ -72,17 +73,20 @@ export class RegistryState {
   /** The size of each live record: by `keyText`, and then by the stored key, which another registry may have spelled differently. */
   private readonly stored = new Map<string, Map<string, number>>()
 
-  /** A record that is not understood changes only `dropped`. */
-  replay(text: RecordText): void {
+  /** A record that is not understood changes only `dropped`. `offset` is the base offset of its batch. */
+  replay(text: RecordText, offset: Offset = 0): void {
     const record = parseRecord(text.key, text.value)
-    this.setDropped(record === null ? text.key : keyText(record), droppedFrom(text.key, text.value, record))
+    // A malformed value is listed under its stored key, which another registry may have spelled differently.
+    this.setDropped(text.key, null, offset)
+    this.setDropped(record === null ? text.key : keyText(record), droppedFrom(text.key, text.value, record), offset)
     if (record === null) return
     this.account(record, text)
     this.apply(record)
   }
 
-  setDropped(key: string, dropped: Dropped | null): void {
-    if (dropped === null || this.dropped.size < droppedMax) setOrDelete(this.dropped, key.slice(0, droppedKeyCharsMax), dropped)
+  setDropped(key: string, dropped: Dropped | null, offset: Offset): void {
+    if (dropped === null || this.dropped.size < droppedMax)
+      setOrDelete(this.dropped, key.slice(0, droppedKeyCharsMax), dropped && { ...dropped, offset })
   }
 
   /** A tombstone is written for every spelling of its key. Otherwise compaction would bring the deleted value back. */
