@@ -1,4 +1,4 @@
-// @tier full
+// @tier integration
 // A schema of the size of a Google Ads file, which has 183 direct and indirect imports.
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
