@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Prng } from '../../base/prng.ts'
 import { drawBrokerSettings, drawLosslessTopicSettings } from './boundary-settings.ts'
+import { drawShare, shareTopicSettings } from './share/options.ts'
 
 test('the settings of checked topics put no low limit on the size of a record', () => {
   const seeds = Array.from({ length: 50 }, (_unused, seed) => seed + 1)
@@ -10,4 +11,14 @@ test('the settings of checked topics put no low limit on the size of a record', 
     .filter(([name]) => /message\.(max\.)?bytes$/.test(name))
   assert.ok(limits.length > 0)
   for (const [name, value] of limits) assert.ok(Number(value) >= 1024 * 1024, `${name}=${value}`)
+})
+
+test('a topic gets boundary values for the settings of the share workload only in runs without a share group', () => {
+  const prng = new Prng(1)
+  const namesIn = (hasShareGroup: boolean): Set<string> =>
+    new Set(Array.from({ length: 100 }, () => Object.keys(drawLosslessTopicSettings(prng, { hasShareGroup }))).flat())
+  const [withGroup, withoutGroup] = [namesIn(true), namesIn(false)]
+  const fixed = Object.keys(shareTopicSettings({ ...drawShare(1), deliveryDelayMs: 1, finishedRetentionMs: 1 }))
+  assert.ok(fixed.length > 0)
+  for (const name of fixed) assert.deepEqual([withGroup.has(name), withoutGroup.has(name)], [false, true], name)
 })

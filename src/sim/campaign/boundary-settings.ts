@@ -10,6 +10,8 @@ type Settings = Record<string, string>
 const fixedByCampaign = /^(cleanup\.policy|min\.insync\.replicas|unclean\.leader\.election\.enable|flush\.messages)$/
 /** Low values of these delete or reject records, which the checkers would report as lost data or as a stall. */
 const limitsRecords = /^(retention\.|max\.(decompressed\.)?message\.bytes|message\.timestamp\.(before|after))/
+/** The share workload sets these, and its checkers rely on its values. A delivery delay of 2^31 ms would look like a stall. */
+const fixedByShareWorkload = /^odradek\.share\./
 const generousLimit = 2 ** 31 - 1
 /** Broker settings that change only when and how background work runs. */
 const backgroundWork = /^(log\.cleaner\.(backoff|threads|dedupe|io)|.*\.check\.interval\.ms$|offsets\.load\.buffer\.size)/
@@ -36,11 +38,12 @@ export function drawAnyTopicSettings(prng: Prng): Settings {
 }
 
 /** Boundary values under which a topic still accepts and keeps every record. */
-export function drawLosslessTopicSettings(prng: Prng): Settings {
-  return draw(prng, topicConfigs.values(), (name, value) => {
+export function drawLosslessTopicSettings(prng: Prng, { hasShareGroup = false } = {}): Settings {
+  const settings = draw(prng, topicConfigs.values(), (name, value) => {
     if (fixedByCampaign.test(name)) return false
     return !limitsRecords.test(name) || value === '-1' || Number(value) >= generousLimit
   })
+  return Object.fromEntries(Object.entries(settings).filter(([name]) => !(hasShareGroup && fixedByShareWorkload.test(name))))
 }
 
 /** Topic defaults, which also apply to the compacted offsets topic, and the settings of background work. */

@@ -189,7 +189,8 @@ export class CampaignRun {
   async run(): Promise<RunReport> {
     const { world, options } = this
     await world.startAll(20_000)
-    const settings = options.hasBoundarySettings ? drawLosslessTopicSettings(new Prng(options.seed + 17_000_023)) : {}
+    const hasShareGroup = options.share !== null
+    const settings = options.hasBoundarySettings ? drawLosslessTopicSettings(new Prng(options.seed + 17_000_023), { hasShareGroup }) : {}
     this.eventLog.record(
       'campaign',
       `broker settings ${JSON.stringify(boundaryPropertiesOf(options))}, topic settings ${JSON.stringify(settings)}`,

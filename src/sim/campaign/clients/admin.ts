@@ -6,6 +6,7 @@ import { type Api, apis } from '../../../protocol/apis.ts'
 import { errorName } from '../../../protocol/errors.ts'
 import type { Draft, Message, Schema } from '../../../protocol/schema.ts'
 import { drawAnyTopicSettings, drawLosslessTopicSettings } from '../boundary-settings.ts'
+import type { CampaignOptions } from '../options.ts'
 import { type CampaignClient, type ClientContext, sleep, prngFor } from './client.ts'
 
 const requestTimeoutMs: Millis = 3_000
@@ -22,15 +23,17 @@ export class Admin implements CampaignClient {
   private readonly prng: Prng
   private readonly replicas: number
   private readonly hasBoundarySettings: boolean
+  private readonly hasShareGroup: boolean
   private readonly topics = new Map<string, number>()
   private isStopped = false
   private created = 0
 
-  constructor(context: ClientContext, replicas: number, hasBoundarySettings: boolean) {
+  constructor(context: ClientContext, { replicationFactor, hasBoundarySettings, share }: CampaignOptions) {
     this.context = context
     this.prng = prngFor(context.seed, this.name)
-    this.replicas = replicas
+    this.replicas = replicationFactor
     this.hasBoundarySettings = hasBoundarySettings
+    this.hasShareGroup = share !== null
   }
 
   async run(): Promise<void> {
@@ -87,7 +90,7 @@ export class Admin implements CampaignClient {
   private async changeConfig(): Promise<void> {
     const settings = {
       'max.message.bytes': String(this.prng.between(1, 9) * 1_000_000),
-      ...(this.hasBoundarySettings ? drawLosslessTopicSettings(this.prng) : {}),
+      ...(this.hasBoundarySettings ? drawLosslessTopicSettings(this.prng, { hasShareGroup: this.hasShareGroup }) : {}),
     }
     const configs = Object.entries(settings).map(([name, value]) => ({ name, configOperation: setOperation, value }))
     const body = { resources: [{ resourceType: topicConfig, resourceName: this.context.topic, configs }], validateOnly: false }

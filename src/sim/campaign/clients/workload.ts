@@ -34,7 +34,7 @@ export class Workload {
       (name) => new GroupMember(`consumer ${name}`, 'consumers', consumerHeartbeatMs, context, (host) => new ConsumerMembership(host)),
     )
     this.members = [...classic, ...consumers]
-    const admins = options.hasAdmin ? [new Admin(context, options.replicationFactor, options.hasBoundarySettings)] : []
+    const admins = options.hasAdmin ? [new Admin(context, options)] : []
     this.all = [...this.producers, ...readers, ...this.members, ...admins]
   }
 
