@@ -2,8 +2,10 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createAcls } from '../../admin/acls.ts'
 import { sleep } from '../../base/time-slices.ts'
+import { CoordinatorPersister } from '../../broker/share/coordinator-persister.ts'
 import { alterConfigs } from '../../network/client/configs.ts'
 import { apis } from '../../protocol/apis.ts'
+import { ErrorCode } from '../../protocol/errors.ts'
 import { queueFeaturesField } from '../../protocol/share-returns.ts'
 import { ClusterWorld } from '../../sim/cluster-world.ts'
 import { openClient } from '../client.ts'
@@ -191,6 +193,44 @@ test('close finishes the running job, and returns the others without using an at
     second.started.map((it) => it.attempt),
     [1, 1],
   )
+})
+
+test('a job without a slot goes back also if the end of its wait is rounded down', async (t) => {
+  const { world, send, work, until } = await start(1)
+  await send(numbers(100))
+  // Times from 4096 on are too coarse for this fraction, so (time + 500) - 500 is less than time.
+  await world.clock.advance(3_700 - world.clock.mono())
+  const mono = world.clock.mono.bind(world.clock)
+  t.mock.method(world.clock, 'mono', () => Math.floor(mono()) + 2 ** -41)
+  const worker = await work({}, ({ offset }) => (offset < 20 ? undefined : new Promise(() => {})))
+  await until(() => worker.settled('returned').length > 0, 2_000)
+})
+
+test('a confirmed job does not run again if the coordinator repeats the initialization of its partition', async (t) => {
+  const { world, send, work, until } = await start(1)
+  await send(['0'])
+  // The state is stored, but the group coordinator does not learn that.
+  const initialize: (...args: Parameters<CoordinatorPersister['initialize']>) => Promise<unknown> = Reflect.get(
+    CoordinatorPersister.prototype,
+    'initialize',
+  )
+  const lost = t.mock.method(
+    CoordinatorPersister.prototype,
+    'initialize',
+    async function (this: CoordinatorPersister, ...args: Parameters<typeof initialize>) {
+      await initialize.apply(this, args)
+      await sleep(world.clock, 500)
+      return { errorCode: ErrorCode.COORDINATOR_NOT_AVAILABLE, errorMessage: null }
+    },
+  )
+  const worker = await work({})
+  await until(() => lost.mock.callCount() > 0)
+  lost.mock.restore()
+  await world.clock.advance(7_000)
+  await send(['1'])
+  await until(() => worker.values().includes('1'))
+  await world.clock.advance(1_000)
+  assert.deepEqual(worker.values(), ['0', '1'])
 })
 
 test('a worker with quick handlers takes no job in advance behind a retried one', async () => {

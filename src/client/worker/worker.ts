@@ -15,6 +15,7 @@ import type { HandlerScope } from '../handler-scope.ts'
 import { type AnyRecord, isPromise, type MaybePromise } from '../values.ts'
 import { GroupStart } from './group-start.ts'
 import { type HeldJob, RunningJob } from './held-job.ts'
+import { InitializedPartitions } from './initialized-partitions.ts'
 import { RejectJob } from './reject-job.ts'
 import { placeOf, type SessionHooks, ShareSession } from './share-session.ts'
 
@@ -35,7 +36,8 @@ export interface WorkerOptions {
 interface Entry {
   readonly job: HeldJob
   readonly session: ShareSession
-  readonly receivedAt: Millis
+  /** The end of its wait for a slot. The timer and the check use this one value, because a second calculation may round differently. */
+  readonly returnAt: Millis
 }
 
 /** Beyond its free slots, a worker takes as many jobs as it has started and finished in this time. */
@@ -57,6 +59,7 @@ const closeStepMsMin: Millis = 1_000
  * 1. At most `concurrency` handlers run, including those whose lock is lost.
  * 2. A handler starts only under a valid lock, and its signal aborts when the lock is lost.
  * 3. A fetch is sent only while the worker has fewer jobs than it can run.
+ * 4. A fetch names only partitions that the group coordinator has recorded as initialized.
  *
  * Every input ends in `schedule`, and `step` then sends whatever is due.
  */
@@ -69,6 +72,7 @@ export class Worker {
   private readonly wakeup: Wakeup
   private readonly member: Member
   private readonly groupStart: GroupStart
+  private readonly initialized: InitializedPartitions
   private readonly hooks: SessionHooks
   private readonly sessions = new Map<NodeId, ShareSession>()
   /** Sessions that are being closed, with the time limit for that. */
@@ -100,6 +104,7 @@ export class Worker {
     this.clock = view.client.ports.clock
     this.wakeup = new Wakeup(this.clock)
     this.groupStart = new GroupStart(view, group, topics, (it) => this.warn(it))
+    this.initialized = new InitializedPartitions(view, group, reporter, () => this.reconcileSoon())
     // Locks belong to sessions, so they outlast the membership.
     this.member = new Member(
       view,
@@ -154,10 +159,11 @@ export class Worker {
     await this.member.run()
   }
 
-  /** The assignment only reveals new partitions. The worker fetches from all, so that none waits for a busy or dead member. */
+  /** The assignment only reveals new and initialized partitions. The worker fetches from all, so that none waits for a busy or dead member. */
   private onTarget(): void {
     const { view } = this.deps
     if (this.member.target?.some((it) => it.partition >= view.partitionCount(view.topicName(it.topicId) ?? '')) === true) view.invalidate()
+    this.initialized.add(this.member.target ?? [])
     if (this.hasJoined) return
     this.hasJoined = true
     this.reconcile()
@@ -168,6 +174,7 @@ export class Worker {
     if (change.type === 'cluster') {
       for (const it of this.allSessions()) it.end('the client has moved to another cluster')
       this.groupStart.onClusterChanged()
+      this.initialized.clear()
       this.member.onClusterChanged()
     } else if (change.type === 'recreated') {
       if (!this.options.topics.includes(change.topic)) return
@@ -175,9 +182,13 @@ export class Worker {
       // A heartbeat makes the coordinator initialize the new partitions.
       this.member.heartbeatNow()
     } else {
-      this.reconcileAt = -Infinity
-      this.schedule()
+      this.reconcileSoon()
     }
+  }
+
+  private reconcileSoon(): void {
+    this.reconcileAt = -Infinity
+    this.schedule()
   }
 
   private allSessions(): ShareSession[] {
@@ -188,10 +199,12 @@ export class Worker {
     const { view, reporter } = this.deps
     const now = this.clock.mono()
     const byLeader = new Map<NodeId, AssignedPartition[]>()
-    for (const topic of this.options.topics) {
+    const all = this.options.topics.flatMap((topic) => {
       const { id: topicId = '', leaders = [] } = view.topic(topic) ?? {}
-      for (const partition of leaders.keys()) addTo(byLeader, view.leaderOf({ topic, partition }).id, { topic, topicId, partition })
-    }
+      return [...leaders.keys()].map((partition) => ({ topic, topicId, partition }))
+    })
+    const isWorking = this.hasJoined && !this.isClosed()
+    for (const it of isWorking ? this.initialized.select(all) : all) addTo(byLeader, view.leaderOf(it).id, it)
     this.reconcileAt = NEVER
     for (const [id, session] of this.sessions) {
       session.setPartitions(isSameEndpoint(view.endpointOf(id), session.endpoint) ? (byLeader.get(id) ?? []) : [])
@@ -199,7 +212,7 @@ export class Worker {
       if (session.state === 'ended' && broker !== undefined) broker.notBefore = now + session.pauseMs
       if (session.state === 'ended' || !session.hasPartitions) this.retire(session, now + retireMsMax)
     }
-    for (const [id, partitions] of this.hasJoined && !this.isClosed() ? byLeader : []) {
+    for (const [id, partitions] of isWorking ? byLeader : []) {
       const endpoint = view.endpointOf(id)
       if (endpoint === undefined || this.sessions.has(id)) continue
       const broker = this.brokers.get(id) ?? { retries: new Retries(this.clock, reporter), notBefore: now }
@@ -247,7 +260,7 @@ export class Worker {
       else if (session.state !== 'ended' && session.isQuiet) session.close()
       if (session.state === 'ended') this.retiring.delete(session)
     }
-    const returnAt = (this.waiting.find((it) => it.session.hasQueueFeatures)?.receivedAt ?? NEVER) + slotWaitMsMax
+    const returnAt = this.waiting.find((it) => it.session.hasQueueFeatures)?.returnAt ?? NEVER
     this.stepAt(Math.min(this.reconcileAt, returnAt, ...this.retiring.values(), ...sessions.map((it) => it.deadline(now))), now)
     if (this.isClosed()) this.wakeup.notify()
   }
@@ -264,9 +277,8 @@ export class Worker {
 
   /** Other brokers would count the attempt, so their jobs keep waiting. */
   private returnSurplus(now: Millis): void {
-    const receivedBefore = this.isClosed() ? NEVER : now - slotWaitMsMax
-    for (const { job, session, receivedAt } of this.isClosed() ? [...this.waiting, ...this.running] : this.waiting)
-      if (receivedAt <= receivedBefore && job.isUnstarted && session.hasQueueFeatures) session.finish(job, 'returned')
+    for (const { job, session, returnAt } of this.isClosed() ? [...this.waiting, ...this.running] : this.waiting)
+      if ((this.isClosed() || now >= returnAt) && job.isUnstarted && session.hasQueueFeatures) session.finish(job, 'returned')
     this.waiting = this.waiting.filter((it) => it.job.state === 'waiting')
   }
 
@@ -317,8 +329,8 @@ export class Worker {
       const text = `Broker ${session.id} has no retry back-off, as in Kafka. A failed job of group ${this.options.group} is delivered again at once.`
       this.warnOnce(new OdradekError('BACKOFF_UNSUPPORTED', text))
     }
-    const receivedAt = this.clock.mono()
-    for (const job of jobs) this.waiting.push({ job, session, receivedAt })
+    const returnAt = this.clock.mono() + slotWaitMsMax
+    for (const job of jobs) this.waiting.push({ job, session, returnAt })
     while (this.slots < this.options.concurrency && this.waiting.length > 0) void this.deps.scope.run(this.runSlot)
   }
 
@@ -405,6 +417,7 @@ export class Worker {
     const deadline = clock.mono() + timeoutMs
     const remainingMs = (): Millis => Math.max(closeStepMsMin, deadline - clock.mono())
     const unfinished = (): Entry[] => [...this.running].filter((it) => it.job.state === 'running')
+    this.initialized.stopPolling()
     this.schedule()
     const mayGetJobs = (it: ShareSession): boolean => !it.hasQueueFeatures && it.state === 'open' && it.isFetching
     const hasWork = (): boolean => [...this.waiting, ...this.running].some((it) => it.job.isOpen) || this.allSessions().some(mayGetJobs)
