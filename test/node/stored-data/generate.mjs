@@ -12,11 +12,13 @@ import { writeArchive } from './archive.mjs'
 import { clusterSetting, committedOffsets, groupId, ordersStartOffset, topicsOf, zookeeperTopics } from './content.mjs'
 import { startDev } from './dev-cluster.mjs'
 import { FeatureClient, featureSettings, writeFeatures } from './features.mjs'
+import { historySettings, writeSetAside, writeTiered } from './histories.mjs'
+import { writeSchemas } from './schemas.mjs'
 import { capture } from './simulated-storage.mjs'
 import { newSites, writeSites } from './sites.mjs'
 
 const [distArgument, formatArgument] = process.argv.slice(2)
-if (distArgument === undefined || !/^[123]$/.test(formatArgument ?? '')) {
+if (distArgument === undefined || !/^[1-4]$/.test(formatArgument ?? '')) {
   process.stderr.write('Usage: node test/node/stored-data/generate.mjs DIST_OF_THE_RELEASE FORMAT_VERSION\n')
   process.exit(2)
 }
@@ -26,7 +28,7 @@ const load = (path) => import(pathToFileURL(join(dist, path)).href)
 const { ClusterWorld } = await load('sim/cluster-world.js')
 const requests = await load('sim/cluster-requests.js')
 const { apis } = await load('protocol/apis.js')
-const { ZooKeeperClient } = await load(formatArgument === '3' ? 'metadata/zookeeper/client/client.js' : 'zookeeper/client.js')
+const { ZooKeeperClient } = await load(Number(formatArgument) >= 3 ? 'metadata/zookeeper/client/client.js' : 'zookeeper/client.js')
 
 /** `odradek dev` writes these again at each start, and they contain paths of the machine. */
 const notStored = /server\.(log|properties)/
@@ -146,8 +148,30 @@ async function sitesFixture(quorum) {
   return { stoppedAt: west.clock.wall(), east: await capture(east, ZooKeeperClient), west: await capture(west, ZooKeeperClient) }
 }
 
+/** `backup` is the cluster before it had any topic. Node 3 is killed. @param {'kraft' | 'zookeeper'} quorum */
+async function historiesFixture(quorum) {
+  const world = new ClusterWorld(3, 1, historySettings, { quorum })
+  const stopAndCapture = async (ids) => {
+    for (const id of ids) await world.stop(id, 60_000)
+    await world.clock.advance(5000)
+    return capture(world, ZooKeeperClient)
+  }
+  await world.startAll()
+  const backup = await stopAndCapture([1, 2, 3])
+  await world.startAll()
+  await writeSetAside(load, world)
+  const versions = await writeSchemas(load, world)
+  await writeTiered(load, world)
+  const timeline = (await load('metadata/timeline.js')).timelineOf(world.image())
+  world.kill(3)
+  const stored = await stopAndCapture([1, 2])
+  const [clusterId] = stored.objects.find((it) => it.key.includes('/claims/')).key.split('/')
+  const claims = await world.run((await load('log/remote/claims.js')).listClaims(world.bucket.open(), clusterId))
+  return { ...stored, backup, versions, timeline, clusterId, claim: claims.at(-1), stoppedAt: world.clock.wall() }
+}
+
 const format = Number(formatArgument)
 const firstFixture = (/** @type {string} */ quorum) => (quorum === 'kraft' ? kraftFixture() : zookeeperFixture())
-const fixture = format === 1 ? firstFixture : format === 2 ? featuresFixture : sitesFixture
+const fixture = [firstFixture, featuresFixture, sitesFixture, historiesFixture][format - 1]
 writeArchive(format, 'zookeeper', await fixture('zookeeper'))
 writeArchive(format, 'kraft', await fixture('kraft'))

@@ -1,12 +1,12 @@
 // The content that format version 3 added. generate.mjs writes it with the released build, and sites.test.mjs expects it.
 import assert from 'node:assert/strict'
 
-const properties = {
+export const tieringProperties = {
   'remote.log.storage.system.enable': 'true',
   'odradek.remote.storage.url': 'file:///bucket',
   'remote.log.manager.task.interval.ms': '200',
 }
-const tiered = { 'remote.storage.enable': 'true', 'local.retention.ms': '1', 'odradek.remote.upload.max.delay.ms': '100' }
+export const tiered = { 'remote.storage.enable': 'true', 'local.retention.ms': '1', 'odradek.remote.upload.max.delay.ms': '100' }
 export const brokerInMaintenance = 2
 
 /** @typedef {(path: string) => Promise<any>} Load imports a module of one build */
@@ -15,7 +15,7 @@ export const brokerInMaintenance = 2
 export async function newSites(load, options) {
   const sites = new (await load('sim/mirroring/sites.js')).Sites()
   const east = sites.add('east', { quorum: 'kraft', properties: { 'log.retention.ms': '-1' } })
-  return { east, west: sites.add('west', { ...options, nodes: 3, properties: { ...properties, 'log.retention.ms': '-1' } }) }
+  return { east, west: sites.add('west', { ...options, nodes: 3, properties: { ...tieringProperties, 'log.retention.ms': '-1' } }) }
 }
 
 /** @param {Load} load */
