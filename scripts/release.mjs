@@ -1,14 +1,14 @@
 // Checks the current commit, builds its tarball in a temporary directory, and tests an installation of that tarball.
 // It publishes, pushes and tags nothing. It needs Linux, git and the npm registry.
-//   npm run release               writes the tarball and its checksum to .build/release/
+//   npm run release               writes the tarball, the archive and their checksums to .build/release/
 //   npm run release -- --check    only checks the working tree, the version and the changelog
 import { spawnSync } from 'node:child_process'
-import { createHash } from 'node:crypto'
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join, relative } from 'node:path'
 import { installDirectory } from '../test/rig/processes.mjs'
 import { optionsOf } from './lib/options.mjs'
 import { root } from './lib/paths.mjs'
+import { buildArchive, writeChecksum } from './lib/release-archive.mjs'
 import { releaseProblems, versionOf } from './lib/release-checks.mjs'
 
 /** @param {string} reason */
@@ -30,7 +30,8 @@ function build(version) {
   const name = `odradek-${version}.tgz`
   const output = join(root, '.build', 'release')
   // A failed run must not leave an earlier tarball that looks like its result.
-  for (const file of [name, `${name}.sha256`]) rmSync(join(output, file), { force: true })
+  for (const file of [name, `odradek-${version}.tar.gz`])
+    for (const suffix of ['', '.sha256']) rmSync(join(output, file + suffix), { force: true })
 
   const commit = run(root, ['git', 'rev-parse', '--short', 'HEAD'])
   const copy = installDirectory('release')
@@ -44,11 +45,13 @@ function build(version) {
   const test = [process.execPath, '--test-reporter=spec', 'test/node/install/install.test.mjs']
   console.log(run(copy, test, { ODRADEK_TARBALL: join(copy, name), ODRADEK_TIER: 'integration' }))
 
+  const archive = buildArchive(copy, output)
   const bytes = readFileSync(join(copy, name))
   mkdirSync(output, { recursive: true })
   writeFileSync(join(output, name), bytes)
-  writeFileSync(join(output, `${name}.sha256`), `${createHash('sha256').update(bytes).digest('hex')}  ${name}\n`)
+  writeChecksum(join(output, name))
   console.log(`\nBuilt ${relative(root, join(output, name))} (${(bytes.length / 1e6).toFixed(1)} MB) from commit ${commit}.`)
+  console.log(`Built ${relative(root, archive)}.`)
   console.log('Nothing was published, pushed or tagged.')
 }
 
