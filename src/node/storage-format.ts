@@ -3,10 +3,13 @@ import type { Ports } from '../base/ports.ts'
 import type { ServerConfig } from '../config/server-config.ts'
 import { formatMetaProperties } from '../log/checkpoints.ts'
 import { featureLevelRecords } from '../metadata/bootstrap-records.ts'
+import { newRecord } from '../metadata/new-record.ts'
 import { bootstrapSnapshotName, encodeBootstrapSnapshot, type InitialVoter } from '../metadata/quorum/bootstrap-snapshot.ts'
 import { writeBootstrap } from '../metadata/quorum/bootstrap.ts'
 import { type FormatKind, writeFormattedMarker } from '../metadata/quorum/formatted-marker.ts'
 import { metadataTopic } from '../metadata/quorum/metadata-log.ts'
+import { encodeRecord } from '../metadata/record-frame.ts'
+import type { UserScramCredentialRecord } from '../metadata/records/security.ts'
 import { exitCodes, StartProblem, usageProblem } from './exit-codes.ts'
 import { initialFeatures } from './feature-arguments.ts'
 import { hasDynamicQuorum, type InitialControllers, initialVoters } from './initial-controllers.ts'
@@ -28,6 +31,10 @@ export interface FormatOptions {
   readonly features?: readonly string[]
   /** The first SCRAM credentials, such as `SCRAM-SHA-256=[name=alice,password=alice-secret]`. */
   readonly addScram?: readonly string[]
+  /** Further first credentials, whose password is unknown. */
+  readonly scramCredentials?: readonly UserScramCredentialRecord[]
+  /** The id of the metadata log directory, unless the initial voters name one. Random by default. */
+  readonly directoryId?: string
   /** Required on a controller of a dynamic quorum. */
   readonly initialControllers?: InitialControllers | undefined
 }
@@ -49,7 +56,11 @@ export function formatStorage(ports: StoragePorts, config: ServerConfig, options
   checkClusterId(options.clusterId)
   const voters = initialVoters(entropy, config, options.initialControllers)
   const { release, levels } = initialFeatures(options.releaseVersion, options.features ?? [], hasDynamicQuorum(config))
-  const records = [...featureLevelRecords(levels), ...scramRecords(entropy, options.addScram ?? [], release.level)]
+  const records = [
+    ...featureLevelRecords(levels),
+    ...scramRecords(entropy, options.addScram ?? [], release.level),
+    ...(options.scramCredentials ?? []).map((it) => encodeRecord(newRecord('userScramCredential', release.level, it))),
+  ]
   const hasOtherVoters = config.processRoles.includes('controller') && Math.max(voters.length, config.controllerQuorumVoters.length) > 1
   const directories = directoriesOf(config)
   const fresh = directories.filter((directory) => isFresh(disk, directory, config, options))
@@ -62,8 +73,8 @@ export function formatStorage(ports: StoragePorts, config: ServerConfig, options
       writeInitialVoters(ports, directory, voters)
       if (options.kind !== undefined && hasOtherVoters) writeFormattedMarker(disk, directory, options.kind)
     }
-    const voter = isMetadataDirectory ? voters.find((it) => it.id === config.nodeId) : undefined
-    const own = { clusterId: options.clusterId, nodeId: config.nodeId, directoryId: voter?.directoryId ?? entropy.uuid() }
+    const givenId = isMetadataDirectory ? (voters.find((it) => it.id === config.nodeId)?.directoryId ?? options.directoryId) : undefined
+    const own = { clusterId: options.clusterId, nodeId: config.nodeId, directoryId: givenId ?? entropy.uuid() }
     const identity = config.zookeeper === null ? own : ({ ...own, quorum: 'zookeeper' } as const)
     // Written last, so that a directory with meta.properties is complete.
     disk.replaceSmallSync(join(directory, metaPropertiesName), formatMetaProperties(identity))

@@ -9,13 +9,18 @@ export const keyUsageExtension = '2.5.29.15'
 const extensionsTag = 3
 const digitalSignatureBit = 0x80
 
-/** Whether the key usage, if there is one, includes digitalSignature. `X509Certificate.keyUsage` holds only the extended key usage. */
-export function allowsSigning({ raw }: X509Certificate): boolean {
+/** The DER value of an extension, or null if the certificate lacks it. */
+export function extensionOf({ raw }: X509Certificate, id: string): Buffer | null {
   const field = childrenOf(childAt(decode(raw), 0)).find((it) => !isUniversal(it) && tagOf(it) === extensionsTag)
-  const extension = childrenOf(childrenOf(field)[0]).find((it) => oidOf(childAt(it, 0)) === keyUsageExtension)
-  const value = childrenOf(extension).at(-1)
+  const value = childrenOf(childrenOf(childrenOf(field)[0]).find((it) => oidOf(childAt(it, 0)) === id)).at(-1)
+  return value === undefined ? null : bytesOf(value)
+}
+
+/** Whether the key usage, if there is one, includes digitalSignature. `X509Certificate.keyUsage` holds only the extended key usage. */
+export function allowsSigning(certificate: X509Certificate): boolean {
+  const value = extensionOf(certificate, keyUsageExtension)
   // The value is a bit string: its tag, its length, the number of unused bits, and the bits.
-  return value === undefined || ((bytesOf(value)[3] ?? 0) & digitalSignatureBit) !== 0
+  return value === null || ((value[3] ?? 0) & digitalSignatureBit) !== 0
 }
 
 export function expiryOf(certificate: X509Certificate): Timestamp {

@@ -16,11 +16,15 @@ export const keywordsByOid: ReadonlyMap<string, string> = new Map([
 
 const textTags: ReadonlySet<number> = new Set([Tag.utf8String, Tag.printableString, Tag.teletexString, Tag.ia5String, Tag.generalString])
 
-/** The subject as Java's X500Principal.getName() formats it, because ACLs and `super.users` hold names in that form. */
-export function subjectOf(certificate: X509Certificate): string {
+export function encodedSubjectOf(certificate: X509Certificate): Asn1 {
   const signed = childAt(decode(certificate.raw), 0)
   const hasVersion = !isUniversal(childAt(signed, 0))
-  return childrenOf(childAt(signed, hasVersion ? 5 : 4))
+  return childAt(signed, hasVersion ? 5 : 4)
+}
+
+/** The subject as Java's X500Principal.getName() formats it, because ACLs and `super.users` hold names in that form. */
+export function subjectOf(certificate: X509Certificate): string {
+  return childrenOf(encodedSubjectOf(certificate))
     .map((relativeName) => childrenOf(relativeName).map(formatAttribute).join('+'))
     .reverse()
     .join(',')

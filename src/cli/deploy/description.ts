@@ -1,0 +1,133 @@
+// The description of a cluster, `admin/cluster.json`. Every host's folder is derived from it.
+import { isIP } from 'node:net'
+import * as v from 'valibot'
+import { usageProblem } from '../../node/exit-codes.ts'
+import { decodeText, readUserFile } from '../../node/text-encoding.ts'
+
+const hostNameCharsMax = 253
+const label = /^[a-z\d](?:[a-z\d-]{0,61}[a-z\d])?$/
+/** These values appear in properties files and a systemd unit, so they contain nothing that either would interpret. */
+export const rackPattern = /^[\w.:/-]+$/
+export const directoryPattern = /^(?:\/(?!\.\.?(?:\/|$))[\w.+@-]+)+$/
+
+const integer = (min: number, max: number) => v.pipe(v.number(), v.integer(), v.minValue(min), v.maxValue(max))
+const port = integer(1, 65_535)
+const uuid = v.pipe(v.string(), v.regex(/^[\w-]{22}$/))
+const base64 = v.pipe(v.string(), v.base64())
+
+const nodeSchema = v.object({
+  id: integer(0, 2 ** 31 - 1),
+  host: v.pipe(
+    v.string(),
+    v.check((it) => canonicalHost(it) === it),
+  ),
+  roles: v.pipe(v.array(v.picklist(['broker', 'controller'])), v.nonEmpty(), v.readonly()),
+  rack: v.nullable(v.pipe(v.string(), v.regex(rackPattern))),
+  /** The id of the data directory. A replacement gets a new one, even if it keeps the node id. */
+  directoryId: uuid,
+  /** False for a node that joined the running cluster. */
+  isInitialVoter: v.boolean(),
+})
+
+/** A server's part of a SCRAM credential. Unlike the salted password, it does not suffice to log in. */
+const credentialSchema = v.object({
+  name: v.string(),
+  mechanism: integer(1, 2),
+  iterations: integer(1, 2 ** 31 - 1),
+  salt: base64,
+  storedKey: base64,
+  serverKey: base64,
+})
+
+const descriptionSchema = v.object({
+  version: v.literal(1),
+  clusterId: uuid,
+  isSecure: v.boolean(),
+  ports: v.object({ client: port, controller: port, internal: port, http: port, schemaRegistry: v.nullable(port) }),
+  dataDirectory: v.pipe(v.string(), v.regex(directoryPattern)),
+  /** Further properties of every node. */
+  settings: v.record(v.pipe(v.string(), v.regex(/^[\w.-]+$/)), v.string()),
+  /** Absolute paths of the files of an existing CA. Its key is never copied. */
+  publicCa: v.nullable(v.object({ certificate: v.string(), key: v.string(), passwordFile: v.nullable(v.string()) })),
+  /** `id@host:port:directory-id,…`. It never changes, because all initial voters must be formatted with the same list. */
+  initialControllers: v.string(),
+  credentials: v.array(credentialSchema),
+  nodes: v.pipe(v.array(nodeSchema), v.nonEmpty(), v.readonly()),
+})
+
+/** `node.json` in a host's folder: the arguments with which the host formats its data directory. */
+const manifestSchema = v.object({
+  version: v.literal(1),
+  clusterId: uuid,
+  nodeId: nodeSchema.entries.id,
+  directoryId: uuid,
+  initialControllers: v.nullable(v.string()),
+  credentials: v.array(credentialSchema),
+})
+
+export type NodeDescription = Readonly<v.InferOutput<typeof nodeSchema>>
+export type ClusterDescription = Readonly<v.InferOutput<typeof descriptionSchema>>
+export type Manifest = Readonly<v.InferOutput<typeof manifestSchema>>
+
+export function readDescription(path: string): ClusterDescription {
+  return readJson(path, descriptionSchema, 'the description of the cluster, which "odradek init" writes')
+}
+
+export function readManifest(path: string): Manifest {
+  return readJson(path, manifestSchema, 'the folder of a host, which "odradek init" or "odradek node join" writes')
+}
+
+function readJson<T>(path: string, schema: v.GenericSchema<unknown, T>, subject: string): T {
+  const text = decodeText(path, readUserFile(path, subject))
+  let value: unknown
+  try {
+    value = JSON.parse(text)
+  } catch {
+    throw usageProblem(`${path} is not valid JSON. Correct it, or restore it from a copy.`)
+  }
+  const result = v.safeParse(schema, value)
+  if (result.success) return result.output
+  throw usageProblem(`${path}: ${v.getDotPath(result.issues[0]) ?? 'the content'} is missing or invalid.`)
+}
+
+export function jsonText(value: ClusterDescription | Manifest): string {
+  return `${JSON.stringify(value, null, 2)}\n`
+}
+
+/** Returns one spelling for each host: lower case, and IPv6 compressed and without brackets. @throws StartProblem */
+export function parseHost(text: string): string {
+  const host = canonicalHost(text.trim())
+  if (host !== null) return host
+  throw usageProblem(
+    `${JSON.stringify(text)} is not the name or IP address of a host. A name has letters, digits, hyphens and dots, and no port or user.`,
+  )
+}
+
+function canonicalHost(text: string): string | null {
+  const address = text.replace(/^\[(.*)\]$/, '$1')
+  if (isIP(address) === 6) {
+    const host = address.includes('%') ? '::' : new URL(`http://[${address}]`).hostname.slice(1, -1)
+    return host === '::' ? null : host
+  }
+  if (isIP(text) === 4) return text === '0.0.0.0' ? null : text
+  const name = text.toLowerCase().replace(/\.$/, '')
+  const isName = name.length <= hostNameCharsMax && name.split('.').every((it) => label.test(it))
+  // A numeric last label is a mistyped IPv4 address.
+  return isName && !/(?:^|\.)\d+$/.test(name) ? name : null
+}
+
+export const adminFolderName = 'admin'
+
+/** `scp` reads a colon as the end of a host name. No host name has an underscore, so two hosts never share a folder. */
+export function folderNameOf(host: string): string {
+  return host === adminFolderName ? `${host}_host` : parseHost(host).replaceAll(':', '_')
+}
+
+export function addressOf(host: string, portNumber: number): string {
+  return `${host.includes(':') ? `[${host}]` : host}:${portNumber}`
+}
+
+export function addressesOf({ nodes, ports }: ClusterDescription, role: 'broker' | 'controller'): string {
+  const portNumber = role === 'broker' ? ports.client : ports.controller
+  return nodes.flatMap((it) => (it.roles.includes(role) ? [addressOf(it.host, portNumber)] : [])).join(',')
+}

@@ -1,0 +1,130 @@
+// Builds the files of one host. They hold no password, and no key of a CA or of another host.
+import type { X509Certificate } from 'node:crypto'
+import { adminUser } from '../../node/generated-security.ts'
+import { type Authority, certificatesText, issueCertificate, nodeMappingRules, nodeUser } from './authority.ts'
+import { addressesOf, addressOf, type ClusterDescription, jsonText, type NodeDescription } from './description.ts'
+import { type Folder, installScriptName } from './files.ts'
+import { installScript } from './install-script.ts'
+
+export interface ClusterTls {
+  /** The cluster's own CA, which signs the certificates with which nodes authenticate each other. */
+  readonly ca: Authority
+  /** The CAs that nodes trust: `ca`, and a second one while the CA is being changed. */
+  readonly trusted: readonly X509Certificate[]
+  /** An existing CA. It signs only the certificates that clients see, and nodes never trust it. */
+  readonly publicCa: Authority | null
+}
+
+export interface Cluster {
+  readonly description: ClusterDescription
+  /** Null for a cluster without security. */
+  readonly tls: ClusterTls | null
+}
+
+export const configDirectory = '/etc/odradek'
+export const configName = 'server.properties'
+export const manifestName = 'node.json'
+/** Trust stores come first, so that a node never has a certificate whose CA it lacks. */
+export const tlsFileNames = ['ca.pem', 'public-ca.pem', 'node.pem', 'public.pem'] as const
+
+type Properties = Readonly<Record<string, string | number>>
+
+/** Kafka's default of one minute would stop the first host before the second one is installed. */
+const registrationTimeoutMs = 24 * 3_600_000
+
+export function hostFolder(cluster: Cluster, node: NodeDescription): Folder {
+  const { clusterId, initialControllers, credentials } = cluster.description
+  const bootstrap = node.isInitialVoter ? { initialControllers, credentials } : { initialControllers: null, credentials: [] }
+  return {
+    ...tlsFiles(cluster, node),
+    [configName]: serverProperties(cluster.description, node),
+    [installScriptName]: installScript,
+    [manifestName]: jsonText({ version: 1, clusterId, nodeId: node.id, directoryId: node.directoryId, ...bootstrap }),
+  }
+}
+
+/** Issues new certificates on each call. */
+export function tlsFiles({ description: { clusterId }, tls }: Cluster, node: NodeDescription): Folder {
+  if (tls === null) return {}
+  const own = { 'ca.pem': certificatesText(tls.trusted), 'node.pem': issueCertificate(tls.ca, clusterId, node) }
+  if (tls.publicCa === null || !node.roles.includes('broker')) return own
+  const { publicCa } = tls
+  return { ...own, 'public-ca.pem': certificatesText(publicCa.chain), 'public.pem': issueCertificate(publicCa, clusterId, node, 'server') }
+}
+
+export function serverProperties(description: ClusterDescription, node: NodeDescription): string {
+  const sections = [
+    ['Identity and listeners', identityProperties(description, node)],
+    ['Security', description.isSecure ? securityProperties(description, node) : {}],
+    ['Settings of the cluster', description.settings],
+  ] as const
+  return sections
+    .flatMap(([title, properties]) => (Object.keys(properties).length === 0 ? [] : [`# ${title}\n${propertiesText(properties)}`]))
+    .join('\n')
+}
+
+export function propertiesText(properties: Properties): string {
+  return Object.entries(properties)
+    .map(([name, value]) => `${name}=${escapeValue(String(value))}\n`)
+    .join('')
+}
+
+export function escapeValue(value: string): string {
+  return value.replaceAll('\\', '\\\\').replaceAll('\n', '\\n').replaceAll('\r', '\\r')
+}
+
+function identityProperties(description: ClusterDescription, { id, host, roles, rack }: NodeDescription): Properties {
+  const { ports, isSecure } = description
+  const isBroker = roles.includes('broker')
+  const listeners = Object.entries({
+    ...(isBroker ? { CLIENT: ports.client, INTERNAL: ports.internal } : {}),
+    ...(roles.includes('controller') ? { CONTROLLER: ports.controller } : {}),
+  })
+  // Behind NAT, a host does not own its address. Loopback addresses are bound, so that several nodes can share a machine.
+  const bound = /^(?:127\.[\d.]+|::1|localhost)$/.test(host) ? host : ''
+  const listenersAt = (at: string): string => listeners.map(([name, port]) => `${name}://${addressOf(at, port)}`).join(',')
+  return {
+    'process.roles': roles.join(','),
+    'node.id': id,
+    ...(rack === null || !isBroker ? {} : { 'broker.rack': rack }),
+    'log.dirs': description.dataDirectory,
+    'controller.quorum.bootstrap.servers': addressesOf(description, 'controller'),
+    listeners: listenersAt(bound),
+    'advertised.listeners': listenersAt(host),
+    'listener.security.protocol.map': isSecure
+      ? 'CLIENT:SASL_SSL,INTERNAL:SSL,CONTROLLER:SSL'
+      : 'CLIENT:PLAINTEXT,INTERNAL:PLAINTEXT,CONTROLLER:PLAINTEXT',
+    'inter.broker.listener.name': 'INTERNAL',
+    'controller.listener.names': 'CONTROLLER',
+    'odradek.http.listener': addressOf(bound, ports.http),
+    ...(ports.schemaRegistry === null || !isBroker ? {} : { 'odradek.schema.registry.listener': addressOf(bound, ports.schemaRegistry) }),
+    'initial.broker.registration.timeout.ms': registrationTimeoutMs,
+  }
+}
+
+function securityProperties({ clusterId, publicCa }: ClusterDescription, { roles }: NodeDescription): Properties {
+  const scram = 'org.apache.kafka.common.security.scram.ScramLoginModule required;'
+  const publicStores = {
+    'listener.name.client.ssl.keystore.location': `${configDirectory}/public.pem`,
+    'listener.name.client.ssl.truststore.location': `${configDirectory}/public-ca.pem`,
+  }
+  const broker = {
+    'listener.name.internal.ssl.client.auth': 'required',
+    ...(publicCa === null ? {} : publicStores),
+    'sasl.enabled.mechanisms': 'SCRAM-SHA-512,SCRAM-SHA-256',
+    'listener.name.client.scram-sha-512.sasl.jaas.config': scram,
+    'listener.name.client.scram-sha-256.sasl.jaas.config': scram,
+  }
+  return {
+    'ssl.keystore.type': 'PEM',
+    'ssl.keystore.location': `${configDirectory}/node.pem`,
+    'ssl.truststore.type': 'PEM',
+    'ssl.truststore.location': `${configDirectory}/ca.pem`,
+    'ssl.principal.mapping.rules': nodeMappingRules(clusterId),
+    'listener.name.controller.ssl.client.auth': 'required',
+    ...(roles.includes('broker') ? broker : {}),
+    'odradek.http.ssl.enable': 'true',
+    'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+    'super.users': `User:${nodeUser};User:${adminUser}`,
+  }
+}
