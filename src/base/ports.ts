@@ -3,7 +3,7 @@ import type { FileRange, Piece, RangeVerification } from './file-range.ts'
 import type { LogEvent } from './log-events.ts'
 import type { LogLevels } from './log-levels.ts'
 import type { ObjectStore, ObjectStoreSettings } from './object-store.ts'
-import type { CertificateStatus, StoreProblem, TlsChangeRules, TlsSettings, TlsUse } from './tls-settings.ts'
+import type { CertificateStatus, StoreDescription, StoreProblem, TlsChangeRules, TlsSettings, TlsUse } from './tls-settings.ts'
 import type { Millis, Timestamp, Uuid } from './units.ts'
 
 /**
@@ -54,6 +54,7 @@ export interface TlsStores {
   currentOf(initial: TlsSettings): TlsSettings
   /** The certificates that this thread has loaded. */
   certificates(): readonly CertificateStatus[]
+  describe(): readonly StoreDescription[]
 }
 
 /** A `node` connection leads to or comes from another broker, a controller or ZooKeeper. */

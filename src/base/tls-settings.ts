@@ -71,6 +71,27 @@ export interface CertificateStatus {
   readonly isExpired: boolean
 }
 
+export interface CertificateSummary {
+  readonly subject: string
+  readonly issuer: string
+  /** SHA-256, as `openssl x509 -fingerprint -sha256` prints it. */
+  readonly fingerprint: string
+  readonly expiresAt: Timestamp
+}
+
+/** The stores that one listener or client uses for new connections. */
+export interface StoreDescription {
+  /** As in `TlsSettings`. */
+  readonly owner: string
+  /** The first certificate of each chain in the key store. */
+  readonly certificates: readonly CertificateSummary[]
+  /** Empty without a trust store. */
+  readonly trusted: readonly CertificateSummary[]
+  /** Why a change was last refused, even if a later one was adopted. Null if none was refused since the start. */
+  readonly lastFailure: string | null
+  readonly lastFailureAt: Timestamp
+}
+
 /** The restrictions on a dynamic change of TLS settings. */
 export interface TlsChangeRules {
   readonly allowsDnChanges: boolean

@@ -33,6 +33,7 @@ import { shareFetchHandler } from './api/share/share-fetch.ts'
 import { shareStateHandlers } from './api/share/share-state-handlers.ts'
 import { alterReplicaLogDirsHandler } from './api/storage/alter-replica-log-dirs.ts'
 import { ErrorCode } from '../protocol/errors.ts'
+import { describeTlsHandler } from './api/describe-tls.ts'
 import { checkRemoteStorageHandler } from './api/storage/check-remote-storage.ts'
 import { describeLogDirsHandler } from './api/storage/describe-log-dirs.ts'
 import { servedDirectories } from './api/storage/served-directories.ts'
@@ -113,6 +114,7 @@ export function brokerTable(parts: BrokerParts, tiering: () => RemoteLogManager 
       lost: parts.lostShareOffsets,
     }),
     listShareGroupTopics: () => ({ errorCode: ErrorCode.NONE, ...listShareGroupTopics(parts.groups) }),
+    describeTls: describeTlsHandler(ports, view),
     describeMirrors: (request, sender) => parts.mirrors.describe(request, sender),
     inspectMirrorSource: (request) => parts.mirrors.inspect(request),
     appendRestored: (request) => parts.mirrors.appendRestored(request),

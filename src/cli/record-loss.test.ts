@@ -21,7 +21,7 @@ const otherCommands =
   user list, user create, user delete, quota list, quota set, quota delete,
   transaction list, transaction describe, transaction producers, transaction find-hanging, leader list,
   feature list, feature upgrade, feature downgrade,
-  node list, node drain, node undrain, node wait-in-sync, node log-dirs, node move-replicas, node remove,
+  node list, node drain, node undrain, node wait-in-sync, node log-dirs, node move-replicas, node remove, tls status,
   rebalance plan, rebalance apply, rebalance status, rebalance cancel, quorum status, quorum add, quorum remove, quorum unregister,
   mirror create, mirror list, mirror describe, mirror pause, mirror unfence, mirror delete, set-aside list, set-aside recover,
   storage random-uuid, storage format, storage dump, storage version-mapping, storage feature-dependencies, storage downgrade, storage info,

@@ -80,7 +80,11 @@ export function controllerHandlers(deps: ControllerHandlerDeps, node: Authorizin
     ),
     describeAcls: describeAclsHandler(deps.image, hasAuthorizer(deps.config)),
     describeUserScramCredentials: describeUserScramCredentialsHandler(deps.image),
-    describeTls: () => ({ errorCode: ErrorCode.NONE, problems: deps.tlsStores?.problems() ?? [] }),
+    describeTls: () => ({
+      errorCode: ErrorCode.NONE,
+      problems: deps.tlsStores?.problems() ?? [],
+      stores: deps.tlsStores?.describe() ?? [],
+    }),
     ...delegationTokenHandlers,
     listPartitionReassignments: listReassignmentsHandler(deps),
     brokerHeartbeat: heartbeatHandler(deps),

@@ -474,7 +474,7 @@ export const apis = {
     topic: onEach('DESCRIBE', 'Topic', 'last'),
   }),
   listShareGroupTopics: api(listShareGroupTopicsRequest, listShareGroupTopicsResponse, 'broker', betweenNodes),
-  describeTls: api(describeTlsRequest, describeTlsResponse, 'controller', betweenNodes),
+  describeTls: api(describeTlsRequest, describeTlsResponse, 'both', betweenNodes),
   reserveSchemaId: api(reserveSchemaIdRequest, reserveSchemaIdResponse, 'controller', betweenNodes),
 } as const
 

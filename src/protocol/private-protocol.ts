@@ -422,5 +422,8 @@ export const privateApis: Readonly<Record<string, Description>> = {
   ReserveSchemaId: { sender: 'broker', meaning: 'Reserves a schema id at the controller.' },
   DescribeSharePartitions: { sender: 'tool', meaning: "Counts a share group's unfinished records on the leader of their partition." },
   ListShareGroupTopics: { sender: 'broker', meaning: 'Asks a group coordinator for the topics of its share groups.' },
-  DescribeTls: { sender: 'controller', meaning: 'Asks a standby controller for the state of its key and trust stores.' },
+  DescribeTls: {
+    sender: 'tool or node',
+    meaning: 'Returns the certificates and trusted CAs of a node. A broker can also ask the controllers.',
+  },
 }

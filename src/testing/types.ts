@@ -448,6 +448,7 @@ export type KafkaApiName =
   | 'SyncSchemas'
   | 'DescribeSharePartitions'
   | 'ListShareGroupTopics'
+  | 'DescribeTls'
 
 /** The errors of Kafka's protocol. */
 export type KafkaErrorName =

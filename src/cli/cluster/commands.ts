@@ -15,6 +15,7 @@ import { addRestoreCommand } from './restore.ts'
 import { addSchemaCommands } from './schema.ts'
 import { addSetAsideCommands } from './set-aside.ts'
 import { addTieringCommands } from './tiering.ts'
+import { addTlsCommands } from './tls.ts'
 import type { Terminal } from './terminal.ts'
 import { addTopicCommands } from './topic.ts'
 import { addQuotaCommands } from './quota.ts'
@@ -47,6 +48,7 @@ export function addClusterCommands(program: Command, terminal: Terminal): void {
   addFeatureCommands(program, run)
   addHealthCommand(program, run)
   addNodeCommands(program, run)
+  addTlsCommands(program, run)
   addRebalanceCommands(program, run)
   addQuorumCommands(program, run)
   addMetadataCommands(program, run)

@@ -73,18 +73,20 @@ function brokersOf(config: ServerConfig, image: ClusterImage | null, listenerNam
 }
 
 /** The other controllers, by id. */
-export function otherControllers(
-  config: ServerConfig,
-  image: ClusterImage | null,
-  name: string,
-): Map<number, { host: string; port: number }> {
+export function otherControllers(config: ServerConfig, image: ClusterImage | null, name: string): ReturnType<typeof controllersOf> {
+  const controllers = controllersOf(config, image, name)
+  controllers.delete(config.nodeId)
+  return controllers
+}
+
+/** The registered controllers and the static voters, by id. */
+export function controllersOf(config: ServerConfig, image: ClusterImage | null, name: string): Map<number, { host: string; port: number }> {
   const controllers = new Map<number, { host: string; port: number }>()
   for (const { id, endpoints } of image?.controllers.all() ?? []) {
     const endpoint = endpoints.find((it) => it.name === name)
     if (endpoint !== undefined) controllers.set(id, endpoint)
   }
   for (const voter of config.controllerQuorumVoters) controllers.set(voter.id, voter)
-  controllers.delete(config.nodeId)
   return controllers
 }
 

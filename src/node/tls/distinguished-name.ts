@@ -17,14 +17,27 @@ export const keywordsByOid: ReadonlyMap<string, string> = new Map([
 const textTags: ReadonlySet<number> = new Set([Tag.utf8String, Tag.printableString, Tag.teletexString, Tag.ia5String, Tag.generalString])
 
 export function encodedSubjectOf(certificate: X509Certificate): Asn1 {
+  return fieldOf(certificate, 4)
+}
+
+/** `index` counts from the serial number, because the version before it is optional. */
+function fieldOf(certificate: X509Certificate, index: number): Asn1 {
   const signed = childAt(decode(certificate.raw), 0)
   const hasVersion = !isUniversal(childAt(signed, 0))
-  return childAt(signed, hasVersion ? 5 : 4)
+  return childAt(signed, hasVersion ? index + 1 : index)
 }
 
 /** The subject as Java's X500Principal.getName() formats it, because ACLs and `super.users` hold names in that form. */
 export function subjectOf(certificate: X509Certificate): string {
-  return childrenOf(encodedSubjectOf(certificate))
+  return formatName(encodedSubjectOf(certificate))
+}
+
+export function issuerOf(certificate: X509Certificate): string {
+  return formatName(fieldOf(certificate, 2))
+}
+
+function formatName(name: Asn1): string {
+  return childrenOf(name)
     .map((relativeName) => childrenOf(relativeName).map(formatAttribute).join('+'))
     .reverse()
     .join(',')

@@ -5,6 +5,7 @@ import { messageOf } from '../../base/log-text.ts'
 import type { Clock, Log, Timer } from '../../base/ports.ts'
 import {
   type CertificateStatus,
+  type StoreDescription,
   type StoreProblem,
   type TlsChangeRules,
   TlsSettingError,
@@ -12,6 +13,7 @@ import {
   type TlsUse,
 } from '../../base/tls-settings.ts'
 import type { Millis, Timestamp } from '../../base/units.ts'
+import { summaryOf } from './certificate-summary.ts'
 import { describe, expiryOf } from './certificates.ts'
 import { changeProblem } from './change-check.ts'
 import { checkCompatible, subjectsOf } from './compatibility.ts'
@@ -80,6 +82,7 @@ export class ReloadingCredentials {
   private polledVersion: string
   private exemptVersion: string | null = null
   private refusal: Refusal | null = null
+  private lastFailure: Pick<StoreDescription, 'lastFailure' | 'lastFailureAt'> = { lastFailure: null, lastFailureAt: 0 }
   private reloading: Promise<void> | null = null
   private review: { readonly credentials: Credentials; mistakes: readonly Mistake[] } | null = null
   private snapshot: { readonly credentials: Credentials; readonly settings: TlsSettings } | null = null
@@ -155,6 +158,12 @@ export class ReloadingCredentials {
     }))
   }
 
+  describe(): StoreDescription {
+    const { settings, entries, trusted } = this.current
+    const certificates = entries.flatMap((it) => it.chain.slice(0, 1)).map(summaryOf)
+    return { owner: settings.owner, certificates, trusted: (trusted ?? []).map(summaryOf), ...this.lastFailure }
+  }
+
   close(): void {
     this.timer?.cancel()
   }
@@ -197,6 +206,7 @@ export class ReloadingCredentials {
     const onOutcome = (message: string | null): void => {
       this.reloading = null
       if (message !== null && message !== earlier?.message) {
+        this.lastFailure = { lastFailure: message, lastFailureAt: clock.wall() }
         const outcome = 'so the previous ones stay in use'
         const restart = 'A restart would load the refused file.'
         log.write(

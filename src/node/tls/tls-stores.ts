@@ -1,5 +1,5 @@
 import type { TlsStores } from '../../base/ports.ts'
-import type { CertificateStatus, StoreProblem, TlsChangeRules, TlsSettings, TlsUse } from '../../base/tls-settings.ts'
+import type { CertificateStatus, StoreDescription, StoreProblem, TlsChangeRules, TlsSettings, TlsUse } from '../../base/tls-settings.ts'
 import type { CredentialPorts, ReloadingCredentials } from './reloading-credentials.ts'
 
 /** The credentials of one thread, by the settings with which the node started. The TLS code is loaded on first use. */
@@ -81,6 +81,10 @@ export class SystemTlsStores implements TlsStores {
 
   certificates(): readonly CertificateStatus[] {
     return [...this.loaded.values()].flatMap((it) => it.certificates())
+  }
+
+  describe(): readonly StoreDescription[] {
+    return [...this.loaded.values()].map((it) => it.describe())
   }
 
   /** Stops watching files. */
