@@ -1,7 +1,7 @@
 // Builds the release archive, which runs wherever it is unpacked and needs only Node.
 import { execFileSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
-import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { chmodSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, join, resolve } from 'node:path'
 
@@ -29,6 +29,7 @@ function lockForAllPlatforms(lock) {
 /** npm treats a failed download of an optional package as success. @param {string} directory @param {{ packages: Record<string, any> }} lock */
 function checkInstalled(directory, lock) {
   for (const [path, { dev, os, cpu, version }] of Object.entries(lock.packages)) {
+    if (dev && existsSync(join(directory, path))) throw new Error(`npm installed the development package ${path}.`)
     if (dev || os !== undefined || cpu !== undefined) continue
     const installed = JSON.parse(readFileSync(join(directory, path, 'package.json'), 'utf8')).version
     if (installed !== version) throw new Error(`${path || 'The package'} has version ${installed}, but the lock file names ${version}.`)
@@ -61,7 +62,8 @@ export function buildArchive(checkout, output) {
     mkdirSync(join(top, 'bin'), { recursive: true })
     run(top, 'tar', '-xzf', join(staging, `${name}.tgz`), '--strip-components=1')
     writeFileSync(join(top, 'package-lock.json'), JSON.stringify(lock))
-    run(top, 'npm', 'ci', '--omit=dev', '--include=optional', '--ignore-scripts', '--prefer-offline', '--no-audit', '--no-fund')
+    // Without --legacy-peer-deps, npm adds TypeScript, which valibot names as an optional peer.
+    run(top, 'npm', 'ci', '--omit=dev', '--include=optional', '--legacy-peer-deps', '--ignore-scripts', '--prefer-offline', '--no-audit')
     checkInstalled(top, lock)
     writeFileSync(join(top, 'package-lock.json'), readFileSync(join(checkout, 'package-lock.json')))
     chmodSync(join(top, 'dist', 'app', 'main.js'), 0o755)
