@@ -6,6 +6,7 @@ import { exitCodes } from '../node/exit-codes.ts'
 import { clusterCommand } from './cluster/command.ts'
 import { addClusterCommands, runOn } from './cluster/commands.ts'
 import { processTerminal } from './cluster/terminal.ts'
+import { addInitCommand, addInstallCommand } from './deploy/commands.ts'
 import type { LayoutOptions } from './dev/layout.ts'
 import type { FromZooKeeperFlags, MigrateFlags } from './migrate-command.ts'
 import { type DeclaredTopic, integerParser, listOption, parseDeclaredTopics } from './option-parsers.ts'
@@ -22,8 +23,12 @@ export function createProgram(mainPath: string): Command {
     .showHelpAfterError()
     .exitOverride((error) => process.exit(error.exitCode === 0 ? 0 : exitCodes.usage))
   addDevCommand(program, mainPath)
+  addInitCommand(program, mainPath, repeated('--set <name=value>', 'set a configuration property on every node (repeatable)'))
   addServerCommand(program)
   addClusterCommands(program, processTerminal)
+  addInstallCommand(program, mainPath, async (file) =>
+    (await import('./server-command.ts')).runServer({ file, fromEnv: false, overrides: [] }, undefined),
+  )
   addStorageCommands(program)
   addMigrateCommands(program)
   return program

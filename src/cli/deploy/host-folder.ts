@@ -63,6 +63,11 @@ export function serverProperties(description: ClusterDescription, node: NodeDesc
     .join('\n')
 }
 
+/** The properties that do not come from the description's settings. */
+export function generatedProperties(description: ClusterDescription, node: NodeDescription): Properties {
+  return { ...identityProperties(description, node), ...(description.isSecure ? securityProperties(description, node) : {}) }
+}
+
 export function propertiesText(properties: Properties): string {
   return Object.entries(properties)
     .map(([name, value]) => `${name}=${escapeValue(String(value))}\n`)

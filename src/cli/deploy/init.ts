@@ -1,0 +1,196 @@
+// `odradek init`: describes a new cluster, and writes its directory.
+import { randomBytes } from 'node:crypto'
+import { existsSync, lstatSync, readdirSync } from 'node:fs'
+import { join, resolve } from 'node:path'
+import { shellQuoted } from '../../base/shell-quoted.ts'
+import { scramMechanisms, scramMechanismTypes } from '../../network/security/sasl/scram-credential.ts'
+import { deriveKeys, iterationsMin } from '../../network/security/sasl/scram-keys.ts'
+import { usageProblem } from '../../node/exit-codes.ts'
+import { adminUser, generatePassword } from '../../node/generated-security.ts'
+import { loadServerConfig } from '../../node/server-properties.ts'
+import { SystemEntropy } from '../../node/system/entropy.ts'
+import { readUserFile } from '../../node/text-encoding.ts'
+import type { Terminal } from '../cluster/terminal.ts'
+import { createAuthority, readAuthority } from './authority.ts'
+import { clientConfigOf, writeAdminLogin, writeCluster, writeHostFolder } from './cluster-directory.ts'
+import {
+  addressOf,
+  adminFolderName,
+  type ClusterDescription,
+  directoryPattern,
+  folderNameOf,
+  parseHost,
+  rackPattern,
+} from './description.ts'
+import { createDirectory, updateFolder } from './files.ts'
+import { type Cluster, configName, generatedProperties } from './host-folder.ts'
+import { archiveName } from './install-script.ts'
+import { ownArchive } from './program-files.ts'
+
+export interface InitFlags {
+  readonly hosts: readonly string[]
+  readonly out: string
+  readonly racks?: readonly string[]
+  readonly port: number
+  readonly controllerPort: number
+  readonly internalPort: number
+  readonly httpPort: number
+  readonly schemaRegistry?: number
+  readonly dataDir: string
+  /** `name=value`. */
+  readonly set: readonly string[]
+  readonly archive?: string
+  readonly caCert?: string
+  readonly caKey?: string
+  readonly caKeyPasswordFile?: string
+  readonly insecure?: boolean
+}
+
+const saltBytes = 24
+const replicationFactor = 3
+const repairDelayMs = 900_000
+
+/** @throws StartProblem */
+export function init({ stdout, stderr }: Pick<Terminal, 'stdout' | 'stderr'>, flags: InitFlags, mainPath: string): void {
+  const out = resolve(flags.out)
+  if (existsSync(out) && (!lstatSync(out).isDirectory() || readdirSync(out).length > 0 || out === process.cwd()))
+    throw usageProblem(`${flags.out} already exists. Choose a new directory with --out, or add a host with "odradek node join".`)
+  const password = generatePassword()
+  const cluster = withAuthorities(describeCluster(flags, password))
+  const archive = flags.archive === undefined ? ownArchive(mainPath) : readArchive(flags.archive)
+  const warnings = new Set<string>()
+  createDirectory(out, (directory) => {
+    if (cluster.tls !== null) writeAdminLogin(directory, password)
+    if (archive !== null) updateFolder(join(directory, adminFolderName), { [archiveName]: archive })
+    writeCluster(directory, cluster)
+    for (const node of cluster.description.nodes) {
+      const file = join(writeHostFolder(directory, cluster, node), configName)
+      loadServerConfig(file, [], { write: (_level, _event, message) => void warnings.add(message) }, [], null, configName)
+    }
+  })
+  if (cluster.tls === null) warnings.add('This cluster has no security: everyone who can reach it may read, write and delete everything.')
+  for (const warning of warnings) stderr.write(`${warning}\n`)
+  stdout.write(nextSteps(cluster.description, flags.out, archive !== null))
+}
+
+export function describeCluster(flags: InitFlags, password: string): ClusterDescription {
+  const entropy = new SystemEntropy()
+  const hosts = hostsOf(flags)
+  const isSecure = flags.insecure !== true
+  const roles = ['broker', 'controller'] as const
+  const nodes = hosts.map((host, at) => {
+    return { id: at + 1, host, roles, rack: flags.racks?.[at] ?? null, directoryId: entropy.uuid(), isInitialVoter: true }
+  })
+  const dataDirectory = flags.dataDir.replace(/\/+$/, '')
+  if (!directoryPattern.test(dataDirectory))
+    throw usageProblem('--data-dir must be an absolute path of letters, digits and "._+@-", such as /var/lib/odradek.')
+  const description: ClusterDescription = {
+    version: 1,
+    clusterId: entropy.uuid(),
+    isSecure,
+    ports: portsOf(flags),
+    dataDirectory,
+    settings: { ...replicationSettings(hosts.length), ...Object.fromEntries(flags.set.map(splitSetting)) },
+    publicCa: publicCaOf(flags),
+    initialControllers: nodes.map((it) => `${it.id}@${addressOf(it.host, flags.controllerPort)}:${it.directoryId}`).join(','),
+    credentials: isSecure ? credentialsOf(password) : [],
+    nodes,
+  }
+  const generated = nodes.flatMap((it) => Object.keys(generatedProperties(description, it)))
+  const clash = generated.find((it) => Object.hasOwn(description.settings, it))
+  if (clash !== undefined)
+    throw usageProblem(`--set cannot change ${clash}, which init generates. Edit ${configName} in the hosts' folders.`)
+  return description
+}
+
+function splitSetting(text: string): readonly [string, string] {
+  return [text.slice(0, text.indexOf('=')), text.slice(text.indexOf('=') + 1)]
+}
+
+function hostsOf(flags: InitFlags): readonly string[] {
+  const hosts = flags.hosts.map(parseHost)
+  const repeated = hosts.find((it, at) => hosts.indexOf(it) < at)
+  if (repeated !== undefined) throw usageProblem(`--hosts names ${repeated} twice. Each host runs one node.`)
+  if (![1, 3, 5].includes(hosts.length))
+    throw usageProblem(
+      `--hosts names ${hosts.length} hosts, but a quorum has 1, 3 or 5. Add further brokers later with "odradek node join".`,
+    )
+  if (flags.racks !== undefined && (flags.racks.length !== hosts.length || !flags.racks.every((it) => rackPattern.test(it))))
+    throw usageProblem('--racks needs one rack for each host. A rack has letters, digits and "._:/-".')
+  return hosts
+}
+
+function portsOf({ port, controllerPort, internalPort, httpPort, schemaRegistry }: InitFlags): ClusterDescription['ports'] {
+  const ports = { client: port, controller: controllerPort, internal: internalPort, http: httpPort, schemaRegistry: schemaRegistry ?? null }
+  const repeated = Object.values(ports).find((it, at, all) => all.indexOf(it) < at)
+  if (repeated !== undefined) throw usageProblem(`Two listeners have port ${repeated}. See "odradek init --help" for the default ports.`)
+  return ports
+}
+
+function publicCaOf({ caCert, caKey, caKeyPasswordFile }: InitFlags): ClusterDescription['publicCa'] {
+  if (caCert === undefined && (caKey ?? caKeyPasswordFile) !== undefined) throw usageProblem("Pass the CA's certificate with --ca-cert.")
+  if (caCert === undefined) return null
+  const passwordFile = caKeyPasswordFile === undefined ? null : resolve(caKeyPasswordFile)
+  return { certificate: resolve(caCert), key: resolve(caKey ?? caCert), passwordFile }
+}
+
+function replicationSettings(hostCount: number): Readonly<Record<string, string>> {
+  if (hostCount < replicationFactor) {
+    const internalTopics = ['offsets.topic', 'transaction.state.log', 'share.coordinator.state.topic']
+    const names = [...internalTopics.map((it) => `${it}.replication.factor`), ...internalTopics.slice(1).map((it) => `${it}.min.isr`)]
+    return Object.fromEntries(names.map((it) => [it, '1']))
+  }
+  return {
+    'default.replication.factor': String(replicationFactor),
+    'min.insync.replicas': String(replicationFactor - 1),
+    // Repair needs a broker that does not have the partition yet.
+    ...(hostCount > replicationFactor ? { 'odradek.replica.repair.delay.ms': String(repairDelayMs) } : {}),
+  }
+}
+
+function credentialsOf(password: string): ClusterDescription['credentials'] {
+  return scramMechanisms.map((mechanism) => {
+    const salt = randomBytes(saltBytes)
+    const { storedKey, serverKey } = deriveKeys(mechanism, password, salt, iterationsMin)
+    const keys = { salt: salt.toString('base64'), storedKey: storedKey.toString('base64'), serverKey: serverKey.toString('base64') }
+    return { name: adminUser, mechanism: scramMechanismTypes[mechanism], iterations: iterationsMin, ...keys }
+  })
+}
+
+function withAuthorities(description: ClusterDescription): Cluster {
+  if (!description.isSecure) return { description, tls: null }
+  const ca = createAuthority(description.clusterId)
+  const files = description.publicCa
+  const publicCa = files === null ? null : readAuthority(files.certificate, files.key, files.passwordFile)
+  return { description, tls: { ca, trusted: ca.chain, publicCa } }
+}
+
+function readArchive(path: string): Buffer {
+  const bytes = readUserFile(path, 'the release archive')
+  if (bytes.toString('hex', 0, 2) !== '1f8b') throw usageProblem(`${path} is not a release archive (odradek-VERSION.tar.gz).`)
+  return bytes
+}
+
+function nextSteps({ clusterId, nodes, isSecure }: ClusterDescription, out: string, hasArchive: boolean): string {
+  const steps = nodes.map(({ host }) => {
+    const name = folderNameOf(host)
+    return `  scp -r ${shellQuoted(join(out, name))} ${shellQuoted(host.includes(':') ? `[${host}]:` : `${host}:`)} && ssh -t ${host} sudo ${name}/install`
+  })
+  const admin = join(out, adminFolderName)
+  return [
+    `Wrote cluster ${clusterId} to ${out}.`,
+    isSecure
+      ? `Keep ${admin} private, and back it up: it has the CA's key and the password of the user ${adminUser}.`
+      : `Back up ${admin}.`,
+    '',
+    hasArchive
+      ? 'Copy each folder to its host, and install it:'
+      : 'Install Odradek on each host, or pass --archive FILE to its script. Then:',
+    ...steps,
+    '',
+    'Check the cluster:',
+    `  export ODRADEK_COMMAND_CONFIG=${shellQuoted(resolve(clientConfigOf(out)))}`,
+    '  odradek health --wait',
+    '',
+  ].join('\n')
+}

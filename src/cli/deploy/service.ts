@@ -1,0 +1,78 @@
+// The service user and the systemd unit of an installed node.
+import { spawnSync } from 'node:child_process'
+import { existsSync } from 'node:fs'
+import { exitCodes, StartProblem, usageProblem } from '../../node/exit-codes.ts'
+import type { Owner } from './files.ts'
+
+export const unitFile = '/etc/systemd/system/odradek.service'
+/** The unit's ProtectHome and PrivateTmp hide these directories. */
+const hiddenFromService = /^\/(?:home|root|tmp|var\/tmp|run\/user)(?:\/|$)/
+
+export interface Service {
+  readonly user: string
+  readonly gid: number
+  /** The executable and its first arguments. */
+  readonly program: readonly string[]
+  readonly directories: readonly string[]
+}
+
+/** The test of sd_booted(3). */
+export function hasSystemd(): boolean {
+  return existsSync('/run/systemd/system')
+}
+
+/** @throws StartProblem */
+export function runTool(tool: string, ...words: readonly string[]): string {
+  const env = { ...process.env, PATH: `${process.env['PATH']}:/usr/sbin:/sbin` }
+  const { status, stdout, stderr, error } = spawnSync(tool, words, { encoding: 'utf8', env })
+  if (status === 0) return stdout.trim()
+  throw new StartProblem(exitCodes.failed, `"${[tool, ...words].join(' ')}" failed: ${error?.message ?? stderr.trim()}`)
+}
+
+export function ensureUser(name: string, home: string): Owner {
+  if (!/^[a-z_][\w.-]*$/i.test(name)) throw usageProblem(`${JSON.stringify(name)} is not a user name.`)
+  if (spawnSync('id', ['-u', name]).status !== 0)
+    runTool('useradd', '--system', '--user-group', '--no-create-home', '--home-dir', home, '--shell', '/usr/sbin/nologin', name)
+  return { uid: Number(runTool('id', '-u', name)), gid: Number(runTool('id', '-g', name)) }
+}
+
+/** @throws StartProblem */
+export function checkVisibleToService(paths: readonly string[]): void {
+  const hidden = paths.find((it) => hiddenFromService.test(it))
+  if (hidden !== undefined)
+    throw usageProblem(
+      `The service cannot use ${hidden}, because its unit hides home and temporary directories. Use /opt, /usr or /var/lib.`,
+    )
+}
+
+/** Adapts deploy/systemd/odradek.service. */
+export function unitText(template: string, { user, gid, program, directories }: Service): string {
+  const words = (paths: readonly string[]): string =>
+    paths.map((it) => (/^[\w./+@-]+$/.test(it) ? it : JSON.stringify(it).replaceAll('%', '%%'))).join(' ')
+  const text = template
+    .replace(/^User=.*/m, () => `User=${user}`)
+    .replace(/^Group=.*/m, () => `Group=${gid}`)
+    .replace(/^ExecStart=\S+/m, () => `ExecStart=${words(program)}`)
+    .replace(/^RequiresMountsFor=.*/m, () => `RequiresMountsFor=${words(directories)}`)
+    .replace(/^(?:#.*\n)?StateDirectory=.*/m, (lines) => `${lines.split('\n').at(-1)}\nReadWritePaths=${words(directories)}`)
+  return `# "odradek node install" replaces this file. Put your changes in a drop-in: systemctl edit odradek\n${text}`
+}
+
+/** Runs synchronous work with the rights of `owner`, so that root creates nothing in a directory that the service controls. */
+export function asOwner<T>(owner: Owner | null, work: () => T): T {
+  if (owner === null) return work()
+  process.setegid?.(owner.gid)
+  process.seteuid?.(owner.uid)
+  try {
+    return work()
+  } finally {
+    process.seteuid?.(0)
+    process.setegid?.(process.getgid?.() ?? 0)
+  }
+}
+
+export function dropPrivileges({ uid, gid }: Owner): void {
+  process.setgroups?.([gid])
+  process.setgid?.(gid)
+  process.setuid?.(uid)
+}
