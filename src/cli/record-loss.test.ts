@@ -10,7 +10,7 @@ const list = (text: string): string[] => text.split(',').map((it) => it.trim())
 
 /** They call `confirmLoss`. */
 const destructiveCommands = list(`dev, topic alter, topic delete, topic delete-records, topic restore, config set, config delete,
-  transaction abort, leader elect, mirror update, mirror resume, mirror failback, set-aside discard, tiering discard, queue delete`)
+  transaction abort, leader elect, mirror update, mirror resume, mirror failback, set-aside discard, tiering discard, node join, queue delete`)
 /** They set aside the records that they take out of service, and report them in their own plans. */
 const recoveryCommands = list('quorum recover, metadata recover, mirror failover, mirror promote, tiering take-over')
 const otherCommands =
@@ -21,7 +21,7 @@ const otherCommands =
   user list, user create, user delete, quota list, quota set, quota delete,
   transaction list, transaction describe, transaction producers, transaction find-hanging, leader list,
   feature list, feature upgrade, feature downgrade,
-  node list, node drain, node undrain, node wait-in-sync, node log-dirs, node move-replicas, node remove, tls status,
+  node list, node drain, node undrain, node wait-in-sync, node log-dirs, node move-replicas, node remove, tls status, tls renew,
   rebalance plan, rebalance apply, rebalance status, rebalance cancel, quorum status, quorum add, quorum remove, quorum unregister,
   mirror create, mirror list, mirror describe, mirror pause, mirror unfence, mirror delete, set-aside list, set-aside recover,
   init, node install,

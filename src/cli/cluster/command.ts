@@ -1,4 +1,5 @@
 // The options that all cluster commands share. Every start of the program loads this file, so it imports only types from the rest.
+import { join } from 'node:path'
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import { defaultPort, parseAddresses } from '../../base/address.ts'
 import type { Millis } from '../../base/units.ts'
@@ -63,6 +64,16 @@ export function controllerCommand(parent: Command, name: string, description: st
       if (command.getOptionValueSource('bootstrapServer') === 'cli')
         command.error('error: --bootstrap-controller cannot be used with --bootstrap-server')
       command.setOptionValue('bootstrapServer', controllers)
+    })
+}
+
+/** Works on the directory of `odradek init`, and connects with its client configuration unless the command line names another. */
+export function deploymentCommand(parent: Command, name: string, description: string): Command {
+  return clusterCommand(parent, name, description)
+    .option('--cluster <directory>', 'directory that "odradek init" wrote', 'cluster')
+    .hook('preAction', (command) => {
+      if (command.getOptionValueSource('commandConfig') !== 'cli')
+        command.setOptionValue('commandConfig', join(String(command.getOptionValue('cluster')), 'admin', 'client.properties'))
     })
 }
 

@@ -1,10 +1,11 @@
-import type { Command } from 'commander'
+import { type Command, Option } from 'commander'
 import type { NodeId } from '../../base/units.ts'
 import { parseDuration, parseNodeId } from '../option-parsers.ts'
-import { clusterCommand, dryRunOption, partitionsCommand, type Run, yesOption } from './command.ts'
+import { clusterCommand, deploymentCommand, dryRunOption, partitionsCommand, type Run, yesOption } from './command.ts'
 import { waitOption } from './health.ts'
 import type { DrainFlags } from './node-actions.ts'
 import type { MoveFlags } from './node-directories.ts'
+import type { JoinFlags } from './node-join.ts'
 import { moveOptions, rackOption } from './rebalance.ts'
 import type { WaitFlags } from './wait.ts'
 
@@ -12,11 +13,30 @@ const actions = () => import('./node-actions.ts')
 const directories = () => import('./node-directories.ts')
 
 export function addNodeCommands(program: Command, run: Run): void {
-  const node = program.command('node').description('list, drain and remove brokers')
+  const node = program.command('node').description('add, list, drain and remove nodes')
 
   clusterCommand(node, 'list', 'show each broker, its load, and whether it is safe to stop').action((_flags: unknown, command: Command) =>
     run(command, async (context) => (await actions()).list(context)),
   )
+
+  deploymentCommand(node, 'join', 'add a node to a cluster from "odradek init", or replace a dead one; repeat it to resume')
+    .argument('<host>', 'name or address of the new host')
+    .addOption(new Option('--role <role>', 'role of the new node (default: broker)').choices(['broker', 'controller', 'both']))
+    .addOption(
+      new Option('--replace <id>', 'take over the id, roles and replicas of this dead node').argParser(parseNodeId).conflicts('role'),
+    )
+    .addOption(
+      new Option('--down-for <duration>', 'time for which a node must be silent before it is replaced')
+        .argParser(parseDuration)
+        .default(30_000, '30s'),
+    )
+    .option('--rack <rack>', 'rack of the new host')
+    .option('--no-wait', "only write the host's folder")
+    .addOption(new Option('--cancel', 'give up a join whose node has not started').conflicts(['role', 'replace', 'rack']))
+    .addOption(yesOption())
+    .action((host: string, flags: JoinFlags, command: Command) =>
+      run(command, async (context) => (await import('./node-join.ts')).join(context, host, flags)),
+    )
 
   const drain = clusterCommand(node, 'drain', 'move leadership off a broker before a restart; exit with 2 if stopping it is not safe')
     .argument('<id>', 'id of the broker', parseNodeId)

@@ -1,6 +1,8 @@
-import type { Command } from 'commander'
-import { clusterCommand, type Run } from './command.ts'
+import { type Command, Option } from 'commander'
+import { parseDuration } from '../option-parsers.ts'
+import { clusterCommand, deploymentCommand, type Run, yesOption } from './command.ts'
 import { waitOption } from './health.ts'
+import type { RenewFlags } from './tls-renew.ts'
 import type { WaitFlags } from './wait.ts'
 
 export function addTlsCommands(program: Command, run: Run): void {
@@ -10,5 +12,15 @@ export function addTlsCommands(program: Command, run: Run): void {
     .addOption(waitOption('wait until no node has a problem'))
     .action((flags: WaitFlags, command: Command) =>
       run(command, async (context) => (await import('./tls-status.ts')).status(context, flags)),
+    )
+
+  deploymentCommand(tls, 'renew', 'write new certificates into the folders of "odradek init", or take a step of a CA change')
+    .addOption(new Option('--new-ca <step>', "change the cluster's CA, in these three steps").choices(['trust', 'issue', 'finish']))
+    .addOption(
+      new Option('--wait <duration>', 'time limit for the nodes to load the previous step').argParser(parseDuration).default(30_000, '30s'),
+    )
+    .addOption(yesOption())
+    .action((flags: RenewFlags, command: Command) =>
+      run(command, async (context) => (await import('./tls-renew.ts')).renew(context, flags)),
     )
 }

@@ -27,6 +27,14 @@ const nodeSchema = v.object({
   directoryId: uuid,
   /** False for a node that joined the running cluster. */
   isInitialVoter: v.boolean(),
+  /** `node join` has prepared the node, and has not yet seen it in sync. */
+  isJoining: v.optional(v.boolean()),
+})
+
+const memberSchema = v.object({
+  ...nodeSchema.entries,
+  /** The previous holder of the node id. */
+  replaced: v.optional(nodeSchema),
 })
 
 /** A server's part of a SCRAM credential. Unlike the salted password, it does not suffice to log in. */
@@ -52,7 +60,7 @@ const descriptionSchema = v.object({
   /** `id@host:port:directory-id,…`. It never changes, because all initial voters must be formatted with the same list. */
   initialControllers: v.string(),
   credentials: v.array(credentialSchema),
-  nodes: v.pipe(v.array(nodeSchema), v.nonEmpty(), v.readonly()),
+  nodes: v.pipe(v.array(memberSchema), v.nonEmpty(), v.readonly()),
 })
 
 /** `node.json` in a host's folder: the arguments with which the host formats its data directory. */
@@ -65,7 +73,7 @@ const manifestSchema = v.object({
   credentials: v.array(credentialSchema),
 })
 
-export type NodeDescription = Readonly<v.InferOutput<typeof nodeSchema>>
+export type NodeDescription = Readonly<v.InferOutput<typeof memberSchema>>
 export type ClusterDescription = Readonly<v.InferOutput<typeof descriptionSchema>>
 export type Manifest = Readonly<v.InferOutput<typeof manifestSchema>>
 

@@ -1,0 +1,234 @@
+import { existsSync, rmSync } from 'node:fs'
+import { connect } from 'node:net'
+import { join as joinPath } from 'node:path'
+import { partitionList } from '../../admin/health/evaluate.ts'
+import { readHealthState } from '../../admin/health/read-state.ts'
+import { findSyncProblem, restoreLeaders } from '../../admin/nodes.ts'
+import { describeQuorum } from '../../admin/quorum.ts'
+import { nameOf } from '../../admin/topics.ts'
+import { addVoter, planAddVoter, planRemoveVoter, removeVoter } from '../../admin/voters.ts'
+import { shellQuoted } from '../../base/shell-quoted.ts'
+import { type Millis, NO_NODE, type NodeId } from '../../base/units.ts'
+import { readCluster, writeCluster, writeHostFolder } from '../deploy/cluster-directory.ts'
+import { addressOf, type ClusterDescription, folderNameOf, type NodeDescription, parseHost, readManifest } from '../deploy/description.ts'
+import { manifestName } from '../deploy/host-folder.ts'
+import {
+  type JoinRequest,
+  type LiveCluster,
+  livenessOf,
+  nextStep,
+  planJoin,
+  replacementLoss,
+  withNode,
+  withoutNode,
+} from '../deploy/join-plan.ts'
+import { confirmLoss } from './confirm-loss.ts'
+import { CommandError, type Context, usageError } from './context.ts'
+import { checkClusterId, type DeploymentFlags, deploymentLine } from './deployment.ts'
+import { counted } from './output.ts'
+import { waitFor } from './wait.ts'
+
+export interface JoinFlags extends Omit<JoinRequest, 'host'>, DeploymentFlags {
+  readonly downFor: Millis
+  readonly wait: boolean
+  readonly cancel?: boolean
+}
+
+const dialTimeoutMs: Millis = 1_000
+
+export async function join(context: Context, hostText: string, flags: JoinFlags): Promise<void> {
+  const host = parseHost(hostText)
+  await checkClusterId(context, flags, readCluster(flags.cluster).description)
+  if (flags.cancel === true) return cancel(context, host, flags)
+  const node = await prepare(context, { ...flags, host })
+  const folder = joinPath(flags.cluster, folderNameOf(host))
+  if (node.isJoining === true) {
+    if (!hasFolder(flags.cluster, node)) writeHostFolder(flags.cluster, readCluster(flags.cluster), node)
+    if (node.replaced !== undefined) removeFolder(flags.cluster, node.replaced)
+    context.note(
+      `The folder of node ${node.id} is ${folder}. Copy it to ${host}, and run "sudo ${shellQuoted(folderNameOf(host))}/install" there.`,
+    )
+  }
+  const result = { id: node.id, host, roles: node.roles, folder }
+  if (!flags.wait && node.isJoining === true)
+    return context.print({ ...result, joined: false }, () => [
+      `Prepared node ${node.id}. After the installation, run "${deploymentLine(flags, 'node join', host)}" to finish.`,
+    ])
+  const live = await finish(context, node, flags)
+  const voters = live.quorum.voters.map((it) => it.id)
+  context.print({ ...result, joined: true, voters }, () => [
+    `Node ${node.id} on ${host} has joined, and is in sync.${node.roles.includes('controller') ? ` The voters are ${voters.join(', ')}.` : ''}`,
+  ])
+  for (const line of advice(context, node, live, flags)) context.note(line)
+}
+
+async function readLive({ client }: Context): Promise<LiveCluster> {
+  const { brokers, partitions } = await readHealthState(client)
+  return { brokers, partitions, quorum: await describeQuorum(client) }
+}
+
+/** Records the node in cluster.json before any folder exists, so that no installed node is unknown to a repeated command. */
+async function prepare(context: Context, flags: JoinFlags & JoinRequest): Promise<NodeDescription> {
+  const live = await readLive(context)
+  const { description } = readCluster(flags.cluster)
+  const { kind, node } = planJoin(description, live, flags, context.client.ports.entropy.uuid())
+  if (kind === 'resume') return node
+  if (node.replaced !== undefined) await checkReplaceable(context, description, node.replaced, flags)
+  // Another command may have changed the directory during the checks.
+  const cluster = readCluster(flags.cluster)
+  const membersOf = ({ nodes }: ClusterDescription): string => nodes.map((it) => it.directoryId).join()
+  if (membersOf(cluster.description) !== membersOf(description))
+    throw new CommandError(`Another join has changed ${flags.cluster} meanwhile. Run this command again.`)
+  writeCluster(flags.cluster, { ...cluster, description: withNode(cluster.description, node) })
+  return node
+}
+
+async function checkReplaceable(
+  context: Context,
+  { ports }: ClusterDescription,
+  old: NodeDescription,
+  { downFor }: JoinFlags,
+): Promise<void> {
+  const { clock } = context.client.ports
+  const start = clock.mono()
+  const read = async () => {
+    const watchedMs = clock.mono() - start
+    const live = await readLive(context)
+    const liveness = livenessOf(old.id, live, watchedMs, downFor)
+    // A node that is cut off from the others, or is still loading its logs, is silent but listens.
+    const port = liveness.kind === 'alive' ? undefined : await openPort(old.host, [ports.client, ports.controller, ports.http])
+    if (liveness.kind !== 'alive' && port === undefined) return { live, liveness }
+    const reason = port === undefined ? liveness.reason : `${addressOf(old.host, port)} accepts connections`
+    throw new CommandError(`Node ${old.id} is alive: ${reason}. Only a dead node can be replaced. Nothing was changed.`)
+  }
+  const waitUntilDead = () =>
+    waitFor(context, { wait: true }, read, ({ liveness }) =>
+      liveness.kind === 'dead' ? null : `Node ${old.id} may still return: ${liveness.reason}.`,
+    )
+  // The second count also notices a node that has returned while the question was open.
+  await confirmLoss(context, async () => replacementLoss(old.id, (await waitUntilDead()).live), {
+    question: `Replace node ${old.id}? To keep these records, start it with its disk instead.`,
+    dryRun: false,
+    onlyForLoss: true,
+  })
+}
+
+async function openPort(host: string, ports: readonly number[]): Promise<number | undefined> {
+  const dial = (port: number) =>
+    new Promise<boolean>((resolve) => {
+      const socket = connect({ host, port, timeout: dialTimeoutMs })
+      const end = (isOpen: boolean): void => {
+        socket.destroy()
+        resolve(isOpen)
+      }
+      socket
+        .on('connect', () => end(true))
+        .on('error', () => end(false))
+        .on('timeout', () => end(false))
+    })
+  const results = await Promise.all(ports.map(dial))
+  return ports.find((_, at) => results[at])
+}
+
+async function finish(context: Context, node: NodeDescription, flags: JoinFlags): Promise<LiveCluster> {
+  await waitFor(
+    context,
+    { wait: true },
+    () => advance(context, node, flags),
+    (obstacle) => obstacle,
+  )
+  const cluster = readOwnCluster(node, flags)
+  const { isJoining: _isJoining, ...joined } = node
+  writeCluster(flags.cluster, { ...cluster, description: withNode(cluster.description, joined) })
+  return readLive(context)
+}
+
+/** Takes the next step. Returns the reason to go on waiting, or null when the node has joined. */
+async function advance(context: Context, node: NodeDescription, flags: JoinFlags): Promise<string | null> {
+  const { client } = context
+  const { id, host, directoryId } = node
+  const { ports } = readOwnCluster(node, flags).description
+  const state = await readHealthState(client)
+  const step = nextStep(node, { ...state, quorum: await describeQuorum(client) })
+  if (step.kind === 'wait') return step.reason
+  if (step.kind === 'remove-voter') {
+    await removeVoter(client, await planRemoveVoter(client, id, step.directoryId))
+    context.note(`Removed the dead voter ${id} (directory id ${step.directoryId}).`)
+    return advance(context, node, flags)
+  }
+  if (step.kind === 'add-voter') {
+    await addVoter(client, await planAddVoter(client, { id, directoryId, endpoints: [{ host, port: ports.controller }] }))
+    context.note(`Added voter ${id} (directory id ${directoryId}).`)
+    return advance(context, node, flags)
+  }
+  if (!node.roles.includes('broker')) return null
+  if (!state.brokers.some((it) => it.id === id && it.address === addressOf(host, ports.client)))
+    return `Broker ${id} has not registered yet.`
+  // Without a leader there is nothing to copy.
+  const problem = await findSyncProblem(client, { ...state, partitions: state.partitions.filter((it) => it.leader !== NO_NODE) }, id)
+  if (problem !== null) return `Node ${id} is not in sync: ${problem}.`
+  await restoreLeaders(client, state, id)
+  return null
+}
+
+function readOwnCluster(node: NodeDescription, flags: JoinFlags): ReturnType<typeof readCluster> {
+  const cluster = readCluster(flags.cluster)
+  if (cluster.description.nodes.some((it) => it.directoryId === node.directoryId)) return cluster
+  throw new CommandError(`Another command has cancelled or replaced the join of node ${node.id} on ${node.host}.`)
+}
+
+function advice(
+  context: Context,
+  { id, roles, replaced }: NodeDescription,
+  { partitions, quorum }: LiveCluster,
+  flags: JoinFlags,
+): string[] {
+  const lines = []
+  const offline = offlinePartitions(partitions, id)
+  if (offline.length > 0)
+    lines.push(
+      `There is still no leader for ${partitionList(offline)}. To continue without the missing records, run "${context.commandLine('leader elect', '--unclean')}".`,
+    )
+  if (roles.includes('broker') && !partitions.some((it) => it.replicas.includes(id)))
+    lines.push(`The broker has no replicas. To move some to it, start with "${context.commandLine('rebalance plan')}".`)
+  if (roles.includes('controller') && quorum.voters.length % 2 === 0)
+    lines.push(
+      `${counted(quorum.voters.length, 'voter')} tolerate no more failures than ${quorum.voters.length - 1}. Add one more controller.`,
+    )
+  if (replaced === undefined) return lines
+  lines.push(`Do not start the old disk of ${replaced.host} again.`)
+  if (readCluster(flags.cluster).tls !== null)
+    lines.push(
+      `Its certificate keeps the rights of a node until you change the CA. Unless the disk is erased, run "${deploymentLine(flags, 'tls renew', '--new-ca', 'trust')}".`,
+    )
+  return lines
+}
+
+function offlinePartitions(partitions: LiveCluster['partitions'], id: NodeId): string[] {
+  return partitions.filter((it) => it.leader === NO_NODE && it.replicas.includes(id)).map(nameOf)
+}
+
+async function cancel(context: Context, host: string, flags: JoinFlags): Promise<void> {
+  const live = await readLive(context)
+  const cluster = readCluster(flags.cluster)
+  const node = cluster.description.nodes.find((it) => it.host === host)
+  if (node === undefined) throw usageError(`No node is joining on ${host}.`)
+  const description = withoutNode(cluster.description, live, node)
+  removeFolder(flags.cluster, node)
+  if (node.replaced !== undefined) writeHostFolder(flags.cluster, { ...cluster, description }, node.replaced)
+  writeCluster(flags.cluster, { ...cluster, description })
+  context.print({ id: node.id, host, cancelled: true }, () => [
+    `Cancelled the join of node ${node.id}. Delete any copy of its folder on ${host}.`,
+  ])
+}
+
+/** The manifest is written last, so a folder that has the node's manifest is complete. */
+function hasFolder(directory: string, { host, directoryId }: NodeDescription): boolean {
+  const path = joinPath(directory, folderNameOf(host), manifestName)
+  return existsSync(path) && readManifest(path).directoryId === directoryId
+}
+
+/** An installation of this folder would start a second node with the same id. */
+function removeFolder(directory: string, node: NodeDescription): void {
+  if (hasFolder(directory, node)) rmSync(joinPath(directory, folderNameOf(node.host)), { recursive: true })
+}
