@@ -5,6 +5,7 @@ import { useData } from '../lib/data.ts'
 import { count, dateTime } from '../lib/format.ts'
 import { Card, Empty, Loaded, Page, Text } from '../ui/index.ts'
 import { DevControls } from './dev-controls.tsx'
+import { Changes } from './timeline/changes.tsx'
 import { Events } from './timeline/events.tsx'
 import { Figures, INCIDENT_REFRESH, type IncidentProps, IncidentStatus, isSwitch, PhaseBar } from './timeline/figures.tsx'
 
@@ -37,6 +38,7 @@ export function TimelineView() {
           )
         }
       </Loaded>
+      <Changes />
     </Page>
   )
 }

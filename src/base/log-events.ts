@@ -331,6 +331,10 @@ export const logEvents = {
     'metadata-log-failed': 'The metadata log hit a storage error, and the node exits.',
     'durable-point-unreadable': '`odradek-durable-point` is corrupt.',
   },
+  Audit: {
+    audit: 'A change was requested. The line names the principal, the address, the object and the result. See [the audit trail](audit.md).',
+    'audit-limited': 'Too many changes were refused to log each one. Changes that succeed are always logged.',
+  },
   'Admin changes': {
     'topic-created': 'A topic was created.',
     'topic-deleted': 'A topic was deleted.',

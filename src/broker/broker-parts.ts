@@ -54,6 +54,7 @@ import { loadTiering, type TieringModule } from './tiered-storage/load.ts'
 import type { TieringDeps } from './tiered-storage/remote-log-manager.ts'
 import { MarkerWriter } from './transactions/marker-writer.ts'
 import { PartitionVerifier } from './transactions/partition-verifier.ts'
+import { AuditTrail } from '../network/server/audit/audit-trail.ts'
 
 /** The most that one partition may use of the memory for log tails (the caches of recent batches). */
 const tailBytesPerLogMax = 8 * 1024 * 1024
@@ -203,7 +204,9 @@ export function createParts(nodePorts: Ports, config: ServerConfig, options: Bro
   const redirect = new RedirectStage(context, listeners, hosted)
   const schemasLeader = new SchemasLeader({ ports, settings, hosted, appendQueues, confirmLeader, onDiskError })
   const createAnalyzer = config.schemaRegistryListener && options.createSchemaAnalyzer
-  const schemaRegistry = createAnalyzer ? new SchemaRegistryService(context, { leader: schemasLeader, controller, createAnalyzer }) : null
+  const schemaRegistry = createAnalyzer
+    ? new SchemaRegistryService(context, { leader: schemasLeader, controller, createAnalyzer, audit: context.audit })
+    : null
 
   return {
     context,
@@ -278,6 +281,7 @@ function createContext(
     settings,
     wakeQueue,
     recentChanges,
+    audit: new AuditTrail(ports, config.nodeId),
     traffic: new BrokerTraffic(ports.clock),
     flushTimes,
     clientState,

@@ -1,4 +1,5 @@
 // The stages that a broker's request passes between its connection and its handler (decision 0043).
+import { auditedHandlers } from '../network/server/audit/audited-handlers.ts'
 import { authorizedHandlers } from '../network/server/authorization/authorized-handlers.ts'
 import { type Handlers, wrapEach } from '../network/server/handlers.ts'
 import { withOwnBytes } from '../network/server/postpone.ts'
@@ -44,6 +45,13 @@ export const stages: readonly Stage[] = [
     apis: 'TxnOffsetCommit',
     work: "Makes a producer abort if it commits with the other site's topic ids.",
     wrap: (next, { context }) => ({ txnOffsetCommit: abortingMovedCommits(context.view, next.txnOffsetCommit) }),
+  },
+  {
+    name: 'Audit',
+    apis: 'those in `api-changes.ts`',
+    work: 'Logs each change with its principal, address and result, unless the controller does.',
+    wrap: (next, { context: { ports, view, audit } }) =>
+      auditedHandlers(next, { kind: 'broker', ports, authorizer: view.acls?.authorizer ?? null, image: () => view.image }, audit),
   },
   {
     name: 'Authorization',

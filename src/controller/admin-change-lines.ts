@@ -1,10 +1,5 @@
 import type { LogEvent } from '../base/log-events.ts'
-import { quoted } from '../base/log-text.ts'
 import { type NodeId, partitionName, type Uuid } from '../base/units.ts'
-import { isSensitive } from '../config/config-key.ts'
-import { brokerKey } from '../config/layers.ts'
-import { clientMetricsConfigs, groupConfigs, topicConfigs } from '../config/topic-configs.ts'
-import { ResourceType } from '../metadata/configs-image.ts'
 import type { ClusterImage } from '../metadata/image.ts'
 import { isReassigning, targetReplicas } from '../metadata/partition-image.ts'
 import type { MetadataRecord } from '../metadata/record-types.ts'
@@ -13,6 +8,7 @@ import { repairStateKey } from '../config/tables/repair.ts'
 import { isMirrorKey } from '../metadata/mirrors.ts'
 import { mirrorChangeLine } from './mirror-change-lines.ts'
 import { isControllerKey } from '../metadata/controller-keys.ts'
+import { nameText, resourceText, valueText } from '../network/server/audit/config-text.ts'
 
 export interface ChangeLine {
   readonly event: LogEvent
@@ -85,24 +81,9 @@ class BoundedLines {
 }
 
 function configLine(type: number, resourceName: string, name: string, value: string | null): LineContent {
-  const { resource, key } = lookUp(type, resourceName, name)
-  // An unknown key may hold a plug-in's secret.
-  const shown = value === null ? null : key === undefined || isSensitive(key) ? '[hidden]' : quoted(value)
-  const change = `configuration ${/^[\w.-]{1,200}$/.test(name) ? name : quoted(name)} of ${resource}`
-  return { message: shown === null ? `Removed ${change}` : `Set ${change} to ${shown}`, fields: { resource } }
-}
-
-function lookUp(type: number, resourceName: string, name: string) {
-  switch (type) {
-    case ResourceType.TOPIC:
-      return { resource: `topic ${resourceName}`, key: topicConfigs.get(name) }
-    case ResourceType.BROKER:
-      return { resource: resourceName === '' ? 'all brokers' : `broker ${resourceName}`, key: brokerKey(name) }
-    case ResourceType.GROUP:
-      return { resource: `group ${quoted(resourceName)}`, key: groupConfigs.get(name) }
-    default:
-      return { resource: `client metrics subscription ${quoted(resourceName)}`, key: clientMetricsConfigs.get(name) }
-  }
+  const resource = resourceText(type, resourceName)
+  const change = `configuration ${nameText(name)} of ${resource}`
+  return { message: value === null ? `Removed ${change}` : `Set ${change} to ${valueText(type, name, value)}`, fields: { resource } }
 }
 
 function addReassignment(lines: BoundedLines, change: PartitionChangeRecord, image: ClusterImage): void {

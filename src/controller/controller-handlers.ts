@@ -43,6 +43,8 @@ import type { ControllerQuorum } from '../metadata/quorum/metadata-log-server.ts
 import { metadataLogHandlers, raftHandlers } from '../metadata/quorum/raft-handlers.ts'
 import { withReleaseUpdates } from './release-updates.ts'
 import { voterHandlers, withKraftVersion } from '../metadata/quorum/voter-handlers.ts'
+import { AuditTrail } from '../network/server/audit/audit-trail.ts'
+import { auditedHandlers } from '../network/server/audit/audited-handlers.ts'
 
 export interface ControllerHandlerDeps {
   readonly quorum: ControllerQuorum
@@ -95,7 +97,7 @@ export function controllerHandlers(deps: ControllerHandlerDeps, node: Authorizin
       () => features(deps),
     ),
   }
-  const table = handlerTable(authorizedHandlers(handlers, node))
+  const table = handlerTable(auditedHandlers(authorizedHandlers(handlers, node), node, new AuditTrail(node.ports, deps.config.nodeId)))
   return table
 }
 

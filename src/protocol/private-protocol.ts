@@ -121,6 +121,17 @@ export const privateFields = {
     sender: 'broker',
     meaning: 'The directory rejects appends for lack of space.',
   },
+  AuditEntries: {
+    tag: 23_720,
+    messages: [
+      'DescribeLogDirsRequest',
+      'DescribeLogDirsResponse',
+      'ListPartitionReassignmentsRequest',
+      'ListPartitionReassignmentsResponse',
+    ],
+    sender: 'tool',
+    meaning: "The latest entries of a broker's or the active controller's audit trail. It needs ALTER on the cluster.",
+  },
   HealthRequest: {
     tag: 20_450,
     messages: ['DescribeLogDirsRequest', 'ListPartitionReassignmentsRequest'],

@@ -78,6 +78,8 @@ export async function forward<Req extends Schema, Res extends Schema>(
     const response = readResponse(api, version, envelopeResponse.responseData).body
     context.throttle?.onForwarded(response)
     const committedOffset = committedOffsetOf(envelopeResponse)
+    // Kafka's controller sends no offset, and has no audit trail.
+    if (committedOffset !== null) context.onAuditedByController?.(body)
     // DescribeQuorum changes nothing, and operators use it to diagnose a broker that lags.
     if (committedOffset !== null && api.key !== apis.describeQuorum.key) await catchUp(broker, api.name, committedOffset, clientDeadline)
     return { response }

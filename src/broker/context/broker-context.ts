@@ -12,6 +12,7 @@ import type { BrokerTraffic } from './traffic.ts'
 import type { TopicSettingsCache } from '../metadata/topic-settings.ts'
 import type { WakeQueue } from '../scheduling/wake-queue.ts'
 import type { ClientStateLimits } from '../client-state/client-state-limits.ts'
+import type { AuditTrail } from '../../network/server/audit/audit-trail.ts'
 
 /** The state that the parts of one broker share. A part picks the members that it uses. */
 export interface BrokerContext {
@@ -26,6 +27,7 @@ export interface BrokerContext {
   readonly view: MetadataView
   readonly links: BrokerLinks
   readonly recentChanges: ChangeRecorder
+  readonly audit: AuditTrail
   readonly settings: TopicSettingsCache
   readonly wakeQueue: WakeQueue
   readonly clientState: ClientStateLimits

@@ -1,6 +1,7 @@
 // The interfaces between the registry and the process that runs it.
 import type { Operation, Resource } from '../../protocol/access-rules.ts'
 import type { SchemaSource } from '../../schemas/codec.ts'
+import type { Actor } from '../../network/server/audit/audit-trail.ts'
 
 /** One request of the REST API, from the HTTP listener or from CallSchemaRegistry. */
 export interface RegistryRequest {
@@ -10,8 +11,7 @@ export interface RegistryRequest {
   readonly body: string
   /** The header Confluent-Client-Version, such as `javascript/1.6.0`. */
   readonly clientVersion?: string | null
-  /** For the log. Null without authentication. */
-  readonly user: string | null
+  readonly actor: Actor
   readonly may: (operation: Operation, resource: Resource, name: string) => boolean
 }
 

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { ClusterWorld, type ClusterWorldOptions } from '../../sim/cluster-world.ts'
 import type { RegistryRequest } from './contract.ts'
 
+export const actor = { principal: 'User:ANONYMOUS', address: '127.0.0.1', clientId: '' }
 export const registryProperties = { 'odradek.schema.registry.listener': ':8081' }
 
 /** An Avro record with the given optional fields. */
@@ -13,7 +14,7 @@ export function avro(name: string, ...fields: string[]): { schema: string } {
 export async function send(world: ClusterWorld, id: number, line: string, body?: object, may: RegistryRequest['may'] = () => true) {
   const [method = '', path = ''] = line.split(' ')
   const registry = world.node(id).incarnation?.broker.schemaRegistry ?? assert.fail(`node ${id} is down`)
-  return JSON.parse((await registry.handle({ method, path, body: JSON.stringify(body) ?? '', user: null, may })).body)
+  return JSON.parse((await registry.handle({ method, path, body: JSON.stringify(body) ?? '', actor, may })).body)
 }
 
 /** The first request imports modules, which takes real time. */

@@ -7,7 +7,7 @@ import { fromBinary, toBinary } from '@bufbuild/protobuf'
 import { FileDescriptorProtoSchema } from '@bufbuild/protobuf/wkt'
 import { parseProtoText } from '../../schemas/protobuf/proto-text.ts'
 import { inlineAnalyzer } from '../../sim/schema-analyzer.ts'
-import { startRegistry } from './fixture.test.ts'
+import { actor, startRegistry } from './fixture.test.ts'
 
 const schema = 'syntax = "proto3";\n\nmessage M {\n  map<string, bool> a = 1;\n  message N {}\n}\n'
 const text = { schemaType: 'PROTOBUF', schema }
@@ -43,7 +43,7 @@ test('an import keeps the message indexes of the source registry, and its serial
   assert.equal((await call('POST /subjects/released', descriptor)).id, 1)
 
   const registry = world.node(1).incarnation?.broker.schemaRegistry ?? assert.fail('the node is down')
-  const request = { method: 'POST', path: '/subjects/node', body: JSON.stringify(descriptor), user: null, may: () => true }
+  const request = { method: 'POST', path: '/subjects/node', body: JSON.stringify(descriptor), actor, may: () => true }
   assert.equal(JSON.parse((await world.run(registry.handle({ ...request, clientVersion: 'javascript/1.6.0' }))).body).id, 3)
 })
 
@@ -55,7 +55,7 @@ test('serializers that count map entries differently get different versions', as
   for (const path of ['s', 's?normalize=true']) assert.equal(await codeOf(`POST /subjects/${path}`, text), 40403)
 
   const registry = world.node(1).incarnation?.broker.schemaRegistry ?? assert.fail('the node is down')
-  const request = { method: 'POST', path: '/subjects/s/versions', body: JSON.stringify(descriptor), user: null, may: () => true }
+  const request = { method: 'POST', path: '/subjects/s/versions', body: JSON.stringify(descriptor), actor, may: () => true }
   const ofNode = JSON.parse((await world.run(registry.handle({ ...request, clientVersion: 'javascript/1.6.0' }))).body)
   assert.match(ofNode.schema, /map<string, bool>/)
   assert.equal(ofNode.version, 2)

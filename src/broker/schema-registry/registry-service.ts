@@ -10,11 +10,13 @@ import type { Registry } from './registry.ts'
 import { RestError } from './rest-error.ts'
 import type { SchemasLeader } from './schemas-leader.ts'
 import type { TopicContext } from './schemas-topic.ts'
+import { actorOf, type AuditTrail } from '../../network/server/audit/audit-trail.ts'
 
 interface ServiceDeps {
   readonly leader: SchemasLeader
   readonly controller: ControllerChannel
   readonly createAnalyzer: CreateAnalyzer
+  readonly audit: AuditTrail
 }
 
 /** The schema registry of one broker. Its code loads with the first request. */
@@ -80,7 +82,7 @@ export function callSchemaRegistryHandler(service: SchemaRegistryService | null)
     const response =
       body.length > requestBodyBytesMax
         ? new RestError('tooLarge', `The body exceeds ${requestBodyBytesMax} bytes.`).toResponse()
-        : await service.handle({ method, path, body: body.toString(), user: context.principal.name, may })
+        : await service.handle({ method, path, body: body.toString(), actor: actorOf(context), may })
     return { errorCode: ErrorCode.NONE, status: response.status, body: Buffer.from(response.body) }
   }
 }

@@ -1,6 +1,8 @@
 // The built-in schema registry. `SchemaRegistryService` imports this file at the first request.
 import { quoted } from '../../base/log-text.ts'
 import { printable } from '../../config/look-alikes.ts'
+import { type AuditTrail, success } from '../../network/server/audit/audit-trail.ts'
+import { nameText } from '../../network/server/audit/config-text.ts'
 import { SchemaError } from '../../schemas/codec.ts'
 import type { ControllerChannel } from '../channels/controller-channel.ts'
 import type { RegistryRequest, RegistryResponse, SchemaAnalyzer } from './contract.ts'
@@ -17,6 +19,7 @@ interface RegistryDeps {
   readonly controller: ControllerChannel
   readonly analyzer: SchemaAnalyzer
   readonly stopped: AbortSignal
+  readonly audit: AuditTrail
 }
 
 const requestOverheadBytes = 2 * 1024
@@ -25,12 +28,13 @@ export class Registry {
   private readonly ports: TopicContext['ports']
   private readonly clusterId: string
   private readonly analyzer: SchemaAnalyzer
+  private readonly audit: AuditTrail
   private readonly store: SchemaStore
   private readonly pendingBytesMax: number
   /** Counted apart, so that slow checks of submitted schemas cannot lock consumers out. */
   private readonly pendingBytes = { withBody: 0, withoutBody: 0 }
 
-  constructor(context: TopicContext, { leader, controller, analyzer, stopped }: RegistryDeps) {
+  constructor(context: TopicContext, { leader, controller, analyzer, stopped, audit }: RegistryDeps) {
     const { schemasBytes } = context.view.config.memory
     const topic = new SchemasTopic(context, leader, controller)
     if (stopped.aborted) topic.close()
@@ -38,6 +42,7 @@ export class Registry {
     this.ports = context.ports
     this.clusterId = context.identity.clusterId
     this.analyzer = analyzer
+    this.audit = audit
     this.store = new SchemaStore(context.ports, topic, schemasBytes, stopped)
     this.pendingBytesMax = schemasBytes / 4
   }
@@ -61,6 +66,7 @@ export class Registry {
         throw new RestError('tooManyRequests', 'Too many requests are in progress. Try again.')
       return { status: 200, body: await dispatch(this.callOf(request, query), request.method, path) }
     } catch (error) {
+      if (isChange(request.method, path)) this.record(request, resultOf(error))
       if (error instanceof SchemaError) return new RestError('invalidSchema', `The schema is not usable: ${error.message}.`).toResponse()
       if (error instanceof RestError) return error.toResponse()
       throw error
@@ -69,15 +75,34 @@ export class Registry {
     }
   }
 
-  private callOf({ method, path, body, clientVersion, user, may }: RegistryRequest, query: string): Call {
+  /** The body is not logged, because a schema's rules and metadata may hold secrets. */
+  private record({ actor, method, path }: RegistryRequest, result: string): void {
+    this.audit.record(actor, 'SchemaRegistry', { object: `${nameText(method)} ${JSON.stringify(path)}`, details: [], result })
+  }
+
+  private callOf(request: RegistryRequest, query: string): Call {
+    const { method, path, body, clientVersion, actor, may } = request
     const { ports, clusterId, store, analyzer } = this
     const write: Call['write'] = async (decide) => {
       const { records, result } = await store.write(decide)
-      const message = `Schema registry change by user ${quoted(user ?? 'ANONYMOUS')}: ${method} ${path}`
-      if (records.length > 0) ports.log.write('info', 'schema-registry-change', printable(message))
+      // Serializers register their schema at every start, which changes nothing.
+      if (records.length === 0) return result
+      const user = quoted(actor.principal.replace(/^User:/, ''))
+      ports.log.write('info', 'schema-registry-change', printable(`Schema registry change by user ${user}: ${method} ${path}`))
+      this.record(request, success)
       return result
     }
     const skipsMapEntries = clientVersion?.startsWith('javascript/') === true
     return { ports, clusterId, store, analyzer, body, may, write, skipsMapEntries, query: new URLSearchParams(query) }
   }
+}
+
+/** The other POST routes look up a schema or test its compatibility. */
+function isChange(method: string, path: string): boolean {
+  return method === 'PUT' || method === 'DELETE' || (method === 'POST' && /^\/+subjects\/[^/]+\/versions\/?$/.test(path))
+}
+
+function resultOf(error: unknown): string {
+  const kind = error instanceof RestError ? error.kind : error instanceof SchemaError ? 'invalidSchema' : 'storeFailed'
+  return kind === 'denied' ? 'TOPIC_AUTHORIZATION_FAILED' : kind.replace(/[A-Z]/g, '_$&').toUpperCase()
 }

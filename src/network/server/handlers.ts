@@ -88,6 +88,8 @@ export interface RequestContext {
   readonly isForwarded?: boolean
   /** The client's rights, which the authorization stage sets if the node has an authorizer. Read it with `accessOf`. */
   access?: Access
+  /** Set by the audit stage. A broker calls it with the request that it forwarded, if the controller has written the audit lines. */
+  onAuditedByController?: (forwarded: Readonly<Record<string, unknown>>) => void
   /** Absent unless the cluster has quotas. */
   readonly throttle?: RequestThrottle
 }

@@ -10,6 +10,8 @@ import type { ClusterWorld } from '../cluster-world.ts'
 import { checkRule } from '../violation.ts'
 import { type CombinedContext, eventually } from './context.ts'
 
+const actor = { principal: 'User:ANONYMOUS', address: '127.0.0.1', clientId: '' }
+
 const pauseMsMax: Millis = 1_000
 const registryTimeoutMs: Millis = 2_000
 const objectsKept = 1
@@ -156,7 +158,7 @@ export class SubjectApi implements ObjectApi {
     for (const { id, incarnation } of this.world.nodes.values()) {
       const registry = incarnation?.started === true ? incarnation.broker.schemaRegistry : null
       if (registry === null || registry === this.loaded.get(id)) continue
-      await registry.handle({ method: 'GET', path: '/', body: '', user: null, may: () => true })
+      await registry.handle({ method: 'GET', path: '/', body: '', actor, may: () => true })
       this.loaded.set(id, registry)
     }
   }
@@ -188,7 +190,7 @@ export class SubjectApi implements ObjectApi {
     const registry = this.loaded.get(id)
     if (registry === undefined || incarnation?.broker.schemaRegistry !== registry || incarnation.process.isStopped) return undefined
     const timeout = sleep(world, registryTimeoutMs).then(() => undefined)
-    return Promise.race([registry.handle({ method, path, body, user: null, may: () => true }), timeout])
+    return Promise.race([registry.handle({ method, path, body, actor, may: () => true }), timeout])
   }
 }
 

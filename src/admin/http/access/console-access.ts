@@ -7,6 +7,7 @@ import { printable } from '../../../config/look-alikes.ts'
 import { usesSasl } from '../../../config/sasl-settings.ts'
 import { CLUSTER_NAME } from '../../../network/security/acls/acl.ts'
 import { userPrincipal } from '../../../network/security/principal.ts'
+import { RefusalLimiter } from '../../../network/server/audit/refusal-limiter.ts'
 import { ApiError } from '../api/errors.ts'
 import type { Caller } from './caller.ts'
 import { credentialsInBody, credentialsInHeader, sessionCookie, sessionIdOf } from './credentials.ts'
@@ -52,6 +53,7 @@ export class ConsoleAccess {
   private readonly mode: Mode
   private readonly hostNames: ReadonlySet<string>
   private readonly logins: Logins
+  private readonly refusals: RefusalLimiter
   private readonly sessions: Sessions<Identity>
   /** Keys the session ids of clients that send an Authorization header. */
   private readonly headerKey = randomBytes(secretBytes)
@@ -65,6 +67,7 @@ export class ConsoleAccess {
     const own = [...config.advertisedListeners.map((it) => it.host), config.httpListener?.host ?? '']
     this.hostNames = new Set(['localhost', hostname(), ...own, ...config.console.allowedHosts].map((it) => it.toLowerCase()))
     this.logins = new Logins(ports)
+    this.refusals = new RefusalLimiter(ports, 'failed console changes')
     this.sessions = new Sessions(ports.clock, config.console)
   }
 
@@ -100,6 +103,8 @@ export class ConsoleAccess {
   async change<T>({ user, address }: Pick<Caller, 'user' | 'address'>, action: () => string, run: () => T | Promise<T>): Promise<T> {
     const { config, ports } = this.deps
     const audit = (outcome: string): void => {
+      this.refusals.reportOmitted()
+      if (outcome !== 'OK' && !this.refusals.admit()) return
       const text = printable(action().slice(0, auditTextCharsMax))
       const message = `Console change by user ${nameInLog(user ?? 'ANONYMOUS')} from ${address}: ${text}: ${outcome}`
       ports.log.write('info', 'console-change', message, { user: printable(user ?? 'ANONYMOUS'), address, outcome })
@@ -210,7 +215,9 @@ export class ConsoleAccess {
     )
   }
 
-  private callerOf(request: Request, address: string, connect: Connect, session: Session<Identity> | null): Caller {
+  private callerOf(request: Request, address: string, connectAsUser: Connect, session: Session<Identity> | null): Caller {
+    const browser = request.method === 'GET' ? undefined : address
+    const connect: Connect = (signal, timeoutMs) => connectAsUser(signal, timeoutMs, browser)
     const { ports, config, broker } = this.deps
     const controller = new AbortController()
     const admin = connect(controller.signal)

@@ -1,4 +1,5 @@
 import { aclRoutes } from './acls.ts'
+import { auditRoute } from './audit.ts'
 import { brokerConfigRoutes } from './broker-configs.ts'
 import { deletedTopicRoutes } from './deleted-topics.ts'
 import { devRoutes, servedRoutes } from './dev.ts'
@@ -32,6 +33,7 @@ export const apiRoutes: readonly Route[] = [
   ...queueRoutes,
   ...sessionRoutes,
   incidentsRoute,
+  auditRoute,
   ...recordRoutes,
   ...schemaRoutes,
   schemaFileRoute,

@@ -13,6 +13,7 @@ import { addressOf } from '../access/request-checks.ts'
 import { ApiError } from '../api/errors.ts'
 import { registryKafkaListenerOf } from './kafka-listener.ts'
 import type { RegistryEndpoint, RegistryExchange } from './responder.ts'
+import { actorOf } from '../../../network/server/audit/audit-trail.ts'
 
 export interface RegistryEndpointDeps extends KafkaLoginDeps {
   /** Null until the broker serves. */
@@ -38,7 +39,7 @@ export function registryEndpoint(deps: RegistryEndpointDeps): RegistryEndpoint {
       path: exchange.path,
       body: await exchange.body(),
       clientVersion: exchange.request.headers.get('confluent-client-version'),
-      user,
+      actor: actorOf({ ...requester, clientId: '' }),
       may: (operation, resource, name) =>
         !isRestricted || broker.security.authorizer?.allows(requester, operation, resource, name) === true,
     })

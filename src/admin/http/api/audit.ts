@@ -1,0 +1,40 @@
+// The latest entries of the audit trail, from all brokers and the active controller.
+import * as v from 'valibot'
+import { CLUSTER_NAME } from '../../../network/security/acls/acl.ts'
+import { readAuditTrail } from '../../audit-trail.ts'
+import { ApiError } from './errors.ts'
+import { described, integerParam, route, type Shape } from './route.ts'
+
+const entry = v.object({
+  at: v.number(),
+  nodeId: described(v.number(), 'The node whose log has the line.'),
+  principal: v.string(),
+  address: v.string(),
+  clientId: described(v.string(), "Chosen by the client. The console's ends with the browser's address."),
+  operation: v.string(),
+  object: v.string(),
+  details: v.string(),
+  result: described(v.string(), 'OK, or the name of an error.'),
+})
+
+const auditTrail = v.object({
+  entries: v.array(entry),
+  missing: described(v.array(v.string()), 'The nodes that did not return their entries.'),
+})
+export type AuditTrailView = Shape<typeof auditTrail>
+
+export const auditRoute = route({
+  id: 'listAuditEntries',
+  method: 'GET',
+  path: '/audit',
+  summary: 'List the latest changes and who made them, newest first',
+  query: v.object({ limit: v.optional(integerParam(1, 1_000), '100') }),
+  response: auditTrail,
+  async handle({ broker, caller, admin }, { query }) {
+    if (!caller.may('ALTER', 'Cluster', CLUSTER_NAME))
+      throw new ApiError(403, 'CLUSTER_AUTHORIZATION_FAILED', 'The list of changes requires the Alter permission on the cluster.')
+    const brokers = [...broker.metadata.image.brokers.all()].filter((it) => !it.fenced).map((it) => it.id)
+    const { entries, missing } = await readAuditTrail(admin, brokers)
+    return { entries: entries.slice(0, query.limit), missing }
+  },
+})

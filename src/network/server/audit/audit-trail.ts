@@ -1,0 +1,96 @@
+import { truncated } from '../../../base/log-text.ts'
+import type { Ports } from '../../../base/ports.ts'
+import type { NodeId } from '../../../base/units.ts'
+import { printable } from '../../../config/look-alikes.ts'
+import type { AuditEntry } from '../../../protocol/audit-fields.ts'
+import type { RequestContext } from '../handlers.ts'
+import { RefusalLimiter } from './refusal-limiter.ts'
+
+export const success = 'OK'
+const nameCharsMax = 300
+const textCharsMax = 2_000
+/** A longer list of details continues in another line. */
+const detailsCharsPerLine = 1_000
+const keptEntriesMax = 200
+
+export type Actor = Pick<AuditEntry, 'principal' | 'address' | 'clientId'>
+
+export function actorOf({ principal, clientHost, clientId }: Pick<RequestContext, 'principal' | 'clientHost' | 'clientId'>): Actor {
+  return { principal: principal.text, address: clientHost, clientId }
+}
+
+/** The caller quotes the text from clients in `object` and `details`, and leaves out secrets. */
+export interface Change {
+  readonly object: string
+  readonly details: readonly string[]
+  readonly result: string
+}
+
+/** Logs who changed what on one broker or controller, and keeps the latest entries for the console. It has no timer. */
+export class AuditTrail {
+  private readonly ports: Pick<Ports, 'clock' | 'log'>
+  private readonly nodeId: NodeId
+  private readonly denials: RefusalLimiter
+  private readonly failures: RefusalLimiter
+  /** Kept apart, so that refusals cannot displace the changes that took effect. */
+  private readonly kept: Record<'applied' | 'refused', AuditEntry[]> = { applied: [], refused: [] }
+
+  constructor(ports: Pick<Ports, 'clock' | 'log'>, nodeId: NodeId) {
+    this.ports = ports
+    this.nodeId = nodeId
+    this.denials = new RefusalLimiter(ports, 'denied changes')
+    this.failures = new RefusalLimiter(ports, 'failed changes')
+  }
+
+  entries(): AuditEntry[] {
+    return [...this.kept.applied, ...this.kept.refused].sort((a, b) => a.at - b.at)
+  }
+
+  /** A successful change is always logged, with all its details. */
+  record(actor: Actor, operation: string, { object, details, result }: Change): void {
+    this.denials.reportOmitted()
+    this.failures.reportOmitted()
+    const limiter = result.endsWith('AUTHORIZATION_FAILED') ? this.denials : this.failures
+    if (result !== success && !limiter.admit()) return
+    const lines = linesOf(details)
+    for (const line of result === success ? lines : [lines.length > 1 ? `${lines[0]}, …` : (lines[0] ?? '')])
+      this.write({
+        at: Math.floor(this.ports.clock.wall()),
+        nodeId: this.nodeId,
+        principal: bounded(actor.principal, nameCharsMax),
+        address: bounded(actor.address, nameCharsMax),
+        clientId: bounded(actor.clientId, nameCharsMax),
+        operation,
+        object: bounded(object, textCharsMax),
+        details: bounded(line, textCharsMax),
+        result,
+      })
+  }
+
+  private write(entry: AuditEntry): void {
+    const { principal, address, clientId, operation, object, details, result } = entry
+    const actor = `${JSON.stringify(principal)} from ${address} with client id ${JSON.stringify(clientId)}`
+    const message = `${operation} by ${actor}: ${result}: ${object}${details === '' ? '' : `: ${details}`}`
+    this.ports.log.write('info', 'audit', message, { principal, address, clientId, operation, object, details, result })
+    const kept = result === success ? this.kept.applied : this.kept.refused
+    if (kept.push(entry) > keptEntriesMax) kept.shift()
+  }
+}
+
+/** An escape is longer than its character, so the limit applies again after escaping. */
+function bounded(text: string, charsMax: number): string {
+  return truncated(printable(truncated(text, charsMax)), charsMax)
+}
+
+function linesOf(details: readonly string[]): string[] {
+  const lines: string[] = []
+  let line = ''
+  for (const detail of details.map(printable)) {
+    if (line !== '' && line.length + detail.length > detailsCharsPerLine) {
+      lines.push(line)
+      line = ''
+    }
+    line += line === '' ? detail : `, ${detail}`
+  }
+  return [...lines, line]
+}

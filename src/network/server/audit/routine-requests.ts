@@ -1,0 +1,56 @@
+import { truncated } from '../../../base/log-text.ts'
+import type { Clock } from '../../../base/ports.ts'
+import type { Millis } from '../../../base/units.ts'
+import { checkRestoreField } from '../../../protocol/deleted-topics.ts'
+import { isInternalTopic, SCHEMAS_TOPIC } from '../../../protocol/internal-topics.ts'
+import { mirroredOffsetsField } from '../../../protocol/mirrored-offsets.ts'
+import type { RequestContext, RequestOf } from '../handlers.ts'
+import { isNodeClientId, senderKindOf } from '../senders.ts'
+import type { AuditedApi } from './unaudited-apis.ts'
+
+/** A consumer that assigns its own partitions commits exactly like an offset reset. Only its repetition distinguishes it. */
+export const auditedCommitsPerSeries = 3
+const seriesGapMs: Millis = 60_000
+const seriesMax = 10_000
+const groupIdCharsMax = 200
+
+export type RoutineChecks = { readonly [Name in AuditedApi]?: (request: RequestOf<Name>, context: RequestContext) => boolean }
+
+/**
+ * Recognizes the requests of audited APIs that belong to the ordinary work of consumers and nodes. Any client can send a node's client id, so
+ * the id counts only with a node's rights, and only for requests that nodes send routinely.
+ */
+export function routineChecks(clock: Clock, hasNodeRights: (context: RequestContext) => boolean): RoutineChecks {
+  const isNode = (context: RequestContext): boolean => isNodeClientId(context.clientId) && hasNodeRights(context)
+  const series = new Map<string, { count: number; lastAt: Millis }>()
+  const continuesSeries = (groupId: string, { connection }: RequestContext): boolean => {
+    const key = `${connection.id} ${truncated(groupId, groupIdCharsMax)}`
+    const now = clock.mono()
+    const last = series.get(key)
+    const count = last !== undefined && now - last.lastAt < seriesGapMs ? last.count + 1 : 1
+    series.delete(key)
+    series.set(key, { count, lastAt: now })
+    if (series.size > seriesMax) series.delete(series.keys().next().value ?? key)
+    return count > auditedCommitsPerSeries
+  }
+  return {
+    offsetCommit(request, context) {
+      if (request.generationIdOrMemberEpoch >= 0) return true
+      if (mirroredOffsetsField.read(request) !== null && isNode(context)) return true
+      return !isAdminClient(context) && continuesSeries(request.groupId, context)
+    },
+    alterShareGroupOffsets: (request, context) => mirroredOffsetsField.read(request) !== null && isNode(context),
+    // A member that leaves names itself by its member id. Kafka's admin client gives the reason "member was removed by an admin".
+    leaveGroup: ({ members }, context) =>
+      !isAdminClient(context) && members.every((it) => it.memberId !== '' && it.reason?.endsWith('by an admin') !== true),
+    writeTxnMarkers: (_request, context) => isNode(context),
+    createTopics: ({ topics }, context) =>
+      context.isForwarded !== true &&
+      topics.every((it) => isInternalTopic(it.name) || it.name === SCHEMAS_TOPIC || checkRestoreField.read(it) !== null) &&
+      isNode(context),
+  }
+}
+
+function isAdminClient({ clientId }: RequestContext): boolean {
+  return senderKindOf(clientId) === 'tool' || clientId.startsWith('adminclient-')
+}
