@@ -1,3 +1,4 @@
+# Generated from deploy/helm/odradek by `npm run manifests`.
 # The budget counts ready pods, so an eviction waits until the previous pod is back in every ISR.
 apiVersion: policy/v1
 kind: PodDisruptionBudget

@@ -1,3 +1,4 @@
+# Generated from deploy/helm/odradek by `npm run manifests`.
 # Gives each pod a stable name. Pods must find each other before they are ready, because they need a quorum to become ready.
 apiVersion: v1
 kind: Service

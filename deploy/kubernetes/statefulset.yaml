@@ -1,3 +1,4 @@
+# Generated from deploy/helm/odradek by `npm run manifests`.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -23,8 +24,8 @@ spec:
       labels:
         app.kubernetes.io/name: odradek
       annotations:
-        prometheus.io/scrape: 'true'
-        prometheus.io/port: '9644'
+        prometheus.io/port: "9644"
+        prometheus.io/scrape: "true"
     spec:
       # SIGTERM starts a controlled shutdown, so no preStop hook is needed.
       # Only a backstop: the node ends its own shutdown after 20 s without progress.
@@ -32,11 +33,11 @@ spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
       securityContext:
-        runAsNonRoot: true
-        runAsUser: 1000
-        runAsGroup: 1000
         fsGroup: 1000
         fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 1000
+        runAsNonRoot: true
+        runAsUser: 1000
         seccompProfile:
           type: RuntimeDefault
       affinity:
@@ -56,6 +57,11 @@ spec:
       containers:
         - name: odradek
           image: odradek
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities:
+              drop: [ALL]
           # The node id is the pod's ordinal. A pod that is not a voter runs only a broker.
           command:
             - bash
@@ -68,6 +74,7 @@ spec:
                 export KAFKA_ADVERTISED_LISTENERS=${KAFKA_ADVERTISED_LISTENERS%,CONTROLLER:*}
               fi
               exec /etc/kafka/docker/run
+          # CONTROLLER must be the last entry of both lists of listeners.
           env:
             - name: POD_NAME
               valueFrom:
@@ -79,31 +86,29 @@ spec:
                   fieldPath: metadata.namespace
             - name: DOMAIN
               value: odradek-headless.$(POD_NAMESPACE).svc
-            # Replace it with the output of `odradek storage random-uuid` before the first start.
+            # Each cluster needs its own id, such as the output of `odradek storage random-uuid`. It cannot change after the first start.
             - name: CLUSTER_ID
-              value: b2RyYWRlay1jbHVzdGVyMQ
-            - name: KAFKA_PROCESS_ROLES
-              value: broker,controller
-            - name: KAFKA_CONTROLLER_QUORUM_VOTERS
-              value: 0@odradek-0.$(DOMAIN):9093,1@odradek-1.$(DOMAIN):9093,2@odradek-2.$(DOMAIN):9093
-            - name: KAFKA_CONTROLLER_LISTENER_NAMES
-              value: CONTROLLER
-            # CONTROLLER must be the last entry of both lists.
-            - name: KAFKA_LISTENERS
-              value: PLAINTEXT://:9092,CONTROLLER://:9093
+              value: "b2RyYWRlay1jbHVzdGVyMQ"
             - name: KAFKA_ADVERTISED_LISTENERS
-              value: PLAINTEXT://$(POD_NAME).$(DOMAIN):9092,CONTROLLER://$(POD_NAME).$(DOMAIN):9093
-            - name: KAFKA_LISTENER_SECURITY_PROTOCOL_MAP
-              value: PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT
-            # A subdirectory, because the root of a volume may hold lost+found.
-            - name: KAFKA_LOG_DIRS
-              value: /var/lib/kafka/data/log
+              value: "PLAINTEXT://$(POD_NAME).$(DOMAIN):9092,CONTROLLER://$(POD_NAME).$(DOMAIN):9093"
+            - name: KAFKA_CONTROLLER_LISTENER_NAMES
+              value: "CONTROLLER"
+            - name: KAFKA_CONTROLLER_QUORUM_VOTERS
+              value: "0@odradek-0.$(DOMAIN):9093,1@odradek-1.$(DOMAIN):9093,2@odradek-2.$(DOMAIN):9093"
             - name: KAFKA_DEFAULT_REPLICATION_FACTOR
-              value: '3'
+              value: "3"
+            - name: KAFKA_LISTENER_SECURITY_PROTOCOL_MAP
+              value: "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT"
+            - name: KAFKA_LISTENERS
+              value: "PLAINTEXT://:9092,CONTROLLER://:9093"
+            - name: KAFKA_LOG_DIRS
+              value: "/var/lib/kafka/data/log"
             - name: KAFKA_MIN_INSYNC_REPLICAS
-              value: '2'
+              value: "2"
             - name: KAFKA_ODRADEK_REPLICA_REPAIR_DELAY_MS
-              value: '900000'
+              value: "900000"
+            - name: KAFKA_PROCESS_ROLES
+              value: "broker,controller"
             - name: ODRADEK_LOG_FORMAT
               value: json
           ports:
@@ -129,15 +134,13 @@ spec:
             periodSeconds: 5
             timeoutSeconds: 5
             failureThreshold: 2
-          # There is no CPU limit, because throttling delays heartbeats. The page cache counts towards the memory limit.
+          # A CPU limit would delay heartbeats. The page cache counts towards the memory limit.
           resources:
-            requests: { cpu: '1', memory: 2Gi }
-            limits: { memory: 2Gi }
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities:
-              drop: [ALL]
+            limits:
+              memory: 2Gi
+            requests:
+              cpu: "1"
+              memory: 2Gi
           volumeMounts:
             - { name: data, mountPath: /var/lib/kafka/data }
             - { name: tmp, mountPath: /tmp }

@@ -99,7 +99,7 @@ export const areas = {
   'console/': ['test/admin/console/'],
   'deploy/': ['test/node/deploy/'],
   'deploy/grafana/': ['test/admin/monitoring/'],
-  'deploy/prometheus/': ['test/admin/monitoring/'],
+  'deploy/prometheus/': ['test/admin/monitoring/', 'test/node/deploy/chart'],
   'docs/': ['test/system/reference/'],
   'docs/build/': ['test/system/examples/'],
   'examples/': ['test/system/examples/'],

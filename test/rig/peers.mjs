@@ -17,6 +17,7 @@ import {
 import { availableParallelism, homedir } from 'node:os'
 import { delimiter, dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { helmProgram } from '../../scripts/lib/helm.mjs'
 
 export const root = dirname(dirname(dirname(fileURLToPath(import.meta.url))))
 export const kafkaVersion = '4.4.0'
@@ -458,6 +459,7 @@ const missing = {
   seaweedfs: () => (existsSync(seaweedBinary) ? undefined : `needs SeaweedFS; set SEAWEEDFS_BINARY, or ${FETCH} (requires micromamba)`),
   minio: () => (existsSync(minioBinary) ? undefined : `needs MinIO; set MINIO_BINARY, or ${FETCH} (requires micromamba)`),
   kubernetes: () => (kubernetesComplete() ? undefined : `needs Kubernetes's API server; ${FETCH} (requires micromamba)`),
+  helm: () => (existsSync(helmProgram) || onPath('helm') !== undefined ? undefined : 'needs Helm (conda-forge: kubernetes-helm)'),
   compose: () => (onPath('docker-compose') === undefined ? 'needs docker-compose (Debian: apt-get install docker-compose)' : undefined),
   systemd: () => (onPath('systemd-analyze') === undefined ? 'needs systemd-analyze (Debian: apt-get install systemd)' : undefined),
   buildah() {

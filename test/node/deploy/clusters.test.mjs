@@ -5,6 +5,7 @@ import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { produceAndConsume, stockClient } from '../../rig/plain-server.mjs'
 import { Container, documentsOf, Network } from './containers.mjs'
+import { Pods } from './pods.mjs'
 
 /** Saves the 3 s for which a new consumer group waits. */
 const quickGroups = { KAFKA_GROUP_INITIAL_REBALANCE_DELAY_MS: 0 }
@@ -32,29 +33,9 @@ describe('deployments', { concurrency: true, skip: process.platform !== 'linux' 
   }
 
   test('the StatefulSet starts, scales to a fourth broker, and a replaced pod keeps its data', async (t) => {
-    const [{ metadata, spec }] = documentsOf('kubernetes/statefulset.yaml')
-    const [{ env, command, ports, startupProbe, livenessProbe, readinessProbe }] = spec.template.spec.containers
-    const names = Array.from({ length: spec.replicas + 1 }, (_, ordinal) => `${metadata.name}-${ordinal}`)
-    const hostOf = (name) => `${name}.${spec.serviceName}.streaming.svc`
-    const network = new Network()
-    const pods = []
-    for (const name of names) {
-      const fields = { 'metadata.name': name, 'metadata.namespace': 'streaming' }
-      const variables = { ...quickGroups }
-      const expand = (text) => text.replace(/\$\((\w+)\)/g, (reference, variable) => variables[variable] ?? reference)
-      for (const it of env) variables[it.name] = it.valueFrom === undefined ? expand(it.value) : fields[it.valueFrom.fieldRef.fieldPath]
-      const container = new Container(await network.translate(variables, hostOf(name), names.map(hostOf)))
-      t.after(() => container.kill())
-      const port = (portName) => network.port(hostOf(name), ports.find((it) => it.name === portName).containerPort)
-      const start = async () => {
-        container.start(command.map(expand))
-        for (const { httpGet } of [startupProbe, livenessProbe, readinessProbe]) {
-          const url = `http://127.0.0.1:${await port(httpGet.port)}${httpGet.path}`
-          await container.waitFor(`${name} passes ${httpGet.path}`, async () => (await fetch(url)).ok)
-        }
-      }
-      pods.push({ container, start, port: await port('kafka') })
-    }
+    const [statefulSet] = documentsOf('kubernetes/statefulset.yaml')
+    statefulSet.spec.replicas++
+    const pods = await new Pods(t, [statefulSet], quickGroups).createNodes()
     await Promise.all(pods.map((it) => it.start()))
     assert.deepEqual(
       pods.map((it) => /started as ([\w ]+)/.exec(it.container.output)?.[1]),

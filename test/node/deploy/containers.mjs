@@ -1,7 +1,7 @@
 // Runs the image's scripts as plain processes. A container is a directory that install.sh has filled, and its addresses are loopback ports.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { readFileSync, symlinkSync } from 'node:fs'
+import { readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { parseAllDocuments } from 'yaml'
 import { root, runOrThrow } from '../../rig/peers.mjs'
@@ -32,6 +32,7 @@ export class Container {
   constructor(variables = {}) {
     runOrThrow('bash', [join(root, 'deploy/image/install.sh'), this.directory])
     symlinkSync(root, this.path('/opt/odradek'))
+    writeFileSync(this.path('/opt/kafka/bin/odradek'), `#!/bin/sh\nexec node '${join(root, 'dist/app/main.js')}' "$@"\n`, { mode: 0o755 })
     const path = [this.path('/opt/kafka/bin'), dirname(process.execPath), process.env.PATH].join(':')
     const relocated = Object.entries(variables).map(([name, value]) => [name, this.relocate(value)])
     this.env = { PATH: path, ...Object.fromEntries(relocated) }
@@ -113,8 +114,9 @@ export class Network {
   async translate(variables, own, hosts) {
     /** @type {Record<string, string>} */
     const translated = { KAFKA_ODRADEK_HTTP_LISTENER: `127.0.0.1:${await this.port(own, 9644)}` }
-    const address = /(?<=:\/\/|\d@)([\w.-]*):(\d+)/g
     for (const [name, value] of Object.entries(variables)) {
+      const isBare = /(BOOTSTRAP_SERVER|REGISTRY_LISTENER)$/.test(name)
+      const address = isBare ? /([\w.-]+):(\d+)/g : /(?<=:\/\/|\d@)([\w.-]*):(\d+)/g
       const hostOf = (host) => (['', '0.0.0.0', 'localhost'].includes(host) ? own : host)
       for (const [, host, port] of String(value).matchAll(address)) {
         if (!hosts.includes(hostOf(host))) throw new Error(`${name} of ${own} names the unknown host ${host}`)

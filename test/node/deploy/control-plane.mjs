@@ -5,6 +5,7 @@ import { once } from 'node:events'
 import { openSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
+import { helmProgram } from '../../../scripts/lib/helm.mjs'
 import { kubernetesBinary } from '../../rig/peers.mjs'
 import { spawnBound, temporaryDirectory, until } from '../../rig/processes.mjs'
 
@@ -31,20 +32,23 @@ export async function startControlPlane(t) {
   const namespace = spawnBound(['unshare', '--net', 'sh', '-ec', 'ip link set lo up; echo; exec sleep infinity'], {})
   t.after(() => namespace.kill('SIGKILL'))
   await once(namespace.stdout, 'data')
-  const enter = (program) => ['--target', String(namespace.pid), '--net', kubernetesBinary(program)]
+  const enter = ['--target', String(namespace.pid), '--net']
   const log = join(directory, 'log')
   const start = (program, flags) => {
     const args = Object.entries(flags).map(([name, value]) => `--${name}=${value}`)
-    const child = spawnBound(['nsenter', ...enter(program), ...args], { stdio: ['ignore', 'ignore', openSync(log, 'a')] })
+    const child = spawnBound(['nsenter', ...enter, kubernetesBinary(program), ...args], { stdio: ['ignore', 'ignore', openSync(log, 'a')] })
     t.after(() => child.kill('SIGKILL'))
   }
-  /** Resolves with the standard output. Rejects after an error or a warning. */
-  const kubectl = async (args, input) => {
-    const flags = [`--kubeconfig=${kubeconfig}`, `--cache-dir=${directory}/cache`, '--warnings-as-errors']
-    const run = promisify(execFile)('nsenter', [...enter('kubectl'), ...flags, ...args])
+  const client = (program, flags) => async (args, input) => {
+    const run = promisify(execFile)('nsenter', [...enter, program, `--kubeconfig=${kubeconfig}`, ...flags, ...args], {
+      env: { ...process.env, KUBECACHEDIR: join(directory, 'cache') },
+    })
     run.child.stdin.end(input && JSON.stringify(input))
     return (await run).stdout
   }
+  /** Both resolve with the standard output, and reject after an error. kubectl also rejects after a warning. */
+  const kubectl = client(kubernetesBinary('kubectl'), ['--warnings-as-errors'])
+  const helm = client(helmProgram, [])
 
   start('etcd', { 'data-dir': join(directory, 'etcd'), 'listen-client-urls': etcdUrl, 'advertise-client-urls': etcdUrl })
   start('kube-apiserver', {
@@ -63,7 +67,7 @@ export async function startControlPlane(t) {
   await until('the API server is ready', isReady, { timeoutMs: 120_000, everyMs: 1000 }).catch((cause) => {
     throw new Error(readFileSync(log, 'utf8').slice(-3000), { cause })
   })
-  const controllers = 'statefulset,disruption,serviceaccount,endpointslice'
+  const controllers = 'statefulset,job,disruption,serviceaccount,endpointslice'
   start('kube-controller-manager', { kubeconfig, controllers, 'leader-elect': false, 'secure-port': 0 })
-  return kubectl
+  return { kubectl, helm }
 }

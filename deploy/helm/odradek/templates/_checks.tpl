@@ -1,0 +1,47 @@
+{{/* Refuses values that contradict each other or the running cluster. */}}
+{{- define "odradek.checks" -}}
+{{- $name := include "odradek.name" . -}}
+{{- $replicas := include "odradek.replicas" . | int -}}
+{{- $external := .Values.external -}}
+{{- if not (regexMatch "^[a-z]([a-z0-9-]{0,46}[a-z0-9])?$" $name) -}}
+{{- fail (printf "The name %s must be a DNS label of at most 48 characters. Set fullnameOverride." $name) -}}
+{{- end -}}
+{{- if lt $replicas (int .Values.controllers) -}}
+{{- fail "replicas must be at least controllers. To install a single node, set controllers=1." -}}
+{{- end -}}
+{{- if and (not .Values.tls.enabled) (or .Values.auth.enabled .Values.tls.existingSecret) -}}
+{{- fail "auth.enabled and tls.existingSecret require tls.enabled=true." -}}
+{{- end -}}
+{{- if and .Values.tls.subject (not .Values.tls.existingSecret) -}}
+{{- fail "tls.subject requires tls.existingSecret." -}}
+{{- end -}}
+{{- if and .Values.users (not .Values.auth.enabled) -}}
+{{- fail "users require auth.enabled=true." -}}
+{{- end -}}
+{{- if and $external.enabled (ne (len $external.addresses) $replicas) -}}
+{{- fail (printf "external.addresses must have one host:port for each of the %d pods." $replicas) -}}
+{{- end -}}
+{{- if and $external.enabled (not .Values.auth.enabled) (not $external.allowAnonymous) -}}
+{{- fail "The external listener would accept every client. Set auth.enabled=true, or external.allowAnonymous=true." -}}
+{{- end -}}
+{{- range .Values.topics -}}
+{{- if gt (int .replicationFactor) $replicas -}}
+{{- fail (printf "The replicationFactor of topic %s exceeds the %d pods." .name $replicas) -}}
+{{- end -}}
+{{- end -}}
+
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name -}}
+{{- $running := dict -}}
+{{- range (first .spec.template.spec.containers).env }}{{ $_ := set $running .name .value }}{{ end -}}
+{{- $voters := get $running "KAFKA_CONTROLLER_QUORUM_VOTERS" | splitList "," | len -}}
+{{- if ne $voters (int $.Values.controllers) -}}
+{{- fail (printf "The quorum is static, so controllers must stay %d. To add brokers, raise replicas." $voters) -}}
+{{- end -}}
+{{- if ne (get $running "CLUSTER_ID") (include "odradek.clusterId" $) -}}
+{{- fail (printf "The volumes belong to the running cluster. Set clusterId=%s." (get $running "CLUSTER_ID")) -}}
+{{- end -}}
+{{- if ne (get $running "KAFKA_LISTENER_SECURITY_PROTOCOL_MAP" | hasSuffix "CONTROLLER:SSL") $.Values.tls.enabled -}}
+{{- fail "A rolling update cannot change tls.enabled. Uninstall the release and install it again; the volumes are kept." -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}

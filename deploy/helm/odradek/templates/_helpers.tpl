@@ -1,0 +1,93 @@
+{{/* Also the only selector label, so the pods of two releases or aliases never match each other's selectors. */}}
+{{- define "odradek.name" -}}
+{{- $chart := .Chart.Name | lower | replace "_" "-" -}}
+{{- .Values.fullnameOverride | default (eq .Release.Name $chart | ternary $chart (printf "%s-%s" .Release.Name $chart)) -}}
+{{- end -}}
+
+{{- define "odradek.labels" -}}
+app.kubernetes.io/name: {{ include "odradek.name" . }}
+{{- end -}}
+
+{{- define "odradek.replicas" -}}
+{{- .Values.replicas | default .Values.controllers | int -}}
+{{- end -}}
+
+{{/* Not random, so that `helm template` and a second installation over retained volumes arrive at the same id. */}}
+{{- define "odradek.clusterId" -}}
+{{- $derived := printf "%s/%s" .Release.Namespace (include "odradek.name" .) | sha256sum | trunc 16 | b64enc | trimSuffix "==" -}}
+{{- .Values.clusterId | default $derived -}}
+{{- end -}}
+
+{{- define "odradek.voters" -}}
+{{- range $id := until (int .Values.controllers) -}}
+{{ if $id }},{{ end }}{{ $id }}@{{ include "odradek.name" $ }}-{{ $id }}.$(DOMAIN):9093
+{{- end -}}
+{{- end -}}
+
+{{- define "odradek.tlsSecret" -}}
+{{- .Values.tls.existingSecret | default (printf "%s-tls" (include "odradek.name" .)) -}}
+{{- end -}}
+
+{{/* Takes the root context and a user. */}}
+{{- define "odradek.userSecret" -}}
+{{- $user := index . 1 -}}
+{{- $suffix := regexReplaceAll "[^a-z0-9]+" (lower $user.name) "-" | trimSuffix "-" -}}
+{{- $user.existingSecret | default (printf "%s-user-%s" (include "odradek.name" (first .)) $suffix) -}}
+{{- end -}}
+
+{{/* Helm reads numbers as floats, which toString would print as 6.048e+08. */}}
+{{- define "odradek.text" -}}
+{{- kindIs "string" . | ternary . (toJson .) -}}
+{{- end -}}
+
+{{/* One word of a shell script in a pod's command, where Kubernetes reads $$ as $. */}}
+{{- define "odradek.shellWord" -}}
+{{- . | replace "'" "'\\''" | replace "$" "$$" | squote -}}
+{{- end -}}
+
+{{/* The fields that the nodes' pods and the setup pod share. */}}
+{{- define "odradek.pod" -}}
+automountServiceAccountToken: false
+enableServiceLinks: false
+securityContext:
+  {{- toYaml .Values.podSecurityContext | nindent 2 }}
+{{- with concat ((.Values.global).imagePullSecrets | default list) .Values.image.pullSecrets }}
+imagePullSecrets:
+  {{- range . }}
+  - name: {{ if kindIs "string" . }}{{ quote . }}{{ else }}{{ quote .name }}{{ end }}
+  {{- end }}
+{{- end }}
+{{- range $field, $value := pick .Values "nodeSelector" "tolerations" "priorityClassName" "serviceAccountName" }}
+{{- if $value }}
+{{ dict $field $value | toYaml }}
+{{- end }}
+{{- end }}
+{{- end -}}
+
+{{- define "odradek.container" -}}
+{{- $registry := (.Values.global).imageRegistry | default .Values.image.registry -}}
+image: {{ list $registry .Values.image.repository | compact | join "/" }}:{{ .Values.image.tag | default .Chart.AppVersion }}
+{{- with .Values.image.pullPolicy }}
+imagePullPolicy: {{ . }}
+{{- end }}
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities:
+    drop: [ALL]
+{{- end -}}
+
+{{/* The nodes' certificate, and the settings with which `odradek` commands present it. */}}
+{{- define "odradek.tlsVolume" -}}
+- name: tls
+  projected:
+    defaultMode: 288 # 0440
+    sources:
+      - secret:
+          name: {{ include "odradek.tlsSecret" . }}
+          items:
+            - { key: ca.crt, path: ca.crt }
+            - { key: tls-combined.pem, path: tls-combined.pem }
+      - configMap:
+          name: {{ include "odradek.name" . }}-commands
+{{- end -}}

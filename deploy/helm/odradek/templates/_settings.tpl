@@ -1,0 +1,85 @@
+{{/* The broker settings that follow from the topology and the listeners, as YAML. `config` cannot change them. */}}
+{{- define "odradek.fixedSettings" -}}
+{{- $tls := .Values.tls.enabled -}}
+{{- $clientProtocol := .Values.auth.enabled | ternary "SASL_SSL" ($tls | ternary "SSL" "PLAINTEXT") -}}
+{{- $listeners := list (list ($tls | ternary "CLIENT" "PLAINTEXT") 9092 $clientProtocol) -}}
+{{- if $tls }}{{ $listeners = append $listeners (list "INTERNAL" 9094 "SSL") }}{{ end -}}
+{{- if .Values.external.enabled }}{{ $listeners = append $listeners (list "EXTERNAL" 9095 $clientProtocol) }}{{ end -}}
+{{- $listeners = append $listeners (list "CONTROLLER" 9093 ($tls | ternary "SSL" "PLAINTEXT")) -}}
+{{- $bound := list }}{{ $advertised := list }}{{ $protocols := list -}}
+{{- range $listeners -}}
+{{- $bound = append $bound (printf "%s://:%d" (first .) (index . 1)) -}}
+{{- $protocols = append $protocols (printf "%s:%s" (first .) (last .)) -}}
+{{- if ne (first .) "EXTERNAL" -}}
+{{- $advertised = append $advertised (printf "%s://$(POD_NAME).$(DOMAIN):%d" (first .) (index . 1)) -}}
+{{- end -}}
+{{- end -}}
+process.roles: broker,controller
+controller.quorum.voters: {{ include "odradek.voters" . }}
+controller.listener.names: CONTROLLER
+listeners: {{ join "," $bound }}
+advertised.listeners: {{ join "," $advertised }}
+listener.security.protocol.map: {{ join "," $protocols }}
+# A subdirectory, because the root of a volume may hold lost+found.
+log.dirs: /var/lib/kafka/data/log
+{{- if $tls }}
+inter.broker.listener.name: INTERNAL
+ssl.keystore.type: PEM
+ssl.keystore.location: /etc/kafka/secrets/tls-combined.pem
+ssl.truststore.type: PEM
+ssl.truststore.location: /etc/kafka/secrets/ca.crt
+listener.name.internal.ssl.client.auth: required
+listener.name.controller.ssl.client.auth: required
+odradek.http.ssl.enable: true
+odradek.console.listener.name: CLIENT
+{{- end }}
+{{- if .Values.auth.enabled }}
+{{- $superUsers := list (.Values.tls.subject | default (printf "CN=%s" (include "odradek.name" .))) }}
+{{- range .Values.users }}{{ if .superUser }}{{ $superUsers = append $superUsers .name }}{{ end }}{{ end }}
+authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer
+super.users: {{ printf "User:%s" (join ";User:" $superUsers) | quote }}
+{{- end }}
+{{- if .Values.schemaRegistry.enabled }}
+odradek.schema.registry.listener: 0.0.0.0:8081
+odradek.schema.registry.security.listener.name: {{ first (first $listeners) }}
+{{- end }}
+{{- end -}}
+
+{{/* The broker settings that `config` can override, as YAML. */}}
+{{- define "odradek.defaultSettings" -}}
+{{- if eq (int .Values.controllers) 1 }}
+offsets.topic.replication.factor: 1
+transaction.state.log.replication.factor: 1
+transaction.state.log.min.isr: 1
+share.coordinator.state.topic.replication.factor: 1
+share.coordinator.state.topic.min.isr: 1
+{{- else }}
+default.replication.factor: 3
+min.insync.replicas: 2
+odradek.replica.repair.delay.ms: 900000
+{{- end }}
+{{- if .Values.auth.enabled }}
+sasl.enabled.mechanisms: SCRAM-SHA-256,SCRAM-SHA-512
+{{- range $listener := .Values.external.enabled | ternary (list "client" "external") (list "client") }}
+{{- range list 256 512 }}
+listener.name.{{ $listener }}.scram-sha-{{ . }}.sasl.jaas.config: org.apache.kafka.common.security.scram.ScramLoginModule required;
+{{- end }}
+{{- end }}
+{{- end }}
+{{- end -}}
+
+{{/* All broker settings, as the image's variables. */}}
+{{- define "odradek.settingsEnv" -}}
+{{- $fixed := include "odradek.fixedSettings" . | fromYaml -}}
+{{- $settings := merge (include "odradek.defaultSettings" . | fromYaml) $fixed -}}
+{{- range $key, $value := .Values.config -}}
+{{- if or (hasKey $fixed $key) (has $key (list "node.id" "broker.id" "odradek.http.listener")) -}}
+{{- fail (printf "config cannot set %s, because the chart derives it from other values." $key) -}}
+{{- end -}}
+{{- $_ := set $settings $key $value -}}
+{{- end -}}
+{{- range $key, $value := $settings }}
+- name: KAFKA_{{ $key | replace "_" "__" | replace "-" "___" | replace "." "_" | upper }}
+  value: {{ include "odradek.text" $value | quote }}
+{{- end -}}
+{{- end -}}

@@ -1,0 +1,87 @@
+{{/* Creates the topics, users and ACLs. Every command is safe to repeat, and none deletes anything. */}}
+{{- define "odradek.setupScript" -}}
+odradek health --wait 10m
+{{- range .Values.topics }}
+{{- $config := "" }}
+{{- range $key, $value := .config }}
+{{- $config = printf "%s --config %s" $config (printf "%s=%s" $key (include "odradek.text" $value) | include "odradek.shellWord") }}
+{{- end }}
+{{- if $config }}
+odradek topic alter --if-exists{{ $config }} -- {{ .name }}
+{{- end }}
+odradek topic create --if-not-exists
+  {{- with .partitions }} --partitions {{ int . }}{{ end }}
+  {{- with .replicationFactor }} --replication-factor {{ int . }}{{ end }}{{ $config }} -- {{ .name }}
+{{- end }}
+{{- range $index, $user := .Values.users }}
+odradek user create {{ .name }} --password-file /etc/kafka/users/{{ $index }}
+{{- range .acls }}
+odradek acl create --allow-principal User:{{ $user.name }}
+  {{- with .role }} --{{ . }}{{ end }}
+  {{- range .operations }} --operation {{ . }}{{ end }}
+  {{- range .topics }} --topic={{ include "odradek.shellWord" . }}{{ end }}
+  {{- range .groups }} --group={{ include "odradek.shellWord" . }}{{ end }}
+  {{- range .transactionalIds }} --transactional-id={{ include "odradek.shellWord" . }}{{ end }}
+  {{- if .cluster }} --cluster{{ end }}
+  {{- if .prefixed }} --resource-pattern-type prefixed{{ end }}
+{{- end }}
+{{- end }}
+{{- end -}}
+
+{{- define "odradek.setupPod" -}}
+{{- $name := include "odradek.name" . -}}
+{{- $tls := .Values.tls.enabled -}}
+metadata:
+  labels:
+    {{- /* Another name than the nodes', whose Services and budget must not select this pod. */}}
+    {{- merge (dict "app.kubernetes.io/name" (printf "%s-setup" $name)) .Values.podLabels | toYaml | nindent 4 }}
+spec:
+  restartPolicy: Never
+  {{- include "odradek.pod" . | nindent 2 }}
+  containers:
+    - name: setup
+      {{- include "odradek.container" . | nindent 6 }}
+      command:
+        - bash
+        - -ec
+        - |
+          {{- include "odradek.setupScript" . | nindent 10 }}
+      env:
+        {{- $servers := list }}
+        {{- range until (int .Values.controllers) }}
+        {{- $servers = append $servers (printf "%s-%d.%s-headless.%s.svc:%d" $name . $name $.Release.Namespace ($tls | ternary 9094 9092)) }}
+        {{- end }}
+        - name: ODRADEK_BOOTSTRAP_SERVER
+          value: {{ join "," $servers }}
+        {{- if $tls }}
+        - name: ODRADEK_COMMAND_CONFIG
+          value: /etc/kafka/secrets/commands.properties
+        {{- end }}
+      resources:
+        requests: { cpu: 100m, memory: 256Mi }
+        limits: { memory: 256Mi }
+      volumeMounts:
+        - { name: tmp, mountPath: /tmp }
+        {{- if $tls }}
+        - { name: tls, mountPath: /etc/kafka/secrets, readOnly: true }
+        {{- end }}
+        {{- if .Values.users }}
+        - { name: users, mountPath: /etc/kafka/users, readOnly: true }
+        {{- end }}
+  volumes:
+    - { name: tmp, emptyDir: {} }
+    {{- if $tls }}
+    {{- include "odradek.tlsVolume" . | nindent 4 }}
+    {{- end }}
+    {{- with .Values.users }}
+    - name: users
+      projected:
+        defaultMode: 288 # 0440
+        sources:
+          {{- range $index, $user := . }}
+          - secret:
+              name: {{ include "odradek.userSecret" (list $ $user) }}
+              items: [{ key: password, path: '{{ $index }}' }]
+          {{- end }}
+    {{- end }}
+{{- end -}}

@@ -1,0 +1,41 @@
+{{- $name := include "odradek.name" . }}
+{{- with .Values.monitoring.serviceMonitor }}
+{{- if .enabled }}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: ServiceMonitor
+metadata:
+  name: {{ $name }}
+  labels:
+    {{- merge (include "odradek.labels" $ | fromYaml) .labels | toYaml | nindent 4 }}
+spec:
+  selector:
+    matchLabels:
+      {{- include "odradek.labels" $ | nindent 6 }}
+  endpoints:
+    # Only the headless Service has this port, so each pod is scraped once.
+    - port: http
+      interval: {{ .interval }}
+      relabelings:
+        # The alert rules recognize a node that has never responded by this label.
+        - { targetLabel: app_kubernetes_io_name, replacement: odradek }
+      {{- if $.Values.tls.enabled }}
+      scheme: https
+      tlsConfig:
+        serverName: {{ $name }}-0.{{ $name }}-headless.{{ $.Release.Namespace }}.svc
+        ca:
+          secret: { name: {{ include "odradek.tlsSecret" $ }}, key: ca.crt }
+      {{- end }}
+{{- end }}
+{{- end }}
+{{- if .Values.monitoring.rules.enabled }}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+metadata:
+  name: {{ $name }}
+  labels:
+    {{- merge (include "odradek.labels" . | fromYaml) .Values.monitoring.rules.labels | toYaml | nindent 4 }}
+spec:
+  {{- .Files.Get "files/alerts.yml" | nindent 2 }}
+{{- end }}

@@ -1,0 +1,12 @@
+# The budget counts ready pods, so an eviction waits until the previous pod is back in every ISR.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: {{ include "odradek.name" . }}
+  labels:
+    {{- include "odradek.labels" . | nindent 4 }}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      {{- include "odradek.labels" . | nindent 6 }}

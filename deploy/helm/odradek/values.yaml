@@ -1,0 +1,95 @@
+# docs/reference/helm.md describes these values.
+
+# The name of the StatefulSet and of the bootstrap Service. The default is <release>-<chart or alias>, or one of them if they are equal.
+fullnameOverride: ''
+
+image:
+  # The registry's host and path. global.imageRegistry overrides it.
+  registry: ''
+  repository: odradek
+  # The default is the chart's appVersion.
+  tag: ''
+  pullPolicy: ''
+  pullSecrets: []
+
+# The first pods are the voters of the quorum: 1, 3 or 5. This number cannot change after the installation.
+controllers: 3
+# All pods. Those after the controllers are only brokers. The default is the number of controllers.
+replicas: null
+# The default is derived from the namespace and the name.
+clusterId: ''
+
+# Broker settings, such as num.partitions: 6.
+config: {}
+
+tls:
+  enabled: false
+  # A Secret with ca.crt and tls-combined.pem. Without one, the chart generates a CA and a certificate.
+  existingSecret: ''
+  # The subject of the certificate in existingSecret. The default is CN=<name>.
+  subject: ''
+  # Further DNS names and IPv4 addresses for the generated certificate.
+  extraNames: []
+
+auth:
+  # Clients log in with SCRAM, and need ACLs. Requires tls.enabled.
+  enabled: false
+
+# - name: billing
+#   acls:
+#     - { role: producer, topics: [orders] }
+users: []
+
+# - { name: orders, partitions: 6, config: { retention.ms: 7d } }
+topics: []
+
+external:
+  enabled: false
+  type: LoadBalancer
+  # The host:port at which clients outside Kubernetes reach each pod, in the order of the pods.
+  addresses: []
+  # Annotations of each pod's Service. In a value, {host} stands for the host of that pod's address.
+  annotations: {}
+  allowAnonymous: false
+
+schemaRegistry:
+  enabled: false
+
+monitoring:
+  # Both need the Prometheus Operator.
+  serviceMonitor:
+    enabled: false
+    interval: 15s
+    labels: {}
+  rules:
+    enabled: false
+    labels: {}
+
+persistence:
+  size: 100Gi
+  storageClass: ''
+
+# There is no CPU limit, because throttling delays heartbeats. The page cache counts towards the memory limit.
+resources:
+  requests: { cpu: '1', memory: 2Gi }
+  limits: { memory: 2Gi }
+
+# With `preferred`, pods may share a machine, and its failure can take down several replicas.
+antiAffinity: required
+nodeSelector: {}
+tolerations: []
+priorityClassName: ''
+serviceAccountName: ''
+podLabels: {}
+podAnnotations: {}
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 1000
+  runAsGroup: 1000
+  fsGroup: 1000
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile:
+    type: RuntimeDefault
+extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []
