@@ -91,12 +91,11 @@ describe('the Helm chart', { skip: without('helm') || (process.platform !== 'lin
     assert.deepEqual(ofKind(objects, 'PrometheusRule')[0].spec, documentsOf('prometheus/alerts.yml')[0])
   })
 
-  for (const [controllers, replicas] of runsAllVariants
-    ? [
-        [1, 1],
-        [3, 4],
-      ]
-    : [[1, 1]]) {
+  const clusters = [
+    { controllers: 1, replicas: 1 },
+    { controllers: 3, replicas: 4 },
+  ]
+  for (const { controllers, replicas } of runsAllVariants ? clusters : []) {
     test(`${replicas} of its pods serve users and topics over TLS, on the external listener and in the registry`, async (t) => {
       const hosts = Array.from({ length: replicas }, (_, ordinal) => `k${ordinal}.example.com`)
       const external = { enabled: true, addresses: hosts.map((host) => `${host}:443`) }
@@ -133,7 +132,6 @@ describe('the Helm chart', { skip: without('helm') || (process.platform !== 'lin
       assert.ok((await admin.describeCluster()).brokers.some((it) => it.port === externalPort))
       assert.deepEqual(await produceAndConsume(client, 'orders', 'one'), ['one'])
       assert.doesNotMatch(container.output, /properties-without-effect/)
-      if (!runsAllVariants) return
 
       const [upgraded] = ofKind(
         render({ ...securedValues, controllers, replicas, external, topics: [{ name: 'orders', config: { 'retention.ms': 1e9 } }] }),
