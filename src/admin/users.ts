@@ -75,7 +75,7 @@ export function passwordRequest(client: AdminClient, credential: UserCredential,
   return { deletions: [], upsertions }
 }
 
-/** Open connections of the user stay open, and its ACLs remain. */
+/** Each node closes the connections that logged in with the credential. The user's ACLs remain. */
 export async function deleteCredential(client: AdminClient, { user, mechanism }: UserCredential): Promise<void> {
   const deletions = [{ name: user, mechanism: scramMechanismTypes[mechanism] }]
   await alter(client, { deletions, upsertions: [] }, `delete user ${user}`)

@@ -63,6 +63,9 @@ export const logEvents = {
     'console-change': 'A change was requested through the console or its API. The line names the user, the address and the outcome.',
     'authentication-failed': 'A SASL login failed. The line names the user, the address and the cause.',
     'sasl-required': 'A client sent a request to a SASL listener without logging in. Set its `security.protocol` and `sasl.mechanism`.',
+    'user-connections-closed': 'A SCRAM credential was deleted, and the node closes the connections that logged in with it.',
+    'user-connections-kept':
+      'The SCRAM credential with which nodes log in to each other was deleted or replaced. Their connections stay open.',
     'session-expired': 'A connection was closed because it sent a request after its SASL session had ended.',
     'sasl-update-rejected': 'The dynamic SASL configuration of a listener is invalid, so the listener keeps its previous settings.',
     'incomplete-frame': 'A connection was closed because a request arrived too slowly.',

@@ -1,3 +1,4 @@
+import { version } from '../base/version.ts'
 import { hasAuthorizer } from '../config/authorizer-configs.ts'
 import { finalizedFeatures, supportedFeatures } from '../metadata/supported-features.ts'
 import { hasSwitchWith } from '../metadata/site.ts'
@@ -7,6 +8,7 @@ import { describeAclsHandler } from '../network/server/describe-acls.ts'
 import { describeConfigsHandler } from '../network/server/describe-configs.ts'
 import { describeUserScramCredentialsHandler } from '../network/server/describe-scram-credentials.ts'
 import { type Handlers, type HandlersOf, handlerTable, type HandlerTable } from '../network/server/handlers.ts'
+import { listConnectionsHandler } from '../network/server/list-connections.ts'
 import { saslHandlers } from '../network/server/sasl-listener.ts'
 import type { ApiServedBy } from '../protocol/apis.ts'
 import { degradationFinding } from '../protocol/degradations.ts'
@@ -115,6 +117,8 @@ export function brokerTable(parts: BrokerParts, tiering: () => RemoteLogManager 
     }),
     listShareGroupTopics: () => ({ errorCode: ErrorCode.NONE, ...listShareGroupTopics(parts.groups) }),
     describeTls: describeTlsHandler(ports, view),
+    listConnections: listConnectionsHandler(ports.clock, () => parts.listeners.connections()),
+    describeRelease: () => ({ errorCode: ErrorCode.NONE, release: version }),
     describeMirrors: (request, sender) => parts.mirrors.describe(request, sender),
     inspectMirrorSource: (request) => parts.mirrors.inspect(request),
     appendRestored: (request) => parts.mirrors.appendRestored(request),

@@ -18,7 +18,7 @@ const otherCommands =
   schema list, schema show, schema sample, schema register, schema check, schema delete, schema compatibility, schema mode, schema import,
   group list, group describe, group reset, group delete, config describe, config check, acl list, acl create, acl delete,
   queue create, queue list, queue describe, queue retry,
-  user list, user create, user delete, quota list, quota set, quota delete,
+  user list, user create, user delete, connection list, quota list, quota set, quota delete,
   transaction list, transaction describe, transaction producers, transaction find-hanging, leader list,
   feature list, feature upgrade, feature downgrade,
   node list, node drain, node undrain, node wait-in-sync, node log-dirs, node move-replicas, node remove, tls status, tls renew,

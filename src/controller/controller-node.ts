@@ -31,6 +31,7 @@ import { readBootstrap } from '../metadata/quorum/bootstrap.ts'
 import { BrokerWatch, type WatchedBroker } from '../metadata/quorum/broker-watch.ts'
 import { standbyTlsFindings } from './standby-tls.ts'
 import { controllerConnectionLimits } from './controller-config.ts'
+import { ScramLogins } from '../network/server/scram-logins.ts'
 import { ControllerCredentials } from '../metadata/quorum/controller-credentials.ts'
 import { controllerHandlers } from './controller-handlers.ts'
 import { ControllerRegistration } from './controller-registration.ts'
@@ -93,6 +94,7 @@ export class ControllerNode {
   private readonly registration: ControllerRegistration
   private readonly snapshots: ControllerSnapshots
   private readonly credentials: ControllerCredentials
+  private readonly scramLogins: ScramLogins
   /** Null without an authorizer. */
   private readonly acls: AclLoader | null
   private servers: readonly Server[] = []
@@ -161,6 +163,11 @@ export class ControllerNode {
     })
     this.snapshots = new ControllerSnapshots(ports, config, this.quorum, this)
     this.credentials = new ControllerCredentials(ports.disk, config.zookeeper === null ? config.metadataLogDir : null, this)
+    this.scramLogins = new ScramLogins({
+      log: ports.log,
+      scramCredential: (user, mechanismType) => this.credentials.lookUp(user, mechanismType),
+      ownLogin: () => config.sasl.controller,
+    })
   }
 
   private createRaftNode(): RaftNode {
@@ -312,7 +319,7 @@ export class ControllerNode {
             listenerName: it.name,
             memory: new MemoryBudget(requestBytes, responseBytes),
             tls: listenerTlsOf(this.options.config, it),
-            security: { quotas, isNode, ...sasl(it) },
+            security: { quotas, isNode, scramLogins: this.scramLogins, ...sasl(it) },
             ...shared,
           },
           handlers,
@@ -408,6 +415,7 @@ export class ControllerNode {
     this.eventLog.onCommitted(batch.lastOffset)
     this.stats.onCommitted(batch, this.host.isActive)
     this.credentials.onCommitted(batch.lastOffset)
+    this.checkLogins()
     this.armTimer()
     this.snapshots.onCommitted()
     this.registration.onMetadataChange()
@@ -422,6 +430,11 @@ export class ControllerNode {
     authorizer.isLoaded = endOffset > 0 && (authorizer.isLoaded || this.reachesHighWatermark(endOffset))
   }
 
+  private checkLogins(): void {
+    const endOffset = this.committedOffset
+    this.scramLogins.check(endOffset, { isCaughtUp: this.reachesHighWatermark(endOffset) })
+  }
+
   private reachesHighWatermark(endOffset: Offset): boolean {
     const { highWatermark } = this.quorum
     return highWatermark > 0 && endOffset >= highWatermark
@@ -431,6 +444,8 @@ export class ControllerNode {
     this.acls?.loadSnapshot(snapshot.batches())
     this.onAclsApplied(snapshot.endOffset)
     this.host.onSnapshot(snapshot.endOffset, recordsOf(snapshot))
+    this.scramLogins.onSnapshot(snapshot.endOffset)
+    this.checkLogins()
     this.registration.onMetadataChange()
     this.followTlsSettings(this.image, this.reachesHighWatermark(snapshot.endOffset))
   }

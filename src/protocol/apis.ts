@@ -96,6 +96,8 @@ import {
   updateBucketOwnershipResponse,
 } from './messages/bucket-ownership.ts'
 import { describeTlsRequest, describeTlsResponse } from './messages/describe-tls.ts'
+import { describeReleaseRequest, describeReleaseResponse } from './messages/describe-release.ts'
+import { listConnectionsRequest, listConnectionsResponse } from './messages/list-connections.ts'
 import { checkRemoteStorageRequest, checkRemoteStorageResponse } from './messages/check-remote-storage.ts'
 import { offsetCommitRequest, offsetCommitResponse } from './messages/offset-commit.ts'
 import { offsetDeleteRequest, offsetDeleteResponse } from './messages/offset-delete.ts'
@@ -475,6 +477,8 @@ export const apis = {
   }),
   listShareGroupTopics: api(listShareGroupTopicsRequest, listShareGroupTopicsResponse, 'broker', betweenNodes),
   describeTls: api(describeTlsRequest, describeTlsResponse, 'both', betweenNodes),
+  listConnections: api(listConnectionsRequest, listConnectionsResponse, 'broker', { cluster: onCluster('DESCRIBE') }),
+  describeRelease: api(describeReleaseRequest, describeReleaseResponse, 'broker', { cluster: onCluster('DESCRIBE') }),
   reserveSchemaId: api(reserveSchemaIdRequest, reserveSchemaIdResponse, 'controller', betweenNodes),
 } as const
 

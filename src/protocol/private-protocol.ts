@@ -437,4 +437,6 @@ export const privateApis: Readonly<Record<string, Description>> = {
     sender: 'tool or node',
     meaning: 'Returns the certificates and trusted CAs of a node. A broker can also ask the controllers.',
   },
+  ListConnections: { sender: 'tool', meaning: "Lists a broker's connections by user, client and address." },
+  DescribeRelease: { sender: 'tool', meaning: "Returns a broker's release." },
 }

@@ -449,6 +449,8 @@ export type KafkaApiName =
   | 'DescribeSharePartitions'
   | 'ListShareGroupTopics'
   | 'DescribeTls'
+  | 'ListConnections'
+  | 'DescribeRelease'
 
 /** The errors of Kafka's protocol. */
 export type KafkaErrorName =

@@ -177,6 +177,14 @@ test('a user is created, listed and deleted', async () => {
   await fails('user delete carol', 1, /User carol does not exist/)
 })
 
+test('connections are listed, and so is the release of each node', async () => {
+  const { entries, failures } = await cli.json('connection list --client-id odradek-admin --address 127.0.0.1')
+  assert.deepEqual([entries[0].user, entries[0].softwareName, failures], ['ANONYMOUS', 'odradek', []])
+  assert.match(await cli.ok('connection list --each'), /^ANONYMOUS +- +odradek-admin +odradek\/\S+ +127\.0\.0\.1:\d+ /m)
+  await fails('connection list --address example', 64, /not an IP address/)
+  for (const { release } of await cli.json('node list')) assert.equal(release, entries[0].softwareVersion)
+})
+
 test('completion offers commands, and the topics of the cluster on the command line', async () => {
   const complete = async (...words) => (await spawnCli(['complete', '--', ...words])).stdout.split('\n').map((it) => it.split('\t')[0])
   const results = await Promise.all([

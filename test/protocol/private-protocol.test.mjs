@@ -27,6 +27,8 @@ const pinnedKeys = {
   DescribeTls: 20_164,
   DescribeSharePartitions: 20_088,
   ListShareGroupTopics: 20_089,
+  ListConnections: 20_190,
+  DescribeRelease: 20_191,
 }
 const pinnedTags = {
   CommittedOffset: 20_292,

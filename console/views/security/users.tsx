@@ -137,7 +137,7 @@ function DeleteUser({ user, onDone, onClose }: UserDialogProps) {
       preview={() => send(true)}
       impact={({ warnings }) => (
         <>
-          <p>The user will no longer be able to log in with SCRAM. Open connections stay open.</p>
+          <p>The user will no longer be able to log in with SCRAM, and its SCRAM connections will be closed.</p>
           <Warnings warnings={warnings} />
         </>
       )}

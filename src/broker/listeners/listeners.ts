@@ -10,6 +10,7 @@ import { followerOfTlsSettings, listenerTlsOf, tlsListenersOf } from '../../netw
 import { MemoryBudget } from '../../network/server/memory-budget.ts'
 import { RequestMetrics } from '../../network/server/request-metrics.ts'
 import { type SaslListenerDeps, saslSecurity } from '../../network/server/sasl-listener.ts'
+import { ScramLogins } from '../../network/server/scram-logins.ts'
 import { type Server, serve } from '../../network/server/serve.ts'
 import { ConnectionRates } from '../../network/server/throttling/connection-rates.ts'
 import { NodeQuotas } from '../../network/server/throttling/request-throttle.ts'
@@ -58,6 +59,7 @@ export class Listeners {
     })
     const rates = new ConnectionRates(quotas, () => view.config.quotas.connectionRates)
     const own = listeners.filter(({ name }) => !controllerListenerNames.includes(name))
+    const scramLogins = this.followCredentials()
     await this.followTlsSettings(isNode)
     this.servers = await Promise.all(
       own.map((listener) => {
@@ -66,6 +68,7 @@ export class Listeners {
         const security = {
           quotas,
           isNode,
+          scramLogins,
           connectionRate: rates.forListener(name, isInterBroker && own.length > 1),
           ...saslSecurity(listener, this.saslDeps()),
         }
@@ -88,6 +91,21 @@ export class Listeners {
       scramCredential: (user, mechanismType) => view.image.security.scramCredential(user, mechanismType),
       loading: () => this.gate.whenOpen(),
     }
+  }
+
+  private followCredentials(): ScramLogins {
+    const { ports, view } = this.context
+    const logins = new ScramLogins({
+      log: ports.log,
+      scramCredential: this.saslDeps().scramCredential,
+      ownLogin: (listener) => (listener === view.config.interBrokerListenerName ? view.config.sasl.interBroker : null),
+    })
+    view.subscribe((changes) => {
+      const endOffset = view.appliedOffset + 1
+      if (changes === null) logins.onSnapshot(endOffset)
+      logins.check(endOffset, { isCaughtUp: changes !== null && !view.isSuspended, mayHaveChanged: changes?.securityChanged ?? true })
+    })
+    return logins
   }
 
   /** Covers the controller listener too, because the broker connects to it. */

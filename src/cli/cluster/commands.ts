@@ -2,6 +2,7 @@ import { Argument, type Command } from 'commander'
 import { addAclCommands } from './acl.ts'
 import { clusterCommand, type Run } from './command.ts'
 import { addConfigCommands } from './config.ts'
+import { addConnectionCommands } from './connection.ts'
 import { addHealthCommand } from './health.ts'
 import { addMetadataCommands } from './metadata.ts'
 import { addMirrorCommands } from './mirror.ts'
@@ -42,6 +43,7 @@ export function addClusterCommands(program: Command, terminal: Terminal): void {
   addConfigCommands(program, run)
   addAclCommands(program, run)
   addUserCommands(program, run)
+  addConnectionCommands(program, run)
   addQuotaCommands(program, run)
   addTransactionCommands(program, run)
   addLeaderCommands(program, run)

@@ -1,12 +1,13 @@
 import { hasCode } from '../../network/client/admin-error.ts'
 import { drainBroker, readDrainState } from '../../admin/drain.ts'
-import { isInMaintenance, isVoter } from '../../admin/health/cluster-state.ts'
+import { isInMaintenance, isUp, isVoter } from '../../admin/health/cluster-state.ts'
 import { evaluateStop, partitionList } from '../../admin/health/evaluate.ts'
 import { readClusterState, readHealthState, readQuorum } from '../../admin/health/read-state.ts'
 import { endMaintenance, startMaintenance } from '../../admin/maintenance.ts'
 import { checkRemovable, findSyncProblem, restoreLeaders, summarizeNodes, unregisterBroker } from '../../admin/nodes.ts'
 import { assuming, ongoingMoves, planFor } from '../../admin/rebalance/rebalance.ts'
 import { maybeReleaseThrottles } from '../../admin/rebalance/throttles.ts'
+import { readRelease, unknownRelease } from '../../admin/releases.ts'
 import type { NodeId } from '../../base/units.ts'
 import { exitCodes } from '../../node/exit-codes.ts'
 import { CommandError, type Context, usageError } from './context.ts'
@@ -21,8 +22,12 @@ export interface DrainFlags extends WaitFlags, MoveFlags {
 }
 
 export async function list(context: Context): Promise<void> {
-  const nodes = summarizeNodes(await readHealthState(context.client, { sizes: true }))
-  const header = ['ID', 'ADDRESS', 'RACK', 'STATE', 'CONTROLLER', 'LEADERS', 'REPLICAS', 'OUT-OF-SYNC', 'SIZE', 'SAFE-TO-STOP']
+  const { client } = context
+  const summaries = summarizeNodes(await readHealthState(client, { sizes: true }))
+  const nodes = await Promise.all(
+    summaries.map(async (it) => ({ ...it, ...(isUp(it) ? await readRelease(client, it.id) : unknownRelease) })),
+  )
+  const header = ['ID', 'ADDRESS', 'RACK', 'STATE', 'CONTROLLER', 'LEADERS', 'REPLICAS', 'OUT-OF-SYNC', 'SIZE', 'SAFE-TO-STOP', 'RELEASE']
   context.print(nodes, () =>
     table(
       header,
@@ -37,6 +42,7 @@ export async function list(context: Context): Promise<void> {
         it.outOfSync,
         formatBytes(it.bytes),
         it.stop.safe ? 'yes' : `no (${[...new Set(it.stop.reasons.map((reason) => reason.kind))].join(', ')})`,
+        it.release ?? (it.metadataVersionMax && `unknown (metadata ${it.metadataVersionMax})`),
       ]),
     ),
   )

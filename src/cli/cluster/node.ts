@@ -15,8 +15,8 @@ const directories = () => import('./node-directories.ts')
 export function addNodeCommands(program: Command, run: Run): void {
   const node = program.command('node').description('add, list, drain and remove nodes')
 
-  clusterCommand(node, 'list', 'show each broker, its load, and whether it is safe to stop').action((_flags: unknown, command: Command) =>
-    run(command, async (context) => (await actions()).list(context)),
+  clusterCommand(node, 'list', 'show each broker, its load and release, and whether it is safe to stop').action(
+    (_flags: unknown, command: Command) => run(command, async (context) => (await actions()).list(context)),
   )
 
   deploymentCommand(node, 'join', 'add a node to a cluster from "odradek init", or replace a dead one; repeat it to resume')

@@ -34,6 +34,7 @@ export async function create(context: Context, user: string, { mechanism, iterat
   if (!dryRun) await setPasswords(context.client, credentials, await readPassword(context, user, passwordFile))
   const [done, planned] = exists ? ['Changed the password of', 'Would change the password of'] : ['Created', 'Would create']
   context.print(credentials, () => [`${dryRun ? planned : done} user ${user} (${mechanisms.join(', ')}).`])
+  if (exists && !dryRun) context.note('Open connections stay open. To withdraw a leaked password, delete the user and create it again.')
 }
 
 export async function remove(context: Context, user: string, { mechanism, ifExists = false, dryRun }: DeleteFlags): Promise<void> {

@@ -24,7 +24,7 @@ export function addUserCommands(program: Command, run: Run): void {
     .addOption(dryRunOption())
     .action((name: string, flags: CreateFlags, command: Command) => run(command, async (it) => (await actions()).create(it, name, flags)))
 
-  clusterCommand(user, 'delete', "delete a user's credentials, but not its ACLs; asks first in a terminal")
+  clusterCommand(user, 'delete', "delete a user's credentials and close its connections; keeps its ACLs, and asks first in a terminal")
     .argument('<name>', 'name of the user')
     .addOption(mechanismOption('only this mechanism (default: all)'))
     .option('--if-exists', 'succeed if the user does not exist')

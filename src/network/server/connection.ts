@@ -17,6 +17,7 @@ import type { Admission } from './admission.ts'
 import { dispatch, UnsupportedRequestError } from './dispatch.ts'
 import type { ResponseMemory, ConnectionContext, HandlerTable } from './handlers.ts'
 import type { ServerLimits } from './limits.ts'
+import { truncated } from './list-connections.ts'
 import type { ListenerSecurity } from './listener-security.ts'
 import type { ListenerTls } from './listener-tls.ts'
 import type { MemoryBudget } from './memory-budget.ts'
@@ -64,6 +65,8 @@ const emptyResponse: readonly Piece[] = []
 /** A silent client keeps the memory for its partial request this long while others wait. It is well below their request timeouts. */
 const silentReservationMsMax: Millis = 10_000
 const disconnectGraceMs: Millis = 100
+/** A user who deletes its own credential gets this long to receive the response. */
+const ownDeletionGraceMs: Millis = 30_000
 const readAheadBytesMax = 8 * 1024
 const wrongProtocolCauses = {
   http: 'the client sent an HTTP request, but this port serves the Kafka protocol',
@@ -89,7 +92,13 @@ export class ServerConnection implements ConnectionContext {
   readonly listenerName: string
   readonly listenerKind: ListenerKind
   readonly sendsFileRanges: boolean
+  readonly openedAt: Millis
   principal: Principal = anonymous
+  /** Null without SASL, and before the login. */
+  mechanism: string | null = null
+  /** The first one that is not empty. */
+  clientId = ''
+  lastActivity: Millis
   softwareName = ''
   softwareVersion = ''
   wasClosedByPeer = false
@@ -129,7 +138,6 @@ export class ServerConnection implements ConnectionContext {
   /** With a strict budget, the size of the incomplete request once it is admitted. */
   private reservedBytes = 0
   private chargedUnread = 0
-  private lastActivity: Millis
   private lastReadAt: Millis = 0
   private lastPending = 0
   private endingSince: Millis = 0
@@ -153,7 +161,7 @@ export class ServerConnection implements ConnectionContext {
     this.assembler = new FrameAssembler(sasl?.frameBytesMax ?? host.limits.requestBytesMax)
     this.reserve(0)
     this.inFlight = new InFlightRequests(host.limits, host.memory)
-    this.lastActivity = host.now()
+    this.lastActivity = this.openedAt = host.now()
     connection.start({
       onData: (bytes) => this.onData(bytes),
       nextReadBuffer: () => (this.state === 'open' ? this.assembler.nextReadBuffer() : null),
@@ -174,12 +182,14 @@ export class ServerConnection implements ConnectionContext {
       peer: `${this.clientHost}:${this.clientPort} on ${this.listenerName}`,
       dispatch: (frame) => dispatch(host.handlers, this, frame, host.now()),
       blockRequests: () => this.blockRequests(),
-      onAuthenticated: (principal) => {
+      onAuthenticated: (principal, mechanism) => {
         this.principal = principal
+        this.mechanism = mechanism
         this.isLoggingIn = false
         host.counts.authenticated += 1
         this.assembler.frameBytesMax = host.limits.requestBytesMax
         host.admission.onAuthenticated(this)
+        host.security.scramLogins?.add(this, principal.name, mechanism)
       },
       drain: () => this.drain(),
       report: (level, event, message) => {
@@ -191,6 +201,11 @@ export class ServerConnection implements ConnectionContext {
 
   get isOpen(): boolean {
     return this.state === 'open' || this.state === 'draining'
+  }
+
+  /** Null until the SASL login has finished. */
+  get user(): string | null {
+    return this.isLoggingIn ? null : this.principal.name
   }
 
   get isPaused(): boolean {
@@ -228,6 +243,10 @@ export class ServerConnection implements ConnectionContext {
     this.closers ??= new TurnoverMap()
     this.closers.set(run, true)
     return () => this.closers?.delete(run)
+  }
+
+  onClientId(clientId: string): void {
+    if (this.clientId === '') this.clientId = truncated(clientId)
   }
 
   setClientSoftware(name: string, version: string): void {
@@ -544,6 +563,14 @@ export class ServerConnection implements ConnectionContext {
   disconnect(): void {
     this.drain()
     this.host.after(disconnectGraceMs, () => this.destroy())
+  }
+
+  /** The credential of the login no longer exists. A waiting fetch must not go on to return records, so it gets no time to finish. */
+  revoke(): void {
+    if (!this.waitingApiKeys().includes(apis.alterUserScramCredentials.key)) return this.disconnect()
+    this.drain()
+    const timer = this.host.after(ownDeletionGraceMs, () => this.destroy())
+    this.onClose(() => timer.cancel())
   }
 
   private end(): void {

@@ -31,6 +31,8 @@ export function dispatch(
     throw new UnsupportedRequestError(`API ${apiKey} is not supported on a ${connection.listenerKind} listener`)
   }
   if (apiVersion < served.api.versionMin || apiVersion > served.api.versionMax) return unsupportedVersion(served, header)
+  const clientId = header.clientId ?? ''
+  connection.onClientId?.(clientId)
   const { principal, canonicalHost: clientHost } = connection
   return served.serve(body, {
     connection,
@@ -39,7 +41,7 @@ export function dispatch(
     apiKey,
     apiVersion,
     correlationId,
-    clientId: header.clientId ?? '',
+    clientId,
     receivedAt,
   })
 }

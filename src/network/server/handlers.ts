@@ -53,6 +53,8 @@ export interface ConnectionContext {
   onClose(run: () => void): () => void
   /** Counts a response's errors and throttle time in the metrics. */
   countResponse?(apiKey: number, response: object): void
+  /** Called for each request. */
+  onClientId?(clientId: string): void
   /** For the ApiVersions handler. */
   setClientSoftware(name: string, version: string): void
   /**

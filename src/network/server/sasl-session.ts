@@ -22,7 +22,7 @@ export interface SaslConnection {
   dispatch(frame: Buffer): Piece[] | null | Promise<Piece[] | null>
   blockRequests(): () => void
   /** Called once, after the first login. */
-  onAuthenticated(principal: Principal): void
+  onAuthenticated(principal: Principal, mechanism: string): void
   /** Reads no more requests, and closes after the pending responses. */
   drain(): void
   report(level: 'info' | 'warn', event: LogEvent, message: string): void
@@ -158,7 +158,8 @@ export class SaslSession {
     const outcome = authenticator.onStep(step, listener.clock.mono(), listener.clock.wall())
     if (outcome.kind !== 'challenge') this.exchange = null
     if (outcome.kind === 'failure') this.reportFailure(outcome.user, outcome.cause, mechanism)
-    if (outcome.kind === 'authenticated' && previousUser === null) this.connection.onAuthenticated(userPrincipal(outcome.user))
+    if (outcome.kind === 'authenticated' && previousUser === null && mechanism !== null)
+      this.connection.onAuthenticated(userPrincipal(outcome.user), mechanism)
     return outcome
   }
 

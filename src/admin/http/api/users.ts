@@ -88,7 +88,7 @@ export const userRoutes = [
     id: 'deleteUser',
     method: 'DELETE',
     path: '/users/{user}',
-    summary: "Delete a user's SCRAM credentials. Its ACLs remain.",
+    summary: "Delete a user's SCRAM credentials, and close their connections. Its ACLs remain.",
     params: userParams,
     guard: requireLoginIfSecured,
     impact: userImpact,
