@@ -74,6 +74,8 @@ export const unauditedApis = {
     'updateBucketOwnership',
     'syncSchemas',
     'listShareGroupTopics',
+    'listConnections',
+    'describeRelease',
     'describeTls',
     'reserveSchemaId',
   ],
