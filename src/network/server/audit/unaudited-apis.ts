@@ -32,6 +32,8 @@ export const unauditedApis = {
     'inspectMirrorSource',
     'checkRemoteStorage',
     'describeSharePartitions',
+    'listConnections',
+    'describeRelease',
   ],
   applications: [
     'saslHandshake',
@@ -74,8 +76,6 @@ export const unauditedApis = {
     'updateBucketOwnership',
     'syncSchemas',
     'listShareGroupTopics',
-    'listConnections',
-    'describeRelease',
     'describeTls',
     'reserveSchemaId',
   ],
