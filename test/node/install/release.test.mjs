@@ -70,7 +70,13 @@ test('refuses a version whose tag is on another commit', () => {
 })
 
 test('the command accepts a clean tree, refuses a changed one, and leaves no tarball after a failed build', () => {
-  const scripts = ['scripts/release', 'scripts/lib/release-checks', 'scripts/lib/options', 'scripts/lib/paths']
+  const scripts = [
+    'scripts/release',
+    'scripts/lib/release-archive',
+    'scripts/lib/release-checks',
+    'scripts/lib/options',
+    'scripts/lib/paths',
+  ]
   const tarball = '.build/release/odradek-1.10.0.tgz'
   const cwd = repository({
     ...Object.fromEntries(scripts.map((name) => [`${name}.mjs`, readFileSync(join(root, `${name}.mjs`), 'utf8')])),
