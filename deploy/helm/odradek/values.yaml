@@ -16,7 +16,7 @@ image:
 controllers: 3
 # All pods. Those after the controllers are only brokers. The default is the number of controllers.
 replicas: null
-# The default is derived from the namespace and the name.
+# The default is derived from the namespace, the name and the number of controllers.
 clusterId: ''
 
 # Broker settings, such as num.partitions: 6.

@@ -17,6 +17,8 @@ import { documentsOf, execute } from './containers.mjs'
 import { Pods, statusOf } from './pods.mjs'
 
 const ofKind = (objects, kind) => objects.filter((it) => it.kind === kind)
+const variableOf = (values, name) =>
+  ofKind(render(values), 'StatefulSet')[0].spec.template.spec.containers[0].env.find((it) => it.name === name).value
 const monitoring = { serviceMonitor: { enabled: true }, rules: { enabled: true } }
 
 async function succeeds(running) {
@@ -70,6 +72,18 @@ describe('the Helm chart', { skip: without('helm') || (process.platform !== 'lin
       assert.deepEqual(spec.template.spec.imagePullSecrets, [{ name: 'pull' }])
       assert.equal(spec.volumeClaimTemplates[0].spec.storageClassName, 'fast')
     }
+  })
+
+  test('only another number of controllers changes the cluster id, so that retained volumes refuse the new quorum', () => {
+    const [one, scaled, three] = [{ controllers: 1 }, { controllers: 1, replicas: 3 }, { controllers: 3 }].map((values) =>
+      variableOf(values, 'CLUSTER_ID'),
+    )
+    assert.equal(scaled, one)
+    assert.notEqual(three, one)
+  })
+
+  test('Kubernetes expands nothing in a broker setting', () => {
+    assert.equal(variableOf({ config: { 'broker.rack': 'a$$b $(DOMAIN) "c"\nd' } }, 'KAFKA_BROKER_RACK'), 'a$$$$b $$(DOMAIN) "c"\nd')
   })
 
   test('the certificate names the pods, the Service and the external hosts, and monitoring refers to what exists', () => {

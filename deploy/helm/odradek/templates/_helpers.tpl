@@ -12,9 +12,12 @@ app.kubernetes.io/name: {{ include "odradek.name" . }}
 {{- .Values.replicas | default .Values.controllers | int -}}
 {{- end -}}
 
-{{/* Not random, so that `helm template` and a second installation over retained volumes arrive at the same id. */}}
+{{/*
+Not random, so that `helm template` and a second installation over retained volumes arrive at the same id. It depends on the number of voters,
+so that a retained volume refuses another quorum: new, empty voters could elect a leader and replace the metadata.
+*/}}
 {{- define "odradek.clusterId" -}}
-{{- $derived := printf "%s/%s" .Release.Namespace (include "odradek.name" .) | sha256sum | trunc 16 | b64enc | trimSuffix "==" -}}
+{{- $derived := printf "%s/%s/%d" .Release.Namespace (include "odradek.name" .) (int .Values.controllers) | sha256sum | trunc 16 | b64enc | trimSuffix "==" -}}
 {{- .Values.clusterId | default $derived -}}
 {{- end -}}
 

@@ -76,7 +76,8 @@ listener.name.{{ $listener }}.scram-sha-{{ . }}.sasl.jaas.config: org.apache.kaf
 {{- if or (hasKey $fixed $key) (has $key (list "node.id" "broker.id" "odradek.http.listener")) -}}
 {{- fail (printf "config cannot set %s, because the chart derives it from other values." $key) -}}
 {{- end -}}
-{{- $_ := set $settings $key $value -}}
+{{- /* Kubernetes expands $(NAME) in a variable, and reads $$ as $. */ -}}
+{{- $_ := set $settings $key (include "odradek.text" $value | replace "$" "$$") -}}
 {{- end -}}
 {{- range $key, $value := $settings }}
 - name: KAFKA_{{ $key | replace "_" "__" | replace "-" "___" | replace "." "_" | upper }}

@@ -1,4 +1,4 @@
-{{/* Creates the topics, users and ACLs. Every command is safe to repeat, and none deletes anything. */}}
+{{/* Creates the topics, users and ACLs. Every command is safe to repeat, and none deletes a topic, user or ACL. */}}
 {{- define "odradek.setupScript" -}}
 odradek health --wait 10m
 {{- range .Values.topics }}
