@@ -178,10 +178,10 @@ export const apiChanges: { readonly [Name in AuditedApi]: ItemsOf<Name> } = {
     const type = electionType === 0 ? 'preferred' : 'unclean'
     if (replicaElectionResults === undefined || errorCode !== ErrorCode.NONE)
       return (topicPartitions?.map((it) => topic(it.topic)) ?? ['all topics']).map((it) => item(it, [type], undefined))
-    return replicaElectionResults.flatMap(({ topic: name = '', partitionResult = [] }) =>
+    return replicaElectionResults.flatMap(({ topic: name, partitionResult }) =>
       partitionResult
         .filter((it) => it.errorCode !== ErrorCode.ELECTION_NOT_NEEDED)
-        .map((it) => item(topic(name), [`partition ${it.partitionId ?? 0} ${type}`], it)),
+        .map((it) => item(topic(name), [`partition ${it.partitionId} ${type}`], it)),
     )
   },
   alterReplicaLogDirs(request, response) {
@@ -231,19 +231,9 @@ export const apiChanges: { readonly [Name in AuditedApi]: ItemsOf<Name> } = {
   deleteAcls: (request, response) =>
     request.filters.flatMap((filter, index) => {
       const result = response.filterResults?.[index]
-      const deleted = (result?.matchingAcls ?? []).map((it) => {
-        const {
-          resourceType = 0,
-          resourceName = '',
-          patternType = PatternType.LITERAL,
-          principal = '',
-          host = '',
-          operation = 0,
-          permissionType = 0,
-        } = it
-        const acl = { resourceType, resourceName, resourcePatternType: patternType, principal, host, operation, permissionType }
-        return item(`ACL ${aclText(acl)}`, [], it)
-      })
+      const deleted = (result?.matchingAcls ?? []).map((it) =>
+        item(`ACL ${aclText({ ...it, resourcePatternType: it.patternType ?? PatternType.LITERAL })}`, [], it),
+      )
       if (deleted.length > 0) return deleted
       const text = aclText({
         ...filter,

@@ -75,8 +75,8 @@ export function auditedHandlers(handlers: Handlers, node: AuditingNode, trail: A
         : mapResponse<Struct>(next(request, context), (it) => ({ ...it, ...auditEntriesField.write({ entries: trail.entries() }, it) }))
 
   return wrapEach(handlers, (api, next) => {
-    if (isAudited(api)) return audited(api, next as AnyHandler)
-    return api === readingApi[node.kind] ? withEntries(next as AnyHandler) : next
+    if (isAudited(api)) return audited(api, next)
+    return api === readingApi[node.kind] ? withEntries(next) : next
   })
 }
 
