@@ -1,8 +1,9 @@
+import { type DirectoryOwner, foreignOwnerOf, restoreOwner } from '../node/directory-owners.ts'
 import { failureOf } from '../node/failures.ts'
 import { featureDependencies, versionMapping } from '../node/feature-arguments.ts'
 import { downgradeBootstrap } from '../node/feature-check.ts'
 import type { InitialControllers } from '../node/initial-controllers.ts'
-import { checkDirectories, lockDirectories } from '../node/log-directories.ts'
+import { checkDirectories, directoriesOf, lockDirectories } from '../node/log-directories.ts'
 import { logLinesFromEnvironment } from '../node/system/log-lines.ts'
 import { systemPorts } from '../node/system/ports.ts'
 import { loadServerConfig } from '../node/server-properties.ts'
@@ -32,6 +33,7 @@ export function format(flags: FormatFlags): void {
     if (flags.addScram.length > 0) process.umask(process.umask(0o077) | 0o007)
     const log = logLinesFromEnvironment()
     const config = loadServerConfig(flags.config, [], log)
+    const owners = new Map(directoriesOf(config).map((it) => [it, foreignOwnerOf(it)]))
     const done = formatStorage(systemPorts(log), config, {
       ...flags,
       features: flags.feature,
@@ -40,6 +42,7 @@ export function format(flags: FormatFlags): void {
       initialControllers: initialControllersOf(flags),
     })
     for (const { directory, what, metadataVersion } of done) {
+      if (what === 'formatted') keepOwner(owners.get(directory) ?? null)
       process.stdout.write(
         what === 'formatted'
           ? `Formatted ${directory} with metadata.version ${metadataVersion}.\n`
@@ -52,6 +55,15 @@ export function format(flags: FormatFlags): void {
         '--add-scram had no effect, because the metadata log directory was formatted before. Use "odradek user create".\n',
       )
   })
+}
+
+function keepOwner(owner: DirectoryOwner | null): void {
+  if (owner === null) return
+  try {
+    restoreOwner(owner)
+  } catch {
+    process.stderr.write(`The new files belong to root. If the node runs as another user, run: chown -R ${owner.uid} ${owner.path}\n`)
+  }
 }
 
 function initialControllersOf({ standalone, initialControllers }: FormatFlags): InitialControllers | undefined {

@@ -64,7 +64,7 @@ function diskAdvice(error: DiskError): string {
     case 'EACCES':
     case 'EPERM':
     case 'EROFS':
-      return `This user cannot write to ${error.path} (${error.code}). Fix its permissions, or change 'log.dirs'.`
+      return `This user cannot write to ${error.path} (${error.code}). Fix its permissions (if root formatted the directory, with chown -R), or change 'log.dirs'.`
     case 'EMFILE':
     case 'ENFILE':
       return `Too many open files (${error.code}). Raise the limit (ulimit -n) and restart the node.`

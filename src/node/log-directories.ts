@@ -21,7 +21,9 @@ export function readIdentity(disk: Disk, directory: string): DirectoryIdentity |
     return disk.exists(path) ? parseMetaProperties(disk.readSmall(path).toString('utf8')) : null
   } catch (error) {
     if (!(error instanceof CheckpointError) && !(error instanceof DiskError)) throw error
-    throw new StartProblem(exitCodes.directory, `Cannot use ${path}: ${error.message}.`)
+    const isDenied = error instanceof DiskError && error.code === 'EACCES'
+    const remedy = isDenied ? ` If root formatted the directory, give it to the node's user: chown -R USER ${directory}` : ''
+    throw new StartProblem(exitCodes.directory, `Cannot use ${path}: ${error.message}.${remedy}`)
   }
 }
 

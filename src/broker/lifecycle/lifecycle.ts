@@ -253,7 +253,7 @@ export class BrokerLifecycle {
       if (error === ErrorCode.CLUSTER_AUTHORIZATION_FAILED) this.logDenial('registration')
       if (now >= deadline) {
         throw new RegistrationRefusedError(
-          `Broker ${this.options.brokerId} could not register in time (last error: ${errorName(error)}). ${error === ErrorCode.DUPLICATE_BROKER_REGISTRATION ? 'Check that no other broker has this node.id. ' : ''}Check that a majority of the controllers is running, and that controller.quorum.bootstrap.servers or controller.quorum.voters names them. With an authorizer, check that super.users names this broker's principal.`,
+          `Broker ${this.options.brokerId} could not register in time (last error: ${errorName(error)}). ${error === ErrorCode.DUPLICATE_BROKER_REGISTRATION ? 'Check that no other broker has this node.id. ' : ''}Check that a majority of the controllers is running, and that controller.quorum.bootstrap.servers or controller.quorum.voters names them. With an authorizer, check that this broker's principal is in super.users, or has an ACL for ClusterAction.`,
         )
       }
       const reason = error === ErrorCode.DUPLICATE_BROKER_REGISTRATION ? waitsForSession : waitsForControllers

@@ -109,7 +109,11 @@ function checkPrincipal(credentials: Credentials, use: TlsUse, add: AddMistake):
   if (principal.name === null)
     add('mapping', use.connectsTo !== 'future-nodes', 'matches no rule of ssl.principal.mapping.rules; keep the subject, or add a rule')
   else if (principal.rights !== 'super-user' && principal.rights !== 'no-authorizer') {
-    const problem = `gives the principal ${principal.name}, which is not in super.users; correct the subject, or add it on every node first`
+    // A controller accepts only super users until the quorum has loaded the ACLs. A broker can wait for that.
+    const isVoter = use.needsSuperUser && use.accepts
+    const alternative =
+      isVoter || principal.rights === 'acls' ? '' : ' (a new broker can have an ACL for ClusterAction on the cluster instead)'
+    const problem = `gives the principal ${principal.name}, which is not in super.users; correct the subject, or add it on every node first${alternative}`
     add('super user', use.connectsTo === 'itself' && use.needsSuperUser, problem)
   }
 }

@@ -28,7 +28,10 @@ export class DenialLog {
       `on resource = ${resource}:LITERAL:${shortened(name)} for request = ${apiName}`
     if (!this.limiter.admit(this.ports.clock.mono(), denial)) return
     const suppressed = this.limiter.takeSuppressed()
-    const remedy = operation === 'CLUSTER_ACTION' ? ' If the client is a broker or controller, add its principal to super.users.' : ''
+    const remedy =
+      operation === 'CLUSTER_ACTION'
+        ? ' If the client is a broker or controller, add its principal to super.users. For a broker, an ACL for ClusterAction is enough.'
+        : ''
     const others = suppressed === 0 ? '' : ` ${suppressed} more denials were not logged since the last such line.`
     const fields = { principal: shortened(principal.text), host: clientHost, operation, resource, name: shortened(name) }
     this.ports.log.write('info', 'authorization-denied', `${denial} ${reason(rule)}.${remedy}${others}`, fields)

@@ -1,0 +1,224 @@
+import assert from 'node:assert/strict'
+import { execFileSync, spawnSync } from 'node:child_process'
+import { X509Certificate } from 'node:crypto'
+import {
+  appendFileSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { PassThrough } from 'node:stream'
+import { after, test } from 'node:test'
+import { fileURLToPath } from 'node:url'
+import { readClientProperties } from '../../node/client-properties.ts'
+import { SystemEntropy } from '../../node/system/entropy.ts'
+import { extendedKeyUsages, leadsTo } from '../../node/tls/certificates.ts'
+import { subjectOf } from '../../node/tls/distinguished-name.ts'
+import { readPem } from '../../node/tls/pem.ts'
+import { authorityText, createAuthority, issueCertificate, nodeMappingRules, readAuthority } from './authority.ts'
+import { clientConfigOf, readCluster, writeCluster, writeHostFolder } from './cluster-directory.ts'
+import { folderNameOf, parseHost } from './description.ts'
+import { init, type InitFlags } from './init.ts'
+import { install } from './install.ts'
+import { unitTemplate } from './program-files.ts'
+import { unitText } from './service.ts'
+
+const mainPath = fileURLToPath(import.meta.url)
+const root = mkdtempSync(join(tmpdir(), 'odradek-deploy-'))
+after(() => rmSync(root, { recursive: true }))
+const scratch = (): string => mkdtempSync(join(root, 'a b-'))
+const read = (...path: string[]): string => readFileSync(join(...path), 'utf8')
+const ports = { port: 9092, controllerPort: 9093, internalPort: 9094, httpPort: 9644 }
+
+function initialize(flags: Partial<InitFlags> = {}): string {
+  const all = { hosts: ['h1', 'h2', 'h3'], out: join(scratch(), 'cluster'), ...ports, dataDir: '/var/lib/odradek', set: [], ...flags }
+  init({ stdout: new PassThrough(), stderr: new PassThrough() }, all, mainPath)
+  return all.out
+}
+
+const installIn = (prefix: string, folder: string) => install(folder, { prefix, start: true }, mainPath, () => {})
+
+test('a host gets a certificate for itself alone, and no secret of the administrator', () => {
+  const hosts = ['admin', '10.0.0.2', 'fd00::3']
+  const out = initialize({ hosts })
+  assert.deepEqual(readdirSync(out).sort(), ['10.0.0.2', 'admin', 'admin_host', 'fd00__3'])
+  const secrets = [read(out, 'admin/password').trim(), read(out, 'admin/ca.key').split('\n')[2] ?? '']
+  for (const folder of readdirSync(out))
+    for (const name of readdirSync(join(out, folder))) {
+      assert.equal(statSync(join(out, folder, name)).mode & 0o077, 0, name)
+      if (folder !== 'admin') assert.ok(!secrets.some((it) => read(out, folder, name).includes(it)), name)
+    }
+  const names = hosts.map((it) => new X509Certificate(read(out, folderNameOf(it), 'node.pem')).subjectAltName)
+  assert.deepEqual(names, ['DNS:admin', 'IP Address:10.0.0.2', 'IP Address:FD00:0:0:0:0:0:0:3'])
+  assert.equal(readClientProperties(clientConfigOf(out), {}).bootstrapServers?.value, 'admin:9092,10.0.0.2:9092,[fd00::3]:9092')
+})
+
+test('a host has one spelling, and is never a path, an option or shell code', () => {
+  assert.deepEqual([' H1.Example.COM. ', '[FD00:0::1]'].map(parseHost), ['h1.example.com', 'fd00::1'])
+  for (const text of [
+    '',
+    '..',
+    '../x',
+    'a/b',
+    '-oX',
+    '$(id)',
+    'a b',
+    'a\nb',
+    'h1:9092',
+    'me@h1',
+    '10.0.0.300',
+    '0.0.0.0',
+    '::',
+    'fe80::1%eth0',
+  ])
+    assert.throws(() => parseHost(text), /is not the name or IP address/, text)
+})
+
+test('a refused init leaves nothing, and an existing directory is kept', () => {
+  const cases: [Partial<InitFlags>, RegExp][] = [
+    [{ hosts: ['a', 'b'] }, /1, 3 or 5/],
+    [{ hosts: ['a', 'b', 'A'] }, /names a twice/],
+    [{ racks: ['a'] }, /one rack for each/],
+    [{ port: 9093 }, /Two listeners have port 9093/],
+    [{ dataDir: '/a/../b' }, /--data-dir/],
+    [{ set: ['node.id=4'] }, /cannot change node\.id/],
+    [{ set: ['num.partitions=many'] }, /num\.partitions/],
+    [{ caKey: 'key.pem' }, /--ca-cert/],
+  ]
+  const parent = scratch()
+  for (const [flags, problem] of cases) assert.throws(() => initialize({ ...flags, out: join(parent, 'cluster') }), problem)
+  assert.deepEqual(readdirSync(parent), [])
+  const out = initialize()
+  const before = read(out, 'admin/ca.key')
+  assert.throws(() => initialize({ out }), /already exists/)
+  assert.equal(read(out, 'admin/ca.key'), before)
+})
+
+test('replication and repair fit the number of hosts', () => {
+  const config = (count: number): string => read(initialize({ hosts: ['a', 'b', 'c', 'd', 'e'].slice(0, count) }), 'a/server.properties')
+  assert.match(config(1), /^offsets\.topic\.replication\.factor=1$/m)
+  assert.doesNotMatch(config(3), /repair/)
+  assert.match(config(5), /^odradek\.replica\.repair\.delay\.ms=/m)
+})
+
+test('an existing CA signs only what clients see, and its key is not copied', () => {
+  const caCert = join(scratch(), 'company.pem')
+  const company = createAuthority('company')
+  writeFileSync(caCert, `\ufeff${authorityText(company).replaceAll('\n', '\r\n')}`)
+  const out = initialize({ caCert })
+  const [own, forClients, trusted] = ['node.pem', 'public.pem', 'ca.pem'].map((it) => readPem(read(out, 'h1', it)).certificates)
+  assert.ok(own !== undefined && forClients !== undefined && trusted !== undefined)
+  assert.deepEqual([leadsTo(own, trusted), leadsTo(forClients, trusted), leadsTo(forClients, company.chain)], [true, false, true])
+  assert.deepEqual(forClients[0]?.keyUsage, [extendedKeyUsages.server])
+  assert.equal(read(out, 'admin/ca.pem'), company.chain[0].toString())
+  assert.ok(!readAuthority(join(out, 'admin/ca.key')).key.equals(company.key))
+  assert.throws(() => readAuthority(join(out, 'h1/node.pem')), /is not a CA/)
+  assert.throws(() => readAuthority(caCert, join(out, 'h1/node.pem')), /belongs to no certificate/)
+})
+
+test("only the subjects of this cluster's nodes map to the node user, and a certificate ends with its CA", () => {
+  const ca = createAuthority('one', Date.now() - 3600 * 86_400_000)
+  const pattern = new RegExp(/^RULE:(.*?)\//.exec(nodeMappingRules('one'))?.[1] ?? '')
+  const issue = (cluster: string, use: 'node' | 'server') => new X509Certificate(issueCertificate(ca, cluster, { id: 77, host: 'h' }, use))
+  const issued = [issue('one', 'node'), issue('two', 'node'), issue('one', 'server')]
+  assert.deepEqual(
+    issued.map((it) => pattern.test(subjectOf(it))),
+    [true, false, false],
+  )
+  assert.equal(issued[0]?.validTo, ca.chain[0].validTo)
+  assert.throws(() => issueCertificate(createAuthority('one', 0), 'one', { id: 1, host: 'h' }), /expired/)
+})
+
+test("rewriting the administrator's folder keeps the login and added settings", () => {
+  const out = initialize()
+  appendFileSync(clientConfigOf(out), 'client.id=mine\n')
+  const before = read(clientConfigOf(out)).split('\n').sort()
+  writeCluster(out, readCluster(out))
+  assert.deepEqual(read(clientConfigOf(out)).split('\n').sort(), before)
+})
+
+test('a repeated install updates only the TLS files, and refuses damaged ones', async () => {
+  const [out, prefix] = [initialize(), scratch()]
+  const cluster = readCluster(out)
+  const [node] = cluster.description.nodes
+  assert.ok(node !== undefined)
+  await installIn(prefix, join(out, 'h1'))
+  assert.ok(read(prefix, 'var/lib/odradek/meta.properties').includes(node.directoryId))
+  appendFileSync(join(prefix, 'etc/odradek/server.properties'), 'num.partitions=7\n')
+  await installIn(prefix, writeHostFolder(out, cluster, node))
+  const renewed = read(out, 'h1/node.pem')
+  assert.equal(read(prefix, 'etc/odradek/node.pem'), renewed)
+  assert.match(read(prefix, 'etc/odradek/server.properties'), /num\.partitions=7/)
+  writeFileSync(join(out, 'h1/node.pem'), renewed.slice(0, -100))
+  await assert.rejects(installIn(prefix, join(out, 'h1')), /Cannot install/)
+  assert.equal(read(prefix, 'etc/odradek/node.pem'), renewed)
+})
+
+test('install never formats over data or after its loss, except from the folder of a replacement', async () => {
+  const [out, prefix] = [initialize({ insecure: true }), scratch()]
+  const cluster = readCluster(out)
+  const [node] = cluster.description.nodes
+  assert.ok(node !== undefined)
+  await installIn(prefix, join(out, 'h1'))
+  // As after an interruption before the last write.
+  rmSync(join(prefix, 'etc/odradek/node.json'))
+  await installIn(prefix, join(out, 'h1'))
+  await assert.rejects(installIn(prefix, join(out, 'h2')), /belongs to node 1/)
+  await assert.rejects(installIn(prefix, join(initialize(), 'h1')), /belongs to cluster/)
+  const directoryId = new SystemEntropy().uuid()
+  const replacement = writeHostFolder(scratch(), cluster, { ...node, directoryId, isInitialVoter: false })
+  await assert.rejects(installIn(prefix, replacement), /another installation of node 1/)
+  rmSync(join(prefix, 'var/lib/odradek'), { recursive: true })
+  await assert.rejects(installIn(prefix, join(out, 'h1')), /--replace 1/)
+  await installIn(prefix, replacement)
+  assert.ok(read(prefix, 'var/lib/odradek/meta.properties').includes(directoryId))
+  assert.ok(!existsSync(join(prefix, 'var/lib/odradek/__cluster_metadata-0')), 'a replacement has no initial voters')
+})
+
+test('brokers and controllers that join have valid folders', async () => {
+  const out = initialize({ schemaRegistry: 8081 })
+  for (const role of ['broker', 'controller'] as const) {
+    const node = { id: 4, host: role, roles: [role], rack: null, directoryId: new SystemEntropy().uuid(), isInitialVoter: false }
+    const prefix = scratch()
+    await installIn(prefix, writeHostFolder(out, readCluster(out), node))
+    assert.match(read(prefix, 'var/lib/odradek/meta.properties'), /node\.id=4/)
+  }
+})
+
+test('the unit names the user, the program and the data directory', () => {
+  const text = unitText(unitTemplate(mainPath), { user: 'kafka', gid: 99, program: ['/opt/a b/100%'], directories: ['/data'] })
+  const expected = ['User=kafka', 'Group=99', 'ReadWritePaths=/data', 'RequiresMountsFor=/data']
+  for (const line of [...expected, 'ExecStart="/opt/a b/100%%" server /etc/odradek/server.properties'])
+    assert.ok(text.split('\n').includes(line), line)
+})
+
+test('the script unpacks beside the old release, and an old folder does not undo the upgrade', () => {
+  const [work, prefix] = [scratch(), scratch()]
+  const archiveOf = (release: string): string => {
+    mkdirSync(join(work, release, 'bin'), { recursive: true })
+    writeFileSync(join(work, release, 'bin/odradek'), `#!/bin/sh\nprintf '%s\\n' ${release} "$@"\n`, { mode: 0o755 })
+    execFileSync('tar', ['-czf', `${release}.tar.gz`, release], { cwd: work })
+    return join(work, `${release}.tar.gz`)
+  }
+  const folder = join(initialize({ archive: archiveOf('odradek-1') }), 'h1')
+  // The script's `sync` would wait for the writes of all other tests.
+  writeFileSync(join(work, 'sync'), '#!/bin/sh\n', { mode: 0o755 })
+  const env = { PATH: `${work}:${process.env['PATH']}` }
+  const run = (...words: string[]) => spawnSync(join(folder, 'install'), ['--prefix', prefix, ...words], { encoding: 'utf8', env })
+  const current = join(prefix, 'opt/odradek/current')
+  const words = ['odradek-1', 'node', 'install', folder, '--program', join(current, 'bin/odradek'), '--prefix', prefix, '--no-start', '']
+  assert.deepEqual(run('--no-start').stdout.split('\n').slice(1), words)
+  assert.equal(run('--archive', archiveOf('odradek-2')).status, 0)
+  assert.match(run('--archive', join(folder, 'node.json')).stderr, /Cannot unpack/)
+  assert.match(run().stdout, /^odradek-2\n/)
+  assert.equal(readlinkSync(current), 'odradek-2')
+  assert.deepEqual(readdirSync(join(prefix, 'opt/odradek')).sort(), ['current', 'odradek-1', 'odradek-2'])
+})
