@@ -49,6 +49,7 @@ const pinnedTags = {
   StorageReport: 20_431,
   RepairStatus: 20_432,
   FullDirectory: 20_440,
+  AuditEntries: 23_720,
   HealthRequest: 20_450,
   HealthReport: 20_451,
   LogEndsRequest: 20_460,
