@@ -153,6 +153,29 @@ test('DescribeCluster on a controller rejects other endpoint types', async () =>
   assert.equal((await describeCluster(world, active, 3)).errorCode, ErrorCode.UNSUPPORTED_ENDPOINT_TYPE)
 })
 
+test('a voter registers again after the host that it replaced has overwritten its registration', async () => {
+  const { world, active } = await cluster('kraft')
+  const featureUpdates = [{ feature: 'kraft.version', maxVersionLevel: 1, upgradeType: 1 }]
+  assert.equal((await world.run(world.peer(1).request(apis.updateFeatures, 1, { featureUpdates }, options))).errorCode, ErrorCode.NONE)
+  // Until then, the retry of the first registration would hide the fault.
+  (1_000)
+  const controllerId = (active % ids.length) + 1
+  const registered = () => imageAt(world, active).controllers.byId(controllerId)
+  const own = registered()
+  assert.ok(own !== undefined)
+  const oldHost = {
+    controllerId,
+    incarnationId: 'b2xkLWhvc3Qtb2xkLWhvcw',
+    zkMigrationReady: false,
+    listeners: own.endpoints.map((it) => ({ ...it, host: 'old-host' })),
+    features: own.features,
+  }
+  await world.run(world.controllerPeer(active).request(apis.controllerRegistration, 0, oldHost, options))
+  await world.until(() => registered()?.incarnationId === oldHost.incarnationId, 1_000)
+  await world.until(() => registered()?.incarnationId === own.incarnationId, 10_000)
+  assert.deepEqual(registered()?.endpoints, own.endpoints)
+})
+
 test("only a dedicated controller's own dynamic configuration limits the connections to its listener", () => {
   const limits = (roles: string, resourceName: string) => {
     const properties = {

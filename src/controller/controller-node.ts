@@ -160,6 +160,7 @@ export class ControllerNode {
     this.registration = new ControllerRegistration(this.ports, config, {
       leader: () => this.quorum.leader,
       image: () => this.image,
+      isVoter: () => this.quorum.kraftVersion > 0 && this.quorum.role !== 'observer',
     })
     this.snapshots = new ControllerSnapshots(ports, config, this.quorum, this)
     this.credentials = new ControllerCredentials(ports.disk, config.zookeeper === null ? config.metadataLogDir : null, this)

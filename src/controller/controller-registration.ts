@@ -18,6 +18,15 @@ const retryMs: Millis = 200
 /** The retry interval while metadata.version does not support controller registration. */
 const unsupportedRetryMs: Millis = 5_000
 const requestTimeoutMs: Millis = 2_000
+/** Long enough for the other process to see its own registration, after which it stops retrying. */
+const reclaimDelayMs: Millis = 5_000
+
+interface Known {
+  leader(): QuorumLeader
+  image(): ClusterImage
+  /** Whether the voter set has this node's id and directory id. */
+  isVoter(): boolean
+}
 
 /**
  * Registers this controller's endpoints and features with the active controller (KIP-919). Retries until the metadata shows this
@@ -27,7 +36,7 @@ export class ControllerRegistration {
   private readonly ports: Ports
   private readonly config: ServerConfig
   private readonly incarnationId: Uuid
-  private readonly known: { leader(): QuorumLeader; image(): ClusterImage }
+  private readonly known: Known
   private peer: Peer | null = null
   private timer: Timer | null = null
   private sending = false
@@ -35,7 +44,7 @@ export class ControllerRegistration {
   private running = false
   private wasDone = false
 
-  constructor(ports: Ports, config: ServerConfig, known: { leader(): QuorumLeader; image(): ClusterImage }) {
+  constructor(ports: Ports, config: ServerConfig, known: Known) {
     this.ports = ports
     this.config = config
     this.known = known
@@ -51,11 +60,19 @@ export class ControllerRegistration {
     if (leader.endpoint !== null) void this.attempt()
   }
 
-  /** A running controller that was unregistered registers again, so that feature upgrades still check its levels. */
+  /**
+   * A running controller that was unregistered registers again, so that feature upgrades still check its levels. So does a voter whose
+   * registration was overwritten, as when the host that it replaced starts again. Other nodes would otherwise keep dialling that host.
+   */
   onMetadataChange(): void {
-    const isRemoved = this.wasDone && this.known.image().controllers.byId(this.config.nodeId) === undefined
+    const isLost = this.wasDone && !this.isDone
     this.wasDone = this.isDone
-    if (isRemoved) void this.attempt()
+    if (!isLost) return
+    if (this.known.image().controllers.byId(this.config.nodeId) === undefined) void this.attempt()
+    else if (this.running && this.known.isVoter()) {
+      this.timer?.cancel()
+      this.timer = this.ports.clock.after(reclaimDelayMs, () => void this.attempt())
+    }
   }
 
   stop(): void {
