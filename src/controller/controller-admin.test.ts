@@ -157,8 +157,8 @@ test('a voter registers again after the host that it replaced has overwritten it
   const { world, active } = await cluster('kraft')
   const featureUpdates = [{ feature: 'kraft.version', maxVersionLevel: 1, upgradeType: 1 }]
   assert.equal((await world.run(world.peer(1).request(apis.updateFeatures, 1, { featureUpdates }, options))).errorCode, ErrorCode.NONE)
-  // Until then, the retry of the first registration would hide the fault.
-  (1_000)
+  // A pending retry of the first registration would hide the fault.
+  await world.clock.advance(1_000)
   const controllerId = (active % ids.length) + 1
   const registered = () => imageAt(world, active).controllers.byId(controllerId)
   const own = registered()

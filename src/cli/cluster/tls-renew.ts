@@ -43,9 +43,14 @@ export async function renew(context: Context, flags: RenewFlags): Promise<void> 
     )
   await checkClusterId(context, flags, deployment.description)
   if (step !== lastStep) await checkReady(context, flags, deployment, step)
+  const listed = new Set((await readTlsStatus(context.client)).map((it) => it.id))
   // A join may have changed the description during the checks.
   const { description, tls, next } = readDeployment(flags)
-  const folders = writeStep(flags, description, tls, next, step)
+  // The host of a removed node must not get a certificate from the new CA.
+  const nodes = description.nodes.filter((it) => it.isJoining === true || listed.has(it.id))
+  for (const { id, host } of description.nodes.filter((it) => !nodes.includes(it)))
+    context.note(`Skipped ${host}, because node ${id} is not in the cluster.`)
+  const folders = writeFolders(flags, description, writeStep(flags, description, tls, next, step), nodes)
   if (step === 'finish' && lastStep === 'finish') {
     await waitForStep(context, flags, step, tls.ca)
     return context.print({ step, folders, isComplete: true }, () => ['All nodes trust only the current CA.'])
@@ -113,8 +118,14 @@ async function waitForStep(context: Context, flags: RenewFlags, step: CaStep, ca
   throw new CommandError(`Not all nodes have loaded the step "${step}". ${obstacles.join(' ')} ${remedy}`)
 }
 
-/** The new CA's key is stored before anything trusts it, and the administrator's folder is written before the hosts' folders. */
-function writeStep(flags: RenewFlags, description: ClusterDescription, before: ClusterTls, next: Authority | null, step: CaStep): string[] {
+/** The new CA's key is stored before anything trusts it. */
+function writeStep(
+  flags: RenewFlags,
+  description: ClusterDescription,
+  before: ClusterTls,
+  next: Authority | null,
+  step: CaStep,
+): ClusterTls {
   const nextPath = adminPath(flags, 'next-ca.key')
   let tls = before
   if (step === 'trust') {
@@ -126,9 +137,9 @@ function writeStep(flags: RenewFlags, description: ClusterDescription, before: C
   if (step === 'finish') tls = { ...before, trusted: [before.ca.chain[0]] }
   writeCluster(flags.cluster, { description, tls })
   if (step !== 'trust') rmSync(nextPath, { force: true })
-  return writeFolders(flags, description, tls)
+  return tls
 }
 
-function writeFolders({ cluster }: RenewFlags, description: ClusterDescription, tls: ClusterTls): string[] {
-  return description.nodes.map((node) => writeHostFolder(cluster, { description, tls }, node))
+function writeFolders({ cluster }: RenewFlags, description: ClusterDescription, tls: ClusterTls, nodes = description.nodes): string[] {
+  return nodes.map((node) => writeHostFolder(cluster, { description, tls }, node))
 }
