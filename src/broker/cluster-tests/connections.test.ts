@@ -3,6 +3,7 @@ import { test } from 'node:test'
 import { createAcls } from '../../admin/acls.ts'
 import { listConnections } from '../../admin/connections.ts'
 import { readRelease } from '../../admin/releases.ts'
+import { createTopic } from '../../admin/topic-changes.ts'
 import { deleteCredentials, listUsers, setPassword } from '../../admin/users.ts'
 import { version } from '../../base/version.ts'
 import { interBrokerSecurity } from '../../config/client-security.ts'
@@ -109,6 +110,26 @@ for (const quorum of ['kraft', 'zookeeper'] as const) {
     assert.deepEqual([await world.run(listUsers(admin)), await ofAlice()], [[], []])
   })
 }
+
+test('a waiting fetch does not outlive the credential, even if its connection waits for the deletion', async () => {
+  const { world, admin, connect } = await start()
+  await world.run(createTopic(admin, { name: 't', partitions: 1, replicationFactor: 1 }))
+  const allowed = { principal: 'User:alice', host: '*', operation: 'ALL', permission: 'ALLOW', patternType: 'LITERAL' } as const
+  const cluster = { ...allowed, resourceType: 'CLUSTER', resourceName: 'kafka-cluster' } as const
+  await world.run(createAcls(admin, [cluster, { ...allowed, resourceType: 'TOPIC', resourceName: 't' }]))
+  const alice = await connect('alice', 'SCRAM-SHA-256')
+  const leader = world.leaderOf('t', 0)
+  const topics = [{ topic: 't', partitions: [{ partition: 0, fetchOffset: 0, partitionMaxBytes: 1_000 }] }]
+  const deletions = [{ name: 'alice', mechanism: 1 }]
+  const [fetch] = await world.run(
+    Promise.allSettled([
+      alice.toBroker(leader, apis.fetch, { maxWaitMs: 5_000, minBytes: 1, topics }, { versionMax: 12, retry: false }),
+      alice.toBroker(leader, apis.alterUserScramCredentials, { deletions, upsertions: [] }, { retry: false }),
+    ]),
+  )
+  assert.equal(world.image().security.scramCredential('alice', 1), undefined)
+  assert.equal(fetch.status, 'rejected')
+})
 
 test('a broker that missed the deletion closes the connections when it catches up', async () => {
   const { world, lines, clientOf, connect } = await start()

@@ -567,7 +567,9 @@ export class ServerConnection implements ConnectionContext {
 
   /** The credential of the login no longer exists. A waiting fetch must not go on to return records, so it gets no time to finish. */
   revoke(): void {
-    if (!this.waitingApiKeys().includes(apis.alterUserScramCredentials.key)) return this.disconnect()
+    const waiting = new Set(this.waitingApiKeys())
+    const isFetching = waiting.has(apis.fetch.key) || waiting.has(apis.shareFetch.key)
+    if (isFetching || !waiting.has(apis.alterUserScramCredentials.key)) return this.disconnect()
     this.drain()
     const timer = this.host.after(ownDeletionGraceMs, () => this.destroy())
     this.onClose(() => timer.cancel())
