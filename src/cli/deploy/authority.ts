@@ -1,5 +1,6 @@
 // The CAs of a cluster, and the certificates of its nodes.
 import { generateKeyPairSync, type KeyObject, randomBytes, type X509Certificate } from 'node:crypto'
+import { nodeCertificateUser } from '../../network/security/principal.ts'
 import { usageProblem } from '../../node/exit-codes.ts'
 import { alternativeNames, authorityExtensions, Extension, extension, nameOf, signCertificate } from '../../node/tls/certificate-builder.ts'
 import { chainOf, describe, expiryOf, extendedKeyUsages, extensionOf, validityProblem } from '../../node/tls/certificates.ts'
@@ -23,12 +24,9 @@ const certificateDays = 820
 /** A bit string with digitalSignature. */
 const signsHandshakes = Buffer.from([7, 0x80])
 
-/** All nodes share this user, so that the running nodes already know the principal of a node that joins. */
-export const nodeUser = 'odradek-node'
-
 /** The value of `ssl.principal.mapping.rules`. Any other subject keeps its name, and has only the rights of its ACLs. */
 export function nodeMappingRules(clusterId: string): string {
-  return `RULE:^CN=node-[0-9]+,OU=${clusterId},O=Odradek$/${nodeUser}/,DEFAULT`
+  return `RULE:^CN=node-[0-9]+,OU=${clusterId},O=Odradek$/${nodeCertificateUser}/,DEFAULT`
 }
 
 /** Each CA has its own name, so that a trust store can hold the old and the new one. */

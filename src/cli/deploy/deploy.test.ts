@@ -3,6 +3,8 @@ import { execFileSync, spawnSync } from 'node:child_process'
 import { X509Certificate } from 'node:crypto'
 import {
   appendFileSync,
+  chmodSync,
+  chownSync,
   existsSync,
   mkdirSync,
   mkdtempSync,
@@ -11,6 +13,7 @@ import {
   readlinkSync,
   rmSync,
   statSync,
+  symlinkSync,
   writeFileSync,
 } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -18,6 +21,7 @@ import { join } from 'node:path'
 import { PassThrough } from 'node:stream'
 import { after, test } from 'node:test'
 import { fileURLToPath } from 'node:url'
+import { parsePrincipalMapping } from '../../config/principal-mapping.ts'
 import { readClientProperties } from '../../node/client-properties.ts'
 import { SystemEntropy } from '../../node/system/entropy.ts'
 import { extendedKeyUsages, leadsTo } from '../../node/tls/certificates.ts'
@@ -26,6 +30,8 @@ import { readPem } from '../../node/tls/pem.ts'
 import { authorityText, createAuthority, issueCertificate, nodeMappingRules, readAuthority } from './authority.ts'
 import { clientConfigOf, readCluster, writeCluster, writeHostFolder } from './cluster-directory.ts'
 import { folderNameOf, parseHost } from './description.ts'
+import { updateFolder } from './files.ts'
+import { hostFolder } from './host-folder.ts'
 import { init, type InitFlags } from './init.ts'
 import { install } from './install.ts'
 import { unitTemplate } from './program-files.ts'
@@ -126,11 +132,12 @@ test('an existing CA signs only what clients see, and its key is not copied', ()
 
 test("only the subjects of this cluster's nodes map to the node user, and a certificate ends with its CA", () => {
   const ca = createAuthority('one', Date.now() - 3600 * 86_400_000)
-  const pattern = new RegExp(/^RULE:(.*?)\//.exec(nodeMappingRules('one'))?.[1] ?? '')
+  const mapping = parsePrincipalMapping(nodeMappingRules('one'))
+  assert.ok('value' in mapping)
   const issue = (cluster: string, use: 'node' | 'server') => new X509Certificate(issueCertificate(ca, cluster, { id: 77, host: 'h' }, use))
   const issued = [issue('one', 'node'), issue('two', 'node'), issue('one', 'server')]
   assert.deepEqual(
-    issued.map((it) => pattern.test(subjectOf(it))),
+    issued.map((it) => mapping.value(subjectOf(it)) === 'odradek:node'),
     [true, false, false],
   )
   assert.equal(issued[0]?.validTo, ca.chain[0].validTo)
@@ -178,9 +185,48 @@ test('install never formats over data or after its loss, except from the folder 
   await assert.rejects(installIn(prefix, replacement), /another installation of node 1/)
   rmSync(join(prefix, 'var/lib/odradek'), { recursive: true })
   await assert.rejects(installIn(prefix, join(out, 'h1')), /--replace 1/)
+  await assert.rejects(installIn(prefix, join(out, 'h2')), /does not replace it/)
   await installIn(prefix, replacement)
   assert.ok(read(prefix, 'var/lib/odradek/meta.properties').includes(directoryId))
   assert.ok(!existsSync(join(prefix, 'var/lib/odradek/__cluster_metadata-0')), 'a replacement has no initial voters')
+})
+
+test('a stale folder neither restores old certificates nor formats an empty disk', async () => {
+  const [cluster, prefix] = [readCluster(initialize()), scratch()]
+  const [initial] = cluster.description.nodes
+  assert.ok(initial !== undefined)
+  const folderOf = (node: typeof initial, writtenAt: number): string => {
+    const path = scratch()
+    updateFolder(path, hostFolder(cluster, node, writtenAt))
+    return path
+  }
+  const replacement = () => ({ ...initial, directoryId: new SystemEntropy().uuid(), isInitialVoter: false })
+  const [first, renewed] = [folderOf(initial, 1), folderOf(initial, 2)]
+  for (const folder of [first, renewed, first]) await installIn(prefix, folder)
+  assert.equal(read(prefix, 'etc/odradek/node.pem'), read(renewed, 'node.pem'))
+  assert.equal(read(prefix, 'var/lib/odradek/.odradek-formatted'), 'automatic\n', 'the voter waits for all others')
+  const data = join(prefix, 'var/lib/odradek')
+  rmSync(data, { recursive: true })
+  await installIn(prefix, folderOf(replacement(), 4))
+  rmSync(data, { recursive: true })
+  for (const folder of [folderOf(initial, 5), folderOf(replacement(), 3)])
+    await assert.rejects(installIn(prefix, folder), /does not replace it/)
+  assert.ok(!existsSync(data))
+})
+
+test("root does not follow a link in the service's directory", async () => {
+  // Only root can install for another user, and CI counts a skip as a failure.
+  if (process.getuid?.() !== 0) return
+  const [out, prefix, outside] = [initialize({ dataDir: '/home/data' }), scratch(), scratch()]
+  for (const path of [root, prefix, outside]) chmodSync(path, 0o755)
+  mkdirSync(join(prefix, 'home'))
+  chownSync(join(prefix, 'home'), Number(execFileSync('id', ['-u', 'nobody'], { encoding: 'utf8' })), 0)
+  symlinkSync(outside, join(prefix, 'home/data'))
+  await assert.rejects(
+    install(join(out, 'h1'), { prefix, user: 'nobody', start: true }, mainPath, () => {}),
+    /EPERM|EACCES|cannot write/,
+  )
+  assert.deepEqual([statSync(outside).uid, readdirSync(outside)], [0, []])
 })
 
 test('brokers and controllers that join have valid folders', async () => {

@@ -69,6 +69,8 @@ const manifestSchema = v.object({
   clusterId: uuid,
   nodeId: nodeSchema.entries.id,
   directoryId: uuid,
+  /** When the folder was written, in ms by the administrator's clock. It distinguishes a stale copy from a newer folder. */
+  writtenAt: integer(0, Number.MAX_SAFE_INTEGER),
   initialControllers: v.nullable(v.string()),
   credentials: v.array(credentialSchema),
 })

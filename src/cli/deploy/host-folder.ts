@@ -1,7 +1,8 @@
 // Builds the files of one host. They hold no password, and no key of a CA or of another host.
 import type { X509Certificate } from 'node:crypto'
+import { nodeCertificateUser } from '../../network/security/principal.ts'
 import { adminUser } from '../../node/generated-security.ts'
-import { type Authority, certificatesText, issueCertificate, nodeMappingRules, nodeUser } from './authority.ts'
+import { type Authority, certificatesText, issueCertificate, nodeMappingRules } from './authority.ts'
 import { addressesOf, addressOf, type ClusterDescription, jsonText, type NodeDescription } from './description.ts'
 import { type Folder, installScriptName } from './files.ts'
 import { installScript } from './install-script.ts'
@@ -32,14 +33,14 @@ type Properties = Readonly<Record<string, string | number>>
 /** Kafka's default of one minute would stop the first host before the second one is installed. */
 const registrationTimeoutMs = 24 * 3_600_000
 
-export function hostFolder(cluster: Cluster, node: NodeDescription): Folder {
+export function hostFolder(cluster: Cluster, node: NodeDescription, now = Date.now()): Folder {
   const { clusterId, initialControllers, credentials } = cluster.description
   const bootstrap = node.isInitialVoter ? { initialControllers, credentials } : { initialControllers: null, credentials: [] }
   return {
     ...tlsFiles(cluster, node),
     [configName]: serverProperties(cluster.description, node),
     [installScriptName]: installScript,
-    [manifestName]: jsonText({ version: 1, clusterId, nodeId: node.id, directoryId: node.directoryId, ...bootstrap }),
+    [manifestName]: jsonText({ version: 1, clusterId, nodeId: node.id, directoryId: node.directoryId, writtenAt: now, ...bootstrap }),
   }
 }
 
@@ -130,6 +131,6 @@ function securityProperties({ clusterId, publicCa }: ClusterDescription, { roles
     ...(roles.includes('broker') ? broker : {}),
     'odradek.http.ssl.enable': 'true',
     'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
-    'super.users': `User:${nodeUser};User:${adminUser}`,
+    'super.users': `User:${nodeCertificateUser};User:${adminUser}`,
   }
 }

@@ -1,7 +1,7 @@
 // `odradek node install`. All checks come before the first write. The manifest is written after the format, so an installed manifest
 // proves that the node had data, and an interrupted installation can be repeated.
 import { chmodSync, chownSync, existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
-import { join, resolve } from 'node:path'
+import { dirname, join, resolve } from 'node:path'
 import { messageOf } from '../../base/log-text.ts'
 import { shellQuoted } from '../../base/shell-quoted.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
@@ -38,6 +38,8 @@ interface Plan {
   readonly config: ServerConfig
   /** Null if this node is already installed, and keeps its configuration. */
   readonly configText: string | null
+  /** A newer folder was installed. The other nodes may no longer trust this folder's certificate. */
+  readonly isStale: boolean
 }
 
 type Print = (line: string) => void
@@ -107,6 +109,7 @@ async function planOf(folder: string, prefix: string): Promise<Plan> {
   const installed = existsSync(join(target, manifestName)) ? readManifest(join(target, manifestName)) : null
   if (installed !== null && installed.clusterId !== manifest.clusterId)
     throw refusal(`${target} belongs to cluster ${installed.clusterId}, but this folder is for cluster ${manifest.clusterId}.`)
+  const isStale = installed !== null && manifest.writtenAt < installed.writtenAt
   if (installed?.directoryId === manifest.directoryId) {
     const config = loadServerConfig(file, [], silentLog)
     if (identityIn(config.metadataLogDir, manifest) === null)
@@ -114,7 +117,7 @@ async function planOf(folder: string, prefix: string): Promise<Plan> {
         `Node ${manifest.nodeId} was installed here, but ${config.metadataLogDir} is empty. Mount its disk. ` +
           `If the data is lost, get a new folder with "odradek node join HOST --replace ${manifest.nodeId}".`,
       )
-    return { folder, manifest, target, config, configText: null }
+    return { folder, manifest, target, config, configText: null, isStale }
   }
 
   const moved = movedProperties(text, prefix)
@@ -137,7 +140,13 @@ async function planOf(folder: string, prefix: string): Promise<Plan> {
       )
   }
   for (const directory of directoriesOf(config)) identityIn(directory, manifest)
-  return { folder, manifest, target, config, configText }
+  // A format would give an empty disk the directory id of a voter that has already voted, on this host or on another.
+  if (installed !== null && (isStale || manifest.initialControllers !== null))
+    throw refusal(
+      `Node ${installed.nodeId} was installed here from another folder, and this folder of node ${manifest.nodeId} does not replace it. ` +
+        'Use the right folder, or get a new one with "odradek node join".',
+    )
+  return { folder, manifest, target, config, configText, isStale }
 }
 
 function refusal(problem: string): StartProblem {
@@ -188,10 +197,12 @@ function withValues(text: string, properties: ReturnType<typeof movedProperties>
 }
 
 /** Root owns the configuration, and the service's group may read it. */
-function writeFiles({ folder, manifest, target, config, configText }: Plan, owner: Owner | null, print: Print): void {
+function writeFiles({ folder, manifest, target, config, configText, isStale }: Plan, owner: Owner | null, print: Print): void {
+  if (isStale) return print(`Node ${manifest.nodeId} was installed from a newer folder, and keeps its TLS files, configuration and data.`)
   const readers = owner === null ? null : { uid: 0, gid: owner.gid }
   const write = (name: string, content: string | Buffer): void =>
     replaceFile(join(target, name), content, owner === null ? 0o600 : 0o640, readers)
+  const writeManifest = (): void => write(manifestName, jsonText({ ...manifest, credentials: [] }))
   if (configText !== null) {
     for (const directory of directoriesOf(config)) checkOwnable(directory, owner)
     createOwned(target, readers, owner === null ? 0o700 : 0o750)
@@ -203,13 +214,14 @@ function writeFiles({ folder, manifest, target, config, configText }: Plan, owne
   )
   for (const name of changed) write(name, readFileSync(join(folder, name)))
   if (configText === null) {
+    writeManifest()
     const update = changed.length === 0 ? '' : ` Updated ${changed.join(', ')}; a running node reloads its TLS files.`
     return print(`Node ${manifest.nodeId} is already installed, and keeps its configuration and data.${update}`)
   }
   write(configName, configText)
   for (const directory of directoriesOf(config)) createOwned(directory, owner, 0o700)
   format(config, manifest, owner)
-  write(manifestName, jsonText({ ...manifest, credentials: [] }))
+  writeManifest()
   print(
     `Installed node ${manifest.nodeId} of cluster ${manifest.clusterId}: configuration in ${target}, data in ${config.logDirs.join(', ')}.`,
   )
@@ -223,6 +235,8 @@ function checkOwnable(directory: string, owner: Owner | null): void {
 }
 
 function createOwned(directory: string, owner: Owner | null, mode: number): void {
+  // Below its own directory, the service could replace a path with a symbolic link, which root must not follow.
+  if (owner !== null && owner.uid !== 0 && hasAncestorOf(owner, directory)) return asOwner(owner, () => createOwned(directory, null, mode))
   const umask = process.umask(0o022)
   try {
     createDurably(systemPorts(silentLog).disk, directory)
@@ -231,6 +245,11 @@ function createOwned(directory: string, owner: Owner | null, mode: number): void
   }
   if (owner !== null) chownSync(directory, owner.uid, owner.gid)
   chmodSync(directory, mode)
+}
+
+function hasAncestorOf(owner: Owner, path: string): boolean {
+  const parent = dirname(path)
+  return parent !== path && (statSync(parent, { throwIfNoEntry: false })?.uid === owner.uid || hasAncestorOf(owner, parent))
 }
 
 function format(config: ServerConfig, { clusterId, directoryId, initialControllers, credentials }: Manifest, owner: Owner | null): void {
@@ -243,7 +262,8 @@ function format(config: ServerConfig, { clusterId, directoryId, initialControlle
         clusterId,
         directoryId,
         ignoreFormatted: true,
-        kind: 'manual',
+        // The same folder can be installed again after its host has lost all disks, so the voter must wait for all others.
+        kind: 'automatic',
         initialControllers: initialControllers === null ? 'none' : { list: initialControllers },
         scramCredentials: credentials.map((it) => ({
           ...it,

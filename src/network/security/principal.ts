@@ -22,6 +22,9 @@ export function userPrincipal(name: string): Principal {
 /** The principal of a connection that has not authenticated. */
 export const anonymous: Principal = userPrincipal('ANONYMOUS')
 
+/** The super user to which `odradek init` maps all nodes' certificates, so that the running nodes know a node that joins. No SCRAM user has this name. */
+export const nodeCertificateUser = 'odradek:node'
+
 const principalVersion = 0
 
 /** Encodes a principal for an Envelope, as DefaultKafkaPrincipalBuilder does. */

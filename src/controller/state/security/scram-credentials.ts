@@ -1,5 +1,6 @@
 import { assert } from '../../../base/assert.ts'
 import { hasScram } from '../../../metadata/metadata-version.ts'
+import { nodeCertificateUser } from '../../../network/security/principal.ts'
 import { scramMechanismOfType, storedKeysOf } from '../../../network/security/sasl/scram-credential.ts'
 import { iterationsMax, iterationsMin } from '../../../network/security/sasl/scram-keys.ts'
 import type { ControllerRequest, ControllerResponse, RequestContext } from '../commands.ts'
@@ -49,6 +50,7 @@ function validate({ image }: ControllerState, change: Change): Outcome {
     const exists = image.security.scramCredential(change.name, change.mechanism) !== undefined
     return exists ? done : refused('RESOURCE_NOT_FOUND', 'Attempt to delete a user credential that does not exist')
   }
+  if (change.name === nodeCertificateUser) return refused('UNACCEPTABLE_CREDENTIAL', `The name ${change.name} is reserved for nodes`)
   if (change.iterations < iterationsMin) return refused('UNACCEPTABLE_CREDENTIAL', 'Too few iterations')
   if (change.iterations > iterationsMax) return refused('UNACCEPTABLE_CREDENTIAL', 'Too many iterations')
   return change.saltedPassword.length === 0 ? refused('UNACCEPTABLE_CREDENTIAL', 'Salted password must not be empty') : done

@@ -153,7 +153,14 @@ describe('SCRAM credentials', () => {
 
   test('invalid changes store nothing', () => {
     const controller = new TestController()
-    const changes = [{ iterations: 4095 }, { iterations: 16_385 }, { name: '' }, { saltedPassword: Buffer.alloc(0) }, { mechanism: 3 }]
+    const changes = [
+      { iterations: 4095 },
+      { iterations: 16_385 },
+      { name: '' },
+      { name: 'odradek:node' },
+      { saltedPassword: Buffer.alloc(0) },
+      { mechanism: 3 },
+    ]
     const results = alter(
       controller,
       changes.map((change, at) => ({ ...alice, name: `u${at}`, ...change })),
@@ -162,6 +169,7 @@ describe('SCRAM credentials', () => {
       [UNACCEPTABLE_CREDENTIAL, 'Too few iterations'],
       [UNACCEPTABLE_CREDENTIAL, 'Too many iterations'],
       [UNACCEPTABLE_CREDENTIAL, 'Username must not be empty'],
+      [UNACCEPTABLE_CREDENTIAL, 'The name odradek:node is reserved for nodes'],
       [UNACCEPTABLE_CREDENTIAL, 'Salted password must not be empty'],
       [ErrorCode.UNSUPPORTED_SASL_MECHANISM, 'Unknown SCRAM mechanism'],
     ])
