@@ -9,7 +9,7 @@ test("the table knows the ids of Kafka's brokers and of released versions, and n
       (it) => `broker-1-${it}`,
     ),
     link: ['odradek-mirror-2'],
-    tool: ['odradek-admin', 'odradek-console', 'odradek-console@192.0.2.7'],
+    tool: ['odradek-admin', 'odradek-console'],
     client: ['', 'broker-', 'broker-1-app', 'my-broker-1', 'broker-1\n', 'odradek-demo'],
   }
   for (const [kind, ids] of Object.entries(idsByKind)) for (const id of ids) assert.equal(senderKindOf(id), kind, id)

@@ -50,8 +50,6 @@ const otherSenders: readonly Sender[] = [
   { id: 'AddPartitionsManager-client-#', kind: 'node' },
   { id: 'odradek-admin', kind: 'tool' },
   { id: 'odradek-console', kind: 'tool' },
-  // For a change, the console appends the browser's address.
-  { id: 'odradek-console@.*', kind: 'tool' },
   { id: 'odradek-doctor', kind: 'tool' },
   { id: 'odradek-dev-status', kind: 'tool' },
   { id: 'odradek-testing', kind: 'tool' },

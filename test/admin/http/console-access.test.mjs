@@ -163,11 +163,11 @@ test('a user without ACLs gets an empty list or a refusal from every route', asy
   assert.doesNotMatch(logOf(1), /Console change by user "nobody".*((?<!leftover-throttle): OK|produced)/)
 })
 
-test("the audit trail names the console's user and the browser's address, on every broker", async () => {
+test("the audit trail names the console's user, on every broker", async () => {
   await apiOf(urlOf(1), { ...json, ...basic('admin') }).request('PUT', '/users/audited', { password: 'audited-secret' })
   const { entries } = await apiOf(urlOf(2), { ...json, ...basic('admin') }).get('/audit')
   const entry = entries.find((/** @type {{ object: string }} */ it) => it.object === 'user "audited"')
-  assert.deepEqual([entry?.principal, entry?.clientId, entry?.result], ['User:admin', 'odradek-console@127.0.0.1', 'OK'])
+  assert.deepEqual([entry?.principal, entry?.clientId, entry?.result], ['User:admin', 'odradek-console', 'OK'])
 })
 
 test('DESCRIBE on the cluster shows no topic, and READ on a topic shows its records but allows no change', async () => {

@@ -215,9 +215,7 @@ export class ConsoleAccess {
     )
   }
 
-  private callerOf(request: Request, address: string, connectAsUser: Connect, session: Session<Identity> | null): Caller {
-    const browser = request.method === 'GET' ? undefined : address
-    const connect: Connect = (signal, timeoutMs) => connectAsUser(signal, timeoutMs, browser)
+  private callerOf(request: Request, address: string, connect: Connect, session: Session<Identity> | null): Caller {
     const { ports, config, broker } = this.deps
     const controller = new AbortController()
     const admin = connect(controller.signal)

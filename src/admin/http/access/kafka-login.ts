@@ -27,8 +27,8 @@ export interface KafkaLoginDeps {
   readonly verifiesCertificates?: boolean
 }
 
-/** Creates clients of one user. Aborting the signal closes the client. `browser` is an address for the audit trail. */
-export type Connect = (signal?: AbortSignal, timeoutMs?: Millis, browser?: string) => AdminClient
+/** Creates clients of one user. Aborting the signal closes the client. */
+export type Connect = (signal?: AbortSignal, timeoutMs?: Millis) => AdminClient
 
 /** A way to log in that has not been tried. `user` is the principal's name if the login succeeds. */
 export interface Candidate {
@@ -102,15 +102,9 @@ export class KafkaLogin {
       ? current
       : current && { ...current, owner: 'the console', keystore: null, keyPassword: { ...current.keyPassword, value: null } }
     const security: ClientSecurity = { owner: 'the console', protocol: this.listener.protocol, tls, sasl }
-    const options = { security, dialer: new Dialer(ports, security) }
-    return (signal, timeoutMs = requestTimeoutMs, browser) =>
-      new AdminClient(ports, {
-        ...options,
-        clientId: browser === undefined ? consoleClientId : `${consoleClientId}@${browser}`,
-        timeoutMs,
-        bootstrap: [this.endpoint()],
-        ...(signal === undefined ? {} : { signal }),
-      })
+    const options = { security, dialer: new Dialer(ports, security), clientId: consoleClientId }
+    return (signal, timeoutMs = requestTimeoutMs) =>
+      new AdminClient(ports, { ...options, timeoutMs, bootstrap: [this.endpoint()], ...(signal === undefined ? {} : { signal }) })
   }
 
   /** The advertised address, which the certificate names. */
