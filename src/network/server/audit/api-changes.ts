@@ -50,15 +50,27 @@ interface TopicResult {
   readonly partitions?: List<Result & { readonly partitionIndex?: number | undefined }>
 }
 
+type PartitionResults = ReadonlyMap<number, Result>
+
+/** Indexes a response once, because a request may name a topic any number of times. */
+function byTopic<T extends TopicResult, Key>(topics: List<T>, keyOf: (topic: T) => Key): ReadonlyMap<Key, PartitionResults> {
+  const all = new Map<Key, Map<number, Result>>()
+  for (const result of topics ?? []) {
+    const own = all.get(keyOf(result)) ?? new Map<number, Result>()
+    all.set(keyOf(result), own)
+    for (const it of result.partitions ?? []) own.set(it.partitionIndex ?? 0, it)
+  }
+  return all
+}
+
 /** One item per partition. The items of a topic that have the same result share a line. */
 function partitionItems<P extends { readonly partitionIndex: number }>(
   object: string,
   partitions: readonly P[],
-  result: TopicResult | undefined,
+  results: PartitionResults | undefined,
   detailOf: (partition: P) => string = () => '',
 ): Item[] {
-  const results = indexed(result?.partitions, (it) => it.partitionIndex ?? 0)
-  return partitions.map((it) => item(object, [`partition ${it.partitionIndex}${detailOf(it)}`], results.get(it.partitionIndex)))
+  return partitions.map((it) => item(object, [`partition ${it.partitionIndex}${detailOf(it)}`], results?.get(it.partitionIndex)))
 }
 
 const topic = (name: string): string => `topic ${nameText(name)}`
@@ -161,13 +173,13 @@ export const apiChanges: { readonly [Name in AuditedApi]: ItemsOf<Name> } = {
     return request.topics.map((it) => item(topic(it.name), [`partitions ${it.count}`], results.get(it.name)))
   },
   deleteRecords(request, response) {
-    const results = indexed(response.topics, (it) => it.name)
+    const results = byTopic(response.topics, (it) => it.name)
     return request.topics.flatMap(({ name, partitions }) =>
       partitionItems(topic(name), partitions, results.get(name), (it) => ` before ${it.offset === -1 ? 'the end' : `offset ${it.offset}`}`),
     )
   },
   alterPartitionReassignments(request, response) {
-    const results = indexed(response.responses, (it) => it.name)
+    const results = byTopic(response.responses, (it) => it.name)
     return request.topics.flatMap(({ name, partitions }) =>
       partitionItems(topic(name), partitions, results.get(name), (it) =>
         it.replicas === null ? ' cancel' : ` to ${it.replicas.join(' ')}`,
@@ -185,7 +197,7 @@ export const apiChanges: { readonly [Name in AuditedApi]: ItemsOf<Name> } = {
     )
   },
   alterReplicaLogDirs(request, response) {
-    const results = indexed(response.results, (it) => it.topicName)
+    const results = byTopic(response.results, (it) => it.topicName)
     const moves = request.dirs.flatMap(({ path, topics }) =>
       topics.flatMap(({ name, partitions }) =>
         partitionItems(
@@ -200,7 +212,7 @@ export const apiChanges: { readonly [Name in AuditedApi]: ItemsOf<Name> } = {
   },
   writeTxnMarkers: (request, response) =>
     request.markers.flatMap(({ producerId, transactionResult, topics }, index) => {
-      const results = indexed(response.markers?.[index]?.topics, (it) => it.name)
+      const results = byTopic(response.markers?.[index]?.topics, (it) => it.name)
       const detail = ` ${transactionResult ? 'commit' : 'abort'} producer ${producerId}`
       return topics.flatMap(({ name, partitionIndexes }) =>
         partitionItems(
@@ -247,19 +259,19 @@ export const apiChanges: { readonly [Name in AuditedApi]: ItemsOf<Name> } = {
     }),
 
   offsetCommit({ groupId, topics }, response, topicName) {
-    const byName = indexed(response.topics, (it) => it.name)
-    const byId = indexed(response.topics, (it) => it.topicId)
+    const byName = byTopic(response.topics, (it) => it.name)
+    const byId = byTopic(response.topics, (it) => it.topicId)
     return topics.flatMap(({ name, topicId, partitions }) => {
       const [known, result] = topicId === NO_UUID ? [name, byName.get(name)] : [topicName(topicId), byId.get(topicId)]
       return partitionItems(groupTopic(groupId, known), partitions, result, (it) => ` to offset ${it.committedOffset}`)
     })
   },
   offsetDelete({ groupId, topics }, response) {
-    const results = indexed(response.topics, (it) => it.name)
+    const results = byTopic(response.topics, (it) => it.name)
     return topics.flatMap(({ name, partitions }) => partitionItems(groupTopic(groupId, name), partitions, results.get(name)))
   },
   alterShareGroupOffsets({ groupId, topics }, response) {
-    const results = indexed(response.responses, (it) => it.topicName)
+    const results = byTopic(response.responses, (it) => it.topicName)
     return topics.flatMap(({ topicName, partitions }) =>
       partitionItems(groupTopic(groupId, topicName), partitions, results.get(topicName), (it) => ` to offset ${it.startOffset}`),
     )

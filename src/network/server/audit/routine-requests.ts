@@ -12,7 +12,7 @@ import type { AuditedApi } from './unaudited-apis.ts'
 export const auditedCommitsPerSeries = 3
 const seriesGapMs: Millis = 60_000
 const seriesMax = 10_000
-const groupIdCharsMax = 200
+const subjectCharsMax = 200
 
 export type RoutineChecks = { readonly [Name in AuditedApi]?: (request: RequestOf<Name>, context: RequestContext) => boolean }
 
@@ -23,8 +23,8 @@ export type RoutineChecks = { readonly [Name in AuditedApi]?: (request: RequestO
 export function routineChecks(clock: Clock, hasNodeRights: (context: RequestContext) => boolean): RoutineChecks {
   const isNode = (context: RequestContext): boolean => isNodeClientId(context.clientId) && hasNodeRights(context)
   const series = new Map<string, { count: number; lastAt: Millis }>()
-  const continuesSeries = (groupId: string, { connection }: RequestContext): boolean => {
-    const key = `${connection.id} ${truncated(groupId, groupIdCharsMax)}`
+  const continuesSeries = (subject: string, { connection }: RequestContext): boolean => {
+    const key = `${connection.id} ${truncated(subject, subjectCharsMax)}`
     const now = clock.mono()
     const last = series.get(key)
     const count = last !== undefined && now - last.lastAt < seriesGapMs ? last.count + 1 : 1
@@ -37,12 +37,15 @@ export function routineChecks(clock: Clock, hasNodeRights: (context: RequestCont
     offsetCommit(request, context) {
       if (request.generationIdOrMemberEpoch >= 0) return true
       if (mirroredOffsetsField.read(request) !== null && isNode(context)) return true
-      return !isAdminClient(context) && continuesSeries(request.groupId, context)
+      return !isAdminClient(context) && continuesSeries(`group ${request.groupId}`, context)
     },
+    // Kafka Streams purges its repartition topics every 30 seconds.
+    deleteRecords: ({ topics }, context) =>
+      topics.every((it) => it.name.endsWith('-repartition')) && !isAdminClient(context) && continuesSeries('purge', context),
     alterShareGroupOffsets: (request, context) => mirroredOffsetsField.read(request) !== null && isNode(context),
     // A member that leaves names itself by its member id. Kafka's admin client gives the reason "member was removed by an admin".
     leaveGroup: ({ members }, context) =>
-      !isAdminClient(context) && members.every((it) => it.memberId !== '' && it.reason?.endsWith('by an admin') !== true),
+      !isKafkaAdminClient(context) && members.every((it) => it.memberId !== '' && it.reason?.endsWith('by an admin') !== true),
     writeTxnMarkers: (_request, context) => isNode(context),
     createTopics: ({ topics }, context) =>
       context.isForwarded !== true &&
@@ -51,6 +54,10 @@ export function routineChecks(clock: Clock, hasNodeRights: (context: RequestCont
   }
 }
 
-function isAdminClient({ clientId }: RequestContext): boolean {
-  return senderKindOf(clientId) === 'tool' || clientId.startsWith('adminclient-')
+function isAdminClient(context: RequestContext): boolean {
+  return senderKindOf(context.clientId) === 'tool' || isKafkaAdminClient(context)
+}
+
+function isKafkaAdminClient({ clientId }: RequestContext): boolean {
+  return clientId.startsWith('adminclient-')
 }
