@@ -153,10 +153,8 @@ test('DescribeCluster on a controller rejects other endpoint types', async () =>
   assert.equal((await describeCluster(world, active, 3)).errorCode, ErrorCode.UNSUPPORTED_ENDPOINT_TYPE)
 })
 
-test('a voter registers again after the host that it replaced has overwritten its registration', async () => {
+test('a controller whose registration the replaced host has overwritten registers again, but only as a voter with its directory id', async () => {
   const { world, active } = await cluster('kraft')
-  const featureUpdates = [{ feature: 'kraft.version', maxVersionLevel: 1, upgradeType: 1 }]
-  assert.equal((await world.run(world.peer(1).request(apis.updateFeatures, 1, { featureUpdates }, options))).errorCode, ErrorCode.NONE)
   // A pending retry of the first registration would hide the fault.
   await world.clock.advance(1_000)
   const controllerId = (active % ids.length) + 1
@@ -170,9 +168,21 @@ test('a voter registers again after the host that it replaced has overwritten it
     listeners: own.endpoints.map((it) => ({ ...it, host: 'old-host' })),
     features: own.features,
   }
-  await world.run(world.controllerPeer(active).request(apis.controllerRegistration, 0, oldHost, options))
-  await world.until(() => registered()?.incarnationId === oldHost.incarnationId, 1_000)
-  await world.until(() => registered()?.incarnationId === own.incarnationId, 10_000)
+  const overwrite = async () => {
+    await world.run(world.controllerPeer(active).request(apis.controllerRegistration, 0, oldHost, options))
+    await world.until(() => registered()?.incarnationId === oldHost.incarnationId, 1_000)
+  }
+  const reclaimed = () => world.until(() => registered()?.incarnationId === own.incarnationId, 10_000)
+  // A static voter set has no directory ids, so neither process can tell that it is the voter.
+  await overwrite()
+  await world.clock.advance(11_000)
+  assert.equal(registered()?.incarnationId, oldHost.incarnationId)
+  const featureUpdates = [{ feature: 'kraft.version', maxVersionLevel: 1, upgradeType: 1 }]
+  assert.equal((await world.run(world.peer(1).request(apis.updateFeatures, 1, { featureUpdates }, options))).errorCode, ErrorCode.NONE)
+  await reclaimed()
+  await world.clock.advance(1_000)
+  await overwrite()
+  await reclaimed()
   assert.deepEqual(registered()?.endpoints, own.endpoints)
 })
 

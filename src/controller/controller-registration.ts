@@ -69,10 +69,7 @@ export class ControllerRegistration {
     this.wasDone = this.isDone
     if (!isLost) return
     if (this.known.image().controllers.byId(this.config.nodeId) === undefined) void this.attempt()
-    else if (this.running && this.known.isVoter()) {
-      this.timer?.cancel()
-      this.timer = this.ports.clock.after(reclaimDelayMs, () => void this.attempt())
-    }
+    else this.reclaimLater()
   }
 
   stop(): void {
@@ -83,6 +80,16 @@ export class ControllerRegistration {
 
   private get isDone(): boolean {
     return this.known.image().controllers.byId(this.config.nodeId)?.incarnationId === this.incarnationId
+  }
+
+  /** A replacement can lose its registration while it is still an observer, so it keeps checking whether it has become the voter. */
+  private reclaimLater(): void {
+    if (!this.running || this.isDone) return
+    this.timer?.cancel()
+    this.timer = this.ports.clock.after(reclaimDelayMs, () => {
+      if (this.known.isVoter()) void this.attempt()
+      else this.reclaimLater()
+    })
   }
 
   private async attempt(): Promise<void> {
