@@ -7,6 +7,7 @@
 const simulated = 'src/broker/cluster-tests/'
 const compat = 'test/system/compat/'
 const runbooks = 'test/system/runbooks/'
+const productionPage = 'test/system/examples/production-page'
 const mirroring = [`${simulated}mirror-`, 'src/sim/mirroring/', 'test/system/mirroring/']
 const tieredStorage = [
   'src/sim/tiered-storage/',
@@ -73,6 +74,7 @@ export const areas = {
   'src/broker/tiered-storage/': tieredStorage,
   'src/broker/transactions/': transactions,
   'src/cli/cluster/': [runbooks],
+  'src/cli/deploy/': [productionPage],
   'src/cli/dev/': ['test/cli/dev-', 'test/system/examples/first-minutes'],
   'src/cli/kafka-tools/': ['test/node/deploy/scripts'],
   'src/client/': ['test/api/client', `${compat}queues`, 'test/system/examples/', 'test/broker/clients/'],
@@ -102,12 +104,15 @@ export const areas = {
   'deploy/prometheus/': ['test/admin/monitoring/', 'test/node/deploy/chart'],
   'docs/': ['test/system/reference/'],
   'docs/build/': ['test/system/examples/'],
+  'docs/operations/deploy': [productionPage],
+  'docs/operations/upgrade': [productionPage],
   'examples/': ['test/system/examples/'],
   README: ['test/system/reference/'],
   '.dockerignore': ['test/node/deploy/image'],
   package: installation,
   'scripts/lib/bundle': installation,
   'scripts/lib/compile': installation,
+  'scripts/lib/release-archive': [productionPage],
   'scripts/prepare': installation,
   'test/rig/go/': [`${compat}franz-go`, `${compat}groups-franz-go`],
   'test/rig/java/': [compat],
