@@ -84,8 +84,9 @@ export async function openRegistry(load, world) {
   const { CodecWorker } = await load('admin/schema-registry/codec-worker.js')
   const { ManualClock } = await load('sim/manual-clock.js')
   const { fetchRaw } = await load('sim/cluster-requests.js')
-  const handle = (id, request) =>
-    world.node(id).incarnation.broker.schemaRegistry.handle({ body: '', ...request, user: null, may: () => true })
+  // The release that writes the fixture reads `user`, and this build reads `actor`.
+  const caller = { user: null, actor: { principal: 'User:ANONYMOUS', address: '127.0.0.1', clientId: '' }, may: () => true }
+  const handle = (id, request) => world.node(id).incarnation.broker.schemaRegistry.handle({ body: '', ...request, ...caller })
   // The first request imports modules, which takes real time.
   for (const id of world.nodes.keys()) await handle(id, { method: 'GET', path: '/' })
   let requests = 0
