@@ -1,6 +1,6 @@
 // @tier integration, full
 // @needs npm-registry
-// @seconds 45
+// @seconds 90
 // Follows docs/operations/deploy.md and upgrade.md on virtual machines, from the release archive, while an application writes and reads.
 // The integration tier ends after the first new broker. ODRADEK_ARCHIVE names an archive that is already built.
 import assert from 'node:assert/strict'
