@@ -264,7 +264,7 @@ export type ClientEvent =
   | { readonly type: 'committed'; readonly group: string; readonly offsets: readonly (TopicPartition & { readonly offset: number })[] }
   | (TopicPartition & { readonly type: 'handler-failed'; readonly offset: number; readonly attempt: number; readonly error: unknown })
   | (TopicPartition & { readonly type: 'dead-letter'; readonly offset: number; readonly deadLetterTopic: string })
-  /** A job whose completion or rejection is `confirmed` never runs again. Otherwise it may. */
+  /** No broker delivers a job again whose completion or rejection is `confirmed`. Otherwise it may run again. */
   | (JobAttempt & { readonly type: 'job-settled'; readonly outcome: JobOutcome; readonly confirmed: boolean })
   /** The lock of a running job was lost. Its signal has aborted, and its result does not count. */
   | (JobAttempt & { readonly type: 'job-lost'; readonly error: ClientError })

@@ -10,7 +10,7 @@ const entry = v.object({
   nodeId: described(v.number(), 'The node whose log has the line.'),
   principal: v.string(),
   address: v.string(),
-  clientId: described(v.string(), "Chosen by the client. The console's ends with the browser's address."),
+  clientId: described(v.string(), 'Chosen by the client.'),
   operation: v.string(),
   object: v.string(),
   details: v.string(),
