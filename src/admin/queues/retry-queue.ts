@@ -1,5 +1,6 @@
 // Sends dead jobs to their queue again. A transaction sends some jobs and commits the offset after their dead letters, so an interruption
 // neither loses nor repeats a job. All runs have one transactional id: a new run ends the open transaction of an earlier one, and fences it.
+import { deadLetterHeaderPrefix } from '../../protocol/dead-letter-headers.ts'
 import { OdradekError } from '../../base/odradek-error.ts'
 import { type Millis, type Offset, partitionName, type TopicPartition } from '../../base/units.ts'
 import { AdminClient } from '../../network/client/admin-client.ts'
@@ -31,7 +32,6 @@ export interface RetryOptions {
   readonly transactionJobsMax?: number
 }
 
-const headerPrefix = '__dlq.errors.'
 const transactionJobsMaxDefault = 5_000
 const transactionBytesMax = 8 * 2 ** 20
 /** The open transaction of a killed run delays the later jobs of its partitions for this long, unless another run ends it. */
@@ -169,9 +169,9 @@ class RetryRun {
   }
 
   private read({ key, value, headers }: ConsumedRecord): { job: RecordToProduce; identity: string } | 'foreign' | 'withoutCopy' {
-    const context = (field: string) => headers.findLast((it) => it.key.toString() === headerPrefix + field)?.value?.toString()
+    const context = (field: string) => headers.findLast((it) => it.key.toString() === deadLetterHeaderPrefix + field)?.value?.toString()
     if (context('group') !== this.queue.name || context('topic') !== this.queue.name) return 'foreign'
-    const own = headers.filter((it) => !it.key.toString().startsWith(headerPrefix))
+    const own = headers.filter((it) => !it.key.toString().startsWith(deadLetterHeaderPrefix))
     if (key === null && value === null && own.length === 0) return 'withoutCopy'
     const partition = Number(context('partition'))
     // The checksums distinguish the jobs that a recreated topic has at the same offset.

@@ -31,6 +31,7 @@ import { bytesOfRanges, type LocatedBatch, locateBatches, maxTimestampOf } from 
 import type { Persister } from '../coordinators/persister.ts'
 import { firstReusedOffset } from './reused-offsets.ts'
 import type { ShareSettings } from './share-settings.ts'
+import { offsetCount } from './unfinished/count-records.ts'
 import type { LostOffsets } from './unfinished/lost-offsets.ts'
 
 /** The knowledge of a partition's leader that outlives its share-partitions, within one leader epoch. */
@@ -469,7 +470,7 @@ export class HostedSharePartition implements Sleeper {
       return null
     }
     const records = bytesOfRanges(batches, acquired, this.trimmer)
-    const recordCount = acquired.reduce((sum, it) => sum + it.lastOffset - it.firstOffset + 1, 0)
+    const recordCount = offsetCount(acquired)
     return { acquired, recordCount, records, sizeBytes: records.reduce((sum, it) => sum + it.length, 0) }
   }
 

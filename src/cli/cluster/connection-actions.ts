@@ -3,13 +3,7 @@ import { addressOf } from '../../base/address.ts'
 import type { Millis } from '../../base/units.ts'
 import { exitCodes } from '../../node/exit-codes.ts'
 import type { Context } from './context.ts'
-import { counted, table } from './output.ts'
-
-const timeUnits = [
-  ['d', 86_400_000],
-  ['h', 3_600_000],
-  ['m', 60_000],
-] as const
+import { counted, table, timeUnits } from './output.ts'
 
 export async function list(context: Context, query: ConnectionQuery): Promise<number> {
   const result = await listConnections(context.client, query)

@@ -1,6 +1,7 @@
 import { existsSync, rmSync } from 'node:fs'
 import { connect } from 'node:net'
 import { join as joinPath } from 'node:path'
+import { addressOf } from '../../base/address.ts'
 import { partitionList } from '../../admin/health/evaluate.ts'
 import { readHealthState } from '../../admin/health/read-state.ts'
 import { findSyncProblem, restoreLeaders } from '../../admin/nodes.ts'
@@ -10,7 +11,7 @@ import { addVoter, planAddVoter, planRemoveVoter, removeVoter } from '../../admi
 import { shellQuoted } from '../../base/shell-quoted.ts'
 import { type Millis, NO_NODE, type NodeId } from '../../base/units.ts'
 import { readCluster, writeCluster, writeHostFolder } from '../deploy/cluster-directory.ts'
-import { addressOf, type ClusterDescription, folderNameOf, type NodeDescription, parseHost, readManifest } from '../deploy/description.ts'
+import { type ClusterDescription, folderNameOf, type NodeDescription, parseHost, readManifest } from '../deploy/description.ts'
 import { manifestName } from '../deploy/host-folder.ts'
 import {
   type JoinRequest,
@@ -98,7 +99,7 @@ async function checkReplaceable(
     // A node that is cut off from the others, or is still loading its logs, is silent but listens.
     const port = liveness.kind === 'alive' ? undefined : await openPort(old.host, [ports.client, ports.controller, ports.http])
     if (liveness.kind !== 'alive' && port === undefined) return { live, liveness }
-    const reason = port === undefined ? liveness.reason : `${addressOf(old.host, port)} accepts connections`
+    const reason = port === undefined ? liveness.reason : `${addressOf({ host: old.host, port })} accepts connections`
     throw new CommandError(`Node ${old.id} is alive: ${reason}. Only a dead node can be replaced. Nothing was changed.`)
   }
   const waitUntilDead = () =>
@@ -162,7 +163,7 @@ async function advance(context: Context, node: NodeDescription, flags: JoinFlags
     return advance(context, node, flags)
   }
   if (!node.roles.includes('broker')) return null
-  if (!state.brokers.some((it) => it.id === id && it.address === addressOf(host, ports.client)))
+  if (!state.brokers.some((it) => it.id === id && it.address === addressOf({ host, port: ports.client })))
     return `Broker ${id} has not registered yet.`
   // Without a leader there is nothing to copy.
   const problem = await findSyncProblem(client, { ...state, partitions: state.partitions.filter((it) => it.leader !== NO_NODE) }, id)

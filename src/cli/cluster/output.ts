@@ -8,6 +8,14 @@ export const escapeText: (text: string) => string = printable
 /** Null and an empty list show as `-`. */
 export type Cell = string | number | boolean | null | readonly (string | number)[]
 
+/** With their milliseconds, the largest first. */
+export const timeUnits = [
+  ['d', 86_400_000],
+  ['h', 3_600_000],
+  ['m', 60_000],
+  ['s', 1_000],
+] as const
+
 /** A longer cell does not widen its column. */
 const columnWidthMax = 60
 

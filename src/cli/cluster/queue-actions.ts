@@ -8,7 +8,7 @@ import { retryQueue } from '../../admin/queues/retry-queue.ts'
 import type { Millis } from '../../base/units.ts'
 import { confirmLoss, noteFinalLoss } from './confirm-loss.ts'
 import type { Context } from './context.ts'
-import { counted, table } from './output.ts'
+import { counted, table, timeUnits } from './output.ts'
 
 export interface DryRunFlags {
   readonly dryRun: boolean
@@ -123,22 +123,15 @@ export async function remove(context: Context, name: string, { dryRun }: DryRunF
   ])
 }
 
-const units = [
-  ['d', 86_400_000],
-  ['h', 3_600_000],
-  ['m', 60_000],
-  ['s', 1_000],
-] as const
-
 /** In the largest unit that is exact, as the options take it. */
 function durationText(ms: Millis | null): string | null {
   if (ms === null) return null
-  const [unit, size] = units.find((it) => ms > 0 && ms % it[1] === 0) ?? ['ms', 1]
+  const [unit, size] = timeUnits.find((it) => ms > 0 && ms % it[1] === 0) ?? ['ms', 1]
   return `${ms / size}${unit}`
 }
 
 function ageOf({ oldestAgeMs: ms }: QueueSummary): string | null {
   if (ms === null) return null
-  const [unit, size] = units.find((it) => ms >= 2 * it[1]) ?? ['ms', 1]
+  const [unit, size] = timeUnits.find((it) => ms >= 2 * it[1]) ?? ['ms', 1]
   return `${Math.floor(ms / size)}${unit}`
 }

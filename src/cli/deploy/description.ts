@@ -1,6 +1,7 @@
 // The description of a cluster, `admin/cluster.json`. Every host's folder is derived from it.
 import { isIP } from 'node:net'
 import * as v from 'valibot'
+import { addressOf } from '../../base/address.ts'
 import { usageProblem } from '../../node/exit-codes.ts'
 import { decodeText, readUserFile } from '../../node/text-encoding.ts'
 
@@ -133,11 +134,7 @@ export function folderNameOf(host: string): string {
   return host === adminFolderName ? `${host}_host` : parseHost(host).replaceAll(':', '_')
 }
 
-export function addressOf(host: string, portNumber: number): string {
-  return `${host.includes(':') ? `[${host}]` : host}:${portNumber}`
-}
-
 export function addressesOf({ nodes, ports }: ClusterDescription, role: 'broker' | 'controller'): string {
   const portNumber = role === 'broker' ? ports.client : ports.controller
-  return nodes.flatMap((it) => (it.roles.includes(role) ? [addressOf(it.host, portNumber)] : [])).join(',')
+  return nodes.flatMap((it) => (it.roles.includes(role) ? [addressOf({ host: it.host, port: portNumber })] : [])).join(',')
 }

@@ -1,9 +1,10 @@
 // Builds the files of one host. They hold no password, and no key of a CA or of another host.
 import type { X509Certificate } from 'node:crypto'
+import { addressOf } from '../../base/address.ts'
 import { nodeCertificateUser } from '../../network/security/principal.ts'
 import { adminUser } from '../../node/generated-security.ts'
 import { type Authority, certificatesText, issueCertificate, nodeMappingRules } from './authority.ts'
-import { addressesOf, addressOf, type ClusterDescription, jsonText, type NodeDescription } from './description.ts'
+import { addressesOf, type ClusterDescription, jsonText, type NodeDescription } from './description.ts'
 import { type Folder, installScriptName } from './files.ts'
 import { installScript } from './install-script.ts'
 
@@ -88,7 +89,7 @@ function identityProperties(description: ClusterDescription, { id, host, roles, 
   })
   // Behind NAT, a host does not own its address. Loopback addresses are bound, so that several nodes can share a machine.
   const bound = /^(?:127\.[\d.]+|::1|localhost)$/.test(host) ? host : ''
-  const listenersAt = (at: string): string => listeners.map(([name, port]) => `${name}://${addressOf(at, port)}`).join(',')
+  const listenersAt = (at: string): string => listeners.map(([name, port]) => `${name}://${addressOf({ host: at, port })}`).join(',')
   return {
     'process.roles': roles.join(','),
     'node.id': id,
@@ -102,8 +103,10 @@ function identityProperties(description: ClusterDescription, { id, host, roles, 
       : 'CLIENT:PLAINTEXT,INTERNAL:PLAINTEXT,CONTROLLER:PLAINTEXT',
     'inter.broker.listener.name': 'INTERNAL',
     'controller.listener.names': 'CONTROLLER',
-    'odradek.http.listener': addressOf(bound, ports.http),
-    ...(ports.schemaRegistry === null || !isBroker ? {} : { 'odradek.schema.registry.listener': addressOf(bound, ports.schemaRegistry) }),
+    'odradek.http.listener': addressOf({ host: bound, port: ports.http }),
+    ...(ports.schemaRegistry === null || !isBroker
+      ? {}
+      : { 'odradek.schema.registry.listener': addressOf({ host: bound, port: ports.schemaRegistry }) }),
     'initial.broker.registration.timeout.ms': registrationTimeoutMs,
   }
 }

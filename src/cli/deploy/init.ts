@@ -2,6 +2,7 @@
 import { randomBytes } from 'node:crypto'
 import { existsSync, lstatSync, readdirSync } from 'node:fs'
 import { join, resolve } from 'node:path'
+import { addressOf } from '../../base/address.ts'
 import { shellQuoted } from '../../base/shell-quoted.ts'
 import { scramMechanisms, scramMechanismTypes } from '../../network/security/sasl/scram-credential.ts'
 import { deriveKeys, iterationsMin } from '../../network/security/sasl/scram-keys.ts'
@@ -13,15 +14,7 @@ import { readUserFile } from '../../node/text-encoding.ts'
 import type { Terminal } from '../cluster/terminal.ts'
 import { createAuthority, readAuthority } from './authority.ts'
 import { clientConfigOf, writeAdminLogin, writeCluster, writeHostFolder } from './cluster-directory.ts'
-import {
-  addressOf,
-  adminFolderName,
-  type ClusterDescription,
-  directoryPattern,
-  folderNameOf,
-  parseHost,
-  rackPattern,
-} from './description.ts'
+import { adminFolderName, type ClusterDescription, directoryPattern, folderNameOf, parseHost, rackPattern } from './description.ts'
 import { createDirectory, updateFolder } from './files.ts'
 import { type Cluster, configName, generatedProperties } from './host-folder.ts'
 import { archiveName } from './install-script.ts'
@@ -92,7 +85,9 @@ export function describeCluster(flags: InitFlags, password: string): ClusterDesc
     dataDirectory,
     settings: { ...replicationSettings(hosts.length), ...Object.fromEntries(flags.set.map(splitSetting)) },
     publicCa: publicCaOf(flags),
-    initialControllers: nodes.map((it) => `${it.id}@${addressOf(it.host, flags.controllerPort)}:${it.directoryId}`).join(','),
+    initialControllers: nodes
+      .map((it) => `${it.id}@${addressOf({ host: it.host, port: flags.controllerPort })}:${it.directoryId}`)
+      .join(','),
     credentials: isSecure ? credentialsOf(password) : [],
     nodes,
   }

@@ -2,12 +2,13 @@
 //
 // The entry in cluster.json is the only state of a join. Every later step follows from the live cluster, in which a node is identified by its
 // node id and its directory id. Any step can therefore be interrupted and repeated.
+import { addressOf } from '../../base/address.ts'
 import { type HealthState, isUp } from '../../admin/health/cluster-state.ts'
 import { lossOf, type RecordLoss } from '../../admin/loss/record-loss.ts'
 import type { QuorumDescription, QuorumReplica } from '../../admin/quorum.ts'
 import type { Millis, NodeId, Uuid } from '../../base/units.ts'
 import { usageProblem } from '../../node/exit-codes.ts'
-import { addressOf, type ClusterDescription, type NodeDescription, rackPattern } from './description.ts'
+import { type ClusterDescription, type NodeDescription, rackPattern } from './description.ts'
 
 export interface LiveCluster extends Pick<HealthState, 'brokers' | 'partitions'> {
   readonly quorum: Pick<QuorumDescription, 'voters' | 'observers'>
@@ -41,7 +42,7 @@ export function planJoin(description: ClusterDescription, live: LiveCluster, req
   const nodes = currentNodes(description, live)
   const onHost = nodes.find((it) => it.host === host)
   if (onHost !== undefined && isRepeated(onHost, live, request)) return { kind: 'resume', node: checkSameRequest(onHost, request) }
-  const address = addressOf(host, description.ports.client)
+  const address = addressOf({ host, port: description.ports.client })
   const owner = onHost?.id ?? live.brokers.find((it) => it.address === address)?.id
   if (owner !== undefined && owner !== replace) throw usageProblem(`${host} is already the host of node ${owner}. Choose another host.`)
   const fresh = { host, directoryId, isInitialVoter: false, isJoining: true }

@@ -1,3 +1,4 @@
+import { deadLetterHeaderPrefix } from '../../protocol/dead-letter-headers.ts'
 import { backoffMs } from '../../base/backoff.ts'
 import { OdradekError } from '../../base/odradek-error.ts'
 import type { Clock } from '../../base/ports.ts'
@@ -17,7 +18,6 @@ export interface Failure {
 
 const handlerBackoff = { firstMs: 100, maxMs: 30_000 }
 const attemptsDefault = 5
-const headerPrefix = '__dlq.errors.'
 /** A long message must not make the dead letter too large. */
 const messageLengthMax = 1_000
 
@@ -81,7 +81,10 @@ export class Failures {
   deadLetter({ key, value, headers, offset }: ConsumedRecord, { attempts, message }: Failure): RecordToProduce {
     const { group = '' } = this.options
     const context = { ...this.at, offset, group, 'delivery.count': attempts, message: message.slice(0, messageLengthMax) }
-    const added = Object.entries(context).map(([name, it]) => ({ key: Buffer.from(headerPrefix + name), value: Buffer.from(String(it)) }))
+    const added = Object.entries(context).map(([name, it]) => ({
+      key: Buffer.from(deadLetterHeaderPrefix + name),
+      value: Buffer.from(String(it)),
+    }))
     return { key, value, headers: [...headers, ...added] }
   }
 }

@@ -1,6 +1,7 @@
 import type { Offset } from '../../../base/units.ts'
 import type { ArchivingRecords, DeadLetterCause } from '../../../coordinators/share/partition/types.ts'
 import type { SharePartitionKey } from '../../../coordinators/share/state/share-state.ts'
+import { deadLetterHeaderPrefix } from '../../../protocol/dead-letter-headers.ts'
 import type { NewRecord } from '../../../protocol/records/batch-builder.ts'
 
 /** Consecutive records of one share-partition that are durably in the state Archiving (KIP-1191). */
@@ -39,6 +40,9 @@ export function deadLetterRecord(
     'delivery.count': letter.deliveryCount,
     message: causeMessages[letter.cause],
   }
-  const headers = Object.entries(context).map(([name, value]) => ({ key: `__dlq.errors.${name}`, value: Buffer.from(String(value)) }))
+  const headers = Object.entries(context).map(([name, value]) => ({
+    key: deadLetterHeaderPrefix + name,
+    value: Buffer.from(String(value)),
+  }))
   return { key: source?.key ?? null, value: source?.value ?? null, headers: [...(source?.headers ?? []), ...headers] }
 }

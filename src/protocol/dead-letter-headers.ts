@@ -1,0 +1,2 @@
+/** Starts the name of each header that says where a dead letter came from, as in Kafka. */
+export const deadLetterHeaderPrefix = '__dlq.errors.'
