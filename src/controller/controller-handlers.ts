@@ -19,6 +19,7 @@ import { locate, timelineOf } from '../metadata/timeline.ts'
 import { apiByKey, apiNames, apis, type ApiServedBy } from '../protocol/apis.ts'
 import { committedOffsetField } from '../protocol/envelope-offset.ts'
 import { ErrorCode } from '../protocol/errors.ts'
+import { browserAddressOf } from '../protocol/browser-address.ts'
 import { frameSizeBytes, readRequestHeader } from '../protocol/frames.ts'
 import { healthRequestField, type NodeFinding } from '../protocol/health-fields.ts'
 import { addressText } from '../protocol/inet-address.ts'
@@ -203,6 +204,7 @@ function envelopeHandler(deps: ControllerHandlerDeps, table: () => HandlerTable)
       ...context,
       principal,
       clientHost,
+      browserAddress: browserAddressOf(header),
       apiKey: header.requestApiKey,
       apiVersion: header.requestApiVersion,
       correlationId: header.correlationId,

@@ -8,6 +8,8 @@ const entryFields = {
   nodeId: int32('0+'),
   principal: string('0+'),
   address: string('0+'),
+  /** The HTTP client that the sender named; null if it named none. */
+  browserAddress: string('0+', { nullable: '0+' }),
   clientId: string('0+'),
   operation: string('0+'),
   object: string('0+'),

@@ -1,6 +1,7 @@
 import { asBuffers, isBuffer, type Piece } from '../base/file-range.ts'
 import { type Borrowed, type BorrowedBytes, viewBytes } from '../base/borrowed.ts'
 import { apis, type Api } from './apis.ts'
+import { browserAddressTag } from './browser-address.ts'
 import { codec } from './codec.ts'
 import { requestHeader, type RequestHeader, responseHeader } from './messages/header.ts'
 import { MalformedError, Reader } from './reader.ts'
@@ -64,14 +65,17 @@ export function writeRequest<S extends Schema>(
   correlationId: number,
   clientId: string | null,
   body: Draft<S>,
+  browserAddress?: string,
 ): Buffer[] {
   const writer = new Writer()
   writer.int32(0)
-  codec(requestHeader, requestHeaderVersion(api, version)).write(writer, {
+  const headerVersion = requestHeaderVersion(api, version)
+  codec(requestHeader, headerVersion).write(writer, {
     requestApiKey: api.key,
     requestApiVersion: version,
     correlationId,
     clientId,
+    ...browserAddressTag(browserAddress, headerVersion),
   })
   codec(api.request, version).write(writer, body)
   return asBuffers(finishFrame(writer))

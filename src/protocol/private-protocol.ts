@@ -132,6 +132,12 @@ export const privateFields = {
     sender: 'tool',
     meaning: "The latest entries of a broker's or the active controller's audit trail. It needs ALTER on the cluster.",
   },
+  BrowserAddress: {
+    tag: 23_721,
+    messages: ['RequestHeader'],
+    sender: 'tool or broker',
+    meaning: "The address of the console's HTTP client, for the audit trail. A broker forwards it. It affects no access check.",
+  },
   HealthRequest: {
     tag: 20_450,
     messages: ['DescribeLogDirsRequest', 'ListPartitionReassignmentsRequest'],

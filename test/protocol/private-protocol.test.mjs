@@ -50,6 +50,7 @@ const pinnedTags = {
   RepairStatus: 20_432,
   FullDirectory: 20_440,
   AuditEntries: 23_720,
+  BrowserAddress: 23_721,
   HealthRequest: 20_450,
   HealthReport: 20_451,
   LogEndsRequest: 20_460,

@@ -7,19 +7,34 @@ type Row = AuditTrailView['entries'][number] & { readonly index: number }
 
 const REFRESH = { everyMs: 5_000 }
 
+function Detail({ value }: { readonly value: string }) {
+  if (value === '') return null
+  return (
+    <div class="small muted">
+      <Text value={value} />
+    </div>
+  )
+}
+
 const COLUMNS: readonly Column<Row>[] = [
   { header: 'Time', cell: (it) => <time class="nowrap">{dateTime(it.at)}</time> },
-  { header: 'Principal', cell: (it) => <Text value={it.principal} /> },
+  {
+    header: 'Principal',
+    cell: (it) => (
+      <div class="change-actor">
+        <Text value={it.principal} />
+      </div>
+    ),
+  },
   {
     header: 'From',
     wide: true,
     cell: (it) => (
-      <>
-        <Text value={it.address} />
-        <div class="small muted">
-          <Text value={it.clientId} />
-        </div>
-      </>
+      <div class="change-actor">
+        <div class="nowrap">{it.address}</div>
+        {it.browserAddress !== null && <div class="nowrap">for browser {it.browserAddress}</div>}
+        <Detail value={it.clientId} />
+      </div>
     ),
   },
   {
@@ -27,9 +42,7 @@ const COLUMNS: readonly Column<Row>[] = [
     cell: (it) => (
       <>
         <Text value={`${it.operation}: ${it.object}`} />
-        <div class="small muted">
-          <Text value={it.details} />
-        </div>
+        <Detail value={it.details} />
       </>
     ),
   },

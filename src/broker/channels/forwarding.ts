@@ -3,6 +3,7 @@ import type { Millis, Offset } from '../../base/units.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import type { PeerVersions } from '../../network/client/negotiation.ts'
 import { type Api, apis } from '../../protocol/apis.ts'
+import { browserAddressTag } from '../../protocol/browser-address.ts'
 import { codec } from '../../protocol/codec.ts'
 import { committedOffsetOf } from '../../protocol/envelope-offset.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
@@ -123,11 +124,13 @@ async function catchUp(broker: ForwardingContext, apiName: string, offset: Offse
 
 function requestBytes<Req extends Schema>(api: Api<Req>, version: number, body: Message<Req>, context: RequestContext): Buffer {
   const writer = new Writer()
-  codec(requestHeader, requestHeaderVersion(api, version)).write(writer, {
+  const headerVersion = requestHeaderVersion(api, version)
+  codec(requestHeader, headerVersion).write(writer, {
     requestApiKey: api.key,
     requestApiVersion: version,
     correlationId: context.correlationId,
     clientId: context.clientId,
+    ...browserAddressTag(context.browserAddress, headerVersion),
   })
   // A request decoded in this version can be encoded in it.
   codec(api.request, version).write(writer, body as Draft<Req>)

@@ -2,8 +2,10 @@ import assert from 'node:assert/strict'
 import { before, describe, test } from 'node:test'
 import { readAuditTrail } from '../../admin/audit-trail.ts'
 import { NO_UUID } from '../../base/units.ts'
+import { AdminClient } from '../../network/client/admin-client.ts'
 import { allow, deny } from '../../network/security/acls/fixture.test.ts'
 import { apiChanges } from '../../network/server/audit/api-changes.ts'
+import { commitsPerPartitionMax, resetWindowMs } from '../../network/server/audit/joined-resets.ts'
 import { refusalsPerIntervalMax } from '../../network/server/audit/refusal-limiter.ts'
 import { auditedCommitsPerSeries } from '../../network/server/audit/routine-requests.ts'
 import { unauditedApis } from '../../network/server/audit/unaudited-apis.ts'
@@ -121,6 +123,35 @@ describe('the audit trail of a cluster', () => {
     const topics = [{ name: 't', partitions: [{ partitionIndex: 0 }] }]
     assert.deepEqual(await linesOf(apis.offsetDelete, { groupId: 'g', topics }), ['OffsetDelete: OK: group "g" topic t: partition 0'])
     assert.deepEqual(await linesOf(apis.deleteGroups, { groupsNames: ['alone'] }), ['DeleteGroups: OK: group "alone"'])
+  })
+
+  test("a member's first commits are logged if its connection has just found the group empty", async () => {
+    const peer = world.peer(1)
+    const describeGroup = () => world.run(peer.request(apis.describeGroups, 5, { groups: ['g'] }, { timeoutMs }))
+    const commit = (groupId: string) =>
+      world.run(peer.request(apis.offsetCommit, 9, { ...commitOf(groupId), generationIdOrMemberEpoch: 1, memberId: 'm' }, { timeoutMs }))
+    await describeGroup()
+    await commit('other')
+    assert.deepEqual(take(), [])
+    for (let i = 0; i < 10; i += 1) await commit('g')
+    assert.equal(take().length, commitsPerPartitionMax)
+    await describeGroup()
+    await world.clock.advance(resetWindowMs)
+    await commit('g')
+    peer.close()
+    assert.deepEqual(take(), [])
+  })
+
+  test("the broker's and the controller's lines name a browser beside the connection's address", async () => {
+    const { ports, options } = world.admin()
+    const admin = new AdminClient(ports, { ...options, browserAddress: '2001:db8::7' })
+    await world.run(admin.toBroker(1, apis.deleteGroups, { groupsNames: ['none'] }))
+    await world.run(admin.toBroker(1, apis.deleteTopics, { topics: [{ name: 'none' }], timeoutMs }))
+    admin.close()
+    assert.deepEqual(
+      lines.splice(0).map((it) => /^(\w+) by "User:ANONYMOUS" from [\d.]+ for browser 2001:db8:0:0:0:0:0:7 with /.exec(it.message)?.[1]),
+      ['DeleteGroups', 'DeleteTopics'],
+    )
   })
 
   test("a client's text cannot forge a line or make it long", async () => {

@@ -23,6 +23,8 @@ export interface AdminClientOptions {
   /** A dialer for `security` that several clients share. By default, the client has its own. */
   readonly dialer?: Dialer
   readonly clientId?: string
+  /** The HTTP client for which the console sends the requests. Brokers write it to the audit trail. */
+  readonly browserAddress?: string | undefined
   /** The time for one request, including its retries. */
   readonly timeoutMs: Millis
   /** A fixed pause between attempts, instead of one that doubles. */
@@ -109,7 +111,8 @@ export class AdminClient {
   constructor(ports: PeerPorts, options: AdminClientOptions) {
     this.ports = options.dialer === undefined ? withDialer(ports, options.security ?? plaintext) : { ...ports, dialer: options.dialer }
     this.options = options
-    this.connections = new Connections(this.ports, { clientId: options.clientId ?? 'odradek-admin', dialTimeoutMs })
+    const { clientId = 'odradek-admin', browserAddress } = options
+    this.connections = new Connections(this.ports, { clientId, browserAddress, dialTimeoutMs })
     options.signal?.addEventListener('abort', this.close)
     if (options.signal?.aborted === true) this.close()
   }

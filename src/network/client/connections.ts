@@ -1,8 +1,7 @@
-import type { Millis } from '../../base/units.ts'
 import type { Api } from '../../protocol/apis.ts'
 import type { Draft, Message, Schema } from '../../protocol/schema.ts'
 import { negotiate, type PeerVersions } from './negotiation.ts'
-import { Peer, PeerError, type PeerPorts, type RequestOptions } from './peer.ts'
+import { Peer, PeerError, type PeerOptions, type PeerPorts, type RequestOptions } from './peer.ts'
 
 export interface Endpoint {
   readonly host: string
@@ -30,7 +29,7 @@ function keyOf({ host, port }: Endpoint, name: string): string {
 /** A client's connections, opened on demand, with the negotiated API versions of each. Methods reject with PeerError and do not retry. */
 export class Connections {
   private readonly ports: PeerPorts
-  private readonly options: { readonly clientId: string; readonly dialTimeoutMs?: Millis }
+  private readonly options: Pick<PeerOptions, 'clientId' | 'browserAddress' | 'dialTimeoutMs'>
   private readonly connected = new Map<string, Connected>()
   private isClosed = false
 

@@ -22,6 +22,8 @@ export interface PeerOptions {
   readonly port: number
   /** Sent in each request's header. */
   readonly clientId: string
+  /** The console's HTTP client, also sent in each request's header. */
+  readonly browserAddress?: string | undefined
   /** The timeout of the TCP connection; default 1,000. */
   readonly dialTimeoutMs?: Millis
   /** The backoff after a failed attempt. It doubles up to the maximum, with 20% jitter. The defaults are 10 and 500. */
@@ -223,7 +225,7 @@ export class Peer {
       const now = this.ports.clock.mono()
       this.submit({
         correlationId,
-        frame: writeRequest(api, version, correlationId, this.options.clientId, body),
+        frame: writeRequest(api, version, correlationId, this.options.clientId, body, this.options.browserAddress),
         deadline: now + (this.growth?.timeoutMs(now, options.timeoutMs) ?? options.timeoutMs),
         expectsResponse,
         onResponse: (frame) => {

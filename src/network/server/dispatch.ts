@@ -2,6 +2,7 @@ import type { Piece } from '../../base/file-range.ts'
 import { type BorrowedBytes, copyBytes, viewBytes } from '../../base/borrowed.ts'
 import type { Millis } from '../../base/units.ts'
 import { apis } from '../../protocol/apis.ts'
+import { browserAddressOf } from '../../protocol/browser-address.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { readRequestHeader, writeResponse } from '../../protocol/frames.ts'
 import type { RequestHeader } from '../../protocol/messages/header.ts'
@@ -38,6 +39,7 @@ export function dispatch(
     connection,
     principal,
     clientHost,
+    browserAddress: browserAddressOf(header),
     apiKey,
     apiVersion,
     correlationId,

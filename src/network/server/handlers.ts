@@ -79,6 +79,8 @@ export interface RequestContext {
   readonly principal: Principal
   /** The client's address in Java's notation, also when a broker forwarded the request. */
   readonly clientHost: string
+  /** The HTTP client for which the sender claims to act. It is not verified, so only the audit trail uses it. */
+  readonly browserAddress?: string | undefined
   readonly apiKey: number
   readonly apiVersion: number
   readonly correlationId: number

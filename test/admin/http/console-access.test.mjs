@@ -168,6 +168,7 @@ test("the audit trail names the console's user, on every broker", async () => {
   const { entries } = await apiOf(urlOf(2), { ...json, ...basic('admin') }).get('/audit')
   const entry = entries.find((/** @type {{ object: string }} */ it) => it.object === 'user "audited"')
   assert.deepEqual([entry?.principal, entry?.clientId, entry?.result], ['User:admin', 'odradek-console', 'OK'])
+  assert.equal(entry?.browserAddress, '127.0.0.1')
 })
 
 test('DESCRIBE on the cluster shows no topic, and READ on a topic shows its records but allows no change', async () => {

@@ -1,8 +1,9 @@
 // @tier integration
 // @needs little-cpu
-// @seconds 25
+// @seconds 32
 // Consumer groups with the two JavaScript clients: kafkajs (classic protocol) and @platformatic/kafka (both protocols).
 import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
 import { after, before, describe, test } from 'node:test'
 import { Admin, Consumer, stringDeserializers } from '@platformatic/kafka'
 import kafkajs from 'kafkajs'
@@ -93,6 +94,28 @@ describe('kafkajs groups', () => {
     assert.deepEqual(await admin.fetchOffsets({ groupId: 'kjs-seek', topics: ['kjs-seek'] }), [
       { topic: 'kjs-seek', partitions: [{ partition: 0, offset: '7', metadata: 'mine' }] },
     ])
+  })
+
+  test("the audit trail has admin's resets in both directions, and no commits of consumers", async () => {
+    const topic = 'kjs-audit'
+    await fixture.create(topic, 4)
+    const member = await open(topic)
+    await fixture.send(topic, 4, 2)
+    await until('the member has committed', async () => Object.values(await fixture.committed(topic)).join() === '2,2,2,2')
+    await member.close()
+    const partitions = [0, 1, 2, 3]
+    // In parallel, because kafkajs idles for 5 s in each call.
+    await Promise.all([
+      admin.setOffsets({ groupId: topic, topic, partitions: partitions.map((partition) => ({ partition, offset: '0' })) }),
+      admin.setOffsets({ groupId: 'kjs-skip', topic, partitions: [{ partition: 0, offset: '1' }] }),
+      admin.resetOffsets({ groupId: 'kjs-reset', topic, earliest: true }),
+    ])
+    const move = (groupId, partition, offset) => `"${groupId}" topic ${topic}: partition ${partition} to offset ${offset}`
+    const moves = [...partitions.flatMap((it) => [move(topic, it, 0), move('kjs-reset', it, -2)]), move('kjs-skip', 0, 1)]
+    const line = /OffsetCommit by "[^"]+" from \S+ with client id "kafkajs-test": OK: group (\S+ topic kjs-audit: .*\d)/g
+    const logged = () => cluster.nodes.flatMap((node) => [...readFileSync(node.logFile, 'utf8').matchAll(line)].map((it) => it[1]))
+    await until('the resets are logged', () => moves.every((it) => logged().includes(it)))
+    assert.deepEqual(new Set(logged()), new Set(moves))
   })
 
   test('admin lists, describes and deletes groups, and sets their offsets', async () => {

@@ -218,7 +218,8 @@ export class ConsoleAccess {
   private callerOf(request: Request, address: string, connect: Connect, session: Session<Identity> | null): Caller {
     const { ports, config, broker } = this.deps
     const controller = new AbortController()
-    const admin = connect(controller.signal)
+    const createAdmin: Caller['createAdmin'] = (signal, timeoutMs) => connect(signal, timeoutMs, address)
+    const admin = createAdmin(controller.signal)
     const user = session?.identity.user ?? null
     const causes = session === null ? [request.signal] : [request.signal, session.ended]
     let timer: Timer | undefined
@@ -244,7 +245,7 @@ export class ConsoleAccess {
     const may: Caller['may'] = (operation, resource, name) =>
       !isRestricted || broker()?.security.authorizer?.allows(requester, operation, resource, name) === true
     const mayDescribeCluster = (): boolean => may('DESCRIBE', 'Cluster', CLUSTER_NAME)
-    return { user, address, admin, signal: controller.signal, createAdmin: connect, may, mayDescribeCluster, release }
+    return { user, address, admin, signal: controller.signal, createAdmin, may, mayDescribeCluster, release }
   }
 }
 

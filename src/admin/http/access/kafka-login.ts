@@ -28,7 +28,7 @@ export interface KafkaLoginDeps {
 }
 
 /** Creates clients of one user. Aborting the signal closes the client. */
-export type Connect = (signal?: AbortSignal, timeoutMs?: Millis) => AdminClient
+export type Connect = (signal?: AbortSignal, timeoutMs?: Millis, browserAddress?: string) => AdminClient
 
 /** A way to log in that has not been tried. `user` is the principal's name if the login succeeds. */
 export interface Candidate {
@@ -103,8 +103,14 @@ export class KafkaLogin {
       : current && { ...current, owner: 'the console', keystore: null, keyPassword: { ...current.keyPassword, value: null } }
     const security: ClientSecurity = { owner: 'the console', protocol: this.listener.protocol, tls, sasl }
     const options = { security, dialer: new Dialer(ports, security), clientId: consoleClientId }
-    return (signal, timeoutMs = requestTimeoutMs) =>
-      new AdminClient(ports, { ...options, timeoutMs, bootstrap: [this.endpoint()], ...(signal === undefined ? {} : { signal }) })
+    return (signal, timeoutMs = requestTimeoutMs, browserAddress) =>
+      new AdminClient(ports, {
+        ...options,
+        timeoutMs,
+        browserAddress,
+        bootstrap: [this.endpoint()],
+        ...(signal === undefined ? {} : { signal }),
+      })
   }
 
   /** The advertised address, which the certificate names. */

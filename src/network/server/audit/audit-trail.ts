@@ -13,10 +13,11 @@ const textCharsMax = 2_000
 const detailsCharsPerLine = 1_000
 const keptEntriesMax = 200
 
-export type Actor = Pick<AuditEntry, 'principal' | 'address' | 'clientId'>
+export type Actor = Pick<AuditEntry, 'principal' | 'address' | 'clientId'> & Pick<RequestContext, 'browserAddress'>
 
-export function actorOf({ principal, clientHost, clientId }: Pick<RequestContext, 'principal' | 'clientHost' | 'clientId'>): Actor {
-  return { principal: principal.text, address: clientHost, clientId }
+export function actorOf(sender: Pick<RequestContext, 'principal' | 'clientHost' | 'browserAddress' | 'clientId'>): Actor {
+  const { principal, clientHost, browserAddress, clientId } = sender
+  return { principal: principal.text, address: clientHost, browserAddress, clientId }
 }
 
 /** The caller quotes the text from clients in `object` and `details`, and leaves out secrets. */
@@ -59,6 +60,7 @@ export class AuditTrail {
         nodeId: this.nodeId,
         principal: bounded(actor.principal, nameCharsMax),
         address: bounded(actor.address, nameCharsMax),
+        browserAddress: actor.browserAddress ?? null,
         clientId: bounded(actor.clientId, nameCharsMax),
         operation,
         object: bounded(object, textCharsMax),
@@ -68,10 +70,13 @@ export class AuditTrail {
   }
 
   private write(entry: AuditEntry): void {
-    const { principal, address, clientId, operation, object, details, result } = entry
-    const actor = `${JSON.stringify(principal)} from ${address} with client id ${JSON.stringify(clientId)}`
+    const { principal, address, browserAddress, clientId, operation, object, details, result } = entry
+    // Any client can name a browser, so the socket's address always comes first.
+    const from = browserAddress === null ? address : `${address} for browser ${browserAddress}`
+    const actor = `${JSON.stringify(principal)} from ${from} with client id ${JSON.stringify(clientId)}`
     const message = `${operation} by ${actor}: ${result}: ${object}${details === '' ? '' : `: ${details}`}`
-    this.ports.log.write('info', 'audit', message, { principal, address, clientId, operation, object, details, result })
+    const browser = browserAddress === null ? {} : { browserAddress }
+    this.ports.log.write('info', 'audit', message, { principal, address, ...browser, clientId, operation, object, details, result })
     const kept = result === success ? this.kept.applied : this.kept.refused
     if (kept.push(entry) > keptEntriesMax) kept.shift()
   }

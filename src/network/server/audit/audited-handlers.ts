@@ -8,9 +8,10 @@ import { ErrorCode, errorName } from '../../../protocol/errors.ts'
 import { entriesOf, type Struct } from '../../../protocol/response-layout.ts'
 import { CLUSTER_NAME } from '../../security/acls/acl.ts'
 import type { Authorizer } from '../../security/acls/authorizer.ts'
-import { type Handlers, mapResponse, noResponse, type RequestContext, wrapEach } from '../handlers.ts'
+import { type Handlers, mapResponse, noResponse, type RequestContext, type ResponseDraftOf, wrapEach } from '../handlers.ts'
 import { apiChanges, type Item, type ItemsOf } from './api-changes.ts'
 import { actorOf, type AuditTrail, type Change, success } from './audit-trail.ts'
+import { JoinedResets } from './joined-resets.ts'
 import { routineChecks } from './routine-requests.ts'
 import type { AuditedApi } from './unaudited-apis.ts'
 
@@ -38,7 +39,8 @@ const readingApi: Readonly<Record<ListenerKind, ApiName>> = { broker: 'describeL
 export function auditedHandlers(handlers: Handlers, node: AuditingNode, trail: AuditTrail): Handlers {
   const may = (context: RequestContext, operation: 'ALTER' | 'CLUSTER_ACTION'): boolean =>
     node.authorizer?.allows(context, operation, 'Cluster', CLUSTER_NAME) ?? true
-  const routine = routineChecks(node.ports.clock, (context) => may(context, 'CLUSTER_ACTION'))
+  const resets = new JoinedResets(node.ports.clock)
+  const routine = routineChecks(node.ports.clock, resets, (context) => may(context, 'CLUSTER_ACTION'))
   const topicName = (id: string): string => node.image().topics.byId(id)?.name ?? id
 
   const audited = (api: AuditedApi, next: AnyHandler): AnyHandler => {
@@ -67,6 +69,14 @@ export function auditedHandlers(handlers: Handlers, node: AuditingNode, trail: A
     }
   }
 
+  const watchingForResets =
+    (next: AnyHandler): AnyHandler =>
+    (request, context) =>
+      observed(
+        () => next(request, context),
+        (outcome) => outcome !== noResponse && resets.onDescribed(outcome as ResponseDraftOf<'describeGroups'>, context.connection),
+      )
+
   const withEntries =
     (next: AnyHandler): AnyHandler =>
     (request, context) =>
@@ -76,6 +86,7 @@ export function auditedHandlers(handlers: Handlers, node: AuditingNode, trail: A
 
   return wrapEach(handlers, (api, next) => {
     if (isAudited(api)) return audited(api, next)
+    if (api === 'describeGroups') return watchingForResets(next)
     return api === readingApi[node.kind] ? withEntries(next) : next
   })
 }

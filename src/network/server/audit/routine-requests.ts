@@ -6,6 +6,7 @@ import { isInternalTopic, SCHEMAS_TOPIC } from '../../../protocol/internal-topic
 import { mirroredOffsetsField } from '../../../protocol/mirrored-offsets.ts'
 import type { RequestContext, RequestOf } from '../handlers.ts'
 import { isNodeClientId, senderKindOf } from '../senders.ts'
+import type { JoinedResets } from './joined-resets.ts'
 import type { AuditedApi } from './unaudited-apis.ts'
 
 /** A consumer that assigns its own partitions commits exactly like an offset reset. Only its repetition distinguishes it. */
@@ -20,7 +21,7 @@ export type RoutineChecks = { readonly [Name in AuditedApi]?: (request: RequestO
  * Recognizes the requests of audited APIs that belong to the ordinary work of consumers and nodes. Any client can send a node's client id, so
  * the id counts only with a node's rights, and only for requests that nodes send routinely.
  */
-export function routineChecks(clock: Clock, hasNodeRights: (context: RequestContext) => boolean): RoutineChecks {
+export function routineChecks(clock: Clock, resets: JoinedResets, hasNodeRights: (context: RequestContext) => boolean): RoutineChecks {
   const isNode = (context: RequestContext): boolean => isNodeClientId(context.clientId) && hasNodeRights(context)
   const series = new Map<string, { count: number; lastAt: Millis }>()
   const continuesSeries = (subject: string, { connection }: RequestContext): boolean => {
@@ -35,7 +36,7 @@ export function routineChecks(clock: Clock, hasNodeRights: (context: RequestCont
   }
   return {
     offsetCommit(request, context) {
-      if (request.generationIdOrMemberEpoch >= 0) return true
+      if (request.generationIdOrMemberEpoch >= 0) return !resets.isReset(request, context.connection)
       if (mirroredOffsetsField.read(request) !== null && isNode(context)) return true
       return !isAdminClient(context) && continuesSeries(`group ${request.groupId}`, context)
     },
