@@ -27,19 +27,29 @@ export function connectionOf(given: { readonly [Key in (typeof adminKeys)[number
   const config = optional(given.config, (it) => check.properties('options.config', it))
   const configFile = optional(given.configFile, (it) => check.string('options.configFile', it))
   const timeoutMs = Math.ceil(check.timeout(given.timeoutMs, 1))
-  const servers = [given.bootstrapServers].flat()
-  const bootstrap = servers.every((it) => typeof it === 'string') ? parseAddresses(servers.join()) : null
-  if (bootstrap === null) throw check.error('options.bootstrapServers: expected one or more host:port addresses.')
+  const bootstrap = configFile !== undefined && given.bootstrapServers === undefined ? null : bootstrapOf(given.bootstrapServers)
   if (config !== undefined && configFile !== undefined) throw check.error('Pass either config or configFile, not both.')
   try {
-    if (configFile === undefined)
-      return { bootstrap, timeoutMs, security: securityOf(config ?? {}), schemaRegistryOptions: () => new Map() }
     const reporting = { warn: (message: string) => process.emitWarning(message), errorOf: check.error }
-    const { security, schemaRegistryOptions } = readClientProperties(configFile, process.env, reporting)
-    return { bootstrap, timeoutMs, security, schemaRegistryOptions }
+    const file = configFile === undefined ? null : readClientProperties(configFile, process.env, reporting)
+    const endpoints = bootstrap ?? file?.bootstrap() ?? null
+    if (endpoints === null) throw check.error(`Pass options.bootstrapServers, or set bootstrap.servers in ${configFile}.`)
+    return {
+      bootstrap: endpoints,
+      timeoutMs,
+      security: file?.security ?? securityOf(config ?? {}),
+      schemaRegistryOptions: file?.schemaRegistryOptions ?? (() => new Map()),
+    }
   } catch (error) {
     throw error instanceof StartProblem ? check.error(error.message) : error
   }
+}
+
+function bootstrapOf(given: unknown): AdminClientOptions['bootstrap'] {
+  const servers = [given].flat()
+  const bootstrap = servers.every((it) => typeof it === 'string') ? parseAddresses(servers.join()) : null
+  if (bootstrap === null) throw check.error('options.bootstrapServers: expected one or more host:port addresses.')
+  return bootstrap
 }
 
 function securityOf(config: Readonly<Record<string, string>>): ClientSecurity {

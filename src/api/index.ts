@@ -76,8 +76,8 @@ export interface RunningNode {
 }
 
 export interface AdminOptions {
-  /** `host:port` addresses, as an array or separated by commas. */
-  readonly bootstrapServers: string | readonly string[]
+  /** `host:port` addresses, as an array or separated by commas. Default: `bootstrap.servers` in `configFile`. */
+  readonly bootstrapServers?: string | readonly string[] | undefined
   /** The `security.protocol`, `ssl.*` and `sasl.*` properties of a Java or librdkafka client. Default: plaintext. */
   readonly config?: Properties | undefined
   /** Reads `config` from a file, as `--command-config` does. */

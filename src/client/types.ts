@@ -6,8 +6,8 @@ export type Duration = number | `${number}${'ms' | 's' | 'm' | 'h' | 'd' | 'w'}`
 export type Compression = 'none' | 'gzip' | 'snappy' | 'lz4' | 'zstd'
 
 export interface ConnectOptions {
-  /** `host:port` addresses, as an array or separated by commas. */
-  readonly bootstrapServers: string | readonly string[]
+  /** `host:port` addresses, as an array or separated by commas. Default: `bootstrap.servers` in `configFile`. */
+  readonly bootstrapServers?: string | readonly string[] | undefined
   /** The `security.protocol`, `ssl.*` and `sasl.*` properties of a Java or librdkafka client. Default: plaintext. */
   readonly config?: Readonly<Record<string, string | number | boolean>> | undefined
   /** Reads `config` from a file, as `--command-config` does. */

@@ -1,4 +1,5 @@
 import { readFileSync } from 'node:fs'
+import { parseAddresses } from '../base/address.ts'
 import type { Environment } from '../config/environment.ts'
 import type { ConfigLayer, ConfigProblem, PropertiesFile, PropertyEntry } from '../config/primitives.ts'
 import { type ClientProperties, parseClientProperties } from '../config/client-security.ts'
@@ -7,6 +8,7 @@ import { librdkafkaEntries, librdkafkaWarnings, withJavaNames } from '../config/
 import { hideMisplacedSecrets } from '../config/misplaced-secrets.ts'
 import { resolveClientReferences } from '../config/references.ts'
 import { systemProviders } from './config-providers.ts'
+import type { Endpoint } from '../network/client/connections.ts'
 import { jaasFileOf } from './jaas-file.ts'
 import { parsePropertiesFile } from './properties-file.ts'
 import { decodeText, readUserFile } from './text-encoding.ts'
@@ -17,8 +19,8 @@ interface Reporting {
 }
 
 interface ClientFile extends ClientProperties {
-  /** Creates the error for a problem that the caller finds. */
-  readonly refusal: (problems: readonly ConfigProblem[]) => Error
+  /** `bootstrap.servers`, or null if the file has none. Parsed on demand, because an option overrides even an invalid value. */
+  readonly bootstrap: () => readonly Endpoint[] | null
   /** Confluent's keys without `schema.registry.`. Their references are resolved on demand, because few commands need them. */
   readonly schemaRegistryOptions: () => ConfigLayer
 }
@@ -73,12 +75,16 @@ export function readClientProperties(path: string, env: Environment, { warn, err
     return new Map(own.entries.map(({ name, value }) => [name.replace(/^schema\.registry\./, ''), value]))
   }
   const servers = entries.findLast((it) => it.name === 'bootstrap.servers')
-  return {
-    security: parsed.security,
-    bootstrapServers: servers === undefined || servers.value === '' ? null : servers,
-    refusal,
-    schemaRegistryOptions,
+  const bootstrapServers = servers === undefined || servers.value === '' ? null : servers
+  const bootstrap = (): readonly Endpoint[] | null => {
+    if (bootstrapServers === null) return null
+    const endpoints = parseAddresses(bootstrapServers.value.replace(/,$/, ''))
+    if (endpoints !== null) return endpoints
+    throw refusal([
+      { ...bootstrapServers, message: 'must be host:port, or several separated by commas, without quotes or an inline comment' },
+    ])
   }
+  return { security: parsed.security, bootstrapServers, bootstrap, schemaRegistryOptions }
 }
 
 /** The file is read once, because it may be a pipe. */

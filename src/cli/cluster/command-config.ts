@@ -2,7 +2,6 @@ import type { ClientSecurity } from '../../config/client-security.ts'
 import type { ConfigLayer } from '../../config/primitives.ts'
 import type { Endpoint } from '../../network/client/connections.ts'
 import { readClientProperties } from '../../node/client-properties.ts'
-import { parseEndpoints } from './command.ts'
 import { usageError } from './context.ts'
 import type { Terminal } from './terminal.ts'
 
@@ -15,19 +14,6 @@ export interface CommandConfig {
 
 /** Reads the file of `--command-config`: the properties of a Java or librdkafka client. */
 export function readCommandConfig(path: string, env: Terminal['env'], warn: (message: string) => void): CommandConfig {
-  const {
-    security,
-    bootstrapServers: entry,
-    refusal,
-    schemaRegistryOptions,
-  } = readClientProperties(path, env, { warn, errorOf: usageError })
-  const bootstrapServers = (): readonly Endpoint[] | null => {
-    if (entry === null) return null
-    try {
-      return parseEndpoints(entry.value.replace(/,$/, ''))
-    } catch {
-      throw refusal([{ ...entry, message: 'must be host:port, or several separated by commas, without quotes or an inline comment' }])
-    }
-  }
-  return { security, bootstrapServers, schemaRegistryOptions }
+  const { security, bootstrap, schemaRegistryOptions } = readClientProperties(path, env, { warn, errorOf: usageError })
+  return { security, bootstrapServers: bootstrap, schemaRegistryOptions }
 }

@@ -1,13 +1,10 @@
 // The application of production-page.test.mjs. It prints each value once the cluster has acknowledged it, and exits with 1 if a send fails.
 // When its input ends, it waits until its consumer group has received every value.
-import { readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { connect } from 'odradek/client'
 
 const name = process.argv[2]
-const configFile = 'billing.properties'
-const [, bootstrapServers] = /^bootstrap\.servers=(.*)/m.exec(readFileSync(configFile, 'utf8'))
-const client = await connect({ bootstrapServers, configFile })
+const client = await connect({ configFile: 'billing.properties' })
 const pending = new Set()
 let isStopping = false
 process.stdin.on('end', () => (isStopping = true)).resume()
