@@ -1,11 +1,46 @@
 // Shared by the commands that change the directory of `odradek init`.
+import { join } from 'node:path'
 import { describeCluster } from '../../admin/cluster.ts'
+import { DiskError } from '../../base/ports.ts'
 import { shellQuoted } from '../../base/shell-quoted.ts'
-import type { ClusterDescription } from '../deploy/description.ts'
+import type { Millis } from '../../base/units.ts'
+import { type FileLock, lockFile } from '../../node/system/directory-lock.ts'
+import { adminFolderName, type ClusterDescription } from '../deploy/description.ts'
 import { CommandError, type Context } from './context.ts'
+import { waitFor } from './wait.ts'
 
 export interface DeploymentFlags {
   readonly cluster: string
+}
+
+const lockWaitMs: Millis = 60_000
+
+/**
+ * Runs `change` while no other command changes the directory. `change` must read the files itself. It is synchronous, so that no command
+ * holds the lock while it waits for a node or a user.
+ */
+export async function withClusterLock<T>(context: Context, { cluster }: DeploymentFlags, change: () => T): Promise<T> {
+  const tryLock = (): FileLock | null => {
+    try {
+      return lockFile(join(cluster, adminFolderName, '.lock'))
+    } catch (error) {
+      if (error instanceof DiskError && error.code === 'EAGAIN') return null
+      throw error
+    }
+  }
+  const busy = `Another command is changing ${cluster}.`
+  const lock = await waitFor(
+    context,
+    { wait: lockWaitMs },
+    () => Promise.resolve(tryLock()),
+    (it) => (it === null ? busy : null),
+  )
+  if (lock === null) throw new CommandError(`${busy} Run this command again when that one has ended.`)
+  try {
+    return change()
+  } finally {
+    lock.release()
+  }
 }
 
 export async function checkClusterId(context: Context, flags: DeploymentFlags, description: ClusterDescription): Promise<void> {

@@ -1,4 +1,4 @@
-import { existsSync, rmSync } from 'node:fs'
+import { rmSync } from 'node:fs'
 import { connect } from 'node:net'
 import { join as joinPath } from 'node:path'
 import { addressOf } from '../../base/address.ts'
@@ -10,9 +10,8 @@ import { nameOf } from '../../admin/topics.ts'
 import { addVoter, planAddVoter, planRemoveVoter, removeVoter } from '../../admin/voters.ts'
 import { shellQuoted } from '../../base/shell-quoted.ts'
 import { type Millis, NO_NODE, type NodeId } from '../../base/units.ts'
-import { readCluster, writeCluster, writeHostFolder } from '../deploy/cluster-directory.ts'
-import { type ClusterDescription, folderNameOf, type NodeDescription, parseHost, readManifest } from '../deploy/description.ts'
-import { manifestName } from '../deploy/host-folder.ts'
+import { hasHostFolder, readCluster, writeCluster, writeHostFolder } from '../deploy/cluster-directory.ts'
+import { type ClusterDescription, folderNameOf, type NodeDescription, parseHost } from '../deploy/description.ts'
 import {
   type JoinRequest,
   type LiveCluster,
@@ -25,7 +24,7 @@ import {
 } from '../deploy/join-plan.ts'
 import { confirmLoss } from './confirm-loss.ts'
 import { CommandError, type Context, usageError } from './context.ts'
-import { checkClusterId, type DeploymentFlags, deploymentLine } from './deployment.ts'
+import { checkClusterId, type DeploymentFlags, deploymentLine, withClusterLock } from './deployment.ts'
 import { counted } from './output.ts'
 import { waitFor } from './wait.ts'
 
@@ -44,8 +43,11 @@ export async function join(context: Context, hostText: string, flags: JoinFlags)
   const node = await prepare(context, { ...flags, host })
   const folder = joinPath(flags.cluster, folderNameOf(host))
   if (node.isJoining === true) {
-    if (!hasFolder(flags.cluster, node)) writeHostFolder(flags.cluster, readCluster(flags.cluster), node)
-    if (node.replaced !== undefined) removeFolder(flags.cluster, node.replaced)
+    await withClusterLock(context, flags, () => {
+      const cluster = readOwnCluster(node, flags)
+      if (!hasHostFolder(flags.cluster, node)) writeHostFolder(flags.cluster, cluster, node)
+      if (node.replaced !== undefined) removeFolder(flags.cluster, node.replaced)
+    })
     context.note(
       `The folder of node ${node.id} is ${folder}. Copy it to ${host}, and run "sudo ${shellQuoted(folderNameOf(host))}/install" there.`,
     )
@@ -71,17 +73,21 @@ async function readLive({ client }: Context): Promise<LiveCluster> {
 /** Records the node in cluster.json before any folder exists, so that no installed node is unknown to a repeated command. */
 async function prepare(context: Context, flags: JoinFlags & JoinRequest): Promise<NodeDescription> {
   const live = await readLive(context)
+  const directoryId = context.client.ports.entropy.uuid()
   const { description } = readCluster(flags.cluster)
-  const { kind, node } = planJoin(description, live, flags, context.client.ports.entropy.uuid())
-  if (kind === 'resume') return node
-  if (node.replaced !== undefined) await checkReplaceable(context, description, node.replaced, flags)
-  // Another command may have changed the directory during the checks.
-  const cluster = readCluster(flags.cluster)
-  const membersOf = ({ nodes }: ClusterDescription): string => nodes.map((it) => it.directoryId).join()
-  if (membersOf(cluster.description) !== membersOf(description))
-    throw new CommandError(`Another join has changed ${flags.cluster} meanwhile. Run this command again.`)
-  writeCluster(flags.cluster, { ...cluster, description: withNode(cluster.description, node) })
-  return node
+  const checked = planJoin(description, live, flags, directoryId)
+  if (checked.kind === 'resume') return checked.node
+  if (checked.node.replaced !== undefined) await checkReplaceable(context, description, checked.node.replaced, flags)
+  return withClusterLock(context, flags, () => {
+    // Another join may have taken the planned id meanwhile.
+    const cluster = readCluster(flags.cluster)
+    const { kind, node } = planJoin(cluster.description, live, flags, directoryId)
+    if (kind === 'resume') return node
+    if (node.replaced?.directoryId !== checked.node.replaced?.directoryId)
+      throw new CommandError(`Another join has changed ${flags.cluster} meanwhile. Run this command again.`)
+    writeCluster(flags.cluster, { ...cluster, description: withNode(cluster.description, node) })
+    return node
+  })
 }
 
 async function checkReplaceable(
@@ -138,9 +144,11 @@ async function finish(context: Context, node: NodeDescription, flags: JoinFlags)
     () => advance(context, node, flags),
     (obstacle) => obstacle,
   )
-  const cluster = readOwnCluster(node, flags)
   const { isJoining: _isJoining, ...joined } = node
-  writeCluster(flags.cluster, { ...cluster, description: withNode(cluster.description, joined) })
+  await withClusterLock(context, flags, () => {
+    const cluster = readOwnCluster(node, flags)
+    writeCluster(flags.cluster, { ...cluster, description: withNode(cluster.description, joined) })
+  })
   return readLive(context)
 }
 
@@ -211,25 +219,20 @@ function offlinePartitions(partitions: LiveCluster['partitions'], id: NodeId): s
 
 async function cancel(context: Context, host: string, flags: JoinFlags): Promise<void> {
   const live = await readLive(context)
-  const cluster = readCluster(flags.cluster)
-  const node = cluster.description.nodes.find((it) => it.host === host)
-  if (node === undefined) throw usageError(`No node is joining on ${host}.`)
-  const description = withoutNode(cluster.description, live, node)
-  removeFolder(flags.cluster, node)
-  if (node.replaced !== undefined) writeHostFolder(flags.cluster, { ...cluster, description }, node.replaced)
-  writeCluster(flags.cluster, { ...cluster, description })
-  context.print({ id: node.id, host, cancelled: true }, () => [
-    `Cancelled the join of node ${node.id}. Delete any copy of its folder on ${host}.`,
-  ])
-}
-
-/** The manifest is written last, so a folder that has the node's manifest is complete. */
-function hasFolder(directory: string, { host, directoryId }: NodeDescription): boolean {
-  const path = joinPath(directory, folderNameOf(host), manifestName)
-  return existsSync(path) && readManifest(path).directoryId === directoryId
+  const { id } = await withClusterLock(context, flags, () => {
+    const cluster = readCluster(flags.cluster)
+    const node = cluster.description.nodes.find((it) => it.host === host)
+    if (node === undefined) throw usageError(`No node is joining on ${host}.`)
+    const description = withoutNode(cluster.description, live, node)
+    removeFolder(flags.cluster, node)
+    if (node.replaced !== undefined) writeHostFolder(flags.cluster, { ...cluster, description }, node.replaced)
+    writeCluster(flags.cluster, { ...cluster, description })
+    return node
+  })
+  context.print({ id, host, cancelled: true }, () => [`Cancelled the join of node ${id}. Delete any copy of its folder on ${host}.`])
 }
 
 /** An installation of this folder would start a second node with the same id. */
 function removeFolder(directory: string, node: NodeDescription): void {
-  if (hasFolder(directory, node)) rmSync(joinPath(directory, folderNameOf(node.host)), { recursive: true })
+  if (hasHostFolder(directory, node)) rmSync(joinPath(directory, folderNameOf(node.host)), { recursive: true })
 }

@@ -10,7 +10,7 @@ import { adminFolderName, type ClusterDescription } from '../deploy/description.
 import { replaceFile } from '../deploy/files.ts'
 import type { ClusterTls } from '../deploy/host-folder.ts'
 import { CommandError, type Context, usageError } from './context.ts'
-import { checkClusterId, type DeploymentFlags, deploymentLine } from './deployment.ts'
+import { checkClusterId, type DeploymentFlags, deploymentLine, withClusterLock } from './deployment.ts'
 import { waitFor } from './wait.ts'
 
 export interface RenewFlags extends DeploymentFlags {
@@ -33,7 +33,10 @@ export async function renew(context: Context, flags: RenewFlags): Promise<void> 
   const { newCa: step } = flags
   // A renewal contacts no node, so it also works after the certificates have expired.
   if (step === undefined) {
-    const folders = writeFolders(flags, deployment.description, deployment.tls)
+    const folders = await withClusterLock(context, flags, () => {
+      const { description, tls } = readDeployment(flags)
+      return writeFolders(flags, description, tls)
+    })
     return context.print({ folders }, () => [`Wrote new certificates into ${folders.join(', ')}.`, installAdvice])
   }
   const { lastStep } = deployment
@@ -44,13 +47,20 @@ export async function renew(context: Context, flags: RenewFlags): Promise<void> 
   await checkClusterId(context, flags, deployment.description)
   if (step !== lastStep) await checkReady(context, flags, deployment, step)
   const listed = new Set((await readTlsStatus(context.client)).map((it) => it.id))
-  // A join may have changed the description during the checks.
-  const { description, tls, next } = readDeployment(flags)
-  // The host of a removed node must not get a certificate from the new CA.
-  const nodes = description.nodes.filter((it) => it.isJoining === true || listed.has(it.id))
-  for (const { id, host } of description.nodes.filter((it) => !nodes.includes(it)))
-    context.note(`Skipped ${host}, because node ${id} is not in the cluster.`)
-  const folders = writeFolders(flags, description, writeStep(flags, description, tls, next, step), nodes)
+  const { tls } = deployment
+  const folders = await withClusterLock(context, flags, () => {
+    // Another command may have changed the directory during the checks.
+    const current = readDeployment(flags)
+    if (current.lastStep !== lastStep || current.tls.ca.chain[0].fingerprint256 !== tls.ca.chain[0].fingerprint256)
+      throw new CommandError(`Another command has taken the step "${current.lastStep}" meanwhile. Nothing was changed.`)
+    const { description } = current
+    if (step !== lastStep) checkNoJoin(flags, description)
+    // The host of a removed node must not get a certificate from the new CA.
+    const nodes = description.nodes.filter((it) => it.isJoining === true || listed.has(it.id))
+    for (const { id, host } of description.nodes.filter((it) => !nodes.includes(it)))
+      context.note(`Skipped ${host}, because node ${id} is not in the cluster.`)
+    return writeFolders(flags, description, writeStep(flags, description, current.tls, current.next, step), nodes)
+  })
   if (step === 'finish' && lastStep === 'finish') {
     await waitForStep(context, flags, step, tls.ca)
     return context.print({ step, folders, isComplete: true }, () => ['All nodes trust only the current CA.'])
@@ -99,15 +109,19 @@ async function checkReady(
   { description, tls, next, lastStep }: Deployment,
   step: CaStep,
 ): Promise<void> {
-  // The cluster does not list a node that has not started, although its host may have an outdated folder.
-  const joining = description.nodes.find((it) => it.isJoining === true)
+  checkNoJoin(flags, description)
+  await waitForStep(context, flags, lastStep, next ?? tls.ca)
+  if (step === 'issue' && tls.publicCa === null)
+    await context.confirm(`Does every client have the new ${adminPath(flags, 'ca.pem')}?`, { optional: true })
+}
+
+/** The cluster does not list a node that has not started, although its host may have an outdated folder. */
+function checkNoJoin(flags: RenewFlags, { nodes }: ClusterDescription): void {
+  const joining = nodes.find((it) => it.isJoining === true)
   if (joining !== undefined)
     throw new CommandError(
       `Node ${joining.id} is still joining. Finish with "${deploymentLine(flags, 'node join', joining.host)}", or add --cancel.`,
     )
-  await waitForStep(context, flags, lastStep, next ?? tls.ca)
-  if (step === 'issue' && tls.publicCa === null)
-    await context.confirm(`Does every client have the new ${adminPath(flags, 'ca.pem')}?`, { optional: true })
 }
 
 async function waitForStep(context: Context, flags: RenewFlags, step: CaStep, ca: Authority): Promise<void> {

@@ -4,9 +4,9 @@ import { join } from 'node:path'
 import { adminUser } from '../../node/generated-security.ts'
 import { decodeText } from '../../node/text-encoding.ts'
 import { authorityText, certificatesText, readAuthority, readCertificates } from './authority.ts'
-import { addressesOf, adminFolderName, folderNameOf, jsonText, type NodeDescription, readDescription } from './description.ts'
+import { addressesOf, adminFolderName, folderNameOf, jsonText, type NodeDescription, readDescription, readManifest } from './description.ts'
 import { createDirectory, updateFolder } from './files.ts'
-import { type Cluster, type ClusterTls, hostFolder, propertiesText } from './host-folder.ts'
+import { type Cluster, type ClusterTls, configName, hostFolder, manifestName, propertiesText } from './host-folder.ts'
 import { archiveName } from './install-script.ts'
 
 export type { Cluster }
@@ -57,14 +57,22 @@ export function writeAdminLogin(directory: string, password: string): void {
   })
 }
 
-/** Creates a host's folder, or replaces the files in it. Returns its path. */
+/** Creates a host's folder, or replaces the files in it. A node keeps its configuration, which users edit. Returns the folder's path. */
 export function writeHostFolder(directory: string, cluster: Cluster, node: NodeDescription): string {
   const path = join(directory, folderNameOf(node.host))
   const archive = join(directory, adminFolderName, archiveName)
-  const folder = { ...(existsSync(archive) ? { [archiveName]: readFileSync(archive) } : {}), ...hostFolder(cluster, node) }
+  const keepsConfig = hasHostFolder(directory, node) && existsSync(join(path, configName))
+  const files = Object.entries(hostFolder(cluster, node)).filter(([name]) => name !== configName || !keepsConfig)
+  const folder = { ...(existsSync(archive) ? { [archiveName]: readFileSync(archive) } : {}), ...Object.fromEntries(files) }
   if (existsSync(path)) updateFolder(path, folder)
   else createDirectory(path, (temporary) => updateFolder(temporary, folder))
   return path
+}
+
+/** The manifest is written last, so a folder that has the node's manifest is complete. */
+export function hasHostFolder(directory: string, { host, directoryId }: NodeDescription): boolean {
+  const path = join(directory, folderNameOf(host), manifestName)
+  return existsSync(path) && readManifest(path).directoryId === directoryId
 }
 
 function clientTrustOf({ publicCa, trusted }: ClusterTls): string {
