@@ -3,7 +3,7 @@ import type { NodeId } from '../base/units.ts'
 import { apis } from '../protocol/apis.ts'
 import type { AdminClient } from '../network/client/admin-client.ts'
 import { AdminError, check, isBrokerUnavailable } from '../network/client/admin-error.ts'
-import { type BrokerState, type ClusterState, type HealthState, isReassigning, isUp } from './health/cluster-state.ts'
+import { type BrokerState, type ClusterState, type HealthState, isReassigning, isUp, isVoter } from './health/cluster-state.ts'
 import { evaluateStop, partitionList, type StopCheck } from './health/evaluate.ts'
 import { probeTimeoutMs, readClusterState } from './health/read-state.ts'
 import type { Move } from '../controller/state/balancer/planner.ts'
@@ -22,16 +22,11 @@ export interface NodeSummary extends Omit<BrokerState, 'report'> {
 
 /** The brokers, with their load and whether each may be stopped. Pure. */
 export function summarizeNodes(state: HealthState): NodeSummary[] {
-  const { quorum } = state
-  const roleOf = (id: NodeId): NodeSummary['controller'] => {
-    if (quorum.kind !== 'unavailable' && quorum.leader === id) return 'active'
-    return quorum.kind === 'kraft' && quorum.voters.some((it) => it.id === id) ? 'voter' : null
-  }
   return state.brokers.map(({ report: _report, ...broker }) => {
     const held = state.partitions.filter((it) => it.replicas.includes(broker.id))
     return {
       ...broker,
-      controller: roleOf(broker.id),
+      controller: controllerRoleOf(state, broker.id),
       leaders: held.filter((it) => it.leader === broker.id).length,
       replicas: held.length,
       outOfSync: held.filter((it) => !it.isr.includes(broker.id)).length,
@@ -39,6 +34,11 @@ export function summarizeNodes(state: HealthState): NodeSummary[] {
       stop: evaluateStop(state, broker.id),
     }
   })
+}
+
+export function controllerRoleOf(state: HealthState, id: NodeId): NodeSummary['controller'] {
+  if (state.quorum.kind !== 'unavailable' && state.quorum.leader === id) return 'active'
+  return isVoter(state, id) ? 'voter' : null
 }
 
 /** For each partition that the broker leads, a replica order that prefers the in-sync replica with the fewest leaderships. Pure. */

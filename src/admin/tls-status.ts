@@ -7,6 +7,7 @@ import { check, hasCode, isBrokerUnavailable } from '../network/client/admin-err
 import { apis } from '../protocol/apis.ts'
 import { describeCluster } from './cluster.ts'
 import { probeTimeoutMs, readQuorum } from './health/read-state.ts'
+import { reportsByController } from './relayed.ts'
 
 /** The response of one broker or controller. A combined node has two. */
 export interface TlsReport {
@@ -43,18 +44,8 @@ export async function readTlsStatus(client: AdminClient): Promise<NodeTls[]> {
     readQuorum(client),
     ...brokers.map(async (it) => (it.isFenced ? { own: silent(it.id, 'it is fenced'), controllers: [] } : askBroker(client, it.id))),
   ])
-  const voters = quorum.kind === 'kraft' ? quorum.voters.map((it) => it.id) : []
-  const relayed = grouped(
-    responses.flatMap((it) => it.controllers),
-    (it) => it.nodeId,
-  )
-  const controllers = [...new Set([...voters, ...relayed.keys()])].flatMap((id) => {
-    const reports = relayed.get(id) ?? []
-    const reached = reports.find((it) => it.failure === null)
-    // A retired controller stays registered.
-    if (reached === undefined && quorum.kind !== 'unavailable' && !voters.includes(id)) return []
-    return [reached ?? reports[0] ?? silent(id, null)]
-  })
+  const relayed = responses.flatMap((it) => it.controllers)
+  const controllers = reportsByController(quorum, relayed).map(([id, report]) => report ?? silent(id, null))
   return summarizeTls([...responses.map((it) => it.own), ...controllers], client.ports.clock.wall())
 }
 

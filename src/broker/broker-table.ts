@@ -1,4 +1,3 @@
-import { version } from '../base/version.ts'
 import { hasAuthorizer } from '../config/authorizer-configs.ts'
 import { finalizedFeatures, supportedFeatures } from '../metadata/supported-features.ts'
 import { hasSwitchWith } from '../metadata/site.ts'
@@ -35,6 +34,7 @@ import { shareFetchHandler } from './api/share/share-fetch.ts'
 import { shareStateHandlers } from './api/share/share-state-handlers.ts'
 import { alterReplicaLogDirsHandler } from './api/storage/alter-replica-log-dirs.ts'
 import { ErrorCode } from '../protocol/errors.ts'
+import { describeReleaseHandler } from './api/describe-release.ts'
 import { describeTlsHandler } from './api/describe-tls.ts'
 import { checkRemoteStorageHandler } from './api/storage/check-remote-storage.ts'
 import { describeLogDirsHandler } from './api/storage/describe-log-dirs.ts'
@@ -118,7 +118,7 @@ export function brokerTable(parts: BrokerParts, tiering: () => RemoteLogManager 
     listShareGroupTopics: () => ({ errorCode: ErrorCode.NONE, ...listShareGroupTopics(parts.groups) }),
     describeTls: describeTlsHandler(ports, view),
     listConnections: listConnectionsHandler(ports.clock, () => parts.listeners.connections()),
-    describeRelease: () => ({ errorCode: ErrorCode.NONE, release: version }),
+    describeRelease: describeReleaseHandler(ports, view),
     describeMirrors: (request, sender) => parts.mirrors.describe(request, sender),
     inspectMirrorSource: (request) => parts.mirrors.inspect(request),
     appendRestored: (request) => parts.mirrors.appendRestored(request),

@@ -2,6 +2,7 @@ import { asBuffers } from '../base/file-range.ts'
 import type { Log, TlsStores } from '../base/ports.ts'
 import { replyTo } from '../base/reply-to.ts'
 import type { Epoch, NodeId } from '../base/units.ts'
+import { version } from '../base/version.ts'
 import { hasAuthorizer } from '../config/authorizer-configs.ts'
 import type { ServerConfig } from '../config/server-config.ts'
 import { withHealthReport } from '../network/server/health-report.ts'
@@ -88,6 +89,7 @@ export function controllerHandlers(deps: ControllerHandlerDeps, node: Authorizin
       problems: deps.tlsStores?.problems() ?? [],
       stores: deps.tlsStores?.describe() ?? [],
     }),
+    describeRelease: () => ({ errorCode: ErrorCode.NONE, release: version, controllers: [] }),
     ...delegationTokenHandlers,
     listPartitionReassignments: listReassignmentsHandler(deps),
     brokerHeartbeat: heartbeatHandler(deps),

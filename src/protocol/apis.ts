@@ -478,7 +478,7 @@ export const apis = {
   listShareGroupTopics: api(listShareGroupTopicsRequest, listShareGroupTopicsResponse, 'broker', betweenNodes),
   describeTls: api(describeTlsRequest, describeTlsResponse, 'both', betweenNodes),
   listConnections: api(listConnectionsRequest, listConnectionsResponse, 'broker', { cluster: onCluster('DESCRIBE') }),
-  describeRelease: api(describeReleaseRequest, describeReleaseResponse, 'broker', { cluster: onCluster('DESCRIBE') }),
+  describeRelease: api(describeReleaseRequest, describeReleaseResponse, 'both', { cluster: onCluster('DESCRIBE') }),
   reserveSchemaId: api(reserveSchemaIdRequest, reserveSchemaIdResponse, 'controller', betweenNodes),
 } as const
 

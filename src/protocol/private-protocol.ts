@@ -444,5 +444,5 @@ export const privateApis: Readonly<Record<string, Description>> = {
     meaning: 'Returns the certificates and trusted CAs of a node. A broker can also ask the controllers.',
   },
   ListConnections: { sender: 'tool', meaning: "Lists a broker's connections by user, client and address." },
-  DescribeRelease: { sender: 'tool', meaning: "Returns a broker's release." },
+  DescribeRelease: { sender: 'tool or node', meaning: "Returns a node's release. A broker can also ask the dedicated controllers." },
 }

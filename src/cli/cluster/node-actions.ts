@@ -1,13 +1,13 @@
 import { hasCode } from '../../network/client/admin-error.ts'
 import { drainBroker, readDrainState } from '../../admin/drain.ts'
 import { isInMaintenance, isUp, isVoter } from '../../admin/health/cluster-state.ts'
-import { evaluateStop, partitionList } from '../../admin/health/evaluate.ts'
+import { evaluateStop, partitionList, type StopCheck } from '../../admin/health/evaluate.ts'
 import { readClusterState, readHealthState, readQuorum } from '../../admin/health/read-state.ts'
 import { endMaintenance, startMaintenance } from '../../admin/maintenance.ts'
 import { checkRemovable, findSyncProblem, restoreLeaders, summarizeNodes, unregisterBroker } from '../../admin/nodes.ts'
 import { assuming, ongoingMoves, planFor } from '../../admin/rebalance/rebalance.ts'
 import { maybeReleaseThrottles } from '../../admin/rebalance/throttles.ts'
-import { readRelease, unknownRelease } from '../../admin/releases.ts'
+import { type NodeRelease, readDedicatedControllers, readRelease, unknownRelease } from '../../admin/releases.ts'
 import type { NodeId } from '../../base/units.ts'
 import { exitCodes } from '../../node/exit-codes.ts'
 import { CommandError, type Context, usageError } from './context.ts'
@@ -21,17 +21,22 @@ export interface DrainFlags extends WaitFlags, MoveFlags {
   readonly disableRackAware?: boolean
 }
 
-export async function list(context: Context): Promise<void> {
+export interface ListFlags {
+  readonly all?: boolean
+}
+
+export async function list(context: Context, { all = false }: ListFlags): Promise<void> {
   const { client } = context
-  const summaries = summarizeNodes(await readHealthState(client, { sizes: true }))
-  const nodes = await Promise.all(
-    summaries.map(async (it) => ({ ...it, ...(isUp(it) ? await readRelease(client, it.id) : unknownRelease) })),
+  const state = await readHealthState(client, { sizes: true })
+  const brokers = await Promise.all(
+    summarizeNodes(state).map(async (it) => ({ ...it, isBroker: true, ...(isUp(it) ? await readRelease(client, it.id) : unknownRelease) })),
   )
+  // Scripts take each element of the JSON as a broker. Controllers are asked last, so that a silent one hides no broker's release.
+  const controllers = all || context.flags.output !== 'json' ? await readDedicatedControllers(client, state) : []
   const header = ['ID', 'ADDRESS', 'RACK', 'STATE', 'CONTROLLER', 'LEADERS', 'REPLICAS', 'OUT-OF-SYNC', 'SIZE', 'SAFE-TO-STOP', 'RELEASE']
-  context.print(nodes, () =>
-    table(
-      header,
-      nodes.map((it) => [
+  context.print([...brokers, ...controllers.map((it) => ({ ...it, isBroker: false }))], () =>
+    table(header, [
+      ...brokers.map((it) => [
         it.id,
         it.address,
         it.rack,
@@ -41,11 +46,32 @@ export async function list(context: Context): Promise<void> {
         it.replicas,
         it.outOfSync,
         formatBytes(it.bytes),
-        it.stop.safe ? 'yes' : `no (${[...new Set(it.stop.reasons.map((reason) => reason.kind))].join(', ')})`,
-        it.release ?? (it.metadataVersionMax && `unknown (metadata ${it.metadataVersionMax})`),
+        stopText(it.stop),
+        releaseText(it),
       ]),
-    ),
+      ...controllers.map((it) => [
+        it.id,
+        it.address,
+        null,
+        `${it.state},controller-only`,
+        it.controller,
+        null,
+        null,
+        null,
+        null,
+        stopText(it.stop),
+        releaseText(it) ?? 'unknown',
+      ]),
+    ]),
   )
+}
+
+function stopText({ safe, reasons }: StopCheck): string {
+  return safe ? 'yes' : `no (${[...new Set(reasons.map((it) => it.kind))].join(', ')})`
+}
+
+function releaseText({ release, metadataVersionMax }: NodeRelease): string | null {
+  return release ?? (metadataVersionMax && `unknown (metadata ${metadataVersionMax})`)
 }
 
 export async function drain(context: Context, id: NodeId, flags: DrainFlags): Promise<number | void> {

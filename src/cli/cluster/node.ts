@@ -3,7 +3,7 @@ import type { NodeId } from '../../base/units.ts'
 import { parseDuration, parseNodeId } from '../option-parsers.ts'
 import { clusterCommand, deploymentCommand, dryRunOption, partitionsCommand, type Run, yesOption } from './command.ts'
 import { waitOption } from './health.ts'
-import type { DrainFlags } from './node-actions.ts'
+import type { DrainFlags, ListFlags } from './node-actions.ts'
 import type { MoveFlags } from './node-directories.ts'
 import type { JoinFlags } from './node-join.ts'
 import { moveOptions, rackOption } from './rebalance.ts'
@@ -15,9 +15,9 @@ const directories = () => import('./node-directories.ts')
 export function addNodeCommands(program: Command, run: Run): void {
   const node = program.command('node').description('add, list, drain and remove nodes')
 
-  clusterCommand(node, 'list', 'show each broker, its load and release, and whether it is safe to stop').action(
-    (_flags: unknown, command: Command) => run(command, async (context) => (await actions()).list(context)),
-  )
+  clusterCommand(node, 'list', 'show each node, its load and release, and whether it is safe to stop')
+    .option('--all', 'list dedicated controllers in JSON too, where otherwise each element is a broker')
+    .action((flags: ListFlags, command: Command) => run(command, async (context) => (await actions()).list(context, flags)))
 
   deploymentCommand(node, 'join', 'add a node to a cluster from "odradek init", or replace a dead one; repeat it to resume')
     .argument('<host>', 'name or address of the new host')

@@ -23,6 +23,7 @@ const nodeApis = [
   'describeConfigs',
   'describeAcls',
   'describeTls',
+  'describeRelease',
   'describeUserScramCredentials',
   'createDelegationToken',
   'renewDelegationToken',
