@@ -35,6 +35,7 @@ import { shareStateHandlers } from './api/share/share-state-handlers.ts'
 import { alterReplicaLogDirsHandler } from './api/storage/alter-replica-log-dirs.ts'
 import { ErrorCode } from '../protocol/errors.ts'
 import { describeReleaseHandler } from './api/describe-release.ts'
+import { describeAuditTrailHandler } from './api/describe-audit-trail.ts'
 import { describeTlsHandler } from './api/describe-tls.ts'
 import { checkRemoteStorageHandler } from './api/storage/check-remote-storage.ts'
 import { describeLogDirsHandler } from './api/storage/describe-log-dirs.ts'
@@ -116,6 +117,7 @@ export function brokerTable(parts: BrokerParts, tiering: () => RemoteLogManager 
       lost: parts.lostShareOffsets,
     }),
     listShareGroupTopics: () => ({ errorCode: ErrorCode.NONE, ...listShareGroupTopics(parts.groups) }),
+    describeAuditTrail: describeAuditTrailHandler(ports, view, parts.context.audit),
     describeTls: describeTlsHandler(ports, view),
     listConnections: listConnectionsHandler(ports.clock, () => parts.listeners.connections()),
     describeRelease: describeReleaseHandler(ports, view),

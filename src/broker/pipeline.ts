@@ -51,7 +51,7 @@ export const stages: readonly Stage[] = [
     apis: 'those in `api-changes.ts`',
     work: 'Logs each change with its principal, address and result, unless the controller does.',
     wrap: (next, { context: { ports, view, audit } }) =>
-      auditedHandlers(next, { kind: 'broker', ports, authorizer: view.acls?.authorizer ?? null, image: () => view.image }, audit),
+      auditedHandlers(next, { ports, authorizer: view.acls?.authorizer ?? null, image: () => view.image }, audit),
   },
   {
     name: 'Authorization',

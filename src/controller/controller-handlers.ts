@@ -69,6 +69,7 @@ type ElectionApi = 'vote' | 'beginQuorumEpoch' | 'endQuorumEpoch'
 /** The handlers of a controller listener. */
 export function controllerHandlers(deps: ControllerHandlerDeps, node: AuthorizingNode): HandlerTable {
   const stateMachineHandlers = apiNames.filter(isControllerApi).map((api) => [api, stateMachineHandler(deps, api)])
+  const trail = new AuditTrail(node.ports, deps.config.nodeId)
   const handlers: HandlersOf<Exclude<ApiServedBy<'controller'>, ElectionApi>> = {
     ...(deps.quorum.usesVoting ? raftHandlers(deps.quorum) : metadataLogHandlers(deps.quorum)),
     fetch: metadataFetchHandler(deps),
@@ -84,6 +85,7 @@ export function controllerHandlers(deps: ControllerHandlerDeps, node: Authorizin
     ),
     describeAcls: describeAclsHandler(deps.image, hasAuthorizer(deps.config)),
     describeUserScramCredentials: describeUserScramCredentialsHandler(deps.image),
+    describeAuditTrail: () => ({ errorCode: ErrorCode.NONE, entries: trail.entries(), controllers: [] }),
     describeTls: () => ({
       errorCode: ErrorCode.NONE,
       problems: deps.tlsStores?.problems() ?? [],
@@ -100,7 +102,7 @@ export function controllerHandlers(deps: ControllerHandlerDeps, node: Authorizin
       () => features(deps),
     ),
   }
-  const table = handlerTable(auditedHandlers(authorizedHandlers(handlers, node), node, new AuditTrail(node.ports, deps.config.nodeId)))
+  const table = handlerTable(auditedHandlers(authorizedHandlers(handlers, node), node, trail))
   return table
 }
 

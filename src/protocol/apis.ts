@@ -95,6 +95,7 @@ import {
   updateBucketOwnershipRequest,
   updateBucketOwnershipResponse,
 } from './messages/bucket-ownership.ts'
+import { describeAuditTrailRequest, describeAuditTrailResponse } from './messages/describe-audit-trail.ts'
 import { describeTlsRequest, describeTlsResponse } from './messages/describe-tls.ts'
 import { describeReleaseRequest, describeReleaseResponse } from './messages/describe-release.ts'
 import { listConnectionsRequest, listConnectionsResponse } from './messages/list-connections.ts'
@@ -479,6 +480,10 @@ export const apis = {
   describeTls: api(describeTlsRequest, describeTlsResponse, 'both', betweenNodes),
   listConnections: api(listConnectionsRequest, listConnectionsResponse, 'broker', { cluster: onCluster('DESCRIBE') }),
   describeRelease: api(describeReleaseRequest, describeReleaseResponse, 'both', { cluster: onCluster('DESCRIBE') }),
+  describeAuditTrail: api(describeAuditTrailRequest, describeAuditTrailResponse, 'both', {
+    broker: conditional('ALTER', 'Cluster', 'On a broker.'),
+    controller: conditional('CLUSTER_ACTION', 'Cluster', 'On a controller.'),
+  }),
   reserveSchemaId: api(reserveSchemaIdRequest, reserveSchemaIdResponse, 'controller', betweenNodes),
 } as const
 

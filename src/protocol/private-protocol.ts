@@ -121,17 +121,6 @@ export const privateFields = {
     sender: 'broker',
     meaning: 'The directory rejects appends for lack of space.',
   },
-  AuditEntries: {
-    tag: 23_720,
-    messages: [
-      'DescribeLogDirsRequest',
-      'DescribeLogDirsResponse',
-      'ListPartitionReassignmentsRequest',
-      'ListPartitionReassignmentsResponse',
-    ],
-    sender: 'tool',
-    meaning: "The latest entries of a broker's or the active controller's audit trail. It needs ALTER on the cluster.",
-  },
   BrowserAddress: {
     tag: 23_721,
     messages: ['RequestHeader'],
@@ -445,4 +434,8 @@ export const privateApis: Readonly<Record<string, Description>> = {
   },
   ListConnections: { sender: 'tool', meaning: "Lists a broker's connections by user, client and address." },
   DescribeRelease: { sender: 'tool or node', meaning: "Returns a node's release. A broker can also ask the dedicated controllers." },
+  DescribeAuditTrail: {
+    sender: 'tool or node',
+    meaning: "Returns the latest entries of a node's audit trail. A broker can also ask the controllers.",
+  },
 }

@@ -451,6 +451,7 @@ export type KafkaApiName =
   | 'DescribeTls'
   | 'ListConnections'
   | 'DescribeRelease'
+  | 'DescribeAuditTrail'
 
 /** The errors of Kafka's protocol. */
 export type KafkaErrorName =

@@ -29,6 +29,7 @@ const pinnedKeys = {
   ListShareGroupTopics: 20_089,
   ListConnections: 20_190,
   DescribeRelease: 20_191,
+  DescribeAuditTrail: 20_192,
 }
 const pinnedTags = {
   CommittedOffset: 20_292,
@@ -49,7 +50,6 @@ const pinnedTags = {
   StorageReport: 20_431,
   RepairStatus: 20_432,
   FullDirectory: 20_440,
-  AuditEntries: 23_720,
   BrowserAddress: 23_721,
   HealthRequest: 20_450,
   HealthReport: 20_451,

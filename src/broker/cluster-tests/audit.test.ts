@@ -190,7 +190,7 @@ describe('the audit trail of a cluster', () => {
       `AlterReplicaLogDirs: CLUSTER_AUTHORIZATION_FAILED: deleted topic with id ${NO_UUID}: purge`,
     ])
     assert.deepEqual(await linesOf(apis.unregisterBroker, { brokerId: 5 }), ['UnregisterBroker: CLUSTER_AUTHORIZATION_FAILED: broker 5'])
-    assert.deepEqual((await world.run(readAuditTrail(world.admin(), [1]))).entries, [])
+    assert.deepEqual(await world.run(readAuditTrail(world.admin(), [1])), { entries: [], missing: ['the controllers', 'broker 1'] })
 
     await world.clock.advance(60_000)
     const groupsNames = Array.from({ length: refusalsPerIntervalMax + 50 }, (_, i) => `secret-${i}`)
@@ -201,6 +201,27 @@ describe('the audit trail of a cluster', () => {
     await world.clock.advance(60_000)
     assert.equal((await linesOf(apis.offsetCommit, commitOf('g'), 9))[0], '50 denied changes were not logged.')
   })
+})
+
+test("the list has a former active controller's entries, and names a controller that is down", async () => {
+  const world = new ClusterWorld(3, 1)
+  await world.startAll()
+  await createTopic(world, 'before', 1)
+  const former = world.activeController() ?? assert.fail()
+  const other = world.brokerIds.find((it) => it !== former) ?? assert.fail()
+  world.freeze(former)
+  await world.until(() => ![null, former].includes(world.activeController()), 30_000)
+  world.thaw(former)
+  await world.clock.advance(10_000)
+  const { entries, missing } = await world.run(readAuditTrail(world.admin(), [other]))
+  assert.deepEqual(
+    [entries.filter((it) => it.result === 'OK').map((it) => [it.object, it.nodeId]), missing],
+    [[['topic before', former]], []],
+  )
+  world.kill(former)
+  await world.clock.advance(10_000)
+  const expected = world.ensemble === null ? [`controller ${former}`] : []
+  assert.deepEqual((await world.run(readAuditTrail(world.admin(), [other]))).missing, expected)
 })
 
 test('the schema registry logs changes and refusals, but no lookups or repeated registrations', async () => {

@@ -22,6 +22,7 @@ const nodeApis = [
   'describeCluster',
   'describeConfigs',
   'describeAcls',
+  'describeAuditTrail',
   'describeTls',
   'describeRelease',
   'describeUserScramCredentials',

@@ -1,4 +1,4 @@
-// The latest entries of the audit trail, from all brokers and the active controller.
+// The latest entries of the audit trail, from all brokers and controllers.
 import * as v from 'valibot'
 import { CLUSTER_NAME } from '../../../network/security/acls/acl.ts'
 import { readAuditTrail } from '../../audit-trail.ts'
@@ -31,11 +31,12 @@ export const auditRoute = route({
   summary: 'List the latest changes and who made them, newest first',
   query: v.object({ limit: v.optional(integerParam(1, 1_000), '100') }),
   response: auditTrail,
-  async handle({ broker, caller, admin }, { query }) {
+  async handle({ node, broker, caller, admin }, { query }) {
     if (!caller.may('ALTER', 'Cluster', CLUSTER_NAME))
       throw new ApiError(403, 'CLUSTER_AUTHORIZATION_FAILED', 'The list of changes requires the Alter permission on the cluster.')
-    const brokers = [...broker.metadata.image.brokers.all()].filter((it) => !it.fenced).map((it) => it.id)
-    const { entries, missing } = await readAuditTrail(admin, brokers)
+    const { nodeId } = node.config
+    const others = [...broker.metadata.image.brokers.all()].filter((it) => !it.fenced && it.id !== nodeId).map((it) => it.id)
+    const { entries, missing } = await readAuditTrail(admin, [nodeId, ...others])
     return { entries: entries.slice(0, query.limit), missing }
   },
 })

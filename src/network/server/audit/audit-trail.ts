@@ -2,7 +2,7 @@ import { truncated } from '../../../base/log-text.ts'
 import type { Ports } from '../../../base/ports.ts'
 import type { NodeId } from '../../../base/units.ts'
 import { printable } from '../../../config/look-alikes.ts'
-import type { AuditEntry } from '../../../protocol/audit-fields.ts'
+import type { AuditEntry } from '../../../protocol/messages/describe-audit-trail.ts'
 import type { RequestContext } from '../handlers.ts'
 import { RefusalLimiter } from './refusal-limiter.ts'
 

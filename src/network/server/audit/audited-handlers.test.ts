@@ -10,7 +10,7 @@ import { auditedHandlers } from './audited-handlers.ts'
 function stageOf(handlers: Handlers) {
   const ports = { clock: { mono: () => 0, wall: () => 0 }, log: { write: () => {} } } as unknown as Ports
   const trail = new AuditTrail(ports, 1)
-  return { trail, audited: auditedHandlers(handlers, { kind: 'broker', ports, authorizer: null, image: () => assert.fail() }, trail) }
+  return { trail, audited: auditedHandlers(handlers, { ports, authorizer: null, image: () => assert.fail() }, trail) }
 }
 
 test("the stage returns the handler's own promise, and logs a request that ends in any way", async () => {

@@ -2,13 +2,12 @@
 import { messageOf } from '../../../base/log-text.ts'
 import type { Ports } from '../../../base/ports.ts'
 import type { ClusterImage } from '../../../metadata/image.ts'
-import { type ApiName, apis, type ListenerKind } from '../../../protocol/apis.ts'
-import { auditEntriesField } from '../../../protocol/audit-fields.ts'
+import { type ApiName, apis } from '../../../protocol/apis.ts'
 import { ErrorCode, errorName } from '../../../protocol/errors.ts'
 import { entriesOf, type Struct } from '../../../protocol/response-layout.ts'
 import { CLUSTER_NAME } from '../../security/acls/acl.ts'
 import type { Authorizer } from '../../security/acls/authorizer.ts'
-import { type Handlers, mapResponse, noResponse, type RequestContext, type ResponseDraftOf, wrapEach } from '../handlers.ts'
+import { type Handlers, noResponse, type RequestContext, type ResponseDraftOf, wrapEach } from '../handlers.ts'
 import { apiChanges, type Item, type ItemsOf } from './api-changes.ts'
 import { actorOf, type AuditTrail, type Change, success } from './audit-trail.ts'
 import { JoinedResets } from './joined-resets.ts'
@@ -16,7 +15,6 @@ import { routineChecks } from './routine-requests.ts'
 import type { AuditedApi } from './unaudited-apis.ts'
 
 export interface AuditingNode {
-  readonly kind: ListenerKind
   readonly ports: Pick<Ports, 'clock' | 'log'>
   /** Null without `authorizer.class.name`. */
   readonly authorizer: Authorizer | null
@@ -29,8 +27,6 @@ type AnyItemsOf = (request: Struct, response: Struct, topicName: Parameters<Item
 
 /** The request was dropped or failed in the handler, or the response does not mention the object. */
 const noResult = 'NO_RESPONSE'
-/** The request with which the console reads each kind of node's entries. */
-const readingApi: Readonly<Record<ListenerKind, ApiName>> = { broker: 'describeLogDirs', controller: 'listPartitionReassignments' }
 
 /**
  * Logs each change when its result is known, whether or not the client is still connected. It must precede authorization, to see denials.
@@ -77,17 +73,9 @@ export function auditedHandlers(handlers: Handlers, node: AuditingNode, trail: A
         (outcome) => outcome !== noResponse && resets.onDescribed(outcome as ResponseDraftOf<'describeGroups'>, context.connection),
       )
 
-  const withEntries =
-    (next: AnyHandler): AnyHandler =>
-    (request, context) =>
-      auditEntriesField.read(request) === null || !may(context, 'ALTER')
-        ? next(request, context)
-        : mapResponse<Struct>(next(request, context), (it) => ({ ...it, ...auditEntriesField.write({ entries: trail.entries() }, it) }))
-
   return wrapEach(handlers, (api, next) => {
     if (isAudited(api)) return audited(api, next)
-    if (api === 'describeGroups') return watchingForResets(next)
-    return api === readingApi[node.kind] ? withEntries(next) : next
+    return api === 'describeGroups' ? watchingForResets(next) : next
   })
 }
 

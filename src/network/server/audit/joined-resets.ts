@@ -29,7 +29,7 @@ export class JoinedResets {
     this.clock = clock
   }
 
-  onDescribed({ groups = [] }: ResponseDraftOf<'describeGroups'>, connection: ConnectionContext): void {
+  onDescribed({ groups }: ResponseDraftOf<'describeGroups'>, connection: ConnectionContext): void {
     // Monitoring tools describe many groups in one request.
     const group = groups.length === 1 ? groups[0] : undefined
     if (group?.groupId === undefined || group.groupId.length > nameCharsMax || (group.members?.length ?? 0) > 0) return

@@ -34,6 +34,7 @@ export const unauditedApis = {
     'describeSharePartitions',
     'listConnections',
     'describeRelease',
+    'describeAuditTrail',
   ],
   applications: [
     'saslHandshake',

@@ -115,6 +115,8 @@ const incrementalAlterConfigs: Guard<'incrementalAlterConfigs'> = (request, call
 
 /** The conditional rules of the admin APIs (ControllerApis, ConfigHelper). */
 export const adminGuards: Guards = {
+  describeAuditTrail: (request, call) =>
+    call.access.authorize(apis.describeAuditTrail.rules[call.node.kind]) ? call.next(request) : call.deny(request, denialOf.Cluster),
   createTopics,
   createPartitions,
   deleteTopics,
