@@ -7,6 +7,7 @@ import { MetricWriter } from '../../base/metrics/writer.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { buildBatch } from '../../protocol/records/batch-builder.ts'
+import { checkedHeadersMax } from '../../protocol/records/record-cursor.ts'
 import { allow, deny } from '../../network/security/acls/fixture.test.ts'
 import { ask, batchOf, produceRaw, requestMs, textsOf } from '../../sim/cluster-requests.ts'
 import { ClusterWorld, type ClusterWorldOptions, type LogLine } from '../../sim/cluster-world.ts'
@@ -246,6 +247,18 @@ describe('the dead-letter writer', () => {
       ['2', '3'],
     )
     assert.ok(it.lines.some((line) => line.event === 'dead-letters-without-copy'))
+  })
+
+  test('copies any number of headers', async () => {
+    await it.create('dlq.headers', [2], enabled)
+    await it.enable('headers', { 'odradek.share.dead.letter.headers.enable': 'true' })
+    const headers = Array.from({ length: checkedHeadersMax + 1 }, (_, index) => ({ key: String(index), value: null }))
+    await it.written(it.write('headers', await it.produce(buildBatch({ timestamp: 1 }, [{ value: null, headers }]))))
+    const names = world.recordsOf(2, 'dlq.headers', 0)[0]?.headers.map(({ key }) => key) ?? []
+    assert.deepEqual(
+      [names.length, names[0], names.at(-7), names.at(-6)],
+      [headers.length + 6, '0', headers.at(-1)?.key, '__dlq.errors.topic'],
+    )
   })
 
   test("follows the topic's leader, and holds records while its ISR is too small", async () => {

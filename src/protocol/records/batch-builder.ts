@@ -34,6 +34,14 @@ export interface NewRecord {
   /** Defaults to the batch's timestamp. */
   readonly timestamp?: Timestamp
   readonly headers?: readonly { readonly key: string | Buffer; readonly value: Buffer | null }[]
+  /** Further headers, which precede `headers`. Copying them takes no time for each header. */
+  readonly encodedHeaders?: EncodedHeaders
+}
+
+/** Headers as a record stores them, without their count. */
+export interface EncodedHeaders {
+  readonly count: number
+  readonly bytes: Buffer
 }
 
 export interface BatchOptions {
@@ -88,7 +96,8 @@ export class BatchBuilder {
   static recordBytesBound(record: NewRecord): number {
     const headers = record.headers ?? []
     const ofHeaders = headers.reduce((sum, { key, value }) => sum + 2 * varintBytesMax + Buffer.byteLength(key) + (value?.length ?? 0), 0)
-    return 6 * varintBytesMax + 1 + (record.key?.length ?? 0) + (record.value?.length ?? 0) + ofHeaders
+    const ofEncoded = record.encodedHeaders?.bytes.length ?? 0
+    return 6 * varintBytesMax + 1 + (record.key?.length ?? 0) + (record.value?.length ?? 0) + ofHeaders + ofEncoded
   }
 
   append(record: NewRecord): void {
@@ -96,7 +105,7 @@ export class BatchBuilder {
     if (this.count === 0) this.baseTimestamp = timestamp
     this.maxTimestamp = Math.max(this.maxTimestamp, timestamp)
     const timestampDelta = timestamp - this.baseTimestamp
-    if (timestampDelta === 0 && record.headers === undefined) {
+    if (timestampDelta === 0 && record.headers === undefined && record.encodedHeaders === undefined) {
       // The length is known in advance, which saves a buffer for each record of a large metadata batch.
       this.writer.varint(recordBodyBytes(this.count, record.key ?? null, record.value))
       writeBody(this.writer, record, 0, this.count)
@@ -161,7 +170,7 @@ function writeBody(writer: Writer, record: NewRecord, timestampDelta: number, of
   writer.varint(offsetDelta)
   writeNullable(writer, record.key ?? null)
   writeNullable(writer, record.value)
-  writeHeaders(writer, record.headers ?? [])
+  writeHeaders(writer, record)
 }
 
 function writeNullable(writer: Writer, bytes: Buffer | null): void {
@@ -169,8 +178,9 @@ function writeNullable(writer: Writer, bytes: Buffer | null): void {
   if (bytes !== null) writer.raw(bytes)
 }
 
-function writeHeaders(writer: Writer, headers: readonly { readonly key: string | Buffer; readonly value: Buffer | null }[]): void {
-  writer.varint(headers.length)
+function writeHeaders(writer: Writer, { headers = [], encodedHeaders }: NewRecord): void {
+  writer.varint((encodedHeaders?.count ?? 0) + headers.length)
+  if (encodedHeaders !== undefined) writer.raw(encodedHeaders.bytes)
   for (const { key, value } of headers) {
     const name = Buffer.from(key)
     writer.varint(name.length)

@@ -30,7 +30,7 @@ const causeMessages: Readonly<Record<DeadLetterCause, string>> = {
 export function deadLetterRecord(
   letter: DeadLetter,
   offset: Offset,
-  source: Pick<NewRecord, 'key' | 'value' | 'headers'> | undefined,
+  source: Pick<NewRecord, 'key' | 'value' | 'encodedHeaders'> | undefined,
 ): NewRecord {
   const context = {
     topic: letter.topic,
@@ -44,5 +44,5 @@ export function deadLetterRecord(
     key: deadLetterHeaderPrefix + name,
     value: Buffer.from(String(value)),
   }))
-  return { key: source?.key ?? null, value: source?.value ?? null, headers: [...(source?.headers ?? []), ...headers] }
+  return { key: null, value: null, ...source, headers }
 }

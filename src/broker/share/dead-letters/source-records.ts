@@ -5,20 +5,16 @@ import type { ReadOutcome } from '../../../log/outcomes.ts'
 import { readSliceBytes, runInSlices } from '../../../log/run-in-slices.ts'
 import { WorkBudget } from '../../../protocol/compression/work-budget.ts'
 import { MalformedError } from '../../../protocol/reader.ts'
+import type { EncodedHeaders } from '../../../protocol/records/batch-builder.ts'
 import { batchCrcIsValid, readBatchHeader } from '../../../protocol/records/batch-header.ts'
-import { checkedHeadersMax, RecordCursor } from '../../../protocol/records/record-cursor.ts'
-import { headersAt, type RecordHeader, recordBytesInSlices } from '../../../protocol/records/records.ts'
+import { RecordCursor } from '../../../protocol/records/record-cursor.ts'
+import { recordBytesInSlices } from '../../../protocol/records/records.ts'
 
 export interface SourceRecord {
   readonly key: Buffer | null
   readonly value: Buffer | null
-  readonly headers?: readonly RecordHeader[]
-}
-
-interface IndexedRecord extends SourceRecord {
-  /** The encoded headers, which are decoded only for a dead letter. */
-  readonly headerBytes: Buffer | null
-  readonly headerCount: number
+  /** A record can have millions of headers, and decoding them would stall the broker. */
+  readonly encodedHeaders?: EncodedHeaders
 }
 
 /** A batch may hold millions of records, so only this many offsets are indexed at a time. */
@@ -29,7 +25,7 @@ export class SourceRecords {
   private readonly clock: Clock
   private readonly readBatch: (offset: Offset) => Promise<ReadOutcome>
   private readonly copiesHeaders: boolean
-  private readonly window = new Map<Offset, IndexedRecord>()
+  private readonly window = new Map<Offset, SourceRecord>()
   private windowStart: Offset = 0
   private windowEnd: Offset = 0
 
@@ -47,8 +43,8 @@ export class SourceRecords {
     if (offset < this.windowStart || offset >= this.windowEnd) await this.load(offset)
     const found = this.window.get(offset)
     if (found === undefined) return undefined
-    const { key, value, headerBytes, headerCount } = found
-    const headers = headerBytes && { headers: headersAt(Buffer.from(headerBytes), 0, headerCount) }
+    const { key, value, encodedHeaders } = found
+    const headers = encodedHeaders && { encodedHeaders: { ...encodedHeaders, bytes: Buffer.from(encodedHeaders.bytes) } }
     return { key: key && Buffer.from(key), value: value && Buffer.from(value), ...headers }
   }
 
@@ -72,15 +68,12 @@ export class SourceRecords {
       const own = header.baseOffset + cursor.offsetDelta
       if (own >= end) break
       if (own >= offset) {
-        const { headerCount } = cursor
-        // Decoding more headers would stall the broker.
-        const hasHeaders = this.copiesHeaders && headerCount > 0 && headerCount <= checkedHeadersMax
-        const headerBytes = hasHeaders ? plain.subarray(cursor.headersAt, cursor.position) : null
+        const { headerCount: count } = cursor
+        const hasHeaders = this.copiesHeaders && count > 0
         this.window.set(own, {
           key: part(cursor.keyAt, cursor.keyLength),
           value: part(cursor.valueAt, cursor.valueLength),
-          headerBytes,
-          headerCount,
+          ...(hasHeaders && { encodedHeaders: { count, bytes: plain.subarray(cursor.headersAt, cursor.position) } }),
         })
       }
       if (slices.isOver) await slices.next()
