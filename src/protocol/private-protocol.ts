@@ -406,6 +406,12 @@ export const privateFields = {
     sender: 'broker',
     meaning: 'The broker has retry back-off, and knows UnstartedRecords. It also reports whether the group starts at the earliest offset.',
   },
+  ReadEpoch: {
+    tag: 22_552,
+    messages: ['DeleteRecordsRequest'],
+    sender: 'tool',
+    meaning: 'The leader epoch of the last batch that the sender read. The leader refuses if a truncation has replaced the records.',
+  },
 } as const satisfies Record<string, FieldDescription>
 
 /** In key order. Their keys, schemas and access rules are in apis.ts. */

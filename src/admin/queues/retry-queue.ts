@@ -143,10 +143,13 @@ class RetryRun {
     // After a truncation during this run, other dead letters may have the offsets that were read.
     deletableEnd = Math.min(deletableEnd, await verifiedOffset(this.writer, end))
     if (deletableEnd < range.endOffset) await keepOffset(this.writer, queue.name, end)
-    await deleteRecords(client, [{ ...range, offset: deletableEnd }]).catch(async (error: unknown) => {
-      await keepOffset(this.writer, queue.name, end)
-      throw error
-    })
+    // The leader repeats the check as it deletes. Kafka and earlier releases do not.
+    await deleteRecords(client, [{ ...range, offset: deletableEnd, readEpoch: epochs.before(range.endOffset) }]).catch(
+      async (error: unknown) => {
+        await keepOffset(this.writer, queue.name, end)
+        throw error instanceof AdminError && error.code === 'OFFSET_OUT_OF_RANGE' ? truncatedError(range) : error
+      },
+    )
   }
 
   /** Rejects if a truncation has replaced dead letters that this run skips as retried. */

@@ -1,11 +1,17 @@
 import { grouped } from '../../base/grouped.ts'
-import { partitionName } from '../../base/units.ts'
+import { type Epoch, NO_EPOCH, partitionName } from '../../base/units.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError, brokerError } from '../../network/client/admin-error.ts'
 import { type Position, type ResolvedPosition, resolvePosition, selectPartitions } from '../../network/client/records/positions.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
+import { readEpochField } from '../../protocol/read-epoch-field.ts'
 import type { TopicSelection } from '../groups/reset-offsets.ts'
+
+export interface Deletion extends ResolvedPosition {
+  /** The leader epoch of the last batch that the caller read. Odradek refuses the deletion if a truncation has replaced the records. */
+  readonly readEpoch?: Epoch
+}
 
 /** Returns the new log start offset of each partition as `offset`, and changes nothing. */
 export async function planDeletion(
@@ -25,12 +31,16 @@ export async function planDeletion(
 }
 
 /** Deletes the records below the plan's offsets, so records that arrived after the plan stay. It is safe to repeat. */
-export async function deleteRecords(client: AdminClient, plan: readonly ResolvedPosition[]): Promise<void> {
+export async function deleteRecords(client: AdminClient, plan: readonly Deletion[]): Promise<void> {
   const changes = plan.filter((it) => it.offset > it.logStartOffset)
   const results = await client.toLeaders(changes, async (leader, own, attempt) => {
     const topics = [...grouped(own, (it) => it.topic)].map(([name, all]) => ({
       name,
-      partitions: all.map((it) => ({ partitionIndex: it.partition, offset: it.offset })),
+      partitions: all.map(({ partition, offset, readEpoch = NO_EPOCH }) => ({
+        partitionIndex: partition,
+        offset,
+        ...(readEpoch !== NO_EPOCH && readEpochField.write({ epoch: readEpoch })),
+      })),
     }))
     const response = await client.toBroker(leader, apis.deleteRecords, { topics, timeoutMs: client.brokerTimeoutMs }, attempt)
     return response.topics.flatMap(({ name, partitions }) =>

@@ -103,8 +103,8 @@ test('a cancelled retry continues where it stopped, also after its offsets have 
   await assertRetriedOnce(world, 5)
 })
 
-test('after an unclean election, a retry sends the dead letters at reused offsets, and no earlier one again', async () => {
-  const world = await start(3)
+/** Writes dead letters 0 to 4. Returns a function that elects a replica with only two of them, and then writes 5 to 8. */
+async function prepareTruncation(world: ClusterWorld): Promise<() => Promise<void>> {
   await world.run(createQueue(world.admin(), { name, replicationFactor: 3 }))
   await world.run(deleteTopic(world.admin(), await world.run(describeTopic(world.admin(), 'dlq.jobs'))))
   await createTopic(world, 'dlq.jobs', 2, { 'unclean.leader.election.enable': 'true', 'min.insync.replicas': '1' })
@@ -115,14 +115,41 @@ test('after an unclean election, a retry sends the dead letters at reused offset
   await world.stop(follower)
   await world.until(() => partition().isr.length === 1, 60_000)
   await addDeadLetters(world, 2, 3)
+  return async () => {
+    world.start(follower)
+    world.kill(leader)
+    await world.until(() => partition().leader === follower, 60_000)
+    world.start(leader)
+    await world.untilAllServe(30_000)
+    await world.until(() => partition().isr.length === 2, 60_000)
+    await addDeadLetters(world, 5, 4)
+  }
+}
+
+test('a truncation just before the deletion of a retry costs no dead letter', async () => {
+  const world = await start(3)
+  const truncate = await prepareTruncation(world)
+  const client = new AdminClient(world.clientPorts(), { bootstrap: world.endpoints, timeoutMs: 120_000 })
+  const toBroker = client.toBroker.bind(client)
+  const held: (() => void)[] = []
+  client.toBroker = async (broker, api, ...rest) => {
+    if (api.key === apis.deleteRecords.key && held.length === 0) await new Promise<void>((resume) => held.push(resume))
+    return toBroker(broker, api, ...rest)
+  }
+  const first = retryQueue(client, name)
+  await world.until(() => held.length > 0, 60_000)
+  await truncate()
+  held[0]?.()
+  await assert.rejects(world.run(first), { message: /stopped after 5 jobs.*was truncated during the retry/ })
+  assert.equal((await world.run(retryQueue(world.admin(), name))).retried, 4)
+  await assertRetriedOnce(world, 9)
+})
+
+test('after an unclean election, a retry sends the dead letters at reused offsets, and no earlier one again', async () => {
+  const world = await start(3)
+  const truncate = await prepareTruncation(world)
   assert.equal((await world.run(retryQueue(world.admin(), name, { transactionJobsMax: 5 }))).retried, 5)
-  world.start(follower)
-  world.kill(leader)
-  await world.until(() => partition().leader === follower, 60_000)
-  world.start(leader)
-  await world.untilAllServe(30_000)
-  await world.until(() => partition().isr.length === 2, 60_000)
-  await addDeadLetters(world, 5, 4)
+  await truncate()
   assert.equal((await world.run(describeQueue(world.admin(), name))).dead, 4)
   assert.equal((await world.run(retryQueue(world.admin(), name))).retried, 4)
   await assertRetriedOnce(world, 9)

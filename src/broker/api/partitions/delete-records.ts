@@ -4,6 +4,7 @@ import { isWritable } from '../../../metadata/mirrors.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { Handler, RequestOf, ResponseDraftOf } from '../../../network/server/handlers.ts'
 import { isInternalTopic } from '../../../protocol/internal-topics.ts'
+import { readEpochField } from '../../../protocol/read-epoch-field.ts'
 import type { HandlerContext, ServedPartition } from '../context.ts'
 import { leaderPartition } from './partition-access.ts'
 
@@ -46,7 +47,8 @@ function deleteFrom(broker: HandlerContext, topic: string, request: PartitionReq
   if (cleanupCompact && !cleanupDelete && !deletesCorruption) return failed(request, ErrorCode.POLICY_VIOLATION)
   const { highWatermark } = partition.replica
   const target = request.offset === toHighWatermark ? highWatermark : request.offset
-  if (target < 0 || target > highWatermark) return failed(request, ErrorCode.OFFSET_OUT_OF_RANGE)
+  if (target < 0 || target > highWatermark || hasReplacedRecords(partition, request, target))
+    return failed(request, ErrorCode.OFFSET_OUT_OF_RANGE)
   try {
     partition.moveLogStart(target)
   } catch (error) {
@@ -55,6 +57,14 @@ function deleteFrom(broker: HandlerContext, topic: string, request: PartitionReq
     return failed(request, ErrorCode.KAFKA_STORAGE_ERROR)
   }
   return lowWatermarkReached(broker, partition, target, deadline)
+}
+
+/** Whether a truncation has replaced records below `target` since the sender read them (KIP-279). */
+function hasReplacedRecords({ log }: ServedPartition, request: PartitionRequest, target: Offset): boolean {
+  const read = readEpochField.read(request)
+  if (read === null || target <= log.logStartOffset) return false
+  const { epoch, endOffset } = log.endOffsetForEpoch(read.epoch)
+  return epoch !== read.epoch || endOffset < target
 }
 
 function lowWatermarkReached(
