@@ -256,7 +256,7 @@ export const logEvents = {
     'group-deleted': 'A group was deleted, or expired with its offsets.',
     'share-finished-records-deleted': 'The log start offset passed old records that all share groups have finished.',
     'share-offset-out-of-range':
-      'The state of a share group reached past the end of a log, after an unclean election or an offset reset. Its start offset was reset.',
+      'The state of a share group reached past the end of a log, after an unclean election, a metadata recovery or an offset reset. Its start offset was reset.',
     'share-records-expiring': "A share group's unfinished records have used half of their topic's retention.",
     'share-records-lost': 'Retention or DeleteRecords removed records that a share group had not finished.',
     'share-state-change-failed':

@@ -18,6 +18,7 @@ import type { HandlerContext } from './api/context.ts'
 import { controllerRequests } from './api/controller-requests.ts'
 import { fetchHandler } from './api/fetch/fetch.ts'
 import type { GroupHandlersContext } from './api/groups/context.ts'
+import { alterShareGroupOffsetsHandler } from './api/groups/alter-share-group-offsets.ts'
 import { describeShareGroupOffsetsHandler } from './api/groups/describe-share-group-offsets.ts'
 import { groupHandlers } from './api/groups/group-handlers.ts'
 import { describeClusterHandler } from './api/metadata/describe-cluster.ts'
@@ -108,6 +109,7 @@ export function brokerTable(parts: BrokerParts, tiering: () => RemoteLogManager 
     produce: produceHandler(shared),
     fetch: fetchHandler(shared),
     describeShareGroupOffsets: describeShareGroupOffsetsHandler(context, { persister: shareState.persister, endOffsets }),
+    alterShareGroupOffsets: alterShareGroupOffsetsHandler(context, endOffsets),
     shareFetch: shareFetchHandler(shareDeps),
     shareAcknowledge: shareAcknowledgeHandler(shareDeps),
     describeSharePartitions: describeSharePartitionsHandler({

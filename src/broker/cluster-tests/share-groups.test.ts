@@ -110,6 +110,8 @@ test('late requests of a reset and of a deleted group change nothing in a new gr
     const topics = [{ topicName: 't', partitions: partitions.map((partitionIndex) => ({ partitionIndex, startOffset })) }]
     assert.equal((await ask(world, coordinator(world), apis.alterShareGroupOffsets, { groupId, topics })).errorCode, ErrorCode.NONE)
   }
+  for (const partition of partitions)
+    await produceRaw(world, world.leaderOf('t', partition), { topic: 't', partition }, batchOf(...Array<string>(9).fill('a')))
   await reset(1)
   await reset(9)
   await ask(world, coordinator(world), apis.deleteGroups, { groupsNames: [groupId] })

@@ -6,18 +6,27 @@ import { alterShareOffsets } from '../../admin/groups/share-offsets.ts'
 import { describeSharePartitions } from '../../admin/groups/share-partitions.ts'
 import { evaluateHealth } from '../../admin/health/evaluate.ts'
 import { readHealthState } from '../../admin/health/read-state.ts'
+import { recoverMetadata } from '../../admin/metadata-recovery.ts'
+import { reassign } from '../../admin/rebalance/reassignments.ts'
 import { MetricWriter } from '../../base/metrics/writer.ts'
 import type { NodeId, Uuid } from '../../base/units.ts'
 import { ResourceType } from '../../config/alter.ts'
 import { deadLetterKeys } from '../../config/dead-letter-configs.ts'
 import { AcknowledgeType } from '../../coordinators/share/partition/types.ts'
+import { parseMetaProperties } from '../../log/checkpoints.ts'
+import { recoveryOffsetKey } from '../../metadata/quorum-recovery.ts'
+import { recoverQuorum } from '../../metadata/quorum/recovery/recover.ts'
+import { readStoredMetadata } from '../../metadata/quorum/recovery/stored-metadata.ts'
+import { alterConfigs } from '../../network/client/configs.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import type { Handlers } from '../../network/server/handlers.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
+import { OFFSETS_TOPIC, SHARE_STATE_TOPIC } from '../../protocol/internal-topics.ts'
 import { buildBatch } from '../../protocol/records/batch-builder.ts'
 import { ask, createTopic, produceRaw, textsOf } from '../../sim/cluster-requests.ts'
 import { ClusterWorld, type ClusterWorldOptions } from '../../sim/cluster-world.ts'
+import { imageOf, restoreImage } from '../../sim/disk-image.ts'
 
 type Configs = Readonly<Record<string, string>>
 
@@ -192,8 +201,10 @@ test('every share group of the topic holds records back, also one that has not s
   assert.equal(await queue.logStart(), 2)
   await queue.reset('audit', -1)
   assert.equal(await queue.logStart(), 2)
-  await queue.reset('audit', 100)
-  assert.equal(await queue.logStart(), 2)
+  // Kafka and earlier releases store a reset past the end of the log.
+  const key = { groupId: 'audit', topicId: queue.topicId, partition: 0 }
+  const stored = await queue.world.run(queue.broker().sharePersister.initialize(key, { stateEpoch: 100, startOffset: 100 }))
+  assert.deepEqual([stored.errorCode, await queue.logStart()], [ErrorCode.NONE, 2])
   await queue.admin((client) => client.toCoordinator('audit', apis.deleteGroups, { groupsNames: ['audit'] }))
   assert.equal(await queue.logStart(), 4)
   await queue.admin((client) => client.toCoordinator(topic, apis.deleteGroups, { groupsNames: [topic] }))
@@ -266,6 +277,83 @@ for (const resetTo of [null, 5]) {
     await later.acknowledge(next, ACCEPT)
     later.close()
     assert.deepEqual([await queue.logStart(), (await queue.member(topic, 1)).firstOffset], [next + 1, resetTo === null ? 3 : undefined])
+  })
+}
+
+test('a reset past the end of the log skips no later job, and waits for a leader', async () => {
+  const queue = await Queue.start({ nodes: 3 })
+  await queue.produce(2)
+  await queue.reset(topic, 5)
+  await queue.produce(4)
+  assert.deepEqual([await queue.logStart(), (await queue.member(topic, 1)).firstOffset], [2, 2])
+
+  const { world } = queue
+  await createTopic(world, 'offline', 1)
+  const leader = world.leaderOf('offline', 0)
+  await world.stop(leader)
+  const topics = [{ topicName: 'offline', partitions: [{ partitionIndex: 0, startOffset: 5 }] }]
+  const { errorCode, errorMessage } = await ask(world, leader === 1 ? 2 : 1, apis.alterShareGroupOffsets, { groupId: topic, topics })
+  assert.equal(errorCode, ErrorCode.COORDINATOR_NOT_AVAILABLE)
+  assert.match(errorMessage ?? '', /end offset of offline-0/)
+})
+
+for (const method of ['quorum recover', 'metadata recover'] as const) {
+  test(`after ${method}, jobs at reused offsets are kept and delivered, and a later reset holds`, async () => {
+    const queue = await Queue.start({
+      nodes: 3,
+      quorum: 'kraft',
+      controllers: 1,
+      broker: { 'metadata.log.dir': '/metadata', 'offsets.topic.num.partitions': '1', 'min.insync.replicas': '1' },
+    })
+    const { world } = queue
+    const { disk } = world.node(1)
+    await queue.reset(topic, 0)
+    await queue.reset('audit', 0)
+    // The state of the groups survives on node 1, while the jobs go back to a follower's copy.
+    for (const [name, to] of [
+      [SHARE_STATE_TOPIC, [1]],
+      [OFFSETS_TOPIC, [1]],
+      [topic, [2, 3]],
+    ] as const) {
+      await queue.admin((client) => reassign(client, [{ topic: name, partition: 0, to }]))
+      await world.until(() => world.partition(name, 0)?.replicas.join() === to.join(), 20_000)
+    }
+    await world.clock.advance(1_000)
+    const first = queue.leader
+    const second = first === 2 ? 3 : 2
+    await queue.produce(2)
+    await world.clock.advance(1_000)
+    const backup = imageOf(disk, '/metadata')
+    await world.stop(second)
+    await queue.produce(3)
+    const member = await queue.member(topic, 5)
+    await member.acknowledge(0, ACCEPT, ACCEPT, ACCEPT, ACCEPT, ACCEPT)
+    member.close()
+    await world.clock.advance(2_000)
+
+    for (const id of [1, first]) world.kill(id)
+    restoreImage(disk, '/metadata', backup)
+    const excludedBrokers = [first]
+    if (method === 'quorum recover') {
+      const directory = '/metadata/__cluster_metadata-0'
+      const { directoryId } = parseMetaProperties(disk.readSmall('/metadata/meta.properties').toString())
+      const voter = { id: 1, directoryId, endpoints: [{ name: 'CONTROLLER', ...world.controllerEndpoint(1) }] }
+      await world.run(
+        recoverQuorum({ clock: world.clock, disk }, readStoredMetadata(disk, directory), { directory, voter, excludedBrokers }),
+      )
+    }
+    for (const id of [1, second]) world.start(id)
+    await world.clock.advance(8_000)
+    if (method === 'metadata recover') await queue.admin((client) => recoverMetadata(client, { excludedBrokers }))
+    await world.until(() => queue.leader === second, 60_000)
+    await world.clock.advance(4_000)
+    const changes = [{ name: recoveryOffsetKey, operation: 'delete' }] as const
+    await queue.admin((client) => alterConfigs(client, [{ type: 'broker', name: '', changes }]))
+
+    await queue.produce(4)
+    await queue.reset('audit', 5)
+    assert.deepEqual([await queue.logStart(), await queue.counts()], [2, { ...nothing, waiting: 4 }])
+    assert.deepEqual([(await queue.member(topic, 1)).firstOffset, (await queue.member('audit', 1)).firstOffset], [2, 5])
   })
 }
 

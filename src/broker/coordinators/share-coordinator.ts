@@ -163,7 +163,7 @@ export class ShareCoordinator implements ShareCoordinatorPort {
           batchBytesMax,
           wallTime: () => ports.clock.wall(),
           partitionCount: (topicId) => view.image.topics.byId(topicId)?.partitions.length ?? 0,
-          uncleanEpoch: ({ topicId, partition }) => view.image.partition(topicId, partition)?.uncleanEpoch ?? NO_EPOCH,
+          leaderEpoch: ({ topicId, partition }) => view.image.partition(topicId, partition)?.leaderEpoch ?? NO_EPOCH,
         }),
       records: (header, bytes, at) => this.decodeBatch(header, bytes, at),
       batch: (records) => buildBatch({ timestamp: ports.clock.wall(), codec }, records.map(encodeShareStateRecord)),

@@ -12,10 +12,17 @@ import { followsSource } from './mirror-rules.ts'
  * election since then, or metadata that was restored or recovered.
  */
 export function mayHaveLostRecords(image: ClusterImage, topicId: Uuid, partition: number, epoch: Epoch): boolean {
+  const state = image.partition(topicId, partition)
+  if (state === undefined || recoveryOffsetOf(image) !== null) return true
+  return epoch > state.leaderEpoch || hasUncleanChangeSince(image, topicId, partition, epoch)
+}
+
+/** Whether an unclean election or a recovery of the metadata has followed `epoch`. */
+export function hasUncleanChangeSince(image: ClusterImage, topicId: Uuid, partition: number, epoch: Epoch): boolean {
   const topic = image.topics.byId(topicId)
   const state = topic?.partitions[partition]
-  if (topic === undefined || state === undefined || recoveryOffsetOf(image) !== null) return true
-  return epoch < state.uncleanEpoch || epoch > state.leaderEpoch || hasRecoveryGap(epoch, state.leaderEpoch, mirrorOf(image, topic.name))
+  if (topic === undefined || state === undefined) return false
+  return epoch < state.uncleanEpoch || hasRecoveryGap(epoch, state.leaderEpoch, mirrorOf(image, topic.name))
 }
 
 /** Whether the partition was created in `epoch`. False if that is no longer known. */

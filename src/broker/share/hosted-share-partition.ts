@@ -60,7 +60,7 @@ export interface SharePartitionDeps {
   memoryOf(hosted: HostedPartition): LeaderMemory
   hasSessions(groupId: string): boolean
   isFirstEpoch(hosted: HostedPartition, leaderEpoch: Epoch): boolean
-  uncleanEpochOf(hosted: HostedPartition): Epoch
+  hasUncleanChangeSince(hosted: HostedPartition, leaderEpoch: Epoch): boolean
   onDiscarded(partition: HostedSharePartition): void
 }
 
@@ -240,7 +240,8 @@ export class HostedSharePartition implements Sleeper {
     // Another broker may have been the leader in a skipped epoch.
     if (!this.hosted.isLeader || leaderEpoch > this.latestLeaderEpoch + 1) return this.discard()
     // The stored leader epoch must show that the state is newer than an unclean election.
-    if (leaderEpoch !== this.latestLeaderEpoch && this.deps.uncleanEpochOf(this.hosted) === leaderEpoch) return this.discard()
+    if (leaderEpoch !== this.latestLeaderEpoch && this.deps.hasUncleanChangeSince(this.hosted, this.latestLeaderEpoch))
+      return this.discard()
     this.latestLeaderEpoch = leaderEpoch
     this.guarded(() => this.followLogStart())
     this.notify()
@@ -305,8 +306,7 @@ export class HostedSharePartition implements Sleeper {
   private async load(): Promise<void> {
     const { clock, persister } = this.deps
     while (!this.isDiscarded) {
-      const uncleanEpoch = this.deps.uncleanEpochOf(this.hosted)
-      if (uncleanEpoch > 0 && !(await this.resetReusedOffsets(uncleanEpoch))) {
+      if (this.deps.hasUncleanChangeSince(this.hosted, 0) && !(await this.resetReusedOffsets())) {
         await sleep(clock, retryBackoffMs)
         continue
       }
@@ -349,10 +349,12 @@ export class HostedSharePartition implements Sleeper {
     return true
   }
 
-  /** After an unclean election, the log may have grown past the state again. Returns false if the check must be repeated. */
-  private async resetReusedOffsets(uncleanEpoch: Epoch): Promise<boolean> {
+  /** After an unclean election or a recovery, the log may have grown past the state again. Returns false if the check must be repeated. */
+  private async resetReusedOffsets(): Promise<boolean> {
     const { persister } = this.deps
-    const validEnd = await firstReusedOffset(persister, this.key, this.hosted, uncleanEpoch)
+    const validEnd = await firstReusedOffset(persister, this.key, this.hosted, (epoch) =>
+      this.deps.hasUncleanChangeSince(this.hosted, epoch),
+    )
     if (validEnd === null || validEnd === Infinity) return validEnd !== null
     const stored = await persister.read(this.key, NO_EPOCH)
     if (this.isDiscarded) return false
@@ -360,7 +362,8 @@ export class HostedSharePartition implements Sleeper {
     if (stored.errorCode === ErrorCode.INVALID_REQUEST) return true
     if (stored.errorCode !== ErrorCode.NONE) return false
     if (endOf(stored) <= validEnd) return true
-    await this.resetOutOfRange(stored, validEnd, `where an unclean election may have replaced the records from offset ${validEnd} on`)
+    const reason = `where an unclean election or a metadata recovery may have replaced the records from offset ${validEnd} on`
+    await this.resetOutOfRange(stored, validEnd, reason)
     return false
   }
 

@@ -5,8 +5,8 @@ import type { Persister } from '../coordinators/persister.ts'
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
 
 /**
- * The offset from which a group's stored state may describe records that an unclean election removed, and whose offsets new records reuse.
- * Infinity if a leader has loaded the state, or it was initialized, since that election. Null if the share coordinator is unavailable.
+ * The offset from which a group's stored state may describe records that an unclean election or a metadata recovery removed, and whose
+ * offsets new records reuse. Infinity if the state was loaded or initialized since then. Null if the share coordinator is unavailable.
  *
  * Call this before the state is read. A read with a leader epoch raises the stored epoch, which is the only trace of the state's age.
  */
@@ -14,12 +14,12 @@ export async function firstReusedOffset(
   persister: Pick<Persister, 'readSummary'>,
   key: SharePartitionKey,
   hosted: HostedPartition,
-  uncleanEpoch: Epoch,
+  hasUncleanChangeSince: (epoch: Epoch) => boolean,
 ): Promise<Offset | null> {
-  if (uncleanEpoch <= 0) return Infinity
+  if (!hasUncleanChangeSince(0)) return Infinity
   const { errorCode, leaderEpoch } = await persister.readSummary(key)
   if (errorCode !== ErrorCode.NONE) return null
-  if (leaderEpoch >= uncleanEpoch) return Infinity
+  if (!hasUncleanChangeSince(leaderEpoch)) return Infinity
   // Any election after the stored epoch may have been unclean. The metadata names only the latest.
   const { endOffset } = hosted.log.endOffsetForEpoch(Math.max(0, leaderEpoch))
   return endOffset < 0 ? hosted.replica.epochStartOffset : endOffset

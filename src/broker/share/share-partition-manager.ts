@@ -1,5 +1,5 @@
 import { replyTo } from '../../base/reply-to.ts'
-import { type Millis, NO_EPOCH } from '../../base/units.ts'
+import { type Millis } from '../../base/units.ts'
 import { ResourceType } from '../../metadata/configs-image.ts'
 import { SHARE_VERSION } from '../../metadata/supported-features.ts'
 import { shareFamilies } from '../../base/metrics/families/share-groups.ts'
@@ -12,7 +12,7 @@ import type { ConnectionContext } from '../../network/server/handlers.ts'
 import type { BrokerContext } from '../context/broker-context.ts'
 import type { Confirmation, ConfirmLeader } from '../coordinators/leader-confirmation.ts'
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
-import { isFirstEpoch } from '../replicas/lost-records.ts'
+import { hasUncleanChangeSince, isFirstEpoch } from '../replicas/lost-records.ts'
 import { ArrivalTimes } from './arrival-times.ts'
 import { HostedSharePartition, type LeaderMemory, type SharePartitionDeps } from './hosted-share-partition.ts'
 import { type ShareGroupSettings, shareSettingsOf } from './share-settings.ts'
@@ -75,7 +75,7 @@ export class SharePartitionManager {
       memoryOf: (hosted) => this.updateMemory(hosted),
       hasSessions: (groupId) => this.sessions.hasGroup(groupId),
       isFirstEpoch: (hosted, leaderEpoch) => isFirstEpoch(view.image, hosted, leaderEpoch),
-      uncleanEpochOf: ({ topicId, partition }) => view.image.partition(topicId, partition)?.uncleanEpoch ?? NO_EPOCH,
+      hasUncleanChangeSince: ({ topicId, partition }, epoch) => hasUncleanChangeSince(view.image, topicId, partition, epoch),
       onDiscarded: (partition) => this.remove(partition),
     }
     this.unsubscribe = view.subscribe(() => this.onMetadataChanged())

@@ -15,12 +15,7 @@ import { listGroupsHandler } from './list-groups.ts'
 import { offsetCommitHandler } from './offset-commit.ts'
 import { offsetDeleteHandler } from './offset-delete.ts'
 import { offsetFetchHandler } from './offset-fetch.ts'
-import {
-  alterShareGroupOffsetsHandler,
-  deleteShareGroupOffsetsHandler,
-  shareGroupDescribeHandler,
-  shareGroupHeartbeatHandler,
-} from './share-groups.ts'
+import { deleteShareGroupOffsetsHandler, shareGroupDescribeHandler, shareGroupHeartbeatHandler } from './share-groups.ts'
 import { streamsGroupDescribeHandler } from './streams-group-describe.ts'
 import { streamsGroupHeartbeatHandler } from './streams-group-heartbeat.ts'
 import { syncGroupHandler } from './sync-group.ts'
@@ -38,7 +33,6 @@ export function groupHandlers(context: GroupHandlersContext, topicCreator: AutoT
     consumerGroupDescribe: consumerGroupDescribeHandler(context),
     shareGroupHeartbeat: shareGroupHeartbeatHandler(context),
     shareGroupDescribe: shareGroupDescribeHandler(context),
-    alterShareGroupOffsets: alterShareGroupOffsetsHandler(context),
     deleteShareGroupOffsets: deleteShareGroupOffsetsHandler(context),
     streamsGroupHeartbeat: streamsGroupHeartbeatHandler(context),
     streamsGroupDescribe: streamsGroupDescribeHandler(context),

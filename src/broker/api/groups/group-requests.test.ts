@@ -8,6 +8,7 @@ import { contextOf, FakeBroker, fakeConfig, roundTrip } from '../../../sim/broke
 import { ManualClock } from '../../../sim/manual-clock.ts'
 import { AutoTopicCreator } from '../../channels/auto-topics.ts'
 import { operationsOmitted } from '../metadata/topic-entries.ts'
+import { alterShareGroupOffsetsHandler } from './alter-share-group-offsets.ts'
 import { clientHostOf } from './group-command.ts'
 import { groupHandlers } from './group-handlers.ts'
 
@@ -269,6 +270,7 @@ test('the APIs of share groups need share.version 1', async () => {
     const { broker, handlers } = setUp()
     broker.image.apply(newRecord('featureLevel', 30, { name: 'share.version', featureLevel }))
     const heartbeat = { groupId: 'g', memberId: 'm', memberEpoch: 1, rackId: null, subscribedTopicNames: null }
+    const alterOffsets = alterShareGroupOffsetsHandler(broker, { read: async () => () => undefined })
     const results = [
       roundTrip(apis.shareGroupHeartbeat, 1, await handlers.shareGroupHeartbeat?.(heartbeat, contextOf(1))),
       roundTrip(
@@ -276,7 +278,7 @@ test('the APIs of share groups need share.version 1', async () => {
         1,
         await handlers.shareGroupDescribe?.({ groupIds: ['g'], includeAuthorizedOperations: false }, contextOf(1)),
       ).groups[0],
-      roundTrip(apis.alterShareGroupOffsets, 0, await handlers.alterShareGroupOffsets?.({ groupId: 'g', topics: [] }, contextOf(0))),
+      roundTrip(apis.alterShareGroupOffsets, 0, await alterOffsets({ groupId: 'g', topics: [] }, contextOf(0))),
       roundTrip(apis.deleteShareGroupOffsets, 0, await handlers.deleteShareGroupOffsets?.({ groupId: 'g', topics: [] }, contextOf(0))),
     ]
     for (const result of results) assert.equal(result?.errorCode, expected)

@@ -6,9 +6,8 @@ import { describeModernGroups, undescribedGroup } from './consumer-group-describ
 import type { GroupHandlersContext } from './context.ts'
 import { heartbeatForMovedMember } from './moved-members.ts'
 import { groupCommand } from './group-command.ts'
-import { isStaleCopy } from './offset-commit.ts'
 
-const unsupported = { errorCode: ErrorCode.UNSUPPORTED_VERSION, errorMessage: 'The version of API is not supported.' }
+export const unsupported = { errorCode: ErrorCode.UNSUPPORTED_VERSION, errorMessage: 'The version of API is not supported.' }
 
 /** KafkaApis.isShareGroupProtocolEnabled: only the cluster's `share.version` decides. */
 export function hasShareGroups(broker: HandlerContext): boolean {
@@ -32,16 +31,6 @@ export function shareGroupDescribeHandler(broker: GroupHandlersContext): Handler
       const response = await broker.groups.submit(first, groupCommand('shareGroupDescribe', { ...request, groupIds }, context))
       return response.groups
     })
-  }
-}
-
-/** AlterShareGroupOffsets (91), version 0. Responds when the share coordinators have stored the new start offsets. */
-export function alterShareGroupOffsetsHandler(broker: GroupHandlersContext): Handler<'alterShareGroupOffsets'> {
-  return async (request, context) => {
-    if (!hasShareGroups(broker)) return { ...unsupported, responses: [] }
-    const topics = request.topics.map((it) => ({ name: it.topicName }))
-    if (isStaleCopy(broker, { ...request, topics })) return { errorCode: ErrorCode.INVALID_UPDATE_VERSION, responses: [] }
-    return await broker.groups.submit(request.groupId, groupCommand('alterShareGroupOffsets', request, context))
   }
 }
 

@@ -11,6 +11,7 @@ import { SHARE_STATE_TOPIC } from '../../../protocol/internal-topics.ts'
 import type { Persister } from '../../coordinators/persister.ts'
 import type { TopicSettingsCache } from '../../metadata/topic-settings.ts'
 import type { HostedPartition } from '../../replicas/hosted-partition.ts'
+import { hasUncleanChangeSince } from '../../replicas/lost-records.ts'
 import { waitAtMost } from '../../scheduling/bounded-waits.ts'
 import { firstReusedOffset } from '../reused-offsets.ts'
 import type { SharePartitionManager } from '../share-partition-manager.ts'
@@ -135,11 +136,12 @@ export class ShareProgress {
     return stored
   }
 
-  /** State at offsets that an unclean election has reused is left out, as at the group's next fetch. */
+  /** State at offsets that an unclean election or a recovery has reused is left out, as at the group's next fetch. */
   private async readValid(key: SharePartitionKey, hosted: HostedPartition): Promise<Stored | null> {
     const { view, persister } = this.deps
-    const uncleanEpoch = view.image.partition(key.topicId, key.partition)?.uncleanEpoch ?? NO_EPOCH
-    const validEnd = await firstReusedOffset(persister, key, hosted, uncleanEpoch)
+    const validEnd = await firstReusedOffset(persister, key, hosted, (epoch) =>
+      hasUncleanChangeSince(view.image, key.topicId, key.partition, epoch),
+    )
     if (validEnd === null) return null
     const { errorCode, startOffset, stateBatches } = await persister.read(key, NO_EPOCH)
     if (errorCode !== ErrorCode.NONE) return errorCode === ErrorCode.INVALID_REQUEST ? notStarted : null

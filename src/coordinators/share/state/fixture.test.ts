@@ -61,7 +61,7 @@ export class Shard {
       batchBytesMax: () => this.batchBytesMax,
       wallTime: () => this.time,
       partitionCount: (id) => this.topics.get(id) ?? 0,
-      uncleanEpoch: () => -1,
+      leaderEpoch: () => -1,
     }
     this.machine = new ShareStateMachine(this.deps)
   }

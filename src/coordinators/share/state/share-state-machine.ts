@@ -30,8 +30,8 @@ export interface ShareStateDeps {
   wallTime(): Timestamp
   /** 0 if the topic does not exist. */
   partitionCount(topicId: Uuid): number
-  /** The leader epoch of the partition's latest unclean election, or -1. */
-  uncleanEpoch(key: SharePartitionKey): Epoch
+  /** The partition's current leader epoch, or -1. */
+  leaderEpoch(key: SharePartitionKey): Epoch
 }
 
 interface Entry {
@@ -205,8 +205,8 @@ export class ShareStateMachine implements HostedStateMachine<ShareStateCommand, 
     const value = replaced(old, {
       snapshotEpoch: old === undefined ? 0 : nextEpoch(old.snapshotEpoch),
       stateEpoch,
-      // A lower epoch would tell the leader that the start offset is from before the election.
-      leaderEpoch: Math.max(0, this.deps.uncleanEpoch(key)),
+      // A lower epoch would tell the leader that the start offset is from before an unclean election or a metadata recovery.
+      leaderEpoch: Math.max(0, this.deps.leaderEpoch(key)),
       startOffset,
       deliveryCompleteCount: startOffset === NO_OFFSET ? -1 : 0,
       createTimestamp: now,
