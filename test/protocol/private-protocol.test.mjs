@@ -100,6 +100,7 @@ const pinnedTags = {
   HungDirectory: 22_400,
   UnstartedRecords: 22_550,
   QueueFeatures: 22_551,
+  ReadEpoch: 22_552,
   TruncatedTopics: 23_200,
   MoveState: 23_300,
 }
