@@ -1,0 +1,170 @@
+import { messageOf } from '../../base/log-text.ts'
+import { type ObjectPage, type ObjectStore, StoreError } from '../../base/object-store.ts'
+import type { Clock, Entropy } from '../../base/ports.ts'
+import type { Millis } from '../../base/units.ts'
+import { AdminError, hasCode } from '../../network/client/admin-error.ts'
+import { withStoreRetries } from '../store-retries.ts'
+import {
+  catalogFolder,
+  catalogKey,
+  type CatalogKind,
+  damageMarkKey,
+  isBackupId,
+  objectsFolder,
+  parseCatalogKey,
+  runOfObject,
+} from './keys.ts'
+import {
+  type BackupObject,
+  type BackupSummary,
+  decodeManifest,
+  decodeReusedKeys,
+  decodeSummary,
+  headerEnd,
+  type Manifest,
+  sha256Of,
+} from './manifest.ts'
+
+/** An AdminClient fits. `sleep` rejects after an interrupt. */
+export interface BackupDeps {
+  readonly ports: { readonly clock: Clock; readonly entropy: Entropy }
+  sleep(delayMs: Millis): Promise<void>
+}
+
+/** The size of each file, by kind and id, in the order of ids. */
+export type Catalog = Readonly<Record<CatalogKind, ReadonlyMap<string, number>>>
+
+export interface StoredObjects {
+  /** By key. */
+  readonly sizes: ReadonlyMap<string, number>
+  /** The keys of the objects that `verify` has found damaged. */
+  readonly marked: ReadonlySet<string>
+}
+
+/** Enough for a header, unless it has very many topic patterns. */
+const headerBytes = 4096
+/** A download can be corrupt although the object is not. */
+const downloadsMax = 3
+
+export function isMissing(error: unknown): error is AdminError {
+  return hasCode(error, 'RESOURCE_NOT_FOUND')
+}
+
+export function isUnreadable(error: unknown): error is AdminError {
+  return hasCode(error, 'CORRUPT_MESSAGE', 'UNSUPPORTED_VERSION')
+}
+
+/** Judges by the listing, without reading the object. */
+export function isUsable({ sizes, marked }: StoredObjects, { key, sizeBytes }: BackupObject): boolean {
+  return sizes.get(key) === sizeBytes && !marked.has(key)
+}
+
+/**
+ * Checked reads and writes of a backup location, with retries. A read rejects with RESOURCE_NOT_FOUND, CORRUPT_MESSAGE or
+ * UNSUPPORTED_VERSION for a problem of the file, and with StoreError for a problem of the store. Modification times are never used.
+ */
+export class Repository {
+  readonly url: string
+  readonly deps: BackupDeps
+  private readonly store: ObjectStore
+  private hasResponded = false
+
+  constructor(store: ObjectStore, deps: BackupDeps) {
+    this.url = store.url
+    this.store = store
+    this.deps = deps
+  }
+
+  async catalog(): Promise<Catalog> {
+    const catalog: Record<CatalogKind, Map<string, number>> = {
+      manifest: new Map(),
+      run: new Map(),
+      reused: new Map(),
+      checkpoint: new Map(),
+    }
+    for await (const { key, sizeBytes } of this.list(catalogFolder)) {
+      const file = parseCatalogKey(key)
+      if (file !== null) catalog[file.kind].set(file.id, sizeBytes)
+    }
+    return catalog
+  }
+
+  /** In the order in which their runs started. */
+  async backupIds(): Promise<string[]> {
+    return [...(await this.catalog()).manifest.keys()]
+  }
+
+  async storedObjects(): Promise<StoredObjects> {
+    const stored = { sizes: new Map<string, number>(), marked: new Set<string>() }
+    for await (const { key, sizeBytes } of this.list(objectsFolder)) {
+      const stem = key.slice(0, key.lastIndexOf('.'))
+      if (runOfObject(key) !== null) stored.sizes.set(key, sizeBytes)
+      else if (runOfObject(stem) !== null && key === damageMarkKey(stem)) stored.marked.add(stem)
+    }
+    return stored
+  }
+
+  async readManifest(id: string, kind: 'manifest' | 'checkpoint' = 'manifest'): Promise<Manifest> {
+    if (!isBackupId(id)) throw new AdminError('INVALID_ARGUMENT', `${id} is not a backup id. "odradek backup list" shows the ids.`)
+    return this.read(catalogKey(id, kind), (bytes, name) => decodeManifest(bytes, id, name))
+  }
+
+  /** Downloads only the header. `sizeBytes` is from the catalog. */
+  async readSummary(id: string, sizeBytes: number, kind: 'manifest' | 'checkpoint' = 'manifest'): Promise<BackupSummary> {
+    const key = catalogKey(id, kind)
+    const download = async (): Promise<Buffer> => {
+      const start = sizeBytes > headerBytes ? await this.store.get(key, { start: 0, length: headerBytes }) : null
+      return start !== null && headerEnd(start) >= 0 ? start : this.store.get(key)
+    }
+    return this.read(key, (bytes, name) => decodeSummary(bytes, id, name), download)
+  }
+
+  readReusedKeys(id: string): Promise<readonly string[]> {
+    return this.read(catalogKey(id, 'reused'), (bytes, name) => decodeReusedKeys(bytes, id, name))
+  }
+
+  readObject({ key, sizeBytes, sha256 }: BackupObject): Promise<Buffer> {
+    return this.read(key, (bytes, name) => {
+      if (bytes.length === sizeBytes && sha256Of(bytes) === sha256) return bytes
+      const problem = bytes.length === sizeBytes ? 'it does not match its checksum' : `it has ${bytes.length} bytes instead of ${sizeBytes}`
+      throw new AdminError('CORRUPT_MESSAGE', `${name} is damaged: ${problem}.`)
+    })
+  }
+
+  async put(key: string, body: Parameters<ObjectStore['put']>[1]): Promise<void> {
+    await this.request(() => this.store.put(key, body))
+  }
+
+  async delete(keys: readonly string[]): Promise<void> {
+    if (keys.length > 0) await this.request(() => this.store.delete(keys))
+  }
+
+  private async read<T>(key: string, decode: (bytes: Buffer, name: string) => T, download = () => this.store.get(key)): Promise<T> {
+    const name = `${this.url.replace(/\/$/, '')}/${key}`
+    for (let downloads = 1; ; downloads += 1) {
+      try {
+        return decode(await this.request(download), name)
+      } catch (error) {
+        const problem = error instanceof StoreError ? error.problem : null
+        if (problem === 'no-object') throw new AdminError('RESOURCE_NOT_FOUND', `${name} is missing.`)
+        if (problem === 'corrupt') throw new AdminError('CORRUPT_MESSAGE', `${name} is damaged. ${messageOf(error)}`)
+        if (!isUnreadable(error) || downloads === downloadsMax) throw error
+      }
+    }
+  }
+
+  private async *list(prefix: string): AsyncGenerator<ObjectPage['objects'][number]> {
+    for (let after: string | null | undefined; after !== null;) {
+      const options = { after }
+      const page: ObjectPage = await this.request(() => this.store.list(prefix, options))
+      yield* page.objects
+      after = page.next
+    }
+  }
+
+  private async request<T>(send: () => Promise<T>): Promise<T> {
+    const result = await withStoreRetries(this.deps, this.hasResponded, send)
+    this.hasResponded = true
+    return result
+  }
+}

@@ -1,0 +1,191 @@
+// The files of a backup in progress. They keep `prune` from deleting the objects that it needs, in this order:
+//
+//   .run         Written once, before the run reads or writes anything else. `prune` deletes it to fence an abandoned run.
+//   .reused      The earlier objects that the run may use. Until it exists, `prune` deletes no object at all.
+//   .checkpoint  The progress, which a later run may continue. Its time shows that the run is alive.
+//   .manifest    The backup. Afterwards the run checks that .run still exists, and then deletes its three other files.
+//
+// `prune` deletes .run before it lists the manifests. So either it sees the manifest, or the run sees that it was fenced.
+import { StoreError } from '../../base/object-store.ts'
+import type { Offset, Timestamp } from '../../base/units.ts'
+import { AdminError, hasCode } from '../../network/client/admin-error.ts'
+import { abbreviated } from '../abbreviated.ts'
+import { catalogKey, newBackupId, objectKey } from './keys.ts'
+import { readSummaries, seriesOf } from './list.ts'
+import {
+  type BackupObject,
+  type BackupPartition,
+  type BackupTopic,
+  encodeManifest,
+  encodeReusedKeys,
+  formatVersion,
+  type Manifest,
+  objectsOf,
+  sha256Of,
+} from './manifest.ts'
+import { isMissing, isUsable, type Repository } from './repository.ts'
+import { noSettings } from './settings-format.ts'
+
+/** Limits the manifests and checkpoints that a run reads whole. */
+const sourcesMax = 8
+
+export interface RunOptions extends Pick<Manifest, 'clusterId' | 'selection'> {
+  /** Uses no earlier objects. */
+  readonly isFull?: boolean | undefined
+}
+
+type TopicIdentity = Pick<BackupTopic, 'name' | 'topicId'>
+
+export class BackupRun {
+  readonly id: string
+  readonly startedAt: Timestamp
+  private readonly repository: Repository
+  private readonly options: RunOptions
+  private readonly earlier = new Map<string, BackupPartition>()
+  private objectCount = 0
+  /** A checkpoint or a manifest may exist, even if its upload has failed. */
+  private hasProgress = false
+
+  private constructor(repository: Repository, options: RunOptions) {
+    const { clock, entropy } = repository.deps.ports
+    this.startedAt = Math.floor(clock.wall())
+    this.id = newBackupId(this.startedAt, entropy.uint32())
+    this.repository = repository
+    this.options = options
+  }
+
+  static async start(repository: Repository, options: RunOptions): Promise<BackupRun> {
+    const run = new BackupRun(repository, options)
+    await repository.put(catalogKey(run.id, 'run'), Buffer.from(`odradek-backup ${formatVersion}\n`))
+    try {
+      if (options.isFull !== true) await run.readEarlier()
+      const keys = [...run.earlier.values()].flatMap(({ objects }) => objects.map((it) => it.key))
+      await repository.put(catalogKey(run.id, 'reused'), encodeReusedKeys(run.id, keys))
+      return run
+    } catch (error) {
+      await run.abandon()
+      throw error
+    }
+  }
+
+  /** The newest copy of a partition, in a backup or a checkpoint, whose objects are all usable. The log may no longer continue it. */
+  previous(topic: TopicIdentity, partition: number): BackupPartition | undefined {
+    return this.earlier.get(partitionKey(topic, partition))
+  }
+
+  /** The caller may reuse `bytes` after the call has ended. */
+  async putObject(bytes: Buffer, baseOffset: Offset, nextOffset: Offset): Promise<BackupObject> {
+    const key = objectKey(this.id, this.objectCount++)
+    const sizeBytes = bytes.length
+    // Only a streamed body gets the configured storage class.
+    await this.repository.put(key, {
+      sizeBytes,
+      async *chunks() {
+        yield bytes
+      },
+    })
+    return { key, sizeBytes, sha256: sha256Of(bytes), baseOffset, nextOffset }
+  }
+
+  /** Call it about once a minute. For a partition without objects, a later run uses an earlier copy. */
+  async checkpoint(topics: readonly BackupTopic[]): Promise<void> {
+    const cutAt = this.repository.deps.ports.clock.wall()
+    const bytes = encodeManifest(this.manifestOf({ cutAt, copiedBytes: 0, topics, groupOffsets: [], settings: noSettings, omissions: [] }))
+    await this.checkNotFenced()
+    this.hasProgress = true
+    await this.repository.put(catalogKey(this.id, 'checkpoint'), bytes)
+  }
+
+  /** Publishes the backup, if all its objects exist. */
+  async finish(content: Content): Promise<Manifest> {
+    const manifest = this.manifestOf(content)
+    const bytes = encodeManifest(manifest)
+    const stored = await this.repository.storedObjects()
+    await this.checkNotFenced()
+    const lost = [...objectsOf(manifest.topics)].filter((it) => !isUsable(stored, it)).map((it) => it.key)
+    if (lost.length > 0) throw this.failure(`these objects are missing or damaged: ${abbreviated(lost)}`)
+    this.hasProgress = true
+    await this.repository.put(catalogKey(this.id, 'manifest'), bytes)
+    await this.checkNotFenced()
+    await this.removeFiles()
+    return manifest
+  }
+
+  /** Call it after a failure. A run with a checkpoint keeps its files, so that the next run can continue it. */
+  async abandon(): Promise<void> {
+    if (!this.hasProgress) await this.removeFiles()
+  }
+
+  private manifestOf(content: Content): Manifest {
+    const { clusterId, selection } = this.options
+    return {
+      ...content,
+      version: formatVersion,
+      id: this.id,
+      clusterId,
+      selection,
+      startedAt: this.startedAt,
+      cutAt: Math.floor(content.cutAt),
+    }
+  }
+
+  /** Reads the checkpoints and the newest backup of each selection, so that backups of different topics can share a location. */
+  private async readEarlier(): Promise<void> {
+    const { repository, options } = this
+    const catalog = await repository.catalog()
+    const checkpoints = new Map([...catalog.checkpoint].filter(([id]) => catalog.run.has(id)))
+    const sources = []
+    for (const [kind, sizes] of [
+      ['checkpoint', checkpoints],
+      ['manifest', catalog.manifest],
+    ] as const) {
+      const { summaries } = await readSummaries(repository, sizes, kind)
+      const own = summaries.filter((it) => it.clusterId === options.clusterId)
+      const newest = kind === 'checkpoint' ? own : new Map(own.map((it) => [seriesOf(it), it])).values()
+      for (const it of newest) sources.push({ ...it, kind })
+    }
+    const isOwnSeries = (it: RunOptions & { kind: string }): number => Number(it.kind === 'manifest' && seriesOf(it) === seriesOf(options))
+    const chosen = sources.sort((a, b) => isOwnSeries(b) - isOwnSeries(a) || b.cutAt - a.cutAt).slice(0, sourcesMax)
+    if (chosen.length === 0) return
+    const stored = await repository.storedObjects()
+    for (const { id, kind } of chosen.sort((a, b) => a.cutAt - b.cutAt)) {
+      const source = await repository.readManifest(id, kind).catch((error: unknown) => {
+        if (isMissing(error) || hasCode(error, 'CORRUPT_MESSAGE')) return null
+        throw error
+      })
+      for (const topic of source?.topics ?? [])
+        for (const [index, partition] of topic.partitions.entries())
+          if (partition.objects.length > 0 && partition.objects.every((it) => isUsable(stored, it)))
+            this.earlier.set(partitionKey(topic, index), partition)
+    }
+  }
+
+  private async checkNotFenced(): Promise<void> {
+    const catalog = await this.repository.catalog()
+    if (catalog.run.has(this.id)) return
+    if (catalog.manifest.has(this.id)) await this.repository.delete([catalogKey(this.id, 'manifest')])
+    this.hasProgress = false
+    throw this.failure('its run marker was deleted, which "odradek backup prune" does after a day without progress')
+  }
+
+  private failure(cause: string): AdminError {
+    return new AdminError('RESOURCE_NOT_FOUND', `Backup ${this.id} was not written, because ${cause}. Run the command again.`)
+  }
+
+  /** `prune` removes the files if this fails. */
+  private async removeFiles(): Promise<void> {
+    try {
+      await this.repository.delete([catalogKey(this.id, 'run')])
+      await this.repository.delete([catalogKey(this.id, 'reused'), catalogKey(this.id, 'checkpoint')])
+    } catch (error) {
+      if (!(error instanceof StoreError) && !hasCode(error, 'CANCELLED')) throw error
+    }
+  }
+}
+
+type Content = Pick<Manifest, 'cutAt' | 'copiedBytes' | 'topics' | 'groupOffsets' | 'settings' | 'omissions'>
+
+/** Includes the name, because the topics of an old Kafka cluster all have the same, empty id. */
+function partitionKey({ name, topicId }: TopicIdentity, partition: number): string {
+  return `${topicId}/${name}/${partition}`
+}
