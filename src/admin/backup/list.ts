@@ -1,6 +1,6 @@
 import type { ObjectStore } from '../../base/object-store.ts'
 import type { Timestamp } from '../../base/units.ts'
-import type { AdminError } from '../../network/client/admin-error.ts'
+import { AdminError } from '../../network/client/admin-error.ts'
 import { startOf } from './keys.ts'
 import type { BackupSummary } from './manifest.ts'
 import { type BackupDeps, type Catalog, isMissing, isUnreadable, Repository } from './repository.ts'
@@ -35,6 +35,12 @@ export async function listBackups(store: ObjectStore, deps: BackupDeps): Promise
   return { backups, unreadable, unfinished: (await readRuns(repository, catalog)).filter((it) => !catalog.manifest.has(it.id)) }
 }
 
+export function checkListed({ url }: Repository, listed: readonly string[], ids: readonly string[]): void {
+  const unknown = ids.find((it) => !listed.includes(it))
+  if (unknown !== undefined)
+    throw new AdminError('RESOURCE_NOT_FOUND', `${url} has no backup ${unknown}. "odradek backup list" shows the ids.`)
+}
+
 /** Equal for the backups of the same cluster with the same topic patterns. */
 export function seriesOf({ clusterId, selection }: Pick<BackupSummary, 'clusterId' | 'selection'>): string {
   return JSON.stringify([clusterId, selection?.toSorted()])
@@ -56,9 +62,12 @@ export async function readSummaries(repository: Repository, sizes: ReadonlyMap<s
   return { summaries: summaries.sort((a, b) => a.cutAt - b.cutAt || byId(a, b)), unreadable: unreadable.sort(byId) }
 }
 
+/** A run of a newer format counts as active. */
 export async function readRuns(repository: Repository, catalog: Catalog): Promise<UnfinishedRun[]> {
-  const { summaries } = await readSummaries(repository, catalog.checkpoint, 'checkpoint')
-  return [...catalog.run.keys()].map((id) => ({ id, activeAt: summaries.find((it) => it.id === id)?.cutAt ?? startOf(id) }))
+  const { summaries, unreadable } = await readSummaries(repository, catalog.checkpoint, 'checkpoint')
+  const times = new Map(summaries.map((it) => [it.id, it.cutAt]))
+  for (const { id, code } of unreadable) if (code === 'UNSUPPORTED_VERSION') times.set(id, repository.deps.ports.clock.wall())
+  return [...catalog.run.keys()].map((id) => ({ id, activeAt: times.get(id) ?? startOf(id) }))
 }
 
 /** Starts no further work after a failure. */

@@ -1,0 +1,176 @@
+// Removes backups, and then the objects that nothing needs. It takes no lock; run.ts describes the other half of the protocol.
+//
+// An object is deleted only if it was listed before a stable reading of the catalog, in which no manifest and no run needs it. A run that
+// starts later can find earlier objects only through the manifests and runs of that reading.
+import { chunked, grouped } from '../../base/grouped.ts'
+import { sameList, sum } from '../../base/lists.ts'
+import type { ObjectStore } from '../../base/object-store.ts'
+import type { Millis, Timestamp } from '../../base/units.ts'
+import { AdminError } from '../../network/client/admin-error.ts'
+import { catalogKey, damageMarkKey, runOfObject, startOf } from './keys.ts'
+import { checkListed, readRuns, readSummaries, seriesOf } from './list.ts'
+import { objectsOf } from './manifest.ts'
+import { type BackupDeps, type Catalog, isMissing, isUnreadable, isUsable, Repository, type StoredObjects } from './repository.ts'
+
+/** A run without a checkpoint for this long is abandoned. Clock skew can only fence a run too early, which fails it. */
+export const abandonedAfterMs: Millis = 24 * 3_600_000
+const fencedRunKeptMs: Millis = 30 * abandonedAfterMs
+const readingsMax = 5
+const readingPauseMs: Millis = 1_000
+const keysPerDeletion = 1_000
+
+/** With none of them, no backup is removed. A backup stays if either `keep` option keeps it, unless it is in `ids`. */
+export interface PruneOptions {
+  /** For each cluster and selection of topics. */
+  readonly keepLast?: number | undefined
+  readonly keepWithinMs?: Millis | undefined
+  readonly ids?: readonly string[] | undefined
+}
+
+export interface PrunePlan {
+  readonly options: PruneOptions
+  /** Backup ids. */
+  readonly removed: readonly string[]
+  readonly kept: readonly string[]
+  readonly abandonedRuns: readonly string[]
+  /** The objects to delete. */
+  readonly objectCount: number
+  readonly sizeBytes: number
+  readonly warnings: readonly string[]
+}
+
+type Choice = Pick<PrunePlan, 'removed' | 'kept' | 'abandonedRuns' | 'warnings'>
+
+/** Changes nothing. */
+export async function planPrune(store: ObjectStore, deps: BackupDeps, options: PruneOptions = {}): Promise<PrunePlan> {
+  const repository = new Repository(store, deps)
+  const { keepLast = 1, keepWithinMs = 0, ids = [] } = options
+  if (!Number.isInteger(keepLast) || keepLast < 1)
+    throw new AdminError('INVALID_ARGUMENT', 'The number of backups to keep must be at least 1.')
+  if (!(keepWithinMs >= 0)) throw new AdminError('INVALID_ARGUMENT', 'The time for which backups are kept must not be negative.')
+  checkListed(repository, await repository.backupIds(), ids)
+  const choice = await choose(repository, options)
+  const garbage = await findGarbage(repository, new Set(choice.removed), new Set(choice.abandonedRuns))
+  return { options, ...choice, ...garbage.totals, warnings: [...choice.warnings, ...garbage.warnings] }
+}
+
+/** Removes only the planned backups that the options still select. Returns what it did. */
+export async function pruneBackups(store: ObjectStore, deps: BackupDeps, plan: PrunePlan): Promise<PrunePlan> {
+  const repository = new Repository(store, deps)
+  const choice = await choose(repository, plan.options)
+  const removed = choice.removed.filter((it) => plan.removed.includes(it))
+  const kept = [...choice.kept, ...choice.removed.filter((it) => !removed.includes(it))].sort()
+  await repository.delete([...removed.map((id) => catalogKey(id, 'manifest')), ...choice.abandonedRuns.map((id) => catalogKey(id, 'run'))])
+  const garbage = await findGarbage(repository, new Set(), new Set())
+  for (const keys of chunked(garbage.keys, keysPerDeletion)) await repository.delete(keys)
+  return { ...choice, options: plan.options, removed, kept, ...garbage.totals, warnings: [...choice.warnings, ...garbage.warnings] }
+}
+
+async function choose(repository: Repository, { keepLast, keepWithinMs, ids = [] }: PruneOptions): Promise<Choice> {
+  const now = repository.deps.ports.clock.wall()
+  const catalog = await repository.catalog()
+  const removed = new Set(ids)
+  const warnings: string[] = []
+  if (keepLast !== undefined || keepWithinMs !== undefined) {
+    const stored = await repository.storedObjects()
+    const { summaries } = await readSummaries(repository, catalog.manifest, 'manifest')
+    const candidates = summaries.filter((it) => !removed.has(it.id))
+    for (const series of grouped(candidates, seriesOf).values()) {
+      let wanted = keepLast ?? 1
+      for (const { id, cutAt } of series.toReversed()) {
+        if (wanted > 0) {
+          const state = await stateOf(repository, id, stored)
+          // Until a run has deleted its last file, it may find that it was fenced, and withdraw its manifest.
+          if (state === 'whole' && !catalog.reused.has(id)) wanted -= 1
+          if (state === 'damaged')
+            warnings.push(`Backup ${id} is damaged, so it does not count as a kept backup. Run "odradek backup verify".`)
+        } else if (keepWithinMs === undefined || cutAt < now - keepWithinMs) removed.add(id)
+      }
+    }
+  }
+  const listed = [...catalog.manifest.keys()]
+  const abandonedRuns = (await readRuns(repository, catalog)).filter((it) => it.activeAt < now - abandonedAfterMs).map((it) => it.id)
+  return { removed: listed.filter((it) => removed.has(it)), kept: listed.filter((it) => !removed.has(it)), abandonedRuns, warnings }
+}
+
+async function stateOf(repository: Repository, id: string, stored: StoredObjects): Promise<'whole' | 'damaged' | 'removed'> {
+  try {
+    const { topics } = await repository.readManifest(id)
+    return [...objectsOf(topics)].every((it) => isUsable(stored, it)) ? 'whole' : 'damaged'
+  } catch (error) {
+    if (isMissing(error)) return 'removed'
+    if (isUnreadable(error)) return 'damaged'
+    throw error
+  }
+}
+
+/** Treats the given backups and runs as if they were already removed. */
+async function findGarbage(repository: Repository, removed: ReadonlySet<string>, abandoned: ReadonlySet<string>) {
+  const { sizes, marked } = await repository.storedObjects()
+  const unneeded = new Set([...sizes.keys(), ...marked])
+  const read = new Set<string>()
+  const none = (reason: string) => ({
+    keys: [],
+    totals: { objectCount: 0, sizeBytes: 0 },
+    warnings: [`No objects can be deleted. ${reason}`],
+  })
+  /** The files never change, so each is read once. False if another process has deleted it. */
+  const keepNeeded = async (file: string, readKeys: () => Promise<Iterable<string>>): Promise<boolean> => {
+    try {
+      if (!read.has(file)) for (const key of await readKeys()) unneeded.delete(key)
+      read.add(file)
+      return true
+    } catch (error) {
+      if (isMissing(error)) return false
+      throw error
+    }
+  }
+  const keysOf = async (id: string) => [...objectsOf((await repository.readManifest(id)).topics)].map((it) => it.key)
+  let obstacle = ''
+  for (let reading = 0; reading < readingsMax; reading += 1) {
+    if (reading > 0) await repository.deps.sleep(readingPauseMs)
+    const catalog = await repository.catalog()
+    const runs = new Set([...catalog.run.keys()].filter((it) => !abandoned.has(it)))
+    const starting = [...runs].find((it) => !catalog.reused.has(it))
+    obstacle =
+      starting === undefined
+        ? 'Other commands keep changing the backups. Run the command again.'
+        : `Backup ${starting} is starting, or was killed while it started. Run the command again later; it waits for a killed run for a day.`
+    // A listing is not atomic, so it counts only if the next one is equal.
+    let isStable = starting === undefined && sameList(filesOf(catalog), filesOf(await repository.catalog()))
+    try {
+      for (const id of runs) isStable &&= await keepNeeded(catalogKey(id, 'reused'), () => repository.readReusedKeys(id))
+      for (const id of catalog.manifest.keys()) if (!removed.has(id)) isStable &&= await keepNeeded(id, () => keysOf(id))
+    } catch (error) {
+      if (!isUnreadable(error)) throw error
+      return none(`${error.message} It may need any object. If it is a backup that you do not need, remove it by its id.`)
+    }
+    if (!isStable) continue
+    const garbage = [...unneeded].filter((it) => !runs.has(runOfObject(it) ?? ''))
+    const objects = garbage.filter((it) => sizes.has(it))
+    return {
+      keys: [
+        ...leftoversOf(catalog, repository.deps.ports.clock.wall()),
+        ...objects,
+        ...garbage.filter((it) => marked.has(it)).map(damageMarkKey),
+      ],
+      totals: { objectCount: objects.length, sizeBytes: sum(objects, (it) => sizes.get(it) ?? 0) },
+      warnings: [],
+    }
+  }
+  return none(obstacle)
+}
+
+/** The files of fenced runs. `.reused` stays longer, because it shows that a manifest of the run is not final. */
+function leftoversOf({ manifest, run, reused, checkpoint }: Catalog, now: Timestamp): string[] {
+  const isForgotten = (id: string): boolean => !run.has(id) && !manifest.has(id) && startOf(id) < now - fencedRunKeptMs
+  return [
+    ...[...checkpoint.keys()].filter((id) => !run.has(id)).map((id) => catalogKey(id, 'checkpoint')),
+    ...[...reused.keys()].filter(isForgotten).map((id) => catalogKey(id, 'reused')),
+  ]
+}
+
+/** Without the checkpoints, which name only the reused objects and the run's own. */
+function filesOf(catalog: Catalog): string[] {
+  return (['manifest', 'run', 'reused'] as const).flatMap((kind) => [...catalog[kind].keys()].map((id) => catalogKey(id, kind)))
+}
