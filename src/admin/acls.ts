@@ -21,9 +21,9 @@ export async function listAcls(client: AdminClient, filters: readonly AclFilter[
 }
 
 /** An ACL that exists is left as it is. */
-export async function createAcls(client: AdminClient, acls: readonly AclBinding[]): Promise<void> {
-  for (let at = 0; at < acls.length; at += aclsPerRequestMax) {
-    const creations = acls.slice(at, at + aclsPerRequestMax).map((acl) => ({
+export async function createAcls(client: AdminClient, acls: readonly AclBinding[], perRequest = aclsPerRequestMax): Promise<void> {
+  for (let at = 0; at < acls.length; at += perRequest) {
+    const creations = acls.slice(at, at + perRequest).map((acl) => ({
       resourceType: codeOf('resourceType', acl.resourceType),
       resourceName: acl.resourceName,
       resourcePatternType: codeOf('patternType', acl.patternType),
@@ -66,7 +66,7 @@ async function awaitLast(client: AdminClient, acls: readonly AclBinding[], exist
   })
 }
 
-function keyOf(acl: AclBinding): string {
+export function keyOf(acl: AclBinding): string {
   return [acl.resourceType, acl.resourceName, acl.patternType, acl.principal, acl.host, acl.permission, acl.operation].join('\0')
 }
 

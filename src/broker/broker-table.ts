@@ -36,6 +36,7 @@ import { shareStateHandlers } from './api/share/share-state-handlers.ts'
 import { alterReplicaLogDirsHandler } from './api/storage/alter-replica-log-dirs.ts'
 import { ErrorCode } from '../protocol/errors.ts'
 import { describeReleaseHandler } from './api/describe-release.ts'
+import { exportScramUsersHandler } from './api/export-scram-users.ts'
 import { describeAuditTrailHandler } from './api/describe-audit-trail.ts'
 import { describeTlsHandler } from './api/describe-tls.ts'
 import { checkRemoteStorageHandler } from './api/storage/check-remote-storage.ts'
@@ -221,6 +222,7 @@ export function brokerHandlers(broker: GroupHandlersContext, table: () => Handle
     describeConfigs: describeConfigsHandler(broker, broker.log),
     describeAcls: describeAclsHandler(() => broker.image, hasAuthorizer(broker.config)),
     describeUserScramCredentials: describeUserScramCredentialsHandler(() => broker.image),
+    exportScramUsers: exportScramUsersHandler(broker),
     describeClientQuotas: describeClientQuotasHandler(() => broker.image),
     ...delegationTokenHandlers,
     listConfigResources: listConfigResourcesHandler(broker),

@@ -95,6 +95,12 @@ import {
   updateBucketOwnershipRequest,
   updateBucketOwnershipResponse,
 } from './messages/bucket-ownership.ts'
+import {
+  exportScramUsersRequest,
+  exportScramUsersResponse,
+  importScramUsersRequest,
+  importScramUsersResponse,
+} from './messages/scram-transfer.ts'
 import { describeAuditTrailRequest, describeAuditTrailResponse } from './messages/describe-audit-trail.ts'
 import { describeTlsRequest, describeTlsResponse } from './messages/describe-tls.ts'
 import { describeReleaseRequest, describeReleaseResponse } from './messages/describe-release.ts'
@@ -484,6 +490,10 @@ export const apis = {
     broker: conditional('ALTER', 'Cluster', 'On a broker.'),
     controller: conditional('CLUSTER_ACTION', 'Cluster', 'On a controller.'),
   }),
+  exportScramUsers: api(exportScramUsersRequest, exportScramUsersResponse, 'broker', {
+    cluster: conditional('ALTER', 'Cluster', 'Not sufficient: the sender must be in `super.users`.'),
+  }),
+  importScramUsers: api(importScramUsersRequest, importScramUsersResponse, 'forwarded', altersCluster),
   reserveSchemaId: api(reserveSchemaIdRequest, reserveSchemaIdResponse, 'controller', betweenNodes),
 } as const
 

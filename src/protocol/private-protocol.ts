@@ -444,4 +444,6 @@ export const privateApis: Readonly<Record<string, Description>> = {
     sender: 'tool or node',
     meaning: "Returns the latest entries of a node's audit trail. A broker can also ask the controllers.",
   },
+  ExportScramUsers: { sender: 'tool', meaning: 'Returns the stored keys of all SCRAM users to a super user, for a backup.' },
+  ImportScramUsers: { sender: 'tool', meaning: 'Creates SCRAM users from stored keys. It changes no user that exists.' },
 }

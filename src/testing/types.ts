@@ -452,6 +452,8 @@ export type KafkaApiName =
   | 'ListConnections'
   | 'DescribeRelease'
   | 'DescribeAuditTrail'
+  | 'ExportScramUsers'
+  | 'ImportScramUsers'
 
 /** The errors of Kafka's protocol. */
 export type KafkaErrorName =

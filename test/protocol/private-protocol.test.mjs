@@ -30,6 +30,8 @@ const pinnedKeys = {
   ListConnections: 20_190,
   DescribeRelease: 20_191,
   DescribeAuditTrail: 20_192,
+  ExportScramUsers: 20_200,
+  ImportScramUsers: 20_201,
 }
 const pinnedTags = {
   CommittedOffset: 20_292,

@@ -1,5 +1,6 @@
 // The part of a manifest that holds the cluster's settings, and its validation.
 import { AdminError } from '../../network/client/admin-error.ts'
+import type { Encrypted } from '../../network/security/passphrase-encryption.ts'
 import { type AclBinding, aclNames } from '../acl-bindings.ts'
 import type { EntityQuotas } from '../quotas.ts'
 
@@ -11,17 +12,11 @@ export interface GroupSettings {
   readonly configs: Configs
 }
 
-/** AES-256-GCM with a key from scrypt. All fields are Base64. */
-export interface Encrypted {
-  readonly salt: string
-  readonly nonce: string
-  readonly tag: string
-  readonly data: string
-}
-
 /** Plain JSON. */
 export interface ClusterSettings {
   readonly acls: readonly AclBinding[]
+  /** The cluster enforced no ACLs. */
+  readonly hasNoAuthorizer?: true
   readonly quotas: readonly EntityQuotas[]
   readonly groups: readonly GroupSettings[]
   /** The dynamic defaults of all brokers. */
@@ -55,6 +50,7 @@ const checks: Record<keyof ClusterSettings, Check> = {
       resourceName: isText,
     }),
   ),
+  hasNoAuthorizer: oneOf([true, undefined]),
   quotas: listOf(objectOf({ entity: mapOf(orNull(isText)), quotas: mapOf(Number.isFinite) })),
   groups: listOf(objectOf({ groupId: isText, configs: mapOf(isText) })),
   clusterConfigs: mapOf(isText),

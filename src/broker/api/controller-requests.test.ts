@@ -80,6 +80,7 @@ describe('requests forwarded to the controller', () => {
       unregisterBroker: { brokerId: 1 },
       unregisterController: { controllerId: 1 },
       alterMirror: { operation: 'pause', link: 'east', topics: [] },
+      importScramUsers: { users: [{ name: 'u', credentials: [] }] },
       recoverMetadata: { validateOnly: false, brokers: [1], excludedBrokers: [], topics: [] },
       addRaftVoter: { clusterId: null, timeoutMs: 1, voterId: 4, voterDirectoryId: NO_UUID, listeners: [], ackWhenCommitted: true },
       removeRaftVoter: { clusterId: null, voterId: 4, voterDirectoryId: NO_UUID },

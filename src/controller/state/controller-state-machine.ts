@@ -36,7 +36,7 @@ import { ReplicaRepair } from './repair/replica-repair.ts'
 import { failedReply, notController } from './replies.ts'
 import { createAcls, deleteAcls } from './security/acls.ts'
 import { alterClientQuotas } from './security/client-quotas.ts'
-import { alterUserScramCredentials } from './security/scram-credentials.ts'
+import { alterUserScramCredentials, importScramUsers } from './security/scram-credentials.ts'
 import type { ControllerSettings } from './settings.ts'
 import { type ControllerState, RecordBatch } from './state.ts'
 import { createPartitions } from './topics/create-partitions.ts'
@@ -424,6 +424,8 @@ function handleAdmin(state: ControllerState, command: Exclude<ApiCommand, { read
       return { api, response: alterClientQuotas(state, command.request, out) }
     case 'alterUserScramCredentials':
       return { api, response: alterUserScramCredentials(state, command.request, out, command.context.scramKeys) }
+    case 'importScramUsers':
+      return { api, response: importScramUsers(state, command.request, out) }
     case 'alterMirror':
       return { api, response: alterMirror(state, command.request, out) }
     case 'recoverMetadata':

@@ -62,6 +62,8 @@ export function failedReply(command: ApiCommand, error: ErrorName, message: stri
       return { api: command.api, response: alterClientQuotasFailed(command.request, outcome) }
     case 'alterUserScramCredentials':
       return { api: command.api, response: alterUserScramCredentialsFailed(command.request, outcome) }
+    case 'importScramUsers':
+      return { api: command.api, response: { users: command.request.users.map(({ name }) => ({ name, ...outcome })) } }
     case 'brokerRegistration':
       return { api: command.api, response: code }
     case 'brokerHeartbeat':

@@ -1,8 +1,9 @@
 import { assert } from '../../../base/assert.ts'
 import { hasScram } from '../../../metadata/metadata-version.ts'
 import { nodeCertificateUser } from '../../../network/security/principal.ts'
-import { scramMechanismOfType, storedKeysOf } from '../../../network/security/sasl/scram-credential.ts'
-import { iterationsMax, iterationsMin } from '../../../network/security/sasl/scram-keys.ts'
+import { scramMechanismOfType, scramMechanismTypes, storedKeysOf } from '../../../network/security/sasl/scram-credential.ts'
+import { hash, iterationsMax, iterationsMin } from '../../../network/security/sasl/scram-keys.ts'
+import type { ScramUser } from '../../../protocol/messages/scram-transfer.ts'
 import type { ControllerRequest, ControllerResponse, RequestContext } from '../commands.ts'
 import { done, isRefused, type Outcome, refused } from '../outcome.ts'
 import type { ControllerState, RecordBatch } from '../state.ts'
@@ -40,6 +41,44 @@ export function alterUserScramCredentials(state: ControllerState, request: Reque
 export function alterUserScramCredentialsFailed({ deletions, upsertions }: Request, outcome: Outcome): Response {
   const users = new Set([...deletions, ...upsertions].map((it) => it.name))
   return { results: [...users].sort().map((user) => ({ user, ...outcome })) }
+}
+
+/** ImportScramUsers (20201) v0. It creates each user with all its credentials, unless the user has any. */
+export function importScramUsers(
+  state: ControllerState,
+  { users }: ControllerRequest<'importScramUsers'>,
+  out: RecordBatch,
+): ControllerResponse<'importScramUsers'> {
+  const all = users.flatMap(({ name, credentials }) => credentials.map((it) => [name, it.salt, longestKeys]))
+  if (exceedsOneBatch(all, (it) => it)) return { users: users.map(({ name }) => ({ name, ...tooLarge })) }
+  const added = new Set<string>()
+  const results = users.map((user) => {
+    const { name } = user
+    const outcome = added.has(name) ? alteredTwice : validateImport(state, user)
+    if (isRefused(outcome)) return { name, ...outcome }
+    added.add(name)
+    for (const { storedKey, serverKey, ...rest } of user.credentials)
+      addRecord({ name, ...rest, saltedPassword: storedKey }, { storedKey: Buffer.from(storedKey), serverKey: Buffer.from(serverKey) }, out)
+    return { name, ...done }
+  })
+  return { users: results }
+}
+
+function validateImport(state: ControllerState, { name, credentials }: ScramUser): Outcome {
+  if (Object.values(scramMechanismTypes).some((it) => state.image.security.scramCredential(name, it) !== undefined))
+    return refused('DUPLICATE_RESOURCE', 'The user exists')
+  if (credentials.length === 0 || new Set(credentials.map((it) => it.mechanism)).size < credentials.length)
+    return refused('UNACCEPTABLE_CREDENTIAL', 'A user needs a credential, and at most one for each mechanism')
+  for (const { storedKey, serverKey, ...rest } of credentials) {
+    // The salted password is unknown, and is only checked for being empty.
+    const outcome = validate(state, { name, ...rest, saltedPassword: storedKey })
+    const mechanism = scramMechanismOfType(rest.mechanism)
+    if (isRefused(outcome) || mechanism === undefined) return outcome
+    const keyBytes = hash(mechanism, storedKey).length
+    if (storedKey.length !== keyBytes || serverKey.length !== keyBytes)
+      return refused('UNACCEPTABLE_CREDENTIAL', 'A key has the wrong length')
+  }
+  return done
 }
 
 function validate({ image }: ControllerState, change: Change): Outcome {

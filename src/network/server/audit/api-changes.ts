@@ -239,6 +239,12 @@ export const apiChanges: { readonly [Name in AuditedApi]: ItemsOf<Name> } = {
       item(`user ${quoted(name)}`, [`${verb} ${codeText(scramMechanismTypes, mechanism)}`], results.get(name))
     return [...deletions.map((it) => itemOf('delete', it)), ...upsertions.map((it) => itemOf('set', it))]
   },
+  exportScramUsers: () => [item('the credentials of all users', [], whole)],
+  importScramUsers: (request, response) =>
+    request.users.map(({ name, credentials }, index) => {
+      const details = credentials.map((it) => `import ${codeText(scramMechanismTypes, it.mechanism)}`)
+      return item(`user ${quoted(name)}`, details, response.users?.[index])
+    }),
   createAcls: (request, response) => request.creations.map((it, index) => item(`ACL ${aclText(it)}`, [], response.results?.[index])),
   deleteAcls: (request, response) =>
     request.filters.flatMap((filter, index) => {

@@ -13,6 +13,7 @@ export interface Access {
   hasOnAny(right: Right): boolean
   /** The authorized operations, as a bit set of AclOperation. */
   operations(resource: Resource, name?: string): number
+  readonly isSuperUser: boolean
   /** Changes whenever the ACLs change. */
   readonly aclVersion: number
 }
@@ -22,6 +23,7 @@ const unrestricted: Access = {
   has: () => true,
   hasOnAny: () => true,
   operations: (resource) => bitSet(supportedOperations[resource]),
+  isSuperUser: true,
   aclVersion: 0,
 }
 
@@ -41,6 +43,10 @@ export class RequestAccess implements Access {
     this.denials = denials
     this.requester = requester
     this.apiName = apiName
+  }
+
+  get isSuperUser(): boolean {
+    return this.authorizer.isSuperUser(this.requester)
   }
 
   get aclVersion(): number {

@@ -117,6 +117,8 @@ const incrementalAlterConfigs: Guard<'incrementalAlterConfigs'> = (request, call
 export const adminGuards: Guards = {
   describeAuditTrail: (request, call) =>
     call.access.authorize(apis.describeAuditTrail.rules[call.node.kind]) ? call.next(request) : call.deny(request, denialOf.Cluster),
+  exportScramUsers: (request, call) =>
+    call.access.authorize(apis.exportScramUsers.rules.cluster) ? call.next(request) : call.deny(request, denialOf.Cluster),
   createTopics,
   createPartitions,
   deleteTopics,

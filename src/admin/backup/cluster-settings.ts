@@ -1,0 +1,171 @@
+// Reads the settings of a cluster for a backup. A part that the cluster refuses is an omission; a part that it fails to return is an error.
+import type { Millis } from '../../base/units.ts'
+import { ResourceType } from '../../config/alter.ts'
+import { maintenanceKey } from '../../config/tables/maintenance.ts'
+import { repairStateKey } from '../../config/tables/repair.ts'
+import { restoreLink } from '../../metadata/mirrors.ts'
+import type { AdminClient } from '../../network/client/admin-client.ts'
+import { AdminError, check, hasCode, isRetriableError } from '../../network/client/admin-error.ts'
+import { describeConfigs, ownSource, type ResourceConfigs } from '../../network/client/configs.ts'
+import { apis } from '../../protocol/apis.ts'
+import { listAcls } from '../acls.ts'
+import { liveBrokers } from '../broker-settings.ts'
+import { listGroups } from '../groups/list-groups.ts'
+import { type EntityQuotas, listQuotas } from '../quotas.ts'
+import { listUsers } from '../users.ts'
+import { exportUsers } from './secrets.ts'
+import { type ClusterSettings, type Configs, type GroupSettings, noSettings } from './settings-format.ts'
+
+export interface CaptureOptions {
+  readonly passphrase?: string | undefined
+  /** The topics in the backup. */
+  readonly topics: readonly string[]
+  /** False for a backup of chosen topics, which has only the settings of groups. */
+  readonly isWhole: boolean
+}
+
+/** Longer than a failover, and than the session of a dead broker. */
+const retryMs: Millis = 120_000
+
+export const clusterDefaults = { type: 'broker', name: '' } as const
+
+export async function captureSettings(
+  client: AdminClient,
+  { passphrase, topics, isWhole }: CaptureOptions,
+): Promise<{ settings: ClusterSettings; omissions: string[] }> {
+  const omissions: string[] = []
+  const capture = async <T>(part: string, read: (omitted: string[]) => Promise<T>): Promise<T | undefined> => {
+    const omitted: string[] = []
+    const result = await unlessRefused(client, `${part} are not in the backup.`, omissions, () => {
+      omitted.length = 0
+      return read(omitted)
+    })
+    omissions.push(...omitted)
+    return result
+  }
+  const groups = (await capture('The settings of groups', (omitted) => readGroups(client, topics, omitted))) ?? []
+  if (!isWhole) return { settings: { ...noSettings, groups }, omissions }
+  const acls = await capture('ACLs', () => aclsIfEnforced(client))
+  const quotas = (await capture('Quotas', () => listQuotas(client, {})))?.map(withFiniteValues) ?? []
+  const users = (await capture('Users', () => readUsers(client, passphrase))) ?? null
+  const clusterConfigs = (await capture('Cluster-wide settings', (omitted) => readClusterConfigs(client, omitted))) ?? {}
+  await capture('The settings of single brokers', (omitted) => nameBrokerConfigs(client, omitted))
+  await capture('Mirror links', (omitted) => nameLinks(client, omitted))
+  return {
+    settings: { acls: acls ?? [], ...(acls === null && { hasNoAuthorizer: true }), quotas, groups, clusterConfigs, users },
+    omissions,
+  }
+}
+
+/** Repeats `read` after a transient failure. If the cluster refuses it, adds `consequence` and the reason to `messages`. */
+export async function unlessRefused<T>(
+  client: AdminClient,
+  consequence: string,
+  messages: string[],
+  read: () => Promise<T>,
+): Promise<T | undefined> {
+  const attempt = () =>
+    read().catch((error: unknown) => {
+      if (error instanceof AdminError) return error
+      throw error
+    })
+  const outcome = await client.retrying({ timeoutMs: retryMs }, attempt, isRetriableError)
+  if (!(outcome instanceof AdminError)) return outcome
+  if (!['CLUSTER_AUTHORIZATION_FAILED', 'UNSUPPORTED_VERSION', 'INVALID_ARGUMENT'].includes(outcome.code)) throw outcome
+  messages.push(`${consequence} ${outcome.message}`)
+  return undefined
+}
+
+/** Null if the cluster has no authorizer. */
+export function aclsIfEnforced(client: AdminClient) {
+  return listAcls(client, [{}]).catch((error: unknown) => {
+    if (!hasCode(error, 'SECURITY_DISABLED')) throw error
+    return null
+  })
+}
+
+/** The visible values that are set on the resource itself. */
+export function ownConfigs(resource: ResourceConfigs): Configs {
+  return Object.fromEntries(ownEntries(resource).flatMap(({ name, value }) => (value === null ? [] : [[name, value]])))
+}
+
+/** Without the state of a rebalance, a repair or a maintenance, which is stored like a setting. */
+function ownEntries(resource: ResourceConfigs) {
+  const isState = (name: string): boolean =>
+    name === maintenanceKey.name || name === repairStateKey.name || name.endsWith('.throttled.rate')
+  return resource.configs.filter((it) => it.source === ownSource(resource) && !isState(it.name))
+}
+
+/** JSON has no infinity. */
+function withFiniteValues({ entity, quotas }: EntityQuotas): EntityQuotas {
+  return {
+    entity,
+    quotas: Object.fromEntries(Object.entries(quotas).map(([key, it]) => [key, Number.isFinite(it) ? it : Number.MAX_VALUE])),
+  }
+}
+
+async function readGroups(client: AdminClient, topics: readonly string[], omitted: string[]): Promise<GroupSettings[]> {
+  const listed = await unlessRefused(
+    client,
+    'The settings of groups that have never run may be missing, except for queues.',
+    omitted,
+    async () => {
+      // Kafka before 4.1 cannot list groups by their settings.
+      if (((await client.version(apis.listConfigResources)) ?? 0) < 1) return undefined
+      const { errorCode, configResources } = await client.toAny(apis.listConfigResources, { resourceTypes: [ResourceType.GROUP] })
+      check(errorCode, 'list the groups that have settings')
+      return configResources.map((it) => it.resourceName)
+    },
+  )
+  // The group of a queue has the name of its topic.
+  const candidates = listed ?? [...topics, ...(await listGroups(client)).map((it) => it.groupId)]
+  const names = [...new Set(candidates)].filter((it) => it !== '').sort()
+  const resources = names.map((name) => ({ type: 'group', name }) as const)
+  const described = await describeConfigs(client, resources, { ignoreForbidden: true }).catch((error: unknown) => {
+    // Kafka before 4.0 has no group settings.
+    if (listed !== undefined || !hasCode(error, 'INVALID_REQUEST')) throw error
+    return null
+  })
+  if (described === null) return []
+  const readable = new Set(described.map((it) => it.name))
+  const forbidden = names.filter((it) => !readable.has(it))
+  if (forbidden.length > 0)
+    omitted.push(
+      `The settings of these groups are not in the backup, because this user lacks DESCRIBE_CONFIGS on them: ${forbidden.join(', ')}.`,
+    )
+  return described.map((it) => ({ groupId: it.name, configs: ownConfigs(it) })).filter((it) => Object.keys(it.configs).length > 0)
+}
+
+async function readUsers(client: AdminClient, passphrase: string | undefined): Promise<ClusterSettings['users']> {
+  if ((await listUsers(client)).length === 0) return null
+  if ((await client.version(apis.exportScramUsers)) === undefined)
+    throw new AdminError('UNSUPPORTED_VERSION', 'Kafka and earlier releases of Odradek do not export credentials.')
+  if (!passphrase) throw new AdminError('INVALID_ARGUMENT', 'Give a passphrase, which encrypts their credentials.')
+  return exportUsers(client, passphrase)
+}
+
+async function readClusterConfigs(client: AdminClient, omitted: string[]): Promise<Configs> {
+  const described = await describeConfigs(client, [clusterDefaults])
+  const hidden = described.flatMap(ownEntries).filter((it) => it.value === null)
+  if (hidden.length > 0)
+    omitted.push(
+      `These cluster-wide settings are not in the backup, because the cluster hides their values: ${hidden.map((it) => it.name).join(', ')}.`,
+    )
+  return described.map(ownConfigs)[0] ?? {}
+}
+
+async function nameBrokerConfigs(client: AdminClient, omitted: string[]): Promise<void> {
+  const brokers = (await liveBrokers(client)).map((id) => ({ type: 'broker', name: String(id) }) as const)
+  for (const broker of await describeConfigs(client, brokers)) {
+    const names = ownEntries(broker).map((it) => it.name)
+    if (names.length > 0) omitted.push(`The settings of broker ${broker.name} alone are not in the backup: ${names.join(', ')}.`)
+  }
+}
+
+async function nameLinks(client: AdminClient, omitted: string[]): Promise<void> {
+  if ((await client.version(apis.describeMirrors)) === undefined) return
+  const { errorCode, errorMessage, links } = await client.toAny(apis.describeMirrors, { topics: [] })
+  check(errorCode, 'list the mirror links', errorMessage)
+  const names = links.map((it) => it.name).filter((it) => it !== restoreLink)
+  if (names.length > 0) omitted.push(`These mirror links are not in the backup: ${names.join(', ')}.`)
+}

@@ -1,0 +1,34 @@
+// AES-256-GCM with a key from scrypt. The parameters are part of backup format 1.
+import { createCipheriv, createDecipheriv, scryptSync } from 'node:crypto'
+
+/** A derivation needs 32 MiB. */
+const scryptOptions = { N: 2 ** 15, r: 8, p: 3, maxmem: 64 * 2 ** 20 }
+const keyBytes = 32
+const cipherOptions = { authTagLength: 16 }
+
+/** All fields are Base64. */
+export interface Encrypted {
+  readonly salt: string
+  readonly nonce: string
+  readonly tag: string
+  readonly data: string
+}
+
+/** `salt` and `nonce` must be random. */
+export function encrypt(plain: Buffer, passphrase: string, salt: Buffer, nonce: Buffer): Encrypted {
+  const cipher = createCipheriv('aes-256-gcm', scryptSync(passphrase, salt, keyBytes, scryptOptions), nonce, cipherOptions)
+  const data = Buffer.concat([cipher.update(plain), cipher.final()]).toString('base64')
+  return { salt: salt.toString('base64'), nonce: nonce.toString('base64'), tag: cipher.getAuthTag().toString('base64'), data }
+}
+
+/** Null if the passphrase is wrong or a field was changed. */
+export function decrypt({ salt, nonce, tag, data }: Encrypted, passphrase: string): Buffer | null {
+  const key = scryptSync(passphrase, Buffer.from(salt, 'base64'), keyBytes, scryptOptions)
+  try {
+    const decipher = createDecipheriv('aes-256-gcm', key, Buffer.from(nonce, 'base64'), cipherOptions)
+    decipher.setAuthTag(Buffer.from(tag, 'base64'))
+    return Buffer.concat([decipher.update(data, 'base64'), decipher.final()])
+  } catch {
+    return null
+  }
+}
