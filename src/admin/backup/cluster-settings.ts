@@ -140,7 +140,7 @@ async function readUsers(client: AdminClient, passphrase: string | undefined): P
   if ((await listUsers(client)).length === 0) return null
   if ((await client.version(apis.exportScramUsers)) === undefined)
     throw new AdminError('UNSUPPORTED_VERSION', 'Kafka and earlier releases of Odradek do not export credentials.')
-  if (!passphrase) throw new AdminError('INVALID_ARGUMENT', 'Give a passphrase, which encrypts their credentials.')
+  if (!passphrase) throw new AdminError('INVALID_ARGUMENT', 'Pass --passphrase-file, so that their credentials can be encrypted.')
   return exportUsers(client, passphrase)
 }
 

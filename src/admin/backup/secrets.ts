@@ -23,7 +23,7 @@ export async function exportUsers(client: AdminClient, passphrase: string): Prom
 }
 
 export function decryptUsers(users: Encrypted, passphrase: string | undefined): readonly ScramUser[] {
-  const remedy = 'Give the passphrase with which the backup was created, or skip the users.'
+  const remedy = 'Pass --passphrase-file with the passphrase of the backup, or pass --skip-users.'
   if (!passphrase) throw new AdminError('INVALID_ARGUMENT', `The backup has encrypted users. ${remedy}`)
   const plain = decrypt(users, passphrase)
   if (plain === null) throw new AdminError('INVALID_ARGUMENT', `The passphrase does not decrypt the users of the backup. ${remedy}`)

@@ -105,7 +105,7 @@ describe('the settings of a secured cluster', () => {
 
   test('users need a passphrase and a super user, and each missing right is an omission', async () => {
     const { capture, clientOf, lines } = source
-    assert.match((await capture()).omissions.join(), /Users are not in the backup\. Give a passphrase/)
+    assert.match((await capture()).omissions.join(), /Users are not in the backup\. Pass --passphrase-file/)
     const ofOps = await capture(clientOf('ops'), passphrase)
     assert.match(ofOps.omissions.join(), /DESCRIBE_CONFIGS on them: jobs\..*Only a user in super\.users/)
     assert.equal(ofOps.settings.users, null)
