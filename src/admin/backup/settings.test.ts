@@ -16,6 +16,7 @@ import { createTopic } from '../topic-changes.ts'
 import { listUsers, setPassword } from '../users.ts'
 import { captureSettings, clusterDefaults, unlessRefused } from './cluster-settings.ts'
 import { applyGroupSettings, applySettings, planSettings, type SettingsOptions } from './restore-settings.ts'
+import { decryptUsers } from './secrets.ts'
 import { type ClusterSettings, type Configs, noSettings, parseSettings } from './settings-format.ts'
 
 const plain =
@@ -291,4 +292,15 @@ test('invalid settings are refused by the name of their field', () => {
   for (const [name, value] of Object.entries(invalid))
     assert.throws(() => parseSettings({ ...noSettings, [name]: value }), { message: `The field settings.${name} is invalid.` })
   assert.throws(() => parseSettings(null), { code: 'INVALID_ARGUMENT' })
+})
+
+test('users that were encrypted in backup format 1 can be decrypted', () => {
+  const stored = {
+    salt: 'AQEBAQEBAQEBAQEBAQEBAQ==',
+    nonce: 'AgICAgICAgICAgIC',
+    tag: 'ngC9GSFV8Hpb41g8GqI0Ww==',
+    data: 'wnjyDbCcgeT0OmkK26v1nlzgwFFbTQ==',
+  }
+  const credential = { mechanism: 1, iterations: 4096, salt: Buffer.from('s'), storedKey: Buffer.from('k'), serverKey: Buffer.from('v') }
+  assert.deepEqual(decryptUsers(stored, passphrase), [{ name: 'alice', credentials: [credential] }])
 })
