@@ -128,6 +128,24 @@ test('a run that is paused for days while it publishes withdraws its manifest, a
   }
 })
 
+test('a run that finishes between two pages of a listing keeps its objects', async () => {
+  for (let page = 1, isReached = true; isReached; page += 1) {
+    const at = new Location()
+    const run = await at.run(at.start())
+    const topics = await at.run(at.copy(run))
+    const plan = await at.run(planPrune(at.store, at.deps))
+    at.bucket.pageObjectsMax = 1
+    let pages = 0
+    const list: typeof at.store.list = async (prefix, options) => {
+      if (++pages === page) await at.finish(run, topics)
+      return at.store.list(prefix, options)
+    }
+    await at.run(pruneBackups({ ...at.store, list }, at.deps, plan))
+    assert.deepEqual(at.bucket.keys(objectsFolder), [objectKey(run.id, 0)], `page ${page}`)
+    isReached = pages >= page
+  }
+})
+
 /** Two runs and two prunes at once, with slow requests, listings of several pages, and runs that die or pause for days. */
 async function interleave(seed: number): Promise<number> {
   const at = new Location(seed)
