@@ -67,7 +67,7 @@ export function creatableTopic(topic: NewTopic) {
   return { name, numPartitions: partitions, replicationFactor, assignments, configs, ...restore }
 }
 
-async function sendCreation(client: AdminClient, topic: NewTopic, validateOnly: boolean) {
+export async function sendCreation(client: AdminClient, topic: NewTopic, validateOnly: boolean) {
   const action = `create topic ${topic.name}`
   const response = await client.toController(
     apis.createTopics,

@@ -8,14 +8,24 @@ import {
   type TopicPartition,
   type Uuid,
 } from '../../base/units.ts'
+import { Slots } from '../../log/descriptors/slots.ts'
+import { producerIdRangeSize, producerIdRangeStart } from '../../metadata/producer-id-ranges.ts'
 import { type AdminClient, isTransient } from '../../network/client/admin-client.ts'
 import { brokerError } from '../../network/client/admin-error.ts'
 import { unavailability } from '../../network/client/records/cluster-view.ts'
 import { singleAttempt } from '../../network/client/records/single-attempt.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
+import { batchHeaders } from '../../protocol/records/batch-header.ts'
+import type { MirrorTopic } from '../mirrors/describe-mirrors.ts'
+import { leaveProducerIdRange } from './topic-steps.ts'
 
-export interface Destination extends TopicPartition {
+export interface RestoreListeners {
+  readonly onProgress?: (copiedBytes: number) => void
+  readonly onWaiting?: (reason: string) => void
+}
+
+interface Destination extends TopicPartition {
   readonly topicId: Uuid
   readonly logStartOffset: Offset
   /** Spreads parallel writers over several connections. */
@@ -26,6 +36,57 @@ export interface Destination extends TopicPartition {
 /** Long enough for a broker to restart, or for tiering to free a full disk. */
 const stallMsMax: Millis = 600_000
 const retryPauseMs: Millis = 250
+const partitionsAtOnce = 8
+/** Higher ids are reset markers, or were invented by a client. No controller reaches them. */
+const allocatedProducerIdMax = 2 ** 52
+
+/** Writes the partitions of one restore, a few at a time. */
+export class RestoreWriter {
+  private readonly client: AdminClient
+  private readonly listeners: RestoreListeners
+  private readonly slots = new Slots(partitionsAtOnce)
+  private startedCopies = 0
+  private copiedBytes = 0
+  /** The cluster allocates no more producer ids below this one. */
+  private producerIdFloor = 0
+
+  constructor(client: AdminClient, listeners: RestoreListeners) {
+    this.client = client
+    this.listeners = listeners
+  }
+
+  /** Calls `copy` with a writer that knows the end of its log. After a failure, it waits for the other partitions, and then rejects. */
+  async forEachPartition<Source extends Pick<Destination, 'partition' | 'logStartOffset'>, Result>(
+    { name: topic, topicId }: MirrorTopic,
+    sources: readonly Source[],
+    copy: (source: Source, writer: PartitionWriter) => Promise<Result>,
+  ): Promise<Result[]> {
+    const { onWaiting = () => {} } = this.listeners
+    const start = async (source: Source): Promise<Result> => {
+      const { partition, logStartOffset } = source
+      const connection = `restore-${this.startedCopies++ % partitionsAtOnce}`
+      const writer = new PartitionWriter(this.client, { topic, topicId, partition, logStartOffset, connection, onWaiting })
+      await writer.append()
+      return copy(source, writer)
+    }
+    const copies = sources.map((it) => this.slots.run(() => start(it)))
+    await Promise.allSettled(copies)
+    return Promise.all(copies)
+  }
+
+  /** The producer ids move first, because a later attempt does not see these batches. */
+  async append(writer: PartitionWriter, batches: Buffer, followsHole = false): Promise<void> {
+    for (const { header } of batchHeaders(batches)) {
+      const { producerId } = header
+      if (producerId < this.producerIdFloor || producerId > allocatedProducerIdMax) continue
+      await leaveProducerIdRange(this.client, producerId)
+      this.producerIdFloor = Math.max(this.producerIdFloor, producerIdRangeStart(producerId) + producerIdRangeSize)
+    }
+    await writer.append(batches, followsHole)
+    this.copiedBytes += batches.length
+    this.listeners.onProgress?.(this.copiedBytes)
+  }
+}
 
 /** Appends to one partition of a topic that is being restored, and follows its leader. */
 export class PartitionWriter {

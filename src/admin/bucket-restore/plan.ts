@@ -36,7 +36,7 @@ export interface RestorePlan {
   readonly topics: readonly PlannedTopic[]
 }
 
-interface NewCluster {
+export interface NewCluster {
   readonly clusterId: string | null
   readonly brokerCount: number
   readonly hasTiering: boolean
@@ -54,13 +54,17 @@ const lostSettings = Object.entries({ 'remote.storage.enable': 'true', 'retentio
   ([name, value]) => ({ name, value }),
 )
 
-export function isPending({ state }: PlannedTopic): boolean {
+export function isPending({ state }: Pick<PlannedTopic, 'state'>): boolean {
   return state === 'new' || state === 'interrupted'
+}
+
+export function isRestorableKey(name: string, { hasTiering }: NewCluster): boolean {
+  return !droppedKey.test(name) && (hasTiering || !tieringKey.test(name))
 }
 
 /** Rejects with AdminError or StoreError. */
 export async function planRestore(client: AdminClient, store: ObjectStore, options: PlanOptions = {}): Promise<RestorePlan> {
-  const cluster = await readCluster(client)
+  const cluster = await readCluster(client, 'from a bucket')
   const bucket = new Bucket(store, client)
   const { clusterId, topics } = selectTopics(await bucket.topics(options.clusterId, options.history), cluster, options)
   const planned = topics.map(async ({ topic, otherIds }) => {
@@ -75,9 +79,9 @@ export async function planRestore(client: AdminClient, store: ObjectStore, optio
   return { clusterId, topics: await Promise.all(planned) }
 }
 
-async function readCluster(client: AdminClient): Promise<NewCluster> {
+export async function readCluster(client: AdminClient, what: string): Promise<NewCluster> {
   if ((await client.version(apis.appendRestored)) === undefined)
-    throw new AdminError('UNSUPPORTED_VERSION', 'These nodes cannot restore from a bucket. Connect to brokers of this version of Odradek.')
+    throw new AdminError('UNSUPPORTED_VERSION', `These nodes cannot restore ${what}. Connect to brokers of this version of Odradek.`)
   const { clusterId, brokers, topics } = await client.metadata(null)
   const resources = brokers.map((it) => ({ type: 'broker', name: String(it.nodeId) }) as const)
   const described = await describeConfigs(client, resources, { keys: [systemKey] })
@@ -99,7 +103,7 @@ function planTopic(
   options: PlanOptions,
 ): Omit<PlannedTopic, 'warnings'> {
   const { configs = lostSettings, replicationFactor = 3, groupOffsets = [] } = topic.object ?? {}
-  const kept = configs.filter(({ name }) => !droppedKey.test(name) && (cluster.hasTiering || !tieringKey.test(name)))
+  const kept = configs.filter((it) => isRestorableKey(it.name, cluster))
   return {
     name: topic.name,
     state: stateOf(topic, cluster),

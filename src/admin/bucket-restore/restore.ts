@@ -1,24 +1,19 @@
 // Carries out a plan. The logs of the new cluster are the only record of progress, so a repeated restore continues where it stopped.
-import { type ObjectStore, StoreError } from '../../base/object-store.ts'
+import type { ObjectStore } from '../../base/object-store.ts'
 import { NO_EPOCH, type Offset, partitionName } from '../../base/units.ts'
 import { Slots } from '../../log/descriptors/slots.ts'
-import { producerIdRangeSize, producerIdRangeStart } from '../../metadata/producer-id-ranges.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
-import { batchHeaders } from '../../protocol/records/batch-header.ts'
-import type { MirrorTopic } from '../mirrors/describe-mirrors.ts'
 import { Bucket } from './bucket.ts'
 import { type Hole, isPrefixOf, type PartitionHistory } from './history.ts'
-import { PartitionWriter } from './partition-writer.ts'
+import { type PartitionWriter, type RestoreListeners, RestoreWriter } from './partition-writer.ts'
 import { isPending, type PlannedTopic, type RestorePlan } from './plan.ts'
 import { readHistory } from './read-history.ts'
-import { commitOffsets, leaveProducerIdRange, makeWritable, prepareTopic } from './topic-steps.ts'
+import { commitOffsets, isTopicFailure, makeWritable, prepareTopic } from './topic-steps.ts'
 
-export interface RunOptions {
+export interface RunOptions extends RestoreListeners {
   /** Skips the offsets whose objects are missing or corrupt. */
   readonly allowDataLoss?: boolean | undefined
-  readonly onProgress?: (copiedBytes: number) => void
-  readonly onWaiting?: (reason: string) => void
 }
 
 interface CopiedPartition {
@@ -42,10 +37,7 @@ export interface RestoreReport {
   readonly failed: { readonly name: string; readonly message: string }[]
 }
 
-const partitionsAtOnce = 8
 const topicsAtOnce = 8
-/** Higher ids are reset markers, or were invented by a client. No controller reaches them. */
-const allocatedProducerIdMax = 2 ** 52
 
 /** Topics succeed or fail independently. */
 export async function runRestore(
@@ -60,8 +52,7 @@ export async function runRestore(
     try {
       report.restored.push(await restore.restoreTopic(topic))
     } catch (error) {
-      if (!(error instanceof AdminError || error instanceof StoreError) || (error instanceof AdminError && error.code === 'CANCELLED'))
-        throw error
+      if (!isTopicFailure(error)) throw error
       report.failed.push({ name: topic.name, message: error.message })
     }
   }
@@ -74,27 +65,21 @@ class Restore {
   private readonly bucket: Bucket
   private readonly options: RunOptions
   private readonly topicSlots = new Slots(topicsAtOnce)
-  private readonly partitionSlots = new Slots(partitionsAtOnce)
-  private startedCopies = 0
-  private copiedBytes = 0
-  /** The cluster allocates no more producer ids below this one. */
-  private producerIdFloor = 0
+  private readonly writer: RestoreWriter
 
   constructor(client: AdminClient, bucket: Bucket, options: RunOptions) {
     this.client = client
     this.bucket = bucket
     this.options = options
+    this.writer = new RestoreWriter(client, options)
   }
 
   async restoreTopic(planned: PlannedTopic): Promise<CompletedTopic> {
-    const { client, topicSlots, partitionSlots } = this
+    const { client, topicSlots } = this
     const { name } = planned
     for (const { partition, holes } of planned.partitions) for (const hole of holes) this.checkLoss(partitionName(name, partition), hole)
     const topic = await topicSlots.run(() => prepareTopic(client, planned))
-    const copies = planned.partitions.map((it) => partitionSlots.run(() => this.copyPartition(topic, it)))
-    // The other partitions continue after a failure, and must end before the report.
-    await Promise.allSettled(copies)
-    const partitions = await Promise.all(copies)
+    const partitions = await this.writer.forEachPartition(topic, planned.partitions, (it, writer) => this.copyPartition(name, it, writer))
     const offsets = planned.groupOffsets.flatMap((it) => {
       const copied = partitions[it.partition]
       return copied === undefined ? [] : { ...it, topic: name, offset: Math.min(it.offset, copied.endOffset) }
@@ -106,14 +91,10 @@ class Restore {
     })
   }
 
-  private async copyPartition({ name: topic, topicId }: MirrorTopic, history: PartitionHistory): Promise<CopiedPartition> {
-    const { partition, logStartOffset } = history
-    const { onWaiting = () => {} } = this.options
+  private async copyPartition(topic: string, history: PartitionHistory, writer: PartitionWriter): Promise<CopiedPartition> {
+    const { partition } = history
     const name = partitionName(topic, partition)
-    const connection = `restore-${this.startedCopies++ % partitionsAtOnce}`
-    const writer = new PartitionWriter(this.client, { topic, topicId, partition, logStartOffset, connection, onWaiting })
     const holes: Hole[] = []
-    await writer.append()
     if (writer.lastEpoch !== NO_EPOCH && !isPrefixOf(history, writer))
       throw new AdminError(
         'INVALID_REQUEST',
@@ -132,7 +113,7 @@ class Restore {
       const piece = next.value
       if ('batches' in piece) {
         // The next download overlaps with this append.
-        ;[next] = await Promise.all([pieces.next(), this.append(writer, piece.batches, followsHole)])
+        ;[next] = await Promise.all([pieces.next(), this.writer.append(writer, piece.batches, followsHole)])
         if (writer.logEndOffset !== piece.to) return false
       } else {
         this.checkLoss(name, piece)
@@ -142,19 +123,6 @@ class Restore {
       followsHole = !('batches' in piece)
     }
     return true
-  }
-
-  /** The producer ids move first, because a later attempt does not see these batches. */
-  private async append(writer: PartitionWriter, batches: Buffer, followsHole: boolean): Promise<void> {
-    for (const { header } of batchHeaders(batches)) {
-      const { producerId } = header
-      if (producerId < this.producerIdFloor || producerId > allocatedProducerIdMax) continue
-      await leaveProducerIdRange(this.client, producerId)
-      this.producerIdFloor = Math.max(this.producerIdFloor, producerIdRangeStart(producerId) + producerIdRangeSize)
-    }
-    await writer.append(batches, followsHole)
-    this.copiedBytes += batches.length
-    this.options.onProgress?.(this.copiedBytes)
   }
 
   private checkLoss(name: string, { from, to }: Hole): void {

@@ -1,17 +1,23 @@
 // The requests before and after the records of a topic are copied. Each can be repeated.
+import { StoreError } from '../../base/object-store.ts'
 import type { Millis } from '../../base/units.ts'
-import { restoreLink } from '../../metadata/mirrors.ts'
+import { isRestoring, restoreLink } from '../../metadata/mirrors.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
-import { check, hasCode, isRetriableError, onlyResult } from '../../network/client/admin-error.ts'
-import { commitCopiedOffsets, type GroupOffset } from '../../network/client/copied-offsets.ts'
+import { AdminError, check, hasCode, isRetriableError, onlyResult } from '../../network/client/admin-error.ts'
+import { commitCopiedOffsets, commitCopiedShareOffsets, type GroupOffset } from '../../network/client/copied-offsets.ts'
 import { apis } from '../../protocol/apis.ts'
 import type { RestoredTopic } from '../../protocol/messages/mirrors.ts'
 import { awaitMirrors } from '../mirrors/await-mirrors.ts'
-import type { MirrorTopic } from '../mirrors/describe-mirrors.ts'
+import { describeMirrors, type MirrorTopic } from '../mirrors/describe-mirrors.ts'
 import { alterMirror } from '../mirrors/requests.ts'
 import { awaitPropagation } from '../propagation.ts'
 
 const leaderWaitMs: Millis = 60_000
+
+/** Whether the error ends the restore of one topic, while the others continue. */
+export function isTopicFailure(error: unknown): error is AdminError | StoreError {
+  return error instanceof StoreError || (error instanceof AdminError && error.code !== 'CANCELLED')
+}
 
 export async function prepareTopic(client: AdminClient, restored: RestoredTopic): Promise<MirrorTopic> {
   const { name, partitionCount } = restored
@@ -35,10 +41,21 @@ async function requestRestore(client: AdminClient, action: string, fields: { res
 }
 
 /** Returns the groups that refused because they have members. A new cluster first has to create `__consumer_offsets`. */
-export async function commitOffsets(client: AdminClient, mirror: MirrorTopic | null, offsets: readonly GroupOffset[]): Promise<string[]> {
+export async function commitOffsets(
+  client: AdminClient,
+  mirror: MirrorTopic | null,
+  offsets: readonly GroupOffset[],
+  { isShare = false } = {},
+): Promise<string[]> {
+  const versions = mirror && new Map([[mirror.name, mirror.version]])
+  const once = { retry: false }
+  const commit = () =>
+    isShare && versions ? commitCopiedShareOffsets(client, versions, offsets, once) : commitCopiedOffsets(client, versions, offsets, once)
+  // A coordinator may lag behind the topic's state. If another command has completed the topic, waiting does not help.
+  const mayLag = async () => (await describeMirrors(client, { topics: mirror ? [mirror.name] : [] })).topics.some(isRestoring)
   const attempt = () =>
-    commitCopiedOffsets(client, mirror && new Map([[mirror.name, mirror.version]]), offsets, { retry: false }).catch((error: unknown) => {
-      if (isRetriableError(error) || hasCode(error, 'INVALID_UPDATE_VERSION')) return error
+    commit().catch(async (error: unknown) => {
+      if (isRetriableError(error) || (hasCode(error, 'INVALID_UPDATE_VERSION') && (await mayLag()))) return error
       throw error
     })
   const outcome = await client.retrying({ timeoutMs: leaderWaitMs }, attempt, (it) => it instanceof Error)

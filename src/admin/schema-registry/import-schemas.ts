@@ -164,7 +164,7 @@ async function isPresent(target: RegistryClient, { subject, version, id, ...sche
   throw new RegistryError('refused', 'this version already exists with another schema')
 }
 
-async function registerWithId(target: RegistryClient, { subject, ...schema }: StoredVersion): Promise<void> {
+export async function registerWithId(target: RegistryClient, { subject, ...schema }: StoredVersion): Promise<void> {
   const mode = await target.ownSetting('mode', subject)
   try {
     // The change may take effect even if its request fails.

@@ -13,6 +13,7 @@ const offsetsPerCommitMax = 200
 /** Later versions identify topics by id. */
 const byName = { versionMax: 9, connection: 'offsets' }
 const groupKeyType = 0
+const shareRefusals: ReadonlySet<number> = new Set([ErrorCode.NON_EMPTY_GROUP, ErrorCode.GROUP_ID_NOT_FOUND, ErrorCode.UNSUPPORTED_VERSION])
 
 export interface GroupOffset extends TopicPartition {
   readonly group: string
@@ -44,6 +45,30 @@ export async function commitCopiedOffsets(
   }
   await forEachCoordinator(client, [...byGroup.keys()], async (group, coordinator) => {
     for (const chunk of chunked(byGroup.get(group) ?? [], offsetsPerCommitMax)) await commit(group, coordinator, chunk)
+  })
+  return refused
+}
+
+/** Also forgets the acknowledgements above the start offsets. Returns the error code of each group that refused. */
+export async function commitCopiedShareOffsets(
+  client: AdminClient,
+  mirrorVersions: ReadonlyMap<string, number>,
+  offsets: readonly GroupOffset[],
+  attempt: RetryOptions,
+): Promise<Map<string, number>> {
+  const byGroup = grouped(offsets, (it) => it.group)
+  const options = { ...attempt, connection: byName.connection }
+  const refused = new Map<string, number>()
+  await forEachCoordinator(client, [...byGroup.keys()], async (groupId, coordinator) => {
+    const topics = [...grouped(byGroup.get(groupId) ?? [], (it) => it.topic)].map(([topicName, own]) => ({
+      topicName,
+      partitions: own.map((it) => ({ partitionIndex: it.partition, startOffset: it.offset })),
+    }))
+    const versions = mirroredOffsetsField.write({ versions: topics.map((it) => mirrorVersions.get(it.topicName) ?? -1) })
+    const response = await client.toBroker(coordinator, apis.alterShareGroupOffsets, { groupId, topics, ...versions }, options)
+    if (shareRefusals.has(response.errorCode)) return void refused.set(groupId, response.errorCode)
+    for (const { errorCode, errorMessage } of [response, ...response.responses.flatMap((it) => it.partitions)])
+      check(errorCode, `set the start offsets of share group ${groupId}`, errorMessage)
   })
   return refused
 }

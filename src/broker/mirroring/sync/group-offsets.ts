@@ -3,14 +3,14 @@ import { chunked, grouped } from '../../../base/grouped.ts'
 import { NO_OFFSET, type NodeId, partitionName } from '../../../base/units.ts'
 import type { AdminClient } from '../../../network/client/admin-client.ts'
 import { AdminError, brokerError, check } from '../../../network/client/admin-error.ts'
-import { commitCopiedOffsets, type GroupOffset as CommittedOffset } from '../../../network/client/copied-offsets.ts'
+import { commitCopiedOffsets, commitCopiedShareOffsets, type GroupOffset as CommittedOffset } from '../../../network/client/copied-offsets.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { MirrorContext } from '../context.ts'
 import { readAssignedTopics } from './assigned-topics.ts'
 import { oneAttempt } from './cluster-state.ts'
 import { type LinkTopic, partitionsOf } from './link-topics.ts'
-import { alterShareOffsets, fetchShareOffsets } from './share-offsets.ts'
+import { fetchShareOffsets } from './share-offsets.ts'
 
 const groupsInFlightMax = 200
 const stableFetchVersion = 7
@@ -130,7 +130,7 @@ export async function commitGroupOffsets(
   const versions = new Map(topics.map((it) => [it.name, it.mirror.version]))
   const byKind = grouped(offsets, (it) => it.isShare === true)
   const committed = commitCopiedOffsets(local, versions, byKind.get(false) ?? [], oneAttempt)
-  const altered = alterShareOffsets(local, versions, byKind.get(true) ?? [])
+  const altered = commitCopiedShareOffsets(local, versions, byKind.get(true) ?? [], oneAttempt)
   // Neither may still be writing when the next copy starts.
   await Promise.allSettled([committed, altered])
   return new Map([...(await committed), ...(await altered)])
