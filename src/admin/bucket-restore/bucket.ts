@@ -1,5 +1,4 @@
-import { type Backoff, backoffMs } from '../../base/backoff.ts'
-import { type ObjectPage, type ObjectStore, StoreError, type StoreProblem } from '../../base/object-store.ts'
+import { type ObjectPage, type ObjectStore, StoreError } from '../../base/object-store.ts'
 import type { Epoch, Uuid } from '../../base/units.ts'
 import { Slots } from '../../log/descriptors/slots.ts'
 import { chainOf, type History, needsEpochs } from '../../log/remote/chain.ts'
@@ -20,6 +19,7 @@ import {
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
 import { abbreviated } from '../abbreviated.ts'
+import { withStoreRetries } from '../store-retries.ts'
 import { historyOf, type PartitionHistory } from './history.ts'
 
 export interface BucketTopic {
@@ -37,9 +37,6 @@ export interface BucketTopic {
 
 const noHistory: History = { epochs: [], logStartOffset: 0, logEndOffset: 0 }
 const foldersAtOnce = 16
-const retryBackoff: Backoff = { firstMs: 100, maxMs: 5_000 }
-/** A download can be corrupt although the object is not. */
-const retriesMax: Partial<Record<StoreProblem, number>> = { throttled: 10, unavailable: 10, corrupt: 3 }
 /** Far above the controller's limit. It keeps a damaged count from causing endless listings. */
 const partitionsMax = 100_000
 
@@ -248,16 +245,7 @@ export class Bucket {
     return pages.flatMap((it) => it.objects)
   }
 
-  private async retrying<T>(request: (store: ObjectStore) => Promise<T>): Promise<T> {
-    for (let retries = 0; ; retries += 1) {
-      try {
-        return await request(this.store)
-      } catch (error) {
-        if (!(error instanceof StoreError)) throw error
-        // After an interrupt, this rejects with CANCELLED instead.
-        await this.client.sleep(backoffMs(retryBackoff, retries))
-        if (!this.hasResponded || retries >= (retriesMax[error.problem] ?? 0)) throw error
-      }
-    }
+  private retrying<T>(request: (store: ObjectStore) => Promise<T>): Promise<T> {
+    return withStoreRetries(this.client, this.hasResponded, () => request(this.store))
   }
 }

@@ -3,7 +3,11 @@ import { chunked, grouped } from '../../../base/grouped.ts'
 import { NO_OFFSET, type NodeId, partitionName } from '../../../base/units.ts'
 import type { AdminClient } from '../../../network/client/admin-client.ts'
 import { AdminError, brokerError, check } from '../../../network/client/admin-error.ts'
-import { commitCopiedOffsets, commitCopiedShareOffsets, type GroupOffset as CommittedOffset } from '../../../network/client/copied-offsets.ts'
+import {
+  commitCopiedOffsets,
+  commitCopiedShareOffsets,
+  type GroupOffset as CommittedOffset,
+} from '../../../network/client/copied-offsets.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { MirrorContext } from '../context.ts'

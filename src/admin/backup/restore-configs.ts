@@ -1,0 +1,65 @@
+// Fits the settings of a topic in a backup to the cluster that restores it.
+import { isControllerKey } from '../../metadata/controller-keys.ts'
+import type { AdminClient } from '../../network/client/admin-client.ts'
+import { hasCode } from '../../network/client/admin-error.ts'
+import type { RestoredTopic } from '../../protocol/messages/mirrors.ts'
+import { isRestorableKey, type NewCluster } from '../bucket-restore/plan.ts'
+import { sendCreation } from '../topic-changes.ts'
+import type { BackupTopic } from './manifest.ts'
+
+export interface TopicOverrides {
+  readonly replicationFactor?: number | undefined
+  /** These replace the settings in the backup. */
+  readonly configs?: RestoredTopic['configs'] | undefined
+}
+
+const minIsrKey = 'min.insync.replicas'
+
+/** The controller validates the result. `retentionMs` is -1 unless the topic deletes records by their age. */
+export async function planTopicSettings(
+  client: AdminClient,
+  cluster: NewCluster,
+  name: string,
+  source: BackupTopic,
+  overrides: TopicOverrides,
+) {
+  const warnings: string[] = []
+  const { replicationFactor = Math.min(source.replicationFactor, cluster.brokerCount) } = overrides
+  if (replicationFactor < source.replicationFactor)
+    warnings.push(`It had ${source.replicationFactor} replicas, and gets ${replicationFactor}.`)
+  if (source.configs['remote.storage.enable'] === 'true' && !cluster.hasTiering)
+    warnings.push("This cluster has no tiered storage, so all records stay on the brokers' disks.")
+  const isKept = ([key]: readonly [string, string]): boolean => isRestorableKey(key, cluster) && !isControllerKey(key)
+  const chosen = new Map(overrides.configs?.map((it) => [it.name, it.value]))
+  const own = new Map([...Object.entries(source.configs).filter(isKept), ...chosen])
+  const configs = () => [...own].map(([key, value]) => ({ name: key, value }))
+
+  /** Returns the effective settings. A backup of Kafka, or of a later release, can have keys that this cluster lacks. */
+  async function validate(): Promise<ReadonlyMap<string, string | null>> {
+    try {
+      const topic = { name, partitions: source.partitions.length, replicationFactor, configs: configs() }
+      return new Map((await sendCreation(client, topic, true)).configs?.map((it) => [it.name, it.value]))
+    } catch (error) {
+      const unknown = hasCode(error, 'INVALID_CONFIG') ? /Unknown topic config name: (\S*\w)/.exec(error.message)?.[1] : undefined
+      if (unknown === undefined || chosen.has(unknown) || !own.delete(unknown)) throw error
+      warnings.push(`This cluster does not support ${unknown}, so it is left out.`)
+      return validate()
+    }
+  }
+
+  const inherited = Object.entries(source.inherited).filter((it) => isKept(it) && !own.has(it[0]))
+  // A topic's own setting can be valid only together with an inherited one, so the first validation has them all.
+  for (const [key, value] of inherited) own.set(key, value)
+  const effective = await validate()
+  const defaults = await sendCreation(client, { name, partitions: 1, replicationFactor }, true)
+  for (const { name: key, value } of defaults.configs ?? [])
+    if (!chosen.has(key) && !(key in source.configs) && own.get(key) === value) own.delete(key)
+  const pinned = inherited.filter(([key]) => own.has(key)).map((it) => it.join('='))
+  if (pinned.length > 0) warnings.push(`This cluster has other defaults, so the topic keeps ${pinned.join(', ')} as its own settings.`)
+  if (!chosen.has(minIsrKey) && Number(effective.get(minIsrKey)) > replicationFactor) {
+    warnings.push(`Its ${minIsrKey} is lowered from ${effective.get(minIsrKey)} to ${replicationFactor}.`)
+    own.set(minIsrKey, String(replicationFactor))
+  }
+  const retentionMs = effective.get('cleanup.policy')?.includes('delete') === true ? Number(effective.get('retention.ms')) : -1
+  return { replicationFactor, configs: configs(), retentionMs, warnings }
+}

@@ -1,0 +1,242 @@
+// Compares a backup with a cluster, and changes neither.
+import { grouped } from '../../base/grouped.ts'
+import { sum } from '../../base/lists.ts'
+import type { ObjectStore } from '../../base/object-store.ts'
+import type { Millis, Timestamp, Uuid } from '../../base/units.ts'
+import { Slots } from '../../log/descriptors/slots.ts'
+import { isMirrorable } from '../../metadata/mirror-patterns.ts'
+import { isRestoring } from '../../metadata/mirrors.ts'
+import type { AdminClient } from '../../network/client/admin-client.ts'
+import { AdminError, hasCode } from '../../network/client/admin-error.ts'
+import { SCHEMAS_TOPIC } from '../../protocol/internal-topics.ts'
+import type { RestoredTopic } from '../../protocol/messages/mirrors.ts'
+import { batchHeaders } from '../../protocol/records/batch-header.ts'
+import { isValidTopicName } from '../../protocol/topic-names.ts'
+import { abbreviated } from '../abbreviated.ts'
+import { type NewCluster, readCluster } from '../bucket-restore/plan.ts'
+import { startOf } from './keys.ts'
+import { type BackupGroupOffset, type BackupPartition, type BackupTopic, type Manifest, objectsOf, sha256Of } from './manifest.ts'
+import { isUsable, Repository } from './repository.ts'
+import { planTopicSettings, type TopicOverrides } from './restore-configs.ts'
+import { planSettings, type SettingsPlan } from './restore-settings.ts'
+import { noSchemas, planSchemas, type SchemasPlan } from './schemas.ts'
+import { topicMatcher } from './topics.ts'
+
+export interface BackupRestoreOptions extends TopicOverrides {
+  /** Default: the backup of an interrupted restore, or else the newest one. */
+  readonly backupId?: string | undefined
+  /** Selects the newest backup whose cut is not after this time. */
+  readonly at?: Timestamp | undefined
+  /** Patterns for the names in the backup. Default: all topics, and the cluster's settings. */
+  readonly topics?: readonly string[] | undefined
+  /** The new names, by the names in the backup. */
+  readonly renames?: ReadonlyMap<string, string> | undefined
+  readonly skipSchemas?: boolean | undefined
+  readonly skipUsers?: boolean | undefined
+  readonly passphrase?: string | undefined
+}
+
+export interface PlannedBackupTopic extends Omit<RestoredTopic, 'leaderEpoch'> {
+  /** The name in the backup. */
+  readonly sourceName: string
+  readonly state: 'new' | 'interrupted' | 'restored'
+  readonly sizeBytes: number
+  readonly partitions: readonly BackupPartition[]
+  /** With the new names of the topic and of a queue's group. */
+  readonly groupOffsets: readonly BackupGroupOffset[]
+  readonly warnings: readonly string[]
+}
+
+export interface BackupRestorePlan {
+  readonly backupId: string
+  readonly clusterId: string
+  readonly cutAt: Timestamp
+  readonly topics: readonly PlannedBackupTopic[]
+  /** The schemas to add to a running registry. A cluster without `_schemas` gets that topic instead. */
+  readonly schemas: SchemasPlan
+  readonly settings: SettingsPlan
+  readonly warnings: readonly string[]
+  /** The parts of the old cluster that the backup lacks. */
+  readonly omissions: readonly string[]
+}
+
+interface Target {
+  readonly source: BackupTopic
+  readonly name: string
+  readonly sourceTopicId: Uuid
+  readonly state: PlannedBackupTopic['state'] | 'exists'
+}
+
+const topicsAtOnce = 8
+const propagationMs: Millis = 500
+/** A restored topic has this prefix and the backup's id in place of the id of a source cluster. */
+const originPrefix = 'backup:'
+
+/** Rejects with AdminError or StoreError, also if another topic has a name, or a schema id has another meaning. */
+export function planBackupRestore(client: AdminClient, store: ObjectStore, options: BackupRestoreOptions = {}): Promise<BackupRestorePlan> {
+  return planOnce(client, store, options).catch(async (error: unknown) => {
+    if (!hasCode(error, 'TOPIC_ALREADY_EXISTS')) throw error
+    // Another command may just have begun the same restore.
+    await client.sleep(propagationMs)
+    return planOnce(client, store, options)
+  })
+}
+
+async function planOnce(client: AdminClient, store: ObjectStore, options: BackupRestoreOptions): Promise<BackupRestorePlan> {
+  const cluster = await readCluster(client, 'a backup')
+  const repository = new Repository(store, client)
+  const { manifest, warnings } = await selectBackup(repository, cluster, options)
+  const { topics: patterns = [], renames = new Map<string, string>(), passphrase, skipUsers } = options
+  const selected = targetsOf(manifest, cluster, options)
+  const registry = selected.find((it) => isRegistry(it) && it.state === 'exists')
+  const targets = selected.filter((it) => it !== registry)
+  checkNames(targets, cluster)
+  await checkObjects(repository, manifest.id, targets)
+  const schemas = registry === undefined ? noSchemas : await planSchemas(client, repository, registry.source)
+  const offsets = grouped(manifest.groupOffsets, (it) => it.topic)
+  const settings = await planSettings(client, manifest.settings, {
+    isWhole: patterns.length === 0,
+    topics: new Map(targets.map((it) => [it.source.name, it.name])),
+    groupIds: [...new Set(targets.flatMap((it) => offsets.get(it.source.name) ?? []).map((it) => it.group))],
+    passphrase,
+    skipUsers,
+  })
+  const planTopic = async (target: Target): Promise<PlannedBackupTopic> => {
+    const { source, name, sourceTopicId } = target
+    const state = target.state === 'exists' ? 'restored' : target.state
+    // A retention or cleanup policy for the other topics would delete schemas.
+    const overrides = isRegistry(target) ? { replicationFactor: options.replicationFactor } : options
+    const { retentionMs, ...shape } =
+      state === 'new'
+        ? await planTopicSettings(client, cluster, name, source, overrides)
+        : { replicationFactor: source.replicationFactor, configs: [], retentionMs: -1, warnings: [] }
+    if (state === 'interrupted') shape.warnings.push('It keeps the settings and replicas of the first attempt.')
+    if (retentionMs >= 0 && (await oldestTimestamp(repository, source)) < cluster.now - retentionMs)
+      shape.warnings.push('Some records are older than retention.ms, and will be deleted soon. Pass -c retention.ms=-1 to keep them.')
+    return {
+      name,
+      sourceName: source.name,
+      state,
+      sourceClusterId: originPrefix + manifest.id,
+      sourceTopicId,
+      partitionCount: source.partitions.length,
+      ...shape,
+      sizeBytes: sum(objectsOf([source]), (it) => it.sizeBytes),
+      partitions: source.partitions,
+      groupOffsets: (offsets.get(source.name) ?? []).flatMap((it) => {
+        const end = source.partitions[it.partition]?.endOffset
+        const group = (it.isShare ? settings.groupRenames.get(it.group) : undefined) ?? it.group
+        return end === undefined ? [] : { ...it, group, topic: name, offset: Math.min(it.offset, end) }
+      }),
+    }
+  }
+  const slots = new Slots(topicsAtOnce)
+  const topics = await Promise.all(targets.map((it) => slots.run(() => planTopic(it))))
+  if (patterns.length === 0 && manifest.selection !== null)
+    warnings.push(`The backup holds only the topics that match ${manifest.selection.join(', ')}.`)
+  if (patterns.length === 0 && renames.size > 0) warnings.push('The other topics are restored too. Name topics to restore only those.')
+  const { id: backupId, clusterId, cutAt, omissions } = manifest
+  return { backupId, clusterId, cutAt, topics, schemas, settings, warnings: [...warnings, ...schemas.warnings], omissions }
+}
+
+/** A damaged manifest is an error, because an older backup is the user's choice. */
+async function selectBackup(repository: Repository, cluster: NewCluster, options: BackupRestoreOptions) {
+  const { backupId, at = Infinity } = options
+  const warnings: string[] = []
+  if (backupId !== undefined) return { manifest: await repository.readManifest(backupId), warnings }
+  const { manifest: sizes } = await repository.catalog()
+  for (const [id, sizeBytes] of [...sizes].reverse()) {
+    if (startOf(id) > at || (await repository.readSummary(id, sizeBytes)).cutAt > at) continue
+    const begun = options.at === undefined ? [...cluster.restores.values()].filter(isRestoring).map(backupIdOf) : []
+    for (const earlier of sizes.keys()) {
+      if (earlier === id || !begun.includes(earlier)) continue
+      const manifest = await repository.readManifest(earlier)
+      if (!matchingTargets(manifest, cluster, options).some((it) => it.state === 'interrupted')) continue
+      warnings.push(`Continuing the interrupted restore of backup ${earlier}, although backup ${id} is newer.`)
+      return { manifest, warnings }
+    }
+    return { manifest: await repository.readManifest(id), warnings }
+  }
+  const when = options.at === undefined ? '' : ` of ${new Date(at).toJSON()} or earlier. "odradek backup list" shows the times`
+  throw new AdminError('RESOURCE_NOT_FOUND', `${repository.url} has no backup${when}.`)
+}
+
+function backupIdOf(restore: { readonly sourceClusterId: string } | undefined): string | null {
+  return restore?.sourceClusterId.startsWith(originPrefix) === true ? restore.sourceClusterId.slice(originPrefix.length) : null
+}
+
+function isRegistry({ name, source }: Target): boolean {
+  return name === SCHEMAS_TOPIC && source.name === SCHEMAS_TOPIC
+}
+
+function targetsOf(manifest: Manifest, cluster: NewCluster, options: BackupRestoreOptions): Target[] {
+  const names = manifest.topics.map((it) => it.name)
+  const unmatched = options.topics?.find((it) => !names.some(topicMatcher([it])))
+  if (unmatched !== undefined)
+    throw new AdminError(
+      'UNKNOWN_TOPIC_OR_PARTITION',
+      `Backup ${manifest.id} has no topic ${unmatched}. It has ${abbreviated(names) || 'none'}. Select an earlier backup with --at or --id.`,
+    )
+  const targets = matchingTargets(manifest, cluster, options)
+  const unused = [...(options.renames?.keys() ?? [])].find((name) => !targets.some((it) => it.source.name === name))
+  if (unused !== undefined) throw new AdminError('INVALID_ARGUMENT', `Cannot rename ${unused}: it is not among the topics to restore.`)
+  return targets
+}
+
+function matchingTargets({ id, topics }: Manifest, { restores, topicIds }: NewCluster, options: BackupRestoreOptions): Target[] {
+  const { topics: patterns = [], renames, skipSchemas = false } = options
+  const matches = patterns.length === 0 ? () => true : topicMatcher(patterns)
+  return topics
+    .filter(({ name }) => (name === SCHEMAS_TOPIC ? !skipSchemas : matches(name)))
+    .map((source) => {
+      const name = renames?.get(source.name) ?? source.name
+      // Two backups of a topic can differ at the same offsets, so the controller must not let one continue the other.
+      const sourceTopicId = Buffer.from(sha256Of(`${id} ${source.name}`), 'hex').toString('base64url', 0, 16)
+      const earlier = restores.get(name)
+      const isOwn = earlier?.sourceTopicId === sourceTopicId
+      const state = isOwn ? (isRestoring(earlier) ? 'interrupted' : 'restored') : topicIds.has(name) ? 'exists' : 'new'
+      return { source, name, sourceTopicId, state }
+    })
+}
+
+function checkNames(targets: readonly Target[], { restores }: NewCluster): void {
+  for (const [name, same] of grouped(targets, (it) => it.name)) {
+    const sources = same.map((it) => it.source.name)
+    const remedy = `Pass --rename ${sources[0]}=NAME with another name.`
+    if (same.length > 1) throw new AdminError('INVALID_ARGUMENT', `Topics ${sources.join(' and ')} would both be named ${name}. ${remedy}`)
+    if (!isValidTopicName(name) || !isMirrorable(name) || (name === SCHEMAS_TOPIC && sources[0] !== name))
+      throw new AdminError('INVALID_TOPIC_EXCEPTION', `The topic name ${name} is invalid or reserved. ${remedy}`)
+  }
+  const existing = targets.filter((it) => it.state === 'exists')
+  const [first] = existing
+  if (first === undefined) return
+  const earlier = existing.map((it) => backupIdOf(restores.get(it.name))).find((it) => it !== null)
+  throw new AdminError(
+    'TOPIC_ALREADY_EXISTS',
+    `These topics exist, and a restore never overwrites a topic: ${abbreviated(existing.map((it) => it.name))}. ` +
+      `Restore them under other names with --rename ${first.source.name}=NAME, select other topics, or delete them first.` +
+      (earlier === undefined ? '' : ` To continue the earlier restore of backup ${earlier}, pass --id ${earlier}.`),
+  )
+}
+
+/** Finds a missing or truncated object before any topic is created. The checksums are verified during the copy. */
+async function checkObjects(repository: Repository, id: string, targets: readonly Target[]): Promise<void> {
+  const stored = await repository.storedObjects()
+  // An object that `verify` has marked may have been repaired since.
+  const listing = { ...stored, marked: new Set<string>() }
+  for (const { source } of targets.filter((it) => it.state !== 'restored'))
+    for (const object of objectsOf([source]))
+      if (!isUsable(listing, object))
+        throw new AdminError(
+          'CORRUPT_MESSAGE',
+          `Object ${object.key} of topic ${source.name} is missing or damaged in backup ${id}. "odradek backup verify" shows which backups are whole.`,
+        )
+}
+
+/** An estimate, from the first batch of the partition with the most objects. */
+async function oldestTimestamp(repository: Repository, { partitions }: BackupTopic): Promise<Timestamp> {
+  const [object] = partitions.toSorted((a, b) => b.objects.length - a.objects.length)[0]?.objects ?? []
+  if (object !== undefined)
+    for (const { header } of batchHeaders(await repository.readObject(object))) if (header.maxTimestamp >= 0) return header.maxTimestamp
+  return Infinity
+}

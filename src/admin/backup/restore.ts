@@ -1,0 +1,171 @@
+// Carries out a plan. The cluster is the only record of progress, so a repeated restore continues where it stopped.
+//
+//  1. The group settings are added, and all topics are created read-only. They name the backup, so that a later attempt finds it.
+//  2. The schemas are restored, before any record that needs them.
+//  3. Each topic gets its records, then its group offsets, and then becomes writable.
+//  4. Users, ACLs and quotas come last, because they can take away the rights of this client.
+import { grouped } from '../../base/grouped.ts'
+import type { ObjectStore } from '../../base/object-store.ts'
+import { NO_OFFSET } from '../../base/units.ts'
+import { Slots } from '../../log/descriptors/slots.ts'
+import { isRestoring } from '../../metadata/mirrors.ts'
+import type { AdminClient } from '../../network/client/admin-client.ts'
+import { AdminError } from '../../network/client/admin-error.ts'
+import { SCHEMAS_TOPIC } from '../../protocol/internal-topics.ts'
+import { abbreviated } from '../abbreviated.ts'
+import { type PartitionWriter, type RestoreListeners, RestoreWriter } from '../bucket-restore/partition-writer.ts'
+import { isPending } from '../bucket-restore/plan.ts'
+import { commitOffsets, isTopicFailure, makeWritable, prepareTopic } from '../bucket-restore/topic-steps.ts'
+import { describeMirrors, type MirrorTopic } from '../mirrors/describe-mirrors.ts'
+import type { BackupPartition } from './manifest.ts'
+import { lastEpochOf, readBatches } from './read-batches.ts'
+import { Repository } from './repository.ts'
+import type { BackupRestorePlan, PlannedBackupTopic } from './restore-plan.ts'
+import { applyGroupSettings, applySettings } from './restore-settings.ts'
+import { addSchemas } from './schemas.ts'
+
+export interface BackupRunOptions extends RestoreListeners {
+  /** Completes a topic although some of its groups refuse their offsets. */
+  readonly skipActiveGroups?: boolean | undefined
+}
+
+export interface RestoredBackupTopic {
+  readonly name: string
+  /** The transactions that were open at the cut, counted once per partition. */
+  readonly abortedTransactions: number
+  /** With `skipActiveGroups`: the groups that did not get their offsets. */
+  readonly skippedGroups: readonly string[]
+}
+
+export interface BackupRestoreReport {
+  readonly restored: RestoredBackupTopic[]
+  /** These topics are read-only, or were not created. */
+  readonly failed: { readonly name: string; readonly message: string }[]
+  readonly warnings: string[]
+}
+
+const topicsAtOnce = 8
+
+/** Topics succeed or fail independently, except that all wait for the schemas. Rejects with AdminError if another step fails. */
+export function runBackupRestore(
+  client: AdminClient,
+  store: ObjectStore,
+  plan: BackupRestorePlan,
+  options: BackupRunOptions = {},
+): Promise<BackupRestoreReport> {
+  return new BackupRestore(client, new Repository(store, client), options).run(plan)
+}
+
+class BackupRestore {
+  private readonly client: AdminClient
+  private readonly repository: Repository
+  private readonly options: BackupRunOptions
+  private readonly writer: RestoreWriter
+  private readonly slots = new Slots(topicsAtOnce)
+  private readonly report: BackupRestoreReport = { restored: [], failed: [], warnings: [] }
+
+  constructor(client: AdminClient, repository: Repository, options: BackupRunOptions) {
+    this.client = client
+    this.repository = repository
+    this.options = options
+    this.writer = new RestoreWriter(client, options)
+  }
+
+  async run({ topics, schemas, settings }: BackupRestorePlan): Promise<BackupRestoreReport> {
+    const { client, report } = this
+    await applyGroupSettings(client, settings)
+    await addSchemas(client, schemas)
+    const created = new Map<PlannedBackupTopic, MirrorTopic>()
+    const create = (planned: PlannedBackupTopic) => this.attempt(planned, async () => void created.set(planned, await this.create(planned)))
+    await Promise.all(topics.filter(isPending).map((it) => this.slots.run(() => create(it))))
+    const fill = (isRegistry: boolean) =>
+      Promise.all(
+        [...created]
+          .filter(([it]) => (it.name === SCHEMAS_TOPIC) === isRegistry)
+          .map(([planned, topic]) => this.attempt(planned, () => this.fill(planned, topic))),
+      )
+    await fill(true)
+    if (report.failed.some((it) => it.name === SCHEMAS_TOPIC)) {
+      const message = 'Its schemas were not restored. Repeat the command, or pass --skip-schemas.'
+      for (const { name } of created.keys()) if (name !== SCHEMAS_TOPIC) report.failed.push({ name, message })
+    } else await fill(false)
+    if (report.failed.length === 0) report.warnings.push(...(await applySettings(client, settings)).warnings)
+    return report
+  }
+
+  private async attempt({ name, sourceTopicId }: PlannedBackupTopic, step: () => Promise<void>): Promise<void> {
+    try {
+      await step()
+    } catch (error) {
+      if (!isTopicFailure(error)) throw error
+      // Another command may have completed the same restore. The brokers then refuse the appends and commits of this one.
+      const topic = (await describeMirrors(this.client, { topics: [name] }).catch(() => null))?.topics[0]
+      if (topic?.sourceTopicId === sourceTopicId && !isRestoring(topic) && topic.partitions.every((it) => it.isReady))
+        this.addRestored(topic, [])
+      else this.report.failed.push({ name, message: error.message })
+    }
+  }
+
+  private async create(planned: PlannedBackupTopic): Promise<MirrorTopic> {
+    let leaderEpoch = 0
+    for (const it of planned.partitions) leaderEpoch = Math.max(leaderEpoch, await lastEpochOf(this.repository, it))
+    return prepareTopic(this.client, { ...planned, leaderEpoch })
+  }
+
+  private async fill(planned: PlannedBackupTopic, topic: MirrorTopic): Promise<void> {
+    const partitions = planned.partitions.map((it, partition) => ({ ...it, partition }))
+    await this.writer.forEachPartition(topic, partitions, async (source, writer) => {
+      while (writer.logEndOffset < source.endOffset) await this.copyRest(source, writer)
+    })
+    await this.slots.run(async () => {
+      const refused = await this.commitOffsets(planned, topic)
+      if (refused.length > 0 && this.options.skipActiveGroups !== true)
+        throw new AdminError(
+          'NON_EMPTY_GROUP',
+          `The records are restored, but these groups refuse their offsets: ${abbreviated(refused)}. Such a group has members that read ` +
+            'this topic, is of another type here, or needs share groups to be enabled. Stop its members and repeat the command, or pass ' +
+            '--skip-active-groups. The topic is read-only until then.',
+        )
+      this.addRestored(await makeWritable(this.client, topic.name), refused)
+    })
+  }
+
+  /** Stops early if the log ends at an unexpected offset, for example because a new leader has only a part of an append. */
+  private async copyRest(source: BackupPartition, writer: PartitionWriter): Promise<void> {
+    const pieces = readBatches(this.repository, source, writer.logEndOffset)
+    for (let next = await pieces.next(); next.done !== true;) {
+      const { batches, to } = next.value
+      // The next download overlaps with this append.
+      ;[next] = await Promise.all([pieces.next(), this.writer.append(writer, batches)])
+      if (writer.logEndOffset !== to) return
+    }
+  }
+
+  /** Returns the groups that refused. */
+  private async commitOffsets({ groupOffsets, partitions }: PlannedBackupTopic, topic: MirrorTopic): Promise<string[]> {
+    const shareGroups = grouped(
+      groupOffsets.filter((it) => it.isShare),
+      (it) => it.group,
+    )
+    // A share group also joins the partitions that it had not started, so that a queue keeps their jobs for it.
+    const startOffsets = [...shareGroups].flatMap(([group, own]) => {
+      const offsets = new Map(own.map((it) => [it.partition, it.offset]))
+      return partitions.map((_, partition) => ({
+        group,
+        topic: topic.name,
+        partition,
+        offset: offsets.get(partition) ?? NO_OFFSET,
+        metadata: '',
+      }))
+    })
+    const committed = groupOffsets.filter((it) => !it.isShare)
+    return [
+      ...(await commitOffsets(this.client, topic, committed)),
+      ...(await commitOffsets(this.client, topic, startOffsets, { isShare: true })),
+    ]
+  }
+
+  private addRestored({ name, partitions }: MirrorTopic, skippedGroups: readonly string[]): void {
+    this.report.restored.push({ name, abortedTransactions: partitions.flatMap((it) => it.aborted).length, skippedGroups })
+  }
+}

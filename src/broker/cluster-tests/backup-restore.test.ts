@@ -1,0 +1,318 @@
+// Restores of backups that the tests write themselves, so that they can hold any log.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { BackupGroupOffset, BackupPartition, BackupTopic } from '../../admin/backup/manifest.ts'
+import { Repository } from '../../admin/backup/repository.ts'
+import { type BackupRestoreOptions, planBackupRestore } from '../../admin/backup/restore-plan.ts'
+import { type BackupRunOptions, runBackupRestore } from '../../admin/backup/restore.ts'
+import { BackupRun } from '../../admin/backup/run.ts'
+import { noSettings } from '../../admin/backup/settings-format.ts'
+import { shareOffsets } from '../../admin/groups/share-offsets.ts'
+import { Settings } from '../../admin/queues/queue.ts'
+import { readRecords } from '../../admin/records/read-records.ts'
+import { commitCopiedOffsets } from '../../network/client/copied-offsets.ts'
+import { apis } from '../../protocol/apis.ts'
+import { ErrorCode } from '../../protocol/errors.ts'
+import { type BatchOptions, buildBatch } from '../../protocol/records/batch-builder.ts'
+import { readBatchHeader, stampBatch } from '../../protocol/records/batch-header.ts'
+import { endTransactionBatch } from '../../protocol/records/control-batches.ts'
+import { ask, batchOf, createTopic, produceRaw, textsOf } from '../../sim/cluster-requests.ts'
+import { ClusterWorld, type ClusterWorldOptions } from '../../sim/cluster-world.ts'
+import { MemoryBucket } from '../../sim/tiered-storage/memory-bucket.ts'
+import { clientOf, loadRegistries, registryProperties } from '../schema-registry/fixture.test.ts'
+
+type Log = Partial<Omit<BackupPartition, 'objects'>> & { readonly batches: readonly Buffer[] }
+type Topic = Partial<Omit<BackupTopic, 'partitions'>> & { readonly logs: readonly Log[] }
+
+const leaderEpoch = 7
+
+async function start(nodes = 1, properties: Readonly<Record<string, string>> = {}, options: ClusterWorldOptions = {}) {
+  const internal = ['offsets.topic', 'share.coordinator.state.topic'].flatMap((it) => [
+    [`${it}.num.partitions`, '1'] as const,
+    [`${it}.replication.factor`, String(nodes)] as const,
+  ])
+  const world = new ClusterWorld(nodes, 1, { ...Object.fromEntries(internal), ...properties }, options)
+  await world.startAll()
+  const bucket = new MemoryBucket(world.clock)
+  const store = bucket.open()
+
+  /** Each batch becomes one object. */
+  async function write(topics: readonly Topic[], groupOffsets: readonly BackupGroupOffset[]) {
+    const run = await BackupRun.start(new Repository(store, world.admin()), { clusterId: 'old', selection: null, isFull: true })
+    const partitionOf = async ({ batches, ...fields }: Log): Promise<BackupPartition> => {
+      const objects = await Promise.all(
+        batches.map((it) => run.putObject(it, readBatchHeader(it, 0).baseOffset, readBatchHeader(it, 0).lastOffset + 1)),
+      )
+      return { logStartOffset: 0, endOffset: objects.at(-1)?.nextOffset ?? 0, objects, abortedMarkers: [], continuation: null, ...fields }
+    }
+    const defaults = { name: 't', topicId: 'a'.repeat(22), replicationFactor: 3, configs: {}, inherited: {} }
+    const stored = await Promise.all(
+      topics.map(async ({ logs, ...it }) => ({ ...defaults, ...it, partitions: await Promise.all(logs.map(partitionOf)) })),
+    )
+    return run.finish({ cutAt: world.clock.wall(), copiedBytes: 0, topics: stored, groupOffsets, settings: noSettings, omissions: [] })
+  }
+  const restoring = async (given: BackupRestoreOptions & BackupRunOptions = {}) => {
+    const client = world.admin()
+    const plan = await planBackupRestore(client, store, given)
+    return { plan, ...(await runBackupRestore(client, store, plan, given)) }
+  }
+  const read = async (topic: string) => {
+    const texts: string[] = []
+    for await (const { records } of readRecords(world.admin(), {
+      topic,
+      partitions: [0],
+      from: { type: 'start' },
+      toEnd: true,
+      readCommitted: true,
+    }))
+      texts.push(...records.map((it) => `${it.offset}:${String(it.value)}`))
+    return texts
+  }
+  return {
+    world,
+    bucket,
+    restoring,
+    backUp: async (topics: readonly Topic[], groupOffsets: readonly BackupGroupOffset[] = []) => {
+      await world.clock.advance(2_000)
+      return world.run(write(topics, groupOffsets))
+    },
+    restore: (given?: BackupRestoreOptions & BackupRunOptions) => world.run(restoring(given)),
+    read: (topic = 't') => world.run(read(topic)),
+    data: (baseOffset: number, values: readonly string[], fields: BatchOptions = {}) =>
+      buildBatch(
+        { baseOffset, leaderEpoch, timestamp: world.clock.wall(), ...fields },
+        values.map((it) => ({ key: Buffer.from(it), value: Buffer.from(it) })),
+      ),
+    produce: (topic: string, partition = 0) => produceRaw(world, world.leaderOf(topic, partition), { topic, partition }, batchOf('new')),
+    committed: async (groupId: string, name = 't') =>
+      (await ask(world, 1, apis.offsetFetch, { groups: [{ groupId, topics: [{ name, partitionIndexes: [0] }] }] }, 9)).groups[0]?.topics[0]
+        ?.partitions[0]?.committedOffset,
+  }
+}
+
+function offsetOf(group: string, offset: number, isShare = false): BackupGroupOffset {
+  return { group, topic: 't', partition: 0, offset, metadata: '', isShare }
+}
+
+function commitMarker(offset: number, producerId: number): Buffer {
+  const batch = endTransactionBatch({ producerId, producerEpoch: 0, coordinatorEpoch: 3, committed: true }, 1)
+  stampBatch(batch, 0, offset, leaderEpoch)
+  return batch
+}
+
+for (const quorum of ['kraft', 'zookeeper'] as const)
+  test(`over ${quorum}, a restore keeps all offsets, and aborts the listed and the open transactions`, async () => {
+    const { world, backUp, restore, read, data, produce, committed } = await start(1, {}, { quorum })
+    const transaction = (offset: number, producerId: number) =>
+      data(offset, [`p${producerId}`], { producerId, producerEpoch: 0, baseSequence: 0, isTransactional: true })
+    const batches = [
+      data(10, ['deleted', 'a']),
+      transaction(12, 1),
+      transaction(13, 2),
+      transaction(14, 3),
+      commitMarker(15, 1),
+      commitMarker(16, 2),
+    ]
+    const logs = [
+      { batches, logStartOffset: 11, abortedMarkers: [16] },
+      { batches: [], logStartOffset: 50, endOffset: 50 },
+      { batches: [data(0, ['a']), data(2 ** 32, ['b'])], endOffset: 2 ** 32 + 9 },
+      { batches: [], endOffset: 5 },
+    ]
+    await backUp([{ logs }], [offsetOf('g', 12), offsetOf('beyond', 99)])
+    const { restored, failed } = await restore()
+    assert.deepEqual([restored, failed], [[{ name: 't', abortedTransactions: 1, skippedGroups: [] }], []])
+    assert.deepEqual(await read(), ['11:a', '12:p1'])
+    assert.deepEqual([await committed('g'), await committed('beyond')], [12, 17])
+    // The seal takes one offset.
+    for (const [partition, offset] of [
+      [1, 51],
+      [2, 2 ** 32 + 10],
+      [3, 6],
+    ] as const)
+      assert.equal((await produce('t', partition)).baseOffset, offset)
+    assert.ok(world.image().nextProducerId >= 2 ** 40)
+  })
+
+test('a topic gets settings that suit the cluster, and an existing topic is refused', async () => {
+  const { world, backUp, restore, read, data } = await start()
+  const configs = { 'min.insync.replicas': '2', 'remote.storage.enable': 'true', 'local.retention.ms': '1', 'vendor.key': 'x' }
+  const inherited = { 'retention.ms': '60000', 'cleanup.policy': 'delete' }
+  await backUp([{ logs: [{ batches: [data(0, ['a'], { timestamp: world.clock.wall() - 61_000 })] }], configs, inherited }])
+  await createTopic(world, 't', 1)
+  await assert.rejects(restore(), /These topics exist.*: t\. .*--rename t=NAME/)
+  await assert.rejects(restore({ topics: ['other'] }), /has no topic other/)
+  await assert.rejects(restore({ renames: new Map([['t', '__t']]) }), /invalid or reserved/)
+  await assert.rejects(
+    restore({ renames: new Map([['t', 'u']]), configs: [{ name: 'typo', value: '1' }] }),
+    /Unknown topic config name: typo/,
+  )
+  const { plan } = await restore({ topics: ['t'], renames: new Map([['t', 'u']]) })
+  assert.match(
+    plan.topics[0]?.warnings.join('\n') ?? '',
+    /gets 1.*no tiered.*vendor\.key.*keeps retention.ms=60000 as.*from 2 to 1.*older than/s,
+  )
+  assert.deepEqual((await world.run(Settings.of(world.admin(), 'topic', 'u'))).ownKeys, ['min.insync.replicas', 'retention.ms'])
+  assert.deepEqual([await read('t'), await read('u')], [[], ['0:a']])
+})
+
+test('a cluster with tiering uploads a restored topic to a folder of its own', async () => {
+  const tiering = { 'remote.log.storage.system.enable': 'true', 'odradek.remote.storage.url': 'file:///bucket' }
+  const { world, backUp, restore, read, data } = await start(1, { ...tiering, 'remote.log.manager.task.interval.ms': '200' })
+  const configs = { 'remote.storage.enable': 'true', 'odradek.remote.upload.max.delay.ms': '100', 'odradek.remote.folder': 'old' }
+  await backUp([{ logs: [{ batches: [data(0, ['a'])] }], configs }])
+  assert.deepEqual((await restore()).failed, [])
+  const folder = `t-${world.image().topics.byName('t')?.id}/0/`
+  await world.until(() => world.bucket.keys().some((it) => it.includes(folder)), 10_000)
+  assert.deepEqual(await read(), ['0:a'])
+})
+
+test('a group that reads the topic keeps it read-only, and a finished restore never rewinds a group', async () => {
+  const { world, backUp, restore, data, produce, committed } = await start()
+  const offsets = [offsetOf('busy', 1), offsetOf('reader', 1), offsetOf('workers', 1, true)]
+  await backUp([{ logs: [{ batches: [data(0, ['a', 'b'])] }, { batches: [] }] }], offsets)
+  await ask(world, 1, apis.findCoordinator, { keyType: 0, coordinatorKeys: ['busy'] })
+  await world.clock.advance(1_000)
+  const heartbeat = async (groupId: string, topic: string, memberEpoch = 0) => {
+    const member = { groupId, memberId: 'm', memberEpoch, rebalanceTimeoutMs: 60_000, subscribedTopicNames: [topic], topicPartitions: [] }
+    assert.equal((await ask(world, 1, apis.consumerGroupHeartbeat, member)).errorCode, ErrorCode.NONE)
+  }
+  await heartbeat('busy', 'other')
+  await heartbeat('reader', 't')
+  assert.match((await restore()).failed[0]?.message ?? '', /refuse their offsets: reader\./)
+  assert.equal((await produce('t')).errorCode, ErrorCode.POLICY_VIOLATION)
+  const renamed = { renames: new Map([['t', 'u']]), skipActiveGroups: true }
+  await heartbeat('busy', 'u')
+  assert.deepEqual((await restore(renamed)).restored[0]?.skippedGroups, ['busy'])
+  await heartbeat('reader', 't', -1)
+  assert.deepEqual((await restore()).failed, [])
+  assert.deepEqual([await committed('busy'), await committed('reader')], [1, 1])
+  assert.deepEqual((await world.run(shareOffsets(world.admin(), 'workers'))).map((it) => `${it.topic}:${it.offset}`).sort(), ['t:1', 'u:1'])
+
+  await world.run(commitCopiedOffsets(world.admin(), null, [offsetOf('reader', 2)], {}))
+  const { plan, restored, failed } = await restore()
+  assert.deepEqual([plan.topics[0]?.state, restored, failed, await committed('reader')], ['restored', [], [], 2])
+})
+
+test('a damaged object stops a restore, which later continues with its own backup', async () => {
+  const { world, bucket, backUp, restore, read, data } = await start()
+  const first = await backUp([{ logs: [{ batches: [data(0, ['a']), data(1, ['b']), data(2, ['c'])] }] }])
+  const key = first.topics[0]?.partitions[0]?.objects[1]?.key ?? ''
+  const intact = bucket.objects.get(key) ?? assert.fail()
+  bucket.damage(key, 'removed')
+  await assert.rejects(restore(), new RegExp(`${key} of topic t is missing`))
+  assert.equal(world.image().topics.byName('t'), undefined)
+  bucket.objects.set(key, { ...intact, bytes: Buffer.from(intact.bytes) })
+  bucket.damage(key, 'corrupted')
+  assert.match((await restore()).failed[0]?.message ?? '', new RegExp(`${key} is damaged`))
+  bucket.objects.set(key, intact)
+
+  const second = await backUp([{ logs: [{ batches: [data(0, ['x', 'y', 'z'])] }] }])
+  await assert.rejects(restore({ backupId: second.id }), new RegExp(`pass --id ${first.id}`))
+  assert.equal((await restore()).plan.backupId, first.id)
+  assert.deepEqual(await read(), ['0:a', '1:b', '2:c'])
+
+  bucket.damage(bucket.keys().find((it) => it.endsWith(`${second.id}.manifest`)) ?? '', 'corrupted')
+  await assert.rejects(restore({ renames: new Map([['t', 'u']]) }), new RegExp(`${second.id}.manifest is damaged`))
+  assert.equal((await restore({ at: first.cutAt })).plan.backupId, first.id)
+  await assert.rejects(restore({ at: first.cutAt - 1 }), /has no backup of/)
+})
+
+test('two restores at once write each record once, also if a leader dies', async () => {
+  const { world, backUp, restoring, read, data } = await start(3)
+  const values = Array.from({ length: 12 }, (_, offset) => String(offset))
+  for (const [round, delayMs] of [0, 20, 120].entries()) {
+    const name = `t${round}`
+    await backUp([{ name, logs: [{ batches: values.map((it) => data(Number(it), [it])) }] }], [{ ...offsetOf('g', 1), topic: name }])
+    let appends = 0
+    const first = restoring({ onProgress: () => void (round === 2 && (appends += 1) === 3 && world.kill(world.leaderOf(name, 0))) })
+    await world.clock.advance(delayMs)
+    const reports = await world.run(Promise.all([first, restoring()]), 120_000)
+    assert.deepEqual(
+      reports.flatMap((it) => it.failed),
+      [],
+    )
+    assert.deepEqual(
+      await read(name),
+      values.map((it) => `${it}:${it}`),
+    )
+  }
+})
+
+test('compaction and retention during a restore leave the same keys on every replica', async () => {
+  const { world, bucket, backUp, restoring } = await start(3, { 'log.cleaner.backoff.ms': '100', 'log.retention.check.interval.ms': '100' })
+  const entries = ['gone=1', 'kept=1', 'kept=2', 'gone', 'kept=3', 'a=1', 'b=1', 'c=1', 'd=1'].map((it) => it.split('='))
+  const batches = entries.map(([key = '', value], baseOffset) =>
+    buildBatch({ baseOffset, leaderEpoch, timestamp: 1_000 * baseOffset }, [
+      { key: Buffer.from(key), value: value ? Buffer.from(`${key}=${value}`) : null },
+    ]),
+  )
+  const compacted = { 'cleanup.policy': 'compact', 'delete.retention.ms': '0', 'segment.ms': '1', 'min.cleanable.dirty.ratio': '0' }
+  await backUp([
+    { logs: [{ batches }], configs: compacted },
+    { name: 'expired', logs: [{ batches }], configs: { 'retention.ms': '1', 'segment.ms': '1' } },
+  ])
+  bucket.fault = ({ key }) => (key.endsWith('.batches') ? { delayMs: 2_000 } : null)
+  let follower = 0
+  const onProgress = () => {
+    if (follower !== 0 || world.recordsOf(world.leaderOf('t', 0), 't', 0).length < 2) return
+    follower = world.brokerIds.find((it) => it !== world.leaderOf('t', 0)) ?? 0
+    world.kill(follower)
+  }
+  assert.deepEqual((await world.run(restoring({ onProgress }), 200_000)).failed, [])
+  world.start(follower)
+  await world.until(() => world.partition('t', 0)?.isr.length === 3, 60_000)
+  await world.clock.advance(5_000)
+  for (const id of world.brokerIds) {
+    const texts = textsOf(world.recordsOf(id, 't', 0))
+    assert.ok(texts.includes('kept=3') && texts.includes('d=1') && !texts.includes('gone=1'), texts.join())
+  }
+})
+
+test('a cluster gets the registry, or the schemas that it lacks, unless an id has another meaning', async () => {
+  const { world, backUp, restore } = await start(1, registryProperties)
+  await loadRegistries(world)
+  const { call } = clientOf(world)
+  const backUpSchemas = (...versions: (readonly [subject: string, id: number, type: string, fields?: object])[]) => {
+    const records = versions.map(([subject, id, type, fields]) => ({
+      key: Buffer.from(JSON.stringify({ keytype: 'SCHEMA', subject, version: 1, magic: 1 })),
+      value: Buffer.from(JSON.stringify({ subject, version: 1, id, schema: `"${type}"`, ...fields })),
+    }))
+    const logs = [{ batches: [buildBatch({ leaderEpoch, timestamp: 1 }, records)] }]
+    return backUp([{ name: '_schemas', logs, configs: { 'cleanup.policy': 'compact' } }, { logs: [{ batches: [] }] }])
+  }
+  const restoreAs = (name: string, skipSchemas = false) => restore({ topics: ['t'], renames: new Map([['t', name]]), skipSchemas })
+  await backUpSchemas(['a', 5, 'long'])
+  assert.deepEqual(
+    (await restoreAs('t1')).restored.map((it) => it.name),
+    ['_schemas', 't1'],
+  )
+  const { id: newId } = await call('POST /subjects/b/versions', { schema: '"int"' })
+  assert.ok(newId > 5)
+
+  const references = [{ name: 'n', subject: 'z', version: 1 }]
+  await backUpSchemas(
+    ['a', 5, 'long'],
+    ['b', 2, 'float'],
+    ['c', 9, 'double', { references }],
+    ['d', 3, 'bytes', { deleted: true }],
+    ['z', 8, 'string'],
+  )
+  assert.deepEqual(
+    (await restoreAs('t2')).plan.schemas.missing.map((it) => it.subject),
+    ['b-restored-2', 'z', 'c', 'd'],
+  )
+  for (const [id, type] of [
+    [2, 'float'],
+    [3, 'bytes'],
+    [newId, 'int'],
+    [9, 'double'],
+  ])
+    assert.equal((await call(`GET /schemas/ids/${id}`)).schema, `"${type}"`)
+  assert.deepEqual(await call('GET /subjects'), ['a', 'b', 'b-restored-2', 'c', 'z'])
+  assert.deepEqual((await restoreAs('t2')).plan.schemas.missing, [])
+
+  await backUpSchemas(['e', 5, 'boolean'])
+  await assert.rejects(restoreAs('t3'), /other schemas in this cluster: 5 \(e\)/)
+  assert.deepEqual((await restoreAs('t3', true)).failed, [])
+})
