@@ -412,6 +412,12 @@ export const privateFields = {
     sender: 'tool',
     meaning: 'The leader epoch of the last batch that the sender read. The leader refuses if a truncation has replaced the records.',
   },
+  TransactionNumber: {
+    tag: 23_175,
+    messages: ['WriteTxnMarkersRequest'],
+    sender: 'coordinator',
+    meaning: 'Identifies the commit markers of one transaction before transaction version 2, for backups.',
+  },
 } as const satisfies Record<string, FieldDescription>
 
 /** In key order. Their keys, schemas and access rules are in apis.ts. */

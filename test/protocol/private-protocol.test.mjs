@@ -105,6 +105,7 @@ const pinnedTags = {
   ReadEpoch: 22_552,
   TruncatedTopics: 23_200,
   MoveState: 23_300,
+  TransactionNumber: 23_175,
 }
 
 const src = join(root, 'src')

@@ -1,6 +1,7 @@
 import { grouped } from '../../base/grouped.ts'
 import type { Epoch } from '../../base/units.ts'
 import type { WriteTxnMarkersRequest, WriteTxnMarkersResponseDraft } from '../../protocol/messages/write-txn-markers.ts'
+import { transactionNumberField } from '../../protocol/transaction-number.ts'
 import type { PreparedTransaction } from '../../coordinators/transactions/commands.ts'
 
 export interface MarkerSource {
@@ -36,6 +37,7 @@ export function markersRequest(markers: readonly MarkerTarget[]): WriteTxnMarker
       topics: [...grouped(own, (it) => it.topic)].map(([name, ofTopic]) => ({ name, partitionIndexes: ofTopic.map((it) => it.partition) })),
       coordinatorEpoch,
       transactionVersion: transaction.transactionVersion,
+      ...(transaction.number !== undefined && transactionNumberField.write({ number: transaction.number })),
     })),
   }
 }

@@ -86,6 +86,8 @@ export interface PreparedTransaction {
   readonly committed: boolean
   /** The `transactionVersion` of WriteTxnMarkers. */
   readonly transactionVersion: number
+  /** Identifies a commit that does not bump the epoch (decision 0175). It rises with each transaction, and after a failover. */
+  readonly number?: number
   /** Empty if the producer aborted a transaction without partitions. */
   readonly topics: readonly TopicPartitions[]
 }

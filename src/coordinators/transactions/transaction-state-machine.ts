@@ -19,7 +19,7 @@ import type { TransactionsDeps } from './deps.ts'
 import { describeTransaction, listTransactions } from './describe.ts'
 import { bumpsEpoch, endTxn, fenceProducer } from './end-txn.ts'
 import { initProducerId, initProducerIdError } from './init-producer-id.ts'
-import { completed, isPrepared, type TransactionMetadata } from './metadata.ts'
+import { completed, epochBumpVersion, isPrepared, type TransactionMetadata } from './metadata.ts'
 import { copyOwner, interrupt, listOwners } from './link-commands.ts'
 import { movedProducerOutcome, withClaim } from './moved-producers.ts'
 import { recordBytesMax, tombstone, type TransactionRecord, transactionRecord } from './records.ts'
@@ -139,7 +139,7 @@ export class TransactionStateMachine implements HostedStateMachine<TransactionCo
 
   private store(transactionalId: string, metadata: TransactionMetadata): void {
     const endOffset = this.nextOffset
-    const prepared = isPrepared(metadata) ? preparedTransaction(transactionalId, metadata) : null
+    const prepared = isPrepared(metadata) ? preparedTransaction(transactionalId, metadata, endOffset) : null
     this.transactions.set(transactionalId, { metadata, endOffset, prepared })
     if (prepared !== null) this.untaken.push({ endOffset, prepared })
   }
@@ -376,13 +376,14 @@ function outcomeOf(deps: TransactionsDeps, current: TransactionMetadata | undefi
   }
 }
 
-function preparedTransaction(transactionalId: string, metadata: TransactionMetadata): PreparedTransaction {
+function preparedTransaction(transactionalId: string, metadata: TransactionMetadata, endOffset: Offset): PreparedTransaction {
   return {
     transactionalId,
     producerId: metadata.producerId,
     producerEpoch: metadata.producerEpoch,
     committed: metadata.state === 'PrepareCommit',
     transactionVersion: metadata.clientTransactionVersion,
+    ...(metadata.state === 'PrepareCommit' && metadata.clientTransactionVersion < epochBumpVersion && { number: endOffset }),
     topics: metadata.topics,
   }
 }

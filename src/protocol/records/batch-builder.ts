@@ -49,6 +49,8 @@ export interface BatchOptions {
   readonly leaderEpoch?: Epoch
   /** The timestamp of records that have none. */
   readonly timestamp?: Timestamp
+  /** The base of the records' timestamp deltas. Defaults to the first record's timestamp. */
+  readonly baseTimestamp?: Timestamp | undefined
   readonly codec?: Codec
   readonly compressionLevel?: number
   readonly producerId?: number
@@ -102,7 +104,7 @@ export class BatchBuilder {
 
   append(record: NewRecord): void {
     const timestamp = record.timestamp ?? this.options.timestamp ?? NO_TIMESTAMP
-    if (this.count === 0) this.baseTimestamp = timestamp
+    if (this.count === 0) this.baseTimestamp = this.options.baseTimestamp ?? timestamp
     this.maxTimestamp = Math.max(this.maxTimestamp, timestamp)
     const timestampDelta = timestamp - this.baseTimestamp
     if (timestampDelta === 0 && record.headers === undefined && record.encodedHeaders === undefined) {

@@ -14,7 +14,9 @@ import {
 } from '../messages/control-records.ts'
 import { MalformedError, Reader } from '../reader.ts'
 import { buildBatch, type NewRecord } from './batch-builder.ts'
-import type { DecodedRecord } from './records.ts'
+import type { BatchAt } from './batch-header.ts'
+import { RecordCursor } from './record-cursor.ts'
+import { type DecodedRecord, recordBytes } from './records.ts'
 
 /**
  * Control records: those of the KRaft protocol, and end transaction markers. The key is an int16 version and an int16 type
@@ -77,18 +79,32 @@ export interface EndTransactionMarker {
   readonly producerEpoch: number
   readonly coordinatorEpoch: number
   readonly committed: boolean
+  /** Identifies a transaction whose producer epoch does not (decision 0175). */
+  readonly transactionNumber?: number | undefined
 }
 
-/** The batch that ends a transaction in a partition (MemoryRecords.withEndTransactionMarker). */
+/**
+ * The batch that ends a transaction in a partition (MemoryRecords.withEndTransactionMarker). A transaction number becomes the base from
+ * which the record's timestamp is encoded, so the timestamps of the record and the batch are still `timestamp`.
+ */
 export function endTransactionBatch(
-  { producerId, producerEpoch, coordinatorEpoch, committed }: EndTransactionMarker,
+  { producerId, producerEpoch, coordinatorEpoch, committed, transactionNumber }: EndTransactionMarker,
   timestamp: Timestamp,
 ): Buffer {
   const value = Buffer.alloc(endMarkerBytes)
   value.writeInt16BE(endMarkerVersion, 0)
   value.writeInt32BE(coordinatorEpoch, 2)
   const key = controlKey(committed ? 'COMMIT' : 'ABORT')
-  return buildBatch({ timestamp, producerId, producerEpoch, baseSequence: -1, isTransactional: true, isControl: true }, [{ key, value }])
+  const options = { timestamp, baseTimestamp: transactionNumber, producerId, producerEpoch, isTransactional: true, isControl: true }
+  return buildBatch(options, [{ key, value }])
+}
+
+/** Null for a marker without a number, and after compaction has replaced it with a delete horizon. @throws MalformedError */
+export function transactionNumberOf(bytes: Buffer, { at, header }: BatchAt): number | null {
+  if (header.hasDeleteHorizon || header.recordCount === 0) return null
+  const cursor = new RecordCursor(recordBytes(bytes, at, header))
+  cursor.next()
+  return cursor.timestampDelta === 0 ? null : header.baseTimestamp
 }
 
 /** Decodes a control record. @throws MalformedError for an invalid key or value; an unknown type is not an error */

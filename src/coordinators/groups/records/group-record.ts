@@ -111,6 +111,8 @@ export interface EndTransactionRecord {
   readonly committed: boolean
   /** Selects the log's epoch check for a new marker. It is not stored, so it is 0 in a marker that was read from the log. */
   readonly transactionVersion: number
+  /** For the batch of a new marker. */
+  readonly transactionNumber?: number | undefined
 }
 
 /** Any entry of a coordinator's log. A batch holds plain records, the pending offsets of one producer, or one marker. */
