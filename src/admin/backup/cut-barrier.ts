@@ -1,0 +1,96 @@
+// The steps of a cut that ask every broker: the barrier, and the check that no leader has changed.
+import { chunked } from '../../base/grouped.ts'
+import type { NodeId } from '../../base/units.ts'
+import type { AdminClient } from '../../network/client/admin-client.ts'
+import { check } from '../../network/client/admin-error.ts'
+import { apis } from '../../protocol/apis.ts'
+import { ErrorCode } from '../../protocol/errors.ts'
+import type { MetadataResponse } from '../../protocol/messages/metadata.ts'
+import { voidCut } from './cut-scan.ts'
+
+export interface Leaders {
+  readonly brokers: readonly NodeId[]
+  /** Ordered by name and partition. */
+  readonly topics: readonly {
+    readonly name: string
+    readonly topicId: string
+    readonly partitions: readonly { readonly partition: number; readonly leader: NodeId; readonly leaderEpoch: number }[]
+  }[]
+}
+
+const idsPerRequestMax = 1_000
+const once = { retry: false }
+
+/**
+ * The leaders of the relevant topics. The cut is void unless every broker reports the same ones, and the same as `earlier`. A deposed
+ * leader has stale offsets, and a broker that does not yet know that it is a coordinator lists no groups or transactions, without an error.
+ */
+export async function agreedLeaders(client: AdminClient, isRelevant: (topic: string) => boolean, earlier?: Leaders): Promise<Leaders> {
+  const topicsOf = ({ topics }: MetadataResponse): Leaders['topics'] =>
+    topics
+      .filter((it) => isRelevant(it.name ?? ''))
+      .map(({ name, topicId, partitions }) => ({
+        name: name ?? '',
+        topicId,
+        partitions: partitions
+          .map((it) => ({ partition: it.partitionIndex, leader: it.leaderId, leaderEpoch: it.leaderEpoch }))
+          .sort((a, b) => a.partition - b.partition),
+      }))
+      .sort((a, b) => (a.name < b.name ? -1 : 1))
+  const brokers = (await client.metadata([])).brokers.map((it) => it.nodeId)
+  const body = { topics: null, allowAutoTopicCreation: false }
+  const views = await Promise.all(brokers.map(async (id) => topicsOf(await client.toBroker(id, apis.metadata, body, once))))
+  const topics = earlier?.topics ?? views[0]
+  const expected = JSON.stringify(topics)
+  if (topics === undefined || views.some((it) => JSON.stringify(it) !== expected))
+    throw voidCut('Topics or leaders changed during the cut.')
+  for (const { name, partitions } of topics) {
+    const offline = partitions.find((it) => !brokers.includes(it.leader))
+    if (offline !== undefined) throw voidCut(`Partition ${name}-${offline.partition} has no leader.`)
+  }
+  return { brokers, topics }
+}
+
+/**
+ * Waits until each commit that was decided before the call has its markers in the relevant topics. Returns the producer id of each
+ * transactional id that the user may describe.
+ */
+export async function barrier(
+  client: AdminClient,
+  { brokers }: Leaders,
+  isRelevant: (topic: string) => boolean,
+): Promise<Map<string, number>> {
+  const ofBroker = async (broker: NodeId) => {
+    const { errorCode, transactionStates } = await client.toBroker(
+      broker,
+      apis.listTransactions,
+      { stateFilters: [], producerIdFilters: [] },
+      once,
+    )
+    check(errorCode, `list the transactions of broker ${broker}`)
+    const committing = transactionStates.filter((it) => it.transactionState === 'PrepareCommit').map((it) => it.transactionalId)
+    for (const ids of chunked(committing, idsPerRequestMax)) await awaitMarkers(client, broker, ids, isRelevant)
+    return transactionStates.map((it) => [it.transactionalId, it.producerId] as const)
+  }
+  return new Map((await Promise.all(brokers.map(ofBroker))).flat())
+}
+
+async function awaitMarkers(client: AdminClient, broker: NodeId, ids: readonly string[], isRelevant: (topic: string) => boolean) {
+  // A busy producer can be in PrepareCommit at every check, so the wait is for the transaction that was seen first.
+  const firstSeen = new Map<string, string>()
+  let pending = ids
+  const describe = async (): Promise<void> => {
+    const { transactionStates } = await client.toBroker(broker, apis.describeTransactions, { transactionalIds: pending }, once)
+    pending = transactionStates.flatMap(({ errorCode, transactionalId: id, ...it }) => {
+      if (errorCode === ErrorCode.TRANSACTIONAL_ID_NOT_FOUND) return []
+      check(errorCode, `describe transactional id ${id}`)
+      const transaction = `${it.producerId} ${it.producerEpoch} ${it.transactionStartTimeMs}`
+      if (!firstSeen.has(id)) firstSeen.set(id, transaction)
+      const isCommitting = it.transactionState === 'PrepareCommit' && firstSeen.get(id) === transaction
+      return isCommitting && it.topics.some(({ topic }) => isRelevant(topic)) ? [id] : []
+    })
+  }
+  await client.retrying({}, describe, () => pending.length > 0)
+  if (pending.length > 0)
+    throw voidCut(`The transaction of ${pending[0]} still waits for its commit markers. Restore the leaders and ISRs of its partitions.`)
+}

@@ -1,0 +1,117 @@
+// The offsets of all groups at a cut: those that the coordinators report before it, and the later changes in `__consumer_offsets`.
+import { chunked } from '../../base/grouped.ts'
+import type { Offset, TopicPartition } from '../../base/units.ts'
+import type { AdminClient } from '../../network/client/admin-client.ts'
+import { check } from '../../network/client/admin-error.ts'
+import type { GroupOffset } from '../../network/client/copied-offsets.ts'
+import { apis } from '../../protocol/apis.ts'
+import { ErrorCode } from '../../protocol/errors.ts'
+import { abbreviated } from '../abbreviated.ts'
+import { type GroupListing, listGroups } from '../groups/list-groups.ts'
+import type { Choice, PartitionScan, TransactionPart } from './transactions.ts'
+
+export interface CutOffset extends GroupOffset {
+  /** The offset is the start offset of a share group. */
+  readonly isShare: boolean
+}
+
+/** A record of `__consumer_offsets` that commits or deletes an offset. */
+export interface OffsetChange extends TopicPartition {
+  readonly group: string
+  /** Null for a deletion. */
+  readonly value: { readonly offset: Offset; readonly metadata: string } | null
+  /** The record's own offset. */
+  readonly recordOffset: Offset
+  /** Null outside a transaction. */
+  readonly part: TransactionPart | null
+}
+
+export interface ScannedLog {
+  readonly scan: PartitionScan
+  /** In log order. */
+  readonly changes: OffsetChange[]
+}
+
+const groupsInFlightMax = 200
+const batchedFetchVersion = 8
+/** Later versions identify topics by id. */
+const byName = { versionMax: 9, retry: false }
+/** The bit of DESCRIBE in a set of authorized operations. */
+const describeBit = 1 << 8
+
+/** Rejects with a retriable error while a coordinator loads. The caller checks that no coordinator has moved. */
+export async function readGroupOffsets(
+  client: AdminClient,
+  topics: ReadonlySet<string>,
+): Promise<{ offsets: CutOffset[]; omissions: string[] }> {
+  const offsets: CutOffset[] = []
+  const denied: string[] = []
+  const read = async (listing: GroupListing): Promise<void> => {
+    const { groupId: group } = listing
+    const isShare = listing.type === 'share'
+    for (const { errorCode, topics: fetched } of await (isShare ? fetchStartOffsets : fetchOffsets)(client, listing)) {
+      if (errorCode === ErrorCode.GROUP_AUTHORIZATION_FAILED) denied.push(group)
+      // Share groups remain listed after their feature has been disabled.
+      else if (errorCode !== ErrorCode.GROUP_ID_NOT_FOUND && !(isShare && errorCode === ErrorCode.UNSUPPORTED_VERSION))
+        check(errorCode, `fetch the offsets of group ${group}`)
+      for (const { name: topic, partitions } of fetched.filter((it) => topics.has(it.name))) {
+        for (const { partitionIndex: partition, committedOffset: offset, metadata, errorCode: code } of partitions) {
+          check(code, `fetch the offset of group ${group} for topic ${topic}`)
+          if (offset >= 0) offsets.push({ group, topic, partition, offset, metadata: metadata ?? '', isShare })
+        }
+      }
+    }
+  }
+  for (const groups of chunked(await listGroups(client), groupsInFlightMax)) await Promise.all(groups.map(read))
+  const omissions = []
+  if (denied.length > 0)
+    omissions.push(`The offsets of these groups are missing, because the user lacks DESCRIBE on them: ${abbreviated(denied.sort())}.`)
+  if (!(await seesAllGroups(client))) omissions.push('Groups may be missing, because the user lacks DESCRIBE on the cluster.')
+  return { offsets, omissions }
+}
+
+async function fetchOffsets(client: AdminClient, { groupId, coordinator }: GroupListing) {
+  const group = { groupId, topics: null }
+  const body = (version: number) => (version >= batchedFetchVersion ? { groups: [group] } : group)
+  const response = await client.toBroker(coordinator, apis.offsetFetch, body, byName)
+  return response.groups.length > 0 ? response.groups : [response]
+}
+
+/** In the shape of an OffsetFetch response. */
+async function fetchStartOffsets(client: AdminClient, { groupId, coordinator }: GroupListing) {
+  const { groups } = await client.toBroker(coordinator, apis.describeShareGroupOffsets, { groups: [{ groupId, topics: null }] })
+  return groups.map(({ errorCode, topics }) => ({
+    errorCode,
+    topics: topics.map(({ topicName: name, partitions }) => ({
+      name,
+      partitions: partitions.map((it) => ({ ...it, committedOffset: it.startOffset, metadata: '' })),
+    })),
+  }))
+}
+
+/** Otherwise ListGroups omits groups without an error. */
+async function seesAllGroups(client: AdminClient): Promise<boolean> {
+  const response = await client.toAny(apis.describeCluster, { includeClusterAuthorizedOperations: true })
+  check(response.errorCode, 'describe the cluster', response.errorMessage)
+  return (response.clusterAuthorizedOperations & describeBit) !== 0
+}
+
+/**
+ * Applies the changes of kept transactions, and the other changes below E0. A later plain commit could follow a dropped transaction,
+ * because EndTxn returns before the markers are written. As in the coordinator, the last record wins, whatever the order of the markers.
+ */
+export function replayOffsets(reported: readonly CutOffset[], logs: readonly ScannedLog[], { dropped }: Choice): CutOffset[] {
+  const keyOf = (it: TopicPartition & { readonly group: string }): string => JSON.stringify([it.group, it.topic, it.partition])
+  const offsets = new Map(reported.map((it) => [keyOf(it), it]))
+  for (const { scan, changes } of logs) {
+    const kept = new Set(scan.committed.filter((it) => !dropped.has(it)).map((it) => it.part))
+    for (const { value, recordOffset, part, ...key } of changes) {
+      if (part === null ? recordOffset >= scan.rounds.e0 : !kept.has(part)) continue
+      // The id may belong to a share group by now.
+      if (offsets.get(keyOf(key))?.isShare === true) continue
+      if (value === null || value.offset < 0) offsets.delete(keyOf(key))
+      else offsets.set(keyOf(key), { ...key, offset: value.offset, metadata: value.metadata, isShare: false })
+    }
+  }
+  return [...offsets].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, it]) => it)
+}
