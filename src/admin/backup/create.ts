@@ -1,0 +1,343 @@
+// A backup run copies first and cuts last, so that little remains to be copied while the cluster could delete it.
+import { assert } from '../../base/assert.ts'
+import { backoffMs } from '../../base/backoff.ts'
+import { sum } from '../../base/lists.ts'
+import { messageOf } from '../../base/log-text.ts'
+import type { ObjectStore } from '../../base/object-store.ts'
+import type { Timer } from '../../base/ports.ts'
+import { type Millis, partitionName } from '../../base/units.ts'
+import type { AdminClient } from '../../network/client/admin-client.ts'
+import { AdminError, brokerError } from '../../network/client/admin-error.ts'
+import { earliestTimestamp, latestTimestamp, listOffsets } from '../../network/client/offsets.ts'
+import { unavailability } from '../../network/client/records/cluster-view.ts'
+import { ErrorCode } from '../../protocol/errors.ts'
+import { abbreviated } from '../abbreviated.ts'
+import { leaderSizes, summarizeTopic } from '../topic-details.ts'
+import { nameOf } from '../topics.ts'
+import { captureSettings } from './cluster-settings.ts'
+import { Copier, type Job } from './copier.ts'
+import { takeCut } from './cut.ts'
+import { type BackupPartition, type BackupSummary, type BackupTopic, type Manifest, summaryOf } from './manifest.ts'
+import { PartitionCopy } from './partition-copy.ts'
+import { Repository } from './repository.ts'
+import { BackupRun } from './run.ts'
+import {
+  backupSelector,
+  checkSelection,
+  deletesEarly,
+  describeSourceTopics,
+  effectiveConfig,
+  isCompacted,
+  type SourceTopic,
+} from './topics.ts'
+
+export interface BackupProgress {
+  readonly phase: 'copy' | 'cut' | 'finish'
+  readonly copiedBytes: number
+  /** An estimate of `copiedBytes` at the end. It grows while records are written. */
+  readonly totalBytes: number
+}
+
+export interface CreateOptions {
+  /** Patterns that match whole names. Default: the whole cluster. */
+  readonly topics?: readonly string[] | undefined
+  readonly throttleBytesPerSecond?: number | undefined
+  /** Encrypts the users' credentials, which are left out without it. */
+  readonly passphrase?: string | undefined
+  /** Uses no objects of earlier backups. */
+  readonly isFull?: boolean | undefined
+  /** The longest wait for a partition or a broker that is unavailable. */
+  readonly waitMsMax?: Millis | undefined
+  readonly onProgress?: ((progress: BackupProgress) => void) | undefined
+  readonly onWaiting?: ((reason: string) => void) | undefined
+}
+
+export interface CreatedBackup extends BackupSummary {
+  readonly omissions: readonly string[]
+}
+
+export interface BackupPlan {
+  readonly clusterId: string
+  readonly topics: readonly { readonly name: string; readonly partitions: number }[]
+  readonly omissions: readonly string[]
+}
+
+/** Long enough for a broker to restart. */
+const waitMsDefault: Millis = 600_000
+const checkpointIntervalMs: Millis = 60_000
+const progressIntervalMs: Millis = 200
+/** After a shorter pass, the remainder is small enough for the cut. */
+const shortPassMs: Millis = 2_000
+const cutsMax = 10
+const cutBackoff = { firstMs: 100, maxMs: 3_000 }
+/** The copy of a compacted partition keeps replaced values, so it is renewed when it exceeds its log by this much. */
+const growthMax = { factor: 3, bytes: 8 * 1024 * 1024 }
+
+/** The topics that `createBackup` would copy, and the settings that it would leave out. */
+export async function planBackup(client: AdminClient, options: Pick<CreateOptions, 'topics' | 'passphrase'> = {}): Promise<BackupPlan> {
+  const topics = await describeSourceTopics(client, backupSelector(options.topics))
+  const unseen = await checkSelection(client, topics, options.topics)
+  const { omissions } = await settingsOf(client, topics, options)
+  return {
+    clusterId: await clusterIdOf(client),
+    topics: topics.map(({ name, partitions }) => ({ name, partitions: partitions.length })),
+    omissions: [...unseen, ...omissions],
+  }
+}
+
+/** Rejects with AdminError or StoreError. A later run continues with the objects of a run that has failed. */
+export async function createBackup(client: AdminClient, store: ObjectStore, options: CreateOptions = {}): Promise<CreatedBackup> {
+  const { topics: patterns = [], isFull } = options
+  const selects = backupSelector(patterns)
+  const clusterId = await clusterIdOf(client)
+  const omissions = await checkSelection(client, await describeSourceTopics(client, selects), patterns)
+  const run = await BackupRun.start(new Repository(store, client), { clusterId, selection: patterns.length > 0 ? patterns : null, isFull })
+  try {
+    const content = await new Capture(client, run, clusterId, options).take()
+    const manifest = await run.finish({ ...content, omissions: [...omissions, ...content.omissions] })
+    return { ...summaryOf(manifest), omissions: manifest.omissions }
+  } catch (error) {
+    await run.abandon()
+    throw error
+  }
+}
+
+async function clusterIdOf(client: AdminClient): Promise<string> {
+  return (await client.metadata([])).clusterId ?? ''
+}
+
+function settingsOf(client: AdminClient, topics: readonly SourceTopic[], { topics: patterns = [], passphrase }: CreateOptions) {
+  return captureSettings(client, { passphrase, topics: topics.map((it) => it.name), isWhole: patterns.length === 0 })
+}
+
+type Content = Pick<Manifest, 'cutAt' | 'copiedBytes' | 'topics' | 'groupOffsets' | 'settings' | 'omissions'>
+
+interface CopiedTopic extends SourceTopic {
+  readonly copies: readonly PartitionCopy[]
+}
+
+/** Copies the cluster into the objects of one run. */
+class Capture {
+  private readonly client: AdminClient
+  private readonly run: BackupRun
+  private readonly options: CreateOptions
+  private readonly selects: (name: string) => boolean
+  private readonly copier: Copier
+  private topics: readonly CopiedTopic[] = []
+  private jobs: readonly Job[] = []
+  private phase: BackupProgress['phase'] = 'copy'
+  private reportedAt: Millis = -Infinity
+  private checkpointTimer: Timer | null = null
+  private checkpointing: Promise<void> | null = null
+
+  constructor(client: AdminClient, run: BackupRun, clusterId: string, options: CreateOptions) {
+    this.client = client
+    this.run = run
+    this.options = options
+    this.selects = backupSelector(options.topics)
+    this.copier = new Copier(client, {
+      clusterId,
+      bytesPerSecond: options.throttleBytesPerSecond ?? 0,
+      waitMsMax: options.waitMsMax ?? waitMsDefault,
+      upload: (bytes, { baseOffset, nextOffset }) => run.putObject(bytes, baseOffset, nextOffset),
+      onProgress: () => this.maybeReport(),
+      onWaiting: (reason) => options.onWaiting?.(reason),
+    })
+  }
+
+  async take(): Promise<Content> {
+    this.scheduleCheckpoint()
+    try {
+      for (let count = 1; ; count += 1) {
+        const result = await this.attempt()
+        if (typeof result !== 'string') return result
+        const reason = result.replace(/\.$/, '')
+        if (count === cutsMax) throw this.noCut(reason)
+        if (count > 1) this.options.onWaiting?.(`Taking a new cut: ${reason}.`)
+        await this.client.sleep(backoffMs(cutBackoff, count - 1))
+      }
+    } catch (error) {
+      await Promise.all([this.copier.settle(), this.checkpointing])
+      if (this.copier.storedObjects > 0) await this.checkpoint()
+      throw error
+    } finally {
+      this.checkpointTimer?.cancel()
+      await this.checkpointing
+    }
+  }
+
+  private get now(): Millis {
+    return this.client.ports.clock.mono()
+  }
+
+  /** Returns the reason if the cut is void. The copies remain valid. */
+  private async attempt(): Promise<Content | string> {
+    const { client, copier } = this
+    this.enter('copy')
+    // A pass that does not halve the time has met the rate at which records are written.
+    for (let previousMs = Infinity; ;) {
+      const startedAt = this.now
+      await this.refreshTopics()
+      await this.catchUp(this.topics)
+      const passMs = this.now - startedAt
+      if (passMs < shortPassMs || passMs > previousMs / 2) break
+      previousMs = passMs
+    }
+    await this.refreshTopics()
+    const { settings, omissions } = await copier.patiently(() => settingsOf(client, this.topics, this.options))
+    const urgent = this.topics.filter(deletesEarly)
+    await this.catchUp(urgent)
+    this.enter('cut')
+    const listedAt = client.ports.clock.wall()
+    const shapes = this.topics.map(({ name, id, copies }) => ({ name, topicId: id, partitionCount: copies.length }))
+    const cut = await copier.patiently(() => takeCut(client, shapes, this.selects))
+    if ('retryReason' in cut) return cut.retryReason
+    const cuts = new Map(cut.partitions.map((it) => [nameOf(it), it]))
+    const cutOf = ({ name }: PartitionCopy) => {
+      const found = cuts.get(name)
+      assert(found !== undefined, 'the cut has every partition')
+      return found
+    }
+    for (const topics of [urgent, this.topics.filter((it) => !deletesEarly(it))]) {
+      this.jobs = copiesOf(topics).map((copy) => ({ copy, target: { ...cutOf(copy), listedAt, isCut: true } }))
+      const voidReason = await copier.copy(this.jobs)
+      if (voidReason !== null) return voidReason
+    }
+    await copier.flush(copiesOf(this.topics))
+    // Rejects after an interrupt, which the uploads do not notice.
+    await client.sleep(0)
+    this.enter('finish')
+    return {
+      cutAt: cut.cutAt,
+      copiedBytes: copier.copiedBytes,
+      topics: this.describe((copy) => ({ ...copy.stored, endOffset: cutOf(copy).endOffset, abortedMarkers: cutOf(copy).abortedMarkers })),
+      groupOffsets: cut.groupOffsets,
+      settings,
+      omissions: [...doubtsAbout(copiesOf(this.topics)), ...cut.omissions, ...omissions],
+    }
+  }
+
+  /** Follows created, deleted and grown topics, and changed configurations. */
+  private async refreshTopics(): Promise<void> {
+    const described = await this.copier.patiently(() => describeSourceTopics(this.client, this.selects))
+    const known = new Map(this.topics.map((it) => [`${it.id} ${it.name}`, it.copies]))
+    const added = new Map<PartitionCopy, SourceTopic>()
+    this.topics = described.map((topic) => {
+      const copies = topic.partitions.map(({ partition }) => {
+        const existing = known.get(`${topic.id} ${topic.name}`)?.[partition]
+        const copy = existing ?? new PartitionCopy(topic.name, topic.id, partition)
+        if (existing === undefined) added.set(copy, topic)
+        copy.setDeleteRetention(Math.min(Number(effectiveConfig(topic, 'delete.retention.ms') ?? 0), Number.MAX_SAFE_INTEGER))
+        return copy
+      })
+      return { ...topic, copies }
+    })
+    if (added.size > 0) await this.adoptEarlier(added)
+  }
+
+  private async adoptEarlier(added: ReadonlyMap<PartitionCopy, SourceTopic>): Promise<void> {
+    const sizes = await this.copier.patiently(() => leaderSizes(this.client, [...new Set(added.values())]))
+    for (const [copy, topic] of added) {
+      const size = sizes.get(copy.name)
+      const remoteBytes = (size?.remote?.sizeBytes ?? 0) + (size?.remote?.uploadLagBytes ?? 0)
+      copy.logBytes = size === undefined ? null : Math.max(size.sizeBytes ?? 0, remoteBytes)
+      const previous = this.run.previous({ name: topic.name, topicId: topic.id }, copy.partition)
+      if (previous === undefined) continue
+      const bytesMax = isCompacted(topic) ? growthMax.factor * (copy.logBytes ?? Infinity) + growthMax.bytes : Infinity
+      if (sum(previous.objects, (it) => it.sizeBytes) <= bytesMax) copy.adopt(previous)
+    }
+  }
+
+  /** Copies up to the high watermarks of this moment, so it ends however fast records are written. */
+  private async catchUp(topics: readonly CopiedTopic[]): Promise<void> {
+    const listedAt = this.client.ports.clock.wall()
+    const starts = await this.offsetsOf(topics, earliestTimestamp)
+    const ends = await this.offsetsOf(topics, latestTimestamp)
+    this.jobs = topics.flatMap(({ copies, partitions }) =>
+      copies.flatMap((copy) => {
+        const [logStartOffset, endOffset] = [starts.get(copy.name), ends.get(copy.name)]
+        if (logStartOffset === undefined || endOffset === undefined) return []
+        const leaderEpoch = partitions[copy.partition]?.leaderEpoch ?? -1
+        return { copy, target: { logStartOffset, endOffset, leaderEpoch, listedAt, isCut: false } }
+      }),
+    )
+    await this.copier.copy(this.jobs)
+  }
+
+  /** By partition name. Omits the partitions of a deleted topic. */
+  private offsetsOf(topics: readonly CopiedTopic[], timestamp: number): Promise<ReadonlyMap<string, number>> {
+    const partitions = copiesOf(topics).map(({ topic, partition }) => ({ topic, partition }))
+    return this.copier.patiently(async () => {
+      const offsets = new Map<string, number>()
+      for (const { topic, partition, offset, error } of await listOffsets(this.client, partitions, timestamp)) {
+        const name = partitionName(topic, partition)
+        if (offset !== null) offsets.set(name, offset)
+        else if (error !== null && error !== 'UNKNOWN_TOPIC_OR_PARTITION')
+          throw brokerError(ErrorCode[error], `read the offsets of ${name}`, unavailability(ErrorCode[error]))
+      }
+      return offsets
+    })
+  }
+
+  private describe(partitionOf: (copy: PartitionCopy) => BackupPartition): BackupTopic[] {
+    return this.topics.map((topic) => ({
+      name: topic.name,
+      topicId: topic.id,
+      replicationFactor: Math.max(1, summarizeTopic(topic).replicationFactor),
+      configs: topic.configs,
+      inherited: topic.inherited,
+      partitions: topic.copies.map(partitionOf),
+    }))
+  }
+
+  private scheduleCheckpoint(): void {
+    this.checkpointTimer = this.client.ports.clock.after(checkpointIntervalMs, () => {
+      this.checkpointing ??= this.checkpoint().finally(() => (this.checkpointing = null))
+      this.scheduleCheckpoint()
+    })
+  }
+
+  /** A failure does not end the run. If it lasts, an upload or the manifest fails too. */
+  private async checkpoint(): Promise<void> {
+    try {
+      await this.run.checkpoint(this.describe((copy) => ({ ...copy.stored, abortedMarkers: [] })))
+    } catch (error) {
+      this.options.onWaiting?.(`Cannot save the progress. ${messageOf(error)}`)
+    }
+  }
+
+  private enter(phase: BackupProgress['phase']): void {
+    this.phase = phase
+    this.jobs = []
+    this.reportedAt = -Infinity
+    this.maybeReport()
+  }
+
+  private maybeReport(): void {
+    if (this.options.onProgress === undefined || this.now < this.reportedAt + progressIntervalMs) return
+    this.reportedAt = this.now
+    const { copiedBytes } = this.copier
+    const remainingBytes = sum(this.jobs, ({ copy, target }) => copy.estimateRemainingBytes(target))
+    this.options.onProgress({ phase: this.phase, copiedBytes, totalBytes: copiedBytes + Math.round(remainingBytes) })
+  }
+
+  private noCut(reason: string): AdminError {
+    const remedy = this.options.throttleBytesPerSecond ? 'Raise --throttle, or run the command again' : 'Run the command again'
+    return new AdminError(
+      'REQUEST_TIMED_OUT',
+      `Found no consistent cut in ${cutsMax} attempts. The last cause: ${reason}. ${remedy}; it continues with the copied records.`,
+    )
+  }
+}
+
+function copiesOf(topics: readonly CopiedTopic[]): PartitionCopy[] {
+  return topics.flatMap((it) => it.copies)
+}
+
+function doubtsAbout(copies: readonly PartitionCopy[]): string[] {
+  const names = copies.filter((it) => it.isDoubtful).map((it) => it.name)
+  if (names.length === 0) return []
+  return [
+    `The backup may lack tombstones of ${abbreviated(names)}, so deleted keys may return. Raise delete.retention.ms to twice the time that the copy takes.`,
+  ]
+}

@@ -1,0 +1,95 @@
+// The topics that a backup selects, and their configurations.
+import { compileRegex, isInvalid } from '../../base/regex.ts'
+import type { AdminClient } from '../../network/client/admin-client.ts'
+import { AdminError } from '../../network/client/admin-error.ts'
+import { type ConfigEntry, describeConfigs } from '../../network/client/configs.ts'
+import { ErrorCode } from '../../protocol/errors.ts'
+import { isInternalTopic, SCHEMAS_TOPIC } from '../../protocol/internal-topics.ts'
+import { describeTopics, type TopicDescription } from '../topics.ts'
+
+export interface SourceTopic extends TopicDescription {
+  /** Set on the topic itself. */
+  readonly configs: Readonly<Record<string, string>>
+  readonly inherited: Readonly<Record<string, string>>
+}
+
+/** These decide which records a topic keeps or accepts, so a restore compares them with the new cluster's defaults. */
+const inheritedNames: ReadonlySet<string> = new Set([
+  'cleanup.policy',
+  'retention.ms',
+  'retention.bytes',
+  'delete.retention.ms',
+  'min.compaction.lag.ms',
+  'max.message.bytes',
+  'message.timestamp.type',
+  'odradek.share.finished.retention.ms',
+])
+
+/** Patterns match whole names, in RE2 syntax. Without patterns, every name matches. Throws INVALID_ARGUMENT. */
+export function topicMatcher(patterns: readonly string[] = []): (name: string) => boolean {
+  const regexes = patterns.map(compileRegex).map((it) => {
+    if (isInvalid(it)) throw new AdminError('INVALID_ARGUMENT', `The topic pattern '${it.expression}' is invalid: ${it.description}.`)
+    return it
+  })
+  return (name) => regexes.length === 0 || regexes.some((it) => it.matches(name))
+}
+
+/** Records cannot be decoded without their schemas. The coordinators' topics are copied as offsets and markers instead. */
+export function backupSelector(patterns?: readonly string[]): (name: string) => boolean {
+  const matches = topicMatcher(patterns)
+  return (name) => name === SCHEMAS_TOPIC || (!isInternalTopic(name) && matches(name))
+}
+
+/** Leaves out a topic that is deleted meanwhile. */
+export async function describeSourceTopics(client: AdminClient, selects: (name: string) => boolean): Promise<SourceTopic[]> {
+  const topics = (await describeTopics(client, null)).filter((it) => selects(it.name) && it.partitions.length > 0)
+  const resources = topics.map(({ name }) => ({ type: 'topic' as const, name }))
+  const described = new Map((await describeConfigs(client, resources, { ignoreMissing: true })).map((it) => [it.name, it.configs]))
+  return topics.flatMap((topic) => {
+    const entries = described.get(topic.name)
+    if (entries === undefined) return []
+    const isOwn = (it: ConfigEntry): boolean => it.source === 'DYNAMIC_TOPIC_CONFIG'
+    const inherited = entries.filter((it) => !isOwn(it) && inheritedNames.has(it.name))
+    return { ...topic, configs: valuesOf(entries.filter(isOwn)), inherited: valuesOf(inherited) }
+  })
+}
+
+function valuesOf(entries: readonly ConfigEntry[]): Record<string, string> {
+  return Object.fromEntries(entries.flatMap(({ name, value }) => (value === null ? [] : [[name, value]])))
+}
+
+export function effectiveConfig({ configs, inherited }: SourceTopic, name: string): string | undefined {
+  return configs[name] ?? inherited[name]
+}
+
+export function isCompacted(topic: SourceTopic): boolean {
+  return effectiveConfig(topic, 'cleanup.policy')?.includes('compact') === true
+}
+
+/** Whether records may be gone seconds after they were written: by compaction, as finished jobs, or when Kafka Streams has read them. */
+export function deletesEarly(topic: SourceTopic): boolean {
+  const isQueue = Number(effectiveConfig(topic, 'odradek.share.finished.retention.ms') ?? -1) >= 0
+  return isCompacted(topic) || isQueue || topic.name.endsWith('-repartition')
+}
+
+/**
+ * Returns omissions, and rejects if a pattern matches nothing. Metadata silently leaves out the topics that the user may not describe, but
+ * it refuses such a name even if the topic does not exist.
+ */
+export async function checkSelection(
+  client: AdminClient,
+  topics: readonly SourceTopic[],
+  patterns: readonly string[] = [],
+): Promise<string[]> {
+  for (const pattern of patterns) {
+    const matches = topicMatcher([pattern])
+    if (!topics.some((it) => matches(it.name)))
+      throw new AdminError('UNKNOWN_TOPIC_OR_PARTITION', `No topic matches '${pattern}', or this user may not describe it.`)
+  }
+  const probe = patterns.length === 0 ? 'odradek-backup-access-check' : SCHEMAS_TOPIC
+  const response = await client.metadata([probe])
+  if (!response.topics.some((it) => it.errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED)) return []
+  return patterns.length === 0
+    ? ["The backup has only the topics that this user may describe. Grant Describe, DescribeConfigs and Read on the topic '*'."]
+    : [`The backup has no schemas, because this user may not describe ${SCHEMAS_TOPIC}.`]
+}
