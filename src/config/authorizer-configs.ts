@@ -52,7 +52,7 @@ function classOf(layer: ConfigLayer): string {
 }
 
 /** Semicolons separate the principals, because a distinguished name has commas. */
-function superUsersOf(layer: ConfigLayer): readonly string[] {
+export function superUsersOf(layer: ConfigLayer): readonly string[] {
   return (layer.get(SUPER_USERS) ?? '')
     .split(';')
     .map((it) => it.trim())

@@ -88,6 +88,8 @@ function knownPurpose(name: string): string | undefined {
   const replacement = replacements.get(name)
   if (replacement !== undefined) return `was removed from Kafka and is ignored; use ${replacement}`
   if (removedKeys.has(name)) return 'was removed in Kafka 4.0 and has no effect; remove it'
+  if (name === 'super.users')
+    return 'only lets its principals back up SCRAM users; without an authorizer, every client has all other rights'
   if (authorizerKeys.has(name)) return 'has no effect without an authorizer; every client has full access'
   if (name === 'cluster.id') return 'is ignored; the cluster id is set by odradek storage format -t'
   if (name.startsWith('confluent.')) return 'belongs to another Kafka distribution and is ignored'

@@ -8,6 +8,7 @@ import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError, check, hasCode, isRetriableError } from '../../network/client/admin-error.ts'
 import { describeConfigs, ownSource, type ResourceConfigs } from '../../network/client/configs.ts'
 import { apis } from '../../protocol/apis.ts'
+import { ErrorCode } from '../../protocol/errors.ts'
 import { listAcls } from '../acls.ts'
 import { liveBrokers } from '../broker-settings.ts'
 import { listGroups } from '../groups/list-groups.ts'
@@ -29,31 +30,34 @@ const retryMs: Millis = 120_000
 
 export const clusterDefaults = { type: 'broker', name: '' } as const
 
+/** A backup only names these. */
+const uncopied = {
+  'Mirror links': linkNames,
+  'Client metrics subscriptions': subscriptionNames,
+  'Delegation tokens': tokenOwners,
+}
+
 export async function captureSettings(
   client: AdminClient,
   { passphrase, topics, isWhole }: CaptureOptions,
 ): Promise<{ settings: ClusterSettings; omissions: string[] }> {
   const omissions: string[] = []
-  const capture = async <T>(part: string, read: (omitted: string[]) => Promise<T>): Promise<T | undefined> => {
-    const omitted: string[] = []
-    const result = await unlessRefused(client, `${part} are not in the backup.`, omissions, () => {
-      omitted.length = 0
-      return read(omitted)
-    })
-    omissions.push(...omitted)
-    return result
-  }
-  const groups = (await capture('The settings of groups', (omitted) => readGroups(client, topics, omitted))) ?? []
-  if (!isWhole) return { settings: { ...noSettings, groups }, omissions }
+  const capture = <T>(part: string, read: () => Promise<T>) => unlessRefused(client, `${part} are not in the backup.`, omissions, read)
+  const groups = (await capture('The settings of groups', () => readGroups(client, topics, omissions))) ?? []
+  if (!isWhole) return { settings: { ...noSettings, groups }, omissions: [...new Set(omissions)] }
   const acls = await capture('ACLs', () => aclsIfEnforced(client))
   const quotas = (await capture('Quotas', () => listQuotas(client, {})))?.map(withFiniteValues) ?? []
   const users = (await capture('Users', () => readUsers(client, passphrase))) ?? null
-  const clusterConfigs = (await capture('Cluster-wide settings', (omitted) => readClusterConfigs(client, omitted))) ?? {}
-  await capture('The settings of single brokers', (omitted) => nameBrokerConfigs(client, omitted))
-  await capture('Mirror links', (omitted) => nameLinks(client, omitted))
+  const clusterConfigs = (await capture('Cluster-wide settings', () => readClusterConfigs(client, omissions))) ?? {}
+  await capture('The settings of single brokers', () => nameBrokerConfigs(client, omissions))
+  for (const [part, list] of Object.entries(uncopied)) {
+    const names = (await capture(part, () => list(client))) ?? []
+    if (names.length > 0) omissions.push(`${part} are not in the backup: ${names.join(', ')}.`)
+  }
   return {
     settings: { acls: acls ?? [], ...(acls === null && { hasNoAuthorizer: true }), quotas, groups, clusterConfigs, users },
-    omissions,
+    // A repeated read reports its omissions again.
+    omissions: [...new Set(omissions)],
   }
 }
 
@@ -104,11 +108,11 @@ function withFiniteValues({ entity, quotas }: EntityQuotas): EntityQuotas {
   }
 }
 
-async function readGroups(client: AdminClient, topics: readonly string[], omitted: string[]): Promise<GroupSettings[]> {
+async function readGroups(client: AdminClient, topics: readonly string[], omissions: string[]): Promise<GroupSettings[]> {
   const listed = await unlessRefused(
     client,
     'The settings of groups that have never run may be missing, except for queues.',
-    omitted,
+    omissions,
     async () => {
       // Kafka before 4.1 cannot list groups by their settings.
       if (((await client.version(apis.listConfigResources)) ?? 0) < 1) return undefined
@@ -130,7 +134,7 @@ async function readGroups(client: AdminClient, topics: readonly string[], omitte
   const readable = new Set(described.map((it) => it.name))
   const forbidden = names.filter((it) => !readable.has(it))
   if (forbidden.length > 0)
-    omitted.push(
+    omissions.push(
       `The settings of these groups are not in the backup, because this user lacks DESCRIBE_CONFIGS on them: ${forbidden.join(', ')}.`,
     )
   return described.map((it) => ({ groupId: it.name, configs: ownConfigs(it) })).filter((it) => Object.keys(it.configs).length > 0)
@@ -144,28 +148,46 @@ async function readUsers(client: AdminClient, passphrase: string | undefined): P
   return exportUsers(client, passphrase)
 }
 
-async function readClusterConfigs(client: AdminClient, omitted: string[]): Promise<Configs> {
+async function readClusterConfigs(client: AdminClient, omissions: string[]): Promise<Configs> {
   const described = await describeConfigs(client, [clusterDefaults])
   const hidden = described.flatMap(ownEntries).filter((it) => it.value === null)
   if (hidden.length > 0)
-    omitted.push(
+    omissions.push(
       `These cluster-wide settings are not in the backup, because the cluster hides their values: ${hidden.map((it) => it.name).join(', ')}.`,
     )
   return described.map(ownConfigs)[0] ?? {}
 }
 
-async function nameBrokerConfigs(client: AdminClient, omitted: string[]): Promise<void> {
+async function nameBrokerConfigs(client: AdminClient, omissions: string[]): Promise<void> {
   const brokers = (await liveBrokers(client)).map((id) => ({ type: 'broker', name: String(id) }) as const)
   for (const broker of await describeConfigs(client, brokers)) {
     const names = ownEntries(broker).map((it) => it.name)
-    if (names.length > 0) omitted.push(`The settings of broker ${broker.name} alone are not in the backup: ${names.join(', ')}.`)
+    if (names.length > 0) omissions.push(`The settings of broker ${broker.name} alone are not in the backup: ${names.join(', ')}.`)
   }
 }
 
-async function nameLinks(client: AdminClient, omitted: string[]): Promise<void> {
-  if ((await client.version(apis.describeMirrors)) === undefined) return
+async function linkNames(client: AdminClient): Promise<string[]> {
+  if ((await client.version(apis.describeMirrors)) === undefined) return []
   const { errorCode, errorMessage, links } = await client.toAny(apis.describeMirrors, { topics: [] })
   check(errorCode, 'list the mirror links', errorMessage)
-  const names = links.map((it) => it.name).filter((it) => it !== restoreLink)
-  if (names.length > 0) omitted.push(`These mirror links are not in the backup: ${names.join(', ')}.`)
+  return links.map((it) => it.name).filter((it) => it !== restoreLink)
+}
+
+async function subscriptionNames(client: AdminClient): Promise<string[]> {
+  const version = await client.version(apis.listConfigResources)
+  if (version === undefined) return []
+  // Version 0 has no types, and lists only subscriptions.
+  const resourceTypes = version === 0 ? [] : [ResourceType.CLIENT_METRICS]
+  const { errorCode, configResources } = await client.toAny(apis.listConfigResources, { resourceTypes })
+  check(errorCode, 'list the client metrics subscriptions')
+  return configResources.map((it) => it.resourceName)
+}
+
+/** Kafka returns only the tokens that this user may describe, and none to an anonymous client. */
+async function tokenOwners(client: AdminClient): Promise<string[]> {
+  if ((await client.version(apis.describeDelegationToken)) === undefined) return []
+  const { errorCode, tokens } = await client.toAny(apis.describeDelegationToken, { owners: null })
+  if (errorCode === ErrorCode.DELEGATION_TOKEN_AUTH_DISABLED || errorCode === ErrorCode.DELEGATION_TOKEN_REQUEST_NOT_ALLOWED) return []
+  check(errorCode, 'list the delegation tokens')
+  return [...new Set(tokens.map((it) => `those of ${it.principalType}:${it.principalName}`))]
 }

@@ -16,7 +16,10 @@ const usersPerRequestMax = 1_000
 export async function exportUsers(client: AdminClient, passphrase: string): Promise<Encrypted> {
   const { errorCode, users } = await client.toAny(apis.exportScramUsers, {})
   if (errorCode === ErrorCode.CLUSTER_AUTHORIZATION_FAILED)
-    throw new AdminError('CLUSTER_AUTHORIZATION_FAILED', 'Only a user in super.users may export credentials.')
+    throw new AdminError(
+      'CLUSTER_AUTHORIZATION_FAILED',
+      'Only a super user may export credentials, also without an authorizer. Log in as one, or add your principal to super.users on every broker and restart the brokers one at a time.',
+    )
   check(errorCode, 'export the users')
   const random = (): Buffer => Buffer.from(client.randomUuid(), 'base64url')
   return encrypt(encode(importScramUsersRequest, 0, { users }), passphrase, random(), random().subarray(0, nonceBytes))

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { before, describe, test } from 'node:test'
+import { ResourceType } from '../../config/alter.ts'
 import { interBrokerSecurity } from '../../config/client-security.ts'
 import { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
@@ -108,7 +109,7 @@ describe('the settings of a secured cluster', () => {
     const { capture, clientOf, lines } = source
     assert.match((await capture()).omissions.join(), /Users are not in the backup\. Pass --passphrase-file/)
     const ofOps = await capture(clientOf('ops'), passphrase)
-    assert.match(ofOps.omissions.join(), /DESCRIBE_CONFIGS on them: jobs\..*Only a user in super\.users/)
+    assert.match(ofOps.omissions.join(), /DESCRIBE_CONFIGS on them: jobs\..*Only a super user/)
     assert.equal(ofOps.settings.users, null)
     assert.ok(lines.some((it) => /^ExportScramUsers by "User:ops".*CLUSTER_AUTHORIZATION_FAILED/.test(it)))
     const ofAlice = await capture(clientOf('alice', 'old password', 'SCRAM-SHA-256'), passphrase)
@@ -271,6 +272,39 @@ describe('a cluster without an authorizer', () => {
     await assert.rejects(target.world.run(unlessRefused(client, 'ACLs are missing.', omissions, read)), { code: 'UNREACHABLE' })
     assert.deepEqual(omissions, [])
   })
+})
+
+test('without an authorizer, only a principal in super.users exports users', async () => {
+  for (const superUsers of [{}, { 'super.users': 'User:other; User:ops' }] as Configs[]) {
+    const { world, admin, clientOf, capture } = await start({ ...withLogins, ...superUsers })
+    assert.deepEqual((await capture(admin, passphrase)).omissions, [])
+    await world.run(setPassword(admin, { user: 'alice', mechanism: 'SCRAM-SHA-256', iterations: 4096 }, 'password'))
+    const refusal = await world.run(admin.toAny(apis.exportScramUsers, {}))
+    assert.deepEqual([errorName(refusal.errorCode), refusal.users], ['CLUSTER_AUTHORIZATION_FAILED', []])
+    assert.match((await capture(admin, passphrase)).omissions.join(), /^Users are not in the backup\..*add your principal to super\.users/)
+    const { users } = await world.run(clientOf('ops').toAny(apis.exportScramUsers, {}))
+    assert.deepEqual(
+      users.map((it) => it.name),
+      'super.users' in superUsers ? ['alice'] : [],
+    )
+  }
+})
+
+test('a backup names client metrics subscriptions and the owners of delegation tokens', async (t) => {
+  const { world, admin, capture } = await start(withLogins)
+  const configs = [{ name: 'interval.ms', configOperation: 0, value: '60000' }]
+  const resources = [{ resourceType: ResourceType.CLIENT_METRICS, resourceName: 'all-clients', configs }]
+  await world.run(admin.toController(apis.incrementalAlterConfigs, { resources, validateOnly: false }))
+  // Only Kafka has tokens.
+  const token = { principalType: 'User', principalName: 'spark', hmac: Buffer.from('secret') }
+  const toAny = admin.toAny.bind(admin)
+  t.mock.method(admin, 'toAny', (...args: Parameters<typeof toAny>) =>
+    args[0].key === apis.describeDelegationToken.key ? Promise.resolve({ errorCode: 0, tokens: [token, token] }) : toAny(...args),
+  )
+  assert.deepEqual((await capture()).omissions, [
+    'Client metrics subscriptions are not in the backup: all-clients.',
+    'Delegation tokens are not in the backup: those of User:spark.',
+  ])
 })
 
 test('a broker that dies causes no omission', async () => {

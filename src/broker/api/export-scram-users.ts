@@ -1,16 +1,14 @@
 import { grouped } from '../../base/grouped.ts'
-import { accessOf } from '../../network/server/authorization/access.ts'
+import { superUsersOf } from '../../config/authorizer-configs.ts'
 import type { Handler } from '../../network/server/handlers.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { HandlerContext } from './context.ts'
 
-/**
- * ExportScramUsers (20200) v0. The stored keys allow guessing passwords offline, so no ACL is enough. Without an authorizer, every client
- * counts as a super user: it can already replace every password.
- */
+/** ExportScramUsers (20200) v0. The keys allow guessing passwords offline, so it needs a super user, also without an authorizer. */
 export function exportScramUsersHandler(broker: HandlerContext): Handler<'exportScramUsers'> {
   return (_request, context) => {
-    if (!accessOf(context).isSuperUser) return { errorCode: ErrorCode.CLUSTER_AUTHORIZATION_FAILED, users: [] }
+    if (!superUsersOf(broker.config.staticConfig).includes(context.principal.text))
+      return { errorCode: ErrorCode.CLUSTER_AUTHORIZATION_FAILED, users: [] }
     const users = [...grouped([...broker.image.security.scramCredentials()], (it) => it.name)].map(([name, records]) => ({
       name,
       credentials: records.map(({ mechanism, iterations, salt, storedKey, serverKey }) => ({

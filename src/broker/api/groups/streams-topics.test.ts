@@ -50,7 +50,7 @@ test('topics with many partitions are spread over several requests', async () =>
 test('no topic is created unless the member may create all of them', async () => {
   const { clock, heartbeat, requested } = setUp()
   const allows: Access['has'] = (_, name) => name === 'allowed'
-  const access = { authorize: allows, has: allows, hasOnAny: () => true, operations: () => 0, isSuperUser: false, aclVersion: 0 }
+  const access = { authorize: allows, has: allows, hasOnAny: () => true, operations: () => 0, aclVersion: 0 }
   assert.equal(heartbeat([topic('allowed'), topic('denied')], access), 'Missing; Unauthorized to CREATE on topics denied.')
   heartbeat([topic('allowed')], access)
   await clock.settle()

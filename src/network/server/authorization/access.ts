@@ -13,7 +13,6 @@ export interface Access {
   hasOnAny(right: Right): boolean
   /** The authorized operations, as a bit set of AclOperation. */
   operations(resource: Resource, name?: string): number
-  readonly isSuperUser: boolean
   /** Changes whenever the ACLs change. */
   readonly aclVersion: number
 }
@@ -23,7 +22,6 @@ const unrestricted: Access = {
   has: () => true,
   hasOnAny: () => true,
   operations: (resource) => bitSet(supportedOperations[resource]),
-  isSuperUser: true,
   aclVersion: 0,
 }
 
@@ -43,10 +41,6 @@ export class RequestAccess implements Access {
     this.denials = denials
     this.requester = requester
     this.apiName = apiName
-  }
-
-  get isSuperUser(): boolean {
-    return this.authorizer.isSuperUser(this.requester)
   }
 
   get aclVersion(): number {
