@@ -5,7 +5,7 @@ import { sum } from '../../base/lists.ts'
 import { type Millis, NO_UUID, partitionName } from '../../base/units.ts'
 import { neverCompacted } from '../../log/compaction/compaction-state.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
-import { AdminError, brokerError, hasCode, isRetriableError } from '../../network/client/admin-error.ts'
+import { AdminError, brokerError, isRetriableError } from '../../network/client/admin-error.ts'
 import { earliestTimestamp, listOffsets } from '../../network/client/offsets.ts'
 import { ClusterView, type Leader, unavailability } from '../../network/client/records/cluster-view.ts'
 import { apis } from '../../protocol/apis.ts'
@@ -51,6 +51,8 @@ const burstMs: Millis = 500
 /** The wait grows while responses stay empty, because Kafka abandons a remote read at its end. */
 const fetchWait = { minMs: 500, maxMs: 30_000 }
 const quietWaitMs: Millis = 2_000
+/** For one partition in one pass, unless its log start offset rises. A batch with a corrupt leader epoch would restart it forever. */
+const restartsMax = 8
 const quotaWaitMs: Millis = 60_000
 const retryBackoff = { firstMs: 25, maxMs: 1_000 }
 /** Fetch has `lastFetchedEpoch` and tagged fields from this version on, and topic names up to it. */
@@ -68,6 +70,7 @@ export class Copier {
   private uploadingBytes = 0
   private readonly parked = new Map<PartitionCopy, number>()
   private parkedBytes = 0
+  private readonly restarts = new WeakMap<Job, number>()
   private receivedRecordsAt: Millis = -Infinity
   private paidAt: Millis = -Infinity
   private failure: { readonly error: unknown } | null = null
@@ -133,9 +136,8 @@ export class Copier {
     this.failure ??= { error }
   }
 
-  /** Kafka reports a failed remote read as UNKNOWN_SERVER_ERROR. */
   private async waitAfter(error: unknown, since: Millis, count: number): Promise<void> {
-    if (!isRetriableError(error) && !hasCode(error, 'UNKNOWN_SERVER_ERROR')) throw error
+    if (!(error instanceof AdminError) || !isTemporary(error)) throw error
     if (this.now - since >= this.options.waitMsMax) throw error
     if (this.now - since >= quietWaitMs) this.options.onWaiting(error.message)
     await this.client.sleep(backoffMs(retryBackoff, count))
@@ -202,7 +204,7 @@ export class Copier {
         invalid.push(job)
       } else if (result.errorCode !== ErrorCode.NONE) {
         problem = readError(job, result.errorCode)
-        if (!isRetriableError(problem) && result.errorCode !== ErrorCode.UNKNOWN_SERVER_ERROR) throw problem
+        if (!isTemporary(problem)) throw problem
       } else {
         const records = result.records ?? Buffer.alloc(0)
         if (copy.pendingBytes + records.length > objectBytesMax) await this.upload(copy)
@@ -273,6 +275,9 @@ export class Copier {
       const { copy, target } = job
       const start = starts[at]?.offset ?? copy.logStartOffset
       const isStuck = copy.isEmpty && start <= copy.logStartOffset
+      const restarts = start > copy.logStartOffset ? 0 : (this.restarts.get(job) ?? 0) + 1
+      if (restarts > restartsMax) throw readError(job, ErrorCode.OFFSET_OUT_OF_RANGE, 'the log keeps diverging from the copied records')
+      this.restarts.set(job, restarts)
       copy.restart(start)
       if (isStuck || target.isCut) await this.giveUp(job, open, 'has deleted records')
     }
@@ -321,6 +326,11 @@ export class Copier {
     if (bytes > 0) this.receivedRecordsAt = this.now
     if (bytesPerSecond > 0) this.paidAt = Math.max(this.paidAt, this.now - burstMs) + (1_000 * bytes) / bytesPerSecond
   }
+}
+
+/** Kafka reports a failed remote read as UNKNOWN_SERVER_ERROR. */
+function isTemporary(error: AdminError): boolean {
+  return error.code === 'UNKNOWN_SERVER_ERROR' || isRetriableError(error)
 }
 
 function readError({ copy }: Job, code: number, detail = unavailability(code)): AdminError {
