@@ -20,7 +20,6 @@ import { PartitionScan, type Rounds } from './transactions.ts'
 export interface ScanContext {
   /** By name, the topics whose offsets are wanted. */
   readonly topicIds: ReadonlyMap<string, Uuid>
-  /** The producers in these topics belong to another cluster. They get negative ids, so that none is taken for a local producer. */
   readonly mirrorTopics: ReadonlySet<string>
 }
 
@@ -34,6 +33,11 @@ const partitionBytesMax = 1024 * 1024
 /** The error that makes `takeCut` begin again. */
 export function voidCut(reason: string): AdminError {
   return new AdminError('OFFSET_NOT_AVAILABLE', reason)
+}
+
+/** The producers of a mirror topic belong to another cluster. They get negative ids, so that none is taken for a local producer. */
+export function scannedId(producerId: number, isMirror: boolean): number {
+  return isMirror ? -1 - producerId : producerId
 }
 
 /** Reads [scanFrom, E3) of each partition. The cut is void if a record of that range is gone. */
@@ -97,7 +101,7 @@ function advance(cursor: Cursor, bytes: Buffer, context: ScanContext): void {
 }
 
 function onBatch({ topic, scan, changes }: Cursor, bytes: Buffer, { at, header }: BatchAt, { topicIds, mirrorTopics }: ScanContext): void {
-  const producer = mirrorTopics.has(topic) ? { ...header, producerId: -1 - header.producerId } : header
+  const producer = { producerId: scannedId(header.producerId, mirrorTopics.has(topic)), producerEpoch: header.producerEpoch }
   if (header.isControl) {
     for (const { type } of decodeRecords(bytes, at).map(readControlRecord))
       if (type === 'COMMIT' || type === 'ABORT')

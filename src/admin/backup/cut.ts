@@ -11,7 +11,7 @@ import { abbreviated } from '../abbreviated.ts'
 import { nameOf } from '../topics.ts'
 import { describeProducers } from '../transactions/producers.ts'
 import { agreedLeaders, barrier, type Leaders } from './cut-barrier.ts'
-import { scanLogs, voidCut } from './cut-scan.ts'
+import { scanLogs, scannedId, voidCut } from './cut-scan.ts'
 import { type CutOffset, readGroupOffsets, replayOffsets } from './group-offsets.ts'
 import { chooseTransactions, type Rounds } from './transactions.ts'
 
@@ -71,7 +71,7 @@ export async function takeCut(
       if (changed !== undefined) return { retryReason: `Topic ${changed} was created, deleted or extended during the backup.` }
       const { cut, isDoubtful } = await attemptCut(client, topics, leaders)
       await agreedLeaders(client, isRelevant, leaders)
-      if (!isDoubtful || ++doubtfulCount >= doubtfulAttemptsMax) return cut
+      if (!isDoubtful || ++doubtfulCount >= doubtfulAttemptsMax || clock.mono() >= deadline) return cut
     } catch (error) {
       if (!isRetriableError(error) || error.code === 'CORRUPT_MESSAGE') throw error
       if (clock.mono() >= deadline) return { retryReason: error.message }
@@ -136,15 +136,13 @@ async function attemptCut(client: AdminClient, topics: readonly CutTopic[], lead
   const logs = await scanLogs(client, all.map(roundsOf), { topicIds, mirrorTopics })
   const scans = logs.map((it) => it.scan)
   const byName = new Map(scans.map((it) => [nameOf(it.rounds), it]))
-  for (const it of producers) if (it.startOffset !== null) byName.get(nameOf(it))?.producerIds.add(it.producerId)
-  const replacedIds = new Map<number, number>()
-  for (const [id, before] of idsBefore) if (before !== (idsAfter.get(id) ?? before)) replacedIds.set(idsAfter.get(id) ?? before, before)
-  const choice = chooseTransactions(scans, replacedIds)
+  for (const it of producers)
+    if (it.startOffset !== null) byName.get(nameOf(it))?.producerIds.add(scannedId(it.producerId, mirrorTopics.has(it.topic)))
+  const choice = chooseTransactions(scans, idsBefore, idsAfter)
 
   const active = scans.filter((it) => it.producerIds.size > 0)
   const transactionalIds = new Map([...idsBefore, ...idsAfter].map(([id, producerId]) => [producerId, id]))
-  const local = active.filter((it) => !mirrorTopics.has(it.rounds.topic))
-  const unknown = new Set(local.flatMap((it) => [...it.producerIds]).filter((it) => !transactionalIds.has(it)))
+  const unknown = [...choice.unlistedProducerIds].filter((it) => it >= 0)
   // The coordinator had not yet reported these commits, and the scan may have missed some of them.
   const partial = scans
     .flatMap((it) => (it.rounds.topic === OFFSETS_TOPIC ? it.committed : []))
@@ -155,7 +153,7 @@ async function attemptCut(client: AdminClient, topics: readonly CutTopic[], lead
     ...accessOmissions(access, active.length > 0),
     ...transactionOmissions(
       doubtful,
-      [...unknown],
+      unknown,
       active.map((it) => it.rounds.topic).filter((it) => mirrorTopics.has(it)),
     ),
   ]
@@ -169,7 +167,7 @@ async function attemptCut(client: AdminClient, topics: readonly CutTopic[], lead
   const groupOffsets = replayOffsets(reported.offsets, logs, choice).flatMap((it) =>
     byName.has(nameOf(it)) ? [{ ...it, offset: Math.min(it.offset, endOf(it)) }] : [],
   )
-  return { cut: { cutAt, partitions, groupOffsets, omissions }, isDoubtful: doubtful.length > 0 || unknown.size > 0 }
+  return { cut: { cutAt, partitions, groupOffsets, omissions }, isDoubtful: doubtful.length > 0 || unknown.length > 0 }
 }
 
 async function readRound(client: AdminClient, partitions: readonly TopicPartition[], timestamp: number, readCommitted: boolean) {
@@ -243,8 +241,8 @@ function transactionOmissions(
     ...omission(
       doubtfulIds,
       (list) =>
-        `The last transactions of these transactional ids may be incomplete: ${list}. They never paused, and Kafka and older releases do not ` +
-        'identify the markers of transaction version 1. Pause these producers, or upgrade them or the brokers.',
+        `The last transactions of these transactional ids may be incomplete, because they never paused: ${list}. Repeat the backup while ` +
+        'they are idle. On Kafka and older releases, producers with transaction version 2 avoid this.',
     ),
     ...omission(
       unknownProducers.map(String),

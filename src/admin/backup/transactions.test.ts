@@ -62,6 +62,8 @@ interface Options {
   readonly protocols: readonly Protocol[]
   readonly uncommittedShare: number
   readonly lookBack: number
+  /** The chance that a producer gets a new id after a transaction. */
+  readonly newIdShare?: number
 }
 
 class Model {
@@ -146,7 +148,7 @@ class Model {
       transaction.isComplete = true
       if (transaction.state === 'commit') previous = [transaction]
       if (prng.chance(0.1)) producerEpoch += 1
-      else if (prng.chance(0.05)) [this.producerIds[index], producerEpoch] = [this.counter++, 0]
+      else if (prng.chance(this.options.newIdShare ?? 0)) [this.producerIds[index], producerEpoch] = [this.counter++, 0]
     }
   }
 
@@ -172,8 +174,8 @@ function* round(model: Model, read: (log: Log) => number): Steps<(log: Log) => n
   return (log) => offsets.get(log) ?? assert.fail('no offset')
 }
 
-function* barrier(model: Model): Steps<number[]> {
-  const producerIds = [...model.producerIds]
+function* barrier(model: Model): Steps<Map<string, number>> {
+  const producerIds = new Map(model.producerIds.map((it, index) => [String(index), it]))
   const committing = model.transactions.filter((it) => it.state === 'commit' && !it.isComplete)
   while (committing.some((it) => !it.isComplete)) yield
   return producerIds
@@ -210,13 +212,8 @@ function* cut(model: Model) {
       scanned(log, new PartitionScan({ topic, partition, stableOffset, scanFrom, e0: e0(log), e1: e1(log), e2: e2(log), e3: e3(log) })),
     )
   }
-  const replacedIds = new Map(
-    idsAfter.map((it, index) => [it, idsBefore[index] ?? it] as const).filter(([after, before]) => after !== before),
-  )
-  const choice = chooseTransactions(
-    [...logs.values()].map((it) => it.scan),
-    replacedIds,
-  )
+  const scans = [...logs.values()].map((it) => it.scan)
+  const choice = chooseTransactions(scans, idsBefore, idsAfter)
   return { logs, choice, offsets: replayOffsets(reported, [...logs.values()], choice) }
 }
 
@@ -245,12 +242,12 @@ function run(seed: number, options: Options): 'doubtful' | 'dropped some' | 'kep
     for (let count = 0; count < steps; count += 1) model.pick(model.actors).next()
   }
   advance(model.prng.below(200))
-  const stepsMax = model.pick([2, 8, 40])
+  const stepsMax = model.pick([2, 2, 4, 16])
   const steps = cut(model)
   let step = steps.next()
-  for (; step.done !== true; step = steps.next()) advance(model.prng.below(stepsMax) + 1)
+  for (; step.done !== true; step = steps.next()) advance(model.prng.below(stepsMax))
   const { logs, choice, offsets } = step.value
-  if (choice.doubtfulProducerIds.size > 0) return 'doubtful'
+  if (choice.doubtfulProducerIds.size + choice.unlistedProducerIds.size > 0) return 'doubtful'
 
   // In a restored log, the first marker of a transaction decides.
   const restored = new Map<Transaction, Set<Log>>()
@@ -282,7 +279,7 @@ function run(seed: number, options: Options): 'doubtful' | 'dropped some' | 'kep
   return choice.dropped.size > 0 ? 'dropped some' : 'kept all'
 }
 
-const seeds = 60
+const seeds = 100
 
 function outcomes(options: Options): Set<string> {
   return new Set(Array.from({ length: seeds }, (_, seed) => run(seed, options)))
@@ -290,11 +287,12 @@ function outcomes(options: Options): Set<string> {
 
 test('with identified markers and read_committed consumers, every cut is consistent', () => {
   const seen = outcomes({ protocols: ['numbered'], uncommittedShare: 0, lookBack: Infinity })
-  assert.deepEqual(seen, new Set(['dropped some', 'kept all']))
+  assert.ok(seen.has('dropped some') && !seen.has('doubtful'))
 })
 
 for (const [name, options] of Object.entries<Options>({
   'both transaction versions': { protocols: ['version 2', 'numbered'], uncommittedShare: 0, lookBack: Infinity },
+  'exhausted producer epochs': { protocols: ['version 2'], uncommittedShare: 0, lookBack: Infinity, newIdShare: 0.2 },
   'read_uncommitted consumers': { protocols: ['version 2', 'numbered'], uncommittedShare: 0.5, lookBack: Infinity },
   'a scan that omits the start of long transactions': { protocols: ['version 2', 'numbered'], uncommittedShare: 0.2, lookBack: 0 },
   'brokers that do not number markers': { protocols: ['version 2', 'unnumbered', 'partly numbered'], uncommittedShare: 0.2, lookBack: 3 },

@@ -93,10 +93,23 @@ export interface Choice {
   readonly dropped: ReadonlySet<CommittedPart>
   /** If there is one, a kept transaction of this producer may be incomplete or depend on a dropped one. */
   readonly doubtfulProducerIds: ReadonlySet<number>
+  /** The active producers that neither barrier listed. The barriers may have missed their markers. */
+  readonly unlistedProducerIds: ReadonlySet<number>
 }
 
-/** `replacedIds` maps a producer id to the one that its transactional id had at the first barrier. */
-export function chooseTransactions(scans: readonly PartitionScan[], replacedIds: ReadonlyMap<number, number>): Choice {
+/** `idsBefore` and `idsAfter` are the producer ids by transactional id, at the first and the second barrier. */
+export function chooseTransactions(
+  scans: readonly PartitionScan[],
+  idsBefore: ReadonlyMap<string, number>,
+  idsAfter: ReadonlyMap<string, number>,
+): Choice {
+  // A transactional id gets a new producer id when its epoch is exhausted.
+  const replacedIds = new Map<number, number>()
+  for (const [id, after] of idsAfter) {
+    const before = idsBefore.get(id)
+    if (before !== undefined && before !== after) replacedIds.set(after, before)
+  }
+  const listed = new Set([...idsBefore.values(), ...idsAfter.values()])
   // A transaction with a marker below E0 has all its markers below E1, and so have those that it depends on.
   const all = transactionsOf(scans.flatMap((scan) => scan.committed.filter((it) => it.markerOffset >= it.rounds.e0)))
   const kept = new Set<Transaction>()
@@ -121,6 +134,7 @@ export function chooseTransactions(scans: readonly PartitionScan[], replacedIds:
   return {
     dropped: new Set(dropped.flatMap((it) => it.parts)),
     doubtfulProducerIds: new Set([...kept].filter(isDoubtful).map((it) => it.producerId)),
+    unlistedProducerIds: new Set(scans.flatMap((it) => [...it.producerIds]).filter((it) => !listed.has(it))),
   }
 }
 

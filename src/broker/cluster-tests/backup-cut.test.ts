@@ -1,15 +1,15 @@
 // The cut of a backup, against running brokers.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { createAcls } from '../../admin/acls.ts'
 import { type Cut, takeCut } from '../../admin/backup/cut.ts'
 import { describeTopics } from '../../admin/topics.ts'
-import { writeMarker } from '../../admin/transactions/producers.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { commitCopiedOffsets } from '../../network/client/copied-offsets.ts'
 import { alterShareOffsets } from '../../admin/groups/share-offsets.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
-import { OFFSETS_TOPIC } from '../../protocol/internal-topics.ts'
+import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../../protocol/internal-topics.ts'
 import { buildBatch } from '../../protocol/records/batch-builder.ts'
 import { batchHeaders } from '../../protocol/records/batch-header.ts'
 import { transactionNumberOf } from '../../protocol/records/control-batches.ts'
@@ -19,11 +19,12 @@ import { ClusterWorld } from '../../sim/cluster-world.ts'
 
 const partitions = [0, 1, 2]
 
-async function start(): Promise<ClusterWorld> {
+async function start(nodes = 3, properties: Readonly<Record<string, string>> = {}): Promise<ClusterWorld> {
   const internal = ['offsets.topic', 'transaction.state.log', 'share.coordinator.state.topic']
-  const world = new ClusterWorld(3, 1, Object.fromEntries(internal.map((it) => [`${it}.num.partitions`, '1'])))
+  const settings = internal.flatMap((it) => [[`${it}.num.partitions`, '1'] as const, [`${it}.replication.factor`, String(nodes)] as const])
+  const world = new ClusterWorld(nodes, 1, { ...Object.fromEntries(settings), 'transaction.state.log.min.isr': '1', ...properties })
   await world.startAll()
-  await createTopic(world, 't', 3, {}, partitions.length)
+  await createTopic(world, 't', nodes, {}, partitions.length)
   for (const keyType of [0, 1]) await ask(world, 1, apis.findCoordinator, { keyType, coordinatorKeys: ['any'] })
   await world.clock.advance(1_000)
   return world
@@ -140,15 +141,38 @@ test('a cut has all groups right after their coordinator has died, and no offset
   ])
 })
 
-test('a cut names a producer that no coordinator lists, and is refused if the selected topics have changed', async () => {
-  const world = await start()
-  const writer = world.admin()
-  const marker = { producerId: 77, producerEpoch: 0, coordinatorEpoch: 0, committed: true }
-  const { omissions } = await world.run(
-    cutOf(clientWithBarrierSteps(world, () => writeMarker(writer, { topic: 't', partition: 0 }, marker))),
+test('a cut names what its user may not see, and is refused if the selected topics have changed', async () => {
+  const authorizer = 'org.apache.kafka.metadata.authorizer.StandardAuthorizer'
+  const world = await start(1, { 'authorizer.class.name': authorizer, 'allow.everyone.if.no.acl.found': 'true' })
+  const client = world.admin()
+  const hidden = await world.run(startProducer(world, 'hidden'))
+  await world.run(hidden.write())
+  assert.deepEqual((await world.run(cutOf(client))).omissions, [])
+  const forOthers = { patternType: 'LITERAL', principal: 'User:other', host: '*', operation: 'ALL', permission: 'ALLOW' } as const
+  const resources = [
+    { resourceType: 'TRANSACTIONAL_ID', resourceName: 'hidden' },
+    { resourceType: 'GROUP', resourceName: 'hidden' },
+    { resourceType: 'TOPIC', resourceName: OFFSETS_TOPIC },
+    { resourceType: 'TOPIC', resourceName: TRANSACTIONS_TOPIC },
+  ] as const
+  await world.run(
+    createAcls(
+      client,
+      resources.map((it) => ({ ...forOthers, ...it })),
+    ),
   )
-  assert.match(omissions.join(), /^The last transactions of these producer ids may be incomplete, because no coordinator lists them: 77\./)
-  assert.deepEqual(await world.run(takeCut(writer, [], () => true)), {
+  await world.clock.advance(500)
+  assert.deepEqual(
+    (await world.run(cutOf(client))).omissions.map((it) => /because (.*?)\.( |$)/.exec(it)?.[1]),
+    [
+      'the user lacks DESCRIBE on them: hidden',
+      'the user lacks DESCRIBE on __consumer_offsets',
+      'the user lacks READ on __consumer_offsets',
+      'the user lacks DESCRIBE on __transaction_state',
+      `no coordinator lists them: ${hidden.producerId}`,
+    ],
+  )
+  assert.deepEqual(await world.run(takeCut(client, [], () => true)), {
     retryReason: 'Topic t was created, deleted or extended during the backup.',
   })
 })
