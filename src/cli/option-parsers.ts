@@ -1,5 +1,5 @@
 import { InvalidArgumentError, Option } from 'commander'
-import { readPosition } from '../admin/arguments/positions.ts'
+import { readPosition, readTime } from '../admin/arguments/positions.ts'
 import { longDurationMsMax, ranges, readDuration, readInteger, readRate, Refusal } from '../admin/arguments/values.ts'
 
 function parserOf<T>(read: (text: string) => T | Refusal): (text: string) => T {
@@ -22,6 +22,7 @@ function durationParser(min: number, max?: number): (text: string) => number {
 export const parseNodeId = integerParser(...ranges.nodeId)
 export const parsePartition = integerParser(...ranges.partition)
 export const parsePosition = parserOf((text) => readPosition(text, Date.now()))
+export const parseTime = parserOf((text) => readTime(text, Date.now()))
 export const parseRate = parserOf(readRate)
 export const parseDuration = durationParser(1)
 export const parseDurationOrZero = durationParser(0, longDurationMsMax)

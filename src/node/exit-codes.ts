@@ -4,6 +4,8 @@ export const exitCodes = {
   failed: 1,
   /** A check of the cluster found a problem. */
   unhealthy: 2,
+  /** A backup was written, but lacks something that could not be read. */
+  incomplete: 3,
   /** An invalid argument or property. Restarting without a change will not help. */
   usage: 64,
   /** A log directory is locked, not formatted, or belongs to another cluster or node. */

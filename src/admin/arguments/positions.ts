@@ -58,6 +58,10 @@ function parseTime(text: string, now: Timestamp): Timestamp | Refusal | null {
   return timestamp >= 0 && new Date(date).toISOString().startsWith(date) ? timestamp : null
 }
 
+export function readTime(text: string, now: Timestamp): Timestamp | Refusal {
+  return parseTime(text, now) ?? new Refusal(timeForms)
+}
+
 /** Reads `start`, `end`, an offset, `-N` or a time. A number is an offset, and a Date is a time. */
 export function readPosition(value: unknown, now: Timestamp): Position | Refusal {
   const text = textOf(value)

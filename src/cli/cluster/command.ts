@@ -28,13 +28,13 @@ export function parseEndpoints(text: string): Endpoint[] {
   throw new InvalidArgumentError('Expected host:port, or several separated by commas. Write an IPv6 address as [::1]:9092.')
 }
 
-/** Adds a subcommand with the shared options. The first of `formats` is the default of `--output`. */
-export function clusterCommand(
-  parent: Command,
-  name: string,
-  description: string,
-  formats: readonly string[] = ['table', 'json'],
-): Command {
+/** The first of `formats` is the default. */
+export function outputOption(formats: readonly string[] = ['table', 'json']): Option {
+  return new Option('-o, --output <format>', 'output format').choices(formats).default(formats[0])
+}
+
+/** Adds a subcommand with the shared options. */
+export function clusterCommand(parent: Command, name: string, description: string, formats?: readonly string[]): Command {
   const options = [
     new Option(
       '-b, --bootstrap-server <host:port,…>',
@@ -43,7 +43,7 @@ export function clusterCommand(
       .env('ODRADEK_BOOTSTRAP_SERVER')
       .argParser(parseEndpoints),
     new Option('--command-config <file>', 'client properties file with TLS and SASL settings').env('ODRADEK_COMMAND_CONFIG'),
-    new Option('-o, --output <format>', 'output format').choices(formats).default(formats[0]),
+    outputOption(formats),
     new Option('--timeout <duration>', 'time limit of each request, with its retries')
       .argParser(parseDuration)
       .default(timeoutMsDefault, '15s'),

@@ -1,5 +1,6 @@
 import { Argument, type Command } from 'commander'
 import { addAclCommands } from './acl.ts'
+import { addBackupCommands } from './backup.ts'
 import { clusterCommand, type Run } from './command.ts'
 import { addConfigCommands } from './config.ts'
 import { addConnectionCommands } from './connection.ts'
@@ -55,6 +56,7 @@ export function addClusterCommands(program: Command, terminal: Terminal): void {
   addQuorumCommands(program, run)
   addMetadataCommands(program, run)
   addMirrorCommands(program, run)
+  addBackupCommands(program, run)
   addRestoreCommand(program, run)
   addSetAsideCommands(program, run)
   addTieringCommands(program, run)

@@ -8,19 +8,32 @@ import { escapeText } from './output.ts'
 import { ask } from './prompt.ts'
 
 const passwordBytesMax = 65_536
+export const passphraseVariable = 'ODRADEK_BACKUP_PASSPHRASE'
 
 /** A password is never an argument, because the process list and the shell's history would show it. */
 export async function readPassword({ terminal, signal }: Context, user: string, file: string | undefined): Promise<string> {
-  if (file !== undefined && file !== '-') return readLine(createReadStream(file), file, signal)
-  if (terminal.stdin.isTTY !== true) return readLine(terminal.stdin, 'standard input', signal)
+  if (file !== undefined && file !== '-') return readLine('password', createReadStream(file), file, signal)
+  if (terminal.stdin.isTTY !== true) return readLine('password', terminal.stdin, 'standard input', signal)
   const password = await ask(terminal, `Password for ${escapeText(user)}: `, { signal, isSecret: true })
   if (password !== (await ask(terminal, 'Repeat the password: ', { signal, isSecret: true })))
     throw usageError('The passwords differ. Nothing was changed.')
   return password
 }
 
+/** A backup's passphrase. It is trimmed and normalized, so that it still decrypts after another editor or system has stored it. */
+export async function readPassphrase({ terminal, signal }: Context, file: string | undefined): Promise<string | undefined> {
+  const source = file === '-' ? 'standard input' : (file ?? passphraseVariable)
+  const text =
+    file === undefined
+      ? terminal.env[passphraseVariable]
+      : await readLine('passphrase', file === '-' ? terminal.stdin : createReadStream(file), source, signal)
+  const passphrase = text?.trim().normalize('NFC')
+  if (passphrase === '' || /[\r\n]/.test(passphrase ?? '')) throw usageError(`Expected the passphrase as the only line of ${source}.`)
+  return passphrase
+}
+
 /** Removes only a byte order mark and the final line breaks. */
-async function readLine(stream: Readable, source: string, signal: AbortSignal): Promise<string> {
+async function readLine(subject: string, stream: Readable, source: string, signal: AbortSignal): Promise<string> {
   let bytes = Buffer.alloc(0)
   try {
     for await (const chunk of addAbortSignal(signal, stream) as AsyncIterable<Buffer>) {
@@ -29,9 +42,9 @@ async function readLine(stream: Readable, source: string, signal: AbortSignal): 
     }
   } catch (error) {
     if (signal.aborted) throw new AdminError('CANCELLED', 'The operation was cancelled.')
-    throw usageError(`Cannot read the password from ${source}: ${messageOf(error)}.`)
+    throw usageError(`Cannot read the ${subject} from ${source}: ${messageOf(error)}.`)
   }
   const [password = '', ...others] = decodeText(source, bytes).split(/[\r\n]/)
-  if (password === '' || others.some((it) => it !== '')) throw usageError(`Expected the password as the only line of ${source}.`)
+  if (password === '' || others.some((it) => it !== '')) throw usageError(`Expected the ${subject} as the only line of ${source}.`)
   return password
 }

@@ -3,14 +3,14 @@ import { isPending, type PlanOptions, planRestore } from '../../admin/bucket-res
 import { runRestore } from '../../admin/bucket-restore/restore.ts'
 import { commitOffsets } from '../../admin/bucket-restore/topic-steps.ts'
 import type { ObjectStore } from '../../base/object-store.ts'
-import { AdminError } from '../../network/client/admin-error.ts'
+import { AdminError, hasCode } from '../../network/client/admin-error.ts'
 import { exitCodes } from '../../node/exit-codes.ts'
-import { openObjectStore } from '../../node/object-store/open.ts'
+import { hasBackups, withStore } from './backup-location.ts'
 import { settingsOf } from './config-changes.ts'
-import type { Context } from './context.ts'
+import { CommandError, type Context } from './context.ts'
 import { counted, formatBytes } from './output.ts'
 import { planData, planLines, reportLines, sizeOf } from './restore-output.ts'
-import { readStoreConfig, type StoreFlags } from './store-config.ts'
+import type { StoreFlags } from './store-config.ts'
 
 export interface BucketRestoreFlags extends Omit<PlanOptions, 'topics' | 'configs'>, StoreFlags {
   readonly config?: readonly string[]
@@ -23,9 +23,12 @@ export interface BucketRestoreFlags extends Omit<PlanOptions, 'topics' | 'config
 export async function restore(context: Context, topics: readonly string[], flags: BucketRestoreFlags): Promise<number> {
   const { offsetsOnly = false, group = [] } = flags
   if (group.length > 0 && !offsetsOnly) throw new AdminError('INVALID_ARGUMENT', '--group needs --offsets-only.')
-  const store = await openObjectStore(readStoreConfig(flags, context.terminal.env, (it) => context.note(it)))
-  context.signal.addEventListener('abort', () => store.close())
-  return (offsetsOnly ? restoreOffsets : restoreFrom)(store, context, topics, flags).finally(() => store.close())
+  return withStore(context, { ...flags, ifInterrupted: 'Repeat the command to continue.' }, (store) =>
+    (offsetsOnly ? restoreOffsets : restoreFrom)(store, context, topics, flags).catch(async (error: unknown) => {
+      if (!hasCode(error, 'RESOURCE_NOT_FOUND') || !(await hasBackups(store))) throw error
+      throw new CommandError(`${error.message} It holds backups, which "odradek backup restore" restores.`)
+    }),
+  )
 }
 
 async function restoreOffsets(store: ObjectStore, context: Context, topics: readonly string[], flags: BucketRestoreFlags): Promise<number> {

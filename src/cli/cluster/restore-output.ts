@@ -5,7 +5,7 @@ import type { CompletedTopic } from '../../admin/bucket-restore/restore.ts'
 import type { Millis, Timestamp } from '../../base/units.ts'
 import { type Cell, counted, formatBytes, table } from './output.ts'
 
-const actions = { new: 'restore', interrupted: 'continue', restored: 'none (restored)', exists: 'none (exists)' }
+export const restoreActions = { new: 'restore', interrupted: 'continue', restored: 'none (restored)', exists: 'none (exists)' }
 
 export function sizeOf(topics: readonly PlannedTopic[]): number {
   return topics.flatMap((it) => it.partitions).reduce((sum, it) => sum + it.sizeBytes, 0)
@@ -39,10 +39,19 @@ function rowOf(topic: PlannedTopic, now: Timestamp): Cell[] {
   const ages = new Set([newest, times.at(-1)].map((it) => (it === undefined ? '-' : ageText(now - it))))
   const groups = new Set(groupOffsets.map((it) => it.group)).size
   const time = newest === undefined ? null : new Date(newest).toJSON()
-  return [name, partitionCount, replicationFactor, formatBytes(sizeOf([topic])), groups, time, [...ages].join(' to '), actions[state]]
+  return [
+    name,
+    partitionCount,
+    replicationFactor,
+    formatBytes(sizeOf([topic])),
+    groups,
+    time,
+    [...ages].join(' to '),
+    restoreActions[state],
+  ]
 }
 
-function ageText(ageMs: Millis): string {
+export function ageText(ageMs: Millis): string {
   const [unit, unitMs] = Object.entries({ d: 86_400_000, h: 3_600_000, min: 60_000 }).find(([, ms]) => ageMs >= 2 * ms) ?? ['s', 1000]
   return `${Math.max(0, Math.round(ageMs / unitMs))} ${unit}`
 }

@@ -7,7 +7,7 @@ import type { BucketRestoreFlags } from './restore-action.ts'
 export function addRestoreCommand(program: Command, run: Run): void {
   clusterCommand(program, 'restore', "restore tiered topics from a lost cluster's bucket; repeat the command after an interruption")
     .argument('[name...]', 'names of the topics (default: all in the bucket)')
-    .option('--from <url>', 's3://bucket/prefix or file:///directory (default: the URL in --store-config)')
+    .option('--from <url>', 's3://bucket/prefix, or a directory (default: the URL in --store-config)')
     .option('--store-config <file>', "properties file with the odradek.remote.storage.* settings, such as a broker's")
     .option('--cluster-id <id>', 'the old cluster, if the bucket holds several')
     .option('--id <id>', 'select one of several topics of the same name (default: the latest)')

@@ -1,3 +1,4 @@
+import { pathToFileURL } from 'node:url'
 import type { ObjectStoreSettings } from '../../base/object-store.ts'
 import { brokerKey } from '../../config/layers.ts'
 import { withoutLookAlikes } from '../../config/look-alikes.ts'
@@ -15,7 +16,7 @@ import type { Terminal } from './terminal.ts'
 
 export interface StoreFlags {
   readonly from?: string
-  readonly storeConfig?: string
+  readonly storeConfig?: string | undefined
 }
 
 const keyPrefix = 'odradek.remote.storage.'
@@ -26,6 +27,7 @@ export function readStoreConfig(
   { from, storeConfig }: StoreFlags,
   env: Terminal['env'],
   warn: (message: string) => void,
+  urlFlag = '--from',
 ): ObjectStoreSettings {
   const file =
     storeConfig === undefined ? { entries: [], problems: [], warnings: [] } : hideMisplacedSecrets(readPropertiesFile(storeConfig))
@@ -34,11 +36,12 @@ export function readStoreConfig(
     (name.startsWith(keyPrefix) || name.startsWith('config.providers')) && !isOverridden(name)
   const { entries, warnings: unresolved, redact } = resolveClientReferences(file.entries.filter(isUsed), systemProviders(env))
   const textOf = (it: ConfigProblem): string =>
-    `${isOverridden(it.name) ? '--from' : `${storeConfig}${it.line > 0 ? `:${it.line}` : ''}: ${it.name}`} ${redact(it).message}.`
+    `${isOverridden(it.name) ? urlFlag : `${storeConfig}${it.line > 0 ? `:${it.line}` : ''}: ${it.name}`} ${redact(it).message}.`
   for (const it of [...file.warnings.filter(isUsed), ...valueMistakes(entries)]) warn(`Warning: ${textOf(it)}`)
 
+  if (from?.trim() === '') throw usageError(`${urlFlag} is empty. Pass a directory, or s3://bucket/prefix.`)
   const properties = new Map(entries.map((it) => [it.name, it.value]))
-  if (from !== undefined) properties.set(urlKey, from)
+  if (from !== undefined) properties.set(urlKey, urlOf(from))
   const invalid = objectStoreProblems(properties).map((it) => ({ ...it, line: entries.find(({ name }) => name === it.name)?.line ?? 0 }))
   const [problem] = [...file.problems.filter(isUsed), ...file.entries.flatMap(misspelling), ...unresolved, ...invalid]
   if (problem !== undefined) throw usageError(textOf(problem))
@@ -46,6 +49,11 @@ export function readStoreConfig(
   if (settings !== null) return settings
   if (storeConfig !== undefined) throw usageError(`${storeConfig} does not set ${urlKey}. Pass the bucket with --from.`)
   throw usageError('Pass the bucket with --from. For a recently deleted topic, use "odradek topic restore".')
+}
+
+/** A path becomes a file URL. Anything like a URL stays, so that a mistyped one is refused and does not become a directory. */
+function urlOf(location: string): string {
+  return /^\s*(?:[a-z][\w@.+-]+:[/\\]|s3[:/])/i.test(location) ? location : pathToFileURL(location).href
 }
 
 /** An ignored endpoint would send the requests to AWS. The name is not shown, because a mistyped separator puts the value in it. */

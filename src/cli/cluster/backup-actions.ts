@@ -1,0 +1,148 @@
+import { abbreviated } from '../../admin/abbreviated.ts'
+import { createBackup, planBackup } from '../../admin/backup/create.ts'
+import { listBackups } from '../../admin/backup/list.ts'
+import { planPrune, pruneBackups, type PrunePlan } from '../../admin/backup/prune.ts'
+import { verifyBackups } from '../../admin/backup/verify.ts'
+import type { Millis } from '../../base/units.ts'
+import { exitCodes } from '../../node/exit-codes.ts'
+import { type LocationFlags, maybeCreateDirectory, noBackupsText, withBackups, withStore } from './backup-location.ts'
+import type { Context } from './context.ts'
+import { counted, formatBytes, table } from './output.ts'
+import { readPassphrase } from './password.ts'
+import { ageText } from './restore-output.ts'
+
+export interface CreateFlags {
+  readonly to: string
+  readonly storeConfig?: string
+  readonly throttle?: number
+  readonly full?: boolean
+  readonly passphraseFile?: string
+  readonly allowOmissions?: boolean
+  readonly dryRun: boolean
+}
+
+export interface PruneFlags extends LocationFlags {
+  readonly keepLast?: number
+  readonly keepWithin?: Millis
+  readonly dryRun: boolean
+}
+
+const checkpointGraceMs: Millis = 5_000
+
+export async function create(context: Context, patterns: readonly string[], flags: CreateFlags): Promise<number> {
+  const { client } = context
+  const topics = patterns.length > 0 ? patterns : undefined
+  const passphrase = await readPassphrase(context, flags.passphraseFile)
+  const ifInterrupted = 'Earlier backups are unchanged. Repeat the command to continue with the records that are copied.'
+  const use = { from: flags.to, storeConfig: flags.storeConfig, urlFlag: '--to', ifInterrupted, graceMs: checkpointGraceMs }
+  const omissions = await withStore(context, use, async (store) => {
+    if (flags.dryRun) {
+      const plan = await planBackup(client, { topics, passphrase })
+      const rows = plan.topics.map((it) => [it.name, it.partitions])
+      context.print(plan, () => table(['TOPIC', 'PARTITIONS'], rows))
+      return plan.omissions
+    }
+    maybeCreateDirectory(context, store)
+    const backup = await createBackup(client, store, {
+      topics,
+      passphrase,
+      throttleBytesPerSecond: flags.throttle,
+      isFull: flags.full,
+      onProgress: ({ copiedBytes, totalBytes }) => {
+        if (copiedBytes > 0) context.progress(`Copied ${formatBytes(copiedBytes)} of about ${formatBytes(totalBytes)}.`)
+      },
+      onWaiting: (reason) => context.progress(`Waiting: ${reason}`),
+    })
+    context.print({ ...backup, location: store.url }, () => [
+      `Created backup ${backup.id} of ${counted(backup.topicCount, 'topic')}, as of ${new Date(backup.cutAt).toJSON()}.`,
+      `It holds ${formatBytes(backup.sizeBytes)}, and this run copied ${formatBytes(backup.copiedBytes)}.`,
+    ])
+    return backup.omissions
+  })
+  for (const omission of omissions) context.note(`Omitted: ${omission}`)
+  return omissions.length > 0 && flags.allowOmissions !== true ? exitCodes.incomplete : exitCodes.ok
+}
+
+export function list(context: Context, flags: LocationFlags): Promise<number> {
+  return withStore(context, flags, async (store) => {
+    const { backups, unreadable, unfinished } = await listBackups(store, context.client)
+    const now = context.client.ports.clock.wall()
+    const rows = backups.map((it) => [
+      it.id,
+      new Date(it.cutAt).toJSON(),
+      ageText(now - it.cutAt),
+      it.clusterId,
+      it.selection === null ? it.topicCount : `${it.topicCount} (${abbreviated(it.selection)})`,
+      formatBytes(it.sizeBytes),
+      formatBytes(it.copiedBytes),
+      it.omissionCount,
+    ])
+    const header = ['ID', 'AS-OF', 'AGE', 'CLUSTER', 'TOPICS', 'SIZE', 'COPIED', 'OMISSIONS']
+    context.print({ backups, unreadable, unfinished }, () => (rows.length > 0 ? table(header, rows) : []))
+    if (backups.length + unreadable.length === 0) context.note(await noBackupsText(store, flags.from))
+    for (const { id, activeAt } of unfinished)
+      context.note(`Run ${id} is in progress or was interrupted. It was last active ${ageText(now - activeAt)} ago.`)
+    for (const { message } of unreadable) context.note(message)
+    return unreadable.length > 0 ? exitCodes.failed : exitCodes.ok
+  })
+}
+
+export function verify(context: Context, ids: readonly string[], flags: LocationFlags): Promise<number> {
+  return withBackups(context, flags, async (store) => {
+    const report = await verifyBackups(store, context.client, {
+      ids,
+      onProgress: ({ checkedBytes, totalBytes }) => context.progress(`Checked ${formatBytes(checkedBytes)} of ${formatBytes(totalBytes)}.`),
+    })
+    const { backups, unreadable, damaged } = report
+    const broken = backups.filter((it) => !it.isIntact).map((it) => it.id)
+    const checked = `Checked ${counted(backups.length, 'backup')} with ${counted(report.objectCount, 'object')} (${formatBytes(report.sizeBytes)}).`
+    context.print(report, () => [
+      ...unreadable.map((it) => it.message),
+      ...damaged.flatMap((it) => [
+        it.message,
+        `  It holds offsets ${it.baseOffset} to ${it.nextOffset - 1} of ${it.topic}-${it.partition}, for ${abbreviated(it.backupIds)}.`,
+      ]),
+      broken.length === 0 ? `${checked} Nothing is damaged.` : `${checked} Damaged: ${abbreviated(broken)}.`,
+    ])
+    for (const warning of report.warnings) context.note(`Warning: ${warning}`)
+    if (broken.length === 0) return exitCodes.ok
+    if (damaged.some((it) => it.problem !== 'archived'))
+      context.note('Take a new backup now: it copies the affected partitions again. Other topics can still be restored by name.')
+    return exitCodes.failed
+  })
+}
+
+export function prune(context: Context, ids: readonly string[], flags: PruneFlags): Promise<void> {
+  const ifInterrupted = 'The remaining backups are whole. Repeat the command to continue.'
+  return withBackups(context, { ...flags, ifInterrupted }, async (store) => {
+    const { keepLast, keepWithin: keepWithinMs } = flags
+    let result = await planPrune(store, context.client, { ids, keepLast, keepWithinMs })
+    const hasWork = result.removed.length + result.abandonedRuns.length + result.objectCount > 0
+    if (hasWork && !flags.dryRun) {
+      const question = `Delete ${deletionText(result)}, and keep ${counted(result.kept.length, 'backup')}?`
+      await context.confirm(question, { preview: pruneLines(result) })
+      result = await pruneBackups(store, context.client, result)
+    }
+    const summary = hasWork ? `${flags.dryRun ? 'Would delete' : 'Deleted'} ${deletionText(result)}` : 'Nothing to delete'
+    context.print(result, () => [...pruneLines(result), `${summary}.`])
+    for (const warning of result.warnings) context.note(`Warning: ${warning}`)
+    if (ids.length === 0 && keepLast === undefined && keepWithinMs === undefined)
+      context.note('To delete backups, pass --keep-last, --keep-within or their ids.')
+  })
+}
+
+function deletionText({ removed, objectCount, sizeBytes }: PrunePlan): string {
+  return `${counted(removed.length, 'backup')} and ${counted(objectCount, 'object')} (${formatBytes(sizeBytes)})`
+}
+
+function pruneLines({ removed, kept, abandonedRuns }: PrunePlan): string[] {
+  const actions = new Map([
+    ...abandonedRuns.map((id) => [id, 'delete (unfinished)'] as const),
+    ...removed.map((id) => [id, 'delete'] as const),
+    ...kept.map((id) => [id, 'keep'] as const),
+  ])
+  return table(
+    ['ID', 'ACTION'],
+    [...actions].sort(([a], [b]) => (a < b ? -1 : 1)),
+  )
+}

@@ -1,0 +1,95 @@
+// Opens the directory or bucket of a backup command, and recognizes a location that is meant for another command.
+import { mkdirSync } from 'node:fs'
+import { dirname } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { catalogFolder } from '../../admin/backup/keys.ts'
+import { messageOf } from '../../base/log-text.ts'
+import type { ObjectStore } from '../../base/object-store.ts'
+import type { Millis } from '../../base/units.ts'
+import { AdminError } from '../../network/client/admin-error.ts'
+import { openObjectStore } from '../../node/object-store/open.ts'
+import { CommandError, type Context } from './context.ts'
+import { readStoreConfig, type StoreFlags } from './store-config.ts'
+
+/** Enough to recognize a location, and quick in a directory that holds something else. */
+const probedFoldersMax = 20
+
+export interface LocationFlags {
+  readonly from: string
+  readonly storeConfig?: string
+}
+
+interface StoreUse extends StoreFlags {
+  readonly urlFlag?: string
+  /** Says how to continue after SIGINT or SIGTERM. */
+  readonly ifInterrupted?: string
+  /** How long the store stays open after an interrupt, so that the command can save its progress. */
+  readonly graceMs?: Millis
+}
+
+export async function withStore<T>(context: Context, use: StoreUse, work: (store: ObjectStore) => Promise<T>): Promise<T> {
+  const store = await openObjectStore(readStoreConfig(use, context.terminal.env, (it) => context.note(it), use.urlFlag))
+  context.signal.addEventListener('abort', () => setTimeout(() => store.close(), use.graceMs ?? 0).unref())
+  try {
+    return await work(store)
+  } catch (error) {
+    if (!context.signal.aborted) throw error
+    if (use.ifInterrupted !== undefined) context.note(`Interrupted. ${use.ifInterrupted}`)
+    throw new AdminError('CANCELLED', 'The operation was cancelled.')
+  } finally {
+    store.close()
+  }
+}
+
+/** Like `withStore`, and fails if the location has never had a backup. */
+export function withBackups<T>(
+  context: Context,
+  use: LocationFlags & Pick<StoreUse, 'ifInterrupted'>,
+  work: (store: ObjectStore) => Promise<T>,
+): Promise<T> {
+  return withStore(context, use, async (store) => {
+    if (await hasBackups(store)) return work(store)
+    throw new CommandError(await noBackupsText(store, use.from))
+  })
+}
+
+/** Creates only the last directory of the path, so that a missing mount is more often an error than a backup on the wrong disk. */
+export function maybeCreateDirectory(context: Context, { url }: ObjectStore): void {
+  if (!url.startsWith('file:')) return
+  const path = fileURLToPath(url)
+  try {
+    mkdirSync(path, { mode: 0o700 })
+    context.note(`Created the directory ${path}.`)
+  } catch (error) {
+    const code = error instanceof Error && 'code' in error ? error.code : null
+    if (code === 'EEXIST') return
+    const cause = code === 'ENOENT' ? `${dirname(path)} does not exist. Create or mount it` : messageOf(error)
+    throw new CommandError(`Cannot create the directory ${path}: ${cause}.`)
+  }
+}
+
+/** Includes unfinished ones. */
+export async function hasBackups(store: ObjectStore, folder = ''): Promise<boolean> {
+  return (await store.list(folder + catalogFolder)).objects.length > 0
+}
+
+/** Says what the location holds instead. */
+export async function noBackupsText(store: ObjectStore, location: string): Promise<string> {
+  const base = location.replace(/\/$/, '')
+  const text = `${location} has no backups.`
+  if (/(?:^|\/)odradek-backup$/.test(base) && (await foldersIn(store, '')).includes('backups/'))
+    return `${text} Pass the location above it: ${dirname(base)}.`
+  for (const folder of await foldersIn(store, '')) {
+    const inner = (await foldersIn(store, folder)).map((it) => it.slice(folder.length))
+    if (inner.includes('odradek-backup/')) return `${text} There are some in ${base}/${folder.slice(0, -1)}.`
+    if (inner.some((it) => /^[\w.-]+-[\w-]{22}\/$/.test(it)))
+      return `${text} It holds a cluster's tiered storage, from which "odradek restore" restores topics.`
+  }
+  return text
+}
+
+/** A folder that cannot be read gives no hint. */
+async function foldersIn(store: ObjectStore, folder: string): Promise<string[]> {
+  const { objects } = await store.list(folder, { isShallow: true }).catch(() => ({ objects: [] }))
+  return objects.flatMap(({ key }) => (key.endsWith('/') ? key : [])).slice(0, probedFoldersMax)
+}

@@ -1,0 +1,93 @@
+import { type Command, InvalidArgumentError, Option } from 'commander'
+import { int32Max, ranges } from '../../admin/arguments/values.ts'
+import { integerParser, listOption, parseDurationOrZero, parseRate, parseTime } from '../option-parsers.ts'
+import type { CreateFlags, PruneFlags } from './backup-actions.ts'
+import type { LocationFlags } from './backup-location.ts'
+import type { BackupRestoreFlags } from './backup-restore.ts'
+import { clusterCommand, dryRunOption, outputOption, type Run, yesOption } from './command.ts'
+
+const actions = () => import('./backup-actions.ts')
+
+export function addBackupCommands(program: Command, run: Run): void {
+  const backup = program.command('backup').description('back up a running cluster to a directory or bucket, and restore it')
+  const withoutCluster = (name: string, description: string): Command =>
+    withLocation(backup.command(name).description(description), '--from').addOption(outputOption())
+
+  withLocation(clusterCommand(backup, 'create', 'back up the cluster; a later run copies only what is new'), '--to')
+    .argument('[topic...]', 'names or patterns of the topics (default: all, with users, ACLs and quotas)')
+    .option('--throttle <rate>', 'limit of the bytes read per second, such as 50MB', parseRate)
+    .option('--full', 'copy all records again, and reuse no object of an earlier backup')
+    .addOption(passphraseOption('encrypts'))
+    .option('--allow-omissions', 'exit with 0 instead of 3 if the backup lacks something that could not be read')
+    .addOption(dryRunOption())
+    .action((topics: string[], flags: CreateFlags, command: Command) =>
+      run(command, async (it) => (await actions()).create(it, topics, flags)),
+    )
+
+  withLocation(
+    clusterCommand(backup, 'restore', 'restore a backup, and overwrite nothing; repeat the command after an interruption'),
+    '--from',
+  )
+    .argument('[topic...]', 'names or patterns of the topics (default: all, with users, ACLs and quotas)')
+    .addOption(
+      new Option('--at <time>', 'use the last backup before a time such as 2026-01-31T12:00:00Z, or an age such as 2h')
+        .argParser(parseTime)
+        .conflicts('id'),
+    )
+    .option('--id <backup>', 'use this backup (default: the newest)')
+    .option('--rename <old=new>', 'restore a topic under another name (repeatable)', parseRenames)
+    .option(
+      '-r, --replication-factor <n>',
+      'replicas of each partition (default: as before, at most one per broker)',
+      integerParser(...ranges.replicationFactor),
+    )
+    .addOption(listOption('-c, --config <name=value>', 'override a topic property (repeatable)'))
+    .addOption(passphraseOption('decrypts'))
+    .option('--skip-users', 'restore no users, and need no passphrase')
+    .option('--skip-schemas', 'restore no schemas')
+    .option('--skip-active-groups', 'leave the offsets of groups that have members, instead of keeping their topics read-only')
+    .addOption(dryRunOption())
+    .addOption(yesOption())
+    .action((topics: string[], flags: BackupRestoreFlags, command: Command) =>
+      run(command, async (it) => (await import('./backup-restore.ts')).restore(it, topics, flags)),
+    )
+
+  withoutCluster('list', 'list the backups, the oldest first').action((flags: LocationFlags, command: Command) =>
+    run(command, async (it) => (await actions()).list(it, flags)),
+  )
+
+  withoutCluster('verify', 'read the backups, and name each missing or damaged object')
+    .argument('[id...]', 'ids of the backups (default: all)')
+    .action((ids: string[], flags: LocationFlags, command: Command) => run(command, async (it) => (await actions()).verify(it, ids, flags)))
+
+  withoutCluster('prune', 'delete old backups, and the objects that no remaining backup needs')
+    .argument('[id...]', 'ids of the backups to delete')
+    .option('--keep-last <n>', 'keep this many of the newest backups', integerParser(1, int32Max))
+    .option('--keep-within <duration>', 'keep the backups of this period, such as 30d', parseRetention)
+    .addOption(dryRunOption())
+    .addOption(yesOption())
+    .action((ids: string[], flags: PruneFlags, command: Command) => run(command, async (it) => (await actions()).prune(it, ids, flags)))
+}
+
+function withLocation(command: Command, flag: '--from' | '--to'): Command {
+  return command
+    .requiredOption(`${flag} <location>`, 'a directory, or s3://bucket/prefix')
+    .option('--store-config <file>', "properties file with the odradek.remote.storage.* settings for S3, such as a broker's")
+}
+
+function passphraseOption(verb: string): Option {
+  return new Option('--passphrase-file <file>', `file with the passphrase that ${verb} the users (default: ODRADEK_BACKUP_PASSPHRASE)`)
+}
+
+/** Elsewhere a bare number is milliseconds, and `m` is minutes. Taken for days or months, they would delete almost all backups. */
+function parseRetention(text: string): number {
+  if (/^[^a-z]*m?$/i.test(text)) throw new InvalidArgumentError('Expected hours, days or weeks, such as 12h, 30d or 8w.')
+  return parseDurationOrZero(text)
+}
+
+function parseRenames(text: string, before: ReadonlyMap<string, string> = new Map()): ReadonlyMap<string, string> {
+  const [, from, to] = /^([\w.-]+)=([\w.-]+)$/.exec(text) ?? []
+  if (from === undefined || to === undefined) throw new InvalidArgumentError('Expected two topic names, as in orders=orders-restored.')
+  if (before.has(from)) throw new InvalidArgumentError(`Topic ${from} is renamed twice.`)
+  return new Map([...before, [from, to]])
+}
