@@ -68,6 +68,7 @@ test('an edited manifest with valid checksums is refused with the field that is 
     ['"topics":[', '"topics":[null,', /topics\[0] is invalid/],
     ['"baseOffset":5', '"baseOffset":4', /offsets of orders-0 are out of order/],
     ['"endOffset":10', '"endOffset":9', /offsets of orders-0 are out of order/],
+    ['"continuation":null', '"continuation":{"nextOffset":10,"leaderEpoch":1e10}', /continuation\.leaderEpoch is invalid/],
     ['"acls":[]', '"acls":[{}]', /the field settings\.acls is invalid\.$/],
     ['"cutAt":2', '"cutAt":3', /header and its content differ in cutAt/],
     ['{', '', /not gzip-compressed JSON/],

@@ -24,7 +24,7 @@ export interface BackupObject {
   readonly nextOffset: Offset
 }
 
-/** The next run uses it to check that the log still continues the objects. A restore ignores it. */
+/** The next run uses it to check that the log still continues the objects. A restore takes the last leader epoch from it. */
 export interface Continuation {
   /** These four describe the last batch of the objects. */
   readonly nextOffset: Offset
@@ -284,7 +284,7 @@ const objectRule = objectOf<BackupObject>({
 const number = rule(Number.isFinite)
 const continuationRule = objectOf<Continuation>({
   nextOffset: number,
-  leaderEpoch: number,
+  leaderEpoch: integer(-1, 2 ** 31 - 1),
   crc: number,
   batchBytes: number,
   compactionId: number,

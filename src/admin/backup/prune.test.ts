@@ -6,6 +6,7 @@ import { catalogKey, objectKey, objectsFolder, parseCatalogKey } from './keys.ts
 import { dayMs, Location } from './location-fixture.test.ts'
 import { decodeManifest, objectsOf } from './manifest.ts'
 import { planPrune, pruneBackups, type PruneOptions, type PrunePlan } from './prune.ts'
+import { noSettings } from './settings-format.ts'
 import { verifyBackups } from './verify.ts'
 
 async function prune({ store, deps }: Location, options: PruneOptions = {}): Promise<PrunePlan> {
@@ -68,7 +69,48 @@ test('a damaged backup does not displace a whole one', async () => {
   at.bucket.damage(objectKey(c.id, 0), 'removed')
   const { removed, kept, warnings } = await at.run(prune(at, { keepLast: 1 }))
   assert.deepEqual([removed, kept], [[a.id], [b.id, c.id]])
-  assert.match(warnings.join(), new RegExp(`${c.id} is damaged`))
+  assert.match(warnings.join(), new RegExp(`${c.id} does not count .* it is damaged`))
+})
+
+test('a backup from a clock that is ahead displaces no later backup', async () => {
+  const at = new Location()
+  const run = await at.run(at.start())
+  const content = { copiedBytes: 0, topics: await at.run(at.copy(run)), groupOffsets: [], settings: noSettings, omissions: [] }
+  await at.run(run.finish({ ...content, cutAt: at.clock.wall() + 365 * dayMs }))
+  const [a, b] = [await at.backUp(), await at.backUp()]
+  const { removed, kept, warnings } = await at.run(prune(at, { keepLast: 1 }))
+  assert.deepEqual([removed, kept], [[a.id], [run.id, b.id]])
+  assert.match(warnings.join(), new RegExp(`${run.id} does not count .* in the future`))
+})
+
+test('a prune whose clock is ahead keeps the period before the newest backup', async () => {
+  const at = new Location()
+  const old = await at.backUp()
+  await at.clock.advance(2 * dayMs)
+  for (const _ of [1, 2]) await at.backUp()
+  await at.clock.advance(365 * dayMs)
+  assert.deepEqual((await at.run(prune(at, { keepWithinMs: dayMs }))).removed, [old.id])
+})
+
+test('backups whose runs could not delete their files are named, and count after 30 days', async () => {
+  const at = new Location()
+  at.bucket.fault = ({ operation }) => (operation === 'delete' ? { problem: 'access-denied' } : null)
+  const [a, b] = [await at.backUp(), await at.backUp()]
+  at.bucket.fault = () => null
+  await at.clock.advance(2 * dayMs)
+  const { removed, warnings } = await at.run(prune(at, { keepLast: 1 }))
+  assert.deepEqual(removed, [])
+  assert.match(warnings.join(), new RegExp(`has not deleted .*${b.id}.reused`))
+  await at.clock.advance(30 * dayMs)
+  assert.deepEqual((await at.run(prune(at, { keepLast: 1 }))).removed, [a.id])
+})
+
+test('no object is deleted while the folder of the manifests is missing', async () => {
+  const at = new Location()
+  const { id } = await at.backUp()
+  at.bucket.damage(catalogKey(id, 'manifest'), 'removed')
+  assert.match((await at.run(prune(at))).warnings.join(), /has objects but no backups/)
+  assert.deepEqual(at.bucket.keys(), [objectKey(id, 0)])
 })
 
 test('an unreadable manifest or a newer format stops the deletion of objects until it is removed by id', async () => {
@@ -89,7 +131,7 @@ test('a run keeps its objects and those of a removed parent while it writes chec
   const parent = await at.backUp({ isFull: true })
   const run = await at.run(at.start())
   const topics = await at.run(at.copy(run))
-  await at.clock.advance(3 * dayMs)
+  await at.clock.advance(8 * dayMs)
   await at.run(run.checkpoint(topics))
   assert.equal((await at.run(prune(at, { ids: await at.run(at.repository.backupIds()) }))).objectCount, 1)
   assert.deepEqual(at.bucket.keys(objectsFolder), [objectKey(parent.id, 0), objectKey(run.id, 0)])
@@ -97,12 +139,15 @@ test('a run keeps its objects and those of a removed parent while it writes chec
   await assertIntact(at)
 })
 
-test('an abandoned run is removed after a day, and fails if it continues', async () => {
+test('an abandoned run is removed after a day, or a week if it can be continued, and fails if it continues', async () => {
   const at = new Location()
   const run = await at.run(at.start())
   const topics = await at.run(at.copy(run))
   await at.run(run.checkpoint(topics))
+  const withoutCheckpoint = await at.run(at.start())
   await at.clock.advance(dayMs)
+  assert.deepEqual((await at.run(prune(at))).abandonedRuns, [withoutCheckpoint.id])
+  await at.clock.advance(6 * dayMs)
   assert.deepEqual((await at.run(prune(at))).abandonedRuns, [run.id])
   await assert.rejects(at.run(run.checkpoint(topics)), /run marker was deleted/)
   await assert.rejects(at.run(at.finish(run, topics)), /run marker was deleted/)
@@ -154,7 +199,7 @@ async function interleave(seed: number): Promise<number> {
   const removesNewest = seed % 2 === 0
   await at.backUp()
   bucket.pageObjectsMax = random.pick([3, 1_000])
-  bucket.fault = () => ({ delayMs: random.chance(0.005) ? 3 * dayMs : random.between(1, random.pick([10, 10, 1_000])) })
+  bucket.fault = () => ({ delayMs: random.chance(0.005) ? 8 * dayMs : random.between(1, random.pick([10, 10, 1_000])) })
   const manifestKeys = (): string[] => bucket.keys().filter((it) => it.endsWith('.manifest'))
   const needs = new Map<string, readonly string[]>()
   const problems: string[] = []
@@ -202,7 +247,7 @@ async function interleave(seed: number): Promise<number> {
   await at.run(Promise.all([backUp, backUp, pruneSome, pruneSome].map(repeat)), dayMs)
   assert.deepEqual(problems, [], `seed ${seed}`)
   bucket.fault = () => null
-  await at.clock.advance(2 * dayMs)
+  await at.clock.advance(8 * dayMs)
   await at.backUp()
   await at.run(prune(at, { keepLast: 1 }))
   await assertIntact(at)

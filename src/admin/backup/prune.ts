@@ -7,14 +7,17 @@ import { sameList, sum } from '../../base/lists.ts'
 import type { ObjectStore } from '../../base/object-store.ts'
 import type { Millis, Timestamp } from '../../base/units.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
-import { catalogKey, damageMarkKey, runOfObject, startOf } from './keys.ts'
+import { catalogFolder, catalogKey, damageMarkKey, runOfObject, startOf } from './keys.ts'
 import { checkListed, readRuns, readSummaries, seriesOf } from './list.ts'
-import { objectsOf } from './manifest.ts'
+import { type BackupSummary, objectsOf } from './manifest.ts'
 import { type BackupDeps, type Catalog, isMissing, isUnreadable, isUsable, Repository, type StoredObjects } from './repository.ts'
 
-/** A run without a checkpoint for this long is abandoned. Clock skew can only fence a run too early, which fails it. */
-export const abandonedAfterMs: Millis = 24 * 3_600_000
-const fencedRunKeptMs: Millis = 30 * abandonedAfterMs
+const dayMs: Millis = 24 * 3_600_000
+/** An inactive run is abandoned after a day, or after this time if a later run can continue it. Fencing a live run only fails that run. */
+const resumableRunKeptMs: Millis = 7 * dayMs
+const fencedRunKeptMs: Millis = 30 * dayMs
+/** The same tolerance as S3 has for the time of a request. */
+const clockSkewMaxMs: Millis = 15 * 60_000
 const readingsMax = 5
 const readingPauseMs: Millis = 1_000
 const keysPerDeletion = 1_000
@@ -23,6 +26,7 @@ const keysPerDeletion = 1_000
 export interface PruneOptions {
   /** For each cluster and selection of topics. */
   readonly keepLast?: number | undefined
+  /** Counts back from the newest whole backup of these, so that a wrong clock or a pause in the backups does not remove the history. */
   readonly keepWithinMs?: Millis | undefined
   readonly ids?: readonly string[] | undefined
 }
@@ -48,27 +52,28 @@ export async function planPrune(store: ObjectStore, deps: BackupDeps, options: P
   if (!Number.isInteger(keepLast) || keepLast < 1)
     throw new AdminError('INVALID_ARGUMENT', 'The number of backups to keep must be at least 1.')
   if (!(keepWithinMs >= 0)) throw new AdminError('INVALID_ARGUMENT', 'The time for which backups are kept must not be negative.')
-  checkListed(repository, await repository.backupIds(), ids)
-  const choice = await choose(repository, options)
-  const garbage = await findGarbage(repository, new Set(choice.removed), new Set(choice.abandonedRuns))
+  const catalog = await repository.catalog()
+  checkListed(repository, [...catalog.manifest.keys()], ids)
+  const choice = await choose(repository, catalog, options)
+  const garbage = await findGarbage(repository, catalog, new Set(choice.removed), new Set(choice.abandonedRuns))
   return { options, ...choice, ...garbage.totals, warnings: [...choice.warnings, ...garbage.warnings] }
 }
 
 /** Removes only the planned backups that the options still select. Returns what it did. */
 export async function pruneBackups(store: ObjectStore, deps: BackupDeps, plan: PrunePlan): Promise<PrunePlan> {
   const repository = new Repository(store, deps)
-  const choice = await choose(repository, plan.options)
+  const catalog = await repository.catalog()
+  const choice = await choose(repository, catalog, plan.options)
   const removed = choice.removed.filter((it) => plan.removed.includes(it))
   const kept = [...choice.kept, ...choice.removed.filter((it) => !removed.includes(it))].sort()
   await repository.delete([...removed.map((id) => catalogKey(id, 'manifest')), ...choice.abandonedRuns.map((id) => catalogKey(id, 'run'))])
-  const garbage = await findGarbage(repository, new Set(), new Set())
+  const garbage = await findGarbage(repository, catalog, new Set(), new Set())
   for (const keys of chunked(garbage.keys, keysPerDeletion)) await repository.delete(keys)
   return { ...choice, options: plan.options, removed, kept, ...garbage.totals, warnings: [...choice.warnings, ...garbage.warnings] }
 }
 
-async function choose(repository: Repository, { keepLast, keepWithinMs, ids = [] }: PruneOptions): Promise<Choice> {
+async function choose(repository: Repository, catalog: Catalog, { keepLast, keepWithinMs, ids = [] }: PruneOptions): Promise<Choice> {
   const now = repository.deps.ports.clock.wall()
-  const catalog = await repository.catalog()
   const removed = new Set(ids)
   const warnings: string[] = []
   if (keepLast !== undefined || keepWithinMs !== undefined) {
@@ -76,36 +81,45 @@ async function choose(repository: Repository, { keepLast, keepWithinMs, ids = []
     const { summaries } = await readSummaries(repository, catalog.manifest, 'manifest')
     const candidates = summaries.filter((it) => !removed.has(it.id))
     for (const series of grouped(candidates, seriesOf).values()) {
-      let wanted = keepLast ?? 1
-      for (const { id, cutAt } of series.toReversed()) {
-        if (wanted > 0) {
-          const state = await stateOf(repository, id, stored)
-          // Until a run has deleted its last file, it may find that it was fenced, and withdraw its manifest.
-          if (state === 'whole' && !catalog.reused.has(id)) wanted -= 1
-          if (state === 'damaged')
-            warnings.push(`Backup ${id} is damaged, so it does not count as a kept backup. Run "odradek backup verify".`)
-        } else if (keepWithinMs === undefined || cutAt < now - keepWithinMs) removed.add(id)
+      const counted: BackupSummary[] = []
+      for (const backup of series.toReversed()) {
+        if (counted.length < (keepLast ?? 1)) {
+          const doubt = timingDoubt(backup, catalog, now) ?? (await contentDoubt(repository, backup.id, stored))
+          if (doubt === null) counted.push(backup)
+          else warnings.push(`Backup ${backup.id} does not count as a kept backup, because ${doubt}.`)
+        } else if (keepWithinMs === undefined || backup.cutAt <= Math.min(now, counted[0]?.cutAt ?? now) - keepWithinMs)
+          removed.add(backup.id)
       }
     }
   }
   const listed = [...catalog.manifest.keys()]
-  const abandonedRuns = (await readRuns(repository, catalog)).filter((it) => it.activeAt < now - abandonedAfterMs).map((it) => it.id)
+  const keptMs = (id: string): Millis => (catalog.checkpoint.has(id) && !catalog.manifest.has(id) ? resumableRunKeptMs : dayMs)
+  const abandonedRuns = (await readRuns(repository, catalog)).filter((it) => it.activeAt < now - keptMs(it.id)).map((it) => it.id)
   return { removed: listed.filter((it) => removed.has(it)), kept: listed.filter((it) => !removed.has(it)), abandonedRuns, warnings }
 }
 
-async function stateOf(repository: Repository, id: string, stored: StoredObjects): Promise<'whole' | 'damaged' | 'removed'> {
+function timingDoubt({ id, cutAt }: BackupSummary, catalog: Catalog, now: Timestamp): string | null {
+  if (cutAt > now + clockSkewMaxMs) return 'its time is in the future. Check the clocks of this machine and of the one that wrote it'
+  // Until a run has deleted its last file, it may find that it was fenced, and withdraw its manifest.
+  if (catalog.reused.has(id) && cutAt >= now - fencedRunKeptMs)
+    return `its run has not deleted ${catalogKey(id, 'reused')}. If the run has ended, delete it and the .run file`
+  return null
+}
+
+async function contentDoubt(repository: Repository, id: string, stored: StoredObjects): Promise<string | null> {
+  const damaged = 'it is damaged. Run "odradek backup verify"'
   try {
     const { topics } = await repository.readManifest(id)
-    return [...objectsOf(topics)].every((it) => isUsable(stored, it)) ? 'whole' : 'damaged'
+    return [...objectsOf(topics)].every((it) => isUsable(stored, it)) ? null : damaged
   } catch (error) {
-    if (isMissing(error)) return 'removed'
-    if (isUnreadable(error)) return 'damaged'
+    if (isMissing(error)) return 'another command has removed it'
+    if (isUnreadable(error)) return damaged
     throw error
   }
 }
 
-/** Treats the given backups and runs as if they were already removed. */
-async function findGarbage(repository: Repository, removed: ReadonlySet<string>, abandoned: ReadonlySet<string>) {
+/** Treats the given backups and runs as if they were already removed. `before` is the catalog before this command has changed it. */
+async function findGarbage(repository: Repository, before: Catalog, removed: ReadonlySet<string>, abandoned: ReadonlySet<string>) {
   const { sizes, marked } = await repository.storedObjects()
   const unneeded = new Set([...sizes.keys(), ...marked])
   const read = new Set<string>()
@@ -114,6 +128,9 @@ async function findGarbage(repository: Repository, removed: ReadonlySet<string>,
     totals: { objectCount: 0, sizeBytes: 0 },
     warnings: [`No objects can be deleted. ${reason}`],
   })
+  // An incomplete copy or a broken link looks like this too, and its manifests can still return.
+  if (unneeded.size > 0 && filesOf(before).length === 0)
+    return none(`${repository.url} has objects but no backups. Put back its folder ${catalogFolder}, or take a backup first.`)
   /** The files never change, so each is read once. False if another process has deleted it. */
   const keepNeeded = async (file: string, readKeys: () => Promise<Iterable<string>>): Promise<boolean> => {
     try {

@@ -165,7 +165,9 @@ export class BackupRun {
     if (catalog.run.has(this.id)) return
     if (catalog.manifest.has(this.id)) await this.repository.delete([catalogKey(this.id, 'manifest')])
     this.hasProgress = false
-    throw this.failure('its run marker was deleted, which "odradek backup prune" does after a day without progress')
+    throw this.failure(
+      'its run marker was deleted, which "odradek backup prune" does if a run makes no progress for too long, or the clocks differ',
+    )
   }
 
   private failure(cause: string): AdminError {
