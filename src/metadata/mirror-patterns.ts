@@ -37,6 +37,6 @@ export function matchesGroup(link: Pick<MirrorLink, 'groups'>, groupId: string):
   return matchesAny(link.groups, groupId)
 }
 
-export function matchesAny(expressions: readonly string[], name: string): boolean {
+function matchesAny(expressions: readonly string[], name: string): boolean {
   return expressions.map(compileRegex).some((regex) => !isInvalid(regex) && regex.matches(name))
 }

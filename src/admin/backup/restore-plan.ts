@@ -4,7 +4,7 @@ import { sum } from '../../base/lists.ts'
 import type { ObjectStore } from '../../base/object-store.ts'
 import type { Millis, Timestamp, Uuid } from '../../base/units.ts'
 import { Slots } from '../../log/descriptors/slots.ts'
-import { isMirrorable, matchesAny } from '../../metadata/mirror-patterns.ts'
+import { isMirrorable } from '../../metadata/mirror-patterns.ts'
 import { isRestoring } from '../../metadata/mirrors.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError, hasCode } from '../../network/client/admin-error.ts'
@@ -20,6 +20,7 @@ import { isUsable, Repository } from './repository.ts'
 import { planTopicSettings, type TopicOverrides } from './restore-configs.ts'
 import { planSettings, type SettingsPlan } from './restore-settings.ts'
 import { noSchemas, planSchemas, type SchemasPlan } from './schemas.ts'
+import { topicMatcher } from './topics.ts'
 
 export interface BackupRestoreOptions extends TopicOverrides {
   /** Default: the backup of an interrupted restore, or else the newest one. */
@@ -170,7 +171,7 @@ function isRegistry({ name, source }: Target): boolean {
 
 function targetsOf(manifest: Manifest, cluster: NewCluster, options: BackupRestoreOptions): Target[] {
   const names = manifest.topics.map((it) => it.name)
-  const unmatched = options.topics?.find((it) => !names.some((name) => matchesAny([it], name)))
+  const unmatched = options.topics?.find((it) => !names.some(topicMatcher([it])))
   if (unmatched !== undefined)
     throw new AdminError(
       'UNKNOWN_TOPIC_OR_PARTITION',
@@ -183,8 +184,8 @@ function targetsOf(manifest: Manifest, cluster: NewCluster, options: BackupResto
 }
 
 function matchingTargets({ id, topics }: Manifest, { restores, topicIds }: NewCluster, options: BackupRestoreOptions): Target[] {
-  const { topics: patterns = [], renames, skipSchemas = false } = options
-  const matches = (name: string): boolean => patterns.length === 0 || matchesAny(patterns, name)
+  const { topics: patterns, renames, skipSchemas = false } = options
+  const matches = topicMatcher(patterns)
   return topics
     .filter(({ name }) => (name === SCHEMAS_TOPIC ? !skipSchemas : matches(name)))
     .map((source) => {

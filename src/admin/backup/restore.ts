@@ -8,7 +8,6 @@ import { grouped } from '../../base/grouped.ts'
 import type { ObjectStore } from '../../base/object-store.ts'
 import { NO_OFFSET } from '../../base/units.ts'
 import { Slots } from '../../log/descriptors/slots.ts'
-import { isRestoring } from '../../metadata/mirrors.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
 import { SCHEMAS_TOPIC } from '../../protocol/internal-topics.ts'
@@ -90,20 +89,30 @@ class BackupRestore {
       for (const { name } of created.keys()) if (name !== SCHEMAS_TOPIC) report.failed.push({ name, message })
     } else await fill(false)
     if (report.failed.length === 0) report.warnings.push(...(await applySettings(client, settings)).warnings)
+    else if (settings.acls.length + settings.quotas.length + settings.users.length + Object.keys(settings.clusterConfigs).length > 0)
+      report.warnings.push('Users, ACLs, quotas and cluster-wide settings are restored only when all topics are complete.')
     return report
   }
 
-  private async attempt({ name, sourceTopicId }: PlannedBackupTopic, step: () => Promise<void>): Promise<void> {
+  private async attempt(planned: PlannedBackupTopic, step: () => Promise<void>): Promise<void> {
     try {
       await step()
     } catch (error) {
       if (!isTopicFailure(error)) throw error
       // Another command may have completed the same restore. The brokers then refuse the appends and commits of this one.
-      const topic = (await describeMirrors(this.client, { topics: [name] }).catch(() => null))?.topics[0]
-      if (topic?.sourceTopicId === sourceTopicId && !isRestoring(topic) && topic.partitions.every((it) => it.isReady))
-        this.addRestored(topic, [])
-      else this.report.failed.push({ name, message: error.message })
+      const completed = await this.awaitCompleted(planned).catch((other: unknown) => {
+        if (isTopicFailure(other)) return null
+        throw other
+      })
+      if (completed === null) this.report.failed.push({ name: planned.name, message: error.message })
+      else this.addRestored(completed, [])
     }
+  }
+
+  /** Null unless the topic has left the read-only state. */
+  private async awaitCompleted({ name, sourceTopicId }: PlannedBackupTopic): Promise<MirrorTopic | null> {
+    const [topic] = (await describeMirrors(this.client, { topics: [name] })).topics
+    return topic?.sourceTopicId === sourceTopicId && topic.state === 'stopped' ? makeWritable(this.client, name) : null
   }
 
   private async create(planned: PlannedBackupTopic): Promise<MirrorTopic> {

@@ -95,14 +95,19 @@ function meaningOf({ schemaType, references, metadata, ruleSet, schema }: Schema
 
 export async function addSchemas(client: AdminClient, { missing, importingSubjects }: SchemasPlan): Promise<void> {
   await withRegistry(client, async (registry) => {
-    for (const subject of importingSubjects) await registry.changeSetting('mode', subject, null)
+    const endImport = async (subject: string): Promise<void> => {
+      if ((await registry.ownSetting('mode', subject)) === 'IMPORT') await registry.changeSetting('mode', subject, null)
+    }
+    for (const subject of importingSubjects) await endImport(subject)
     for (const { deleted, metadata, ruleSet, ...version } of missing) {
       const { subject } = version
-      await registerWithId(registry, {
-        ...version,
-        metadata: metadata && jsonObjectOf(metadata),
-        ruleSet: ruleSet && jsonObjectOf(ruleSet),
-      })
+      const stored = { ...version, metadata: metadata && jsonObjectOf(metadata), ruleSet: ruleSet && jsonObjectOf(ruleSet) }
+      try {
+        await registerWithId(registry, stored)
+      } finally {
+        // The registration puts back the mode that it found, which another restore may have set.
+        await endImport(subject)
+      }
       // A later version may repeat a deleted schema. A referenced version cannot be deleted.
       const isReferenced = missing.some((it) => it.references.some((name) => name.subject === subject && name.version === version.version))
       if (deleted && !isReferenced) await unlessMissing(registry.remove(subject, version))

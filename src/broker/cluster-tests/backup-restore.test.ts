@@ -1,15 +1,18 @@
-// Restores of backups that the tests write themselves, so that they can hold any log.
+// Most of these tests write their own backups, which can then hold any log.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { createBackup } from '../../admin/backup/create.ts'
 import type { BackupGroupOffset, BackupPartition, BackupTopic } from '../../admin/backup/manifest.ts'
 import { Repository } from '../../admin/backup/repository.ts'
 import { type BackupRestoreOptions, planBackupRestore } from '../../admin/backup/restore-plan.ts'
 import { type BackupRunOptions, runBackupRestore } from '../../admin/backup/restore.ts'
 import { BackupRun } from '../../admin/backup/run.ts'
 import { noSettings } from '../../admin/backup/settings-format.ts'
-import { shareOffsets } from '../../admin/groups/share-offsets.ts'
-import { Settings } from '../../admin/queues/queue.ts'
+import { alterShareOffsets, shareOffsets } from '../../admin/groups/share-offsets.ts'
+import { createQueue } from '../../admin/queues/create-queue.ts'
+import { findQueue, Settings } from '../../admin/queues/queue.ts'
 import { readRecords } from '../../admin/records/read-records.ts'
+import { deleteTopic } from '../../admin/topic-changes.ts'
 import { commitCopiedOffsets } from '../../network/client/copied-offsets.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
@@ -27,7 +30,7 @@ type Topic = Partial<Omit<BackupTopic, 'partitions'>> & { readonly logs: readonl
 const leaderEpoch = 7
 
 async function start(nodes = 1, properties: Readonly<Record<string, string>> = {}, options: ClusterWorldOptions = {}) {
-  const internal = ['offsets.topic', 'share.coordinator.state.topic'].flatMap((it) => [
+  const internal = ['offsets.topic', 'transaction.state.log', 'share.coordinator.state.topic'].flatMap((it) => [
     [`${it}.num.partitions`, '1'] as const,
     [`${it}.replication.factor`, String(nodes)] as const,
   ])
@@ -71,9 +74,10 @@ async function start(nodes = 1, properties: Readonly<Record<string, string>> = {
   return {
     world,
     bucket,
+    store,
     restoring,
     backUp: async (topics: readonly Topic[], groupOffsets: readonly BackupGroupOffset[] = []) => {
-      await world.clock.advance(2_000)
+      await world.clock.advance(1_000)
       return world.run(write(topics, groupOffsets))
     },
     restore: (given?: BackupRestoreOptions & BackupRunOptions) => world.run(restoring(given)),
@@ -194,6 +198,51 @@ test('a group that reads the topic keeps it read-only, and a finished restore ne
   assert.deepEqual([plan.topics[0]?.state, restored, failed, await committed('reader')], ['restored', [], [], 2])
 })
 
+test('a cluster restores its own deleted queue, and a live topic whose open transaction then commits', async () => {
+  const { world, store, restore, read, produce } = await start(1, {
+    'transaction.state.log.min.isr': '1',
+    'share.coordinator.state.topic.min.isr': '1',
+  })
+  const admin = world.admin()
+  await world.run(createQueue(admin, { name: 'jobs', partitions: 1, keepFinishedMs: 0 }))
+  for (let jobs = 0; jobs < 2; jobs += 1) await produce('jobs')
+  await world.run(alterShareOffsets(admin, 'jobs', [{ topic: 'jobs', partition: 0, newOffset: 1 }]))
+  await createTopic(world, 't', 1)
+  const transactionalId = 'app'
+  await ask(world, 1, apis.findCoordinator, { keyType: 1, coordinatorKeys: [transactionalId] })
+  await world.clock.advance(1_000)
+  const { producerId, producerEpoch } = await ask(world, 1, apis.initProducerId, { transactionalId, transactionTimeoutMs: 60_000 })
+  const send = async (baseSequence: number) => {
+    const batch = buildBatch({ timestamp: world.clock.wall(), producerId, producerEpoch, baseSequence, isTransactional: true }, [
+      { value: Buffer.from('v') },
+    ])
+    const topicData = [{ name: 't', partitionData: [{ index: 0, records: batch }] }]
+    const { responses } = await ask(world, 1, apis.produce, { transactionalId, acks: -1, timeoutMs: 1_000, topicData }, 12)
+    assert.equal(responses[0]?.partitionResponses[0]?.errorCode, ErrorCode.NONE)
+  }
+  await send(0)
+  await world.run(createBackup(admin, store, {}))
+  await world.run(deleteTopic(admin, { name: 'jobs', id: world.image().topics.byName('jobs')?.id ?? '' }))
+
+  assert.deepEqual((await restore({ topics: ['jobs', 't'], renames: new Map([['t', 'u']]) })).failed, [])
+  await send(1)
+  assert.equal(
+    (await ask(world, 1, apis.endTxn, { transactionalId, producerId, producerEpoch, committed: true })).errorCode,
+    ErrorCode.NONE,
+  )
+  await world.clock.advance(1_000)
+  assert.deepEqual([await read('t'), await read('u'), (await read('jobs')).at(-1)], [['0:v', '1:v'], [], '1:new'])
+  assert.equal((await world.run(shareOffsets(admin, 'jobs')))[0]?.offset, 1)
+
+  const renames = new Map([
+    ['jobs', 'old'],
+    ['dlq.jobs', 'dlq.old'],
+  ])
+  assert.deepEqual((await restore({ topics: ['.*jobs'], renames })).failed, [])
+  assert.equal((await world.run(findQueue(admin, 'old'))).deadLetterTopic, 'dlq.old')
+  assert.equal((await world.run(shareOffsets(admin, 'old')))[0]?.offset, 1)
+})
+
 test('a damaged object stops a restore, which later continues with its own backup', async () => {
   const { world, bucket, backUp, restore, read, data } = await start()
   const first = await backUp([{ logs: [{ batches: [data(0, ['a']), data(1, ['b']), data(2, ['c'])] }] }])
@@ -252,7 +301,7 @@ test('compaction and retention during a restore leave the same keys on every rep
     { logs: [{ batches }], configs: compacted },
     { name: 'expired', logs: [{ batches }], configs: { 'retention.ms': '1', 'segment.ms': '1' } },
   ])
-  bucket.fault = ({ key }) => (key.endsWith('.batches') ? { delayMs: 2_000 } : null)
+  bucket.fault = ({ key }) => (key.endsWith('.batches') ? { delayMs: 500 } : null)
   let follower = 0
   const onProgress = () => {
     if (follower !== 0 || world.recordsOf(world.leaderOf('t', 0), 't', 0).length < 2) return
@@ -262,7 +311,7 @@ test('compaction and retention during a restore leave the same keys on every rep
   assert.deepEqual((await world.run(restoring({ onProgress }), 200_000)).failed, [])
   world.start(follower)
   await world.until(() => world.partition('t', 0)?.isr.length === 3, 60_000)
-  await world.clock.advance(5_000)
+  await world.clock.advance(1_000)
   for (const id of world.brokerIds) {
     const texts = textsOf(world.recordsOf(id, 't', 0))
     assert.ok(texts.includes('kept=3') && texts.includes('d=1') && !texts.includes('gone=1'), texts.join())
