@@ -41,6 +41,7 @@ const DIRECTORIES = {
   admin: { layer: 4, ioClass: 'ported' },
   'admin/arguments': { layer: 4, ioClass: 'shell', mayImport: ['admin'] },
   'admin/schema-registry': { layer: 4, ioClass: 'shell', mayImport: ['admin'] },
+  'admin/backup': { layer: 4, ioClass: 'ported', mayImport: ['admin', 'admin/schema-registry'] },
   'admin/http': {
     layer: 4,
     ioClass: 'shell',

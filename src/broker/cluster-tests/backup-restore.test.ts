@@ -1,102 +1,19 @@
-// Most of these tests write their own backups, which can then hold any log.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createBackup } from '../../admin/backup/create.ts'
-import type { BackupGroupOffset, BackupPartition, BackupTopic } from '../../admin/backup/manifest.ts'
-import { Repository } from '../../admin/backup/repository.ts'
-import { type BackupRestoreOptions, planBackupRestore } from '../../admin/backup/restore-plan.ts'
-import { type BackupRunOptions, runBackupRestore } from '../../admin/backup/restore.ts'
-import { BackupRun } from '../../admin/backup/run.ts'
-import { noSettings } from '../../admin/backup/settings-format.ts'
 import { alterShareOffsets, shareOffsets } from '../../admin/groups/share-offsets.ts'
 import { createQueue } from '../../admin/queues/create-queue.ts'
 import { findQueue, Settings } from '../../admin/queues/queue.ts'
-import { readRecords } from '../../admin/records/read-records.ts'
 import { deleteTopic } from '../../admin/topic-changes.ts'
 import { commitCopiedOffsets } from '../../network/client/copied-offsets.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
-import { type BatchOptions, buildBatch } from '../../protocol/records/batch-builder.ts'
-import { readBatchHeader, stampBatch } from '../../protocol/records/batch-header.ts'
+import { buildBatch } from '../../protocol/records/batch-builder.ts'
+import { stampBatch } from '../../protocol/records/batch-header.ts'
 import { endTransactionBatch } from '../../protocol/records/control-batches.ts'
-import { ask, batchOf, createTopic, produceRaw, textsOf } from '../../sim/cluster-requests.ts'
-import { ClusterWorld, type ClusterWorldOptions } from '../../sim/cluster-world.ts'
-import { MemoryBucket } from '../../sim/tiered-storage/memory-bucket.ts'
+import { ask, createTopic } from '../../sim/cluster-requests.ts'
 import { clientOf, loadRegistries, registryProperties } from '../schema-registry/fixture.test.ts'
-
-type Log = Partial<Omit<BackupPartition, 'objects'>> & { readonly batches: readonly Buffer[] }
-type Topic = Partial<Omit<BackupTopic, 'partitions'>> & { readonly logs: readonly Log[] }
-
-const leaderEpoch = 7
-
-async function start(nodes = 1, properties: Readonly<Record<string, string>> = {}, options: ClusterWorldOptions = {}) {
-  const internal = ['offsets.topic', 'transaction.state.log', 'share.coordinator.state.topic'].flatMap((it) => [
-    [`${it}.num.partitions`, '1'] as const,
-    [`${it}.replication.factor`, String(nodes)] as const,
-  ])
-  const world = new ClusterWorld(nodes, 1, { ...Object.fromEntries(internal), ...properties }, options)
-  await world.startAll()
-  const bucket = new MemoryBucket(world.clock)
-  const store = bucket.open()
-
-  /** Each batch becomes one object. */
-  async function write(topics: readonly Topic[], groupOffsets: readonly BackupGroupOffset[]) {
-    const run = await BackupRun.start(new Repository(store, world.admin()), { clusterId: 'old', selection: null, isFull: true })
-    const partitionOf = async ({ batches, ...fields }: Log): Promise<BackupPartition> => {
-      const objects = await Promise.all(
-        batches.map((it) => run.putObject(it, readBatchHeader(it, 0).baseOffset, readBatchHeader(it, 0).lastOffset + 1)),
-      )
-      return { logStartOffset: 0, endOffset: objects.at(-1)?.nextOffset ?? 0, objects, abortedMarkers: [], continuation: null, ...fields }
-    }
-    const defaults = { name: 't', topicId: 'a'.repeat(22), replicationFactor: 3, configs: {}, inherited: {} }
-    const stored = await Promise.all(
-      topics.map(async ({ logs, ...it }) => ({ ...defaults, ...it, partitions: await Promise.all(logs.map(partitionOf)) })),
-    )
-    return run.finish({ cutAt: world.clock.wall(), copiedBytes: 0, topics: stored, groupOffsets, settings: noSettings, omissions: [] })
-  }
-  const restoring = async (given: BackupRestoreOptions & BackupRunOptions = {}) => {
-    const client = world.admin()
-    const plan = await planBackupRestore(client, store, given)
-    return { plan, ...(await runBackupRestore(client, store, plan, given)) }
-  }
-  const read = async (topic: string) => {
-    const texts: string[] = []
-    for await (const { records } of readRecords(world.admin(), {
-      topic,
-      partitions: [0],
-      from: { type: 'start' },
-      toEnd: true,
-      readCommitted: true,
-    }))
-      texts.push(...records.map((it) => `${it.offset}:${String(it.value)}`))
-    return texts
-  }
-  return {
-    world,
-    bucket,
-    store,
-    restoring,
-    backUp: async (topics: readonly Topic[], groupOffsets: readonly BackupGroupOffset[] = []) => {
-      await world.clock.advance(1_000)
-      return world.run(write(topics, groupOffsets))
-    },
-    restore: (given?: BackupRestoreOptions & BackupRunOptions) => world.run(restoring(given)),
-    read: (topic = 't') => world.run(read(topic)),
-    data: (baseOffset: number, values: readonly string[], fields: BatchOptions = {}) =>
-      buildBatch(
-        { baseOffset, leaderEpoch, timestamp: world.clock.wall(), ...fields },
-        values.map((it) => ({ key: Buffer.from(it), value: Buffer.from(it) })),
-      ),
-    produce: (topic: string, partition = 0) => produceRaw(world, world.leaderOf(topic, partition), { topic, partition }, batchOf('new')),
-    committed: async (groupId: string, name = 't') =>
-      (await ask(world, 1, apis.offsetFetch, { groups: [{ groupId, topics: [{ name, partitionIndexes: [0] }] }] }, 9)).groups[0]?.topics[0]
-        ?.partitions[0]?.committedOffset,
-  }
-}
-
-function offsetOf(group: string, offset: number, isShare = false): BackupGroupOffset {
-  return { group, topic: 't', partition: 0, offset, metadata: '', isShare }
-}
+import { leaderEpoch, offsetOf, start } from './backup-restore-fixture.test.ts'
 
 function commitMarker(offset: number, producerId: number): Buffer {
   const batch = endTransactionBatch({ producerId, producerEpoch: 0, coordinatorEpoch: 3, committed: true }, 1)
@@ -265,57 +182,6 @@ test('a damaged object stops a restore, which later continues with its own backu
   await assert.rejects(restore({ renames: new Map([['t', 'u']]) }), new RegExp(`${second.id}.manifest is damaged`))
   assert.equal((await restore({ at: first.cutAt })).plan.backupId, first.id)
   await assert.rejects(restore({ at: first.cutAt - 1 }), /has no backup of/)
-})
-
-test('two restores at once write each record once, also if a leader dies', async () => {
-  const { world, backUp, restoring, read, data } = await start(3)
-  const values = Array.from({ length: 12 }, (_, offset) => String(offset))
-  for (const [round, delayMs] of [0, 20, 120].entries()) {
-    const name = `t${round}`
-    await backUp([{ name, logs: [{ batches: values.map((it) => data(Number(it), [it])) }] }], [{ ...offsetOf('g', 1), topic: name }])
-    let appends = 0
-    const first = restoring({ onProgress: () => void (round === 2 && (appends += 1) === 3 && world.kill(world.leaderOf(name, 0))) })
-    await world.clock.advance(delayMs)
-    const reports = await world.run(Promise.all([first, restoring()]), 120_000)
-    assert.deepEqual(
-      reports.flatMap((it) => it.failed),
-      [],
-    )
-    assert.deepEqual(
-      await read(name),
-      values.map((it) => `${it}:${it}`),
-    )
-  }
-})
-
-test('compaction and retention during a restore leave the same keys on every replica', async () => {
-  const { world, bucket, backUp, restoring } = await start(3, { 'log.cleaner.backoff.ms': '100', 'log.retention.check.interval.ms': '100' })
-  const entries = ['gone=1', 'kept=1', 'kept=2', 'gone', 'kept=3', 'a=1', 'b=1', 'c=1', 'd=1'].map((it) => it.split('='))
-  const batches = entries.map(([key = '', value], baseOffset) =>
-    buildBatch({ baseOffset, leaderEpoch, timestamp: 1_000 * baseOffset }, [
-      { key: Buffer.from(key), value: value ? Buffer.from(`${key}=${value}`) : null },
-    ]),
-  )
-  const compacted = { 'cleanup.policy': 'compact', 'delete.retention.ms': '0', 'segment.ms': '1', 'min.cleanable.dirty.ratio': '0' }
-  await backUp([
-    { logs: [{ batches }], configs: compacted },
-    { name: 'expired', logs: [{ batches }], configs: { 'retention.ms': '1', 'segment.ms': '1' } },
-  ])
-  bucket.fault = ({ key }) => (key.endsWith('.batches') ? { delayMs: 500 } : null)
-  let follower = 0
-  const onProgress = () => {
-    if (follower !== 0 || world.recordsOf(world.leaderOf('t', 0), 't', 0).length < 2) return
-    follower = world.brokerIds.find((it) => it !== world.leaderOf('t', 0)) ?? 0
-    world.kill(follower)
-  }
-  assert.deepEqual((await world.run(restoring({ onProgress }), 200_000)).failed, [])
-  world.start(follower)
-  await world.until(() => world.partition('t', 0)?.isr.length === 3, 60_000)
-  await world.clock.advance(1_000)
-  for (const id of world.brokerIds) {
-    const texts = textsOf(world.recordsOf(id, 't', 0))
-    assert.ok(texts.includes('kept=3') && texts.includes('d=1') && !texts.includes('gone=1'), texts.join())
-  }
 })
 
 test('a cluster gets the registry, or the schemas that it lacks, unless an id has another meaning', async () => {
