@@ -124,7 +124,7 @@ const PORTS = new Set([
 const NODE_MODULES_ALLOWED = {
   pure: new Set(),
   ported: new Set(),
-  admin: new Set(['node:crypto', 'node:zlib']),
+  'admin/backup': new Set(['node:crypto', 'node:zlib']),
   'coordinators/schemas': new Set(['node:crypto']),
   'metadata/zookeeper/client': new Set(['node:crypto']),
   'network/security': new Set(['node:crypto']),

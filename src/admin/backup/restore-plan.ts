@@ -8,12 +8,15 @@ import { isMirrorable } from '../../metadata/mirror-patterns.ts'
 import { isRestoring } from '../../metadata/mirrors.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError, hasCode } from '../../network/client/admin-error.ts'
-import { SCHEMAS_TOPIC } from '../../protocol/internal-topics.ts'
+import { describeConfigs } from '../../network/client/configs.ts'
+import { OFFSETS_TOPIC, SCHEMAS_TOPIC, SHARE_STATE_TOPIC } from '../../protocol/internal-topics.ts'
 import type { RestoredTopic } from '../../protocol/messages/mirrors.ts'
 import { batchHeaders } from '../../protocol/records/batch-header.ts'
 import { isValidTopicName } from '../../protocol/topic-names.ts'
 import { abbreviated } from '../abbreviated.ts'
-import { type NewCluster, readCluster } from '../bucket-restore/plan.ts'
+import { liveBrokers } from '../broker-settings.ts'
+import { isPending, type NewCluster, readCluster } from '../bucket-restore/plan.ts'
+import { counted } from '../counted.ts'
 import { startOf } from './keys.ts'
 import { type BackupGroupOffset, type BackupPartition, type BackupTopic, type Manifest, objectsOf, sha256Of } from './manifest.ts'
 import { isUsable, Repository } from './repository.ts'
@@ -132,6 +135,7 @@ async function planOnce(client: AdminClient, store: ObjectStore, options: Backup
   }
   const slots = new Slots(topicsAtOnce)
   const topics = await Promise.all(targets.map((it) => slots.run(() => planTopic(it))))
+  await checkCoordinators(client, cluster, topics.filter(isPending))
   if (patterns.length === 0 && manifest.selection !== null)
     warnings.push(`The backup holds only the topics that match ${manifest.selection.join(', ')}.`)
   if (patterns.length === 0 && renames.size > 0) warnings.push('The other topics are restored too. Name topics to restore only those.')
@@ -231,6 +235,25 @@ async function checkObjects(repository: Repository, id: string, targets: readonl
           'CORRUPT_MESSAGE',
           `Object ${object.key} of topic ${source.name} is missing or damaged in backup ${id}. "odradek backup verify" shows which backups are whole.`,
         )
+}
+
+/** A cluster creates the coordinators' topics on first use. With too few brokers, the offsets would time out after the whole copy. */
+async function checkCoordinators(client: AdminClient, cluster: NewCluster, topics: readonly PlannedBackupTopic[]): Promise<void> {
+  const offsets = topics.flatMap((it) => it.groupOffsets)
+  const keys: string[] = []
+  if (offsets.length > 0 && !cluster.topicIds.has(OFFSETS_TOPIC)) keys.push('offsets.topic.replication.factor')
+  if (offsets.some((it) => it.isShare) && !cluster.topicIds.has(SHARE_STATE_TOPIC))
+    keys.push('share.coordinator.state.topic.replication.factor')
+  if (keys.length === 0) return
+  const brokers = (await liveBrokers(client)).map((id) => ({ type: 'broker', name: String(id) }) as const)
+  const described = await describeConfigs(client, brokers, { keys })
+  const excessive = described.flatMap((it) => it.configs).find((it) => Number(it.value) > cluster.brokerCount)
+  if (excessive !== undefined)
+    throw new AdminError(
+      'INVALID_REPLICATION_FACTOR',
+      `The cluster cannot store group offsets: ${excessive.name} is ${excessive.value}, but it has ${counted(cluster.brokerCount, 'live broker')}. ` +
+        'Start more brokers, or lower that setting.',
+    )
 }
 
 /** An estimate, from the first batch of the partition with the most objects. */

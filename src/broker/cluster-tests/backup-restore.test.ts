@@ -56,7 +56,9 @@ for (const quorum of ['kraft', 'zookeeper'] as const)
   })
 
 test('a topic gets settings that suit the cluster, and an existing topic is refused', async () => {
-  const { world, backUp, restore, read, data } = await start()
+  const { world, backUp, restore, read, data } = await start(1, { 'share.coordinator.state.topic.replication.factor': '3' })
+  await backUp([{ logs: [{ batches: [] }] }], [offsetOf('workers', 0, true)])
+  await assert.rejects(restore(), /share.coordinator.state.topic.replication.factor is 3, but it has 1 live broker\./)
   const configs = { 'min.insync.replicas': '2', 'remote.storage.enable': 'true', 'local.retention.ms': '1', 'vendor.key': 'x' }
   const inherited = { 'retention.ms': '60000', 'cleanup.policy': 'delete' }
   await backUp([{ logs: [{ batches: [data(0, ['a'], { timestamp: world.clock.wall() - 61_000 })] }], configs, inherited }])
