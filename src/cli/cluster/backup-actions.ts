@@ -33,7 +33,7 @@ export async function create(context: Context, patterns: readonly string[], flag
   const { client } = context
   const topics = patterns.length > 0 ? patterns : undefined
   const passphrase = await readPassphrase(context, flags.passphraseFile)
-  const ifInterrupted = 'Earlier backups are unchanged. Repeat the command to continue with the records that are copied.'
+  const ifInterrupted = 'Earlier backups are unchanged. Repeat the command to continue; it reuses the objects that were stored.'
   const use = { from: flags.to, storeConfig: flags.storeConfig, urlFlag: '--to', ifInterrupted, graceMs: checkpointGraceMs }
   const omissions = await withStore(context, use, async (store) => {
     if (flags.dryRun) {

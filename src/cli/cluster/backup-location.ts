@@ -1,5 +1,5 @@
 // Opens the directory or bucket of a backup command, and recognizes a location that is meant for another command.
-import { mkdirSync } from 'node:fs'
+import { mkdirSync, statSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { catalogFolder } from '../../admin/backup/keys.ts'
@@ -62,7 +62,7 @@ export function maybeCreateDirectory(context: Context, { url }: ObjectStore): vo
     context.note(`Created the directory ${path}.`)
   } catch (error) {
     const code = error instanceof Error && 'code' in error ? error.code : null
-    if (code === 'EEXIST') return
+    if (code === 'EEXIST' && statSync(path, { throwIfNoEntry: false })?.isFile() !== true) return
     const cause = code === 'ENOENT' ? `${dirname(path)} does not exist. Create or mount it` : messageOf(error)
     throw new CommandError(`Cannot create the directory ${path}: ${cause}.`)
   }

@@ -27,7 +27,7 @@ export async function readPassphrase({ terminal, signal }: Context, file: string
     file === undefined
       ? terminal.env[passphraseVariable]
       : await readLine('passphrase', file === '-' ? terminal.stdin : createReadStream(file), source, signal)
-  const passphrase = text?.trim().normalize('NFC')
+  const passphrase = text?.normalize('NFKC').trim()
   if (passphrase === '' || /[\r\n]/.test(passphrase ?? '')) throw usageError(`Expected the passphrase as the only line of ${source}.`)
   return passphrase
 }

@@ -26,7 +26,9 @@ export async function restore(context: Context, topics: readonly string[], flags
   return withStore(context, { ...flags, ifInterrupted: 'Repeat the command to continue.' }, (store) =>
     (offsetsOnly ? restoreOffsets : restoreFrom)(store, context, topics, flags).catch(async (error: unknown) => {
       if (!hasCode(error, 'RESOURCE_NOT_FOUND') || !(await hasBackups(store))) throw error
-      throw new CommandError(`${error.message} It holds backups, which "odradek backup restore" restores.`)
+      throw new CommandError(
+        `${store.url} holds backups, so use "odradek backup restore". This command reads tiered storage. ${error.message}`,
+      )
     }),
   )
 }

@@ -1,0 +1,59 @@
+// The arguments, passphrases and locations of `odradek backup`. Tests with clusters are in test/system/backup.
+import assert from 'node:assert/strict'
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { dirname, join } from 'node:path'
+import { PassThrough } from 'node:stream'
+import { after, test } from 'node:test'
+import { pathToFileURL } from 'node:url'
+import { plaintext } from '../../config/plaintext.ts'
+import { verify } from './backup-actions.ts'
+import { Context } from './context.ts'
+import { readPassphrase } from './password.ts'
+import { readStoreConfig } from './store-config.ts'
+
+const root = mkdtempSync(join(tmpdir(), 'odradek-backup-'))
+after(() => rmSync(root, { recursive: true }))
+
+function open(env: Record<string, string> = {}): Context {
+  const [stdin, stdout, stderr] = [new PassThrough(), new PassThrough(), new PassThrough()]
+  const terminal = { stdin, stdout, stderr, env, onInterrupt: () => {}, exit: () => {} }
+  return new Context(terminal, { output: 'table', timeout: 10_000 }, { bootstrap: [], security: plaintext }, new AbortController().signal)
+}
+
+function write(name: string, content: string | Buffer = ''): string {
+  const path = join(root, name)
+  mkdirSync(dirname(path), { recursive: true })
+  writeFileSync(path, content)
+  return path
+}
+
+test('a passphrase is the same however it was saved', async () => {
+  const phrase = 'correct h\u00f6rse'
+  const texts = [phrase, `${phrase}\n`, `${phrase} \r\n\r\n`, `\ufeff${phrase}\r\n`, phrase.normalize('NFD'), phrase.replace(' ', '\u00a0')]
+  for (const content of [...texts, Buffer.from(`\ufeff${phrase}\r\n`, 'utf16le'), Buffer.from(phrase, 'latin1')])
+    assert.equal(await readPassphrase(open({ ODRADEK_BACKUP_PASSPHRASE: 'other' }), write('pass', content)), phrase)
+  for (const text of texts) assert.equal(await readPassphrase(open({ ODRADEK_BACKUP_PASSPHRASE: text }), undefined), phrase)
+})
+
+test('a passphrase that is empty or has several lines is refused', async () => {
+  for (const text of ['', ' \n', 'one\ntwo\n']) {
+    await assert.rejects(readPassphrase(open(), write('pass', text)), /passphrase as the only line/)
+    await assert.rejects(readPassphrase(open({ ODRADEK_BACKUP_PASSPHRASE: text }), undefined), /only line of ODRADEK_BACKUP_PASSPHRASE/)
+  }
+})
+
+test('a path is a location, but a mistyped URL does not become a directory', () => {
+  const urlOf = (from: string): string => readStoreConfig({ from }, {}, () => {}, '--to').url
+  for (const path of ['backups', '../a b/#1?', 'at-12:00']) assert.equal(urlOf(path), pathToFileURL(path).href)
+  for (const text of ['', 's3:/bucket', 's3//bucket', 'S3://bucket', 'gs://bucket', 'root@host:/backups'])
+    assert.throws(() => urlOf(text), /--to (must be|is empty)/, text)
+})
+
+test('a location without backups says what it holds', async () => {
+  write('nested/prod/odradek-backup/backups/file')
+  write(`tiered/cluster/events-${'A'.repeat(22)}/0/file`)
+  const check = (name: string) => verify(open(), [], { from: join(root, name) })
+  await assert.rejects(check('nested'), /There are some in .*prod\.$/)
+  await assert.rejects(check('tiered'), /tiered storage, from which "odradek restore"/)
+})
