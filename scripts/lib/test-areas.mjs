@@ -49,7 +49,7 @@ export const areas = {
   'src/admin/migration/': ['test/config/migrate-check', 'test/system/mixed/'],
   'src/admin/mirrors/': mirroring,
   'src/admin/records/': ['test/cli/records'],
-  'src/admin/restore/': ['test/cli/restore', `${runbooks}backup`],
+  'src/admin/restore/': ['test/cli/restore', `${runbooks}snapshots`],
   'src/admin/schema-registry/': schemaRegistry,
   'src/base/metrics/': ['test/admin/monitoring/'],
   'src/broker/api/': [compat],

@@ -3,8 +3,9 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { root } from '../../rig/peers.mjs'
 
-const pages = ['docs/operations/recovery.md', 'docs/operations/backup.md']
+const pages = ['docs/operations/recovery.md', 'docs/operations/backup.md', 'docs/reference/snapshots.md']
 const outputBlock = /^ *```text\n[^]*?^ *```$/gm
+const cronSchedule = /^(?:[\d*]+ +){5}/
 const inlineCommand = /^(odradek |kafka-[a-z-]+( |$))/
 
 /** @typedef {{ text: string, isInline: boolean }} Command */
@@ -23,7 +24,7 @@ export function parseSections(markdown) {
       const lines = paragraphs
         .filter(isBlock)
         .flatMap((block) => block.replaceAll(/\\\n */g, '').split('\n'))
-        .map((line) => line.replace(/ +#.*/, '').trim())
+        .map((line) => line.replace(/ +#.*/, '').replace(cronSchedule, '').trim())
         .filter((line) => line !== '' && !line.startsWith('```'))
       const spans = paragraphs
         .filter((it) => !isBlock(it))
