@@ -1,8 +1,8 @@
 import { messageOf } from '../../base/log-text.ts'
 import { type ObjectPage, type ObjectStore, StoreError } from '../../base/object-store.ts'
-import type { Clock, Entropy } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
 import { AdminError, hasCode } from '../../network/client/admin-error.ts'
+import type { PeerPorts } from '../../network/client/peer.ts'
 import { withStoreRetries } from '../store-retries.ts'
 import {
   catalogFolder,
@@ -27,7 +27,7 @@ import {
 
 /** An AdminClient fits. `sleep` rejects after an interrupt. */
 export interface BackupDeps {
-  readonly ports: { readonly clock: Clock; readonly entropy: Entropy }
+  readonly ports: Pick<PeerPorts, 'clock' | 'entropy' | 'sha256'>
   sleep(delayMs: Millis): Promise<void>
 }
 
@@ -124,11 +124,16 @@ export class Repository {
   }
 
   readObject({ key, sizeBytes, sha256 }: BackupObject): Promise<Buffer> {
-    return this.read(key, (bytes, name) => {
-      if (bytes.length === sizeBytes && sha256Of(bytes) === sha256) return bytes
+    return this.read(key, async (bytes, name) => {
+      if (bytes.length === sizeBytes && (await this.checksumOf(bytes)) === sha256) return bytes
       const problem = bytes.length === sizeBytes ? 'it does not match its checksum' : `it has ${bytes.length} bytes instead of ${sizeBytes}`
       throw new AdminError('CORRUPT_MESSAGE', `${name} is damaged: ${problem}.`)
     })
+  }
+
+  /** Without the CPU's SHA instructions, hashing an object takes longer than fetching and writing it, so it runs on another thread. */
+  async checksumOf(bytes: Buffer): Promise<string> {
+    return (await this.deps.ports.sha256?.(bytes)) ?? sha256Of(bytes)
   }
 
   async put(key: string, body: Parameters<ObjectStore['put']>[1]): Promise<void> {
@@ -139,11 +144,15 @@ export class Repository {
     if (keys.length > 0) await this.request(() => this.store.delete(keys))
   }
 
-  private async read<T>(key: string, decode: (bytes: Buffer, name: string) => T, download = () => this.store.get(key)): Promise<T> {
+  private async read<T>(
+    key: string,
+    decode: (bytes: Buffer, name: string) => T | Promise<T>,
+    download = () => this.store.get(key),
+  ): Promise<T> {
     const name = `${this.url.replace(/\/$/, '')}/${key}`
     for (let downloads = 1; ; downloads += 1) {
       try {
-        return decode(await this.request(download), name)
+        return await decode(await this.request(download), name)
       } catch (error) {
         const problem = error instanceof StoreError ? error.problem : null
         if (problem === 'no-object') throw new AdminError('RESOURCE_NOT_FOUND', `${name} is missing.`)

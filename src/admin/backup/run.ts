@@ -21,7 +21,6 @@ import {
   formatVersion,
   type Manifest,
   objectsOf,
-  sha256Of,
 } from './manifest.ts'
 import { isMissing, isUsable, type Repository } from './repository.ts'
 import { noSettings } from './settings-format.ts'
@@ -78,13 +77,14 @@ export class BackupRun {
     const key = objectKey(this.id, this.objectCount++)
     const sizeBytes = bytes.length
     // Only a streamed body gets the configured storage class.
-    await this.repository.put(key, {
+    const upload = this.repository.put(key, {
       sizeBytes,
       async *chunks() {
         yield bytes
       },
     })
-    return { key, sizeBytes, sha256: sha256Of(bytes), baseOffset, nextOffset }
+    const [sha256] = await Promise.all([this.repository.checksumOf(bytes), upload])
+    return { key, sizeBytes, sha256, baseOffset, nextOffset }
   }
 
   /** Call it about once a minute. For a partition without objects, a later run uses an earlier copy. */

@@ -15,7 +15,11 @@ import { TimeoutGrowth } from './timeout-growth.ts'
 export { PeerError, type PeerErrorCode } from './peer-error.ts'
 
 /** Connections are PLAINTEXT unless the ports come from `withDialer`. */
-export type PeerPorts = DialerPorts & { readonly dialer?: Dialer }
+export type PeerPorts = DialerPorts & {
+  readonly dialer?: Dialer
+  /** Computes a SHA-256, in hex, on another thread. */
+  readonly sha256?: (bytes: Buffer) => Promise<string>
+}
 
 export interface PeerOptions {
   readonly host: string

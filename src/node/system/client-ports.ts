@@ -11,5 +11,6 @@ export function clientPorts({ unref = false } = {}): PeerPorts {
     entropy: new SystemEntropy(),
     http: systemHttp,
     network: new SystemNetwork({ write: () => {} }, { unref }),
+    sha256: async (bytes) => Buffer.from(await crypto.subtle.digest('SHA-256', bytes as Buffer<ArrayBuffer>)).toString('hex'),
   }
 }
