@@ -1,3 +1,4 @@
+// @tier integration
 // This build lists, verifies, prunes and restores a location of backup format 1.
 import assert from 'node:assert/strict'
 import { createHmac } from 'node:crypto'
