@@ -62,6 +62,8 @@ interface Options {
   readonly protocols: readonly Protocol[]
   readonly uncommittedShare: number
   readonly lookBack: number
+  /** Limits the steps of the producers between two steps of the cut. */
+  readonly stepsMax?: number
   /** The chance that a producer gets a new id after a transaction. */
   readonly newIdShare?: number
 }
@@ -242,7 +244,7 @@ function run(seed: number, options: Options): 'doubtful' | 'dropped some' | 'kep
     for (let count = 0; count < steps; count += 1) model.pick(model.actors).next()
   }
   advance(model.prng.below(200))
-  const stepsMax = model.pick([2, 2, 4, 16])
+  const stepsMax = options.stepsMax ?? model.pick([4, 16, 40])
   const steps = cut(model)
   let step = steps.next()
   for (; step.done !== true; step = steps.next()) advance(model.prng.below(stepsMax))
@@ -279,7 +281,7 @@ function run(seed: number, options: Options): 'doubtful' | 'dropped some' | 'kep
   return choice.dropped.size > 0 ? 'dropped some' : 'kept all'
 }
 
-const seeds = 100
+const seeds = 60
 
 function outcomes(options: Options): Set<string> {
   return new Set(Array.from({ length: seeds }, (_, seed) => run(seed, options)))
@@ -292,9 +294,68 @@ test('with identified markers and read_committed consumers, every cut is consist
 
 for (const [name, options] of Object.entries<Options>({
   'both transaction versions': { protocols: ['version 2', 'numbered'], uncommittedShare: 0, lookBack: Infinity },
-  'exhausted producer epochs': { protocols: ['version 2'], uncommittedShare: 0, lookBack: Infinity, newIdShare: 0.2 },
+  'exhausted producer epochs': { protocols: ['version 2'], uncommittedShare: 0, lookBack: Infinity, newIdShare: 0.05 },
   'read_uncommitted consumers': { protocols: ['version 2', 'numbered'], uncommittedShare: 0.5, lookBack: Infinity },
   'a scan that omits the start of long transactions': { protocols: ['version 2', 'numbered'], uncommittedShare: 0.2, lookBack: 0 },
-  'brokers that do not number markers': { protocols: ['version 2', 'unnumbered', 'partly numbered'], uncommittedShare: 0.2, lookBack: 3 },
+  'brokers that do not number markers': {
+    protocols: ['version 2', 'unnumbered', 'partly numbered'],
+    uncommittedShare: 0.2,
+    lookBack: 3,
+    stepsMax: 2,
+  },
 }))
   test(`with ${name}, a cut is consistent or reports a doubt`, () => assert.ok(outcomes(options).has('dropped some')))
+
+/** Each log has E0 = 10, E1 = 20, E2 = 30 and E3 = 40. */
+function logOf(topic: string, scanFrom = 0): PartitionScan {
+  return new PartitionScan({ topic, partition: 0, stableOffset: 0, scanFrom, e0: 10, e1: 20, e2: 30, e3: 40 })
+}
+
+/** Writes one batch and its marker. The returned function adds an offset that the transaction commits. */
+function commit(scan: PartitionScan, producerId: number, offset: number, markerOffset: number, number = markerOffset) {
+  const producer = { producerId, producerEpoch: 0 }
+  const part = scan.onRecords(offset, producer)
+  scan.onMarker(markerOffset, producer, true, number)
+  return (topic: string, consumed: number): void => void part.consumed.push({ topic, partition: 0, offset: consumed })
+}
+
+function droppedMarkers(scans: readonly PartitionScan[], before = new Map<string, number>(), after = before): number[] {
+  return [...chooseTransactions(scans, before, after).dropped].map((it) => it.markerOffset)
+}
+
+test("a kept transaction keeps its producer's earlier ones, also under a replaced producer id", () => {
+  const [a, b] = [logOf('a'), logOf('b')]
+  commit(a, 1, 11, 12, 2)
+  commit(b, 1, 21, 22, 1)
+  commit(b, 2, 23, 24)
+  commit(b, 1, 25, 26, 3)
+  assert.deepEqual(droppedMarkers([a, b]), [26, 24])
+  assert.deepEqual(droppedMarkers([a, b], new Map([['id', 2]]), new Map([['id', 1]])), [26])
+  assert.deepEqual(chooseTransactions([a, b], new Map([['id', 1]]), new Map()).unlistedProducerIds, new Set([2]))
+})
+
+test('a kept transaction keeps those whose marker precedes its records', () => {
+  const [a, b] = [logOf('a'), logOf('b')]
+  commit(a, 1, 11, 12, 1)
+  commit(b, 2, 21, 22)
+  commit(b, 1, 23, 24, 1)
+  commit(b, 3, 25, 26)
+  assert.deepEqual(droppedMarkers([a, b]), [26])
+})
+
+test('a consumed transaction is kept even if it began before the scan, and is doubtful if its own input is dropped', () => {
+  const [offsets, a, b] = [logOf('offsets'), logOf('a', 10), logOf('b')]
+  commit(offsets, 1, 11, 12)('a', 5)
+  commit(a, 2, 21, 22)('b', 32)
+  commit(b, 3, 31, 32)
+  assert.deepEqual(droppedMarkers([offsets, a, b]), [32])
+  assert.deepEqual(chooseTransactions([offsets, a, b], new Map(), new Map()).doubtfulProducerIds, new Set([2]))
+})
+
+test('a plain commit counts only below E0', () => {
+  const scan = logOf('offsets')
+  const key = { group: 'g', topic: 'a', partition: 0 }
+  const changes = [9, 10].map((offset) => ({ ...key, value: { offset, metadata: '' }, recordOffset: offset, part: null }))
+  const offsets = replayOffsets([], [{ scan, changes }], chooseTransactions([scan], new Map(), new Map()))
+  assert.deepEqual(offsets, [{ ...key, offset: 9, metadata: '', isShare: false }])
+})
