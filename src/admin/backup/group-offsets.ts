@@ -46,14 +46,15 @@ export async function readGroupOffsets(
 ): Promise<{ offsets: CutOffset[]; omissions: string[] }> {
   const offsets: CutOffset[] = []
   const denied: string[] = []
+  const disabled: string[] = []
   const read = async (listing: GroupListing): Promise<void> => {
     const { groupId: group } = listing
     const isShare = listing.type === 'share'
     for (const { errorCode, topics: fetched } of await (isShare ? fetchStartOffsets : fetchOffsets)(client, listing)) {
       if (errorCode === ErrorCode.GROUP_AUTHORIZATION_FAILED) denied.push(group)
       // Share groups remain listed after their feature has been disabled.
-      else if (errorCode !== ErrorCode.GROUP_ID_NOT_FOUND && !(isShare && errorCode === ErrorCode.UNSUPPORTED_VERSION))
-        check(errorCode, `fetch the offsets of group ${group}`)
+      else if (isShare && errorCode === ErrorCode.UNSUPPORTED_VERSION) disabled.push(group)
+      else if (errorCode !== ErrorCode.GROUP_ID_NOT_FOUND) check(errorCode, `fetch the offsets of group ${group}`)
       for (const { name: topic, partitions } of fetched.filter((it) => topics.has(it.name))) {
         for (const { partitionIndex: partition, committedOffset: offset, metadata, errorCode: code } of partitions) {
           check(code, `fetch the offset of group ${group} for topic ${topic}`)
@@ -66,6 +67,8 @@ export async function readGroupOffsets(
   const omissions = []
   if (denied.length > 0)
     omissions.push(`The offsets of these groups are missing, because the user lacks DESCRIBE on them: ${abbreviated(denied.sort())}.`)
+  if (disabled.length > 0)
+    omissions.push(`The offsets of these share groups are missing, because share groups are disabled: ${abbreviated(disabled.sort())}.`)
   if (!(await seesAllGroups(client))) omissions.push('Groups may be missing, because the user lacks DESCRIBE on the cluster.')
   return { offsets, omissions }
 }

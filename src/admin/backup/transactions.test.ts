@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Prng } from '../../base/prng.ts'
 import type { TopicPartition } from '../../base/units.ts'
+import { transactionNumberModulus } from '../../protocol/records/control-batches.ts'
 import { type CutOffset, replayOffsets, type ScannedLog } from './group-offsets.ts'
 import { chooseTransactions, PartitionScan, type Producer } from './transactions.ts'
 
@@ -358,4 +359,12 @@ test('a plain commit counts only below E0', () => {
   const changes = [9, 10].map((offset) => ({ ...key, value: { offset, metadata: '' }, recordOffset: offset, part: null }))
   const offsets = replayOffsets([], [{ scan, changes }], chooseTransactions([scan], new Map(), new Map()))
   assert.deepEqual(offsets, [{ ...key, offset: 9, metadata: '', isShare: false }])
+})
+
+test('transaction numbers are ordered across their wraparound', () => {
+  const [a, b] = [logOf('a'), logOf('b')]
+  commit(a, 1, 11, 12, 0)
+  commit(b, 1, 21, 22, transactionNumberModulus - 1)
+  commit(b, 1, 25, 26, 1)
+  assert.deepEqual(droppedMarkers([a, b]), [26])
 })

@@ -1,6 +1,7 @@
 // Chooses the transactions that a cut keeps. It is pure; decision 0175 has the argument.
 import { grouped } from '../../base/grouped.ts'
 import { type Offset, partitionName, type TopicPartition } from '../../base/units.ts'
+import { transactionNumberModulus } from '../../protocol/records/control-batches.ts'
 
 /** The offsets of one partition from the rounds of a cut. */
 export interface Rounds extends TopicPartition {
@@ -186,8 +187,13 @@ class Dependencies {
 
   private precedesLatest({ producerId, producerEpoch, number }: Transaction): boolean {
     const latest = this.latest.get(producerId)
-    return latest !== undefined && (producerEpoch - latest.producerEpoch || number - latest.number) < 0
+    return latest !== undefined && (producerEpoch - latest.producerEpoch || compareNumbers(number, latest.number)) < 0
   }
+}
+
+/** Transaction numbers wrap around, and those of one cut are close together (RFC 1982). The -1 of a marker without a number is first. */
+function compareNumbers(a: number, b: number): number {
+  return a >= 0 && b >= 0 && Math.abs(a - b) > transactionNumberModulus / 2 ? b - a : a - b
 }
 
 function raise<Key>(offsets: Map<Key, Offset>, key: Key, offset: Offset): void {

@@ -6,12 +6,15 @@ import { buildBatch } from './batch-builder.ts'
 import { readBatchHeader } from './batch-header.ts'
 import {
   controlKey,
+  endTransactionBatch,
   kraftVersionRecord,
   kraftVotersRecord,
   leaderChangeRecord,
   readControlRecord,
   snapshotFooter,
   snapshotHeader,
+  transactionNumberModulus,
+  transactionNumberOf,
 } from './control-batches.ts'
 import { decodeRecords } from './records.ts'
 
@@ -65,5 +68,20 @@ test('an unknown type is tolerated, and a malformed record is not', () => {
     [controlKey('ABORT'), Buffer.from([0, 0, 0, 0])],
   ] as const) {
     assert.throws(() => readControlRecord({ key, value }), MalformedError)
+  }
+})
+
+test("a transaction number keeps a marker's timestamps, and its timestamp delta within 4 bytes", () => {
+  const marker = { producerId: 1, producerEpoch: 0, coordinatorEpoch: 0, committed: true }
+  for (const timestamp of [0, 1_800_000_000_000]) {
+    const plain = endTransactionBatch(marker, timestamp)
+    assert.equal(transactionNumberOf(plain, { at: 0, header: readBatchHeader(plain, 0) }), null)
+    for (const transactionNumber of [0, 1, transactionNumberModulus - 1, transactionNumberModulus, Number.MAX_SAFE_INTEGER]) {
+      const batch = endTransactionBatch({ ...marker, transactionNumber }, timestamp)
+      const header = readBatchHeader(batch, 0)
+      assert.equal(transactionNumberOf(batch, { at: 0, header }), transactionNumber % transactionNumberModulus)
+      assert.deepEqual([header.maxTimestamp, decodeRecords(batch, 0)[0]?.timestamp], [timestamp, timestamp])
+      assert.ok(batch.length <= plain.length + 3)
+    }
   }
 })

@@ -84,8 +84,14 @@ export interface EndTransactionMarker {
 }
 
 /**
- * The batch that ends a transaction in a partition (MemoryRecords.withEndTransactionMarker). A transaction number becomes the base from
- * which the record's timestamp is encoded, so the timestamps of the record and the batch are still `timestamp`.
+ * A marker stores its transaction number modulo this, so that the timestamp delta has at most 4 bytes. Some clients read that field as
+ * a 32-bit varint (franz-go issue 324, kafka-protocol-rs issue 158).
+ */
+export const transactionNumberModulus = 2 ** 26
+
+/**
+ * The batch that ends a transaction in a partition (MemoryRecords.withEndTransactionMarker). The record's timestamp delta holds the
+ * transaction number plus 1. The base timestamp is that much earlier, so the timestamps of the record and the batch are still `timestamp`.
  */
 export function endTransactionBatch(
   { producerId, producerEpoch, coordinatorEpoch, committed, transactionNumber }: EndTransactionMarker,
@@ -95,7 +101,8 @@ export function endTransactionBatch(
   value.writeInt16BE(endMarkerVersion, 0)
   value.writeInt32BE(coordinatorEpoch, 2)
   const key = controlKey(committed ? 'COMMIT' : 'ABORT')
-  const options = { timestamp, baseTimestamp: transactionNumber, producerId, producerEpoch, isTransactional: true, isControl: true }
+  const baseTimestamp = timestamp - (transactionNumber === undefined ? 0 : (transactionNumber % transactionNumberModulus) + 1)
+  const options = { timestamp, baseTimestamp, producerId, producerEpoch, isTransactional: true, isControl: true }
   return buildBatch(options, [{ key, value }])
 }
 
@@ -104,7 +111,7 @@ export function transactionNumberOf(bytes: Buffer, { at, header }: BatchAt): num
   if (header.hasDeleteHorizon || header.recordCount === 0) return null
   const cursor = new RecordCursor(recordBytes(bytes, at, header))
   cursor.next()
-  return cursor.timestampDelta === 0 ? null : header.baseTimestamp
+  return cursor.timestampDelta > 0 ? cursor.timestampDelta - 1 : null
 }
 
 /** Decodes a control record. @throws MalformedError for an invalid key or value; an unknown type is not an error */
