@@ -16,7 +16,7 @@ import { leaderSizes, summarizeTopic } from '../topic-details.ts'
 import { nameOf } from '../topics.ts'
 import { captureSettings } from './cluster-settings.ts'
 import { Copier, type Job } from './copier.ts'
-import { takeCut } from './cut.ts'
+import { takeCut, takeCutWithoutNewTopics } from './cut.ts'
 import { type BackupPartition, type BackupSummary, type BackupTopic, type Manifest, summaryOf } from './manifest.ts'
 import { PartitionCopy } from './partition-copy.ts'
 import { Repository } from './repository.ts'
@@ -69,6 +69,8 @@ const progressIntervalMs: Millis = 200
 /** After a shorter pass, the remainder is small enough for the cut. */
 const shortPassMs: Millis = 2_000
 const cutsMax = 10
+/** Later cuts leave out the topics that are created meanwhile. */
+const cutsWithNewTopicsMax = 5
 const cutBackoff = { firstMs: 100, maxMs: 3_000 }
 /** The copy of a compacted partition keeps replaced values, so it is renewed when it exceeds its log by this much. */
 const growthMax = { factor: 3, bytes: 8 * 1024 * 1024 }
@@ -149,7 +151,7 @@ class Capture {
     this.scheduleCheckpoint()
     try {
       for (let count = 1; ; count += 1) {
-        const result = await this.attempt()
+        const result = await this.attempt(count > cutsWithNewTopicsMax ? takeCutWithoutNewTopics : takeCut)
         if (typeof result !== 'string') return result
         const reason = result.replace(/\.$/, '')
         if (count === cutsMax) throw this.noCut(reason)
@@ -171,7 +173,7 @@ class Capture {
   }
 
   /** Returns the reason if the cut is void. The copies remain valid. */
-  private async attempt(): Promise<Content | string> {
+  private async attempt(cutWith: typeof takeCutWithoutNewTopics): Promise<Content | string> {
     const { client, copier } = this
     this.enter('copy')
     // A pass that does not halve the time has met the rate at which records are written.
@@ -190,7 +192,7 @@ class Capture {
     this.enter('cut')
     const listedAt = client.ports.clock.wall()
     const shapes = this.topics.map(({ name, id, copies }) => ({ name, topicId: id, partitionCount: copies.length }))
-    const cut = await copier.patiently(() => takeCut(client, shapes, this.selects))
+    const cut = await copier.patiently(() => cutWith(client, shapes, this.selects))
     if ('retryReason' in cut) return cut.retryReason
     const cuts = new Map(cut.partitions.map((it) => [nameOf(it), it]))
     const cutOf = ({ name }: PartitionCopy) => {

@@ -37,9 +37,8 @@ export async function agreedLeaders(client: AdminClient, isRelevant: (topic: str
           .sort((a, b) => a.partition - b.partition),
       }))
       .sort((a, b) => (a.name < b.name ? -1 : 1))
-  const brokers = (await client.metadata([])).brokers.map((it) => it.nodeId)
-  const body = { topics: null, allowAutoTopicCreation: false }
-  const views = await Promise.all(brokers.map(async (id) => topicsOf(await client.toBroker(id, apis.metadata, body, once))))
+  const { brokers, responses } = await metadataOfAllBrokers(client)
+  const views = responses.map(topicsOf)
   const topics = earlier?.topics ?? views[0]
   const expected = JSON.stringify(topics)
   if (topics === undefined || views.some((it) => JSON.stringify(it) !== expected))
@@ -49,6 +48,18 @@ export async function agreedLeaders(client: AdminClient, isRelevant: (topic: str
     if (offline !== undefined) throw voidCut(`Partition ${name}-${offline.partition} has no leader.`)
   }
   return { brokers, topics }
+}
+
+/** Sorted. A topic's leader can learn of it before the other brokers do. */
+export async function topicNamesOfAllBrokers(client: AdminClient): Promise<string[]> {
+  const { responses } = await metadataOfAllBrokers(client)
+  return [...new Set(responses.flatMap(({ topics }) => topics.flatMap((it) => it.name ?? [])))].sort()
+}
+
+async function metadataOfAllBrokers(client: AdminClient) {
+  const brokers = (await client.metadata([])).brokers.map((it) => it.nodeId)
+  const body = { topics: null, allowAutoTopicCreation: false }
+  return { brokers, responses: await Promise.all(brokers.map((id) => client.toBroker(id, apis.metadata, body, once))) }
 }
 
 /**

@@ -10,7 +10,7 @@ import { isInternalTopic, OFFSETS_TOPIC, SCHEMAS_TOPIC, TRANSACTIONS_TOPIC } fro
 import { abbreviated } from '../abbreviated.ts'
 import { nameOf } from '../topics.ts'
 import { describeProducers } from '../transactions/producers.ts'
-import { agreedLeaders, barrier, type Leaders } from './cut-barrier.ts'
+import { agreedLeaders, barrier, type Leaders, topicNamesOfAllBrokers } from './cut-barrier.ts'
 import { scanLogs, scannedId, voidCut } from './cut-scan.ts'
 import { type CutOffset, readGroupOffsets, replayOffsets } from './group-offsets.ts'
 import { chooseTransactions, type Rounds } from './transactions.ts'
@@ -78,6 +78,22 @@ export async function takeCut(
     }
     await client.sleep(backoffMs(retryBackoff, count))
   }
+}
+
+/** Like `takeCut`, but names the new topics in an omission, so that steady topic creation cannot prevent a cut. */
+export async function takeCutWithoutNewTopics(
+  client: AdminClient,
+  topics: readonly CutTopic[],
+  selects: (topic: string) => boolean,
+): ReturnType<typeof takeCut> {
+  const cut = await takeCut(client, topics)
+  if ('retryReason' in cut) return cut
+  const names = new Set(topics.map((it) => it.name))
+  const isNew = (name: string): boolean => !names.has(name) && !isInternalTopic(name) && selects(name)
+  const added = (await topicNamesOfAllBrokers(client)).filter(isNew)
+  if (added.length === 0) return cut
+  const omission = `These topics are missing, with their part of any transaction, because they were created during the cut: ${abbreviated(added)}.`
+  return { ...cut, omissions: [...cut.omissions, omission] }
 }
 
 function changedTopic(topics: readonly CutTopic[], leaders: Leaders): string | undefined {

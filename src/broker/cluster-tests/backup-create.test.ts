@@ -9,6 +9,7 @@ import { deleteRecords, planDeletion } from '../../admin/records/delete-records.
 import { createTopic as createTopicWith, deleteTopic } from '../../admin/topic-changes.ts'
 import { NO_UUID } from '../../base/units.ts'
 import { AdminClient } from '../../network/client/admin-client.ts'
+import { apis } from '../../protocol/apis.ts'
 import { batchOf, createTopic, produceRaw, recordsIn, requestMs } from '../../sim/cluster-requests.ts'
 import { ClusterWorld } from '../../sim/cluster-world.ts'
 import { imageOf, restoreImage } from '../../sim/disk-image.ts'
@@ -226,3 +227,18 @@ if (process.env['ODRADEK_TIER'] === 'full') {
     assert.deepEqual([copiedBytes, objectCount, fetches], [0, 40, 4])
   })
 }
+
+test('steady topic creation does not prevent a backup, which names the topic that it lacks', async () => {
+  const { world, admin, write, start, read } = await setUp()
+  await write(['a=1'])
+  const client = world.admin()
+  const toBroker = client.toBroker.bind(client)
+  let count = 0
+  client.toBroker = async (id, api, body, options) => {
+    if (api.key === apis.listGroups.key) await createTopicWith(admin, { name: `new-${++count}`, partitions: 1 })
+    return toBroker(id, api, body, options)
+  }
+  const { id, omissions, topicCount } = await world.run(start({}, client), longMs)
+  assert.deepEqual([(await read(id)).texts, topicCount], [['a=1'], count])
+  assert.match(omissions.join(), new RegExp(`created during the cut: new-${count}\\.$`))
+})
