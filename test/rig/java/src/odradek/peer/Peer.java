@@ -98,6 +98,10 @@ public final class Peer {
       case "timedConsume" -> TimedLoad.consume(c);
       case "timedEndToEnd" -> TimedLoad.endToEnd(c);
       case "pipeline" -> Pipeline.run(c);
+      case "processorOpen" -> Processor.open(c);
+      case "processorPoll" -> Processor.poll();
+      case "processorTransact" -> Processor.transact(c);
+      case "processorClose" -> Processor.close();
       case "shareLoadStart" -> ShareLoad.start(c);
       case "shareLoadPause" -> ShareLoad.pause(c);
       case "shareLoadTake" -> ShareLoad.take();
