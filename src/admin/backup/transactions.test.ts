@@ -1,3 +1,5 @@
+// @tier quick, full
+// @needs only-cpu
 // Cuts at random moments of a model cluster, whose applications form a chain of read-process-write stages.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -282,7 +284,7 @@ function run(seed: number, options: Options): 'doubtful' | 'dropped some' | 'kep
   return choice.dropped.size > 0 ? 'dropped some' : 'kept all'
 }
 
-const seeds = 60
+const seeds = process.env['ODRADEK_TIER'] === 'full' ? 60 : 20
 
 function outcomes(options: Options): Set<string> {
   return new Set(Array.from({ length: seeds }, (_, seed) => run(seed, options)))

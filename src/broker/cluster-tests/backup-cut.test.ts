@@ -1,3 +1,5 @@
+// @tier integration
+// @needs only-cpu
 // The cut of a backup, against running brokers.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
