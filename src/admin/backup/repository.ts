@@ -131,6 +131,12 @@ export class Repository {
     })
   }
 
+  /** The first bytes of an object, for estimates only. */
+  readUnchecked({ key, sizeBytes }: BackupObject, length: number): Promise<Buffer> {
+    const download = () => this.store.get(key, { start: 0, length: Math.min(length, sizeBytes) })
+    return this.read(key, (bytes) => bytes, download)
+  }
+
   /** Without the CPU's SHA instructions, hashing an object takes longer than fetching and writing it, so it runs on another thread. */
   async checksumOf(bytes: Buffer): Promise<string> {
     return (await this.deps.ports.sha256?.(bytes)) ?? sha256Of(bytes)

@@ -14,8 +14,12 @@ export interface TopicOverrides {
 }
 
 const minIsrKey = 'min.insync.replicas'
+const retentionKeys = [
+  { key: 'retention.ms', records: 'Some records are' },
+  { key: 'odradek.share.finished.retention.ms', records: 'Finished jobs may be' },
+]
 
-/** The controller validates the result. `retentionMs` is -1 unless the topic deletes records by their age. */
+/** The controller validates the result. `retentions` has the settings that delete the topic's records by their age. */
 export async function planTopicSettings(
   client: AdminClient,
   cluster: NewCluster,
@@ -60,6 +64,7 @@ export async function planTopicSettings(
     warnings.push(`Its ${minIsrKey} is lowered from ${effective.get(minIsrKey)} to ${replicationFactor}.`)
     own.set(minIsrKey, String(replicationFactor))
   }
-  const retentionMs = effective.get('cleanup.policy')?.includes('delete') === true ? Number(effective.get('retention.ms')) : -1
-  return { replicationFactor, configs: configs(), retentionMs, warnings }
+  const deletes = effective.get('cleanup.policy')?.includes('delete') === true
+  const retentions = retentionKeys.map((it) => ({ ...it, ms: Number(effective.get(it.key) ?? -1) })).filter((it) => deletes && it.ms >= 0)
+  return { replicationFactor, configs: configs(), retentions, warnings }
 }

@@ -4,20 +4,23 @@ import { sum } from '../../base/lists.ts'
 import type { ObjectStore } from '../../base/object-store.ts'
 import type { Millis, Timestamp, Uuid } from '../../base/units.ts'
 import { Slots } from '../../log/descriptors/slots.ts'
+import { headerOrProblem } from '../../log/segments/batch.ts'
 import { isMirrorable } from '../../metadata/mirror-patterns.ts'
 import { isRestoring } from '../../metadata/mirrors.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError, hasCode } from '../../network/client/admin-error.ts'
 import { describeConfigs } from '../../network/client/configs.ts'
+import { apis } from '../../protocol/apis.ts'
 import { OFFSETS_TOPIC, SCHEMAS_TOPIC, SHARE_STATE_TOPIC } from '../../protocol/internal-topics.ts'
 import type { RestoredTopic } from '../../protocol/messages/mirrors.ts'
-import { batchHeaders } from '../../protocol/records/batch-header.ts'
+import { batchHeaderBytes } from '../../protocol/records/batch-header.ts'
 import { isValidTopicName } from '../../protocol/topic-names.ts'
 import { abbreviated } from '../abbreviated.ts'
 import { liveBrokers } from '../broker-settings.ts'
 import { isPending, type NewCluster, readCluster } from '../bucket-restore/plan.ts'
 import { counted } from '../counted.ts'
 import { startOf } from './keys.ts'
+import { forEachAtOnce, readSummaries } from './list.ts'
 import { type BackupGroupOffset, type BackupPartition, type BackupTopic, type Manifest, objectsOf, sha256Of } from './manifest.ts'
 import { isUsable, Repository } from './repository.ts'
 import { planTopicSettings, type TopicOverrides } from './restore-configs.ts'
@@ -58,6 +61,8 @@ export interface BackupRestorePlan {
   /** The schemas to add to a running registry. A cluster without `_schemas` gets that topic instead. */
   readonly schemas: SchemasPlan
   readonly settings: SettingsPlan
+  /** Records with lower producer ids do not move the cluster to another range of ids. */
+  readonly producerIdFloor: number
   readonly warnings: readonly string[]
   /** The parts of the old cluster that the backup lacks. */
   readonly omissions: readonly string[]
@@ -71,6 +76,8 @@ interface Target {
 }
 
 const topicsAtOnce = 8
+const headersAtOnce = 4
+const clockSkewMsMax: Millis = 60_000
 const propagationMs: Millis = 500
 /** A restored topic has this prefix and the backup's id in place of the id of a source cluster. */
 const originPrefix = 'backup:'
@@ -109,13 +116,15 @@ async function planOnce(client: AdminClient, store: ObjectStore, options: Backup
     const state = target.state === 'exists' ? 'restored' : target.state
     // A retention or cleanup policy for the other topics would delete schemas.
     const overrides = isRegistry(target) ? { replicationFactor: options.replicationFactor } : options
-    const { retentionMs, ...shape } =
+    const { retentions, ...shape } =
       state === 'new'
         ? await planTopicSettings(client, cluster, name, source, overrides)
-        : { replicationFactor: source.replicationFactor, configs: [], retentionMs: -1, warnings: [] }
+        : { replicationFactor: source.replicationFactor, configs: [], retentions: [], warnings: [] }
     if (state === 'interrupted') shape.warnings.push('It keeps the settings and replicas of the first attempt.')
-    if (retentionMs >= 0 && (await oldestTimestamp(repository, source)) < cluster.now - retentionMs)
-      shape.warnings.push('Some records are older than retention.ms, and will be deleted soon. Pass -c retention.ms=-1 to keep them.')
+    const oldest = retentions.length > 0 ? await oldestTimestamp(repository, source) : Infinity
+    for (const { key, records, ms } of retentions)
+      if (oldest < cluster.now - ms)
+        shape.warnings.push(`${records} older than ${key}, and will be deleted soon. Pass -c ${key}=-1 to keep them.`)
     return {
       name,
       sourceName: source.name,
@@ -140,7 +149,12 @@ async function planOnce(client: AdminClient, store: ObjectStore, options: Backup
     warnings.push(`The backup holds only the topics that match ${manifest.selection.join(', ')}.`)
   if (patterns.length === 0 && renames.size > 0) warnings.push('The other topics are restored too. Name topics to restore only those.')
   const { id: backupId, clusterId, cutAt, omissions } = manifest
-  return { backupId, clusterId, cutAt, topics, schemas, settings, warnings: [...warnings, ...schemas.warnings], omissions }
+  // A new cluster can have the id of the old one, but none of its topic ids.
+  const isSameCluster = clusterId === cluster.clusterId && manifest.topics.some((it) => cluster.topicIds.get(it.name) === it.topicId)
+  // A cluster never repeats its own ids. A move could take it into the range of a cluster that mirrors it (decision 0086).
+  const producerIdFloor = isSameCluster ? (await client.toAny(apis.describeMirrors, { topics: [] })).nextProducerId : 0
+  warnings.push(...schemas.warnings, ...additionWarnings(settings, schemas, isSameCluster))
+  return { backupId, clusterId, cutAt, topics, schemas, settings, producerIdFloor, warnings, omissions }
 }
 
 /** A damaged manifest is an error, because an older backup is the user's choice. */
@@ -148,21 +162,46 @@ async function selectBackup(repository: Repository, cluster: NewCluster, options
   const { backupId, at = Infinity } = options
   const warnings: string[] = []
   if (backupId !== undefined) return { manifest: await repository.readManifest(backupId), warnings }
-  const { manifest: sizes } = await repository.catalog()
-  for (const [id, sizeBytes] of [...sizes].reverse()) {
-    if (startOf(id) > at || (await repository.readSummary(id, sizeBytes)).cutAt > at) continue
-    const begun = options.at === undefined ? [...cluster.restores.values()].filter(isRestoring).map(backupIdOf) : []
-    for (const earlier of sizes.keys()) {
-      if (earlier === id || !begun.includes(earlier)) continue
-      const manifest = await repository.readManifest(earlier)
-      if (!matchingTargets(manifest, cluster, options).some((it) => it.state === 'interrupted')) continue
-      warnings.push(`Continuing the interrupted restore of backup ${earlier}, although backup ${id} is newer.`)
-      return { manifest, warnings }
-    }
-    return { manifest: await repository.readManifest(id), warnings }
+  const { summaries, unreadable } = await readSummaries(repository, (await repository.catalog()).manifest, 'manifest')
+  // Runs can overlap, so the order of their ids is not the order of their cuts.
+  const newest = summaries.findLast((it) => it.cutAt <= at)
+  const damaged = unreadable.findLast(({ id }) => startOf(id) <= at && (newest === undefined || startOf(id) >= startOf(newest.id)))
+  if (damaged !== undefined) throw new AdminError(damaged.code, damaged.message)
+  if (newest === undefined) {
+    const when = options.at === undefined ? '' : ` of ${new Date(at).toJSON()} or earlier. "odradek backup list" shows the times`
+    throw new AdminError('RESOURCE_NOT_FOUND', `${repository.url} has no backup${when}.`)
   }
-  const when = options.at === undefined ? '' : ` of ${new Date(at).toJSON()} or earlier. "odradek backup list" shows the times`
-  throw new AdminError('RESOURCE_NOT_FOUND', `${repository.url} has no backup${when}.`)
+  const begun = options.at === undefined ? [...cluster.restores.values()].filter(isRestoring).map(backupIdOf) : []
+  for (const { id } of summaries.filter((it) => it !== newest && begun.includes(it.id))) {
+    const manifest = await repository.readManifest(id)
+    if (matchingTargets(manifest, cluster, options).some((it) => it.state === 'interrupted'))
+      return { manifest, warnings: [`Continuing the interrupted restore of backup ${id}, although backup ${newest.id} is newer.`] }
+  }
+  const remedy = '"odradek backup list" shows all backups, and --id selects one.'
+  if (newest.cutAt > cluster.now + clockSkewMsMax)
+    warnings.push(`The backup is dated in the future. A clock is wrong, so another backup may be newer. ${remedy}`)
+  if (options.at !== undefined && at > cluster.now + clockSkewMsMax)
+    warnings.push('The time of --at is in the future. A time without a zone is UTC.')
+  const others = [...new Set(summaries.map((it) => it.clusterId))].filter((it) => it !== newest.clusterId)
+  if (others.length > 0) warnings.push(`The location also has backups of other clusters: ${abbreviated(others)}. ${remedy}`)
+  return { manifest: await repository.readManifest(newest.id), warnings }
+}
+
+/** A count alone would not show that revoked access or a deleted schema returns. */
+function additionWarnings({ users, acls }: SettingsPlan, { missing }: SchemasPlan, isSameCluster: boolean): string[] {
+  const principals = [...new Set(acls.map((it) => it.principal))]
+  const versions = missing.map((it) => `${it.subject} version ${it.version}`)
+  const warnings: string[] = []
+  if (isSameCluster && users.length > 0)
+    warnings.push(`These users were deleted after the backup, and return with their old passwords: ${users.join(', ')}.`)
+  if (isSameCluster && principals.length > 0)
+    warnings.push(`ACLs of these principals were deleted after the backup, and return: ${principals.join(', ')}.`)
+  if (versions.length > 0)
+    warnings.push(
+      `The registry lacks these schemas, perhaps because they were deleted: ${abbreviated(versions)}. ` +
+        'An added version can become the latest of its subject. --skip-schemas leaves them out.',
+    )
+  return warnings
 }
 
 function backupIdOf(restore: { readonly sourceClusterId: string } | undefined): string | null {
@@ -256,10 +295,13 @@ async function checkCoordinators(client: AdminClient, cluster: NewCluster, topic
     )
 }
 
-/** An estimate, from the first batch of the partition with the most objects. */
+/** Reads only the first batch header of each partition. The checksums are verified during the copy. */
 async function oldestTimestamp(repository: Repository, { partitions }: BackupTopic): Promise<Timestamp> {
-  const [object] = partitions.toSorted((a, b) => b.objects.length - a.objects.length)[0]?.objects ?? []
-  if (object !== undefined)
-    for (const { header } of batchHeaders(await repository.readObject(object))) if (header.maxTimestamp >= 0) return header.maxTimestamp
-  return Infinity
+  let oldest = Infinity
+  await forEachAtOnce(partitions, headersAtOnce, async ({ objects: [object] }) => {
+    if (object === undefined) return
+    const header = headerOrProblem(await repository.readUnchecked(object, batchHeaderBytes), 0)
+    if (typeof header !== 'string' && header.maxTimestamp >= 0) oldest = Math.min(oldest, header.maxTimestamp)
+  })
+  return oldest
 }

@@ -52,7 +52,7 @@ export function runBackupRestore(
   plan: BackupRestorePlan,
   options: BackupRunOptions = {},
 ): Promise<BackupRestoreReport> {
-  return new BackupRestore(client, new Repository(store, client), options).run(plan)
+  return new BackupRestore(client, new Repository(store, client), options, plan.producerIdFloor).run(plan)
 }
 
 class BackupRestore {
@@ -63,11 +63,11 @@ class BackupRestore {
   private readonly slots = new Slots(topicsAtOnce)
   private readonly report: BackupRestoreReport = { restored: [], failed: [], warnings: [] }
 
-  constructor(client: AdminClient, repository: Repository, options: BackupRunOptions) {
+  constructor(client: AdminClient, repository: Repository, options: BackupRunOptions, producerIdFloor: number) {
     this.client = client
     this.repository = repository
     this.options = options
-    this.writer = new RestoreWriter(client, options)
+    this.writer = new RestoreWriter(client, options, producerIdFloor)
   }
 
   async run({ topics, schemas, settings }: BackupRestorePlan): Promise<BackupRestoreReport> {

@@ -85,6 +85,8 @@ function compareSchemas(backup: RegistryState, current: RegistryState): SchemasP
   if (unread.length > 0)
     warnings.push(`The registry cannot read the records of ${abbreviated([...new Set(unread)])}, so they are left out.`)
   const importingSubjects = backup.subjects().filter((it) => current.ownMode(it) === 'IMPORT' && backup.ownMode(it) !== 'IMPORT')
+  if (importingSubjects.length > 0)
+    warnings.push(`These subjects leave the mode IMPORT, which an interrupted restore may have set: ${abbreviated(importingSubjects)}.`)
   return { missing, importingSubjects, warnings }
 }
 

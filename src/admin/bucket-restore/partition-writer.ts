@@ -48,11 +48,12 @@ export class RestoreWriter {
   private startedCopies = 0
   private copiedBytes = 0
   /** The cluster allocates no more producer ids below this one. */
-  private producerIdFloor = 0
+  private producerIdFloor: number
 
-  constructor(client: AdminClient, listeners: RestoreListeners) {
+  constructor(client: AdminClient, listeners: RestoreListeners, producerIdFloor = 0) {
     this.client = client
     this.listeners = listeners
+    this.producerIdFloor = producerIdFloor
   }
 
   /** Calls `copy` with a writer that knows the end of its log. After a failure, it waits for the other partitions, and then rejects. */

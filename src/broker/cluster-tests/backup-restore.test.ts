@@ -1,6 +1,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createBackup } from '../../admin/backup/create.ts'
+import { Repository } from '../../admin/backup/repository.ts'
+import { planBackupRestore } from '../../admin/backup/restore-plan.ts'
+import { BackupRun } from '../../admin/backup/run.ts'
+import { noSettings } from '../../admin/backup/settings-format.ts'
 import { alterShareOffsets, shareOffsets } from '../../admin/groups/share-offsets.ts'
 import { createQueue } from '../../admin/queues/create-queue.ts'
 import { findQueue, Settings } from '../../admin/queues/queue.ts'
@@ -143,7 +147,10 @@ test('a cluster restores its own deleted queue, and a live topic whose open tran
   await world.run(createBackup(admin, store, {}))
   await world.run(deleteTopic(admin, { name: 'jobs', id: world.image().topics.byName('jobs')?.id ?? '' }))
 
-  assert.deepEqual((await restore({ topics: ['jobs', 't'], renames: new Map([['t', 'u']]) })).failed, [])
+  const { plan, failed } = await restore({ topics: ['jobs', 't'], renames: new Map([['t', 'u']]) })
+  assert.deepEqual(failed, [])
+  assert.match(plan.topics.find((it) => it.name === 'jobs')?.warnings.join() ?? '', /Finished jobs may be older than/)
+  assert.ok(world.image().nextProducerId < 2 ** 40, 'the cluster stays in its range of producer ids')
   await send(1)
   assert.equal(
     (await ask(world, 1, apis.endTxn, { transactionalId, producerId, producerEpoch, committed: true })).errorCode,
@@ -160,6 +167,27 @@ test('a cluster restores its own deleted queue, and a live topic whose open tran
   assert.deepEqual((await restore({ topics: ['.*jobs'], renames })).failed, [])
   assert.equal((await world.run(findQueue(admin, 'old'))).deadLetterTopic, 'dlq.old')
   assert.equal((await world.run(shareOffsets(admin, 'old')))[0]?.offset, 1)
+})
+
+test('the plan takes the latest cut, and warns of a doubtful choice and of old records in any partition', async () => {
+  const { world, store, backUp, data } = await start()
+  const admin = world.admin()
+  const plan = (at?: number) => world.run(planBackupRestore(admin, store, { at }))
+  const begin = (clusterId: string) =>
+    world.run(BackupRun.start(new Repository(store, admin), { clusterId, selection: null, isFull: true }))
+  const contents = { copiedBytes: 0, topics: [], groupOffsets: [], settings: noSettings, omissions: [] }
+  const slow = await begin('old')
+  const logs = [{ batches: [data(0, ['a']), data(1, ['b'])] }, { batches: [data(0, ['c'], { timestamp: world.clock.wall() - 600_000 })] }]
+  await backUp([{ logs, configs: { 'retention.ms': '300000' } }])
+  assert.match((await plan()).topics[0]?.warnings.join() ?? '', /Some records are older than retention.ms/)
+  const { id } = await world.run(slow.finish({ ...contents, cutAt: world.clock.wall() }))
+  const { backupId, warnings } = await plan()
+  assert.deepEqual([backupId, warnings], [id, []])
+
+  const inAnHour = world.clock.wall() + 3_600_000
+  assert.match((await plan(inAnHour)).warnings.join(), /--at is in the future/)
+  await world.run((await begin('staging')).finish({ ...contents, cutAt: inAnHour }))
+  assert.match((await plan()).warnings.join(), /dated in the future.*other clusters: old\./)
 })
 
 test('a damaged object stops a restore, which later continues with its own backup', async () => {
@@ -215,10 +243,12 @@ test('a cluster gets the registry, or the schemas that it lacks, unless an id ha
     ['d', 3, 'bytes', { deleted: true }],
     ['z', 8, 'string'],
   )
+  const { plan } = await restoreAs('t2')
   assert.deepEqual(
-    (await restoreAs('t2')).plan.schemas.missing.map((it) => it.subject),
+    plan.schemas.missing.map((it) => it.subject),
     ['b-restored-2', 'z', 'c', 'd'],
   )
+  assert.match(plan.warnings.join(), /lacks these schemas.*z version 1/)
   for (const [id, type] of [
     [2, 'float'],
     [3, 'bytes'],
