@@ -15,7 +15,7 @@ const cwd = temporaryDirectory('backups')
 const options = { cwd, values: { '/mnt/backups/prod': 'prod' } }
 const backUp = (book) => book.see('Back up').run('backup create', options)
 const restore = (book, values) => book.run('backup restore', { cwd, values: { ...options.values, ...values }, add: ['-y'] })
-const listed = async ({ cli }) => JSON.parse(await cli.ok(`backup list --from ${join(cwd, 'prod')} -o json`)).backups
+const listed = async (book) => (await book.see('Back up').run('backup list', options)).match(/^\d{8}T\S+/gm)
 
 runbook('Back up and restore', kraft, async ({ section }) => assert.deepEqual(section.commands, []), full)
 
@@ -35,9 +35,9 @@ runbook(
 runbook(
   'Schedule backups',
   kraft,
-  async (book, deployment) => {
+  async (book) => {
     for (const command of ['backup create', 'backup prune', 'backup verify']) await book.run(command, options)
-    assert.equal((await listed(deployment)).length, 2)
+    assert.equal((await listed(book)).length, 2)
   },
   full,
 )
@@ -47,11 +47,11 @@ runbook('Verify backups', kraft, async (book) => assert.match(await book.run('ba
 runbook(
   'Delete old backups',
   kraft,
-  async (book, deployment) => {
-    const before = await listed(deployment)
+  async (book) => {
+    const before = await listed(book)
     await book.run('backup prune', { ...options, status: 64 })
     await book.run('backup prune', { ...options, add: ['-y'] })
-    assert.deepEqual(await listed(deployment), before.slice(-1))
+    assert.deepEqual(await listed(book), before.slice(-1))
   },
   full,
 )
