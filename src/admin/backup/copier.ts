@@ -6,7 +6,7 @@ import { type Millis, NO_UUID, partitionName } from '../../base/units.ts'
 import { neverCompacted } from '../../log/compaction/compaction-state.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError, brokerError, isRetriableError } from '../../network/client/admin-error.ts'
-import { earliestTimestamp, listOffsets } from '../../network/client/offsets.ts'
+import { earliestTimestamp, listOffsets, possiblyRemote } from '../../network/client/offsets.ts'
 import { ClusterView, type Leader, unavailability } from '../../network/client/records/cluster-view.ts'
 import { apis } from '../../protocol/apis.ts'
 import { compactionStateField } from '../../protocol/compaction-state.ts'
@@ -53,6 +53,8 @@ const fetchWait = { minMs: 500, maxMs: 30_000 }
 const quietWaitMs: Millis = 2_000
 /** For one partition in one pass, unless its log start offset rises. A batch with a corrupt leader epoch would restart it forever. */
 const restartsMax = 8
+/** After this many fetches without a batch, the last offsets of a local log are known to have none. */
+const emptyFetchesMax = 3
 const quotaWaitMs: Millis = 60_000
 const retryBackoff = { firstMs: 25, maxMs: 1_000 }
 /** Fetch has `lastFetchedEpoch` and tagged fields from this version on, and topic names up to it. */
@@ -187,8 +189,10 @@ export class Copier {
         partitions.map((it) => [partitionName(topic || topicId, it.partitionIndex), it] as const),
       ),
     )
-    this.charge(sum(results.values(), (it) => it.records?.length ?? 0))
+    const responseBytes = sum(results.values(), (it) => it.records?.length ?? 0)
+    this.charge(responseBytes)
     const isThrottled = response.throttleTimeMs > 0
+    const hadCapacity = responseBytes === 0 && !isThrottled
     let problem = isThrottled
       ? readError(first.job, ErrorCode.THROTTLING_QUOTA_EXCEEDED, "this client's consumer_byte_rate is exceeded")
       : null
@@ -198,7 +202,8 @@ export class Copier {
     for (const { job, leader } of own) {
       const { copy, target } = job
       const result = results.get(partitionName(copy.topicId, copy.partition)) ?? results.get(copy.name)
-      open.set(job, (open.get(job) ?? 0) + 1)
+      const fetches = (open.get(job) ?? 0) + 1
+      open.set(job, fetches)
       if (result === undefined) continue
       if (result.errorCode === ErrorCode.OFFSET_OUT_OF_RANGE || result.divergingEpoch.epoch >= 0) {
         invalid.push(job)
@@ -210,7 +215,10 @@ export class Copier {
         if (copy.pendingBytes + records.length > objectBytesMax) await this.upload(copy)
         const before = copy.pendingBytes
         const compaction = compactionStateField.read(result)
-        const outcome = copy.onFetched(target, { records, highWatermark: result.highWatermark, compaction, leader, sentAt, receivedAt })
+        const fetched = { records, highWatermark: result.highWatermark, compaction, leader, sentAt, receivedAt }
+        let outcome = copy.onFetched(target, fetched)
+        if (outcome === 'empty' && hadCapacity && fetches >= emptyFetchesMax && (await this.readsLocally(copy, leader)))
+          outcome = copy.onExhausted(target, fetched)
         this.copiedBytes += copy.pendingBytes - before
         if (outcome === 'invalid') invalid.push(job)
         if (outcome === 'changed') await this.giveUp(job, open, 'was compacted or truncated')
@@ -261,6 +269,15 @@ export class Copier {
     return this.view.toLeader(id, copies, apis.fetch, body, { connection, waitMs, ...byName })
   }
 
+  /** An empty response to a remote read may only mean that the store is slow. */
+  private async readsLocally(copy: PartitionCopy, leader: Leader): Promise<boolean> {
+    const position = { topic: copy.topic, partition: copy.partition, offset: copy.nextFetch(leader.epoch, 0, true).fetchOffset }
+    if ((await this.patiently(() => possiblyRemote(this.client, [position]))).size > 0) return false
+    // Each replica has its own local log start offset.
+    await this.view.refresh()
+    return this.view.leaderOf(copy).epoch === leader.epoch
+  }
+
   private isDeleted({ topic, topicId }: PartitionCopy): boolean {
     const known = this.view.topic(topic)
     if (known === undefined) return false
@@ -278,8 +295,9 @@ export class Copier {
       const restarts = start > copy.logStartOffset ? 0 : (this.restarts.get(job) ?? 0) + 1
       if (restarts > restartsMax) throw readError(job, ErrorCode.OFFSET_OUT_OF_RANGE, 'the log keeps diverging from the copied records')
       this.restarts.set(job, restarts)
-      copy.restart(start)
-      if (isStuck || target.isCut) await this.giveUp(job, open, 'has deleted records')
+      const isAccepted = target.acceptsDeletion === true && start > copy.position
+      copy.restart(isAccepted ? Math.min(start, target.endOffset) : start)
+      if (!isAccepted && (isStuck || target.isCut)) await this.giveUp(job, open, 'has deleted records')
     }
   }
 

@@ -68,9 +68,11 @@ const checkpointIntervalMs: Millis = 60_000
 const progressIntervalMs: Millis = 200
 /** After a shorter pass, the remainder is small enough for the cut. */
 const shortPassMs: Millis = 2_000
-const cutsMax = 10
 /** Later cuts leave out the topics that are created meanwhile. */
 const cutsWithNewTopicsMax = 5
+const cutsMax = 12
+/** Later cuts accept that records are deleted before they are copied, so that one busy queue cannot prevent every backup of a cluster. */
+const exactCutsMax = 10
 const cutBackoff = { firstMs: 100, maxMs: 3_000 }
 /** The copy of a compacted partition keeps replaced values, so it is renewed when it exceeds its log by this much. */
 const growthMax = { factor: 3, bytes: 8 * 1024 * 1024 }
@@ -151,7 +153,7 @@ class Capture {
     this.scheduleCheckpoint()
     try {
       for (let count = 1; ; count += 1) {
-        const result = await this.attempt(count > cutsWithNewTopicsMax ? takeCutWithoutNewTopics : takeCut)
+        const result = await this.attempt(count)
         if (typeof result !== 'string') return result
         const reason = result.replace(/\.$/, '')
         if (count === cutsMax) throw this.noCut(reason)
@@ -173,7 +175,9 @@ class Capture {
   }
 
   /** Returns the reason if the cut is void. The copies remain valid. */
-  private async attempt(cutWith: typeof takeCutWithoutNewTopics): Promise<Content | string> {
+  private async attempt(count: number): Promise<Content | string> {
+    const cutWith = count > cutsWithNewTopicsMax ? takeCutWithoutNewTopics : takeCut
+    const acceptsDeletion = count > exactCutsMax
     const { client, copier } = this
     this.enter('copy')
     // A pass that does not halve the time has met the rate at which records are written.
@@ -201,7 +205,7 @@ class Capture {
       return found
     }
     for (const topics of [urgent, this.topics.filter((it) => !deletesEarly(it))]) {
-      this.jobs = copiesOf(topics).map((copy) => ({ copy, target: { ...cutOf(copy), listedAt, isCut: true } }))
+      this.jobs = copiesOf(topics).map((copy) => ({ copy, target: { ...cutOf(copy), listedAt, isCut: true, acceptsDeletion } }))
       const voidReason = await copier.copy(this.jobs)
       if (voidReason !== null) return voidReason
     }
@@ -209,13 +213,20 @@ class Capture {
     // Rejects after an interrupt, which the uploads do not notice.
     await client.sleep(0)
     this.enter('finish')
+    const overtaken = acceptsDeletion ? copiesOf(this.topics).filter((it) => it.logStartOffset > cutOf(it).logStartOffset) : []
+    const starts = new Map(overtaken.map((it) => [it.name, it.logStartOffset]))
     return {
       cutAt: cut.cutAt,
       copiedBytes: copier.copiedBytes,
-      topics: this.describe((copy) => ({ ...copy.stored, endOffset: cutOf(copy).endOffset, abortedMarkers: cutOf(copy).abortedMarkers })),
-      groupOffsets: cut.groupOffsets,
+      topics: this.describe((copy) => ({
+        ...copy.stored,
+        endOffset: cutOf(copy).endOffset,
+        abortedMarkers: cutOf(copy).abortedMarkers.filter((it) => it >= copy.logStartOffset),
+      })),
+      // From below the log start offset, `auto.offset.reset` could also skip the records that remain.
+      groupOffsets: cut.groupOffsets.map((it) => ({ ...it, offset: Math.max(it.offset, starts.get(nameOf(it)) ?? it.offset) })),
       settings,
-      omissions: [...doubtsAbout(copiesOf(this.topics)), ...cut.omissions, ...omissions],
+      omissions: [...doubtsAbout(copiesOf(this.topics)), ...deletionsIn([...starts.keys()]), ...cut.omissions, ...omissions],
     }
   }
 
@@ -334,6 +345,13 @@ class Capture {
 
 function copiesOf(topics: readonly CopiedTopic[]): PartitionCopy[] {
   return topics.flatMap((it) => it.copies)
+}
+
+function deletionsIn(names: readonly string[]): string[] {
+  if (names.length === 0) return []
+  return [
+    `Records of ${abbreviated(names)} were deleted between the cut and their copy. The backup lacks them, and may lack the results of processing them. Keep finished records for a minute or more.`,
+  ]
 }
 
 function doubtsAbout(copies: readonly PartitionCopy[]): string[] {

@@ -82,6 +82,26 @@ test('the remainder of a cut has no compacted offset and no batch of a later lea
   assert.equal(copy.position, 2)
 })
 
+test('last offsets without a batch are passed under the rules for a gap, and only under that leader epoch', () => {
+  const none = response(Buffer.alloc(0))
+  assert.equal(begun({ retentionMs: 0, isIntact: true }).onExhausted(target, none), 'invalid')
+  const copy = begun()
+  assert.deepEqual([copy.onExhausted(cut, none), copy.maybeComplete(cut)], ['changed', false])
+  assert.deepEqual([copy.onExhausted(target, none), copy.maybeComplete(cut)], ['advanced', true])
+  assert.equal(copy.onFetched(target, response(batchAt(0), { leader: { id: 2, epoch: 2 } })), 'advanced')
+  assert.equal(copy.maybeComplete({ ...cut, leaderEpoch: 2 }), false)
+})
+
+test('a copy that lacks replaced values does not continue on another broker before it has their replacements', () => {
+  const outcome = (cleanedBelow: number, id: number) => {
+    const compaction = { ...stateOf(0, 0), cleanedBelow }
+    const copy = begun({ compaction })
+    copy.onFetched(target, response(batchAt(5), { compaction }))
+    return copy.onFetched(target, response(batchAt(5), { compaction: stateOf(0, 0), leader: { id, epoch: 2 } }))
+  }
+  assert.deepEqual([outcome(50, 2), outcome(50, 1), outcome(6, 2)], ['invalid', 'advanced', 'advanced'])
+})
+
 test('a checkpoint ends before the first upload that is still in progress', () => {
   const copy = new PartitionCopy('t', 'id', 0)
   for (const offset of [0, 1, 2]) {

@@ -17,6 +17,8 @@ export interface Target {
   readonly listedAt: Timestamp
   /** The records must be exactly those that the log had at the cut. Otherwise later ones are welcome too. */
   readonly isCut: boolean
+  /** A cut stays valid if the log start offset overtakes the copy, which then begins at that offset. */
+  readonly acceptsDeletion?: boolean
 }
 
 export interface Fetched {
@@ -79,6 +81,10 @@ export class PartitionCopy {
   private isAdopted = false
   private refills = 0
   private bytesPerOffset: number | null = null
+  /** The last offsets of a leader's log, if they have no batch. */
+  private emptyTail: { readonly from: Offset; readonly to: Offset; readonly leaderEpoch: Epoch } | null = null
+  /** The records that are missing from the copy were replaced by records below `offset` in this broker's log. */
+  private replacedBelow: { readonly offset: Offset; readonly brokerId: NodeId } | null = null
 
   constructor(topic: string, topicId: Uuid, partition: number) {
     this.topic = topic
@@ -128,6 +134,7 @@ export class PartitionCopy {
     this.pending = []
     this.pendingBytes = 0
     this.last = null
+    this.replacedBelow = null
     this.assumedRetentionMs = 0
     this.isDoubtful = false
     this.isAdopted = false
@@ -162,7 +169,9 @@ export class PartitionCopy {
 
   /** Whether the copy has reached the target. It then has every record that was committed when the target was listed. */
   maybeComplete(target: Target): boolean {
-    if (this.needsVerification(target.leaderEpoch) || this.position < target.endOffset) return false
+    const { emptyTail: tail, position } = this
+    const reached = tail !== null && tail.from <= position && tail.leaderEpoch >= target.leaderEpoch ? tail.to : position
+    if (this.needsVerification(target.leaderEpoch) || Math.max(position, reached) < target.endOffset) return false
     if (this.last !== null)
       this.last = { ...this.last, intactAt: Math.floor(target.listedAt), fillingFrom: NO_NODE, deleteRetentionMs: this.deleteRetentionMs }
     return true
@@ -216,6 +225,7 @@ export class PartitionCopy {
       deleteRetentionMs: last?.deleteRetentionMs ?? this.deleteRetentionMs,
       fillingFrom: last?.fillingFrom ?? leader.id,
     }
+    if (hasGaps) this.replacedBelow = { offset: compaction?.cleanedBelow ?? fetched.highWatermark, brokerId: leader.id }
     this.verifiedEpoch = leader.epoch
     this.bytesPerOffset = records.length / (header.lastOffset + 1 - position)
     if (this.pending.length === 0) this.pendingFrom = first.header.baseOffset
@@ -223,6 +233,21 @@ export class PartitionCopy {
     this.pending.push(2 * records.length < records.buffer.byteLength ? Buffer.from(records) : records)
     this.pendingBytes += records.length
     return 'advanced'
+  }
+
+  /** Follows an `empty` outcome, once the caller knows that the log has no batch from the fetch offset to the high watermark. */
+  onExhausted(target: Target, fetched: Fetched): FetchOutcome {
+    const { last, position } = this
+    const { leader, compaction, highWatermark } = fetched
+    if (last !== null && this.needsVerification(leader.epoch)) {
+      if ((compaction?.cleanedBelow ?? Infinity) < last.nextOffset) return 'invalid'
+      this.verifiedEpoch = leader.epoch
+      return 'advanced'
+    }
+    if (target.isCut) return 'changed'
+    if (last !== null && !this.mayContinue(last, fetched)) return 'invalid'
+    this.emptyTail = { from: position, to: highWatermark, leaderEpoch: leader.epoch }
+    return highWatermark < target.endOffset ? 'changed' : 'advanced'
   }
 
   /** Takes the batches that are in memory. The caller stores them, and sets the piece's object. */
@@ -244,6 +269,9 @@ export class PartitionCopy {
     { highWatermark, leader, compaction }: Fetched,
   ): FetchOutcome {
     if (Math.max(highWatermark, target.endOffset) < last.nextOffset) return 'invalid'
+    // After an unclean election, the new leader may lack the later value of a key, and still have the one that the copy lacks.
+    const { replacedBelow } = this
+    if (replacedBelow !== null && replacedBelow.offset > last.nextOffset && replacedBelow.brokerId !== leader.id) return 'invalid'
     const header = batches.find((it) => it.header.lastOffset + 1 >= last.nextOffset)?.header
     if (header === undefined) return highWatermark < last.nextOffset ? 'changed' : 'empty'
     const isInPlace = header.lastOffset + 1 === last.nextOffset && header.leaderEpoch === last.leaderEpoch

@@ -10,6 +10,7 @@ import { createTopic as createTopicWith, deleteTopic } from '../../admin/topic-c
 import { NO_UUID } from '../../base/units.ts'
 import { AdminClient } from '../../network/client/admin-client.ts'
 import { apis } from '../../protocol/apis.ts'
+import type { FetchResponse } from '../../protocol/messages/fetch.ts'
 import { batchOf, createTopic, produceRaw, recordsIn, requestMs } from '../../sim/cluster-requests.ts'
 import { ClusterWorld } from '../../sim/cluster-world.ts'
 import { imageOf, restoreImage } from '../../sim/disk-image.ts'
@@ -136,7 +137,52 @@ test('a cut is taken again if records below it are deleted before they are copie
   assert.deepEqual([cuts, logStartOffset, texts], [2, 2, ['c=3']])
 })
 
+test('a log whose last offsets have no batch is backed up to its end offset', async () => {
+  const { world, write, start, read } = await setUp()
+  await write(['a=1'])
+  await world.run(start())
+  await write(['b=2'])
+  const client = world.admin()
+  const { connections } = client
+  const sendRequest = connections.send.bind(connections)
+  // Odradek's cleaner keeps the last batch, so the responses hide it instead.
+  connections.send = async (endpoint, api, body, options) => {
+    const response = await sendRequest(endpoint, api, body, options)
+    if (api.name === 'Fetch')
+      for (const it of (response as unknown as FetchResponse).responses.flatMap((topic) => topic.partitions))
+        if (it.records?.length && it.records.readBigInt64BE(0) === 1n) Object.assign(it, { records: null })
+    return response
+  }
+  const { texts, endOffset } = await read((await world.run(start({ waitMsMax: 10_000 }, client))).id)
+  assert.deepEqual([texts, endOffset], [['a=1'], 2])
+})
+
 if (process.env['ODRADEK_TIER'] === 'full') {
+  test('a topic whose records are deleted after every cut gets a backup with an omission', async () => {
+    const { world, send, start, read, deleteBefore } = await setUp()
+    const client = world.admin()
+    const { connections } = client
+    const sendRequest = connections.send.bind(connections)
+    let [endOffset, phaseNow] = [0, '']
+    let written: Promise<unknown> = Promise.resolve()
+    connections.send = async (endpoint, api, body, options) => {
+      await written
+      if (phaseNow === 'cut' && options.connection?.startsWith('backup-') === true) await deleteBefore(endOffset - 1)
+      return sendRequest(endpoint, api, body, options)
+    }
+    const onProgress = ({ phase }: { phase: string }): void => {
+      if (phase === 'cut' && phaseNow !== 'cut') {
+        endOffset += 2
+        written = send('finished=1').then(() => send('waiting=1'))
+      }
+      phaseNow = phase
+    }
+    const { id, omissions } = await world.run(start({ onProgress }, client), longMs)
+    const { logStartOffset, texts } = await read(id)
+    assert.deepEqual([logStartOffset, texts], [21, ['waiting=1']])
+    assert.match(omissions.join(), /^Records of t-0 were deleted between the cut and their copy/)
+  })
+
   test('a run ends under a write rate above its throttle, and keeps to the throttle', async () => {
     const { world, admin, send, write, start, read } = await setUp()
     await write(padded(10))
