@@ -35,6 +35,20 @@ test('without a compaction state, a gap is accepted within half of delete.retent
   assert.equal(begun({ isIntact: true }).onFetched(target, response(batchAt(1), { receivedAt: 99 * hour })), 'advanced')
 })
 
+test('the time proves nothing about the objects of an earlier run', () => {
+  const earlier = begun({ isIntact: true })
+  const { piece } = earlier.takePending() ?? assert.fail()
+  piece.object = { key: 'a', sizeBytes: 1, sha256: '', baseOffset: 0, nextOffset: 1 }
+  const outcomeOf = (offset: number) => {
+    const copy = new PartitionCopy('t', 'id', 0)
+    copy.setDeleteRetention(24 * hour)
+    copy.adopt({ ...earlier.stored, abortedMarkers: [] })
+    assert.equal(copy.onFetched(target, response(batchAt(0))), 'advanced')
+    return copy.onFetched(target, response(batchAt(offset), { receivedAt: hour }))
+  }
+  assert.deepEqual([1, 5].map(outcomeOf), ['advanced', 'invalid'])
+})
+
 test('the time proves nothing about a first copy that continues on another replica', () => {
   const other = response(batchAt(5), { leader: { id: 2, epoch: 1 } })
   assert.deepEqual([begun().onFetched(target, other), begun({ isIntact: true }).onFetched(target, other)], ['invalid', 'advanced'])

@@ -286,18 +286,19 @@ export class PartitionCopy {
   /** Whether the missing offsets certainly held no tombstone or marker for a record of the copy. */
   private mayContinue(last: Continuation, { compaction, leader, receivedAt }: Fetched): boolean {
     if (this.isDoubtful || (compaction !== null && !mayMissRemovals(compaction, last.compactionId, last.nextOffset))) return true
+    // Between two runs, `delete.retention.ms` may have been lowered and raised again.
+    if (this.isAdopted) return false
     // The log keeps a tombstone for `delete.retention.ms` after it has removed the older values. Another replica may have done so long ago.
     const retentionMs = Math.min(last.deleteRetentionMs, this.deleteRetentionMs)
     const neededMs = (receivedAt - last.intactAt) / retentionShare
     const isFilling = last.fillingFrom !== NO_NODE
-    const isOwnFill = isFilling && !this.isAdopted
     const isRecent = neededMs >= 0 && neededMs < retentionMs && (!isFilling || last.fillingFrom === leader.id)
     // Every first copy is below the latest removal, so a large log that often removes tombstones could not be copied without the time.
-    if (isRecent && (compaction === null || (isOwnFill && retentionMs >= trustedRetentionMsMin))) {
+    if (isRecent && (compaction === null || (isFilling && retentionMs >= trustedRetentionMsMin))) {
       this.assumedRetentionMs = Math.max(this.assumedRetentionMs, neededMs, compaction === null ? 0 : trustedRetentionMsMin)
       return true
     }
-    if (isOwnFill) this.refills += 1
+    if (isFilling) this.refills += 1
     if (this.refills > refillsMax && compaction !== null)
       throw new AdminError(
         'OFFSET_OUT_OF_RANGE',
