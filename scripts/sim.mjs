@@ -16,6 +16,7 @@
 //   … --workload tiered-storage                                      tier a topic to a faulty store, and restore it into a new cluster
 //   … --workload restores                                            restore older disks and metadata, unmount volumes, and cut all power
 //   … --workload combined                                            run all features in one cluster, through long absences and recoveries
+//   … --workload backups                                             shorter combined runs, with more backups and restores
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { optionsOf } from './lib/options.mjs'
@@ -48,7 +49,9 @@ if (quorum !== 'kraft' && quorum !== 'zookeeper') {
   process.exit(64)
 }
 if (!['mixed', 'share', 'client', 'partial', 'slow', 'repair', ...scenarioWorkloads].includes(workload)) {
-  process.stderr.write('--workload takes mixed, share, client, partial, slow, repair, mirroring, tiered-storage, restores or combined\n')
+  process.stderr.write(
+    '--workload takes mixed, share, client, partial, slow, repair, mirroring, tiered-storage, restores, combined or backups\n',
+  )
   process.exit(64)
 }
 if (scenarioWorkloads.includes(workload) && values.shrink) {

@@ -10,8 +10,15 @@ const resultsDirectory = join(root, '.build', 'sim')
 const progressMs = 10_000
 /** Each worker repeats one in this many seeds, to check determinism. */
 const repeatEvery = 100
-/** Each has its own directory in src/sim, and no fault plan. */
-export const scenarioWorkloads = ['mirroring', 'tiered-storage', 'restores', 'combined']
+/** The directory in src/sim of each workload that has no fault plan. */
+const scenarios = {
+  mirroring: 'mirroring',
+  'tiered-storage': 'tiered-storage',
+  restores: 'restores',
+  combined: 'combined',
+  backups: 'combined',
+}
+export const scenarioWorkloads = Object.keys(scenarios)
 
 function load(dist, name, directory = 'campaign') {
   return import(pathToFileURL(join(dist, 'sim', directory, `${name}.js`)).href)
@@ -20,7 +27,7 @@ function load(dist, name, directory = 'campaign') {
 /** The functions that run one seed of a workload, and describe its failure. */
 export async function loadRunner(dist, workload) {
   const { describeFailure } = await load(dist, 'run-seed')
-  const { runSeed } = await load(dist, 'run-seed', scenarioWorkloads.includes(workload) ? workload : 'campaign')
+  const { runSeed } = await load(dist, 'run-seed', scenarios[workload])
   return { runSeed, describeFailure }
 }
 

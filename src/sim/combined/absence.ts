@@ -31,7 +31,7 @@ export class Absence {
   constructor(context: CombinedContext, node: NodeId) {
     this.context = context
     this.node = node
-    const replicas = [...(context.nodes.incarnationOf(node)?.broker.partitions ?? [])]
+    const replicas = [...(context.nodes.incarnationOf(node)?.broker.partitions ?? [])].filter((it) => it.partition === 0)
     this.logs = replicas.map(({ topic, log }) => ({ topic, from: log.logEndOffset, expiring: new Map() }))
   }
 

@@ -22,22 +22,23 @@ import type { IsCommitted, TopicModel } from './topic-model.ts'
 import { Writers } from './writers.ts'
 
 /** The topic of the consumer group and the share group. */
-const queueTopic = 'queue'
+export const queueTopic = 'queue'
+export const memberGroup = 'members'
 const heartbeatMs: Millis = 700
 const pauseMsMax: Millis = 1_000
 
 /** All clients of a run, and the checks of what they were acknowledged. They run through every step, unaware of it. */
 export class Applications {
   readonly subjects: SubjectApi
+  readonly owner: Owner
+  readonly writers: Writers
+  readonly sourceWriters: Writers
+  readonly objectClients: readonly [groups: ObjectClient, subjects: ObjectClient]
+  readonly queue: ClientContext
+  readonly share: ShareWorkload
   private readonly context: CombinedContext
-  private readonly owner: Owner
-  private readonly writers: Writers
-  private readonly sourceWriters: Writers
-  private readonly objectClients: readonly ObjectClient[]
-  private readonly queue: ClientContext
   private readonly producer: Producer
   private readonly member: GroupMember
-  private readonly share: ShareWorkload
   private running: Promise<unknown> = Promise.resolve()
 
   constructor(context: CombinedContext, owner: Owner) {
@@ -49,11 +50,11 @@ export class Applications {
     this.sourceWriters = new Writers(source, owner.sourceTopics, eventLog, seed)
     this.subjects = new SubjectApi(world)
     // The groups avoid tiered topics: after a recovery, `health` takes a recently deleted group in the bucket for a lost one.
-    this.objectClients = [new GroupApi(world, compactedTopic), this.subjects].map((api) => new ObjectClient(context, api))
+    this.objectClients = [new ObjectClient(context, new GroupApi(world, compactedTopic)), new ObjectClient(context, this.subjects)]
     this.queue = { world, recorder: new HistoryRecorder(), eventLog, seed, topic: queueTopic, partitions: 1, topicId: null }
     this.producer = new Producer('producer', this.queue, { pauseMsMax, valueBytesMin: 0 })
     const Membership = options.groupProtocol === 'classic' ? ClassicMembership : ConsumerMembership
-    this.member = new GroupMember('member', 'members', heartbeatMs, this.queue, (host) => new Membership(host))
+    this.member = new GroupMember('member', memberGroup, heartbeatMs, this.queue, (host) => new Membership(host))
     this.member.pauseMsMax = pauseMsMax
     this.share = new ShareWorkload(options.share, this.queue, 3)
   }
@@ -104,7 +105,7 @@ export class Applications {
     }
   }
 
-  /** C-1 to C-3. Call after `finish`. Resolves with the outcomes of the cluster's own transactions. @throws Violation */
+  /** C-1 to C-3. Call after `finish`. Resolves with the outcomes of the transactions of both clusters. @throws Violation */
   async checkReplicas(): Promise<IsCommitted> {
     const { world, source } = this.context
     const { owner } = this
@@ -122,7 +123,7 @@ export class Applications {
     for (const model of owner.mirrored) await check(source, model)
     await owner.untilMirrorsCatchUp()
     for (const model of owner.mirrored) await check(world, model)
-    return isOwnCommitted
+    return isCommitted
   }
 
   /** C-4. @throws Violation */

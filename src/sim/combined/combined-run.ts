@@ -20,9 +20,11 @@ import { Operator } from '../restores/operator.ts'
 import { tieringTiming } from '../tiered-storage/options.ts'
 import { Absence } from './absence.ts'
 import { Applications } from './applications.ts'
+import { Backups } from './backups/backups.ts'
 import { type CombinedContext, eventually } from './context.ts'
 import { type CombinedOptions, propertiesOf, sourceProperties, type Step } from './options.ts'
 import { Owner } from './owner.ts'
+import type { IsCommitted } from './topic-model.ts'
 
 const nodeFaultKinds = ['kill', 'stop', 'powerCut', 'freeze', 'isolate'] as const
 type NodeFaultKind = (typeof nodeFaultKinds)[number]
@@ -40,6 +42,7 @@ export class CombinedRun {
   private readonly driver: Driver
   private readonly owner: Owner
   private readonly applications: Applications
+  private readonly backups: Backups | null
   private readonly operator: Operator
   private readonly restores: RestoreFaults
   private readonly digest = new Digest()
@@ -56,6 +59,7 @@ export class CombinedRun {
     this.driver = new Driver(world.clock, () => this.onTick())
     this.owner = new Owner(context)
     this.applications = new Applications(context, this.owner)
+    this.backups = options.backups === null ? null : new Backups(context, options.backups, this.applications, this.driver)
     this.operator = new Operator(context, count, (report) => this.owner.applyRemedy(report))
     nodes.excusesExit = (id, reason) => this.hasOlderMetadata && this.operator.onExit(id, reason)
     // Only the metadata is restored, so no record is destroyed, and the clients go on.
@@ -92,7 +96,7 @@ export class CombinedRun {
     const networkFaults = new NetworkFaults(sites.network)
     const nodes = new Nodes(world, networkFaults, eventLog, [], new CorruptionTracker(world))
     const count = (outcome: string, by = 1) => increment(this.outcomes, outcome, by)
-    return { options: { ...options, hasBlockImages: false }, world, source, nodes, networkFaults, eventLog, prng, count }
+    return { options: { ...options, hasBlockImages: false }, world, source, sites, nodes, networkFaults, eventLog, prng, count }
   }
 
   onUncaught(error: unknown): void {
@@ -101,17 +105,21 @@ export class CombinedRun {
 
   /** @throws Violation */
   async run(): Promise<RunReport> {
-    const { driver, applications } = this
+    const { driver, applications, backups } = this
     const { world, source, options } = this.context
     source.start(1)
     await world.startAll(20_000)
     await source.untilAllServe()
     await driver.run(this.owner.setUp())
     await applications.start(driver)
+    await backups?.start()
     for (const step of options.steps) await driver.run(this.runStep(step))
     await driver.run(this.recover())
+    await backups?.finish()
     await applications.finish(driver)
-    await driver.run(this.verify())
+    const verified = this.verify()
+    await driver.run(verified)
+    await backups?.checkRestores(await verified)
     return this.report()
   }
 
@@ -215,7 +223,7 @@ export class CombinedRun {
   }
 
   /** C-1 to C-4. The coordinators are checked on the node that was absent, because their state comes from its logs. */
-  private async verify(): Promise<void> {
+  private async verify(): Promise<IsCommitted> {
     const { context, applications, lastAbsent } = this
     const { world, eventLog } = context
     await this.recover()
@@ -231,12 +239,14 @@ export class CombinedRun {
     })
     await applications.checkCoordinators(isCommitted)
     eventLog.record('campaign', 'all replicas and coordinators agree with the acknowledgements')
+    return isCommitted
   }
 
   private async onTick(): Promise<void> {
     const { world, nodes } = this.context
     nodes.reapExited()
     await this.applications.subjects.loadRegistries()
+    await this.backups?.onTick()
     if (world.clock.mono() < this.nextCheckAt) return
     this.nextCheckAt = world.clock.mono() + checkIntervalMs
     this.applications.checkContinuously()

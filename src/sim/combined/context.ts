@@ -6,6 +6,7 @@ import type { NetworkFaults } from '../campaign/network-faults.ts'
 import type { ClusterWorld } from '../cluster-world.ts'
 import type { RunContext } from '../restores/context.ts'
 import { checkRule } from '../violation.ts'
+import type { Sites } from '../mirroring/sites.ts'
 import type { CombinedOptions } from './options.ts'
 
 /** `world` is the cluster under test. */
@@ -13,6 +14,7 @@ export interface CombinedContext extends RunContext {
   readonly options: CombinedOptions & RunContext['options']
   /** The cluster that `world` mirrors. */
   readonly source: ClusterWorld
+  readonly sites: Sites
   readonly networkFaults: NetworkFaults
   /** Adds to an outcome of the report. */
   readonly count: (outcome: string, by?: number) => void
@@ -32,9 +34,9 @@ export async function eventually(world: ClusterWorld, rule: string, attempt: () 
   }
 }
 
-/** The replica of a topic's only partition on a running broker. */
-export function replicaOn(world: ClusterWorld, node: NodeId, topic: string): HostedPartition | undefined {
+/** The replica of a partition on a running broker. */
+export function replicaOn(world: ClusterWorld, node: NodeId, topic: string, partition = 0): HostedPartition | undefined {
   const { incarnation } = world.node(node)
   if (incarnation?.started !== true) return undefined
-  return [...incarnation.broker.partitions].find((it) => it.topic === topic && it.replica.role !== 'none')
+  return [...incarnation.broker.partitions].find((it) => it.topic === topic && it.partition === partition && it.replica.role !== 'none')
 }

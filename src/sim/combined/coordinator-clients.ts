@@ -15,7 +15,7 @@ const actor = { principal: 'User:ANONYMOUS', address: '127.0.0.1', clientId: '' 
 const pauseMsMax: Millis = 1_000
 const registryTimeoutMs: Millis = 2_000
 const objectsKept = 1
-const absent = 'nothing'
+export const absent = 'nothing'
 
 /** Each method sends its request once, so a late retry cannot undo a later operation. Null means that the outcome is unknown. */
 export interface ObjectApi {
@@ -26,12 +26,21 @@ export interface ObjectApi {
   read(name: string): Promise<string | null>
 }
 
+/** The times are infinite until the event occurs. */
+export interface ObjectHistory {
+  readonly value: string
+  readonly createdAt: Millis
+  deletionSentAt: Millis
+  deletedAt: Millis
+}
+
 /** Creates objects under new names and deletes older ones. Remembers the acknowledged state of each. */
 export class ObjectClient {
+  /** The objects whose creation was acknowledged. */
+  readonly objects = new Map<string, ObjectHistory>()
   private readonly context: CombinedContext
   private readonly api: ObjectApi
   private readonly prng: Prng
-  private readonly acknowledged = new Map<string, string>()
   private running: Promise<void> = Promise.resolve()
   private isStopped = false
 
@@ -42,7 +51,7 @@ export class ObjectClient {
   }
 
   get hasCreated(): boolean {
-    return this.acknowledged.size > 0
+    return this.objects.size > 0
   }
 
   start(): void {
@@ -56,34 +65,40 @@ export class ObjectClient {
 
   /** C-4. @throws Violation */
   async check(): Promise<void> {
-    for (const [name, expected] of this.acknowledged) await checkValue(this.context.world, this.api, name, expected)
+    for (const [name, { value, deletionSentAt, deletedAt }] of this.objects) {
+      if (deletedAt < Infinity) await checkValue(this.context.world, this.api, name, absent)
+      else if (deletionSentAt === Infinity) await checkValue(this.context.world, this.api, name, value)
+    }
   }
 
   private async run(): Promise<void> {
-    const { api, prng, acknowledged } = this
-    const existing: string[] = []
+    const { api, prng, objects } = this
+    const { clock } = this.context.world
     for (let number = 1; !this.isStopped; number += 1) {
-      const [outdated] = existing.length > objectsKept ? existing.splice(prng.below(existing.length), 1) : []
-      if (outdated === undefined) {
+      const existing = [...objects].filter(([, it]) => it.deletionSentAt === Infinity)
+      if (existing.length <= objectsKept) {
         const name = `${api.kind}${number}`
         const value = await api.create(name)
-        if (value !== null) acknowledged.set(name, value)
-        if (value !== null) existing.push(name)
-      } else if (await api.delete(outdated)) {
-        acknowledged.set(outdated, absent)
-        this.context.count(`deleted ${api.kind}s`)
-      } else acknowledged.delete(outdated)
+        if (value !== null) objects.set(name, { value, createdAt: clock.mono(), deletionSentAt: Infinity, deletedAt: Infinity })
+      } else {
+        const [name, outdated] = prng.pick(existing)
+        outdated.deletionSentAt = clock.mono()
+        if (await api.delete(name)) {
+          outdated.deletedAt = clock.mono()
+          this.context.count(`deleted ${api.kind}s`)
+        }
+      }
       await sleep(this.context.world, prng.between(1, pauseMsMax))
     }
   }
 }
 
 /** C-4. `expected` is undefined for an object that must not exist. @throws Violation */
-export function checkValue(world: ClusterWorld, api: ObjectApi, name: string, expected = absent): Promise<void> {
-  return eventually(world, 'C-4', async () => {
+export function checkValue(world: ClusterWorld, api: ObjectApi, name: string, expected = absent, rule = 'C-4'): Promise<void> {
+  return eventually(world, rule, async () => {
     const found = await api.read(name)
     if (found === null) return `the ${api.kind} ${name} cannot be read`
-    checkRule(found === expected, 'C-4', () => `the ${api.kind} ${name} has ${found}, but ${expected} was acknowledged`)
+    checkRule(found === expected, rule, () => `the ${api.kind} ${name} has ${found}, but ${expected} was acknowledged`)
     return null
   })
 }

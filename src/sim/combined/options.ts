@@ -4,6 +4,7 @@ import { drawShare, type ShareOptions, shareProperties, withoutQueueFeatures } f
 import { cleanupProperties } from '../mirroring/cleaned-topic.ts'
 import { shuffled } from '../restores/context.ts'
 import { tieringProperties } from '../tiered-storage/options.ts'
+import { type BackupOptions, drawBackups } from './backups/options.ts'
 
 /** README.md describes each step. */
 export type Step = 'absence' | 'lastingAbsence' | 'nodeFault' | 'reassignment' | 'backup' | 'changes' | 'olderMetadata'
@@ -14,6 +15,10 @@ export type Change = (typeof changeKinds)[number]
 
 export interface CombinedOptions {
   readonly seed: number
+  /** `backups` has fewer steps, and more backups and transactions in each second. */
+  readonly workload: 'combined' | 'backups'
+  /** Null runs neither `odradek backup` nor the transfers. */
+  readonly backups: BackupOptions | null
   readonly quorum: 'kraft' | 'zookeeper'
   readonly brokers: number
   readonly steps: readonly Step[]
@@ -40,12 +45,15 @@ export const transactionTimeoutMs: Millis = 2_000
 
 export function drawOptions(seed: number, overrides: Partial<CombinedOptions> = {}): CombinedOptions {
   const prng = new Prng(seed + 53_000_009)
+  const { workload = 'combined' } = overrides
   return {
     seed,
+    workload,
+    backups: drawBackups(seed, workload === 'backups'),
     quorum: 'kraft',
     brokers: prng.pick([3, 3, 4]),
-    steps: drawSteps(prng),
-    changes: changeKinds.filter((it) => prng.chance(it === 'link' ? 0.25 : 0.5)),
+    steps: workload === 'backups' ? drawShortSteps(prng) : drawSteps(prng),
+    changes: changeKinds.filter((it) => workload !== 'backups' && prng.chance(it === 'link' ? 0.25 : 0.5)),
     groupProtocol: prng.pick(['classic', 'consumer']),
     share: { ...drawShare(seed), ...withoutQueueFeatures, consumers: 1, createsDeadLetterTopicLate: false },
     tiersExpiringTopic: prng.chance(0.5),
@@ -68,6 +76,10 @@ function drawSteps(prng: Prng): Step[] {
   if (prng.chance(0.4)) others.push('nodeFault')
   for (const step of shuffled(prng, others)) groups.splice(prng.between(0, groups.length), 0, [step])
   return groups.flat()
+}
+
+function drawShortSteps(prng: Prng): Step[] {
+  return shuffled<Step>(prng, ['nodeFault', prng.pick(['nodeFault', 'reassignment']), prng.pick(['nodeFault', 'absence'])])
 }
 
 const commonProperties = {

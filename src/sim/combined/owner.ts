@@ -22,7 +22,7 @@ export const compactedTopic = 'compacted'
 const link = 'source'
 const kept = { 'cleanup.policy': 'delete', 'retention.ms': '-1', 'segment.ms': '2000' }
 const expiring = { 'cleanup.policy': 'delete', 'retention.ms': String(retentionMs), 'segment.ms': '1200' }
-const compacted = {
+export const compacted = {
   'cleanup.policy': 'compact',
   'delete.retention.ms': String(deleteRetentionMs),
   'min.cleanable.dirty.ratio': '0.01',

@@ -1,5 +1,5 @@
 // C-1: reads a partition from each in-sync replica, with the Fetch requests of a `read_committed` consumer, and compares the results.
-import type { Millis, NodeId, Offset } from '../../base/units.ts'
+import { type Millis, type NodeId, type Offset, partitionName, type TopicPartition } from '../../base/units.ts'
 import { PeerError } from '../../network/client/peer.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
@@ -14,16 +14,22 @@ import type { ReadResult } from './topic-model.ts'
 const fetchTimeoutMs: Millis = 2_000
 
 /** Resolves with the results once they end at the same offset and no transaction is open. @throws Violation */
-export async function readReplicas(world: ClusterWorld, topic: string, isCompacted: boolean): Promise<readonly ReadResult[]> {
+export async function readReplicas(
+  world: ClusterWorld,
+  topic: string,
+  isCompacted: boolean,
+  partition = 0,
+): Promise<readonly ReadResult[]> {
+  const at = { topic, partition }
   let results: ReadResult[] = []
   await eventually(world, 'C-1', async () => {
-    const isr = world.partition(topic, 0)?.isr ?? []
-    const end = commonEnd(world, topic, isr)
+    const isr = world.partition(topic, partition)?.isr ?? []
+    const end = commonEnd(world, at, isr)
     if (end === null) return `the replicas of ${topic} do not reach the same high watermark`
-    const attempts = await Promise.all(isr.map((node) => readReplica(world, node, topic)))
+    const attempts = await Promise.all(isr.map((node) => readReplica(world, node, at)))
     const failure = attempts.find((it) => typeof it === 'string')
     if (failure !== undefined) return failure
-    if (commonEnd(world, topic, isr) !== end) return `${topic} keeps growing`
+    if (commonEnd(world, at, isr) !== end) return `${topic} keeps growing`
     results = attempts.filter((it) => typeof it !== 'string')
     checkSameResults(results, isCompacted)
     return results.every((it) => it.lastStableOffset === end) ? null : `${topic} still has an open transaction`
@@ -31,22 +37,22 @@ export async function readReplicas(world: ClusterWorld, topic: string, isCompact
   return results
 }
 
-function commonEnd(world: ClusterWorld, topic: string, nodes: readonly NodeId[]): Offset | null {
-  const replicas = nodes.map((node) => replicaOn(world, node, topic))
+function commonEnd(world: ClusterWorld, { topic, partition }: TopicPartition, nodes: readonly NodeId[]): Offset | null {
+  const replicas = nodes.map((node) => replicaOn(world, node, topic, partition))
   const [end = null, ...others] = new Set(replicas.flatMap((it) => [it?.log.logEndOffset, it?.replica.highWatermark]))
   return others.length === 0 ? end : null
 }
 
 /** A string describes a failure, which may be temporary. */
-async function readReplica(world: ClusterWorld, node: NodeId, topic: string): Promise<ReadResult | string> {
-  const place = `${topic} on ${world.placeOf(node)}`
-  const logStartOffset = replicaOn(world, node, topic)?.log.logStartOffset ?? 0
+async function readReplica(world: ClusterWorld, node: NodeId, { topic, partition }: TopicPartition): Promise<ReadResult | string> {
+  const place = `${partitionName(topic, partition)} on ${world.placeOf(node)}`
+  const logStartOffset = replicaOn(world, node, topic, partition)?.log.logStartOffset ?? 0
   const journal = new TransactionJournal()
   const records: DecodedRecord[] = []
   const peer = world.peer(node, 'reader')
   try {
     for (let fetchOffset = logStartOffset; ;) {
-      const topics = [{ topic, partitions: [{ partition: 0, fetchOffset, partitionMaxBytes: 1 << 20 }] }]
+      const topics = [{ topic, partitions: [{ partition, fetchOffset, partitionMaxBytes: 1 << 20 }] }]
       // Followers serve only consumers that name a rack.
       const body = { isolationLevel: 1, maxWaitMs: 0, minBytes: 1, rackId: 'any', topics }
       const found = (await peer.request(apis.fetch, 12, body, { timeoutMs: fetchTimeoutMs })).responses[0]?.partitions[0]

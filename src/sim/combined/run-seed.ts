@@ -7,6 +7,7 @@ export function runSeed(seed: number, { overrides = {} }: { readonly overrides?:
   const options = drawOptions(seed, overrides)
   const explained =
     `${options.brokers} nodes run transactions on compacted and tiered topics, groups, a share group, schemas and a mirror. ` +
-    `The steps: ${options.steps.join(', ')}. The changes after the backup: ${options.changes.join(', ') || 'none'}.`
+    `The steps: ${options.steps.join(', ')}. The changes after the backup: ${options.changes.join(', ') || 'none'}.` +
+    (options.backups === null ? '' : ' `odradek backup` runs throughout, and some of its backups are restored into new clusters.')
   return resultOf(seed, new CombinedRun(options), { options: JSON.stringify(options), explained })
 }

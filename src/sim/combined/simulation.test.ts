@@ -8,7 +8,7 @@ import type { CombinedOptions } from './options.ts'
 import { runSeed } from './run-seed.ts'
 
 async function reportOf(overrides: Partial<CombinedOptions>) {
-  const { report, failure } = await runSeed(1, { overrides: { brokers: 3, repeatsSettings: false, ...overrides } })
+  const { report, failure } = await runSeed(1, { overrides: { brokers: 3, repeatsSettings: false, backups: null, ...overrides } })
   if (failure !== null) assert.fail(describeFailure(failure))
   assert.ok(report !== null && report.commits > 0)
   return report

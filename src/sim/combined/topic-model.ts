@@ -29,11 +29,18 @@ export interface Write {
   readonly retentionMs: Millis
   /** Null unless the record was acknowledged. */
   offset: Offset | null
+  acknowledgedAt: Millis
   /** A failover may have left the record behind on the source. */
   mayBeLost: boolean
 }
 
 export type IsCommitted = (transaction: ClientTransaction) => boolean
+
+/** The invariants that a wrong record and a missing record violate. */
+export interface Rules {
+  readonly content: string
+  readonly removal: string
+}
 
 const tombstoneProbability = 0.3
 /** A key is in use for about this many writes. No later write can then repair a replica that has the wrong value. */
@@ -45,7 +52,8 @@ export class TopicModel implements TopicPartition {
   readonly topic: string
   readonly partition = 0
   settings: Settings
-  readonly writes: Write[]
+  writes: Write[]
+  private rules: Rules = { content: 'C-2', removal: 'C-3' }
 
   /** After a failover, a topic continues the `writes` of its source. */
   constructor(topic: string, settings: Settings, writes: readonly Write[] = []) {
@@ -56,6 +64,11 @@ export class TopicModel implements TopicPartition {
 
   get wasCompacted(): boolean {
     return this.writes.some((it) => it.isCompacted)
+  }
+
+  /** A model of a copy of the topic, which has only these writes. */
+  copyWith(writes: Write[], rules = this.rules): TopicModel {
+    return Object.assign(new TopicModel(this.topic, this.settings), { writes, rules })
   }
 
   /** Call before sending the result. */
@@ -71,6 +84,7 @@ export class TopicModel implements TopicPartition {
       isCompacted,
       retentionMs: isCompacted || retentionMs < 0 ? Infinity : retentionMs,
       offset: null,
+      acknowledgedAt: Infinity,
       mayBeLost: false,
     }
     this.writes.push(write)
@@ -80,11 +94,13 @@ export class TopicModel implements TopicPartition {
   /** C-3: the log start offset passes only expired records. @throws Violation */
   checkLogStart(place: string, logStartOffset: Offset, now: Millis): void {
     const passed = this.writes.find((it) => !it.mayBeLost && (it.offset ?? Infinity) < logStartOffset && now - it.sentAt < it.retentionMs)
-    if (passed !== undefined) checkRule(false, 'C-3', () => `${place} starts at offset ${logStartOffset}, after ${describe(passed)}`)
+    if (passed !== undefined)
+      checkRule(false, this.rules.removal, () => `${place} starts at offset ${logStartOffset}, after ${describe(passed)}`)
   }
 
   /** C-2, C-3. Call when all transactions have ended. @throws Violation */
   check({ place, logStartOffset, records }: ReadResult, isCommitted: IsCommitted, now: Millis): void {
+    const { content, removal } = this.rules
     this.checkLogStart(place, logStartOffset, now)
     const effective = this.writes.filter((it) => it.transaction === null || isCommitted(it.transaction))
     const unread = new Map(effective.map((it) => [it.id, it]))
@@ -92,21 +108,21 @@ export class TopicModel implements TopicPartition {
     for (const record of records) {
       const write = unread.get(idOf(record))
       const subject = `${place} returns ${idOf(record)} at offset ${record.offset}`
-      checkRule(write !== undefined, 'C-2', () => `${subject}, which was aborted, is a duplicate or was never sent`)
+      checkRule(write !== undefined, content, () => `${subject}, which was aborted, is a duplicate or was never sent`)
       const { key, value } = recordOf(write)
       const isSame = String(record.key) === String(key) && String(record.value) === String(value)
-      checkRule(isSame && (write.offset ?? record.offset) === record.offset, 'C-2', () => `${subject}, instead of ${describe(write)}`)
+      checkRule(isSame && (write.offset ?? record.offset) === record.offset, content, () => `${subject}, instead of ${describe(write)}`)
       unread.delete(write.id)
       latestOffsets.set(write.key, record.offset)
     }
     for (const write of unread.values()) {
       const { offset, key } = write
       if (offset === null || write.mayBeLost || offset < logStartOffset) continue
-      checkRule(write.isCompacted, 'C-3', () => `${place} lacks ${describe(write)}, which no setting allows it to remove`)
+      checkRule(write.isCompacted, removal, () => `${place} lacks ${describe(write)}, which no setting allows it to remove`)
       const latest = latestOffsets.get(key)
       const mayBeDeleted = () => effective.some((it) => it.key === key && it.isTombstone && (it.offset ?? Infinity) >= offset)
       const found = latest === undefined ? 'has no record of that key' : `returns the older record at offset ${latest}`
-      checkRule(latest === undefined ? mayBeDeleted() : latest > offset, 'C-2', () => `${place} lacks ${describe(write)}, and ${found}`)
+      checkRule(latest === undefined ? mayBeDeleted() : latest > offset, content, () => `${place} lacks ${describe(write)}, and ${found}`)
     }
   }
 }
@@ -119,6 +135,6 @@ export function idOf({ headers }: DecodedRecord): string {
   return String(headers[0]?.value)
 }
 
-function describe({ id, key, isTombstone, offset }: Write): string {
+export function describe({ id, key, isTombstone, offset }: Write): string {
   return `the ${isTombstone ? 'tombstone' : 'record'} ${id} of ${key}, acknowledged at offset ${offset}`
 }

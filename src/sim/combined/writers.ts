@@ -29,6 +29,8 @@ export class Writers {
   readonly journal = new TransactionJournal()
   /** The transactions that have committed an offset of the copier group. The offset is the index. */
   readonly offsetCommits: ClientTransaction[] = []
+  /** When the coordinator acknowledged each commit. */
+  readonly committedAt = new Map<ClientTransaction, Millis>()
   private readonly world: ClusterWorld
   private readonly topics: WrittenTopics
   private readonly eventLog: EventLog
@@ -110,7 +112,9 @@ export class Writers {
     }
     if (commitsOffsets && !hasFailed)
       hasFailed = !(await producer.sendOffset(transaction, 0, this.offsetCommits.push(transaction) - 1, false))
-    return producer.end(transaction, !hasFailed && !prng.chance(abortProbability))
+    const hasEnded = await producer.end(transaction, !hasFailed && !prng.chance(abortProbability))
+    if (transaction.state === 'committed') this.committedAt.set(transaction, this.world.clock.mono())
+    return hasEnded
   }
 
   private newWrites(topic: TopicModel, transaction: ClientTransaction | null): Write[] {
@@ -120,7 +124,10 @@ export class Writers {
   }
 
   private onAcknowledged(writes: readonly Write[], baseOffset: Offset): void {
-    for (const [at, write] of writes.entries()) write.offset = baseOffset + at
+    for (const [at, write] of writes.entries()) {
+      write.offset = baseOffset + at
+      write.acknowledgedAt = this.world.clock.mono()
+    }
     this.acknowledged += writes.length
   }
 

@@ -64,6 +64,18 @@ for (const [quorum, count] of [
   })
 }
 
+// In the integration tier, src/sim/combined/backups/simulation.test.ts runs the only seeds.
+for (const [quorum, count] of [
+  ['kraft', Math.floor(seeds / 16)],
+  ['zookeeper', Math.floor(seeds / 32)],
+].filter(([, runs]) => runs > 0)) {
+  test(`the backups of ${count} ${quorum} clusters under faults restore to consistent clusters`, async (t) => {
+    const { status, out } = await simulate('--workload', 'backups', '--quorum', quorum, '--seeds', String(count))
+    t.diagnostic(out.trimEnd().split('\n').at(-1) ?? '')
+    assert.equal(status, 0, out)
+  })
+}
+
 test('--explain prints a description of the run, a legend and the timeline', async () => {
   const { status, out } = await simulate('--seed', '1', '--explain')
   assert.equal(status, 0, out)

@@ -8,7 +8,7 @@ import { checkRule } from '../../violation.ts'
 import type { ClientContext } from '../clients/client.ts'
 import { GroupLink } from '../clients/group-link.ts'
 import { BrokerObserver } from './broker-observer.ts'
-import { checkShareHistory, type DeadLetterRecord, keyOf, type SourceRecord } from './checker.ts'
+import { checkShareHistory, type DeadLetterRecord, type Delivery, keyOf, type SourceRecord } from './checker.ts'
 import { deadLetterTopic, shareGroup, shareGroupSettings, type ShareOptions } from './options.ts'
 import { checkBackoffs, checkDelays, checkDeletions } from './queue-checker.ts'
 import { ShareConsumer } from './share-consumer.ts'
@@ -40,6 +40,10 @@ export class ShareWorkload {
     this.workerContext = { ...context, options, journal: this.journal, observer: this.observer, phase: 'starting' }
     this.consumers = namesOf('consumer', options.consumers).map((name) => new ShareConsumer(name, context, options.failureProbability))
     this.workers = namesOf('worker', options.workers).map((name) => new Worker(name, this.workerContext))
+  }
+
+  get deliveries(): readonly Delivery[] {
+    return [...this.consumers, ...this.workers].flatMap((it) => it.deliveries)
   }
 
   /** Configures the group, and runs the consumers until they can fetch. Creating the coordinators' topics under faults can take a whole run. */
@@ -88,8 +92,7 @@ export class ShareWorkload {
 
   /** Call after `finish`, when the cluster is idle. @throws Violation */
   check(): void {
-    const { options, observer, journal } = this
-    const deliveries = [...this.consumers, ...this.workers].flatMap((it) => it.deliveries)
+    const { options, observer, journal, deliveries } = this
     const deadLetters = this.logOf(deadLetterTopic, 0).map(deadLetterOf)
     this.context.eventLog.record('campaign', `${deliveries.length} deliveries, ${deadLetters.length} dead letters`)
     observer.sample()
@@ -147,7 +150,7 @@ export class ShareWorkload {
   }
 }
 
-function deadLetterOf({ headers, value }: DecodedRecord): DeadLetterRecord {
+export function deadLetterOf({ headers, value }: DecodedRecord): DeadLetterRecord {
   const header = (name: string): number => Number(String(headers.find((it) => it.key === `__dlq.errors.${name}`)?.value))
   return { partition: header('partition'), offset: header('offset'), deliveryCount: header('delivery.count'), value: String(value) }
 }

@@ -4,11 +4,11 @@ import { apis } from '../../../protocol/apis.ts'
 import { errorName } from '../../../protocol/errors.ts'
 import { buildBatch, type NewRecord } from '../../../protocol/records/batch-builder.ts'
 import type { Schema } from '../../../protocol/schema.ts'
-import { copierGroup, type TransactionContext, transactionalTopic } from './context.ts'
+import { copierGroup, type TransactionContext } from './context.ts'
 import { type ClientTransaction, describeTransaction, type ProducerIdentity } from './journal.ts'
 import { attemptTimeoutMs, partitionOf, type Reply, type RoutedCall, type Router, type Target } from './router.ts'
 
-export const groupCoordinator: Target = { keyType: 0, key: copierGroup }
+export const groupCoordinator = { keyType: 0, key: copierGroup }
 /** Most late requests arrive around the end of their transaction or during the next one. */
 const delaysMsMax: readonly Millis[] = [5, 20, 60, 200, 3_000]
 /** The request version selects the protocol (KIP-890). */
@@ -114,8 +114,15 @@ export class TransactionalProducer {
     return offset
   }
 
-  async sendOffset(transaction: ClientTransaction, partition: number, offset: Offset, isLate: boolean): Promise<boolean> {
-    const common = { transactionalId: this.transactionalId, ...this.identity, groupId: copierGroup }
+  async sendOffset(
+    transaction: ClientTransaction,
+    of: number | TopicPartition,
+    offset: Offset,
+    isLate: boolean,
+    group = groupCoordinator,
+  ): Promise<boolean> {
+    const { topic, partition } = partitionOf(of)
+    const common = { transactionalId: this.transactionalId, ...this.identity, groupId: group.key }
     if (!this.isVersion2) {
       const { response } = await this.call(transaction, 'AddOffsetsToTxn', {
         to: this.coordinator,
@@ -131,10 +138,10 @@ export class TransactionalProducer {
       transaction,
       'TxnOffsetCommit',
       {
-        to: groupCoordinator,
+        to: group,
         api: apis.txnOffsetCommit,
         version: this.versions.txnOffsetCommit,
-        body: { ...common, topics: [{ name: transactionalTopic, partitions }] },
+        body: { ...common, topics: [{ name: topic, partitions }] },
         errorOf: (it) => it.topics[0]?.partitions[0]?.errorCode,
       },
       isLate,

@@ -1,6 +1,6 @@
 // Bugs that destroy acknowledged records after a restore, or raise an alarm without one.
 const restores = (...faults) => ({ simulation: 'restores', seeds: 60, overrides: { faults } })
-const combined = { simulation: 'combined', seeds: 10 }
+const combined = { simulation: 'combined', seeds: 10, overrides: { backups: null } }
 
 /** @type {readonly import('../mutants.mjs').Mutant[]} */
 export const dataSafetyMutants = [

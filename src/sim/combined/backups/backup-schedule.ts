@@ -1,0 +1,175 @@
+import { type BackupProgress, createBackup } from '../../../admin/backup/create.ts'
+import { decodeManifest, type Manifest } from '../../../admin/backup/manifest.ts'
+import { parseCatalogKey, runOfObject } from '../../../admin/backup/keys.ts'
+import { planPrune, pruneBackups } from '../../../admin/backup/prune.ts'
+import { verifyBackups } from '../../../admin/backup/verify.ts'
+import type { Prng } from '../../../base/prng.ts'
+import type { Millis } from '../../../base/units.ts'
+import { prngFor, sleep } from '../../campaign/clients/client.ts'
+import { between } from '../../campaign/network-faults.ts'
+import { MemoryBucket } from '../../tiered-storage/memory-bucket.ts'
+import { checkRule, Violation } from '../../violation.ts'
+import type { CombinedContext } from '../context.ts'
+import { commandPlace, drawStoreFaults, endStoreFaults, type Outcome, runCommand } from './commands.ts'
+import type { BackupOptions, Round } from './options.ts'
+
+/** A run of `backup create` that reported success. The times are monotonic. */
+export interface TakenBackup {
+  readonly manifest: Manifest
+  readonly startedAt: Millis
+  readonly finishedAt: Millis
+}
+
+/** Ends a round whose runs still wait for a slow store, so that the next faults meet new runs. */
+const roundMsMax: Millis = 6_000
+const interruptionMsMax: Millis = 600
+const overlapMsMax: Millis = 300
+
+/** Runs `backup create` and `backup prune` in rounds, unaware of the cluster's faults. */
+export class BackupSchedule {
+  readonly bucket: MemoryBucket
+  /** In the order of their ends. Includes the pruned ones. */
+  readonly taken: TakenBackup[] = []
+  private readonly context: CombinedContext
+  private readonly options: BackupOptions
+  private readonly prng: Prng
+  /** By backup id. A prune may remove a manifest before its run has ended. */
+  private readonly manifests = new Map<string, Buffer>()
+  private runs = 0
+  private isStopped = false
+
+  constructor(context: CombinedContext, options: BackupOptions) {
+    this.context = context
+    this.options = options
+    this.prng = prngFor(context.options.seed, 'backups')
+    this.bucket = new MemoryBucket(context.world.clock)
+    this.bucket.pageObjectsMax = this.prng.pick([20, 1_000])
+    this.bucket.onChange = (key, bytes) => {
+      const file = parseCatalogKey(key)
+      if (file?.kind === 'manifest' && bytes !== null) this.manifests.set(file.id, bytes)
+    }
+  }
+
+  /** @throws Violation */
+  async run(): Promise<void> {
+    const { world, eventLog } = this.context
+    const { prng, options, bucket } = this
+    for (let number = 0; !this.isStopped; number += 1) {
+      const round = options.rounds[number % options.rounds.length] ?? 'single'
+      eventLog.record('client', `backup: round ${round}; ${drawStoreFaults(bucket, prng)}`)
+      const endDelay = this.delaySomeBrokers()
+      await this.rounds[round]()
+      endDelay()
+      endStoreFaults(bucket)
+      if (round === 'besidePrune') await this.verify()
+      await sleep(world, prng.between(1, options.pauseMsMax))
+    }
+  }
+
+  stop(): void {
+    this.isStopped = true
+  }
+
+  /** B-6, B-7. Call when `run` and the faults have ended. Resolves with the backups that are left. @throws Violation */
+  async takeLast(): Promise<readonly TakenBackup[]> {
+    const last = await this.create(null)
+    if ('failure' in last) throw new Violation('B-7', `a backup fails after the faults have ended: ${last.failure}`)
+    // A cut cannot wait for the transactions of a mirror's source.
+    const omissions = last.value.manifest.omissions.filter((it) => !it.includes('mirror topics'))
+    checkRule(omissions.length === 0, 'B-7', () => `a backup of a healthy cluster has omissions: ${omissions.join(' ')}`)
+    await this.prune()
+    const ids = await this.verify()
+    const isKept = ids.has(last.value.manifest.id) && ids.size >= Math.min(this.options.keepLast, this.taken.length)
+    checkRule(isKept, 'B-6', () => `prune has left only ${[...ids].join(', ')}`)
+    return this.taken.filter((it) => ids.has(it.manifest.id))
+  }
+
+  private readonly rounds: Readonly<Record<Round, () => Promise<unknown>>> = {
+    single: () => this.create(),
+    interrupted: () => this.create(this.prng.below(interruptionMsMax)),
+    twice: () => Promise.all([this.create(), this.soon(() => this.create())]),
+    besidePrune: () => Promise.all([this.soon(() => this.create()), this.soon(() => this.prune())]),
+  }
+
+  private async soon(command: () => Promise<unknown>): Promise<void> {
+    await sleep(this.context.world, this.prng.below(overlapMsMax))
+    await command()
+  }
+
+  /** The brokers then respond at different times, so transactions end between the readings of one cut. */
+  private delaySomeBrokers(): () => void {
+    const { nodes, networkFaults } = this.context
+    const delayMsMax = this.prng.pick([0, 10, 60])
+    return networkFaults.begin(nodes.places.flatMap((it) => between([commandPlace], [it], { delayMs: this.prng.between(0, delayMsMax) })))
+  }
+
+  private async create(killAfterMs: Millis | null = roundMsMax): Promise<Outcome<TakenBackup>> {
+    const { world, eventLog, count } = this.context
+    const name = `backup run ${(this.runs += 1)}`
+    const startedAt = world.clock.mono()
+    const onWaiting = (reason: string) => eventLog.record('client', `${name} waits: ${reason}`)
+    let lastPhase = 'copy'
+    const onProgress = ({ phase }: BackupProgress): void => {
+      if (lastPhase === 'cut' && phase === 'copy') count('repeated cuts')
+      if (phase !== lastPhase) eventLog.record('client', `${name} enters the phase ${phase}`, true)
+      lastPhase = phase
+    }
+    eventLog.record('client', `${name} starts`)
+    const outcome = await runCommand(
+      world,
+      this.bucket,
+      (client, store) => createBackup(client, store, { onWaiting, onProgress }),
+      killAfterMs,
+    )
+    if ('failure' in outcome) {
+      eventLog.record('client', `${name} fails: ${outcome.failure}`)
+      count(outcome.failure === 'killed' ? 'killed backup runs' : 'failed backup runs')
+      return outcome
+    }
+    const { id } = outcome.value
+    const stored = this.manifests.get(id)
+    checkRule(stored !== undefined, 'B-6', () => `${name} reports backup ${id}, but wrote no manifest`)
+    const backup = { manifest: decodeManifest(stored, id, id), startedAt, finishedAt: world.clock.mono() }
+    eventLog.record('client', `${name} has written ${id}. ${backup.manifest.omissions.join(' ')}`)
+    this.countPaths(backup.manifest)
+    this.taken.push(backup)
+    return { value: backup }
+  }
+
+  private countPaths({ id, topics }: Manifest): void {
+    const { count } = this.context
+    const earlier = this.taken.at(-1)?.manifest.topics ?? []
+    count('backups')
+    for (const { topicId, partitions } of topics) {
+      for (const [partition, { objects, abortedMarkers, logStartOffset }] of partitions.entries()) {
+        if (abortedMarkers.length > 0) count('commit markers that a cut aborts', abortedMarkers.length)
+        const held = earlier.find((it) => it.topicId === topicId)?.partitions[partition]?.objects.at(-1)?.nextOffset ?? 0
+        if (objects.some((it) => runOfObject(it.key) !== id)) count('partitions continued from an earlier run')
+        else if (held > logStartOffset) count('partitions copied again')
+      }
+    }
+  }
+
+  private async prune(): Promise<void> {
+    const { world, eventLog, count } = this.context
+    const outcome = await runCommand(
+      world,
+      this.bucket,
+      async (client, store) => pruneBackups(store, client, await planPrune(store, client, { keepLast: this.options.keepLast })),
+      roundMsMax,
+    )
+    eventLog.record('client', `backup: prune ${'failure' in outcome ? `fails: ${outcome.failure}` : 'has ended'}`)
+    if ('value' in outcome) count('pruned objects', outcome.value.objectCount)
+  }
+
+  /** B-6. Resolves with the ids of all backups. @throws Violation */
+  private async verify(): Promise<ReadonlySet<string>> {
+    if (this.taken.length === 0) return new Set()
+    const outcome = await runCommand(this.context.world, this.bucket, (client, store) => verifyBackups(store, client))
+    if ('failure' in outcome) throw new Violation('B-6', `verify fails: ${outcome.failure}`)
+    const { backups, damaged, unreadable } = outcome.value
+    const [problem] = [...unreadable, ...damaged]
+    checkRule(problem === undefined, 'B-6', () => `a backup is not whole: ${problem?.message}`)
+    return new Set(backups.map((it) => it.id))
+  }
+}

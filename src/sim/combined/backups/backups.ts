@@ -1,0 +1,107 @@
+import { assert } from '../../../base/assert.ts'
+import { prngFor, sleep } from '../../campaign/clients/client.ts'
+import { createTopic } from '../../cluster-requests.ts'
+import { shuffled } from '../../restores/context.ts'
+import type { Driver } from '../../restores/driver.ts'
+import type { Applications } from '../applications.ts'
+import { type CombinedContext, eventually } from '../context.ts'
+import { compacted } from '../owner.ts'
+import type { IsCommitted } from '../topic-model.ts'
+import { BackupSchedule, type TakenBackup } from './backup-schedule.ts'
+import { NewCluster } from './new-cluster.ts'
+import type { BackupOptions } from './options.ts'
+import { RestoreChecker } from './restore-checker.ts'
+import { Accountant, accountPartitions, balancesTopic, entriesTopic, Teller } from './transfers.ts'
+
+/** The part of a combined run that takes backups during the faults, and restores some of them at the end. Its methods advance time. */
+export class Backups {
+  private readonly context: CombinedContext
+  private readonly options: BackupOptions
+  private readonly applications: Applications
+  private readonly driver: Driver
+  private readonly schedule: BackupSchedule
+  private readonly teller: Teller
+  private readonly accountant: Accountant
+  private scheduled: Promise<unknown> = Promise.resolve()
+  private transferring: Promise<unknown> = Promise.resolve()
+  private isTransferring = true
+  private kept: readonly TakenBackup[] = []
+  private cluster: NewCluster | null = null
+
+  constructor(context: CombinedContext, options: BackupOptions, applications: Applications, driver: Driver) {
+    this.context = context
+    this.options = options
+    this.applications = applications
+    this.driver = driver
+    this.schedule = new BackupSchedule(context, options)
+    this.teller = new Teller(context, options, applications.subjects)
+    this.accountant = new Accountant(context, options, ({ value }) => {
+      const entry = this.teller.entries.get(String(value))
+      assert(entry !== undefined, 'the teller has sent the entry')
+      entry.transfer.isCommitted = true
+      return entry
+    })
+  }
+
+  async start(): Promise<void> {
+    const { world } = this.context
+    await createTopic(world, entriesTopic, 3, { 'retention.ms': '-1', 'segment.ms': '5000' }, accountPartitions.length)
+    await createTopic(world, balancesTopic, 3, compacted, accountPartitions.length)
+    const fail = (error: unknown) => this.driver.fail(error)
+    this.transferring = Promise.all([this.teller.run(), this.runAccountant()]).catch(fail)
+    this.scheduled = this.schedule.run().catch(fail)
+  }
+
+  /** Call when the faults have ended. The last backup is taken while all clients still run. @throws Violation */
+  async finish(): Promise<void> {
+    const { driver, schedule } = this
+    schedule.stop()
+    await driver.run(this.scheduled.then(async () => (this.kept = await schedule.takeLast())))
+    this.teller.stop()
+    this.isTransferring = false
+    await driver.run(this.transferring)
+    const readAll = async () => ((await this.accountant.process()) ? null : 'the accountant has not read all entries')
+    await driver.run(eventually(this.context.world, 'REP-15', readAll))
+  }
+
+  /** Restores the last backup and some earlier ones, preferably those whose cut divides transactions. @throws Violation */
+  async checkRestores(isCommitted: IsCommitted): Promise<void> {
+    const { context, options, driver, applications, kept } = this
+    const { nodes, source, count } = context
+    // The new clusters must not depend on them, and idle clusters cost CPU time.
+    for (const id of nodes.ids) nodes.kill(id)
+    source.kill(1)
+    const abortsMarkers = ({ manifest }: TakenBackup) =>
+      manifest.topics.some((topic) => topic.partitions.some((it) => it.abortedMarkers.length > 0))
+    const hasOwnTime = (backup: TakenBackup) => kept.every((it) => it === backup || it.manifest.cutAt !== backup.manifest.cutAt)
+    const earlier = shuffled(prngFor(context.options.seed, 'restores'), kept.slice(0, -1).filter(hasOwnTime))
+      .sort((a, b) => Number(abortsMarkers(b)) - Number(abortsMarkers(a)))
+      .slice(0, options.earlierRestores)
+    for (const [number, backup] of [...kept.slice(-1), ...earlier].entries()) {
+      const cluster = (this.cluster = new NewCluster(context, `new-${number + 1}`))
+      const { id, cutAt } = backup.manifest
+      await cluster.world.startAll(20_000)
+      await this.onTick()
+      await driver.run(cluster.restore(this.schedule.bucket, id, number === 0 ? undefined : cutAt))
+      await driver.run(
+        new RestoreChecker(context, { applications, entries: this.teller.entries, isCommitted }, backup, cluster).check(options),
+      )
+      cluster.close()
+      count(number === 0 ? 'restores of the last backup' : 'restores of an earlier backup')
+      if (abortsMarkers(backup)) count('restores that abort commit markers')
+    }
+  }
+
+  /** No simulated time may pass during this call. */
+  async onTick(): Promise<void> {
+    await this.cluster?.subjects.loadRegistries()
+  }
+
+  private async runAccountant(): Promise<void> {
+    const prng = prngFor(this.context.options.seed, 'accountant pauses')
+    while (this.isTransferring) {
+      await this.accountant.process()
+      await sleep(this.context.world, prng.between(1, this.options.transferPauseMsMax))
+    }
+  }
+}

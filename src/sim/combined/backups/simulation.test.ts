@@ -1,0 +1,28 @@
+// @tier integration
+// @needs only-cpu
+// @seconds 20
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { describeFailure } from '../../campaign/run-seed.ts'
+import type { CombinedOptions } from '../options.ts'
+import { runSeed } from '../run-seed.ts'
+import { type BackupOptions, drawBackups } from './options.ts'
+
+async function reportOf(seed: number, overrides: Partial<CombinedOptions>, changes: Partial<BackupOptions>) {
+  const backups = { ...drawBackups(seed, true), pauseMsMax: 200, ...changes }
+  const { report, failure } = await runSeed(seed, { overrides: { workload: 'backups', brokers: 3, backups, ...overrides } })
+  if (failure !== null) assert.fail(describeFailure(failure))
+  assert.ok((report?.outcomes?.get('restored transfers') ?? 0) > 0)
+  return report
+}
+
+test('backups that are taken during faults restore to consistent clusters', async () => {
+  const rounds = ['single', 'twice', 'interrupted', 'besidePrune'] as const
+  await reportOf(1, { steps: ['nodeFault', 'absence'] }, { rounds, isTellerVersion2: false, isAccountantVersion2: true })
+})
+
+test('backups restore over ZooKeeper, and a seed determines every byte', async () => {
+  const run = () =>
+    reportOf(2, { quorum: 'zookeeper', steps: ['nodeFault'] }, { earlierRestores: 0, isTellerVersion2: true, isAccountantVersion2: false })
+  assert.equal((await run())?.digest, (await run())?.digest)
+})
