@@ -74,8 +74,8 @@ export class BackupSchedule {
   async takeLast(): Promise<readonly TakenBackup[]> {
     const last = await this.create(null)
     if ('failure' in last) throw new Violation('B-7', `a backup fails after the faults have ended: ${last.failure}`)
-    // A cut cannot wait for the transactions of a mirror's source.
-    const omissions = last.value.manifest.omissions.filter((it) => !it.includes('mirror topics'))
+    // A backup has no links, and its cut cannot wait for the transactions of a link's source.
+    const omissions = last.value.manifest.omissions.filter((it) => !/mirror (links|topics)/.test(it))
     checkRule(omissions.length === 0, 'B-7', () => `a backup of a healthy cluster has omissions: ${omissions.join(' ')}`)
     await this.prune()
     const ids = await this.verify()
