@@ -79,7 +79,7 @@ function drawSteps(prng: Prng): Step[] {
 }
 
 function drawShortSteps(prng: Prng): Step[] {
-  return shuffled<Step>(prng, ['nodeFault', prng.pick(['nodeFault', 'reassignment']), prng.pick(['nodeFault', 'absence'])])
+  return shuffled<Step>(prng, ['nodeFault', prng.pick(['nodeFault', 'nodeFault', 'reassignment', 'absence'])])
 }
 
 const commonProperties = {

@@ -1,4 +1,5 @@
 // All mutants by subject.
+import { backupMutants } from './mutants/backups.mjs'
 import { clientMutants } from './mutants/client.mjs'
 import { clusterMutants } from './mutants/cluster.mjs'
 import { dataSafetyMutants } from './mutants/data-safety.mjs'
@@ -38,6 +39,7 @@ export const mutants = [
   ...of('Storage', [...storageMutants, ...durableMutants, ...silentMutants]),
   ...of('Data safety', dataSafetyMutants),
   ...of('Tiered storage', tieredStorageMutants),
+  ...of('Backups', backupMutants),
   ...of('Groups', groupsMutants),
   ...of('Transactions', transactionMutants),
   ...of('Share groups', shareMutants),

@@ -21,8 +21,10 @@ export interface TakenBackup {
 }
 
 /** Ends a round whose runs still wait for a slow store, so that the next faults meet new runs. */
-const roundMsMax: Millis = 6_000
+const roundMsMax: Millis = 8_000
 const interruptionMsMax: Millis = 600
+/** The time that the runs in progress get after the faults. */
+const stopMsMax: Millis = 1_200
 const overlapMsMax: Millis = 300
 
 /** Runs `backup create` and `backup prune` in rounds, unaware of the cluster's faults. */
@@ -37,6 +39,8 @@ export class BackupSchedule {
   private readonly manifests = new Map<string, Buffer>()
   private runs = 0
   private isStopped = false
+  private killAll = (): void => {}
+  private readonly allKilled = new Promise<void>((resolve) => (this.killAll = resolve))
 
   constructor(context: CombinedContext, options: BackupOptions) {
     this.context = context
@@ -62,33 +66,42 @@ export class BackupSchedule {
       endDelay()
       endStoreFaults(bucket)
       if (round === 'besidePrune') await this.verify()
-      await sleep(world, prng.between(1, options.pauseMsMax))
+      if (!this.isStopped) await this.after(prng.between(1, options.pauseMsMax))
     }
   }
 
   stop(): void {
     this.isStopped = true
+    this.context.world.clock.after(stopMsMax, this.killAll)
   }
 
-  /** B-6, B-7. Call when `run` and the faults have ended. Resolves with the backups that are left. @throws Violation */
-  async takeLast(): Promise<readonly TakenBackup[]> {
+  /** B-7. Call when `run` and the faults have ended. @throws Violation */
+  async takeLast(): Promise<void> {
     const last = await this.create(null)
     if ('failure' in last) throw new Violation('B-7', `a backup fails after the faults have ended: ${last.failure}`)
     // A backup has no links, and its cut cannot wait for the transactions of a link's source.
-    const omissions = last.value.manifest.omissions.filter((it) => !/mirror (links|topics)/.test(it))
+    const omissions = last.value.manifest.omissions.filter((it) => !/mirror/i.test(it))
     checkRule(omissions.length === 0, 'B-7', () => `a backup of a healthy cluster has omissions: ${omissions.join(' ')}`)
-    await this.prune()
+  }
+
+  /** B-6. Resolves with the backups that are left. @throws Violation */
+  async pruneLast(): Promise<readonly TakenBackup[]> {
+    await this.prune(null)
     const ids = await this.verify()
-    const isKept = ids.has(last.value.manifest.id) && ids.size >= Math.min(this.options.keepLast, this.taken.length)
+    const isKept = ids.has(this.taken.at(-1)?.manifest.id ?? '') && ids.size >= Math.min(this.options.keepLast, this.taken.length)
     checkRule(isKept, 'B-6', () => `prune has left only ${[...ids].join(', ')}`)
     return this.taken.filter((it) => ids.has(it.manifest.id))
   }
 
   private readonly rounds: Readonly<Record<Round, () => Promise<unknown>>> = {
     single: () => this.create(),
-    interrupted: () => this.create(this.prng.below(interruptionMsMax)),
+    interrupted: () => this.create(this.after(this.prng.below(interruptionMsMax))),
     twice: () => Promise.all([this.create(), this.soon(() => this.create())]),
     besidePrune: () => Promise.all([this.soon(() => this.create()), this.soon(() => this.prune())]),
+  }
+
+  private after(ms: Millis): Promise<void> {
+    return Promise.race([sleep(this.context.world, ms), this.allKilled])
   }
 
   private async soon(command: () => Promise<unknown>): Promise<void> {
@@ -99,11 +112,11 @@ export class BackupSchedule {
   /** The brokers then respond at different times, so transactions end between the readings of one cut. */
   private delaySomeBrokers(): () => void {
     const { nodes, networkFaults } = this.context
-    const delayMsMax = this.prng.pick([0, 10, 60])
+    const delayMsMax = this.prng.pick([0, 5, 10, 30])
     return networkFaults.begin(nodes.places.flatMap((it) => between([commandPlace], [it], { delayMs: this.prng.between(0, delayMsMax) })))
   }
 
-  private async create(killAfterMs: Millis | null = roundMsMax): Promise<Outcome<TakenBackup>> {
+  private async create(kill: Promise<void> | null = this.after(roundMsMax)): Promise<Outcome<TakenBackup>> {
     const { world, eventLog, count } = this.context
     const name = `backup run ${(this.runs += 1)}`
     const startedAt = world.clock.mono()
@@ -115,12 +128,7 @@ export class BackupSchedule {
       lastPhase = phase
     }
     eventLog.record('client', `${name} starts`)
-    const outcome = await runCommand(
-      world,
-      this.bucket,
-      (client, store) => createBackup(client, store, { onWaiting, onProgress }),
-      killAfterMs,
-    )
+    const outcome = await runCommand(world, this.bucket, (client, store) => createBackup(client, store, { onWaiting, onProgress }), kill)
     if ('failure' in outcome) {
       eventLog.record('client', `${name} fails: ${outcome.failure}`)
       count(outcome.failure === 'killed' ? 'killed backup runs' : 'failed backup runs')
@@ -150,13 +158,13 @@ export class BackupSchedule {
     }
   }
 
-  private async prune(): Promise<void> {
+  private async prune(kill: Promise<void> | null = this.after(roundMsMax)): Promise<void> {
     const { world, eventLog, count } = this.context
     const outcome = await runCommand(
       world,
       this.bucket,
       async (client, store) => pruneBackups(store, client, await planPrune(store, client, { keepLast: this.options.keepLast })),
-      roundMsMax,
+      kill,
     )
     eventLog.record('client', `backup: prune ${'failure' in outcome ? `fails: ${outcome.failure}` : 'has ended'}`)
     if ('value' in outcome) count('pruned objects', outcome.value.objectCount)

@@ -25,7 +25,6 @@ export class Backups {
   private scheduled: Promise<unknown> = Promise.resolve()
   private transferring: Promise<unknown> = Promise.resolve()
   private isTransferring = true
-  private kept: readonly TakenBackup[] = []
   private cluster: NewCluster | null = null
 
   constructor(context: CombinedContext, options: BackupOptions, applications: Applications, driver: Driver) {
@@ -56,7 +55,7 @@ export class Backups {
   async finish(): Promise<void> {
     const { driver, schedule } = this
     schedule.stop()
-    await driver.run(this.scheduled.then(async () => (this.kept = await schedule.takeLast())))
+    await driver.run(this.scheduled.then(() => schedule.takeLast()))
     this.teller.stop()
     this.isTransferring = false
     await driver.run(this.transferring)
@@ -66,11 +65,14 @@ export class Backups {
 
   /** Restores the last backup and some earlier ones, preferably those whose cut divides transactions. @throws Violation */
   async checkRestores(isCommitted: IsCommitted): Promise<void> {
-    const { context, options, driver, applications, kept } = this
+    const { context, options, driver, applications, schedule } = this
     const { nodes, source, count } = context
     // The new clusters must not depend on them, and idle clusters cost CPU time.
     for (const id of nodes.ids) nodes.kill(id)
     source.kill(1)
+    const pruned = schedule.pruneLast()
+    await driver.run(pruned)
+    const kept = await pruned
     const abortsMarkers = ({ manifest }: TakenBackup) =>
       manifest.topics.some((topic) => topic.partitions.some((it) => it.abortedMarkers.length > 0))
     const hasOwnTime = (backup: TakenBackup) => kept.every((it) => it === backup || it.manifest.cutAt !== backup.manifest.cutAt)
@@ -82,7 +84,7 @@ export class Backups {
       const { id, cutAt } = backup.manifest
       await cluster.world.startAll(20_000)
       await this.onTick()
-      await driver.run(cluster.restore(this.schedule.bucket, id, number === 0 ? undefined : cutAt))
+      await driver.run(cluster.restore(schedule.bucket, id, number === 0 ? undefined : cutAt))
       await driver.run(
         new RestoreChecker(context, { applications, entries: this.teller.entries, isCommitted }, backup, cluster).check(options),
       )

@@ -5,22 +5,21 @@ import { SimulatedProcess } from '../../../base/simulated-process.ts'
 import type { Millis } from '../../../base/units.ts'
 import { AdminClient } from '../../../network/client/admin-client.ts'
 import { AdminError } from '../../../network/client/admin-error.ts'
-import { sleep } from '../../campaign/clients/client.ts'
 import type { ClusterWorld } from '../../cluster-world.ts'
 import type { MemoryBucket } from '../../tiered-storage/memory-bucket.ts'
 
 export const commandPlace = 'backup host'
-const requestTimeoutMs: Millis = 3_000
+const requestTimeoutMs: Millis = 1_500
 const lateEffectMsMax: Millis = 1_000
 
 export type Outcome<T> = { readonly value: T } | { readonly failure: string }
 
-/** An error that the command line would not print as a plain message fails the seed. */
+/** The process is killed when `kill` resolves. An error that the command line would not print as a plain message fails the seed. */
 export async function runCommand<T>(
   world: ClusterWorld,
   bucket: MemoryBucket,
   command: (client: AdminClient, store: ObjectStore) => Promise<T>,
-  killAfterMs: Millis | null = null,
+  kill: Promise<void> | null = null,
 ): Promise<Outcome<T>> {
   const ports = world.clientPorts(commandPlace)
   const process = new SimulatedProcess(ports)
@@ -35,7 +34,7 @@ export async function runCommand<T>(
       throw error
     },
   )
-  const killed = killAfterMs === null ? [] : [sleep(world, killAfterMs).then(() => ({ failure: 'killed' }))]
+  const killed = kill === null ? [] : [kill.then(() => ({ failure: 'killed' }))]
   try {
     return await Promise.race([ended, ...killed])
   } finally {
@@ -45,8 +44,8 @@ export async function runCommand<T>(
 
 /** Makes the store healthy, slow, unreliable or both, until the next call. A failed write may take effect later. */
 export function drawStoreFaults(bucket: MemoryBucket, prng: Prng): string {
-  const delayMsMax = prng.pick([4, 4, 40, 200])
-  const failureProbability = prng.pick([0, 0, 0.03, 0.15])
+  const delayMsMax = prng.pick([4, 4, 4, 30, 120])
+  const failureProbability = prng.pick([0, 0, 0, 0.02, 0.1])
   bucket.fault = ({ operation }) => {
     const delayMs = prng.between(1, delayMsMax)
     if (!prng.chance(failureProbability)) return { delayMs }

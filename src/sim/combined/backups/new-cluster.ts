@@ -12,7 +12,7 @@ import { type CombinedContext, eventually } from '../context.ts'
 import { SubjectApi } from '../coordinator-clients.ts'
 import { drawStoreFaults, endStoreFaults, type Outcome, runCommand } from './commands.ts'
 
-const interruptionMsMax: Millis = 1_200
+const interruptionMsMax: Millis = 600
 const idleProperties = { 'log.initial.task.delay.ms': '3600000', 'log.cleaner.backoff.ms': '3600000' }
 const commonProperties = {
   'odradek.schema.registry.listener': ':8081',
@@ -35,11 +35,13 @@ export class NewCluster {
   constructor(context: CombinedContext, name: string) {
     const { options, eventLog, sites } = context
     const prng = (this.prng = prngFor(options.seed, name))
-    const nodes = prng.pick([1, 1, 1, 2, options.brokers === 3 ? 4 : 3])
+    const nodes = prng.pick([1, 1, 1, 1, 2, options.brokers === 3 ? 4 : 3])
     this.context = context
     this.cleansLogs = prng.chance(0.3)
     const properties = {
       ...commonProperties,
+      'share.coordinator.state.topic.replication.factor': String(Math.min(nodes, 3)),
+      'share.coordinator.state.topic.min.isr': String(Math.min(nodes, 2)),
       ...(this.cleansLogs ? cleanupProperties : idleProperties),
       ...(prng.chance(0.3) ? tieringProperties : {}),
     }
@@ -89,13 +91,13 @@ export class NewCluster {
       this.world,
       bucket,
       async (client, store) => {
-        const plan = await planBackupRestore(client, store, { at })
+        const plan = await planBackupRestore(client, store, { at, configs: this.cleansLogs ? [] : [{ name: 'retention.ms', value: '-1' }] })
         checkRule(plan.backupId === backupId, 'B-7', () => `a restore at ${at} chooses ${plan.backupId} instead of ${backupId}`)
         if (plan.topics.some((it) => it.state === 'interrupted')) this.context.count('continued restores')
         const { failed } = await runBackupRestore(client, store, plan, {})
         return failed.length === 0 ? null : failed.map((it) => `${it.name}: ${it.message}`).join(' ')
       },
-      killAfterMs,
+      killAfterMs === null ? null : sleep(this.world, killAfterMs),
     )
   }
 

@@ -25,8 +25,8 @@ export type Round = 'single' | 'interrupted' | 'twice' | 'besidePrune'
 export function drawBackups(seed: number, isDense: boolean): BackupOptions {
   const prng = new Prng(seed + 61_000_019)
   return {
-    pauseMsMax: isDense ? prng.pick([200, 1_000]) : 3_000,
-    transferPauseMsMax: isDense ? prng.pick([100, 250]) : 600,
+    pauseMsMax: isDense ? prng.pick([50, 400]) : 3_000,
+    transferPauseMsMax: isDense ? prng.pick([150, 400]) : 600,
     isTellerVersion2: prng.chance(0.5),
     isAccountantVersion2: prng.chance(0.5),
     purgesEntries: prng.chance(0.4),

@@ -1,0 +1,45 @@
+// Bugs that make a restored cluster inconsistent.
+const backups = (changes, steps = ['nodeFault']) => ({
+  simulation: 'combined',
+  seeds: 10,
+  overrides: {
+    workload: 'backups',
+    steps,
+    backups: {
+      pauseMsMax: 50,
+      transferPauseMsMax: 100,
+      isTellerVersion2: false,
+      isAccountantVersion2: true,
+      purgesEntries: false,
+      rounds: ['single'],
+      keepLast: 6,
+      earlierRestores: 3,
+      ...changes,
+    },
+  },
+})
+
+/** @type {readonly import('../mutants.mjs').Mutant[]} */
+export const backupMutants = [
+  {
+    name: 'a restore keeps the commit markers that the cut has dropped',
+    history: 'the partitions of a backup end at different moments, so a transaction can have its marker in only some of them',
+    rule: 'B-2',
+    edits: [{ file: 'admin/backup/read-batches.ts', find: 'new Set(partition.abortedMarkers)', replace: 'new Set()' }],
+    detectors: [backups()],
+  },
+  {
+    name: 'a cut lacks the offsets of its last transactions',
+    history: 'the coordinators report the offsets before the cut, so a restored application would repeat those transactions',
+    rule: 'B-2',
+    edits: [{ file: 'admin/backup/group-offsets.ts', find: ': !kept.has(part)) continue', replace: ': true) continue' }],
+    detectors: [backups()],
+  },
+  {
+    name: 'a backup continues a partition whose tombstones it has missed',
+    history: 'an earlier run holds the old value, and compaction has removed its tombstone since',
+    rule: 'B-4',
+    edits: [{ file: 'admin/backup/partition-copy.ts', find: '!this.mayContinue(last, fetched)', replace: 'false' }],
+    detectors: [backups({ pauseMsMax: 60_000, earlierRestores: 0 }, ['absence'])],
+  },
+]
