@@ -56,7 +56,7 @@ export class BackupSchedule {
 
   /** @throws Violation */
   async run(): Promise<void> {
-    const { world, eventLog } = this.context
+    const { eventLog } = this.context
     const { prng, options, bucket } = this
     for (let number = 0; !this.isStopped; number += 1) {
       const round = options.rounds[number % options.rounds.length] ?? 'single'
@@ -91,6 +91,11 @@ export class BackupSchedule {
     const isKept = ids.has(this.taken.at(-1)?.manifest.id ?? '') && ids.size >= Math.min(this.options.keepLast, this.taken.length)
     checkRule(isKept, 'B-6', () => `prune has left only ${[...ids].join(', ')}`)
     return this.taken.filter((it) => ids.has(it.manifest.id))
+  }
+
+  /** Overlapping runs can have the same time, also if one was killed after it had written its manifest. */
+  hasOwnTime({ manifest }: TakenBackup): boolean {
+    return [...this.manifests].every(([id, bytes]) => id === manifest.id || decodeManifest(bytes, id, id).cutAt !== manifest.cutAt)
   }
 
   private readonly rounds: Readonly<Record<Round, () => Promise<unknown>>> = {

@@ -1,7 +1,8 @@
 import { assert } from '../../../base/assert.ts'
+import type { Millis } from '../../../base/units.ts'
 import { prngFor, sleep } from '../../campaign/clients/client.ts'
 import { createTopic } from '../../cluster-requests.ts'
-import { shuffled } from '../../restores/context.ts'
+import { shuffled, waitFor } from '../../restores/context.ts'
 import type { Driver } from '../../restores/driver.ts'
 import type { Applications } from '../applications.ts'
 import { type CombinedContext, eventually } from '../context.ts'
@@ -12,6 +13,9 @@ import { NewCluster } from './new-cluster.ts'
 import type { BackupOptions } from './options.ts'
 import { RestoreChecker } from './restore-checker.ts'
 import { Accountant, accountPartitions, balancesTopic, entriesTopic, Teller } from './transfers.ts'
+
+/** The faults can outlast every run, so the rounds continue for up to this time. */
+const earlierBackupsWaitMs: Millis = 4_000
 
 /** The part of a combined run that takes backups during the faults, and restores some of them at the end. Its methods advance time. */
 export class Backups {
@@ -54,6 +58,7 @@ export class Backups {
   /** Call when the faults have ended. The last backup is taken while all clients still run. @throws Violation */
   async finish(): Promise<void> {
     const { driver, schedule } = this
+    await driver.run(waitFor(this.context, () => schedule.taken.length >= this.options.earlierRestores, earlierBackupsWaitMs))
     schedule.stop()
     await driver.run(this.scheduled.then(() => schedule.takeLast()))
     this.teller.stop()
@@ -75,8 +80,10 @@ export class Backups {
     const kept = await pruned
     const abortsMarkers = ({ manifest }: TakenBackup) =>
       manifest.topics.some((topic) => topic.partitions.some((it) => it.abortedMarkers.length > 0))
-    const hasOwnTime = (backup: TakenBackup) => kept.every((it) => it === backup || it.manifest.cutAt !== backup.manifest.cutAt)
-    const earlier = shuffled(prngFor(context.options.seed, 'restores'), kept.slice(0, -1).filter(hasOwnTime))
+    const earlier = shuffled(
+      prngFor(context.options.seed, 'restores'),
+      kept.slice(0, -1).filter((it) => schedule.hasOwnTime(it)),
+    )
       .sort((a, b) => Number(abortsMarkers(b)) - Number(abortsMarkers(a)))
       .slice(0, options.earlierRestores)
     for (const [number, backup] of [...kept.slice(-1), ...earlier].entries()) {
