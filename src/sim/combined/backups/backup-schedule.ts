@@ -20,6 +20,11 @@ export interface TakenBackup {
   readonly finishedAt: Millis
 }
 
+/** A backup never has the mirror links, and its cut cannot wait for the transactions of their sources. */
+export function avoidableOmissions({ manifest }: TakenBackup): readonly string[] {
+  return manifest.omissions.filter((it) => !/mirror/i.test(it))
+}
+
 /** Ends a round whose runs still wait for a slow store, so that the next faults meet new runs. */
 const roundMsMax: Millis = 8_000
 const interruptionMsMax: Millis = 600
@@ -79,8 +84,7 @@ export class BackupSchedule {
   async takeLast(): Promise<void> {
     const last = await this.create(null)
     if ('failure' in last) throw new Violation('B-7', `a backup fails after the faults have ended: ${last.failure}`)
-    // A backup has no links, and its cut cannot wait for the transactions of a link's source.
-    const omissions = last.value.manifest.omissions.filter((it) => !/mirror/i.test(it))
+    const omissions = avoidableOmissions(last.value)
     checkRule(omissions.length === 0, 'B-7', () => `a backup of a healthy cluster has omissions: ${omissions.join(' ')}`)
   }
 
@@ -145,6 +149,7 @@ export class BackupSchedule {
     const backup = { manifest: decodeManifest(stored, id, id), startedAt, finishedAt: world.clock.mono() }
     eventLog.record('client', `${name} has written ${id}. ${backup.manifest.omissions.join(' ')}`)
     this.countPaths(backup.manifest)
+    if (avoidableOmissions(backup).length > 0) count('backups with omissions')
     this.taken.push(backup)
     return { value: backup }
   }

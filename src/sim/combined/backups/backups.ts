@@ -8,7 +8,7 @@ import type { Applications } from '../applications.ts'
 import { type CombinedContext, eventually } from '../context.ts'
 import { compacted } from '../owner.ts'
 import type { IsCommitted } from '../topic-model.ts'
-import { BackupSchedule, type TakenBackup } from './backup-schedule.ts'
+import { avoidableOmissions, BackupSchedule, type TakenBackup } from './backup-schedule.ts'
 import { NewCluster } from './new-cluster.ts'
 import type { BackupOptions } from './options.ts'
 import { RestoreChecker } from './restore-checker.ts'
@@ -82,7 +82,7 @@ export class Backups {
       manifest.topics.some((topic) => topic.partitions.some((it) => it.abortedMarkers.length > 0))
     const earlier = shuffled(
       prngFor(context.options.seed, 'restores'),
-      kept.slice(0, -1).filter((it) => schedule.hasOwnTime(it)),
+      kept.slice(0, -1).filter((it) => schedule.hasOwnTime(it) && avoidableOmissions(it).length === 0),
     )
       .sort((a, b) => Number(abortsMarkers(b)) - Number(abortsMarkers(a)))
       .slice(0, options.earlierRestores)

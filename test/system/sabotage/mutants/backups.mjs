@@ -39,7 +39,9 @@ export const backupMutants = [
     name: 'a backup continues a partition whose tombstones it has missed',
     history: 'an earlier run holds the old value, and compaction has removed its tombstone since',
     rule: 'B-4',
-    edits: [{ file: 'admin/backup/partition-copy.ts', find: '!this.mayContinue(last, fetched)', replace: 'false' }],
+    edits: [
+      { file: 'admin/backup/partition-copy.ts', find: '!mayMissRemovals(compaction, last.compactionId, last.nextOffset)', replace: 'true' },
+    ],
     detectors: [backups({ pauseMsMax: 60_000, earlierRestores: 0 }, ['absence'])],
   },
 ]
