@@ -71,9 +71,13 @@ export async function restore(context: Context, patterns: readonly string[], fla
 
 /** The plan without its lists of objects, and without credentials. */
 function planData(plan: BackupRestorePlan) {
+  const { backupId, clusterId, cutAt, omissions } = plan
   const { acls, quotas, groups, clusterConfigs, users } = plan.settings
   return {
-    ...plan,
+    backupId,
+    clusterId,
+    cutAt,
+    omissions,
     topics: plan.topics.map(({ partitions: _partitions, ...rest }) => rest),
     schemas: { missing: plan.schemas.missing.map(({ subject, version, id }) => ({ subject, version, id })) },
     settings: { acls, quotas, groups, clusterConfigs, users },
