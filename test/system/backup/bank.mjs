@@ -88,6 +88,17 @@ export class Bank {
     await Promise.all(this.loops)
   }
 
+  /** Runs both branches until they have committed some transfers. */
+  async runBriefly() {
+    this.start()
+    try {
+      await this.waitForProgress()
+    } finally {
+      await this.stop()
+    }
+    await this.waitForMarkers()
+  }
+
   /** Waits until each branch has committed `count` further transfers. */
   async waitForProgress(count = 20) {
     const goals = branches.map((branch) => this.committed[branch].size + count)

@@ -62,7 +62,7 @@ export async function processWithKafkajs({ bootstrap, name, topic, handle, isSto
     await consumer.disconnect()
     await producer.disconnect()
   }
-  if (failure !== undefined) throw failure
+  if (failure !== undefined) throw new Error(String(failure), { cause: failure })
 }
 
 /** @param {Output[]} records */

@@ -102,9 +102,7 @@ describe('backups of a bank', { skip: without('java', 'minio') }, () => {
       const lines = (text) => text.split('\n').sort().join()
       assert.ok(lines(await patientCli(cluster).ok('consume statements -e')) === lines(statements), 'the statements differ')
 
-      bank.start()
-      await bank.waitForProgress().finally(() => bank.stop())
-      await bank.waitForMarkers()
+      await bank.runBriefly()
       await bank.assertBalanced(Object.fromEntries(branches.map((it) => [it, [...committed[it], ...bank.committed[it]]])))
     })
 })
