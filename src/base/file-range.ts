@@ -1,6 +1,6 @@
 import { assert } from './assert.ts'
 
-/** Cached bytes of a file, which a connection sends without reading them (decision 0145). Pass it to at most one `Connection.write`. */
+/** Cached bytes of a file, which a connection sends without verifying them again (decision 0145). Pass it to at most one `Connection.write`. */
 export interface FileRange {
   readonly kind: 'file-range'
   readonly length: number

@@ -236,6 +236,8 @@ export interface File {
 export interface PageCache {
   /** The total that connections have sent without a copy. */
   readonly sentBytes: number
+  /** The total that TLS connections have copied from ranges. */
+  readonly copiedBytes: number
   /** The first call starts to load the system calls, which may prove unavailable. */
   isReady(): boolean
   /** Whether a read of these bytes needs no disk. False also once after another program has written to the file. Throws DiskError. */

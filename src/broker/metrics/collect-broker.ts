@@ -59,6 +59,7 @@ function collectDirectories(writer: MetricWriter, context: Context, manager: Log
   const online = directories.filter(({ failure }) => failure === null)
   writer.add(logFamilies.offlineDirectories, config.logDirs.length - online.length)
   writer.add(logFamilies.sendfileBytes, ports.pageCache?.sentBytes ?? 0)
+  writer.add(logFamilies.tlsCachedBytes, ports.pageCache?.copiedBytes ?? 0)
   writer.addDistribution(logFamilies.flushTime, distributionOf(flushTimes, ports.clock.mono()))
   for (const directory of online) {
     const pairs = labels({ dir: directory.path })

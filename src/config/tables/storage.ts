@@ -72,7 +72,7 @@ export const storageRows: readonly ConfigKey[] = [
   long('log.initial.task.delay.ms', 30000, 'low', { valid: atLeast(0), internal: true }),
   long('odradek.fetch.verification.window.ms', 60000, 'low', {
     valid: between(0, 600000),
-    does: 'Longest time for which consumers get cached batches with sendfile after the broker has written or verified them. 0 verifies every read.',
+    does: 'Longest time for which consumers get cached batches unchecked after the broker has written or verified them. 0 verifies every read.',
   }),
   long('odradek.log.scrub.bytes.per.second', 4194304, 'low', {
     valid: atLeast(0),

@@ -1,6 +1,7 @@
 import type { Socket } from 'node:net'
 import { assert } from '../../base/assert.ts'
 import { isBuffer, type Piece } from '../../base/file-range.ts'
+import type { SendBuffers } from './send-buffers.ts'
 import { CachedRange } from './sendfile/cached-range.ts'
 
 /** Writes of this size or more are sliced. */
@@ -14,6 +15,22 @@ interface Slice {
   onSent?: (() => void) | undefined
 }
 
+/** For a connection that encrypts, and so has to copy its file ranges. */
+export interface RangeCopying {
+  readonly pool: SendBuffers
+  /** The size of one write. */
+  readonly bytesMax: number
+}
+
+export interface SlicingOptions {
+  readonly sliceBytes: number
+  readonly isOwnSlice: (piece: Buffer) => boolean
+  /** Null if file ranges are sent with sendfile. */
+  readonly copying: RangeCopying | null
+  readonly onIdle: () => void
+  readonly reset: () => void
+}
+
 /**
  * Writes in slices, `iterationWriteBytes` per iteration. A write system call continues as long as the peer keeps up, so a fast peer on
  * another CPU could otherwise block this thread for a whole 100 MB write.
@@ -23,22 +40,19 @@ interface Slice {
  *  2. `onSent` is called when the kernel has accepted all buffers of the write.
  *  3. If the socket fails or the peer closes it, the remainder is not sent.
  *  4. A file range bypasses the stream, so it advances only while the stream has nothing pending.
+ *  5. A file range is copied only for the next write, so a slow reader holds one block of it.
  */
 export class SlicedWrites {
   private readonly socket: Socket
-  private readonly onIdle: () => void
+  private readonly options: SlicingOptions
   private readonly slices: (Slice | CachedRange)[] = []
-  private readonly sliceBytes: number
-  private readonly isOwnSlice: (piece: Buffer) => boolean
   private bytesSinceYield = 0
   private bytes = 0
   isBusy = false
 
-  constructor(socket: Socket, onIdle: () => void, sliceBytes: number, isOwnSlice: (piece: Buffer) => boolean) {
-    this.isOwnSlice = isOwnSlice
-    this.sliceBytes = sliceBytes
+  constructor(socket: Socket, options: SlicingOptions) {
     this.socket = socket
-    this.onIdle = onIdle
+    this.options = options
     socket.once('close', () => {
       for (const it of this.slices.splice(0)) if (it instanceof CachedRange) it.release()
     })
@@ -56,6 +70,7 @@ export class SlicedWrites {
   }
 
   private slicesOf(pieces: readonly Piece[], onSent?: () => void): (Slice | CachedRange)[] {
+    const { sliceBytes, isOwnSlice } = this.options
     const slices: (Slice | CachedRange)[] = []
     let slice: Slice | null = null
     for (const piece of pieces) {
@@ -64,13 +79,13 @@ export class SlicedWrites {
         slices.push(piece)
         continue
       }
-      if (this.isOwnSlice(piece)) {
+      if (isOwnSlice(piece)) {
         slices.push((slice = { pieces: [piece], bytes: piece.length }))
         continue
       }
       for (let at = 0; at < piece.length;) {
-        if (slice === null || slice !== slices.at(-1) || slice.bytes >= this.sliceBytes) slices.push((slice = { pieces: [], bytes: 0 }))
-        const part = piece.subarray(at, at + this.sliceBytes - slice.bytes)
+        if (slice === null || slice !== slices.at(-1) || slice.bytes >= sliceBytes) slices.push((slice = { pieces: [], bytes: 0 }))
+        const part = piece.subarray(at, at + sliceBytes - slice.bytes)
         slice.pieces.push(part)
         slice.bytes += part.length
         at += part.length
@@ -82,10 +97,12 @@ export class SlicedWrites {
 
   private readonly writeNext = (): void => {
     if (!this.socket.writable) return
+    const { copying, onIdle } = this.options
+    if (copying !== null && this.startsWithRange(copying.bytesMax)) return this.writeCopy(copying)
     const slice = this.slices.shift()
     this.isBusy = slice !== undefined
-    if (slice === undefined) return this.onIdle()
-    if (slice instanceof CachedRange) return this.advance(slice)
+    if (slice === undefined) return onIdle()
+    if (slice instanceof CachedRange) return this.advance(slice, () => slice.advance(this.socket))
     this.bytes -= slice.bytes
     writeTogether(this.socket, slice.pieces, () => {
       slice.onSent?.()
@@ -93,13 +110,51 @@ export class SlicedWrites {
     })
   }
 
-  private advance(range: CachedRange): void {
+  /** Whether a file range starts within the next `bytes`, after at most one slice. */
+  private startsWithRange(bytes: number): boolean {
+    const [first, second] = this.slices
+    return first instanceof CachedRange || (first !== undefined && first.bytes < bytes && second instanceof CachedRange)
+  }
+
+  /** Fills one block with file ranges and the headers between them, so that they share a write. */
+  private writeCopy({ pool, bytesMax }: RangeCopying): void {
+    this.isBusy = true
+    const block = pool.take(Math.min(this.bytes, bytesMax))
+    const copied: Slice[] = []
+    let bytes = 0
+    for (let next = this.slices[0]; next !== undefined && bytes < block.length; next = this.slices[0]) {
+      if (next instanceof CachedRange) {
+        bytes += next.copyTo(block.subarray(bytes))
+        if (next.remaining > 0) break
+        next.release()
+      } else {
+        if (bytes + next.bytes > block.length) break
+        for (const piece of next.pieces) bytes += piece.copy(block, bytes)
+        copied.push(next)
+      }
+      this.slices.shift()
+    }
+    if (bytes === 0) {
+      pool.release(block)
+      const range = this.slices.shift()
+      assert(range instanceof CachedRange, 'the first slice fits into the block')
+      return this.advance(range, () => range.readAgain())
+    }
+    this.bytes -= bytes
+    writeTogether(this.socket, [block.subarray(0, bytes)], () => {
+      pool.release(block)
+      for (const slice of copied) slice.onSent?.()
+      this.continueAfter(bytes)
+    })
+  }
+
+  private advance(range: CachedRange, step: () => Buffer | null | Promise<Buffer | null>): void {
     const { remaining } = range
-    const outcome = range.advance(this.socket)
+    const outcome = step()
     if (range.remaining > 0) this.slices.unshift(range)
     else range.release()
     const proceed = (next: Buffer | null): void => {
-      if (next === null) return resetSocket(this.socket)
+      if (next === null) return this.options.reset()
       const sent = remaining - range.remaining - next.length
       this.bytes -= sent
       this.slices.unshift(...this.slicesOf([next]))

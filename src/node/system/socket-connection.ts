@@ -2,7 +2,7 @@ import type { Socket } from 'node:net'
 import { isBuffer, type Piece } from '../../base/file-range.ts'
 import { assert } from '../../base/assert.ts'
 import type { Connection, ConnectionEvents } from '../../base/ports.ts'
-import { iterationWriteBytes, longWriteBytes, resetSocket, SlicedWrites, writeTogether } from './sliced-writes.ts'
+import { iterationWriteBytes, longWriteBytes, type RangeCopying, resetSocket, SlicedWrites, writeTogether } from './sliced-writes.ts'
 
 /** The part of ConnectionEvents that receives data. */
 export type Receiver = Pick<ConnectionEvents, 'onData' | 'nextReadBuffer'>
@@ -26,6 +26,7 @@ export abstract class SocketConnection implements Connection {
   protected sliceBytes = iterationWriteBytes
   /** Whether a buffer of more than `sliceBytes` is written whole, and without its neighbours. */
   protected isOwnSlice = (_piece: Buffer): boolean => false
+  protected copying: RangeCopying | null = null
   private events: ConnectionEvents | null = null
   /** Created by the first long write. */
   private sliced: SlicedWrites | null = null
@@ -65,7 +66,8 @@ export abstract class SocketConnection implements Connection {
     if (bytes < this.longWriteBytes && this.sliced?.isBusy !== true && pieces.every(isBuffer) && !pieces.some(this.isOwnSlice))
       return writeTogether(this.socket, pieces, onSent)
     const onIdle = (): void => void (this.isEnding ? this.socket.end() : this.maybeReportDrain())
-    this.sliced ??= new SlicedWrites(this.socket, onIdle, this.sliceBytes, this.isOwnSlice)
+    const { sliceBytes, isOwnSlice, copying } = this
+    this.sliced ??= new SlicedWrites(this.socket, { sliceBytes, isOwnSlice, copying, onIdle, reset: () => this.reset() })
     this.sliced.add(pieces, onSent)
   }
 

@@ -25,7 +25,7 @@ export class SystemConnection extends SocketConnection {
   }
 
   get sendsFileRanges(): boolean {
-    return !('encrypted' in this.socket) && descriptorOf(this.socket) !== null
+    return this.copying !== null || descriptorOf(this.socket) !== null
   }
 
   protected startReading(receiver: Receiver): void {

@@ -1,6 +1,7 @@
 import type { Socket } from 'node:net'
 import { createServer, type Server, type TLSSocket } from 'node:tls'
 import { assert } from '../../base/assert.ts'
+import type { Piece } from '../../base/file-range.ts'
 import { type Clock, type Connection, type ConnectionEvents, type Timer, tlsFailedCode } from '../../base/ports.ts'
 import type { ClientAuth } from '../../base/tls-settings.ts'
 import type { Millis } from '../../base/units.ts'
@@ -87,6 +88,7 @@ class AcceptedConnection implements Connection {
   readonly remoteHost: string
   readonly remotePort: number
   readonly localPort: number
+  readonly sendsFileRanges = true
   private readonly acceptor: TlsAcceptor
   private readonly tcp: Socket
   private events: ConnectionEvents | null = null
@@ -174,7 +176,7 @@ class AcceptedConnection implements Connection {
     return this.acceptor.handshakes.delete(this.tcp)
   }
 
-  write(buffers: readonly Buffer[]): boolean {
+  write(buffers: readonly Piece[]): boolean {
     assert(this.secure !== null || this.tcp.destroyed, 'a server writes only after it has received data')
     return this.secure?.write(buffers) ?? true
   }

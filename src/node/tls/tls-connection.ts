@@ -1,5 +1,6 @@
 import { isIP, type Socket } from 'node:net'
 import { connect, type SecureContext, type TLSSocket } from 'node:tls'
+import type { Piece } from '../../base/file-range.ts'
 import { NetworkError, tlsFailedCode } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
 import type { Receiver, RemoteAddress } from '../system/socket-connection.ts'
@@ -29,6 +30,7 @@ export class TlsConnection extends SystemConnection {
     if (socketBytes < this.sliceBytes)
       this.longWriteBytes = this.sliceBytes = Math.max(1, Math.floor(socketBytes / recordBytes)) * recordBytes
     else this.isOwnSlice = ({ length }) => length >= ownWriteBytesMin && length <= ownWriteBytesMax
+    this.copying = { pool: shared.buffers, bytesMax: Math.min(this.longWriteBytes, ownWriteBytesMax) }
     // A TLS error after the handshake, such as a corrupt record or an alert, does not close the socket by itself.
     socket.on('error', () => socket.destroy())
   }
@@ -39,7 +41,7 @@ export class TlsConnection extends SystemConnection {
   }
 
   /** An empty write would make Node.js deliver input from within this call, into the shared buffer that a caller may be reading. */
-  protected override writeOut(buffers: readonly Buffer[]): void {
+  protected override writeOut(buffers: readonly Piece[]): void {
     super.writeOut(buffers.filter((it) => it.length > 0))
   }
 

@@ -9,6 +9,10 @@ export const logFamilies = {
   segments: gauge('kafka_log_log_numlogsegments', 'The number of segments.', partition),
   flushTime: quantiles('kafka_log_logflushstats_logflushrateandtimems', 'Milliseconds to flush a log to disk.'),
   sendfileBytes: counter('odradek_sendfile_bytes_total', 'Bytes sent to consumers from the page cache, without a copy.'),
+  tlsCachedBytes: counter(
+    'odradek_tls_cached_bytes_total',
+    'Bytes sent to TLS consumers from the page cache, without a second verification.',
+  ),
   offlineDirectories: gauge(
     'kafka_log_logmanager_offlinelogdirectorycount',
     'Entries of log.dirs that have failed or could not be opened.',

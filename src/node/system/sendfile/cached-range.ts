@@ -17,6 +17,7 @@ export interface RangeSource {
   readonly loan: Loan
   readonly verification: RangeVerification
   onSent(socket: Socket, bytes: number): void
+  onCopied(bytes: number): void
 }
 
 /** The descriptor is undocumented, and absent on Windows and after a close. */
@@ -29,7 +30,7 @@ export function descriptorOf(socket: Socket): number | null {
 export class CachedRange implements FileRange {
   readonly kind = 'file-range'
   readonly length: number
-  /** Bytes that were neither sent nor returned from `advance`. */
+  /** Bytes that were neither sent, copied nor returned. */
   remaining: number
   private readonly source: RangeSource
   private readonly position: number
@@ -45,27 +46,28 @@ export class CachedRange implements FileRange {
    * Null means that the range is truncated, unreadable or corrupt, so the response cannot be completed.
    */
   advance(socket: Socket): Buffer | null | Promise<Buffer | null> {
-    const { calls, lent, loan, verification } = this.source
-    const file = lent.file.descriptor
     const target = descriptorOf(socket)
-    if (file === null || target === null || lent.isTruncated) return null
-    loan.onProgress()
-    const from = this.position + this.length - this.remaining
+    if (target === null) return null
     const length = Math.min(this.remaining, callBytesMax)
-    if (!verification.isCurrent() || !calls.isCached(file, from, length)) return this.readAgain(file)
-    try {
-      return runBlocking('sendfile', lent.file.path, () => {
-        const sent = calls.sendfile(target, file, from, length)
-        this.source.onSent(socket, sent)
-        const next = Buffer.allocUnsafe(Math.min(length - sent, waitingWriteBytes))
-        this.remaining -= sent + next.length
-        return readSync(file, next, 0, next.length, from + sent) === next.length ? next : null
-      })
-    } catch (error) {
-      // The consumer's next fetch reads the file, and reports the error.
-      if (error instanceof DiskError) return null
-      throw error
-    }
+    const next = this.withVerified('sendfile', length, (file, from) => {
+      const sent = this.source.calls.sendfile(target, file, from, length)
+      this.source.onSent(socket, sent)
+      this.remaining -= sent
+      const waiting = Buffer.allocUnsafe(Math.min(length - sent, waitingWriteBytes))
+      if (readSync(file, waiting, 0, waiting.length, from + sent) < waiting.length) return null
+      this.remaining -= waiting.length
+      return waiting
+    })
+    return next ?? this.readAgain()
+  }
+
+  /** Copies the next part from the page cache, and returns its length. After 0, the rest must come from `readAgain`. */
+  copyTo(target: Buffer): number {
+    const length = Math.min(this.remaining, target.length)
+    if (this.withVerified('read', length, (file, from) => readSync(file, target, 0, length, from)) !== length) return 0
+    this.remaining -= length
+    this.source.onCopied(length)
+    return length
   }
 
   /** Call it once, when the range is sent or abandoned. */
@@ -73,8 +75,11 @@ export class CachedRange implements FileRange {
     this.source.loan.onReturned()
   }
 
-  private async readAgain(file: number): Promise<Buffer | null> {
+  /** Reads the range in the thread pool, verifies it, and returns its rest. Null as for `advance`. */
+  async readAgain(): Promise<Buffer | null> {
     const { lent, verification } = this.source
+    const file = lent.file.descriptor
+    if (file === null || lent.isTruncated) return null
     const bytes = Buffer.allocUnsafe(this.length)
     const rest = bytes.subarray(this.length - this.remaining)
     this.remaining = 0
@@ -84,5 +89,22 @@ export class CachedRange implements FileRange {
     )
     release()
     return isRead && !lent.isTruncated && verification.repeat(bytes) ? rest : null
+  }
+
+  /** Runs `call` only if the next `length` bytes are still verified and cached. Null otherwise, and after a disk error. */
+  private withVerified<T>(action: string, length: number, call: (file: number, from: number) => T): T | null {
+    const { calls, lent, loan, verification } = this.source
+    const file = lent.file.descriptor
+    if (file === null || lent.isTruncated) return null
+    loan.onProgress()
+    const from = this.position + this.length - this.remaining
+    if (!verification.isCurrent() || !calls.isCached(file, from, length)) return null
+    try {
+      return runBlocking(action, lent.file.path, () => call(file, from))
+    } catch (error) {
+      // If the error persists, the consumer's next fetch reports it.
+      if (error instanceof DiskError) return null
+      throw error
+    }
   }
 }

@@ -8,6 +8,7 @@ import { closeSync, mkdtempSync, openSync, readdirSync, readlinkSync, rmSync, st
 import { connect } from 'node:net'
 import { test, type TestContext } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { connect as connectTls } from 'node:tls'
 import type { Connection } from '../../../base/ports.ts'
 import { cleanerOptions } from '../../../log/compaction/fixture.test.ts'
 import { defaultLogConfig } from '../../../log/log-config.ts'
@@ -20,9 +21,12 @@ import { VerifiedRanges } from '../../../log/verified-ranges.ts'
 import { buildBatch } from '../../../protocol/records/batch-builder.ts'
 import { batchHeaders } from '../../../protocol/records/batch-header.ts'
 import { asRead } from '../../../sim/log-world.ts'
+import { inlineSettings } from '../../tls/settings-fixture.test.ts'
+import { TestAuthority } from '../../tls/test-authority.ts'
 import { SystemClock } from '../clock.ts'
 import { SystemDisk } from '../disk.ts'
 import { SystemNetwork } from '../network.ts'
+import { SendBuffers } from '../send-buffers.ts'
 import { mayHaveKernelCalls } from './kernel-calls.ts'
 import { SystemPageCache } from './page-cache.ts'
 
@@ -32,8 +36,17 @@ const windowMs = 600_000
 const silent = { write: () => {} }
 /** Far more than the buffers of two sockets. */
 const logBytes = 16 * MiB
+const host = '127.0.0.1'
+const authority = new TestAuthority()
+const tls = inlineSettings(authority.issue({ subject: 'CN=broker', hosts: [host] }), authority.certificate)
 const warnings: Error[] = []
 process.on('warning', (it) => warnings.push(it))
+
+type Transport = 'plaintext' | 'TLS'
+
+function testBoth(name: string, body: (t: TestContext, transport: Transport) => Promise<void>) {
+  for (const transport of ['plaintext', 'TLS'] as const) test(`${transport}: ${name}`, options, (t) => body(t, transport))
+}
 
 async function until(condition: () => boolean) {
   while (!condition()) await sleep(5)
@@ -69,7 +82,7 @@ async function filledLog(t: TestContext, config = {}, loansMax = 8) {
   const path = `${root}/t-0/00000000000000000000.log`
   return {
     log,
-    cache,
+    uncheckedBytes: () => cache.sentBytes + cache.copiedBytes,
     fill,
     range: (offset = 0, maxBytes = 2 * logBytes, untilOffset = Infinity) => log.readAsRange({ offset, maxBytes, untilOffset }),
     copy: async (offset = 0, maxBytes = 2 * logBytes, untilOffset = Infinity) =>
@@ -99,16 +112,21 @@ function targetOf(fd: string) {
 }
 
 /** The reader takes nothing until `readAll`. */
-async function pausedReader(t: TestContext) {
+async function pausedReader(t: TestContext, transport: Transport, socketBytes = Infinity) {
   const accepted: Connection[] = []
-  const events = { onData() {}, onDrain: t.mock.fn(), onClose: t.mock.fn() }
-  const listener = await new SystemNetwork(silent).listen('127.0.0.1', 0, (it) => {
+  const events = { onData() {}, onDrain: t.mock.fn(), onClose: t.mock.fn(), onHandshake: t.mock.fn() }
+  const buffers = new SendBuffers()
+  const network = new SystemNetwork(silent, { buffers, socketBytes })
+  const accept = (it: Connection) => {
     it.start(events)
     accepted.push(it)
-  })
-  const socket = connect(listener.port, '127.0.0.1').on('error', () => {})
-  t.after(() => socket.destroy() && listener.close())
-  await until(() => accepted.length > 0)
+  }
+  const listener = await network.listen(host, 0, accept, transport === 'TLS' ? { tls } : {})
+  const { port } = listener
+  const socket = transport === 'TLS' ? connectTls({ host, port, ca: authority.certificate }) : connect(port, host)
+  socket.on('error', () => {})
+  t.after(() => socket.destroy() && listener.close().then(() => network.tlsStores.close()))
+  await until(() => (transport === 'TLS' ? events.onHandshake.mock.callCount() : accepted.length) > 0)
   const [connection] = accepted
   assert.ok(connection?.sendsFileRanges === true)
   const readAll = async () => {
@@ -118,26 +136,26 @@ async function pausedReader(t: TestContext) {
     if (!socket.closed) await once(socket, 'close').catch(() => {})
     return Buffer.concat(chunks)
   }
-  return { connection, socket, events, readAll }
+  return { connection, buffers, socket, events, readAll }
 }
 
 /** The whole log is on its way, and the socket is full. */
-async function midResponse(t: TestContext, config = {}) {
+async function midResponse(t: TestContext, transport: Transport, config = {}) {
   const fixture = await filledLog(t, config)
-  const reader = await pausedReader(t)
+  const reader = await pausedReader(t, transport)
   const [head, next] = [Buffer.from('head'), Buffer.from('next response')]
   const expected = Buffer.concat([head, ...(await fixture.copy()).records, next])
   assert.equal(reader.connection.write([head, fixture.range()?.range ?? assert.fail()]), false)
   reader.connection.write([next])
-  await until(() => fixture.cache.sentBytes > 0)
+  await until(() => fixture.uncheckedBytes() > 0)
   await sleep(50)
   assert.ok(reader.connection.pendingBytes() > 4 * MiB)
   return { ...fixture, ...reader, expected }
 }
 
-test('ranges have all batches that fit, and arrive in the order of the writes, without a warning', options, async (t) => {
-  const { log, cache, range, copy } = await filledLog(t)
-  const { connection, readAll } = await pausedReader(t)
+testBoth('ranges have all batches that fit, and arrive in the order of the writes, without a warning', async (t, transport) => {
+  const { log, uncheckedBytes, range, copy } = await filledLog(t)
+  const { connection, readAll } = await pausedReader(t, transport)
   const expected: Buffer[] = []
   const bytes = Buffer.concat((await copy()).records)
   const batches = [...batchHeaders(bytes)].map(({ at, header }) => ({ ...header, from: at, to: at + header.sizeBytes }))
@@ -155,12 +173,12 @@ test('ranges have all batches that fit, and arrive in the order of the writes, w
   }
   const received = await readAll()
   assert.ok(received.equals(Buffer.concat(expected)))
-  assert.ok(cache.sentBytes > received.length / 2)
+  assert.ok(uncheckedBytes() > received.length / 2)
   assert.deepEqual(warnings, [])
 })
 
-test('a slow reader causes one drain, when all bytes are sent', options, async (t) => {
-  const { connection, socket, events } = await midResponse(t)
+testBoth('a slow reader causes one drain, when all bytes are sent', async (t, transport) => {
+  const { connection, socket, events } = await midResponse(t, transport)
   assert.equal(events.onDrain.mock.callCount(), 0)
   socket.resume()
   await until(() => events.onDrain.mock.callCount() > 0)
@@ -181,15 +199,15 @@ for (const cause of ['evict', 'expire'] as const) {
     assert.equal(fixture.range(0, MiB), null)
   })
 
-  test(`${cause} during a response: the rest is read again`, options, async (t) => {
-    const fixture = await midResponse(t)
+  testBoth(`${cause} during a response: the rest is read again`, async (t, transport) => {
+    const fixture = await midResponse(t, transport)
     fixture[cause]()
     assert.ok((await fixture.readAll()).equals(fixture.expected))
-    assert.ok(fixture.cache.sentBytes < logBytes - 2 * MiB)
+    assert.ok(fixture.uncheckedBytes() < logBytes - 2 * MiB)
   })
 
-  test(`${cause} during a response: a corrupt rest is not sent`, options, async (t) => {
-    const fixture = await midResponse(t)
+  testBoth(`${cause} during a response: a corrupt rest is not sent`, async (t, transport) => {
+    const fixture = await midResponse(t, transport)
     fixture.corrupt()
     fixture[cause]()
     assert.ok((await fixture.readAll()).length < logBytes - MiB)
@@ -204,8 +222,8 @@ test("another program's write ends the verification of cached pages", options, a
   assert.deepEqual([range(), range()], [null, null])
 })
 
-test('a range stays unverified after corruption is found, even if the log grows', options, async (t) => {
-  const { log, corrupt, copy, readAll } = await midResponse(t)
+testBoth('a range stays unverified after corruption is found, even if the log grows', async (t, transport) => {
+  const { log, corrupt, copy, readAll } = await midResponse(t, transport)
   corrupt()
   await assert.rejects(copy(log.logEndOffset - 1), CorruptLogError)
   appendData(log, -1)
@@ -226,8 +244,8 @@ test('a range has its aborted transactions, also if their lookup has to pause', 
 })
 
 for (const reader of ['finishes', 'disconnects']) {
-  test(`a deleted segment stays open until its reader ${reader}`, options, async (t) => {
-    const { log, socket, readAll, expected, deletedFiles } = await midResponse(t)
+  testBoth(`a deleted segment stays open until its reader ${reader}`, async (t, transport) => {
+    const { log, socket, readAll, expected, deletedFiles } = await midResponse(t, transport)
     assert.equal(log.deleteOldSegments(log.logEndOffset, Date.now()), 1)
     await until(() => deletedFiles().length === 1)
     const timeout = AbortSignal.timeout(20_000)
@@ -238,8 +256,8 @@ for (const reader of ['finishes', 'disconnects']) {
   })
 }
 
-test('a response outlasts a compaction, and compacted batches are never ranges', options, async (t) => {
-  const { log, range, copy, readAll, expected } = await midResponse(t, { cleanupCompact: true, cleanupDelete: false })
+testBoth('a response outlasts a compaction, and compacted batches are never ranges', async (t, transport) => {
+  const { log, range, copy, readAll, expected } = await midResponse(t, transport, { cleanupCompact: true, cleanupDelete: false })
   log.roll(2)
   await log.clean(cleanerOptions({ ioBufferBytes: MiB }), log.logEndOffset, Date.now())
   assert.ok(log.sizeBytes < 0.7 * logBytes)
@@ -248,22 +266,25 @@ test('a response outlasts a compaction, and compacted batches are never ranges',
   assert.equal(range(), null)
 })
 
-test('a truncation resets the connections with its bytes, also before they have begun', options, async (t) => {
-  const { log, fill, range, copy, readAll, events } = await midResponse(t)
-  const [late, other] = [await pausedReader(t), await pausedReader(t)]
+testBoth('a truncation resets the connections with its bytes, also before they have begun', async (t, transport) => {
+  const { log, fill, range, copy, readAll, events, expected } = await midResponse(t, transport)
+  const [late, other] = [await pausedReader(t, transport), await pausedReader(t, transport)]
   const unsent = range()?.range ?? assert.fail()
   log.truncateTo(100)
   fill(1)
-  await until(() => events.onClose.mock.callCount() > 0)
-  assert.ok((await readAll()).length < logBytes)
+  // A TLS socket holds copies, so only its next write fails.
+  if (transport === 'plaintext') await until(() => events.onClose.mock.callCount() > 0)
+  const received = await readAll()
+  assert.ok(received.length < logBytes)
+  if (transport === 'TLS') assert.ok(received.equals(expected.subarray(0, received.length)))
   late.connection.write([Buffer.alloc(1), unsent])
   assert.ok((await late.readAll()).length <= 1)
   other.connection.write([Buffer.alloc(1), range(100)?.range ?? assert.fail()])
   assert.ok((await other.readAll()).subarray(1).equals(Buffer.concat((await copy(100)).records)))
 })
 
-test('a truncation of later, uncommitted batches leaves a response alone', options, async (t) => {
-  const { log, readAll, expected } = await midResponse(t)
+testBoth('a truncation of later, uncommitted batches leaves a response alone', async (t, transport) => {
+  const { log, readAll, expected } = await midResponse(t, transport)
   log.appendAsLeader(buildBatch({ timestamp: 1 }, [{ key: null, value: null }]), 0, 1)
   log.truncateTo(log.logEndOffset - 1)
   assert.ok((await readAll()).equals(expected))
@@ -274,3 +295,18 @@ test('only a limited number of files have unsent ranges', options, async (t) => 
   assert.notEqual(range(), null)
   assert.equal(range(log.activeBaseOffset), null)
 })
+
+for (const socketBytes of [Infinity, 32 * 1024]) {
+  test(`TLS: a slow reader holds one block, with a write limit of ${socketBytes} bytes`, options, async (t) => {
+    const { range, copy } = await filledLog(t)
+    const { connection, buffers, readAll } = await pausedReader(t, 'TLS', socketBytes)
+    const [take, release] = [t.mock.method(buffers, 'take'), t.mock.method(buffers, 'release')]
+    connection.write([Buffer.alloc(1), range()?.range ?? assert.fail()])
+    await until(() => take.mock.callCount() > 1)
+    assert.ok(take.mock.callCount() - release.mock.callCount() <= 1)
+    assert.ok(connection.pendingBytes() > 4 * MiB, 'the unsent rest counts as response memory')
+    assert.ok((await readAll()).subarray(1).equals(Buffer.concat((await copy()).records)))
+    assert.equal(Math.max(...take.mock.calls.map((it) => it.arguments[0])), Math.min(socketBytes, MiB))
+    assert.equal(release.mock.callCount(), take.mock.callCount())
+  })
+}

@@ -7,9 +7,10 @@ import { CachedRange } from './cached-range.ts'
 import { type KernelCalls, loadKernelCalls } from './kernel-calls.ts'
 import { type LentFile, Loan } from './loan.ts'
 
-/** Lends cached file ranges to connections, which send them with sendfile (decision 0145). */
+/** Lends cached file ranges to connections, which send them with sendfile or copy them for TLS (decision 0145). */
 export class SystemPageCache implements PageCache {
   sentBytes = 0
+  copiedBytes = 0
   private readonly loansMax: number
   private calls: KernelCalls | null = null
   private loading: Promise<void> | null = null
@@ -46,7 +47,8 @@ export class SystemPageCache implements PageCache {
       this.sentBytes += bytes
       this.filesOf(socket).add(lent)
     }
-    return new CachedRange({ calls, lent, loan, verification, onSent }, position, length)
+    const onCopied = (bytes: number): void => void (this.copiedBytes += bytes)
+    return new CachedRange({ calls, lent, loan, verification, onSent, onCopied }, position, length)
   }
 
   private watch(file: SystemFile): LentFile {
