@@ -131,10 +131,11 @@ const NODE_MODULES_ALLOWED = {
   protocol: new Set(['node:crypto', 'node:zlib', 'node:module', 'node:vm']),
 }
 
-/** Files that load a package or its WebAssembly binary, which is not I/O, and the Node module that each needs for it. */
+/** Files that choose or load a package or its binary, which is not I/O, and the Node module that each needs for it. */
 const CODE_LOADERS = new Map([
   ['base/lazy-package.ts', 'node:module'],
   ['protocol/compression/libzstd.ts', 'node:fs'],
+  ['protocol/records/native-crc32c.ts', 'node:fs'],
 ])
 
 const problems = []

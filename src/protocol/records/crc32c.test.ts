@@ -20,3 +20,14 @@ test('the native and JavaScript implementations agree for every length, and supp
     assert.equal(crc32cInScript(bytes.subarray(splitAt), crc32cInScript(bytes.subarray(0, splitAt))), crc32c(bytes))
   }
 })
+
+test('the implementations agree on long inputs at every alignment', () => {
+  // Native code splits inputs of 768 bytes or more, and of 24 KiB or more, into three interleaved streams.
+  const bytes = randomBytes(new Prng(2), 80_000)
+  for (const length of [767, 768, 769, 16_384, 24_575, 24_576, 24_577, 79_000]) {
+    for (let at = 0; at < 8; at += 1) {
+      const input = bytes.subarray(at, at + length)
+      assert.equal(crc32c(input, 0xfffffff0 + at), crc32cInScript(input, 0xfffffff0 + at))
+    }
+  }
+})

@@ -1,10 +1,6 @@
-import { packageLoader } from '../../base/lazy-package.ts'
-
-/**
- * CRC-32C (Castagnoli), the checksum of a record batch. The native package is several times faster for anything but tiny inputs; it is
- * optional, because a platform without a prebuilt binary must still be able to run.
- */
-type Checksum = (bytes: Buffer, seed: number) => number
+// CRC-32C (Castagnoli), the checksum of a record batch. Native code is several times faster for anything but tiny inputs; it is
+// optional, because a platform without a prebuilt binary must still be able to run.
+import { loadNativeCrc32c, thisHost } from './native-crc32c.ts'
 
 /** Below this size a call into native code costs more than the work. */
 const nativeBytesMin = 64
@@ -13,17 +9,8 @@ const nativeBytesMin = 64
 const POLYNOMIAL = 0x82f63b78
 const SLICES = 16
 
-const native = loadNative()
+const native = loadNativeCrc32c(thisHost)
 let tables: Int32Array | undefined
-
-function loadNative(): Checksum | null {
-  try {
-    const found = packageLoader()('@node-rs/crc32') as { readonly crc32c?: Checksum }
-    return found.crc32c ?? null
-  } catch {
-    return null
-  }
-}
 
 /** Returns the checksum as a uint32. `seed` is the checksum of the preceding bytes: crc32c(b, crc32c(a)) is that of a followed by b. */
 export function crc32c(bytes: Buffer, seed = 0): number {
