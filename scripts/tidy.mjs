@@ -229,6 +229,7 @@ const ENTRIES = new Set([
   'kafkajs/index.ts',
   'testing/index.ts',
   'testing/cluster-thread.ts',
+  'cli/bin.ts',
   'cli/main.ts',
   'cli/kafka-tools/main.ts',
   'node/server-main.ts',

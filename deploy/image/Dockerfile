@@ -33,8 +33,8 @@ COPY deploy/image /tmp/image
 # Group 0 can write too, for platforms that assign a random user id.
 RUN bash /tmp/image/install.sh / \
     && rm -r /tmp/image \
-    && chmod +x /opt/odradek/dist/app/main.js \
-    && ln -s /opt/odradek/dist/app/main.js /usr/local/bin/odradek \
+    && chmod +x /opt/odradek/dist/app/odradek.cjs /opt/odradek/dist/app/main.js \
+    && ln -s /opt/odradek/dist/app/odradek.cjs /usr/local/bin/odradek \
     && writable="/etc/kafka /etc/confluent /mnt/shared/config /var/lib/kafka /tmp/kafka-logs /tmp/kraft-combined-logs" \
     && mkdir -p $writable /var/lib/kafka/data \
     && chown -R appuser:root $writable \

@@ -86,6 +86,7 @@ export function bundle() {
     })
   for (const entry of programEntries)
     build([entry], { splitting: true, entryNames: '[name]', outdir: app, external: ['*/server-command.js'] })
+  build(['cli/bin.js'], { format: 'cjs', external: ['./main.js'], outfile: join(app, 'odradek.cjs') })
   for (const [entry, exports] of Object.entries(cachedEntries)) bundleForCodeCache(build, entry, exports)
   // Jest's loader can neither require an ES module nor run import(), so the libraries are also compiled to CommonJS.
   for (const [name, directory] of Object.entries(libraries))

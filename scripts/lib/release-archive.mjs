@@ -66,8 +66,8 @@ export function buildArchive(checkout, output) {
     run(top, 'npm', 'ci', '--omit=dev', '--include=optional', '--legacy-peer-deps', '--ignore-scripts', '--prefer-offline', '--no-audit')
     checkInstalled(top, lock)
     writeFileSync(join(top, 'package-lock.json'), readFileSync(join(checkout, 'package-lock.json')))
-    chmodSync(join(top, 'dist', 'app', 'main.js'), 0o755)
-    symlinkSync('../dist/app/main.js', join(top, 'bin', 'odradek'))
+    for (const name of ['odradek.cjs', 'main.js']) chmodSync(join(top, 'dist', 'app', name), 0o755)
+    symlinkSync('../dist/app/odradek.cjs', join(top, 'bin', 'odradek'))
     // Root unpacks the archive and the service user reads it, so neither the builder's umask nor its user id may carry over.
     run(staging, 'chmod', '-R', 'u+rwX,go=rX', name)
     const owner = process.platform === 'linux' ? ['--owner=0', '--group=0'] : ['--uid', '0', '--gid', '0']

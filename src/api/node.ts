@@ -10,6 +10,7 @@ import type { Millis } from '../base/units.ts'
 import type { StartedNode, StartRequest } from '../node/embedded/run-embedded.ts'
 import { exitCodes } from '../node/exit-codes.ts'
 import { textLine } from '../node/system/log-lines.ts'
+import { withServerPool } from '../node/system/thread-pool.ts'
 import { check } from './arguments.ts'
 import type { LogEntry, NodeOptions, Properties, RunningNode } from './index.ts'
 
@@ -64,7 +65,7 @@ class NodeProcess {
     const { NODE_OPTIONS: _options, NODE_V8_COVERAGE: _coverage, WATCH_REPORT_DEPENDENCIES: _watch, ...env } = process.env
     this.child = spawn(process.execPath, [programFile(entryUrl)], {
       stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
-      env,
+      env: withServerPool(env),
       // In its own process group, the node misses the terminal's Ctrl-C, so the application can flush its producers first.
       detached: true,
       windowsHide: true,

@@ -226,8 +226,11 @@ export interface File {
   /** Like `read`, in the thread pool, for data that may not be cached. */
   readAsync(position: number, into: Buffer): Promise<number>
   truncate(size: number): void
-  /** fdatasync. After one failure, the file must never be considered durable again. */
-  sync(): Promise<void>
+  /**
+   * fdatasync. After one failure, the file must never be considered durable again. An urgent call overtakes the fsyncs that wait for a
+   * thread, so its duration shows the disk's latency and not the length of the queue.
+   */
+  sync(isUrgent?: boolean): Promise<void>
   /** A blocking fdatasync, for the elections and truncations of the metadata quorum, which has its own thread. */
   syncNow(): void
   close(): void

@@ -249,7 +249,7 @@ function createContext(
   events: ContextEvents,
 ): BrokerContext & { readonly links: LinkMonitor } {
   const view = new MetadataView(config)
-  const files = new OpenFiles(ports.disk, options.openFilesMax ?? openFilesMaxDefault)
+  const files = new OpenFiles(ports.disk, options.openFilesMax ?? openFilesMaxDefault, config.logDirs.length)
   const flushTimes = new Histogram()
   const onFlushed = (elapsed: Millis): void => flushTimes.record(elapsed, ports.clock.mono())
   const { tailBytes, decompressionBytes } = config.memory

@@ -868,7 +868,7 @@ export class LocalLog {
   private async flushWithRetries(scope: FlushScope): Promise<void> {
     for (let attempt = 0; ; attempt++) {
       try {
-        return await this.options.shared.files.flushSlots.run(() => this.flushOnce(scope))
+        return await this.options.shared.files.flushSlotsOf(parentOf(this.directory)).run(() => this.flushOnce(scope))
       } catch (error) {
         if (!isOutOfFiles(error) || this.failedWith !== null) throw error
       }

@@ -22,23 +22,31 @@ const slotsMin = 4
  */
 export class OpenFiles {
   readonly readSlots: Slots
-  readonly flushSlots: Slots
+  private readonly flushSlots = new Map<string, Slots>()
+  private readonly flushesPerDirectory: number
   private readonly disk: Disk
   private readonly openFilesMax: () => number
   /** Least recently used first: a Map iterates in insertion order. */
   private readonly open = new TurnoverMap<string, OpenFile>()
 
-  constructor(disk: Disk, openFilesMax: number | (() => number)) {
+  constructor(disk: Disk, openFilesMax: number | (() => number), logDirCount = 1) {
     this.disk = disk
     this.openFilesMax = typeof openFilesMax === 'number' ? () => openFilesMax : openFilesMax
     const slots = Math.max(slotsMin, Math.floor(this.openFilesMax() / 4))
     this.readSlots = new Slots(slots)
-    this.flushSlots = new Slots(slots)
+    this.flushesPerDirectory = Math.max(1, Math.floor(slots / logDirCount))
     disk.descriptors.onShortage(() => this.release())
   }
 
   get size(): number {
     return this.open.size
+  }
+
+  /** Each log directory has its own, so that the flushes of a hung disk cannot take them all. */
+  flushSlotsOf(logDir: string): Slots {
+    const slots = this.flushSlots.get(logDir) ?? new Slots(this.flushesPerDirectory)
+    this.flushSlots.set(logDir, slots)
+    return slots
   }
 
   /** See Disk.bufferToSend. */

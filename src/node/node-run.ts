@@ -11,6 +11,7 @@ import type { MetricWriter, ScrapeOptions } from '../base/metrics/writer.ts'
 import { beforeLoadingPackages } from '../base/lazy-package.ts'
 import { largeFrames } from '../protocol/frame-memory.ts'
 import type { ControllerStatus } from '../metadata/quorum/controller-status.ts'
+import { metadataTopic } from '../metadata/quorum/metadata-log.ts'
 import { DescriptorBudget } from '../network/server/descriptor-budget.ts'
 import { protectTlsListeners } from '../network/server/listener-tls.ts'
 import { saveCodeCacheWhenWarm } from './bundle/bundle-loader.ts'
@@ -31,6 +32,8 @@ import { descriptorLimitReader } from './system/descriptor-limit.ts'
 import { diskActivity } from './system/disk-activity.ts'
 import { suspendOptimizer } from './system/optimizer.ts'
 import { type NodePorts, nodePorts } from './system/ports.ts'
+import { divideThreadPool } from './system/slots.ts'
+import { threadPoolSize } from './system/thread-pool.ts'
 import { Watchdog } from './watchdog/watchdog.ts'
 import { applyMemoryLimit } from './memory-limit.ts'
 
@@ -55,6 +58,7 @@ export class NodeRun {
 
   /** `onFailed` is called if the broker or the controller fails after it has started. */
   constructor(log: Required<Log>, config: ServerConfig, propertiesPath: string, onFailed: (error: Error) => void) {
+    divideThreadPool(threadPoolSize(), config.logDirs, `${config.metadataLogDir}/${metadataTopic}-0`)
     this.ports = nodePorts(log, DescriptorBudget.create(descriptorLimitReader()), config)
     if (isDevNode()) this.ports.disk.allowEstimatedBootId()
     this.logLevels = log.levels

@@ -29,7 +29,8 @@ export const programs = {
 }
 
 /** @param {string} directory the dist directory of a build */
-const mainOf = (directory) => join(directory, existsSync(join(directory, 'app')) ? 'app' : 'cli', 'main.js')
+const mainOf = (directory) =>
+  ['app/odradek.cjs', 'app/main.js'].map((it) => join(directory, it)).find((it) => existsSync(it)) ?? join(directory, 'cli', 'main.js')
 
 /** Adds the build in a dist directory to `programs`, and returns its kind. @param {string} directory */
 export function addBuild(directory) {

@@ -11,7 +11,7 @@ const pageBytes = 4096
 const probeFileName = '.odradek-pace'
 /** A large append takes time on any disk. The time that this rate explains does not count. */
 const copiedBytesPerMs = 50_000
-/** The waits for the CPU that one call can include. An fsync queues behind others, each of which needs a pool thread and the event loop. */
+/** The waits for the CPU that one call can include. An fsync may wait for another, and each needs a pool thread and the event loop. */
 const cpuWaitsPer = { append: 2, sync: 10 } as const
 /** A call that is this quick shows a fast disk, whatever else it has waited for. */
 const quickMs: Millis = 5
@@ -105,7 +105,7 @@ export class DiskMeter<Directory extends MeasuredDirectory = LogDirectory> {
         const startedAt = (this.runningSince = clock.mono())
         file.write(0, [Buffer.alloc(pageBytes, 1)])
         if (countsAsAppend) this.appends.add(clock.mono() - startedAt)
-        await file.sync()
+        await file.sync(true)
         this.syncs.add(clock.mono() - startedAt)
         this.probesMs.push(clock.mono() - startedAt)
         this.hasProbeFailed = false

@@ -3,6 +3,7 @@ import { closeSync, openSync } from 'node:fs'
 import type { DevRequest, DevResponse, FromSupervisor, NodeState, ToSupervisor } from '../../admin/http/dev-supervisor.ts'
 import type { NodeLayout } from './layout.ts'
 import { devNodesVariable } from '../../node/system/container-memory.ts'
+import { withServerPool } from '../../node/system/thread-pool.ts'
 
 /** A log event that a node sends to its parent over IPC (see node/system/log-lines.ts). */
 export interface NodeEvent {
@@ -71,7 +72,7 @@ export class NodeProcess {
       stdio: ['ignore', log, log, 'ipc'],
       // The node itself falls back to a free port, because another process could take a port that was probed here.
       env: {
-        ...process.env,
+        ...withServerPool(process.env),
         [devNodesVariable]: String(this.nodeCount),
         ODRADEK_EVENTS: 'ipc',
         ODRADEK_SUPERVISOR: 'dev',

@@ -167,8 +167,8 @@ class BallastedFile implements File {
     withBallastRetry(this.ballast, () => this.file.truncate(size))
   }
 
-  sync(): Promise<void> {
-    return this.file.sync()
+  sync(isUrgent?: boolean): Promise<void> {
+    return this.file.sync(isUrgent)
   }
 
   syncNow(): void {

@@ -7,9 +7,10 @@ export class Slots {
     this.free = count
   }
 
-  async run<T>(work: () => Promise<T>): Promise<T> {
+  /** An urgent call takes the next free slot, ahead of the waiting calls. */
+  async run<T>(work: () => Promise<T>, isUrgent = false): Promise<T> {
     if (this.free > 0) this.free -= 1
-    else await new Promise<void>((resolve) => void this.waiting.push(resolve))
+    else await new Promise<void>((resolve) => void (isUrgent ? this.waiting.unshift(resolve) : this.waiting.push(resolve)))
     try {
       return await work()
     } finally {

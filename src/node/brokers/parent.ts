@@ -6,6 +6,7 @@ import { exitCodes } from '../exit-codes.ts'
 import { childVariable, startedMessage, type StopMessage } from './child.ts'
 import { brokerIdAt, checkLayout } from './layout.ts'
 import { type BrokerProcess, type ProcessListener, Supervisor } from './supervisor.ts'
+import { withServerPool } from '../system/thread-pool.ts'
 
 /** These describe the parent of this process, and not of a broker's. */
 const uninherited = { ODRADEK_EVENTS: undefined, ODRADEK_SUPERVISOR: undefined, npm_lifecycle_script: undefined }
@@ -28,7 +29,7 @@ export function superviseBrokers(clock: Clock, log: Log, config: ServerConfig): 
   const spawnBroker = (index: number, listener: ProcessListener): BrokerProcess => {
     const nodeId = brokerIdAt(config, index)
     const child = spawn(process.execPath, [...heapFlags(config), ...process.execArgv, ...process.argv.slice(1)], {
-      env: { ...process.env, ...uninherited, [childVariable]: `${index}:${nodeId}` },
+      env: { ...withServerPool(process.env), ...uninherited, [childVariable]: `${index}:${nodeId}` },
       stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
       // In its own process group, a broker does not get the terminal's Ctrl-C out of order.
       detached: process.platform !== 'win32',

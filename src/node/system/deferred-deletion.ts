@@ -1,8 +1,7 @@
 import { close, closeSync, constants, fstatSync, openSync } from 'node:fs'
 import { lstat, readdir, rmdir, unlink } from 'node:fs/promises'
-import { Slots } from '../../log/descriptors/slots.ts'
 import { runBlocking } from './disk-errors.ts'
-import { syncSlots } from './slots.ts'
+import { slotsOf } from './slots.ts'
 
 /**
  * The kernel frees a file's blocks in the call that removes its last name or closes its last descriptor. That takes a second for a 1 GiB
@@ -14,7 +13,6 @@ import { syncSlots } from './slots.ts'
 const waitingMax = 256
 const largeBytes = 4 * 1024 * 1024
 
-const oneAtATime = new Slots(1)
 let waiting = 0
 let descriptorsMax = Infinity
 
@@ -29,25 +27,27 @@ export function unlinkDeferringFree(path: string, removeName: () => void): void 
   try {
     removeName()
   } finally {
-    if (held !== null) closeDeferringFree(held)
+    if (held !== null) closeDeferringFree(held, path)
   }
 }
 
 /** Closes a descriptor, in the thread pool if that may free the blocks of a deleted file. */
-export function closeDeferringFree(fd: number): void {
+export function closeDeferringFree(fd: number, path: string): void {
   const { nlink, size } = fstatSync(fd)
   const max = size < largeBytes ? Math.min(waitingMax, descriptorsMax / 2) : descriptorsMax
   if (nlink > 0 || size === 0 || waiting >= max) return closeSync(fd)
   waiting += 1
-  void inPool(() => closed(fd)).then(() => (waiting -= 1))
+  void slotsOf(path)
+    .delete(() => closed(fd))
+    .then(() => (waiting -= 1))
 }
 
 /** Deletes recursively, without following links. Rejects with any system error except ENOENT. */
 export async function removeTreeInPool(path: string): Promise<void> {
   try {
-    if (!(await lstat(path)).isDirectory()) return await inPool(() => unlink(path))
+    if (!(await lstat(path)).isDirectory()) return await slotsOf(path).delete(() => unlink(path))
     for (const name of await readdir(path)) await removeTreeInPool(`${path}/${name}`)
-    await inPool(() => removeEmpty(path))
+    await slotsOf(path).delete(() => removeEmpty(path))
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error
   }
@@ -61,11 +61,6 @@ async function removeEmpty(directory: string): Promise<void> {
   } finally {
     if (held !== null) await closed(held)
   }
-}
-
-/** Uses one pool thread at a time, because requests are waiting for the syncs and reads on the others. */
-function inPool(work: () => Promise<void>): Promise<void> {
-  return oneAtATime.run(() => syncSlots.run(work))
 }
 
 /** Ignores errors, because the file is already deleted. */

@@ -30,7 +30,7 @@ import { SystemFile } from './file.ts'
 import { removeTreeInPool, unlinkDeferringFree } from './deferred-deletion.ts'
 import { processWarnings } from './process-warnings.ts'
 import { SendBuffers } from './send-buffers.ts'
-import { openSlots, syncSlots } from './slots.ts'
+import { slotsOf } from './slots.ts'
 
 /**
  * The operating system's file system. Methods that return no Promise block, because metadata calls take microseconds and writes go to the
@@ -159,7 +159,7 @@ export class SystemDisk implements Disk {
       const handle = await open(temporary, 'w')
       try {
         await handle.writeFile(content)
-        await syncSlots.run(() => handle.sync())
+        await slotsOf(path).sync(() => handle.sync())
       } finally {
         await handle.close()
       }
@@ -253,7 +253,7 @@ export class SystemDisk implements Disk {
   }
 
   private openingAsync(action: string, path: string, run: () => Promise<void>): Promise<void> {
-    return openSlots.run(() => this.descriptors.retryAsync(() => runAsync(action, path, run)))
+    return slotsOf(path).opens.run(() => this.descriptors.retryAsync(() => runAsync(action, path, run)))
   }
 }
 

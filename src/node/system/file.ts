@@ -4,7 +4,7 @@ import { DiskError, type File } from '../../base/ports.ts'
 import { diskActivity } from './disk-activity.ts'
 import { diskError, runBlocking } from './disk-errors.ts'
 import { closeDeferringFree } from './deferred-deletion.ts'
-import { syncSlots } from './slots.ts'
+import { type DirectorySlots, slotsOf } from './slots.ts'
 
 /** A new file dirties about four blocks: its inode, a bitmap, its directory and its data. */
 const creationBytes = 16 * 1024
@@ -18,6 +18,7 @@ export class SystemFile implements File {
   /** Called when the descriptor is closed. */
   onClosed: (() => void) | null = null
   private readonly fd: number
+  private readonly slots: DirectorySlots
   /** The file's modification time is below this, unless another program has written to it. */
   private unchangedSince = Date.now() + 1
   private pendingCalls = 0
@@ -26,6 +27,7 @@ export class SystemFile implements File {
 
   constructor(path: string, create: boolean) {
     this.path = path
+    this.slots = slotsOf(path)
     this.fd = runBlocking('open', path, () => openSync(path, constants.O_RDWR | (create ? constants.O_CREAT : 0)))
     if (create) diskActivity.bytesWritten += creationBytes
   }
@@ -82,7 +84,7 @@ export class SystemFile implements File {
   async writeAsync(position: number, buffers: readonly Buffer[]): Promise<void> {
     let rest = buffers
     for (let at = position; rest.length > 0;) {
-      const written = await this.call<number>('write', (done) => writev(this.open(), rest, at, done))
+      const written = await this.transfer('write', (done) => writev(this.fd, rest, at, done))
       at += written
       rest = this.remainder(rest, written)
     }
@@ -104,7 +106,7 @@ export class SystemFile implements File {
     let have = 0
     while (have < into.length) {
       const from = have
-      const got = await this.call<number>('read', (done) => read(this.open(), into, from, into.length - from, position + from, done))
+      const got = await this.transfer('read', (done) => read(this.fd, into, from, into.length - from, position + from, done))
       if (got === 0) break
       have += got
     }
@@ -118,17 +120,12 @@ export class SystemFile implements File {
     runBlocking('truncate', this.path, () => ftruncateSync(this.open(), size))
   }
 
-  async sync(): Promise<void> {
+  async sync(isUrgent = false): Promise<void> {
     if (this.syncFailure !== null) throw this.syncFailure
     try {
-      const fd = this.open()
-      this.pendingCalls += 1
-      try {
-        await syncSlots.run(() => this.call<undefined>('fdatasync', (done) => fdatasync(fd, (error) => done(error, undefined))))
-        diskActivity.syncsAndCloses += 1
-      } finally {
-        this.endCall()
-      }
+      const start = () => this.call<undefined>('fdatasync', (done) => fdatasync(this.fd, (error) => done(error, undefined)))
+      await this.keepingOpen(() => this.slots.sync(start, isUrgent))
+      diskActivity.syncsAndCloses += 1
     } catch (error) {
       throw this.recordSyncFailure(error)
     }
@@ -167,7 +164,7 @@ export class SystemFile implements File {
 
   private closeNow(): void {
     this.onClosed?.()
-    runBlocking('close', this.path, () => closeDeferringFree(this.fd))
+    runBlocking('close', this.path, () => closeDeferringFree(this.fd, this.path))
     diskActivity.syncsAndCloses += 1
   }
 
@@ -185,14 +182,27 @@ export class SystemFile implements File {
     return [partly.subarray(left), ...buffers.slice(at + 1)]
   }
 
+  private transfer(action: string, start: (done: (error: Error | null, bytes: number) => void) => void): Promise<number> {
+    return this.keepingOpen(() => this.slots.transfers.run(() => this.call(action, start)))
+  }
+
+  /** The descriptor stays open while `work` waits for a slot, and while it runs. */
+  private async keepingOpen<T>(work: () => Promise<T>): Promise<T> {
+    this.open()
+    this.pendingCalls += 1
+    try {
+      return await work()
+    } finally {
+      this.endCall()
+    }
+  }
+
   private call<T>(action: string, start: (done: (error: Error | null, value: T) => void) => void): Promise<T> {
     return new Promise((resolve, reject) => {
       start((error, value) => {
-        this.endCall()
         if (error === null) resolve(value)
         else reject(diskError(error, action, this.path))
       })
-      this.pendingCalls += 1
     })
   }
 }

@@ -12,8 +12,8 @@ export function forkHelper(sockets: readonly ListenerSocket[]): ChildProcess | n
   stdio[0] = 'ipc'
   stdio[helperOutputFd] = 1
   for (const { fd } of sockets) stdio[fd] = fd
-  // The node's debugger, preloaded agents and event channel are not meant for the helper.
-  const env = { ...process.env, NODE_OPTIONS: undefined, ODRADEK_EVENTS: undefined }
+  // The node's debugger, preloaded agents, event channel and large thread pool are not meant for the helper.
+  const env = { ...process.env, NODE_OPTIONS: undefined, ODRADEK_EVENTS: undefined, UV_THREADPOOL_SIZE: undefined }
   try {
     return fork(new URL('./watchdog-helper.js', import.meta.url), { stdio, env, execArgv: [], serialization: 'advanced' })
   } catch (error) {

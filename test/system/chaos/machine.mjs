@@ -6,6 +6,7 @@ import {
   ftruncateSync,
   mkdirSync,
   openSync,
+  readdirSync,
   readFileSync,
   rmdirSync,
   rmSync,
@@ -44,7 +45,7 @@ export async function injectInto(pid, calls, what) {
   child.stderr?.on('data', (chunk) => (stderr += String(chunk)))
   const exited = new Promise((resolve) => child.once('close', resolve))
   const deadline = performance.now() + straceAttachesMs
-  while (tracerOf(pid) === 0) {
+  while (!isTraced(pid)) {
     if (child.exitCode !== null || performance.now() > deadline) throw new Error(`strace failed to attach to process ${pid}: ${stderr}`)
     await sleep(5)
   }
@@ -54,9 +55,16 @@ export async function injectInto(pid, calls, what) {
   }
 }
 
-/** @param {number} pid */
-function tracerOf(pid) {
-  return Number(/TracerPid:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1] ?? 0)
+/** strace attaches to the threads one by one. @param {number} pid */
+function isTraced(pid) {
+  return readdirSync(`/proc/${pid}/task`).every((thread) => {
+    try {
+      return !/TracerPid:\s+0\n/.test(readFileSync(`/proc/${pid}/task/${thread}/status`, 'utf8'))
+    } catch {
+      // The thread has ended.
+      return true
+    }
+  })
 }
 
 // ── Small disks

@@ -16,7 +16,7 @@ test('the first minutes need only Node', async () => {
   const port = await freeDevPort()
   const project = temporaryDirectory('first-minutes')
   mkdirSync(join(project, 'node_modules', '.bin'), { recursive: true })
-  symlinkSync(join(root, 'dist', 'app', 'main.js'), join(project, 'node_modules', '.bin', 'odradek'))
+  symlinkSync(join(root, 'dist', 'app', 'odradek.cjs'), join(project, 'node_modules', '.bin', 'odradek'))
   const ports = ['--port', String(port), '--http-port', '0', '--schema-registry-port', '0']
   const dev = DevProcess.odradek(['dev', '--memory', ...ports], { env: { npm_lifecycle_script: 'odradek dev' } })
   const env = { ...process.env, ODRADEK_BOOTSTRAP_SERVER: `127.0.0.1:${port}`, npm_config_offline: 'true' }
