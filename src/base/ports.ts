@@ -243,8 +243,10 @@ export interface PageCache {
   readonly copiedBytes: number
   /** The first call starts to load the system calls, which may prove unavailable. */
   isReady(): boolean
-  /** Whether a read of these bytes needs no disk. False also once after another program has written to the file. Throws DiskError. */
+  /** Whether a read of these bytes needs no disk. */
   holds(file: File, position: number, length: number): boolean
+  /** True once after another program has written to the file. Throws DiskError. */
+  takeForeignWrite(file: File): boolean
   /**
    * The range outlasts the file's deletion, and may be dropped unsent. Truncating it resets its connection. Null if too many files have
    * unsent ranges. Throws DiskError.

@@ -11,6 +11,10 @@ const rangeBytesMin = 32 * 1024
 const markIntervalBytes = 16 * 1024
 /** Each reader that is far from the others needs its own run. */
 const runsPerSegmentMax = 8
+/** An evicted page voids the verification of about this many bytes. */
+const scanStepBytes = 1024 * 1024
+/** More frequent misses in a segment mean that the kernel is still evicting it, so a scan would be outdated at once. */
+const scanIntervalMsMin: Millis = 1_000
 
 /** The start of a batch, or the end of a run. */
 interface Boundary {
@@ -25,13 +29,20 @@ interface Run {
   endPosition: number
   endOffset: Offset
   hasTransactions: boolean
+  /** The end of the latest range, where a sequential reader continues. */
+  lastEnd?: Boundary
+}
+
+interface SegmentRuns {
+  generation: number
+  runs: Run[]
 }
 
 /** The runs that were verified during half a window. They expire together. */
 interface Period {
   readonly startedAt: Millis
-  /** A lent range is verified for as long as its segment keeps the same entry. */
-  readonly segments: WeakMap<Segment, { generation: number; runs: Run[] }>
+  /** A lent range is verified for as long as its segment keeps the same entry, or a later entry covers the range. */
+  readonly segments: WeakMap<Segment, SegmentRuns>
 }
 
 /** The facts that a log contributes. Its runs are void once its generation changes. */
@@ -55,6 +66,7 @@ export class VerifiedRanges {
   private readonly clock: Clock
   private readonly windowMs: Millis
   private readonly headers = Buffer.allocUnsafeSlow(markIntervalBytes + batchHeaderBytes)
+  private readonly scannedAt = new WeakMap<Segment, Millis>()
   /** The newest first. */
   private periods: readonly [Period, ...Period[]]
 
@@ -88,14 +100,15 @@ export class VerifiedRanges {
       for (const run of known.runs) {
         if (bounds.offset < markOf(run, 0).offset || bounds.offset >= run.endOffset) continue
         const read = this.readRun(log, segment, period, run, bounds)
-        if (read === 'miss') return this.forget(segment)
+        if (read === 'evicted') return this.forgetEvicted(segment)
+        if (read === 'changed') return this.forget(segment)
         if (read !== null) return read
       }
     }
     return null
   }
 
-  private readRun(log: OwningLog, segment: Segment, period: Period, run: Run, bounds: RangeBounds): Read | 'miss' | null {
+  private readRun(log: OwningLog, segment: Segment, period: Period, run: Run, bounds: RangeBounds): Read | 'evicted' | 'changed' | null {
     const { offset, maxBytes, untilOffset } = bounds
     const isNotAfterStart = (it: Boundary): boolean => it.offset <= offset
     const from = lastMark(run, isNotAfterStart).position
@@ -103,15 +116,20 @@ export class VerifiedRanges {
     const isCutShort = run.endPosition < segment.size && run.endOffset < untilOffset
     if (run.endPosition - from < (isCutShort ? maxBytes / 2 : rangeBytesMin)) return null
     const file = segment.file()
-    if (!this.cache.holds(file, from, Math.min(run.endPosition - from, maxBytes + 2 * this.headers.length))) return 'miss'
-    const start = this.lastBoundary(file, run, isNotAfterStart)
+    if (!this.cache.holds(file, from, Math.min(run.endPosition - from, maxBytes + 2 * this.headers.length))) return 'evicted'
+    if (this.cache.takeForeignWrite(file)) return 'changed'
+    const start = run.lastEnd?.offset === offset ? run.lastEnd : this.lastBoundary(file, run, isNotAfterStart)
     const end = start && this.lastBoundary(file, run, (it) => it.position - start.position <= maxBytes && it.offset <= untilOffset)
-    if (start === null || end === null) return 'miss'
+    if (start === null || end === null) return 'changed'
     const sizeBytes = end.position - start.position
     if (sizeBytes < rangeBytesMin) return null
+    run.lastEnd = end
     const known = period.segments.get(segment)
+    const { generation } = log
+    const isCoveredBy = (it: SegmentRuns | undefined): boolean =>
+      it === known || (it?.generation === generation && it.runs.some((other) => covers(other, start, end)))
     const range = this.cache.lend(file, start.position, sizeBytes, {
-      isCurrent: () => this.isCurrent(period) && period.segments.get(segment) === known,
+      isCurrent: () => this.isCurrent(period) && isCoveredBy(period.segments.get(segment)),
       repeat: (bytes) => {
         this.forget(segment)
         return areIntact(log, bytes, start.offset)
@@ -123,6 +141,8 @@ export class VerifiedRanges {
 
   /** Null if the file no longer has the verified headers. */
   private lastBoundary(file: File, run: Run, accepts: (boundary: Boundary) => boolean): Boundary | null {
+    const end = { position: run.endPosition, offset: run.endOffset }
+    if (accepts(end)) return end
     const mark = lastMark(run, accepts)
     const bytes = this.headers.subarray(0, run.endPosition - mark.position)
     if (file.read(mark.position, bytes) < bytes.length) return null
@@ -138,7 +158,26 @@ export class VerifiedRanges {
     return boundary.position <= run.endPosition ? boundary : null
   }
 
-  /** For corruption, and for a miss: the kernel may then read any page of the segment from the disk again. */
+  /**
+   * The read that follows a miss makes the kernel read ahead, which can bring back any evicted page of the segment unverified. So this
+   * finds all evicted pages first. Reading ahead never replaces a cached page.
+   */
+  private forgetEvicted(segment: Segment): null {
+    const now = this.clock.mono()
+    if (now - (this.scannedAt.get(segment) ?? -Infinity) < scanIntervalMsMin) return this.forget(segment)
+    this.scannedAt.set(segment, now)
+    const file = segment.file()
+    const isCached = (from: number, to: number): boolean => this.cache.holds(file, from, to - from)
+    for (const { segments } of this.periods) {
+      const known = segments.get(segment)
+      if (known === undefined) continue
+      const parts = known.runs.flatMap((run) => cachedParts(run, isCached)).sort((a, b) => sizeOf(a) - sizeOf(b))
+      segments.set(segment, { generation: known.generation, runs: parts.slice(-runsPerSegmentMax) })
+    }
+    return null
+  }
+
+  /** For corruption, and if the kernel may have read unknown pages of the segment from the disk again. */
   forget(segment: Segment): null {
     for (const { segments } of this.periods) segments.delete(segment)
     return null
@@ -172,19 +211,55 @@ function addBatch(runs: Run[], position: number, { baseOffset, lastOffset, sizeB
   run.hasTransactions ||= isTransactional
 }
 
+/** Splits a run at its marks, and omits the steps that are not cached completely. */
+function cachedParts(run: Run, isCached: (from: number, to: number) => boolean): Run[] {
+  const parts: Run[] = []
+  const keep = (first: number, end: number): void => {
+    if (first === end) return
+    const { position: endPosition, offset: endOffset } = markOf(run, end)
+    const [markPositions, markOffsets] = [run.markPositions.slice(first, end), run.markOffsets.slice(first, end)]
+    parts.push({ markPositions, markOffsets, endPosition, endOffset, hasTransactions: run.hasTransactions })
+  }
+  const marks = run.markPositions.length
+  let first = 0
+  for (let at = 0; at < marks;) {
+    const from = markOf(run, at).position
+    const next = lastMarkIndex(run, (it) => it.position < from + scanStepBytes) + 1
+    if (!isCached(from, markOf(run, next).position)) {
+      keep(first, at)
+      first = next
+    }
+    at = next
+  }
+  keep(first, marks)
+  return parts
+}
+
+function sizeOf(run: Run): number {
+  return run.endPosition - markOf(run, 0).position
+}
+
+function covers(run: Run, start: Boundary, end: Boundary): boolean {
+  return markOf(run, 0).position <= start.position && end.position <= run.endPosition
+}
+
 function markOf(run: Run, index: number): Boundary {
   return { position: run.markPositions[index] ?? run.endPosition, offset: run.markOffsets[index] ?? run.endOffset }
 }
 
-/** `accepts` must hold for the first mark, and for no mark after one that it rejects. */
 function lastMark(run: Run, accepts: (boundary: Boundary) => boolean): Boundary {
+  return markOf(run, lastMarkIndex(run, accepts))
+}
+
+/** `accepts` must hold for the first mark, and for no mark after one that it rejects. */
+function lastMarkIndex(run: Run, accepts: (boundary: Boundary) => boolean): number {
   let low = 0
   for (let high = run.markPositions.length - 1; low < high;) {
     const middle = (low + high + 1) >>> 1
     if (accepts(markOf(run, middle))) low = middle
     else high = middle - 1
   }
-  return markOf(run, low)
+  return low
 }
 
 function areIntact({ epochs }: OwningLog, bytes: Buffer, startOffset: Offset): boolean {

@@ -11,6 +11,8 @@ const callBytesMax = 1024 * 1024
 /** Node reports that a socket has space again only by completing a write. A shorter write might still fit into the last packet. */
 const waitingWriteBytes = 32 * 1024
 
+const noBytes = Buffer.alloc(0)
+
 export interface RangeSource {
   readonly calls: KernelCalls
   readonly lent: LentFile
@@ -53,6 +55,7 @@ export class CachedRange implements FileRange {
       const sent = this.source.calls.sendfile(target, file, from, length)
       this.source.onSent(socket, sent)
       this.remaining -= sent
+      if (sent === length) return noBytes
       const waiting = Buffer.allocUnsafe(Math.min(length - sent, waitingWriteBytes))
       if (readSync(file, waiting, 0, waiting.length, from + sent) < waiting.length) return null
       this.remaining -= waiting.length

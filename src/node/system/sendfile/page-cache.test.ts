@@ -10,6 +10,7 @@ import { test, type TestContext } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { connect as connectTls } from 'node:tls'
 import type { Connection } from '../../../base/ports.ts'
+import { unlimitedMemory } from '../../../config/memory-plan.ts'
 import { cleanerOptions } from '../../../log/compaction/fixture.test.ts'
 import { defaultLogConfig } from '../../../log/log-config.ts'
 import { OpenFiles } from '../../../log/open-files.ts'
@@ -112,7 +113,7 @@ function targetOf(fd: string) {
 }
 
 /** The reader takes nothing until `readAll`. */
-async function pausedReader(t: TestContext, transport: Transport, socketBytes = Infinity) {
+async function pausedReader(t: TestContext, transport: Transport, socketBytes = unlimitedMemory.socketBytes) {
   const accepted: Connection[] = []
   const events = { onData() {}, onDrain: t.mock.fn(), onClose: t.mock.fn(), onHandshake: t.mock.fn() }
   const buffers = new SendBuffers()
@@ -296,8 +297,11 @@ test('only a limited number of files have unsent ranges', options, async (t) => 
   assert.equal(range(log.activeBaseOffset), null)
 })
 
-for (const socketBytes of [Infinity, 32 * 1024]) {
-  test(`TLS: a slow reader holds one block, with a write limit of ${socketBytes} bytes`, options, async (t) => {
+for (const [socketBytes, blockBytes] of [
+  [unlimitedMemory.socketBytes, MiB],
+  [32_768, 32_768],
+]) {
+  test(`TLS: a slow reader holds one block of ${blockBytes} bytes`, options, async (t) => {
     const { range, copy } = await filledLog(t)
     const { connection, buffers, readAll } = await pausedReader(t, 'TLS', socketBytes)
     const [take, release] = [t.mock.method(buffers, 'take'), t.mock.method(buffers, 'release')]
@@ -306,7 +310,7 @@ for (const socketBytes of [Infinity, 32 * 1024]) {
     assert.ok(take.mock.callCount() - release.mock.callCount() <= 1)
     assert.ok(connection.pendingBytes() > 4 * MiB, 'the unsent rest counts as response memory')
     assert.ok((await readAll()).subarray(1).equals(Buffer.concat((await copy()).records)))
-    assert.equal(Math.max(...take.mock.calls.map((it) => it.arguments[0])), Math.min(socketBytes, MiB))
+    assert.equal(Math.max(...take.mock.calls.map((it) => it.arguments[0])), blockBytes)
     assert.equal(release.mock.callCount(), take.mock.callCount())
   })
 }

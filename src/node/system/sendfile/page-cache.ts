@@ -32,7 +32,11 @@ export class SystemPageCache implements PageCache {
 
   holds(file: File, position: number, length: number): boolean {
     if (this.calls === null || !(file instanceof SystemFile) || file.descriptor === null) return false
-    return this.calls.isCached(file.descriptor, position, length) && !file.takeForeignWrite()
+    return this.calls.isCached(file.descriptor, position, length)
+  }
+
+  takeForeignWrite(file: File): boolean {
+    return file instanceof SystemFile && file.takeForeignWrite()
   }
 
   lend(file: File, position: number, length: number, verification: RangeVerification): FileRange | null {
