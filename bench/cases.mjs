@@ -9,7 +9,8 @@
  * @property {Tool} tool
  * @property {string} unit rates are better when higher, and all other units when lower
  * @property {boolean} needsJava
- * @property {Readonly<Record<string, number | boolean | string>>} settings with `megabytes`, all windows read one topic of that size
+ * @property {Readonly<Record<string, number | boolean | string>>} settings with `megabytes`, all windows use one topic that starts at that size
+ * @property {Readonly<Record<string, number>>} [topicSettings] the configuration of that topic
  * @property {boolean} warmsUp false for the cases that start processes, which are always cold
  * @property {number} warmUpWeight the case's share of the spare time; higher if it runs much code that no earlier case has run
  * @property {number} leadInSeconds unmeasured load at the start of each window
@@ -57,9 +58,30 @@ const failover = defineCase({
   setUpSeconds: { odradek: 3, kafka: 22 },
 })
 
+/** The same load without and with an fsync before each acknowledgement. @param {number} partitions */
+function durabilityCases(partitions) {
+  const common = {
+    tool: /** @type {const} */ ('record-rate'),
+    unit: 'records/s',
+    needsJava: false,
+    // The first batch of a partition creates files, so the topic starts with about one record in each
+    settings: { partitions, recordSize: 100, batchBytes: 200, connections: 64, window: 1, megabytes: (partitions * 100) / 1e6 },
+    setUpSeconds: { odradek: 3, kafka: 5 },
+  }
+  const title = `64 producers of single records, ${partitions} partitions`
+  return [
+    defineCase({ ...common, name: `single-${partitions}`, title }),
+    defineCase({
+      ...common,
+      name: `durable-${partitions}`,
+      title: `Durable writes (flush.messages=1), ${partitions} partitions`,
+      topicSettings: { 'flush.messages': 1 },
+    }),
+  ]
+}
+
 /**
- * In execution order. Each case adds little code to what the earlier ones have warmed up. TLS follows the plaintext cases, because a second
- * transport makes a JVM compile its network code again.
+ * In execution order. Each case adds little code to what the earlier ones have warmed up.
  * The idle cluster costs more once it has the internal topics of transactions and groups, so those cases come late.
  * The failover cases come last, because a restarted JVM has lost its warm-up.
  * @type {readonly Case[]}
@@ -162,7 +184,7 @@ export const cases = [
   }),
   defineCase({
     name: 'tls-produce',
-    warmUpWeight: 4,
+    warmUpWeight: 2,
     title: 'Produce 1 KiB records over TLS, Java',
     tool: 'java-produce',
     unit: 'MB/s',
@@ -176,6 +198,8 @@ export const cases = [
     unit: 'MB/s',
     settings: { ...kibRecords, megabytes: 300, tls: true },
   }),
+  ...durabilityCases(6),
+  ...durabilityCases(200),
   defineCase({
     name: 'three-groups',
     warmUpWeight: 2,
@@ -275,6 +299,8 @@ const caseSets = {
     'end-to-end-p99',
     'tls-produce',
     'tls-consume',
+    'single-200',
+    'durable-200',
     'three-groups',
     'start-up',
     'failover',

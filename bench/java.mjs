@@ -14,17 +14,22 @@ const jvm = ['java', '-Xmx512m', '-Xms512m', '-XX:+UseG1GC', '-XX:MaxGCPauseMill
 export const startPeer = () =>
   new CommandProcess([...jvm, `-Dlog4j2.configurationFile=${log4j('log4j2.yaml')}`, '-cp', javaClassPath(), 'odradek.peer.Peer'])
 
-/** @param {string} command @param {string} topic @param {Job} job */
-async function timed(command, topic, { subject, settings, peer, warmUpSeconds, seconds }) {
+/** @param {string} command @param {string} topic @param {Omit<Job, 'unit' | 'scale'>} job */
+export function runJavaLoad(command, topic, { subject, settings, peer, warmUpSeconds, seconds }) {
   const { recordSize, ratePerSecond, groups, tls } = settings
   const { bootstrap, clientSettings } = tls ? subject.tls : { bootstrap: subject.bootstrap, clientSettings: {} }
+  return peer.run(command, { bootstrap, clientSettings, topic, recordSize, ratePerSecond, groups, warmUpSeconds, seconds })
+}
+
+/** @param {string} command @param {string} topic @param {Job} job */
+async function timed(command, topic, job) {
+  const { subject, settings, peer } = job
   const meter = new Meter(subject.pids)
   peer.on('measuring', () => meter.begin())
   peer.on('measured', () => meter.end())
-  const options = { bootstrap, clientSettings, topic, recordSize, ratePerSecond, groups, warmUpSeconds, seconds }
-  const { records, latencies } = await peer.run(command, options)
+  const { records, latencies } = await runJavaLoad(command, topic, job)
   if (records === 0) throw new Error('no record arrived during the measurement')
-  return { records, latencies, brokers: cost(meter, records * recordSize) }
+  return { records, latencies, brokers: cost(meter, records * settings.recordSize) }
 }
 
 /** @param {string} command @param {string} topic @param {Job} job @returns {Promise<Outcome>} */

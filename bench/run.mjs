@@ -15,7 +15,7 @@ import * as schedule from './schedule.mjs'
 import { hasTls, isBuild, Subject } from './subject.mjs'
 import { compilerCoresMax, repeatUntilSteady } from './warm-up.mjs'
 import { fill, million } from './workload-helpers.mjs'
-import { warmUp, workloads } from './workloads.mjs'
+import { mixedLoad, warmUp, workloads } from './workloads.mjs'
 
 /** @typedef {import('./subject.mjs').System} System */
 /** @typedef {import('./subject.mjs').Measurable} Measurable */
@@ -29,12 +29,13 @@ const GiB = 2 ** 30
 const bytesNeeded = 12 * GiB
 const freeBytesMin = 2 * GiB
 const firstLoadSeconds = 8
-const sharedWarmUpWindowSeconds = 20
+const sharedWarmUpWindowSeconds = 30
 /** A window of this length gets the full amount of `prefaultMemory`. */
 const prefaultedSeconds = 12
 const fillSeconds = 30
 const quickScale = 0.15
-/** Kafka is busy for many seconds after the deletion of 1,000 partitions. */
+/** Kafka is busy for many seconds after the deletion of this many partitions. */
+const manyPartitions = 200
 const quietWaitSeconds = { usual: 4, afterManyPartitions: 25 }
 
 const print = (/** @type {string} */ text) => process.stdout.write(`${text}\n`)
@@ -100,6 +101,8 @@ class Run {
     this.file = file
     this.results = results
     this.steps = steps
+    /** The current step, and those that follow it. */
+    this.remaining = steps
     this.startedAt = nowSeconds()
     this.secondsMax = given.secondsMax ?? schedule.runSecondsMax(steps, given.scale)
     /** The seconds of each cluster's shared warm-up. @type {WeakMap<Measurable, number>} */
@@ -127,14 +130,39 @@ class Run {
       // All clusters start first, so that each system is measured beside the idle others
       const stepBySystem = new Map(this.steps.filter((step) => !hasOwnCluster(step)).map((step) => [step.system, step]))
       for (const [system, step] of stepBySystem) await this.subjectFor(step).catch((error) => this.discard(system, error))
-      for (const step of this.steps) {
-        if (hasOwnCluster(step)) await this.stop(step.system)
-        await this.runStep(step)
-        if (hasOwnCluster(step)) await this.stop(step.system)
+      const [warm, cold] = [true, false].map((warmsUp) => this.steps.filter((step) => step.case.warmsUp === warmsUp))
+      await this.runSteps(warm, cold)
+      for (let again = this.stepsToRepeat(warm, cold); again.length > 0; again = this.stepsToRepeat(warm, cold)) {
+        this.progress('repeating cases whose warm-up reached its time limit')
+        await this.runSteps(again, cold)
       }
+      await this.runSteps(cold, [])
     } finally {
       await Promise.all([this.peer?.kill(), ...[...this.subjects.keys()].map((system) => this.stop(system))])
     }
+  }
+
+  /** @param {readonly Step[]} steps @param {readonly Step[]} later the steps whose time is reserved */
+  async runSteps(steps, later) {
+    for (const [at, step] of steps.entries()) {
+      this.remaining = [...steps.slice(at), ...later]
+      if (hasOwnCluster(step)) await this.stop(step.system)
+      await this.runStep(step)
+      if (hasOwnCluster(step)) await this.stop(step.system)
+    }
+  }
+
+  /** @param {readonly Step[]} steps @param {readonly Step[]} later */
+  stepsToRepeat(steps, later) {
+    const { quick, scale } = this.given
+    if (quick) return []
+    const isCapped = (/** @type {Step} */ { case: { name }, system, rounds }) =>
+      this.results.measured.some((it) => it.name === name && it.system === system && rounds.includes(it.round) && it.warmUp?.isCapped)
+    return schedule.stepsToRepeat(steps, isCapped, scale, this.secondsLeft() - schedule.stepsSeconds(later, scale))
+  }
+
+  secondsLeft() {
+    return this.startedAt + this.secondsMax - nowSeconds()
   }
 
   /** @param {Step} step */
@@ -171,21 +199,20 @@ class Run {
     await this.stop(system)
   }
 
-  /** Applies a time limit of the schedule to the rest of the run. @param {typeof schedule.stepLimit} limit @param {Step} step */
-  secondsFor(limit, step) {
-    const secondsLeft = this.startedAt + this.secondsMax - nowSeconds()
-    return this.given.quick ? 0 : limit(this.steps.slice(this.steps.indexOf(step)), this.given.scale, secondsLeft)
+  /** Applies a time limit of the schedule to the rest of the run. @param {typeof schedule.stepLimit} limit */
+  secondsFor(limit) {
+    return this.given.quick ? 0 : limit(this.remaining, this.given.scale, this.secondsLeft())
   }
 
-  /** Warms up the request and replication code that all cases share, with fewer pauses than their short windows have. @param {Measurable} subject @param {Step} step */
-  async warmUpCluster(subject, step) {
+  /** Warms up the code of all cases together, with fewer pauses than their short windows have. @param {Measurable} subject */
+  async warmUpCluster(subject) {
     const since = nowSeconds()
-    const secondsMax = this.secondsFor(schedule.sharedWarmUpLimit, step)
+    const secondsMax = this.secondsFor(schedule.sharedWarmUpLimit)
     const seconds = this.given.scale * sharedWarmUpWindowSeconds
     while (nowSeconds() - since < secondsMax) {
-      const before = compilerSeconds(subject.pids)
-      await schedule.withinLimit(seconds, () => warmUp(subject, seconds))
-      const cores = (compilerSeconds(subject.pids) - before) / seconds
+      const [before, from] = [compilerSeconds(subject.pids), nowSeconds()]
+      await schedule.withinLimit(seconds, () => mixedLoad(subject, this.javaPeer(), seconds))
+      const cores = (compilerSeconds(subject.pids) - before) / (nowSeconds() - from)
       print(`    shared warm-up; cores: JVM compilers ${cores.toFixed(2)}`)
       if (cores <= compilerCoresMax) break
     }
@@ -200,10 +227,10 @@ class Run {
     let [round] = step.rounds
     try {
       const subject = await this.subjectFor(step)
-      if (it.warmsUp && !hasOwnCluster(step) && !this.sharedWarmUps.has(subject)) await this.warmUpCluster(subject, step)
+      if (it.warmsUp && !hasOwnCluster(step) && !this.sharedWarmUps.has(subject)) await this.warmUpCluster(subject)
       const job = await schedule.withinLimit(fillSeconds, () => this.prepareJob(subject, it))
       const runWindow = () => this.runWindow(step, job, 'window')
-      const rule = { unit: it.unit, roundCount: step.rounds.length, secondsMax: this.secondsFor(schedule.stepLimit, step) }
+      const rule = { unit: it.unit, roundCount: step.rounds.length, secondsMax: this.secondsFor(schedule.stepLimit) }
       const steady = it.warmsUp ? await repeatUntilSteady(runWindow, rule) : undefined
       if (steady?.warmUp.isCapped) print('    the time limit ended the warm-up')
       const method = steady && { warmUp: steady.warmUp, windowSeconds: job.seconds, sharedWarmUpSeconds: this.sharedWarmUps.get(subject) }
@@ -212,6 +239,7 @@ class Run {
         this.record(step, { ...(await this.leastDisturbed(step, job, window)), round, ...method })
       }
       if (job.filledTopic !== undefined) await subject.remove(job.filledTopic)
+      this.wasManyPartitions = Number(it.settings.partitions) >= manyPartitions
     } catch (error) {
       this.failures += 1
       await this.discard(system, error)
@@ -220,12 +248,12 @@ class Run {
   }
 
   /** @param {Measurable} subject @param {Case} it @returns {Promise<Job>} */
-  async prepareJob(subject, { settings, unit, leadInSeconds, seconds }) {
+  async prepareJob(subject, { settings, topicSettings, unit, leadInSeconds, seconds }) {
     const { scale } = this.given
     const times = { warmUpSeconds: scale * leadInSeconds, seconds: scale * seconds }
     const job = { subject, peer: this.javaPeer(), settings, unit, ...times, scale: Math.min(1, scale) }
     if (settings.megabytes === undefined) return job
-    const filledTopic = await subject.topic(settings.partitions)
+    const filledTopic = await subject.topic(settings.partitions, undefined, topicSettings)
     await fill(filledTopic, job, settings.megabytes * million * job.scale)
     return { ...job, filledTopic }
   }

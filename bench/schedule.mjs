@@ -8,11 +8,13 @@
 /** The expected time to start a cluster and give it its first load. */
 export const startSeconds = 45
 const warmUpSecondsMax = 360
-const sharedWarmUpSecondsMax = 240
+const sharedWarmUpSecondsMax = 600
 /** A JVM needs several times as long as Node to compile a new code path. */
 const kafkaWarmUpWeight = 4
 /** The least time that a run allows for all warm-ups that need more than the minimum. */
-const spareSecondsMin = 780
+const spareSecondsMin = 1260
+/** A case is repeated only if the spare time is this multiple of its least time. */
+const repeatTimeFactor = 1.25
 /** A window fails after twice its expected time plus this margin. */
 const marginSeconds = 90
 
@@ -42,6 +44,22 @@ export function stepLimit(steps, scale, secondsLeft) {
   const spare = Math.max(0, secondsLeft - stepsSeconds(steps, scale))
   const share = steps[0].case.warmsUp ? weightOf(steps[0]) / steps.reduce((sum, step) => sum + weightOf(step), 0) : 0
   return stepsSeconds(steps.slice(0, 1), scale) + Math.min(scale * warmUpSecondsMax, share * spare)
+}
+
+/**
+ * Selects the steps that run a second time, because the time limit ended a warm-up and other cases then left time unused. All systems
+ * repeat such a case, so that they are still measured one directly after the other. Cases with a higher weight come first.
+ * @param {readonly Step[]} steps @param {(step: Step) => boolean} isCapped @param {number} scale @param {number} spareSeconds
+ */
+export function stepsToRepeat(steps, isCapped, scale, spareSeconds) {
+  const capped = [...new Set(steps.filter(isCapped).map((step) => step.case))].sort((a, b) => b.warmUpWeight - a.warmUpWeight)
+  /** @type {Step[]} */
+  const selected = []
+  for (const it of capped) {
+    const again = steps.filter((step) => step.case === it)
+    if (repeatTimeFactor * stepsSeconds([...selected, ...again], scale) <= spareSeconds) selected.push(...again)
+  }
+  return selected
 }
 
 /**

@@ -12,7 +12,7 @@ import { generate } from './generator/generator.mjs'
  * @property {Subject} subject
  * @property {Record<string, any>} settings
  * @property {string} unit
- * @property {string} [filledTopic] the topic of a case that only reads
+ * @property {string} [filledTopic] the topic that all windows of the case share
  * @property {number} warmUpSeconds the lead-in of the window
  * @property {number} seconds the length of the measurement
  * @property {number} scale a factor for the amount of prefilled data

@@ -1,9 +1,9 @@
 // The workloads that a case can name as its `tool`. A workload runs one window on a running cluster and returns its result. One that
-// writes creates and deletes its own topic, so that the disk holds the data of one window at most.
+// writes much creates and deletes its own topic, so that the disk holds the data of one window at most.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { produceFailover } from './failover.mjs'
 import { generate } from './generator/generator.mjs'
-import { javaConsume, javaEndToEnd, javaLatency, javaProduce, javaProduceToGroups } from './java.mjs'
+import { javaConsume, javaEndToEnd, javaLatency, javaProduce, javaProduceToGroups, runJavaLoad } from './java.mjs'
 import { Meter, waitUntilQuiet } from './meter.mjs'
 import { shareFailover, shareRate } from './share-groups.mjs'
 import { replicas, Subject } from './subject.mjs'
@@ -40,6 +40,12 @@ const rawFetch = async (job) =>
     repeats: true,
     limits,
   })
+
+/** Produces to the case's own topic, and returns records/s. @type {(job: Job) => Promise<Outcome>} */
+async function recordRate(job) {
+  const { value, details } = await produceTo(job.filledTopic, job)
+  return { value: (value * million) / job.settings.recordSize, details }
+}
 
 /** @type {(job: Job) => Promise<Outcome>} */
 const rawProduce = (job) => withTopic(job.subject, job.settings.partitions, (topic) => produceTo(topic, job))
@@ -85,6 +91,7 @@ async function startUp({ subject, seconds }) {
 export const workloads = {
   'raw-produce': rawProduce,
   'raw-fetch': rawFetch,
+  'record-rate': recordRate,
   'java-produce': javaProduce,
   'java-groups-produce': javaProduceToGroups,
   'java-consume': javaConsume,
@@ -99,13 +106,38 @@ export const workloads = {
   'transaction-failover': transactionFailover,
 }
 
+/** JIT compilation depends on the number of requests, so the batches of a warm-up are small. */
+const smallBatches = { batchBytes: 4_400, recordSize: 1024 }
+
+/** @param {object} plan @param {number} seconds */
+const generateUnmeasured = async (plan, seconds) => requireNoErrors(await generate({ ...plan, warmUpSeconds: 0, seconds }))
+
+/** Gives a new cluster its first load. @param {Job['subject']} subject @param {number} seconds */
+export const warmUp = (subject, seconds) =>
+  withTopic(subject, 6, async (topic) => generateUnmeasured(await producePlan(subject, topic, smallBatches, seconds), seconds))
+
 /**
- * Gives a new cluster its first load. JIT compilation depends on the number of requests, so the batches are small.
- * @param {Job['subject']} subject @param {number} seconds
+ * Runs each kind of load in turn. A JVM compiles only the branches that it has seen, and discards that code when a load takes another
+ * branch. After a warm-up with one kind of load, each idempotent producer, codec or transport would start the compilation again.
+ * @param {Job['subject']} subject @param {Job['peer'] | undefined} peer @param {number} seconds the total
  */
-export function warmUp(subject, seconds) {
+export function mixedLoad(subject, peer, seconds) {
   return withTopic(subject, 6, async (topic) => {
-    const plan = await producePlan(subject, topic, { batchBytes: 4_400, recordSize: 1024 }, seconds)
-    requireNoErrors(await generate({ ...plan, warmUpSeconds: 0 }))
+    const produce = (/** @type {string} */ codec) => async (/** @type {number} */ time) =>
+      generateUnmeasured(await producePlan(subject, topic, { ...smallBatches, codec, json: true }, time), time)
+    const java = (/** @type {string} */ command, /** @type {boolean} */ tls) => (/** @type {number} */ time) =>
+      runJavaLoad(command, topic, { subject, peer, settings: { ...smallBatches, tls }, warmUpSeconds: 0, seconds: time })
+    const transports = peer === undefined ? [] : subject.tls === undefined ? [false] : [false, true]
+    const loads = [
+      ...transports.flatMap((tls) => [
+        { weight: 3, run: java('timedProduce', tls) },
+        { weight: 1, run: java('timedConsume', tls) },
+      ]),
+      { weight: 3, run: produce('none') },
+      { weight: 1, run: produce('lz4') },
+      { weight: 1, run: produce('zstd') },
+    ]
+    const total = loads.reduce((sum, { weight }) => sum + weight, 0)
+    for (const { weight, run } of loads) await run((seconds * weight) / total)
   })
 }

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { test } from 'node:test'
 import { cases, selectCases } from '../../../bench/cases.mjs'
 import { whileSpaceLasts } from '../../../bench/machine.mjs'
-import { planSteps, sharedWarmUpLimit, stepLimit, stepsSeconds, withinLimit } from '../../../bench/schedule.mjs'
+import { planSteps, sharedWarmUpLimit, stepLimit, stepsSeconds, stepsToRepeat, withinLimit } from '../../../bench/schedule.mjs'
 
 const systems = ['odradek', 'kafka']
 const steps = planSteps(selectCases([]), systems, 3, (it, system) => it.kafkaVariant === undefined || system === 'kafka')
@@ -33,11 +33,24 @@ test('the missing rounds of a case follow each other on one system, and the syst
   )
 })
 
-test('the default cases fit into 35 minutes even if every warm-up reaches its limit', () => {
-  let left = 35 * 60
+test('the default cases fit into 45 minutes even if every warm-up reaches its limit', () => {
+  let left = 45 * 60
   left -= sharedWarmUpLimit(steps, 1, left)
   for (const [at, step] of steps.entries()) left -= step.case.warmsUp ? stepLimit(steps.slice(at), 1, left) : stepsSeconds([step], 1)
   assert.ok(Math.round(left) >= 0, `${left} s`)
+})
+
+test('all systems repeat a capped case if the time allows it, and the case with the higher weight comes first', () => {
+  const isCapped = ({ case: it, system }) => system === 'kafka' && ['lz4', 'java-1k'].includes(it.name)
+  const repeated = (seconds) => stepsToRepeat(steps, isCapped, 1, seconds).map((step) => `${step.case.name} ${step.system}`)
+  assert.deepEqual(repeated(1000), ['java-1k odradek', 'java-1k kafka', 'lz4 odradek', 'lz4 kafka'])
+  assert.deepEqual(repeated(150), ['java-1k odradek', 'java-1k kafka'])
+  assert.deepEqual(repeated(60), [])
+})
+
+test('the durable case differs from its default case only by flush.messages=1', () => {
+  const [usual, durable] = selectCases([]).filter(({ tool }) => tool === 'record-rate')
+  assert.deepEqual(durable, { ...usual, name: 'durable-200', title: durable.title, topicSettings: { 'flush.messages': 1 } })
 })
 
 test('a late run still has time for one warm-up window and the rounds', () => {
