@@ -39,7 +39,7 @@ export interface SlicingOptions {
  *  1. Bytes are sent in the order of `add`. While `isBusy`, short writes must be added here too.
  *  2. `onSent` is called when the kernel has accepted all buffers of the write.
  *  3. If the socket fails or the peer closes it, the remainder is not sent.
- *  4. A file range bypasses the stream, so it advances only while the stream has nothing pending.
+ *  4. A file range and its header bypass the stream, so they advance only while the stream has nothing pending.
  *  5. A file range is copied only for the next write, so a slow reader holds one block of it.
  */
 export class SlicedWrites {
@@ -104,10 +104,22 @@ export class SlicedWrites {
     if (slice === undefined) return onIdle()
     if (slice instanceof CachedRange) return this.advance(slice, () => slice.advance(this.socket))
     this.bytes -= slice.bytes
-    writeTogether(this.socket, slice.pieces, () => {
+    const proceed = (): void => {
       slice.onSent?.()
       this.continueAfter(slice.bytes)
-    })
+    }
+    const unsent = copying === null ? this.maybeSendAsHeader(slice.pieces) : slice.pieces
+    if (unsent === null) proceed()
+    else writeTogether(this.socket, unsent, proceed)
+  }
+
+  /** Returns the pieces that the stream must send, or null if the kernel has accepted all. */
+  private maybeSendAsHeader(pieces: Buffer[]): Buffer[] | null {
+    const [header] = pieces
+    const [range] = this.slices
+    if (header === undefined || pieces.length > 1 || !(range instanceof CachedRange) || this.socket.writableLength > 0) return pieces
+    const sent = range.sendHeader(this.socket, header)
+    return sent === header.length ? null : [header.subarray(sent)]
   }
 
   /** Whether a file range starts within the next `bytes`, after at most one slice. */

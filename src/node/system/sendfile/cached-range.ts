@@ -64,6 +64,12 @@ export class CachedRange implements FileRange {
     return next ?? this.readAgain()
   }
 
+  /** Sends the bytes before this range to a socket that has no pending write, without a packet of their own. Returns the number sent. */
+  sendHeader(socket: Socket, header: Buffer): number {
+    const target = descriptorOf(socket)
+    return target === null ? 0 : this.source.calls.sendMore(target, header)
+  }
+
   /** Copies the next part from the page cache, and returns its length. After 0, the rest must come from `readAgain`. */
   copyTo(target: Buffer): number {
     const length = Math.min(this.remaining, target.length)

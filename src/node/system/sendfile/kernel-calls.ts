@@ -1,13 +1,16 @@
-// Linux's sendfile and cachestat, through node:ffi.
+// Linux's sendfile, send and cachestat, through node:ffi.
 import { readFileSync } from 'node:fs'
 import { isBuiltin } from 'node:module'
 import { withoutWarnings } from '../process-warnings.ts'
 
 /** The same on x86-64 and AArch64. libc has no function for it. */
 const cachestatNumber = 451n
+/** MSG_MORE and MSG_NOSIGNAL. */
+const sendFlags = 0x8000 | 0x4000
 const probeTimeoutMs = 10_000
 const signatures = {
   sendfile: { arguments: ['i32', 'i32', 'pointer', 'u64'], return: 'i64' },
+  send: { arguments: ['i32', 'pointer', 'u64', 'i32'], return: 'i64' },
   syscall: { arguments: ['i64', 'i64', 'pointer', 'pointer', 'i64'], return: 'i64' },
   getpagesize: { arguments: [], return: 'i32' },
 }
@@ -17,6 +20,7 @@ const libc = 'libc.so.6'
 interface Library {
   readonly functions: {
     sendfile(socket: number, file: number, position: BigInt64Array, length: bigint): bigint
+    send(socket: number, bytes: Buffer, length: bigint, flags: number): bigint
     syscall(call: bigint, file: bigint, range: BigUint64Array, counts: BigUint64Array, flags: bigint): bigint
     getpagesize(): number
   }
@@ -27,6 +31,8 @@ export interface KernelCalls {
   isCached(file: number, position: number, length: number): boolean
   /** The number of bytes that the socket took. 0 if it is full, or after an error. */
   sendfile(socket: number, file: number, position: number, length: number): number
+  /** Like `sendfile`, but the kernel holds the bytes back for up to 200 ms, so that they share a packet with the next ones. */
+  sendMore(socket: number, bytes: Buffer): number
 }
 
 /** Loads nothing. */
@@ -49,6 +55,7 @@ async function survivesCalls(): Promise<boolean> {
   const script = `
     const { functions } = process.getBuiltinModule('node:ffi').dlopen('${libc}', ${JSON.stringify(signatures)})
     functions.syscall(${cachestatNumber}n, -1n, 0n, 0n, 0n)
+    functions.send(-1, 0n, 0n, 0)
     functions.sendfile(-1, -1, 0n, 0n)`
   const options = { timeout: probeTimeoutMs, env: { ...process.env, NODE_OPTIONS: '' } }
   const { execFile } = process.getBuiltinModule('node:child_process')
@@ -77,9 +84,11 @@ function callsOf(library: Library): KernelCalls {
       start[0] = BigInt(position)
       return Math.max(0, Number(library.functions.sendfile(socket, file, start, BigInt(length))))
     },
+    sendMore: (socket, bytes) => Math.max(0, Number(library.functions.send(socket, bytes, BigInt(bytes.length), sendFlags))),
   }
   // If node:ffi rejects these argument types, it must do so now and not during a response.
   calls.isCached(-1, 0, 1)
   calls.sendfile(-1, -1, 0, 0)
+  calls.sendMore(-1, Buffer.alloc(1))
   return calls
 }
