@@ -27,6 +27,7 @@ import { SystemEntropy } from '../../node/system/entropy.ts'
 import { extendedKeyUsages, leadsTo } from '../../node/tls/certificates.ts'
 import { subjectOf } from '../../node/tls/distinguished-name.ts'
 import { readPem } from '../../node/tls/pem.ts'
+import { withServerPool } from '../../node/system/thread-pool.ts'
 import { authorityText, createAuthority, issueCertificate, nodeMappingRules, readAuthority } from './authority.ts'
 import { clientConfigOf, readCluster, writeCluster, writeHostFolder } from './cluster-directory.ts'
 import { folderNameOf, parseHost } from './description.ts'
@@ -244,6 +245,10 @@ test('the unit names the user, the program and the data directory', () => {
   const expected = ['User=kafka', 'Group=99', 'ReadWritePaths=/data', 'RequiresMountsFor=/data']
   for (const line of [...expected, 'ExecStart="/opt/a b/100%%" server /etc/odradek/server.properties'])
     assert.ok(text.split('\n').includes(line), line)
+})
+
+test('the unit sets the size of the thread pool, which main.js cannot do on Node 20', () => {
+  assert.ok(unitTemplate(mainPath).includes(`\nEnvironment=UV_THREADPOOL_SIZE=${withServerPool({})['UV_THREADPOOL_SIZE']}\n`))
 })
 
 test('the script unpacks beside the old release, and an old folder does not undo the upgrade', () => {

@@ -14,15 +14,23 @@ test("a child process gets the large pool, unless the user has set the pool's si
   assert.equal(withServerPool({ UV_THREADPOOL_SIZE: '6' })['UV_THREADPOOL_SIZE'], '6')
 })
 
-test('a size that is requested after the pool has started does not count', { skip: process.platform !== 'linux' && 'needs /proc' }, () => {
-  const sizeAfter = (preload: string): string => {
-    const script = `${preload}
-      const pool = require(${JSON.stringify(fileURLToPath(new URL('./thread-pool.js', import.meta.url)))})
-      pool.maybeRequestServerPool()
-      process.stdout.write(String(pool.threadPoolSize()))`
-    const env = { UV_THREADPOOL_SIZE: undefined }
-    return execFileSync(process.execPath, ['--no-warnings', '-e', script, 'odradek', 'server'], { env, encoding: 'utf8' })
-  }
-  assert.equal(sizeAfter(''), '64')
-  assert.equal(sizeAfter("require('node:fs').access('.', () => {})"), '4')
+const skip = process.platform !== 'linux' && 'needs /proc'
+
+function poolSizeOfCommand(command: string, preload = ''): string {
+  const script = `${preload}
+    const pool = require(${JSON.stringify(fileURLToPath(new URL('./thread-pool.js', import.meta.url)))})
+    pool.maybeRequestServerPool()
+    process.stdout.write(String(pool.threadPoolSize()))`
+  const env = { UV_THREADPOOL_SIZE: undefined }
+  return execFileSync(process.execPath, ['--no-warnings', '-e', script, 'odradek', ...command.split(' ')], { env, encoding: 'utf8' })
+}
+
+test('only the commands that run a node get the large pool', { skip }, () => {
+  assert.equal(poolSizeOfCommand('server'), '64')
+  assert.equal(poolSizeOfCommand('node install h1 --foreground'), '64')
+  assert.equal(poolSizeOfCommand('node install h1'), '4')
+})
+
+test('a size that is requested after the pool has started does not count', { skip }, () => {
+  assert.equal(poolSizeOfCommand('server', "require('node:fs').access('.', () => {})"), '4')
 })

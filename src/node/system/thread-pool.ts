@@ -16,11 +16,13 @@ export function withServerPool(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
 }
 
 /**
- * Requests the larger pool if this process is `odradek server`. The request has no effect once the pool runs, and only on Linux can
- * `threadPoolSize` detect that.
+ * Requests the larger pool if this process is `odradek server` or `odradek node install --foreground`. The request has no effect once the
+ * pool runs, and only on Linux can `threadPoolSize` detect that.
  */
 export function maybeRequestServerPool(): void {
-  if (process.platform === 'linux' && process.argv[2] === 'server') process.env['UV_THREADPOOL_SIZE'] ??= String(serverPoolSize)
+  const args = process.argv.slice(2)
+  const runsNode = args[0] === 'server' || (args.includes('install') && args.includes('--foreground'))
+  if (process.platform === 'linux' && runsNode) process.env['UV_THREADPOOL_SIZE'] ??= String(serverPoolSize)
 }
 
 /** Starts the pool, and returns its size. */
