@@ -115,6 +115,7 @@ async function loadInto(producers: ProducerState, ports: LogPorts, stored: Parti
   if (isKafkas) options.onLeftOpenByKafka?.()
   const placeholder = hasPrefix || isKafkas ? null : maybeReplaceLostSegments(ports, options, segments, epochs)
   const prefix = hasPrefix ? loadPrefix(ports, options, { segments, epochs, snapshots }) : null
+  removeSnapshotsOfDeletedSegments(snapshots, segments)
   const knownEpochs = withPrefixEpochs(prefix, epochs ?? [])
   const recovery: Recovery = {
     ports,
@@ -219,6 +220,14 @@ function maybeReplaceLostSegments(
   const placeholder = Segment.create(shared.files, directory, logStartOffset, ports.clock.wall(), true)
   segments.unshift(placeholder)
   return placeholder
+}
+
+/**
+ * A crash can leave the snapshot of a deleted segment (ProducerStateManager.truncateAndReload). A replay from it would skip that segment's
+ * markers, so their transactions would stay open, and the last stable offset would never advance.
+ */
+function removeSnapshotsOfDeletedSegments(snapshots: ProducerSnapshots, segments: readonly Segment[]): void {
+  snapshots.removeBelow(segments[0]?.baseOffset ?? 0)
 }
 
 /** The index of the first segment to recover, or the number of segments if none needs it. */
@@ -631,6 +640,7 @@ function startAtLogStart(recovery: Recovery): void {
   const base = recovery.logStartOffset
   segments.push(Segment.create(files, options.directory, base, now, base > 0))
   recovery.logEndOffset = base
+  removeSnapshotsOfDeletedSegments(recovery.snapshots, segments)
 }
 
 function warnOfEpochMismatch({ ports, options }: Recovery): void {

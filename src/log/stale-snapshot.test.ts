@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { LogWorld, buildTestBatch } from '../sim/log-world.ts'
+import { writeSmall } from './small-file.ts'
+import { abortedAt, appendData, appendMarker, now } from './transactions/fixture.test.ts'
 
 test('a snapshot of batches lost in a power failure is not loaded after the log has grown past its offset', async () => {
   const world = new LogWorld()
@@ -39,4 +41,48 @@ test('startup reports corruption that prevents it from rebuilding the producer s
     const again = await world.open({ cleanShutdown: true, recoveryPoint: 12 })
     assert.deepEqual([again.logEndOffset, again.suspectedCorruption?.position], [12, isDamaged ? batchBytes : undefined])
   }
+})
+
+/** The snapshot at offset 1 has an open transaction, whose marker is in the segment at that offset. */
+async function withMarkerAfterSnapshot() {
+  const world = new LogWorld()
+  const log = await world.open()
+  appendData(log, 7)
+  log.roll(now)
+  appendMarker(log, 'COMMIT', 7)
+  await log.flush()
+  return { world, log }
+}
+
+test('a snapshot that has outlived its segment does not reopen a transaction', async () => {
+  const { world, log } = await withMarkerAfterSnapshot()
+  log.roll(now)
+  appendData(log, -1)
+  const path = 'logs/t-0/00000000000000000001.snapshot'
+  const stale = world.disk.readSmall(path)
+  log.advanceLogStartOffset(2)
+  assert.equal(log.segmentCount, 1)
+  // A power failure undoes the last deletion, and tears the next snapshot, which is never fsynced.
+  world.disk.kill()
+  const file = world.disk.open(path, { create: true })
+  file.write(0, [stale])
+  file.close()
+  writeSmall(world.disk, 'logs/t-0/00000000000000000002.snapshot', '')
+  const again = await world.open()
+  assert.equal(again.lastStableOffset(again.logEndOffset), 3)
+  appendData(again, 7)
+  appendMarker(again, 'ABORT', 7)
+  assert.deepEqual(await abortedAt(again, 2), ['7:3-4'])
+})
+
+test('a log that is emptied because it ends below its start offset keeps no snapshot of its old batches', async () => {
+  const { world } = await withMarkerAfterSnapshot()
+  world.disk.kill()
+  const emptied = await world.open({ logStartOffset: 5 })
+  const snapshots = world.disk.list('logs/t-0').filter((it) => it.endsWith('.snapshot'))
+  appendData(emptied, -1)
+  world.disk.kill()
+  const again = await world.open({ logStartOffset: 5 })
+  assert.equal(again.lastStableOffset(again.logEndOffset), 6)
+  assert.deepEqual(snapshots, [])
 })
