@@ -17,7 +17,6 @@ import { runsAllVariants } from '../../rig/variants.mjs'
 import { Bank, patience } from './bank.mjs'
 import { clusterOptions, directoryLocation, patientCli, propertiesFile, startTestCluster } from './setup.mjs'
 
-const onlyInFullTier = !runsAllVariants && 'runs in the full tier'
 const services = {
   'odradek.schema.registry.listener': '127.0.0.1:0',
   'group.share.min.heartbeat.interval.ms': 100,
@@ -85,10 +84,10 @@ test('a restore has remote records, schemas and waiting jobs, and no deleted key
   assert.equal((await restored.json('queue describe mails')).settings.attempts, 3)
 })
 
-for (const quorum of ['kraft', 'zookeeper'])
+for (const quorum of runsAllVariants ? ['kraft', 'zookeeper'] : ['kraft'])
   test(
     `after a restore over ${quorum}, a user has the old password, ACLs and quota`,
-    { skip: quorum === 'zookeeper' && (onlyInFullTier || without('zookeeper')) },
+    { skip: quorum === 'zookeeper' && without('zookeeper') },
     async (t) => {
       const password = 'password of ann'
       const properties = quorum === 'zookeeper' ? { 'zookeeper.session.timeout.ms': 10_000 } : {}
@@ -127,10 +126,8 @@ for (const quorum of ['kraft', 'zookeeper'])
     },
   )
 
-test(
-  'a backup of Kafka names the users that it cannot read, and restores into Odradek',
-  { skip: onlyInFullTier || without('java') },
-  async (t) => {
+if (runsAllVariants)
+  test('a backup of Kafka names the users that it cannot read, and restores into Odradek', { skip: without('java') }, async (t) => {
     const java = new Java()
     t.after(() => java.kill())
     const kafka = await startTestCluster(t, { nodes: 1, kind: 'kafka' })
@@ -152,5 +149,4 @@ test(
     await restored.assertBalanced(bank.committed)
     await restored.runBriefly()
     await restored.assertBalanced(restored.committed)
-  },
-)
+  })

@@ -1,16 +1,14 @@
 // @tier integration, full
-// @seconds 1
 // The commands of the backup guide. Each section builds on the backups of the earlier ones.
 import assert from 'node:assert/strict'
 import { statSync } from 'node:fs'
 import { join } from 'node:path'
 import { temporaryDirectory } from '../../rig/cluster.mjs'
-import { runsAllVariants } from '../../rig/variants.mjs'
 import { Deployment, shared } from './deployment.mjs'
 import { runbook } from './runbook.mjs'
 
 const kraft = shared(() => Deployment.start())
-const full = { skip: !runsAllVariants && 'runs in the full tier' }
+const full = { isFullTierOnly: true }
 const cwd = temporaryDirectory('backups')
 const options = { cwd, values: { '/mnt/backups/prod': 'prod' } }
 const backUp = (book) => book.see('Back up').run('backup create', options)
@@ -19,18 +17,13 @@ const listed = async (book) => (await book.see('Back up').run('backup list', opt
 
 runbook('Back up and restore', kraft, async ({ section }) => assert.deepEqual(section.commands, []), full)
 
-runbook(
-  'Back up',
-  kraft,
-  async (book) => {
-    await book.run('openssl', options)
-    await book.run('chmod', options)
-    const [id] = /\d{8}T\S+/.exec(await book.run('backup create', options))
-    assert.equal(statSync(join(cwd, 'prod')).mode & 0o777, 0o700)
-    assert.ok((await book.run('backup list', options)).includes(id))
-  },
-  full,
-)
+runbook('Back up', kraft, async (book) => {
+  await book.run('openssl', options)
+  await book.run('chmod', options)
+  const [id] = /\d{8}T\S+/.exec(await book.run('backup create', options))
+  assert.equal(statSync(join(cwd, 'prod')).mode & 0o777, 0o700)
+  assert.ok((await book.run('backup list', options)).includes(id))
+})
 
 runbook(
   'Schedule backups',
