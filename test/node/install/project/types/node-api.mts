@@ -4,8 +4,8 @@ import { type Admin, connectAdmin, type RunningNode, startNode } from 'odradek'
 
 /** Never called. Each line fails to compile if its type is missing. */
 export async function mistakes(admin: Admin): Promise<void> {
-  // @ts-expect-error the bootstrap servers are required
-  await connectAdmin({})
+  // @ts-expect-error the bootstrap servers are text
+  await connectAdmin({ bootstrapServers: 9092 })
   // @ts-expect-error a position is an offset, a Date or text
   await admin.resetOffsets('billing', { to: true })
 }
