@@ -84,6 +84,11 @@ async function filledLog(t: TestContext, config = {}, loansMax = 8) {
   return {
     log,
     uncheckedBytes: () => cache.sentBytes + cache.copiedBytes,
+    /** The kernel may evict a page at any time, and the ranges must then be read and verified again. */
+    watchEvictions() {
+      const { mock } = t.mock.method(cache['calls'] ?? assert.fail(), 'isCached')
+      return () => mock.calls.some((it) => it.result === false)
+    },
     fill,
     range: (offset = 0, maxBytes = 2 * logBytes, untilOffset = Infinity) => log.readAsRange({ offset, maxBytes, untilOffset }),
     copy: async (offset = 0, maxBytes = 2 * logBytes, untilOffset = Infinity) =>
@@ -155,8 +160,9 @@ async function midResponse(t: TestContext, transport: Transport, config = {}) {
 }
 
 testBoth('ranges have all batches that fit, and arrive in the order of the writes, without a warning', async (t, transport) => {
-  const { log, uncheckedBytes, range, copy } = await filledLog(t)
+  const { log, uncheckedBytes, watchEvictions, range, copy } = await filledLog(t)
   const { connection, readAll } = await pausedReader(t, transport)
+  const wasEvicted = watchEvictions()
   const expected: Buffer[] = []
   const bytes = Buffer.concat((await copy()).records)
   const batches = [...batchHeaders(bytes)].map(({ at, header }) => ({ ...header, from: at, to: at + header.sizeBytes }))
@@ -167,14 +173,14 @@ testBoth('ranges have all batches that fit, and arrive in the order of the write
     const last = batches.findLast((it) => it.to - first.from <= maxBytes && it.lastOffset < untilOffset)
     const wanted = bytes.subarray(first.from, last?.to ?? 0)
     const lent = range(offset, maxBytes, untilOffset)
-    assert.equal(lent !== null, wanted.length >= 32 * 1024)
+    if (lent !== null || !wasEvicted()) assert.equal(lent !== null, wanted.length >= 32 * 1024)
     if (lent !== null) assert.deepEqual([lent.startOffset, lent.endOffset - 1], [first.baseOffset, last?.lastOffset])
     connection.write([Buffer.from([i]), lent?.range ?? wanted])
     expected.push(Buffer.from([i]), wanted)
   }
   const received = await readAll()
   assert.ok(received.equals(Buffer.concat(expected)))
-  assert.ok(uncheckedBytes() > received.length / 2)
+  assert.ok(uncheckedBytes() > received.length / 2 || wasEvicted(), `${uncheckedBytes()} of ${received.length} bytes came from ranges`)
   assert.deepEqual(warnings, [])
 })
 
