@@ -20,7 +20,7 @@ import { Operator } from '../restores/operator.ts'
 import { tieringTiming } from '../tiered-storage/options.ts'
 import { Absence } from './absence.ts'
 import { Applications } from './applications.ts'
-import { Backups } from './backups/backups.ts'
+import { Backups, type Period } from './backups/backups.ts'
 import { type CombinedContext, eventually } from './context.ts'
 import { type CombinedOptions, propertiesOf, sourceProperties, type Step } from './options.ts'
 import { Owner } from './owner.ts'
@@ -48,6 +48,7 @@ export class CombinedRun {
   private readonly digest = new Digest()
   private readonly faultCounts = new Map<string, number>()
   private readonly outcomes = new Map<string, number>()
+  private readonly nodeFaults: Period[] = []
   private lastAbsent: NodeId = 1
   private hasConflict = false
   private healedMs: Millis = 0
@@ -119,7 +120,7 @@ export class CombinedRun {
     await applications.finish(driver)
     const verified = this.verify()
     await driver.run(verified)
-    await backups?.checkRestores(await verified)
+    await backups?.checkRestores(await verified, this.nodeFaults)
     return this.report()
   }
 
@@ -176,9 +177,10 @@ export class CombinedRun {
   }
 
   private beginFault(kind: NodeFaultKind, id: NodeId): () => void {
-    const { eventLog, networkFaults } = this.context
+    const { world, eventLog, networkFaults } = this.context
     const { description, end } = beginNodeFault(kind, this.context, id, networkFaults)
     increment(this.faultCounts, kind)
+    this.nodeFaults.push({ from: world.clock.mono(), to: Infinity })
     eventLog.record('fault', description)
     return () => {
       eventLog.record('fault', `end of ${description}`)
@@ -217,6 +219,7 @@ export class CombinedRun {
   private async recover(): Promise<void> {
     const { world, nodes } = this.context
     const begin = world.clock.mono()
+    for (const fault of this.nodeFaults) fault.to = Math.min(fault.to, begin)
     await this.operator.recover()
     await eventually(world, 'REP-15', () => (nodes.allServe && world.activeController() !== null ? null : 'a node is not serving'))
     this.healedMs = Math.max(this.healedMs, world.clock.mono() - begin)

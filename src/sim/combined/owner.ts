@@ -48,6 +48,8 @@ export class Owner {
   readonly sourceTopics: WrittenTopics
   /** The source's topics that the cluster follows. */
   mirrored: readonly TopicModel[]
+  /** The owner has deleted a mirror topic, or the metadata has returned to a state that may lack one. */
+  mayHaveLostMirrors = false
   private readonly context: CombinedContext
   private readonly expiring: TopicModel
   private readonly changelog = new TopicModel('changelog', compacted)
@@ -104,6 +106,7 @@ export class Owner {
   /** Call before the metadata returns to an older state. */
   expectRecovery(): void {
     this.mustRepeatChanges = true
+    this.mayHaveLostMirrors = true
   }
 
   /** The operator's remedies that need the owner. Resolves with whether it has acted. */
@@ -201,6 +204,7 @@ export class Owner {
     const found = problems.find((it) => needsNewCopy.has(it.problem) && this.mirrored.some(({ topic }) => topic === it.topic))
     if (found === undefined) return false
     eventLog.record('client', `owner: delete ${found.topic} because of ${found.problem}`)
+    this.mayHaveLostMirrors = true
     for (const topic of await describeTopics(client, [found.topic])) await deleteTopic(client, topic, { purge: true })
     count('mirrors copied again')
     return true

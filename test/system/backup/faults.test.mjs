@@ -1,5 +1,5 @@
 // @tier integration
-// @seconds 12
+// @seconds 15
 // Killed commands and damaged objects. Each test continues from the one before.
 import assert from 'node:assert/strict'
 import { readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
@@ -21,30 +21,43 @@ after(() => Promise.all([source?.stop(), target?.stop()]))
 
 const read = async (topic) => (await patientCli(target).run(`consume ${topic} -e`)).stdout
 
+const objectKeys = async () => (await location.keys()).filter((key) => key.endsWith('.batches'))
+
 /** The keys of the objects with records, the oldest first. */
 async function recordKeys() {
   const statOf = (key) => statSync(join(location.url, key))
-  return (await location.keys()).filter((key) => statOf(key).size > 100_000).sort((a, b) => statOf(a).mtimeMs - statOf(b).mtimeMs)
+  return (await objectKeys()).filter((key) => statOf(key).size > 100_000).sort((a, b) => statOf(a).mtimeMs - statOf(b).mtimeMs)
 }
 
-test('a killed backup leaves the earlier one whole, and the next run completes', async () => {
+test('a killed backup leaves the earlier one whole, the next run completes, and prune removes the orphaned objects', async () => {
   const cli = patientCli(source)
   await cli.ok('topic create events')
   await cli.ok('produce events', { input: first })
   const { id } = await location.json('create', source)
   await cli.ok('produce events', { input: second })
-  const count = (await location.keys()).length
-  await location.kill(async () => (await location.keys()).length > count, 'create', source, '--throttle', '100kB')
+  const earlier = await objectKeys()
+  const added = async () => (await objectKeys()).filter((key) => !earlier.includes(key))
+  // At this rate, the run stores its first object after 3 s, and cannot end before 19 s.
+  await location.kill(async () => (await added()).length > 0, 'create', source, '--throttle', '1MB')
+  const orphans = await added()
+  const { backups, unfinished } = await location.json('list')
   assert.deepEqual(
-    (await location.json('list')).backups.map((it) => it.id),
+    backups.map((it) => it.id),
     [id],
   )
+  assert.equal(unfinished.length, 1)
   await location.json('restore', target, 'events', '--rename', 'events=earlier', '--yes')
   assert.ok((await read('earlier')) === first, 'the records differ')
 
   await location.json('create', source)
   await location.json('prune', undefined, '--keep-last', '1', '--yes')
   assert.equal((await location.json('list')).backups.length, 1)
+  const remainingOrphans = async () => (await objectKeys()).filter((key) => orphans.includes(key))
+  assert.equal((await remainingOrphans()).length, orphans.length, 'the run could still be alive')
+  // `prune` deletes this marker itself once the run has been inactive for a day.
+  rmSync(join(location.url, 'odradek-backup', 'backups', `${unfinished[0].id}.run`))
+  await location.json('prune', undefined, '--keep-last', '1', '--yes')
+  assert.deepEqual(await remainingOrphans(), [])
   await location.json('verify')
 })
 

@@ -1,7 +1,7 @@
 import { type BackupProgress, createBackup } from '../../../admin/backup/create.ts'
-import { decodeManifest, type Manifest } from '../../../admin/backup/manifest.ts'
-import { parseCatalogKey, runOfObject } from '../../../admin/backup/keys.ts'
-import { planPrune, pruneBackups } from '../../../admin/backup/prune.ts'
+import { decodeManifest, decodeReusedKeys, type Manifest, objectsOf } from '../../../admin/backup/manifest.ts'
+import { type CatalogKind, objectsFolder, parseCatalogKey, runOfObject } from '../../../admin/backup/keys.ts'
+import { planPrune, pruneBackups, type PrunePlan } from '../../../admin/backup/prune.ts'
 import { verifyBackups } from '../../../admin/backup/verify.ts'
 import type { Prng } from '../../../base/prng.ts'
 import type { Millis } from '../../../base/units.ts'
@@ -10,7 +10,9 @@ import { between } from '../../campaign/network-faults.ts'
 import { MemoryBucket } from '../../tiered-storage/memory-bucket.ts'
 import { checkRule, Violation } from '../../violation.ts'
 import type { CombinedContext } from '../context.ts'
-import { commandPlace, drawStoreFaults, endStoreFaults, type Outcome, runCommand } from './commands.ts'
+import type { Owner } from '../owner.ts'
+import { commandPlace, drawStoreFaults, endStoreFaults, lateEffectMsMax, type Outcome, runCommand } from './commands.ts'
+import { type CommittedOffsets, committedOffsets } from './committed-offsets.ts'
 import type { BackupOptions, Round } from './options.ts'
 
 /** A run of `backup create` that reported success. The times are monotonic. */
@@ -18,6 +20,7 @@ export interface TakenBackup {
   readonly manifest: Manifest
   readonly startedAt: Millis
   readonly finishedAt: Millis
+  readonly atStart: CommittedOffsets
 }
 
 /** A backup never has the mirror links, and its cut cannot wait for the transactions of their sources. */
@@ -39,17 +42,21 @@ export class BackupSchedule {
   readonly taken: TakenBackup[] = []
   private readonly context: CombinedContext
   private readonly options: BackupOptions
+  private readonly owner: Owner
   private readonly prng: Prng
   /** By backup id. A prune may remove a manifest before its run has ended. */
   private readonly manifests = new Map<string, Buffer>()
   private runs = 0
+  /** No request of the rounds takes effect after this time. */
+  private quietAt: Millis = 0
   private isStopped = false
   private killAll = (): void => {}
   private readonly allKilled = new Promise<void>((resolve) => (this.killAll = resolve))
 
-  constructor(context: CombinedContext, options: BackupOptions) {
+  constructor(context: CombinedContext, options: BackupOptions, owner: Owner) {
     this.context = context
     this.options = options
+    this.owner = owner
     this.prng = prngFor(context.options.seed, 'backups')
     this.bucket = new MemoryBucket(context.world.clock)
     this.bucket.pageObjectsMax = this.prng.pick([20, 1_000])
@@ -61,7 +68,7 @@ export class BackupSchedule {
 
   /** @throws Violation */
   async run(): Promise<void> {
-    const { eventLog } = this.context
+    const { world, eventLog } = this.context
     const { prng, options, bucket } = this
     for (let number = 0; !this.isStopped; number += 1) {
       const round = options.rounds[number % options.rounds.length] ?? 'single'
@@ -70,6 +77,7 @@ export class BackupSchedule {
       await this.rounds[round]()
       endDelay()
       endStoreFaults(bucket)
+      this.quietAt = world.clock.mono() + lateEffectMsMax
       if (round === 'besidePrune') await this.verify()
       if (!this.isStopped) await this.after(prng.between(1, options.pauseMsMax))
     }
@@ -90,7 +98,11 @@ export class BackupSchedule {
 
   /** B-6. Resolves with the backups that are left. @throws Violation */
   async pruneLast(): Promise<readonly TakenBackup[]> {
-    await this.prune(null)
+    const { world } = this.context
+    if (world.clock.mono() < this.quietAt) await sleep(world, this.quietAt - world.clock.mono())
+    const outcome = await this.prune(null)
+    if ('failure' in outcome) throw new Violation('B-6', `prune fails without a fault: ${outcome.failure}`)
+    this.checkPruned()
     const ids = await this.verify()
     const isKept = ids.has(this.taken.at(-1)?.manifest.id ?? '') && ids.size >= Math.min(this.options.keepLast, this.taken.length)
     checkRule(isKept, 'B-6', () => `prune has left only ${[...ids].join(', ')}`)
@@ -107,6 +119,32 @@ export class BackupSchedule {
     interrupted: () => this.create(this.after(this.prng.below(interruptionMsMax))),
     twice: () => Promise.all([this.create(), this.soon(() => this.create())]),
     besidePrune: () => Promise.all([this.soon(() => this.create()), this.soon(() => this.prune())]),
+  }
+
+  /** B-6: a location has no more than `prune` must keep. @throws Violation */
+  private checkPruned(): void {
+    const [manifests, runs, reused] = [this.filesOf('manifest'), this.filesOf('run'), this.filesOf('reused')]
+    // A backup does not count if its run has failed to delete its own files.
+    const counted = [...manifests.keys()].filter((id) => !reused.has(id))
+    checkRule(counted.length <= this.options.keepLast, 'B-6', () => `prune has left too many backups: ${counted.join(', ')}`)
+    // A run that was killed while it started may need any object.
+    if ([...runs.keys()].some((id) => !reused.has(id))) return
+    const needed = new Set([
+      ...[...manifests].flatMap(([id, bytes]) => [...objectsOf(decodeManifest(bytes, id, id).topics)].map((it) => it.key)),
+      ...[...reused].flatMap(([id, bytes]) => (runs.has(id) ? decodeReusedKeys(bytes, id, id) : [])),
+    ])
+    const unneeded = this.bucket.keys(objectsFolder).find((key) => !needed.has(key) && !runs.has(runOfObject(key) ?? ''))
+    checkRule(unneeded === undefined, 'B-6', () => `prune has left ${unneeded}, which no backup or run needs`)
+  }
+
+  /** By id. */
+  private filesOf(kind: CatalogKind): ReadonlyMap<string, Buffer> {
+    const files = new Map<string, Buffer>()
+    for (const [key, { bytes }] of this.bucket.objects) {
+      const file = parseCatalogKey(key)
+      if (file?.kind === kind) files.set(file.id, bytes)
+    }
+    return files
   }
 
   private after(ms: Millis): Promise<void> {
@@ -129,6 +167,8 @@ export class BackupSchedule {
     const { world, eventLog, count } = this.context
     const name = `backup run ${(this.runs += 1)}`
     const startedAt = world.clock.mono()
+    const mirrorTopics = this.owner.mirrored.map((it) => it.topic)
+    const atStart = committedOffsets(world, mirrorTopics)
     const onWaiting = (reason: string) => eventLog.record('client', `${name} waits: ${reason}`)
     let lastPhase = 'copy'
     const onProgress = ({ phase }: BackupProgress): void => {
@@ -146,7 +186,7 @@ export class BackupSchedule {
     const { id } = outcome.value
     const stored = this.manifests.get(id)
     checkRule(stored !== undefined, 'B-6', () => `${name} reports backup ${id}, but wrote no manifest`)
-    const backup = { manifest: decodeManifest(stored, id, id), startedAt, finishedAt: world.clock.mono() }
+    const backup = { manifest: decodeManifest(stored, id, id), startedAt, finishedAt: world.clock.mono(), atStart }
     eventLog.record('client', `${name} has written ${id}. ${backup.manifest.omissions.join(' ')}`)
     this.countPaths(backup.manifest)
     if (avoidableOmissions(backup).length > 0) count('backups with omissions')
@@ -168,7 +208,7 @@ export class BackupSchedule {
     }
   }
 
-  private async prune(kill: Promise<void> | null = this.after(roundMsMax)): Promise<void> {
+  private async prune(kill: Promise<void> | null = this.after(roundMsMax)): Promise<Outcome<PrunePlan>> {
     const { world, eventLog, count } = this.context
     const outcome = await runCommand(
       world,
@@ -178,6 +218,7 @@ export class BackupSchedule {
     )
     eventLog.record('client', `backup: prune ${'failure' in outcome ? `fails: ${outcome.failure}` : 'has ended'}`)
     if ('value' in outcome) count('pruned objects', outcome.value.objectCount)
+    return outcome
   }
 
   /** B-6. Resolves with the ids of all backups. @throws Violation */

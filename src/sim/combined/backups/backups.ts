@@ -17,6 +17,11 @@ import { Accountant, accountPartitions, balancesTopic, entriesTopic, Teller } fr
 /** The faults can outlast every run, so the rounds continue for up to this time. */
 const earlierBackupsWaitMs: Millis = 4_000
 
+export interface Period {
+  readonly from: Millis
+  to: Millis
+}
+
 /** The part of a combined run that takes backups during the faults, and restores some of them at the end. Its methods advance time. */
 export class Backups {
   private readonly context: CombinedContext
@@ -36,7 +41,7 @@ export class Backups {
     this.options = options
     this.applications = applications
     this.driver = driver
-    this.schedule = new BackupSchedule(context, options)
+    this.schedule = new BackupSchedule(context, options, applications.owner)
     this.teller = new Teller(context, options, applications.subjects)
     this.accountant = new Accountant(context, options, ({ value }) => {
       const entry = this.teller.entries.get(String(value))
@@ -68,8 +73,8 @@ export class Backups {
     await driver.run(eventually(this.context.world, 'REP-15', readAll))
   }
 
-  /** Restores the last backup and some earlier ones, preferably those whose cut divides transactions. @throws Violation */
-  async checkRestores(isCommitted: IsCommitted): Promise<void> {
+  /** Restores the last backup and some earlier ones. @throws Violation */
+  async checkRestores(isCommitted: IsCommitted, nodeFaults: readonly Period[]): Promise<void> {
     const { context, options, driver, applications, schedule } = this
     const { nodes, source, count } = context
     // The new clusters must not depend on them, and idle clusters cost CPU time.
@@ -80,11 +85,14 @@ export class Backups {
     const kept = await pruned
     const abortsMarkers = ({ manifest }: TakenBackup) =>
       manifest.topics.some((topic) => topic.partitions.some((it) => it.abortedMarkers.length > 0))
+    const metFault = ({ startedAt, finishedAt }: TakenBackup) => nodeFaults.some(({ from, to }) => from < finishedAt && startedAt < to)
+    const isPreferred = options.prefersFaults ? metFault : abortsMarkers
+    const original = { applications, entries: this.teller.entries, accountantCommits: this.accountant.commits, isCommitted }
     const earlier = shuffled(
       prngFor(context.options.seed, 'restores'),
       kept.slice(0, -1).filter((it) => schedule.hasOwnTime(it) && avoidableOmissions(it).length === 0),
     )
-      .sort((a, b) => Number(abortsMarkers(b)) - Number(abortsMarkers(a)))
+      .sort((a, b) => Number(isPreferred(b)) - Number(isPreferred(a)))
       .slice(0, options.earlierRestores)
     for (const [number, backup] of [...kept.slice(-1), ...earlier].entries()) {
       const cluster = (this.cluster = new NewCluster(context, `new-${number + 1}`))
@@ -92,12 +100,11 @@ export class Backups {
       await cluster.world.startAll(20_000)
       await this.onTick()
       await driver.run(cluster.restore(schedule.bucket, id, number === 0 ? undefined : cutAt))
-      await driver.run(
-        new RestoreChecker(context, { applications, entries: this.teller.entries, isCommitted }, backup, cluster).check(options),
-      )
+      await driver.run(new RestoreChecker(context, original, backup, cluster).check(options))
       cluster.close()
       count(number === 0 ? 'restores of the last backup' : 'restores of an earlier backup')
       if (abortsMarkers(backup)) count('restores that abort commit markers')
+      if (metFault(backup)) count('restores of a backup from a fault')
     }
   }
 

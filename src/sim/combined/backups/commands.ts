@@ -10,7 +10,7 @@ import type { MemoryBucket } from '../../tiered-storage/memory-bucket.ts'
 
 export const commandPlace = 'backup host'
 const requestTimeoutMs: Millis = 1_500
-const lateEffectMsMax: Millis = 1_000
+export const lateEffectMsMax: Millis = 1_000
 
 export type Outcome<T> = { readonly value: T } | { readonly failure: string }
 

@@ -17,6 +17,8 @@ export interface BackupOptions {
   readonly keepLast: number
   /** The number of backups before the last one that are restored. */
   readonly earlierRestores: number
+  /** These are preferably the backups whose runs met a node's fault. Otherwise they are those whose cuts divide transactions. */
+  readonly prefersFaults: boolean
 }
 
 export type Round = 'single' | 'interrupted' | 'twice' | 'besidePrune'
@@ -33,5 +35,6 @@ export function drawBackups(seed: number, isDense: boolean): BackupOptions {
     rounds: Array.from({ length: 8 }, () => prng.pick<Round>(['single', 'single', 'interrupted', 'twice', 'besidePrune'])),
     keepLast: prng.between(2, 6),
     earlierRestores: isDense ? 2 : 1,
+    prefersFaults: prng.chance(0.5),
   }
 }

@@ -1,6 +1,6 @@
 import { fetchOffsets } from '../../../admin/groups/group-lag.ts'
 import { shareOffsets } from '../../../admin/groups/share-offsets.ts'
-import type { Offset, TopicPartition } from '../../../base/units.ts'
+import { type Offset, partitionName, type TopicPartition } from '../../../base/units.ts'
 import type { AdminClient } from '../../../network/client/admin-client.ts'
 import { hasCode } from '../../../network/client/admin-error.ts'
 import type { DecodedRecord } from '../../../protocol/records/records.ts'
@@ -14,7 +14,7 @@ import { type CombinedContext, eventually } from '../context.ts'
 import { absent, checkValue, GroupApi, type ObjectApi, type ObjectClient } from '../coordinator-clients.ts'
 import { compactedTopic } from '../owner.ts'
 import { readReplicas } from '../replica-reader.ts'
-import { describe, idOf, type IsCommitted, type ReadResult, type TopicModel } from '../topic-model.ts'
+import { describe, idOf, type IsCommitted, type ReadResult, type TopicModel, type Write } from '../topic-model.ts'
 import type { TakenBackup } from './backup-schedule.ts'
 import type { NewCluster } from './new-cluster.ts'
 import type { BackupOptions } from './options.ts'
@@ -27,12 +27,14 @@ import {
   balancesIn,
   type Entries,
   type Entry,
+  type OffsetCommit,
 } from './transfers.ts'
 
 /** The final knowledge of the clients of the cluster that was backed up. */
 export interface Original {
   readonly applications: Applications
   readonly entries: Entries
+  readonly accountantCommits: readonly OffsetCommit[]
   readonly isCommitted: IsCommitted
 }
 
@@ -83,14 +85,24 @@ export class RestoreChecker {
     const isRestored: IsCommitted = (it) => (own.has(it) ? restored.has(it) : isCommitted(it))
     await Promise.all([
       ...owner.ownTopics.map((it) => this.checkTopic(it, isRestored, restored)),
-      // A mirror may lag in each partition, so it only must not have wrong records.
-      ...owner.mirrored.map((it) =>
-        this.checkTopic(it.copyWith(it.writes.map((write) => ({ ...write, mayBeLost: true }))), isRestored, restored),
-      ),
+      ...owner.mirrored.map((it) => this.checkMirror(it, isRestored, restored)),
     ])
     const expected = writers.offsetCommits.findLastIndex((it) => restored.has(it))
     const found = (await this.offsetOf(copierGroup, transactional)) ?? -1
     checkRule(found === expected, 'B-2', () => `${copierGroup} has offset ${found}, but the last restored transaction commits ${expected}`)
+  }
+
+  /** A mirror lags, so only the records below its own last stable offset at the start of the run are certain. */
+  private async checkMirror(model: TopicModel, isRestored: IsCommitted, restored: ReadonlySet<ClientTransaction>): Promise<void> {
+    const { atStart, startedAt } = this.backup
+    const stable = this.original.applications.owner.mayHaveLostMirrors ? 0 : (atStart.mirrors.get(model.topic) ?? 0)
+    const end = this.endOf(model.topic)
+    checkRule(end >= stable, 'B-1', () => `${model.topic} ends at offset ${end}, but the mirror had reached ${stable}`)
+    const isLater = (write: Write) => (write.offset ?? Infinity) >= stable
+    // The source may have removed a record before the mirror fetched it: by retention, or by compaction in favour of a later record.
+    const laterKeys = new Set(model.writes.filter((it) => it.isCompacted && isLater(it)).map((it) => it.key))
+    const mayBeLost = (it: Write) => isLater(it) || laterKeys.has(it.key) || startedAt - it.sentAt >= it.retentionMs
+    await this.checkTopic(model.copyWith(model.writes.map((it) => ({ ...it, mayBeLost: mayBeLost(it) }))), isRestored, restored)
   }
 
   private async checkTopic(model: TopicModel, isRestored: IsCommitted, restored: ReadonlySet<ClientTransaction>): Promise<void> {
@@ -116,7 +128,7 @@ export class RestoreChecker {
 
   /** The records of the queue, and the positions of its consumer group and its share group. */
   private async checkQueue(): Promise<void> {
-    const { startedAt, finishedAt } = this.backup
+    const { startedAt, finishedAt, atStart } = this.backup
     const { queue, share } = this.original.applications
     const { history } = queue.recorder
     const at = { topic: queueTopic, partition: 0 }
@@ -143,9 +155,9 @@ export class RestoreChecker {
     const start = (await unlessNoGroup(shareOffsets(this.client, shareGroup)))[0]?.offset ?? 0
     for (let offset = 0; offset < start; offset += 1)
       checkRule(values.has(offset) && finished.has(offset), 'B-3', () => `${shareGroup} starts at ${start}, and skips offset ${offset}`)
-    let finishedBelow = 0
+    let finishedBelow = atStart.shareStart
     while (confirmed.has(finishedBelow)) finishedBelow += 1
-    checkRule(start >= finishedBelow, 'B-3', () => `${shareGroup} starts at ${start}, but had accepted all below ${finishedBelow}`)
+    checkRule(start >= finishedBelow, 'B-3', () => `${shareGroup} starts at ${start}, but had finished all below ${finishedBelow}`)
   }
 
   /** Skips the objects that changed during the run. */
@@ -160,7 +172,7 @@ export class RestoreChecker {
 
   /** The balances must agree with the accountant's offsets. A new accountant then continues from them, until the accounts add up. */
   private async checkTransfers(options: BackupOptions): Promise<void> {
-    const { entries } = this.original
+    const { entries, accountantCommits } = this.original
     const { world, subjects } = this.cluster
     const entryOf = ({ value, offset }: DecodedRecord): Entry => {
       const entry = entries.get(String(value))
@@ -170,11 +182,13 @@ export class RestoreChecker {
     }
     const processed: Entry[] = []
     const restored = new Set<Entry>()
+    const positions: Offset[] = []
     for (const { partition, entries: at } of accountPartitions) {
       const { place, records, logStartOffset } = await this.read(at)
       const position = (await this.offsetOf(accountantGroup.key, at)) ?? 0
       const problem = `${accountantGroup.key} has offset ${position} in ${place}`
       checkRule(logStartOffset <= position, 'B-3', () => `${problem}, which starts at ${logStartOffset}`)
+      positions[partition] = position
       for (const record of records) restored.add(entryOf(record))
       for (const [name, entry] of entries) {
         const { offset, account, transfer } = entry
@@ -190,6 +204,12 @@ export class RestoreChecker {
       checkRule(restored.has(entry) || !transfers.has(entry.transfer), 'B-2', () => `the entry ${name} is missing from a restored transfer`)
     }
     await this.checkBalances(processed, 'B-2', 'the entries below the offsets')
+    for (const { topic, partition, offset, committedAt } of accountantCommits) {
+      const position = positions[partition] ?? 0
+      const problem = () =>
+        `${accountantGroup.key} has offset ${position} in ${partitionName(topic, partition)}, but had committed ${offset}`
+      checkRule(position >= offset || committedAt >= this.backup.startedAt, 'B-3', problem)
+    }
     for (const { subject, id } of new Set([...transfers].map((it) => it.schema))) await checkValue(world, subjects, subject, id, 'B-5')
 
     const accountant = new Accountant({ ...this.context, world }, { ...options, purgesEntries: false }, entryOf)

@@ -18,11 +18,18 @@ async function reportOf(seed: number, overrides: Partial<CombinedOptions>, chang
 
 test('backups that are taken during faults restore to consistent clusters', async () => {
   const rounds = ['single', 'twice', 'interrupted', 'besidePrune'] as const
-  await reportOf(1, { steps: ['nodeFault', 'absence'] }, { rounds, isTellerVersion2: false, isAccountantVersion2: true })
+  const changes = { rounds, keepLast: 100, prefersFaults: true, isTellerVersion2: false, isAccountantVersion2: true }
+  // In a rare seed, every run that meets a fault fails or has omissions.
+  for (const seed of [1, 2, 3]) {
+    const report = await reportOf(seed, { steps: ['nodeFault', 'absence'] }, changes)
+    if (report?.outcomes?.has('restores of a backup from a fault') === true) return
+  }
+  assert.fail('no backup that was taken during a fault has been restored')
 })
 
 test('backups restore over ZooKeeper, and a seed determines every byte', async () => {
-  const run = () =>
-    reportOf(2, { quorum: 'zookeeper', steps: ['nodeFault'] }, { earlierRestores: 0, isTellerVersion2: true, isAccountantVersion2: false })
+  const rounds = ['single', 'besidePrune'] as const
+  const changes = { rounds, keepLast: 2, earlierRestores: 0, isTellerVersion2: true, isAccountantVersion2: false }
+  const run = () => reportOf(2, { quorum: 'zookeeper', steps: ['nodeFault'] }, changes)
   assert.equal((await run())?.digest, (await run())?.digest)
 })

@@ -55,6 +55,11 @@ export interface Transfer {
 /** Every entry that was sent, by the value of its record. */
 export type Entries = Map<string, Entry>
 
+export interface OffsetCommit extends TopicPartition {
+  readonly offset: Offset
+  readonly committedAt: Millis
+}
+
 /** By account, without the balances of 0. */
 export type Balances = Map<number, number>
 
@@ -141,6 +146,8 @@ export class Teller {
 
 /** Keeps no state that the cluster lacks, so a new instance can continue on a restored cluster. */
 export class Accountant {
+  /** The offsets of each transaction, and when the coordinator acknowledged its commit. */
+  readonly commits: OffsetCommit[] = []
   /** Called with each committed entry that it reads. */
   private readonly onEntry: (record: DecodedRecord) => Entry
   private readonly world: ClusterWorld
@@ -190,6 +197,7 @@ export class Accountant {
     }
     await producer.end(transaction, !hasFailed && !prng.chance(abortProbability / 2))
     if (transaction.state !== 'committed') return false
+    for (const [at, offset] of committed) this.commits.push({ ...at, offset, committedAt: this.world.clock.mono() })
     this.state = state
     await this.maybePurge(committed)
     return false

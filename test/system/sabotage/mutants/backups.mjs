@@ -14,6 +14,7 @@ const backups = (changes, steps = ['nodeFault']) => ({
       rounds: ['single'],
       keepLast: 6,
       earlierRestores: 3,
+      prefersFaults: false,
       ...changes,
     },
   },
