@@ -4,6 +4,7 @@ import type { Offset, TopicPartition } from '../../base/units.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { check } from '../../network/client/admin-error.ts'
 import type { GroupOffset } from '../../network/client/copied-offsets.ts'
+import { fetchShareStartOffsets } from '../../network/client/share-start-offsets.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { abbreviated } from '../abbreviated.ts'
@@ -50,7 +51,8 @@ export async function readGroupOffsets(
   const read = async (listing: GroupListing): Promise<void> => {
     const { groupId: group } = listing
     const isShare = listing.type === 'share'
-    for (const { errorCode, topics: fetched } of await (isShare ? fetchStartOffsets : fetchOffsets)(client, listing)) {
+    const results = isShare ? await fetchShareStartOffsets(client, listing.coordinator, [group]) : await fetchOffsets(client, listing)
+    for (const { errorCode, topics: fetched } of results) {
       if (errorCode === ErrorCode.GROUP_AUTHORIZATION_FAILED) denied.push(group)
       // Share groups remain listed after their feature has been disabled.
       else if (isShare && errorCode === ErrorCode.UNSUPPORTED_VERSION) disabled.push(group)
@@ -78,18 +80,6 @@ async function fetchOffsets(client: AdminClient, { groupId, coordinator }: Group
   const body = (version: number) => (version >= batchedFetchVersion ? { groups: [group] } : group)
   const response = await client.toBroker(coordinator, apis.offsetFetch, body, byName)
   return response.groups.length > 0 ? response.groups : [response]
-}
-
-/** In the shape of an OffsetFetch response. */
-async function fetchStartOffsets(client: AdminClient, { groupId, coordinator }: GroupListing) {
-  const { groups } = await client.toBroker(coordinator, apis.describeShareGroupOffsets, { groups: [{ groupId, topics: null }] })
-  return groups.map(({ errorCode, topics }) => ({
-    errorCode,
-    topics: topics.map(({ topicName: name, partitions }) => ({
-      name,
-      partitions: partitions.map((it) => ({ ...it, committedOffset: it.startOffset, metadata: '' })),
-    })),
-  }))
 }
 
 /** Otherwise ListGroups omits groups without an error. */

@@ -8,19 +8,20 @@ import {
   commitCopiedShareOffsets,
   type GroupOffset as CommittedOffset,
 } from '../../../network/client/copied-offsets.ts'
+import { fetchShareStartOffsets } from '../../../network/client/share-start-offsets.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { MirrorContext } from '../context.ts'
 import { readAssignedTopics } from './assigned-topics.ts'
 import { oneAttempt } from './cluster-state.ts'
 import { type LinkTopic, partitionsOf } from './link-topics.ts'
-import { fetchShareOffsets } from './share-offsets.ts'
 
 const groupsInFlightMax = 200
 const stableFetchVersion = 7
 const batchedFetchVersion = 8
+const attempt = { ...oneAttempt, connection: 'offsets' }
 /** Later versions identify topics by id. */
-const byName = { ...oneAttempt, versionMax: 9, connection: 'offsets' }
+const byName = { ...attempt, versionMax: 9 }
 
 export interface GroupOffset extends CommittedOffset {
   /** The offset is the start offset of a share group. */
@@ -28,7 +29,7 @@ export interface GroupOffset extends CommittedOffset {
 }
 
 type ListedGroup = Awaited<ReturnType<typeof listGroups>>[number]
-type FetchedGroup = Awaited<ReturnType<typeof fetchOffsets | typeof fetchShareOffsets>>[number]
+type FetchedGroup = Awaited<ReturnType<typeof fetchOffsets | typeof fetchShareStartOffsets>>[number]
 
 export interface ReadOffsets {
   readonly offsets: readonly GroupOffset[]
@@ -82,12 +83,11 @@ export async function readGroupOffsets(
   const readGroups = async (broker: NodeId, type: string, groups: readonly ListedGroup[]): Promise<void> => {
     const groupIds = groups.map((it) => it.groupId)
     if (type === 'share') {
-      for (const it of await fetchShareOffsets(client, broker, groupIds))
-        collect(
-          it,
-          true,
-          it.topics.map(({ name }) => name),
-        )
+      for (const it of await fetchShareStartOffsets(client, broker, groupIds, attempt)) {
+        const assigned = it.topics.map(({ name }) => name)
+        // The groups remain listed after the feature has been disabled.
+        if (it.errorCode !== ErrorCode.UNSUPPORTED_VERSION) collect(it, true, assigned)
+      }
       return
     }
     const active = uncommittedOf.length === 0 ? [] : groups.filter((it) => it.groupState !== 'Empty').map((it) => it.groupId)
