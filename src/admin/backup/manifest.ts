@@ -33,10 +33,14 @@ export interface Continuation {
   readonly batchBytes: number
   /** -1 if unknown. */
   readonly compactionId: number
-  readonly intactAt: Timestamp
-  readonly deleteRetentionMs: number
-  /** The broker that is read while a first copy is incomplete, or -1. */
-  readonly fillingFrom: number
+  /** Present while the objects lack values that compaction has replaced, and may not reach the replacements yet. */
+  readonly replacements?: Replacements | undefined
+}
+
+/** The replacements are below `endOffset` in the log of the leader of `leaderEpoch`. */
+export interface Replacements {
+  readonly endOffset: Offset
+  readonly leaderEpoch: number
 }
 
 export interface BackupPartition {
@@ -282,15 +286,14 @@ const objectRule = objectOf<BackupObject>({
   nextOffset: count,
 })
 const number = rule(Number.isFinite)
+const replacementsRule = objectOf<Replacements>({ endOffset: number, leaderEpoch: number })
 const continuationRule = objectOf<Continuation>({
   nextOffset: number,
   leaderEpoch: integer(-1, 2 ** 31 - 1),
   crc: number,
   batchBytes: number,
   compactionId: number,
-  intactAt: number,
-  deleteRetentionMs: number,
-  fillingFrom: number,
+  replacements: (it) => (it === undefined ? null : replacementsRule(it)),
 })
 const partitionRule = objectOf<BackupPartition>({
   logStartOffset: count,

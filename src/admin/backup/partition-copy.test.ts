@@ -3,6 +3,7 @@ import { test } from 'node:test'
 import { crc32 } from 'node:zlib'
 import { buildBatch } from '../../protocol/records/batch-builder.ts'
 import { stampBatch } from '../../protocol/records/batch-header.ts'
+import type { BackupPartition } from './manifest.ts'
 import { type Fetched, PartitionCopy, type Target } from './partition-copy.ts'
 
 const hour = 3_600_000
@@ -29,6 +30,16 @@ function begun({ retentionMs = 24 * hour, isIntact = false, compaction = null as
   return copy
 }
 
+/** Stores the batches of `earlier`, and continues them from the JSON of a manifest. */
+function inLaterRun(earlier: PartitionCopy): PartitionCopy {
+  const { piece } = earlier.takePending() ?? assert.fail()
+  piece.object = { key: 'a', sizeBytes: 1, sha256: '', baseOffset: piece.baseOffset, nextOffset: piece.nextOffset }
+  const copy = new PartitionCopy('t', 'id', 0)
+  copy.setDeleteRetention(24 * hour)
+  copy.adopt(JSON.parse(JSON.stringify({ ...earlier.stored, abortedMarkers: [] })) as BackupPartition)
+  return copy
+}
+
 test('without a compaction state, a gap is accepted within half of delete.retention.ms', () => {
   const outcomeAt = (receivedAt: number) => begun({ isIntact: true }).onFetched(target, response(batchAt(5), { receivedAt }))
   assert.deepEqual([11 * hour, 13 * hour, -1].map(outcomeAt), ['advanced', 'invalid', 'invalid'])
@@ -36,13 +47,8 @@ test('without a compaction state, a gap is accepted within half of delete.retent
 })
 
 test('the time proves nothing about the objects of an earlier run', () => {
-  const earlier = begun({ isIntact: true })
-  const { piece } = earlier.takePending() ?? assert.fail()
-  piece.object = { key: 'a', sizeBytes: 1, sha256: '', baseOffset: 0, nextOffset: 1 }
   const outcomeOf = (offset: number) => {
-    const copy = new PartitionCopy('t', 'id', 0)
-    copy.setDeleteRetention(24 * hour)
-    copy.adopt({ ...earlier.stored, abortedMarkers: [] })
+    const copy = inLaterRun(begun({ isIntact: true }))
     assert.equal(copy.onFetched(target, response(batchAt(0))), 'advanced')
     return copy.onFetched(target, response(batchAt(offset), { receivedAt: hour }))
   }
@@ -106,15 +112,21 @@ test('last offsets without a batch are passed under the rules for a gap, and onl
   assert.equal(copy.maybeComplete({ ...cut, leaderEpoch: 2 }), false)
 })
 
-test('a copy that lacks replaced values does not continue on another broker before it has their replacements', () => {
-  const outcome = (cleanedBelow: number, id: number) => {
-    const compaction = { ...stateOf(0, 0), cleanedBelow }
-    const copy = begun({ compaction })
-    copy.onFetched(target, response(batchAt(5), { compaction }))
-    return copy.onFetched(target, response(batchAt(5), { compaction: stateOf(0, 0), leader: { id, epoch: 2 } }))
-  }
-  assert.deepEqual([outcome(50, 2), outcome(50, 1), outcome(6, 2)], ['invalid', 'advanced', 'advanced'])
-})
+for (const isLaterRun of [false, true])
+  test(`a copy that lacks replaced values needs their replacements before a new leader epoch${isLaterRun ? ' in a later run' : ''}`, () => {
+    const outcome = (cleanedBelow: number, leader: Fetched['leader']) => {
+      const compaction = { ...stateOf(0, 0), cleanedBelow }
+      const copy = begun({ compaction })
+      for (const offset of [5, 6]) copy.onFetched(target, response(batchAt(offset), { compaction }))
+      const continued = isLaterRun ? inLaterRun(copy) : copy
+      const offset = continued.needsVerification(leader.epoch) ? 6 : 7
+      return continued.onFetched(target, response(batchAt(offset), { compaction: stateOf(0, 0), leader }))
+    }
+    assert.equal(outcome(50, { id: 1, epoch: 1 }), 'advanced')
+    assert.equal(outcome(50, { id: 2, epoch: 2 }), 'invalid')
+    assert.equal(outcome(50, { id: 1, epoch: 3 }), 'invalid')
+    assert.equal(outcome(7, { id: 2, epoch: 2 }), 'advanced')
+  })
 
 test('a checkpoint ends before the first upload that is still in progress', () => {
   const copy = new PartitionCopy('t', 'id', 0)

@@ -42,6 +42,14 @@ export interface Piece {
   readonly continuation: Continuation
 }
 
+/** The copy had every tombstone at `at`, when the log kept them for `retentionMs`. */
+interface Intact {
+  readonly at: Timestamp
+  readonly retentionMs: Millis
+  /** The broker that is read while a first copy is incomplete, or NO_NODE. */
+  readonly fillingFrom: NodeId
+}
+
 /** Half of `delete.retention.ms` is left for clock differences, and for the duration of a cleaning pass. */
 const retentionShare = 0.5
 /** With a shorter `delete.retention.ms`, only the compaction state counts where there is one. */
@@ -78,13 +86,12 @@ export class PartitionCopy {
   private deleteRetentionMs: Millis = 0
   /** The copy relies on the log having kept its tombstones for this time. */
   private assumedRetentionMs: Millis = 0
-  private isAdopted = false
+  /** Null if the copy is empty, or began in an earlier run. Between two runs, `delete.retention.ms` may have been lowered and raised again. */
+  private intact: Intact | null = null
   private refills = 0
   private bytesPerOffset: number | null = null
   /** The last offsets of a leader's log, if they have no batch. */
   private emptyTail: { readonly from: Offset; readonly to: Offset; readonly leaderEpoch: Epoch } | null = null
-  /** The records that are missing from the copy were replaced by records below `offset` in this broker's log. */
-  private replacedBelow: { readonly offset: Offset; readonly brokerId: NodeId } | null = null
 
   constructor(topic: string, topicId: Uuid, partition: number) {
     this.topic = topic
@@ -125,7 +132,6 @@ export class PartitionCopy {
     this.pieces = objects.map((object) => ({ object, baseOffset: object.baseOffset, nextOffset: object.nextOffset, continuation }))
     this.logStartOffset = logStartOffset
     this.last = continuation
-    this.isAdopted = true
   }
 
   restart(logStartOffset: Offset): void {
@@ -134,10 +140,9 @@ export class PartitionCopy {
     this.pending = []
     this.pendingBytes = 0
     this.last = null
-    this.replacedBelow = null
+    this.intact = null
     this.assumedRetentionMs = 0
     this.isDoubtful = false
-    this.isAdopted = false
   }
 
   /** Drops the objects below the log start offset. That offset can fall in a failover, but the copy's does not. */
@@ -172,8 +177,7 @@ export class PartitionCopy {
     const { emptyTail: tail, position } = this
     const reached = tail !== null && tail.from <= position && tail.leaderEpoch >= target.leaderEpoch ? tail.to : position
     if (this.needsVerification(target.leaderEpoch) || Math.max(position, reached) < target.endOffset) return false
-    if (this.last !== null)
-      this.last = { ...this.last, intactAt: Math.floor(target.listedAt), fillingFrom: NO_NODE, deleteRetentionMs: this.deleteRetentionMs }
+    if (this.intact !== null) this.intact = { at: target.listedAt, retentionMs: this.deleteRetentionMs, fillingFrom: NO_NODE }
     return true
   }
 
@@ -214,20 +218,22 @@ export class PartitionCopy {
     } of batches)
       if (!batchCrcIsValid(fetched.records, at, sizeBytes)) throw this.corruption(`the batch at offset ${baseOffset} has a wrong CRC`)
     const compactionId = compaction?.id ?? unknownId
+    const nextOffset = header.lastOffset + 1
+    const replacements = hasGaps
+      ? { endOffset: compaction?.cleanedBelow ?? fetched.highWatermark, leaderEpoch: leader.epoch }
+      : last?.replacements
     this.last = {
-      nextOffset: header.lastOffset + 1,
+      nextOffset,
       leaderEpoch: header.leaderEpoch,
       crc: header.crc,
       batchBytes: header.sizeBytes,
       // Records from two compaction states belong to neither.
       compactionId: last === null || last.compactionId === compactionId ? compactionId : unknownId,
-      intactAt: last?.intactAt ?? Math.floor(fetched.sentAt),
-      deleteRetentionMs: last?.deleteRetentionMs ?? this.deleteRetentionMs,
-      fillingFrom: last?.fillingFrom ?? leader.id,
+      replacements: replacements !== undefined && replacements.endOffset > nextOffset ? replacements : undefined,
     }
-    if (hasGaps) this.replacedBelow = { offset: compaction?.cleanedBelow ?? fetched.highWatermark, brokerId: leader.id }
+    if (last === null) this.intact = { at: fetched.sentAt, retentionMs: this.deleteRetentionMs, fillingFrom: leader.id }
     this.verifiedEpoch = leader.epoch
-    this.bytesPerOffset = records.length / (header.lastOffset + 1 - position)
+    this.bytesPerOffset = records.length / (nextOffset - position)
     if (this.pending.length === 0) this.pendingFrom = first.header.baseOffset
     // A small view would keep the whole response in memory.
     this.pending.push(2 * records.length < records.buffer.byteLength ? Buffer.from(records) : records)
@@ -269,9 +275,9 @@ export class PartitionCopy {
     { highWatermark, leader, compaction }: Fetched,
   ): FetchOutcome {
     if (Math.max(highWatermark, target.endOffset) < last.nextOffset) return 'invalid'
-    // After an unclean election, the new leader may lack the later value of a key, and still have the one that the copy lacks.
-    const { replacedBelow } = this
-    if (replacedBelow !== null && replacedBelow.offset > last.nextOffset && replacedBelow.brokerId !== leader.id) return 'invalid'
+    // After an unclean election, the log may lack the later value of a key, and still have the one that the copy lacks.
+    // The same broker is no exception, because it may have copied another leader's log meanwhile.
+    if (last.replacements !== undefined && last.replacements.leaderEpoch !== leader.epoch) return 'invalid'
     const header = batches.find((it) => it.header.lastOffset + 1 >= last.nextOffset)?.header
     if (header === undefined) return highWatermark < last.nextOffset ? 'changed' : 'empty'
     const isInPlace = header.lastOffset + 1 === last.nextOffset && header.leaderEpoch === last.leaderEpoch
@@ -286,13 +292,13 @@ export class PartitionCopy {
   /** Whether the missing offsets certainly held no tombstone or marker for a record of the copy. */
   private mayContinue(last: Continuation, { compaction, leader, receivedAt }: Fetched): boolean {
     if (this.isDoubtful || (compaction !== null && !mayMissRemovals(compaction, last.compactionId, last.nextOffset))) return true
-    // Between two runs, `delete.retention.ms` may have been lowered and raised again.
-    if (this.isAdopted) return false
+    const { intact } = this
+    if (intact === null) return false
     // The log keeps a tombstone for `delete.retention.ms` after it has removed the older values. Another replica may have done so long ago.
-    const retentionMs = Math.min(last.deleteRetentionMs, this.deleteRetentionMs)
-    const neededMs = (receivedAt - last.intactAt) / retentionShare
-    const isFilling = last.fillingFrom !== NO_NODE
-    const isRecent = neededMs >= 0 && neededMs < retentionMs && (!isFilling || last.fillingFrom === leader.id)
+    const retentionMs = Math.min(intact.retentionMs, this.deleteRetentionMs)
+    const neededMs = (receivedAt - intact.at) / retentionShare
+    const isFilling = intact.fillingFrom !== NO_NODE
+    const isRecent = neededMs >= 0 && neededMs < retentionMs && (!isFilling || intact.fillingFrom === leader.id)
     // Every first copy is below the latest removal, so a large log that often removes tombstones could not be copied without the time.
     if (isRecent && (compaction === null || (isFilling && retentionMs >= trustedRetentionMsMin))) {
       this.assumedRetentionMs = Math.max(this.assumedRetentionMs, neededMs, compaction === null ? 0 : trustedRetentionMsMin)
