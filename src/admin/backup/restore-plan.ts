@@ -11,7 +11,7 @@ import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError, hasCode } from '../../network/client/admin-error.ts'
 import { describeConfigs } from '../../network/client/configs.ts'
 import { apis } from '../../protocol/apis.ts'
-import { OFFSETS_TOPIC, SCHEMAS_TOPIC, SHARE_STATE_TOPIC } from '../../protocol/internal-topics.ts'
+import { isInternalTopic, OFFSETS_TOPIC, SCHEMAS_TOPIC, SHARE_STATE_TOPIC } from '../../protocol/internal-topics.ts'
 import type { RestoredTopic } from '../../protocol/messages/mirrors.ts'
 import { batchHeaderBytes } from '../../protocol/records/batch-header.ts'
 import { isValidTopicName } from '../../protocol/topic-names.ts'
@@ -154,6 +154,11 @@ async function planOnce(client: AdminClient, store: ObjectStore, options: Backup
   // A cluster never repeats its own ids. A move could take it into the range of a cluster that mirrors it (decision 0086).
   const producerIdFloor = isSameCluster ? (await client.toAny(apis.describeMirrors, { topics: [] })).nextProducerId : 0
   warnings.push(...schemas.warnings, ...additionWarnings(settings, schemas, isSameCluster))
+  if (!isSameCluster && topics.some(isPending) && hasOwnTopics(cluster))
+    warnings.push(
+      'Records of idempotent producers can move this cluster to a new range of producer ids. ' +
+        'If other clusters mirror it, run "odradek mirror update LINK" on each of them afterwards.',
+    )
   return { backupId, clusterId, cutAt, topics, schemas, settings, producerIdFloor, warnings, omissions }
 }
 
@@ -185,6 +190,11 @@ async function selectBackup(repository: Repository, cluster: NewCluster, options
   const others = [...new Set(summaries.map((it) => it.clusterId))].filter((it) => it !== newest.clusterId)
   if (others.length > 0) warnings.push(`The location also has backups of other clusters: ${abbreviated(others)}. ${remedy}`)
   return { manifest: await repository.readManifest(newest.id), warnings }
+}
+
+/** A cluster without such topics is new, so no other cluster mirrors it yet. */
+function hasOwnTopics({ topicIds, restores }: NewCluster): boolean {
+  return [...topicIds.keys()].some((it) => it !== null && !isInternalTopic(it) && it !== SCHEMAS_TOPIC && !isRestoring(restores.get(it)))
 }
 
 /** A count alone would not show that revoked access or a deleted schema returns. */

@@ -45,7 +45,8 @@ for (const quorum of ['kraft', 'zookeeper'] as const)
       { batches: [], endOffset: 5 },
     ]
     await backUp([{ logs }], [offsetOf('g', 12), offsetOf('beyond', 99)])
-    const { restored, failed } = await restore()
+    const { restored, failed, plan } = await restore()
+    assert.deepEqual(plan.warnings, [])
     assert.deepEqual([restored, failed], [[{ name: 't', abortedTransactions: 1, skippedGroups: [] }], []])
     assert.deepEqual(await read(), ['11:a', '12:p1'])
     assert.deepEqual([await committed('g'), await committed('beyond')], [12, 17])
@@ -79,6 +80,7 @@ test('a topic gets settings that suit the cluster, and an existing topic is refu
     plan.topics[0]?.warnings.join('\n') ?? '',
     /gets 1.*no tiered.*vendor\.key.*keeps retention.ms=60000 as.*from 2 to 1.*older than/s,
   )
+  assert.match(plan.warnings.join(), /new range of producer ids.*odradek mirror update LINK/)
   assert.deepEqual((await world.run(Settings.of(world.admin(), 'topic', 'u'))).ownKeys, ['min.insync.replicas', 'retention.ms'])
   assert.deepEqual([await read('t'), await read('u')], [[], ['0:a']])
 })
@@ -150,6 +152,7 @@ test('a cluster restores its own deleted queue, and a live topic whose open tran
   const { plan, failed } = await restore({ topics: ['jobs', 't'], renames: new Map([['t', 'u']]) })
   assert.deepEqual(failed, [])
   assert.match(plan.topics.find((it) => it.name === 'jobs')?.warnings.join() ?? '', /Finished jobs may be older than/)
+  assert.doesNotMatch(plan.warnings.join(), /producer ids/)
   assert.ok(world.image().nextProducerId < 2 ** 40, 'the cluster stays in its range of producer ids')
   await send(1)
   assert.equal(
