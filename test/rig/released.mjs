@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { buildOnce, root, runOrThrow } from './peers.mjs'
 
 /** The commit of each release. */
-export const releases = { '0.1.0': 'cbc5820', '0.2.0': '1d6797f', '0.3.0': '40a2c57' }
+export const releases = { '0.1.0': 'cbc5820', '0.2.0': '1d6797f', '0.3.0': '40a2c57', '0.4.0': '73750198' }
 
 /** The value for a test's `skip` option. @param {string} commit @returns {false | string} */
 export function withoutHistory(commit) {

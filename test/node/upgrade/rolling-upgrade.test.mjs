@@ -1,7 +1,7 @@
 // @tier integration
 // @needs npm-registry
 // @alone keeps both cores busy
-// @seconds 95
+// @seconds 130
 // A cluster of each release becomes a cluster of this build, one node at a time and under load.
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync } from 'node:fs'
