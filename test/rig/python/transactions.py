@@ -31,7 +31,18 @@ class Confluent:
             pass
         for error in errors:
             if error is not None:
-                raise self.kafka.KafkaException(error)
+                raise self.kafka.KafkaException(self.cause_of(producer, error))
+
+    def cause_of(self, producer, error):
+        """A failed transaction purges the queued records. Every later transactional call then fails with the broker's error."""
+        if error.code() != self.kafka.KafkaError._PURGE_QUEUE:
+            return error
+        try:
+            producer.begin_transaction()
+        except self.kafka.KafkaException as failure:
+            if failure.args[0].txn_requires_abort() or failure.args[0].fatal():
+                return failure.args[0]
+        return error
 
     def close(self, producer):
         """librdkafka closes a producer when its last reference is dropped."""
