@@ -14,6 +14,9 @@ const path = '/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'
 
 const boot = `
 mount --bind "$1" "$0/usr/local/bin/node"
+# Some builds of Node, such as conda-forge's, load libraries from ../lib.
+libraries=$(dirname "$1")/../lib
+if compgen -G "$libraries/libnode.so*" > /dev/null; then mount --bind -o ro "$libraries" "$0/usr/local/lib"; fi
 for it in ${privateDirectories.join(' ')}; do mount -n --rbind "$0/$it" "/$it"; done
 mkdir -p /run/systemd/system /etc/systemd/system
 echo ready
@@ -33,8 +36,9 @@ esac
 running && exit
 cd /
 umask "$(unit UMask)"
-env -i PATH=${path} setpriv --reuid "$(unit User)" --regid "$(unit Group)" --clear-groups --no-new-privs $(unit ExecStart) \\
-  < /dev/null >> /run/odradek.log 2>&1 &
+# The default OpenSSL configuration of conda-forge's Node can be in root's home directory.
+env -i PATH=${path} OPENSSL_CONF=/dev/null setpriv --reuid "$(unit User)" --regid "$(unit Group)" --clear-groups --no-new-privs \\
+  $(unit ExecStart) < /dev/null >> /run/odradek.log 2>&1 &
 echo $! > /run/odradek.pid`
 
 /** @param {string} file @param {string} text */
@@ -93,6 +97,7 @@ export async function startMachines(servers) {
     'etc/group': 'root:x:0:\n',
     'etc/nsswitch.conf': 'passwd: files\ngroup: files\nhosts: files\n',
     'etc/hosts': `127.0.0.1 localhost\n${names.map((name, id) => `${lan.host(id).address} ${name}\n`).join('')}`,
+    'usr/local/lib/.keep': '',
     'usr/local/bin/node': '',
     'usr/local/bin/ssh': `#!/bin/sh\nhost=$1; shift; exec "${directory}/$host/enter" sh -c "$*"\n`,
     'usr/local/bin/scp': `#!/bin/sh\nexec cp "$1" "$2" "${directory}/\${3%:}/home"\n`,
