@@ -8,6 +8,8 @@ import { Deployment, shared } from './deployment.mjs'
 import { runbook } from './runbook.mjs'
 
 const kraft = shared(() => Deployment.start())
+/** Only a super user may back up users. */
+const withSuperUser = shared(() => Deployment.start({ properties: { 'super.users': 'User:ANONYMOUS' } }))
 const full = { isFullTierOnly: true }
 const cwd = temporaryDirectory('backups')
 const options = { cwd, values: { '/mnt/backups/prod': 'prod' } }
@@ -51,7 +53,7 @@ runbook(
 
 runbook(
   'Restore a cluster',
-  kraft,
+  withSuperUser,
   async (book, deployment) => {
     await deployment.cli.ok('user create alice', { input: 'secret\n' })
     await backUp(book)
