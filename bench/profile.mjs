@@ -1,6 +1,7 @@
 // Runs three Odradek brokers under one workload with V8's sampling profiler, and prints the hottest functions of each main thread.
 //   node bench/profile.mjs --load 16k            produce 16 KB batches; also 128k, 900k, and fetch (read cached records repeatedly)
-//   node bench/profile.mjs --load idle --partitions 1000     the cost of idle partitions (produce and fetch use 6 by default)
+//   node bench/profile.mjs --load durable        64 producers of single records on 200 partitions; single is the same without flush.messages=1
+//   node bench/profile.mjs --load idle --partitions 1000     the cost of idle partitions (batch loads use 6 by default)
 //   node bench/profile.mjs --load start          restart with 1,000 partitions after a clean shutdown, until all have leaders
 //   --seconds 8 --top 25 --keep DIR              keep the .cpuprofile files in DIR, for Chrome DevTools
 // Only non-idle samples taken under load count, so time spent waiting is not shown.
@@ -15,7 +16,16 @@ import { temporaryDirectory } from '../test/rig/processes.mjs'
 import { generate } from './generator/generator.mjs'
 import { properties, Subject } from './subject.mjs'
 
-const batches = { '16k': 16_000, '128k': 128_000, '900k': 900_000 }
+const batchesOf = (batchBytes) => ({ partitions: 6, connections: 3, window: 5, batchBytes, recordSize: 1024 })
+const single = { partitions: 200, connections: 64, window: 1, batchBytes: 200, recordSize: 100 }
+const loads = {
+  '16k': batchesOf(16_000),
+  '128k': batchesOf(128_000),
+  '900k': batchesOf(900_000),
+  fetch: batchesOf(128_000),
+  single,
+  durable: { ...single, topicSettings: { 'flush.messages': 1 } },
+}
 const limits = { maxWaitMs: 500, maxBytes: 52_428_800, partitionMaxBytes: 1_048_576 }
 const stopMs = 60_000
 /** The wait after creating a topic, until the resulting work has finished. */
@@ -104,22 +114,22 @@ async function restart(subject, partitions) {
  * @param {Subject} subject
  * @param {string} load
  * @param {number} seconds
- * @param {number} partitions
+ * @param {number} [partitions]
  */
-async function work(subject, load, seconds, partitions) {
-  const topic = await subject.topic(partitions)
+async function work(subject, load, seconds, partitions = loads[load].partitions) {
+  const { connections, window, batchBytes, recordSize, topicSettings } = loads[load]
+  const topic = await subject.topic(partitions, undefined, topicSettings)
   const leaders = await subject.leaders(topic)
   const span = { fromMicros: 0, untilMicros: 0 }
   const callbacks = { onMeasuring: () => (span.fromMicros ||= nowMicros()), onMeasured: () => (span.untilMicros = nowMicros()) }
-  const batchBytes = Reflect.get(batches, load) ?? batches['128k']
   /** @type {import('./generator/plan.mjs').ProducePlan} */
   const plan = {
     kind: 'produce',
     topic,
     leaders,
-    connections: 3,
-    window: 5,
-    content: { batchBytes, recordSize: 1024, codec: 'none' },
+    connections,
+    window,
+    content: { batchBytes, recordSize, codec: 'none' },
     idempotent: false,
     ratePerSecond: 0,
     warmUpSeconds: 3,
@@ -142,7 +152,7 @@ async function work(subject, load, seconds, partitions) {
 function underLoad(subject, load, seconds, partitions) {
   if (load === 'idle') return idle(subject, partitions ?? 1000, seconds)
   if (load === 'start') return restart(subject, partitions ?? 1000)
-  return work(subject, load, seconds, partitions ?? 6)
+  return work(subject, load, seconds, partitions)
 }
 
 /** @param {string} title @param {readonly { location: string, share: number }[]} shares */
@@ -159,14 +169,14 @@ async function main() {
     keep: { type: 'string' },
     partitions: { type: 'string' },
   })
-  if (!['fetch', 'idle', 'start'].includes(values.load) && !(values.load in batches))
-    throw new Error(`--load must be ${Object.keys(batches).join(', ')}, fetch, idle or start`)
+  if (![...Object.keys(loads), 'idle', 'start'].includes(values.load))
+    throw new Error(`--load must be ${Object.keys(loads).join(', ')}, idle or start`)
   const directory = values.keep === undefined ? temporaryDirectory('profile') : resolve(values.keep)
   const cluster = await startProfiled(directory)
   const subject = new Subject('odradek', cluster)
   const partitions = values.partitions === undefined ? undefined : Number(values.partitions)
   const { bytes, span } = await underLoad(subject, values.load, Number(values.seconds), partitions)
-  process.stdout.write(`${values.load}: ${Math.round(bytes / 1e6)} MB\n`)
+  process.stdout.write(`${values.load}: ${(bytes / 1e6).toFixed(1)} MB\n`)
   for (const node of cluster.nodes) node.kill('SIGTERM')
   await Promise.all(cluster.nodes.map((node) => node.waitDown(stopMs)))
   for (const node of cluster.nodes) {
