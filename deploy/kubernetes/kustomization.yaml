@@ -9,4 +9,4 @@ images:
   # Push the image to your registry, and name it here.
   - name: odradek
     newName: registry.example.com/odradek
-    newTag: 0.4.0
+    newTag: 0.5.0
