@@ -114,18 +114,21 @@ test('last offsets without a batch are passed under the rules for a gap, and onl
 
 for (const isLaterRun of [false, true])
   test(`a copy that lacks replaced values needs their replacements before a new leader epoch${isLaterRun ? ' in a later run' : ''}`, () => {
-    const outcome = (cleanedBelow: number, leader: Fetched['leader']) => {
+    const outcome = (cleanedBelow: number, leader: Fetched['leader'], cleanedBelowLater = cleanedBelow) => {
       const compaction = { ...stateOf(0, 0), cleanedBelow }
       const copy = begun({ compaction })
       for (const offset of [5, 6]) copy.onFetched(target, response(batchAt(offset), { compaction }))
       const continued = isLaterRun ? inLaterRun(copy) : copy
       const offset = continued.needsVerification(leader.epoch) ? 6 : 7
-      return continued.onFetched(target, response(batchAt(offset), { compaction: stateOf(0, 0), leader }))
+      const later = { ...compaction, cleanedBelow: cleanedBelowLater }
+      return continued.onFetched(target, response(batchAt(offset), { compaction: later, leader }))
     }
     assert.equal(outcome(50, { id: 1, epoch: 1 }), 'advanced')
     assert.equal(outcome(50, { id: 2, epoch: 2 }), 'invalid')
     assert.equal(outcome(50, { id: 1, epoch: 3 }), 'invalid')
-    assert.equal(outcome(7, { id: 2, epoch: 2 }), 'advanced')
+    assert.equal(outcome(7, { id: 2, epoch: 2 }, 0), 'advanced')
+    // The cluster was restored from a snapshot, and has reached the same leader epoch again.
+    if (isLaterRun) assert.equal(outcome(50, { id: 1, epoch: 1 }, 20), 'invalid')
   })
 
 test('a checkpoint ends before the first upload that is still in progress', () => {

@@ -277,7 +277,11 @@ export class PartitionCopy {
     if (Math.max(highWatermark, target.endOffset) < last.nextOffset) return 'invalid'
     // After an unclean election, the log may lack the later value of a key, and still have the one that the copy lacks.
     // The same broker is no exception, because it may have copied another leader's log meanwhile.
-    if (last.replacements !== undefined && last.replacements.leaderEpoch !== leader.epoch) return 'invalid'
+    const { replacements } = last
+    if (replacements !== undefined) {
+      const isRolledBack = (compaction?.cleanedBelow ?? highWatermark) < replacements.endOffset
+      if (isRolledBack || replacements.leaderEpoch !== leader.epoch) return 'invalid'
+    }
     const header = batches.find((it) => it.header.lastOffset + 1 >= last.nextOffset)?.header
     if (header === undefined) return highWatermark < last.nextOffset ? 'changed' : 'empty'
     const isInPlace = header.lastOffset + 1 === last.nextOffset && header.leaderEpoch === last.leaderEpoch

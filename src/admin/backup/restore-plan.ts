@@ -194,7 +194,8 @@ async function selectBackup(repository: Repository, cluster: NewCluster, options
 
 /** A cluster without such topics is new, so no other cluster mirrors it yet. */
 function hasOwnTopics({ topicIds, restores }: NewCluster): boolean {
-  return [...topicIds.keys()].some((it) => it !== null && !isInternalTopic(it) && it !== SCHEMAS_TOPIC && !isRestoring(restores.get(it)))
+  const names = [...topicIds.keys()].filter((it) => it !== null)
+  return names.some((it) => !isInternalTopic(it) && it !== SCHEMAS_TOPIC && !isRestoring(restores.get(it) ?? null))
 }
 
 /** A count alone would not show that revoked access or a deleted schema returns. */
