@@ -184,8 +184,11 @@ export class RestoreFaults {
 
   private restoreFrom(backup: Backup, media: readonly Medium[]): void {
     if (media.length === 0) return
-    this.context.eventLog.record('fault', `restoring ${namesOf(media)} from backup ${this.backups.indexOf(backup) + 1}`)
+    const { nodes, eventLog } = this.context
+    eventLog.record('fault', `restoring ${namesOf(media)} from backup ${this.backups.indexOf(backup) + 1}`)
     this.deps.checker.destroying(() => media.forEach((it) => backup.get(it)?.()))
+    const includesEnsemble = media.some((it) => it.holdsMetadata && it.node === null)
+    if (includesEnsemble && nodes.ids.some((id) => nodes.isRunning(id))) this.deps.operator.watchForConflict()
   }
 
   private reboot(id: NodeId): void {

@@ -19,6 +19,8 @@ import { command, type RunContext } from './context.ts'
 const pollMs: Millis = 500
 /** The operator elects a leader by hand only after the controller has had this long to do so. */
 const patienceMs: Millis = 6_000
+/** Running nodes notice a restored ensemble only after their sessions have expired and a new controller has received their heartbeats. */
+const detectionMsMax: Millis = 6_000
 const recoveryMsMax: Millis = 60_000
 const uncleanElection = 1
 
@@ -34,6 +36,8 @@ export class Operator {
   private recoveredTopics = 0
   private lastFindings = ''
   private unchangedSince: Millis = 0
+  /** A passing `health` does not end `recover` before this time. */
+  private watchUntil: Millis = 0
 
   constructor(context: RunContext, count: (remedy: string) => void, ownerRemedy: OwnerRemedy | null = null) {
     this.ownerRemedy = ownerRemedy
@@ -46,7 +50,10 @@ export class Operator {
     const { world } = this.context
     const deadline = world.clock.mono() + recoveryMsMax
     this.lastFindings = ''
-    for (let report = await this.check(); !isClear(report); report = await this.check()) {
+    for (;;) {
+      const isWatching = world.clock.mono() < this.watchUntil
+      const report = await this.check()
+      if (isClear(report) && !isWatching) return
       checkRule(
         world.clock.mono() < deadline,
         'D-2',
@@ -56,6 +63,11 @@ export class Operator {
       if (report !== null) await this.applyRemedies(report, world.clock.mono() - this.unchangedSince >= patienceMs)
       await sleep(world, pollMs)
     }
+  }
+
+  /** The nodes have yet to notice a restore. `recover` goes on until `health` names a conflict, or the nodes have had time to find one. */
+  watchForConflict(): void {
+    this.watchUntil = this.context.world.clock.mono() + detectionMsMax
   }
 
   /** Applies the remedies once, without waiting for the nodes and volumes that are missing. */
@@ -79,6 +91,7 @@ export class Operator {
   private async check(): Promise<Health | null> {
     const { world, eventLog } = this.context
     const report = await command(this.context, 'check the health', async (client) => evaluateHealth(await readHealthState(client)))
+    if (report?.problems.some((it) => it.kind === 'metadata-conflict') === true) this.watchUntil = 0
     const findings =
       report === null
         ? 'no response'
