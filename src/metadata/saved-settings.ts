@@ -90,6 +90,20 @@ export function isRestored(image: ClusterImage, copy: CopyId): boolean {
 export function restoredCopyRecord(image: ClusterImage, copy: CopyId, isLast: boolean) {
   const { generation, checksum } = copy
   const offset = Math.max(copy.offset, equalCopyOf(image, copy)?.offset ?? 0)
-  const value = JSON.stringify({ generation, offset, checksum, isComplete: isLast || isApplied(image, copy) })
+  return recordOf({ generation, offset, checksum, isComplete: isLast || isApplied(image, copy) })
+}
+
+/**
+ * The ConfigRecord that makes brokers send the latest copy again, or null. A broker without logs is admitted before the recovery, so the
+ * controller may have applied its copy while the metadata still lacked some topics.
+ */
+export function incompleteCopyRecord(image: ClusterImage) {
+  const restored = restoredCopyOf(image)
+  // A copy of an earlier generation belongs to an earlier recovery.
+  return restored === null || restored.generation < timelineOf(image).generation ? null : recordOf({ ...restored, isComplete: false })
+}
+
+function recordOf(copy: Pick<RestoredCopy, 'generation' | 'offset' | 'checksum' | 'isComplete'>) {
+  const value = JSON.stringify(copy)
   return { resourceType: timelineResource.type, resourceName: timelineResource.name, name: restoredCopyKey, value }
 }

@@ -17,6 +17,7 @@ import { firstEpochOf } from '../../metadata/deleted-epochs.ts'
 import { writeBootstrap } from '../../metadata/quorum/bootstrap.ts'
 import { ELR_VERSION, METADATA_VERSION } from '../../metadata/supported-features.ts'
 import { recoveryGaps, recoveryOffsetKey } from '../../metadata/quorum-recovery.ts'
+import { isFrozen } from '../../metadata/timeline.ts'
 import { AdminClient } from '../../network/client/admin-client.ts'
 import { alterConfigs } from '../../network/client/configs.ts'
 import { apis } from '../../protocol/apis.ts'
@@ -236,6 +237,50 @@ test('a recovery waits for a broker that is starting', async () => {
   await cluster.recover()
   assert.equal(await cluster.values('later'), '')
   assert.equal(cluster.world.partition('later', 0)?.isr.length, 2)
+})
+
+/** Restores metadata that lacks the compacted topic `later`. Broker 2 holds its only log, so the controller will admit broker 3. */
+async function restoredWithoutBrokers(): Promise<Cluster> {
+  const cluster = await started(2)
+  const restore = cluster.backUp()
+  const topic = { name: 'later', assignment: [[2]], configs: [{ name: 'cleanup.policy', value: 'compact' }] }
+  await cluster.admin((client) => createAdminTopic(client, topic))
+  await restore([])
+  return cluster
+}
+
+test('a recovery reaches a broker whose saved settings the frozen controller refuses', async () => {
+  const cluster = await restoredWithoutBrokers()
+  const { world } = cluster
+  const epochOf3 = () => world.image().brokers.byId(3)?.epoch
+  const epochBefore = epochOf3()
+  world.start(3)
+  await world.until(() => epochOf3() !== epochBefore, 10_000)
+  world.freeze(3)
+  world.start(2)
+  await world.until(() => isFrozen(world.image()), 10_000)
+  world.thaw(3)
+  await world.until(() => world.lines.some((it) => it.includes('opens no replica until')), 10_000)
+
+  // The timeout is shorter than the delay of requests that wait for an unfenced broker.
+  const client = new AdminClient(world.clientPorts(), { bootstrap: [world.endpoint(3)], timeoutMs: 1_000 })
+  assert.deepEqual((await world.run(recoverMetadata(client))).conflictingBrokers, [2])
+  client.close()
+  await world.untilAllServe()
+  assert.equal(await cluster.values('later'), '')
+  assert.equal(world.image().configs.ofTopic('later').get('cleanup.policy'), 'compact')
+  assert.deepEqual((await cluster.health()).problems, [])
+})
+
+test('an adopted topic gets its settings although a broker returned the same copy before the recovery', async () => {
+  const cluster = await restoredWithoutBrokers()
+  const { world } = cluster
+  await cluster.start([3])
+  assert.ok(world.lines.some((it) => it.includes('Sent the settings')))
+  await cluster.start([2])
+  await cluster.recover()
+  await world.untilAllServe()
+  assert.equal(world.image().configs.ofTopic('later').get('cleanup.policy'), 'compact')
 })
 
 test('retention deletes nothing until the recovery is ended', async () => {

@@ -19,7 +19,7 @@ import type { MetadataView } from '../metadata/metadata-view.ts'
 import { hasRegistration } from '../metadata/registration.ts'
 import { recoveryOffsetKey } from '../../metadata/quorum-recovery.ts'
 import { isControllerKey } from '../../metadata/controller-keys.ts'
-import { blockedBrokers, locate, positionOf, timelineOf } from '../../metadata/timeline.ts'
+import { blockedBrokers, isFrozen, locate, positionOf, timelineOf } from '../../metadata/timeline.ts'
 
 /** The parts that act on the metadata. */
 export interface MetadataSubscribers {
@@ -123,7 +123,11 @@ export class MetadataPublisher {
       return this.serveWithoutReplicas()
     }
     check.setBlockReason(null)
-    if (!this.backup.admitsView()) return
+    if (!this.backup.admitsView()) {
+      // A frozen controller refuses the settings until `metadata recover` has run, and that command needs this broker's list of logs.
+      if (isFrozen(view.image)) this.serveWithoutReplicas()
+      return
+    }
     view.isSuspended = false
     this.backup.onMetadata(null)
     this.replicasState = 'starting'
@@ -140,7 +144,7 @@ export class MetadataPublisher {
     this.lifecycle.registerAgain()
   }
 
-  /** Operators need a blocked broker to diagnose and to end the conflict. */
+  /** Operators need every broker to diagnose and to end a conflict. */
   private serveWithoutReplicas(): void {
     if (this.view.acls !== null) this.view.acls.authorizer.isLoaded = true
     this.subscribers().gate.open()

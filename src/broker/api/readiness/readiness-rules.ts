@@ -1,5 +1,6 @@
 import { NO_UUID } from '../../../base/units.ts'
 import { ResourceType } from '../../../metadata/configs-image.ts'
+import { isFrozen } from '../../../metadata/timeline.ts'
 import type { TopicImage } from '../../../metadata/topics-image.ts'
 import type { ApiName } from '../../../protocol/apis.ts'
 import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../../../protocol/internal-topics.ts'
@@ -54,7 +55,7 @@ export function readinessRules({ view, hosted, groups, transactions }: Readiness
   let hasSeenBroker = false
   const firstBroker = (): Delay => {
     hasSeenBroker ||= [...view.image.brokers.all()].some((it) => !it.fenced)
-    return hasSeenBroker || view.blockReason !== null ? null : 'loading'
+    return hasSeenBroker || view.blockReason !== null || isFrozen(view.image) ? null : 'loading'
   }
 
   return {

@@ -1,6 +1,7 @@
 import { NO_NODE, NO_OFFSET, NO_UUID } from '../../../base/units.ts'
 import { ResourceType } from '../../../metadata/configs-image.ts'
 import { recoveryGaps, recoveryOffsetKey } from '../../../metadata/quorum-recovery.ts'
+import { incompleteCopyRecord } from '../../../metadata/saved-settings.ts'
 import { skipSchemaIds } from '../../../metadata/schema-ids.ts'
 import { timelineOf } from '../../../metadata/timeline.ts'
 import type { StoredTopic } from '../../../protocol/messages/recover-metadata.ts'
@@ -38,6 +39,8 @@ export function recoverMetadata(state: ControllerState, request: Request, commit
   const nextProducerId = Math.max(state.image.nextProducerId + gaps * recoveryGaps.producerIds, storedId + recoveryGaps.producerIds)
   out.add('producerIds', { brokerId: NO_NODE, brokerEpoch: NO_OFFSET, nextProducerId })
   for (const record of skipSchemaIds(state.image, gaps * recoveryGaps.schemaIds)) out.add('config', record)
+  const incompleteCopy = incompleteCopyRecord(state.image)
+  if (incompleteCopy !== null) out.add('config', incompleteCopy)
   acceptTimelines(state, out)
   return { ...done, conflictingBrokers, topics }
 }

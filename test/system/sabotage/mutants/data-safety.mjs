@@ -49,7 +49,7 @@ export const dataSafetyMutants = [
     history: 'The end of a recovery resumed an older retention, and a topic that had lost its tiering hid its remote records',
     rule: 'C-3',
     edits: [
-      { file: 'broker/lifecycle/metadata-publisher.ts', find: '    if (!this.backup.admitsView()) return\n', replace: '' },
+      { file: 'broker/lifecycle/metadata-publisher.ts', find: 'if (!this.backup.admitsView()) {', replace: 'if (false) {' },
       {
         file: 'broker/replicas/hosted-partition.ts',
         find: 'this.log.config.isTieringSwitchedOff === true',
