@@ -116,9 +116,13 @@ class Queue {
       topics: [{ topicId: this.topicId, partitions: [{ partitionIndex: 0, acknowledgementBatches }] }],
     })
     const bounds = { maxWaitMs: 5_000, minBytes: 1, maxRecords, batchSize: maxRecords, shareAcquireMode: 1, forgottenTopicsData: [] }
-    const { responses } = await this.world.run(peer.request(apis.shareFetch, 2, { ...next([]), ...bounds }, limit))
+    const fetch = async (): Promise<number | undefined> => {
+      const { responses } = await this.world.run(peer.request(apis.shareFetch, 2, { ...next([]), ...bounds }, limit))
+      return responses[0]?.partitions[0]?.acquiredRecords[0]?.firstOffset
+    }
     return {
-      firstOffset: responses[0]?.partitions[0]?.acquiredRecords[0]?.firstOffset,
+      firstOffset: await fetch(),
+      fetch,
       close: () => peer.close(),
       acknowledge: async (firstOffset: number, ...acknowledgeTypes: number[]): Promise<void> => {
         const batch = { firstOffset, lastOffset: firstOffset + acknowledgeTypes.length - 1, acknowledgeTypes }
@@ -277,6 +281,40 @@ for (const resetTo of [null, 5]) {
     await later.acknowledge(next, ACCEPT)
     later.close()
     assert.deepEqual([await queue.logStart(), (await queue.member(topic, 1)).firstOffset], [next + 1, resetTo === null ? 3 : undefined])
+  })
+}
+
+for (const lost of [0, 2]) {
+  test(`an unclean election that loses ${lost} jobs repeats none that were accepted after a reassignment kept the leader`, async () => {
+    const queue = await Queue.start({ nodes: 3, topic: { 'unclean.leader.election.enable': 'true', 'min.insync.replicas': '1' } })
+    const { world } = queue
+    const first = queue.leader
+    const second = first === 1 ? 2 : 1
+    await queue.reset(topic, 0)
+    await queue.produce(1)
+    const member = await queue.member(topic, 3)
+    const epochBefore = queue.log().latestEpoch
+    await queue.admin((client) => reassign(client, [{ ...at, to: [first, second] }]))
+    await world.until(() => queue.log().latestEpoch > epochBefore, 20_000)
+    assert.deepEqual([queue.leader, queue.log().latestEpoch], [first, epochBefore + 1])
+    await queue.produce(3)
+    assert.equal(await member.fetch(), 1)
+    // The lock of offset 0 is from the earlier leader epoch.
+    await member.acknowledge(0, ACCEPT, ACCEPT, ACCEPT, ACCEPT)
+
+    await world.stop(second)
+    if (lost > 0) {
+      await queue.produce(lost)
+      assert.equal(await member.fetch(), 4)
+      await member.acknowledge(4, ...Array<number>(lost).fill(ACCEPT))
+    }
+    member.close()
+    world.kill(first)
+    world.start(second)
+    await world.until(() => queue.leader === second, 30_000)
+    await world.clock.advance(5_000)
+    await queue.produce(3)
+    assert.deepEqual([await queue.counts(), (await queue.member(topic, 1)).firstOffset], [{ ...nothing, waiting: 3 }, 4])
   })
 }
 

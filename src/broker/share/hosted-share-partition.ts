@@ -86,6 +86,10 @@ export interface Delivery {
 }
 
 export const succeeded: StateResult = { errorCode: ErrorCode.NONE, errorMessage: null }
+const moved: StateResult = {
+  errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER,
+  errorMessage: 'The leader or the state of the share-partition has changed.',
+}
 
 /** The pause before another attempt to load the state, and between checks of an expired lease. */
 const retryBackoffMs: Millis = 20
@@ -107,6 +111,8 @@ const readHeadroom = 1.1
  *  2. An acknowledgement gets the outcome of the write that carries it, even if the partition is discarded meanwhile.
  *  3. A discarded partition starts no write. The next fetch loads the state again, after the write in flight.
  *  4. One read of the log runs at a time, so concurrent members do not read the same batches.
+ *  5. The coordinator stores a leader epoch before any state of that epoch's records. After an unclean election, the state counts only up
+ *     to the end of the stored epoch.
  */
 export class HostedSharePartition implements Sleeper {
   readonly key: SharePartitionKey
@@ -117,9 +123,10 @@ export class HostedSharePartition implements Sleeper {
   isDiscarded = false
   private readonly deps: SharePartitionDeps
   private settings: ShareSettings
-  /** The leader epoch under which the state was read. Writes keep it while this broker stays the leader. */
-  private readonly leaderEpoch: Epoch
-  private latestLeaderEpoch: Epoch
+  /** Follows the partition's epoch while this broker stays the leader, as in a reassignment. */
+  private leaderEpoch: Epoch
+  /** Once the state is loaded, the coordinator has stored at least this leader epoch. */
+  private storedLeaderEpoch: Epoch
   private stateEpoch: Epoch = -1
   private version = noStateVersion
   /** Null while loading. */
@@ -146,7 +153,7 @@ export class HostedSharePartition implements Sleeper {
     this.deps = deps
     this.settings = deps.settingsOf(groupId, hosted)
     this.leaderEpoch = hosted.replica.leaderEpoch
-    this.latestLeaderEpoch = this.leaderEpoch
+    this.storedLeaderEpoch = this.leaderEpoch
     this.inBackground(this.load())
   }
 
@@ -238,11 +245,10 @@ export class HostedSharePartition implements Sleeper {
   onPartitionChanged(): void {
     const { leaderEpoch } = this.hosted.replica
     // Another broker may have been the leader in a skipped epoch.
-    if (!this.hosted.isLeader || leaderEpoch > this.latestLeaderEpoch + 1) return this.discard()
+    if (!this.hosted.isLeader || leaderEpoch > this.leaderEpoch + 1) return this.discard()
     // The stored leader epoch must show that the state is newer than an unclean election.
-    if (leaderEpoch !== this.latestLeaderEpoch && this.deps.hasUncleanChangeSince(this.hosted, this.latestLeaderEpoch))
-      return this.discard()
-    this.latestLeaderEpoch = leaderEpoch
+    if (leaderEpoch !== this.leaderEpoch && this.deps.hasUncleanChangeSince(this.hosted, this.leaderEpoch)) return this.discard()
+    this.leaderEpoch = leaderEpoch
     this.guarded(() => this.followLogStart())
     this.notify()
   }
@@ -276,10 +282,6 @@ export class HostedSharePartition implements Sleeper {
     this.deps.wakeQueue.cancel(this)
     for (const cancel of this.deadLetterCancels) cancel()
     this.deadLetterCancels.clear()
-    const moved = {
-      errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER,
-      errorMessage: 'The leader or the state of the share-partition has changed.',
-    }
     for (const writeId of this.writeWaiters.keys()) if (writeId !== this.writeInFlight) this.completeWrite(writeId, moved)
     this.deps.onDiscarded(this)
     this.notify()
@@ -506,8 +508,9 @@ export class HostedSharePartition implements Sleeper {
     this.writeInFlight = id
     if (!this.writeWaiters.has(id) && !this.deps.hasSessions(this.key.groupId)) await this.discardIfReplaced()
     if (this.isDiscarded) return
+    const refusal = this.storedLeaderEpoch < this.leaderEpoch ? await this.storeLeaderEpoch() : null
     const { stateEpoch, leaderEpoch, version } = this
-    const result = await this.deps.persister.write(this.key, { ...change, stateEpoch, leaderEpoch, version })
+    const result = refusal ?? (await this.deps.persister.write(this.key, { ...change, stateEpoch, leaderEpoch, version }))
     this.writeInFlight = null
     this.hasFailedWrite = result.errorCode !== ErrorCode.NONE
     if (!this.hasFailedWrite) {
@@ -517,6 +520,15 @@ export class HostedSharePartition implements Sleeper {
     this.completeWrite(id, { errorCode: core.onWritten(result.errorCode, this.now()), errorMessage: result.errorMessage })
     this.runEffects()
     this.notify()
+  }
+
+  /** A read raises the stored leader epoch, and a write does not. Returns the error if no write may follow. */
+  private async storeLeaderEpoch(): Promise<StateResult | null> {
+    const { leaderEpoch } = this
+    const result = await this.deps.persister.read(this.key, leaderEpoch)
+    if (result.errorCode !== ErrorCode.NONE) return result
+    this.storedLeaderEpoch = leaderEpoch
+    return this.isDiscarded ? { errorCode: ErrorCode.FENCED_LEADER_EPOCH, errorMessage: moved.errorMessage } : null
   }
 
   private outcomeOfWrite(writeId: number): Promise<StateResult> {
