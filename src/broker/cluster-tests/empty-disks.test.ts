@@ -8,12 +8,13 @@ import type { NodeId } from '../../base/units.ts'
 import type { FormatKind } from '../../metadata/quorum/formatted-marker.ts'
 import { createTopic, requestMs, textsOf } from '../../sim/cluster-requests.ts'
 import { ClusterWorld } from '../../sim/cluster-world.ts'
+import { imageOf } from '../../sim/disk-image.ts'
 
-const newWorld = (nodes: number, controllers = nodes) =>
-  new ClusterWorld(nodes, 1, {}, { quorum: 'kraft', survivesCrashes: true, controllers })
+const newWorld = (nodes: number, controllers = nodes, properties = {}) =>
+  new ClusterWorld(nodes, 1, properties, { quorum: 'kraft', survivesCrashes: true, controllers })
 
-async function withRecord(nodes = 3, controllers = nodes): Promise<ClusterWorld> {
-  const world = newWorld(nodes, controllers)
+async function withRecord(nodes = 3, controllers = nodes, properties = {}): Promise<ClusterWorld> {
+  const world = newWorld(nodes, controllers, properties)
   await world.startAll()
   await createTopic(world, 't', nodes)
   const client = world.client()
@@ -154,6 +155,50 @@ test('a survivor keeps its logs when manually formatted voters have started a sh
   restartEmpty(world, [1, 2])
   world.start(3)
   await untilReplicated(world)
+})
+
+test('a survivor refuses the snapshot of another history, and installs one of its own', async () => {
+  const world = await withRecord(3, 3, { 'metadata.log.max.record.bytes.between.snapshots': '1500' })
+  const files = () => imageOf(world.node(3).disk, `${world.node(3).config.metadataLogDir}/__cluster_metadata-0`)
+  const segments = () => [...files()].filter(([name]) => name.endsWith('.log'))
+  const offsetsIn = (id: NodeId) =>
+    world
+      .node(id)
+      .disk.list(`${world.node(id).config.metadataLogDir}/__cluster_metadata-0`)
+      .flatMap((it) => /^\d+(?=\.log$)/.exec(it)?.map(Number) ?? [])
+  /** Until the other voters can offer voter 3 only a snapshot. */
+  const outrun = async (prefix: string): Promise<void> => {
+    const beyond = Math.max(...offsetsIn(3)) + 100
+    for (let count = 0; Math.min(...offsetsIn(1), ...offsetsIn(2)) < beyond; count += 1) await createTopic(world, prefix + count, 2, {}, 30)
+  }
+  world.kill(3)
+  await outrun('own')
+  const outdated = offsetsIn(3)
+  world.start(3)
+  await untilReplicated(world)
+  await world.until(() => Math.min(...offsetsIn(3)) > Math.max(...outdated), 10_000)
+  await world.clock.advance(1_000)
+
+  world.kill(3)
+  const before = segments()
+  restartEmpty(world, [1, 2], 'manual')
+  await untilServing(world, [1, 2])
+  // With a later epoch than theirs, the survivor would be elected.
+  for (let count = 0; count < 3; count += 1) {
+    for (const id of [1, 2]) world.kill(id)
+    for (const id of [1, 2]) world.start(id)
+    await untilServing(world, [1, 2])
+  }
+  await outrun('other')
+  for (let start = 0; start < 2; start += 1) {
+    world.start(3)
+    assert.match(await failureOf(world, 3), /leader [12] lacks records that this node holds.*odradek quorum recover/)
+    assert.deepEqual(segments(), before)
+  }
+  restartEmpty(world, [1, 2])
+  world.start(3)
+  await untilReplicated(world)
+  assert.notEqual(world.partition('own0', 0), undefined)
 })
 
 test('a broker keeps its logs when every controller is wiped, until the operator accepts the loss', async () => {

@@ -13,7 +13,7 @@ import type { EpochStart, LogOutline, OffsetAndEpoch } from '../raft/log-shape.t
 import { bootstrapOffset, type VotersRecord } from '../raft/voter-set-history.ts'
 import { BatchChecksums } from './batch-checksums.ts'
 import { type DurablePoint, durablePointFileName } from './durable-point.ts'
-import { batchesIn, type MetadataBatch, metadataBatchBytesMax } from './metadata-batch.ts'
+import { batchesIn, eachValueOf, type MetadataBatch, metadataBatchBytesMax } from './metadata-batch.ts'
 import type { MetadataSnapshot } from './metadata-quorum.ts'
 import { quorumStateFileName } from './quorum-state.ts'
 import {
@@ -28,6 +28,7 @@ import {
   snapshotOnDisk,
   validSnapshots,
 } from './snapshot-file.ts'
+import { lacksRecords } from './snapshot-timeline.ts'
 import { votersRecordsOf } from './voters-record.ts'
 
 export const metadataTopic = '__cluster_metadata'
@@ -378,6 +379,36 @@ export class MetadataLog {
     const path = `${this.pathOf(id)}.part`
     if (position === 0) this.ports.disk.remove(path)
     withFile(this.ports.disk, path, { create: true }, (file) => file.write(position, [bytes]))
+  }
+
+  /**
+   * The end of this log's committed records, if the fetched snapshot belongs to a timeline without them. Otherwise null, also if corruption
+   * prevents the comparison. `committed` is a lower bound of the high watermark. Throws DiskError.
+   */
+  committedEndLackedBy(id: OffsetAndEpoch, committed: Offset): Offset | null {
+    const from = this.latestSnapshot?.offset ?? 0
+    // The batches do not continue an older snapshot that has taken the place of a corrupt one.
+    if (this.disk === null || this.indexOf(from) === null) return null
+    const batches = [...this.committed(from, committed)]
+    const endOffset = (batches.at(-1)?.header.lastOffset ?? from - 1) + 1
+    if (endOffset === 0) return null
+    const fetched = snapshotOnDisk(this.ports.disk, `${this.pathOf(id)}.part`)
+    const isLacking = (own?: MetadataSnapshot): boolean =>
+      lacksRecords(readSnapshot(fetched, id), {
+        endOffset,
+        *batches() {
+          yield* own?.batches() ?? []
+          yield* batches.map(eachValueOf)
+        },
+      })
+    try {
+      return (this.withSnapshot(isLacking) ?? isLacking()) ? endOffset : null
+    } catch (error) {
+      if (error instanceof MalformedError) return null
+      throw error
+    } finally {
+      fetched.close()
+    }
   }
 
   /**

@@ -2,7 +2,7 @@ import { notableDelayMs } from '../../base/adaptive-timeout.ts'
 import { assert } from '../../base/assert.ts'
 import type { Clock, Disk, Log } from '../../base/ports.ts'
 import { type Epoch, type Millis, NO_NODE, type NodeId, type Offset } from '../../base/units.ts'
-import { EMPTY_LOG, type LogOutline } from '../raft/log-shape.ts'
+import { EMPTY_LOG, type LogOutline, type OffsetAndEpoch } from '../raft/log-shape.ts'
 import type { DurableState, LogLoss, RaftEffect, WriteId } from '../raft/messages.ts'
 import type { RaftOptions } from '../raft/roles.ts'
 import type { SurveyOptions } from '../raft/voter-survey.ts'
@@ -124,6 +124,11 @@ export class QuorumStorage {
     if (checksForLoss) return { survey: this.surveyOptions(directory), committedBeforeStart: this.point?.committed ?? 0 }
     this.endSurvey()
     return {}
+  }
+
+  /** The offset below which the fetched snapshot lacks records that this voter has committed, or null. Throws DiskError. */
+  committedEndLackedBy(snapshotId: OffsetAndEpoch): Offset | null {
+    return this.options.checksForLoss === false ? null : this.log.committedEndLackedBy(snapshotId, this.point?.committed ?? 0)
   }
 
   private surveyOptions(directory: string): SurveyOptions | null {

@@ -561,9 +561,12 @@ export class RaftNode implements ControllerQuorum {
       case 'appendFetched':
       case 'truncate':
         return this.storage.write(effect, this.proposed, this.inbound)
-      case 'installSnapshot':
+      case 'installSnapshot': {
+        const lacked = this.storage.committedEndLackedBy(effect.snapshotId)
+        if (lacked !== null) throw new DivergedLogError(this.known.id, lacked)
         this.storage.write(effect, this.proposed, this.inbound)
         return this.delivery.enqueueSnapshot(effect.snapshotId)
+      }
       case 'snapshotChunk':
         return this.log.receive(effect.snapshotId, effect.position, this.inbound?.chunk ?? noBytes)
       case 'deletePrefix':
