@@ -65,6 +65,11 @@ export class DurablePoint {
     return this.content.committed
   }
 
+  /** Like `committed`, but includes the high watermark that is not stored yet. */
+  get latestCommitted(): Offset {
+    return Math.max(this.committed, this.highWatermark)
+  }
+
   /** The value is stored with the next `advance`, so it costs no write. */
   onHighWatermark(offset: Offset): void {
     this.highWatermark = offset
@@ -72,7 +77,7 @@ export class DurablePoint {
 
   /** Records that the log is fsynced below `offset`. Throws DiskError. */
   advance(offset: Offset): void {
-    const committed = Math.min(offset, Math.max(this.committed, this.highWatermark))
+    const committed = Math.min(offset, this.latestCommitted)
     if (offset > this.offset) this.put({ ...this.content, offset, committed })
   }
 

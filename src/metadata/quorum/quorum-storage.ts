@@ -128,7 +128,7 @@ export class QuorumStorage {
 
   /** The offset below which the fetched snapshot lacks records that this voter has committed, or null. Throws DiskError. */
   committedEndLackedBy(snapshotId: OffsetAndEpoch): Offset | null {
-    return this.options.checksForLoss === false ? null : this.log.committedEndLackedBy(snapshotId, this.point?.committed ?? 0)
+    return this.options.checksForLoss === false ? null : this.log.committedEndLackedBy(snapshotId, this.point?.latestCommitted ?? 0)
   }
 
   private surveyOptions(directory: string): SurveyOptions | null {

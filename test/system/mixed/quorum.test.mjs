@@ -224,6 +224,13 @@ test('a static quorum fails over from Odradek to Kafka and back, and Kafka start
     for (const id of [2, 3, 4]) quorum.node(id).spawn()
     await quorum.addTopic()
     await quorum.failOverTo(quorum.node(1))
+    // An Odradek voter would refuse a snapshot without the timeline.
+    const earlier = snapshotsOf(quorum.node(1))
+    const keepsTimeline = async () => {
+      await quorum.addTopic()
+      return snapshotsOf(quorum.node(1)).some((it) => !earlier.includes(it) && Buffer.from(it, 'base64').includes('odradek.timeline'))
+    }
+    await until('Kafka writes a snapshot with the timeline', keepsTimeline, patiently)
     await quorum.failOverTo(quorum.node(2))
     await quorum.waitReplicated()
 
