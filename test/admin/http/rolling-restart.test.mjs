@@ -5,6 +5,7 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { after, before, test } from 'node:test'
 import { Kafka, logLevel, Partitioners } from 'kafkajs'
+import '../../rig/kafkajs-stop.mjs'
 import { startCluster, until } from '../../rig/cluster.mjs'
 
 const topic = 'rolled'
