@@ -165,6 +165,14 @@ class Queue {
     await this.world.run(this.broker().collectMetrics(writer))
     return writer.finish()
   }
+
+  /** Kills the leader, and starts a stopped replica that takes over. */
+  async electUncleanly(leader: NodeId, replica: NodeId): Promise<void> {
+    this.world.kill(leader)
+    this.world.start(replica)
+    await this.world.until(() => this.leader === replica, 30_000)
+    await this.world.clock.advance(5_000)
+  }
 }
 
 test('a queue keeps unfinished jobs for any time, and deletes finished ones of the set age from the disk', async () => {
@@ -268,10 +276,7 @@ for (const resetTo of [null, 5]) {
     const member = await queue.member(topic, 5)
     await member.acknowledge(0, ACCEPT, ACCEPT, ACCEPT, ACCEPT, ACCEPT)
     member.close()
-    world.kill(first)
-    world.start(second)
-    await world.until(() => queue.leader === second, 30_000)
-    await world.clock.advance(5_000)
+    await queue.electUncleanly(first, second)
     await queue.produce(4)
     assert.deepEqual([await queue.logStart(), await queue.counts()], [2, { ...nothing, waiting: 4 }])
     if (resetTo !== null) await queue.reset(topic, resetTo)
@@ -309,10 +314,7 @@ for (const lost of [0, 2]) {
       await member.acknowledge(4, ...Array<number>(lost).fill(ACCEPT))
     }
     member.close()
-    world.kill(first)
-    world.start(second)
-    await world.until(() => queue.leader === second, 30_000)
-    await world.clock.advance(5_000)
+    await queue.electUncleanly(first, second)
     await queue.produce(3)
     assert.deepEqual([await queue.counts(), (await queue.member(topic, 1)).firstOffset], [{ ...nothing, waiting: 3 }, 4])
   })
