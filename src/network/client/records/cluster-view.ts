@@ -11,6 +11,7 @@ import { AdminError, check, isBrokerUnavailable, onlyResult } from '../admin-err
 import { requestError } from '../connection-errors.ts'
 import type { Endpoint, RequestBody } from '../connections.ts'
 import { PeerError } from '../peer-error.ts'
+import { Stopwatch } from '../stopwatch.ts'
 import { type Candidate, type Hedged, hedgedRequest } from './hedged-request.ts'
 
 export interface Leader {
@@ -54,6 +55,7 @@ export interface AttemptOptions {
 export const retryBackoffMs: Millis = 50
 /** New partitions are noticed after this time. */
 const metadataAgeMsMax: Millis = 30_000
+const staleMs: Millis = metadataAgeMsMax + 5_000
 /** After a failure, the age doubles from this value: the metadata may still name an isolated leader, whose fetches succeed but stay empty. */
 const metadataAgeMsMin: Millis = 500
 const refreshBackoff = { firstMs: retryBackoffMs, maxMs: 500 }
@@ -110,12 +112,19 @@ export class ClusterView {
   private refreshAt: Millis = -Infinity
   private ageMs: Millis = metadataAgeMsMax
   private failedRefreshes = 0
+  private readonly sinceUpdate: Stopwatch
 
   /** The `topics` are watched for ever. */
   constructor(client: AdminClient, topics: readonly string[] = []) {
     this.client = client
+    this.sinceUpdate = new Stopwatch(client.ports.clock)
     this.brokers = client.knownBrokers
     for (const topic of topics) this.watch(topic)
+  }
+
+  /** Whether the view is too old to place records by. A client that keeps sending refreshes it earlier. */
+  get isStale(): boolean {
+    return this.sinceUpdate.elapsedMs >= staleMs
   }
 
   /** Optional. Fails at once, and with the exact cause, if the addresses or the credentials are wrong. */
@@ -195,7 +204,7 @@ export class ClusterView {
 
   /** Refreshes if the view is invalid or old, or lacks a watched topic. */
   async maybeRefresh(): Promise<void> {
-    if (this.client.ports.clock.mono() >= this.refreshAt) await (this.queued ?? this.running ?? this.refresh())
+    if (this.client.ports.clock.mono() >= this.refreshAt || this.isStale) await (this.queued ?? this.running ?? this.refresh())
   }
 
   /**
@@ -304,6 +313,7 @@ export class ClusterView {
       for (const map of [this.topics, this.regressedSince, this.coordinators, this.suspectedAt]) map.clear()
     }
     this.clusterId = to
+    this.sinceUpdate.restart()
     this.failure = null
     if (response.brokers.length > 0) this.brokers = new Map(response.brokers.map(({ nodeId, host, port }) => [nodeId, { host, port }]))
     for (const topic of response.topics) this.updateTopic(topic, now, changes)
