@@ -24,6 +24,8 @@ export interface SimulatedWorld {
 
 type Phase = 'endOfIteration' | 'timer' | 'io'
 
+const phaseAfter: Readonly<Record<Phase, Phase>> = { timer: 'io', io: 'endOfIteration', endOfIteration: 'timer' }
+
 /**
  * A simulated process. It provides ports to its program, and implements kill -9, SIGSTOP and SIGCONT. Every event (timers, connections,
  * bytes, dial results) passes through `dispatch`. A dead process drops events. A frozen process queues them until it is thawed, while its
@@ -41,6 +43,9 @@ export class SimulatedProcess implements Clock, Network, Thread {
   private backlog: Record<Phase, (() => void)[]> | null = null
   /** The rest of the backlog's current iteration. Later timers wait for it, so they cannot starve the sockets. */
   private iteration: (() => void)[] = []
+  /** The phase of the event that runs, or ran last. */
+  private phase: Phase = 'io'
+  private cpuMs: Millis = 0
   private diskMs: Millis = 0
   private readonly output: (() => void)[] = []
   private readonly connections = new Set<Connection>()
@@ -88,11 +93,17 @@ export class SimulatedProcess implements Clock, Network, Thread {
   }
 
   times(): ThreadTimes {
-    return { cpuMs: 0, diskMs: this.diskMs }
+    return { cpuMs: this.cpuMs, diskMs: this.diskMs }
   }
 
-  /** A simulated program needs no CPU time, so it never reaches a limit. */
+  /** A simulated broker needs no CPU time, so it never reaches a limit. */
   spin(): void {}
+
+  /** Simulates synchronous code that takes CPU time. Timers and sockets wait until the program yields to the event loop. */
+  compute(durationMs: Millis): void {
+    this.cpuMs += Math.max(0, durationMs)
+    this.deschedule(durationMs)
+  }
 
   /** Simulates a blocking disk call. */
   block(durationMs: Millis): void {
@@ -116,11 +127,24 @@ export class SimulatedProcess implements Clock, Network, Thread {
   private runBacklog(): void {
     const { backlog, aheadMs } = this
     if (aheadMs > 0) return void this.world.clock.after(aheadMs, () => this.runBacklog())
-    if (backlog !== null && this.iteration.length === 0) this.iteration = [...backlog.timer.splice(0), ...backlog.io.splice(0)]
-    const run = backlog?.endOfIteration.shift() ?? this.iteration.shift()
+    const run = backlog === null ? undefined : this.takeEvent(backlog)
     if (run === undefined) return void (this.backlog = null)
     this.deliver(run)
     this.world.clock.after(0, () => this.runBacklog())
+  }
+
+  private takeEvent(backlog: Record<Phase, (() => void)[]>): (() => void) | undefined {
+    if (this.cpuMs === 0) {
+      // Code that takes no time finishes its chain of end-of-iteration callbacks first, as it does while the process is not blocked.
+      if (this.iteration.length === 0) this.iteration = [...backlog.timer.splice(0), ...backlog.io.splice(0)]
+      return backlog.endOfIteration.shift() ?? this.iteration.shift()
+    }
+    // As in Node, each phase runs only the events that were due when it began.
+    while (this.iteration.length === 0 && Object.values(backlog).some((events) => events.length > 0)) {
+      this.phase = phaseAfter[this.phase]
+      this.iteration = backlog[this.phase].splice(0)
+    }
+    return this.iteration.shift()
   }
 
   /** Whether output must go through `emit`. */
@@ -136,8 +160,9 @@ export class SimulatedProcess implements Clock, Network, Thread {
   }
 
   dispatch(run: () => void, phase: Phase = 'io'): void {
-    if (this.backlog === null) this.deliver(run)
-    else this.backlog[phase].push(run)
+    if (this.backlog !== null) return void this.backlog[phase].push(run)
+    this.phase = phase
+    this.deliver(run)
   }
 
   private deliver(run: () => void): void {
