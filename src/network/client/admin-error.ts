@@ -53,10 +53,18 @@ const explanations: Partial<Record<ErrorName, string>> = {
   TOPIC_DELETION_DISABLED: 'the cluster has delete.topic.enable=false',
 }
 
+/** Brokers return GROUP_ID_NOT_FOUND also for a group that exists, but has another type or cannot be converted. */
+const missingGroup = / not found$|does not exist$/
+
+function reasonOf(name: ErrorName, detail: string): string {
+  if (name === 'GROUP_ID_NOT_FOUND' && detail !== '' && !missingGroup.test(detail)) return detail
+  return explanations[name] ?? detail
+}
+
 /** `action` completes "Cannot …", as in `delete topic orders`. `detail` is the response's error message. */
 export function brokerError(code: number, action: string, detail: string | null = null): AdminError {
   const name = errorName(code)
-  const reason = explanations[name] ?? detail?.trim().replace(/\.$/, '') ?? ''
+  const reason = reasonOf(name, detail?.trim().replace(/\.$/, '') ?? '')
   return new AdminError(name, `Cannot ${action}: ${reason === '' ? name : `${reason} (${name})`}.`)
 }
 
