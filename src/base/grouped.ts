@@ -5,6 +5,17 @@ export function grouped<T, K>(items: Iterable<T>, keyOf: (item: T) => K): Readon
   return groups
 }
 
+/** Groups only neighbours with the same key, so that the order of all items stays. */
+export function groupedRuns<T, K>(items: Iterable<T>, keyOf: (item: T) => K): [T, ...T[]][] {
+  const runs: [T, ...T[]][] = []
+  for (const item of items) {
+    const last = runs.at(-1)
+    if (last !== undefined && keyOf(last[0]) === keyOf(item)) last.push(item)
+    else runs.push([item])
+  }
+  return runs
+}
+
 /** Appends to the list of a key, creating the list if necessary. */
 export function addTo<T, K>(lists: Map<K, T[]>, key: K, item: T): void {
   const list = lists.get(key)

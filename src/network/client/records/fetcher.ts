@@ -1,4 +1,5 @@
-import { addTo, grouped } from '../../../base/grouped.ts'
+import { assert } from '../../../base/assert.ts'
+import { addTo, grouped, groupedRuns } from '../../../base/grouped.ts'
 import { TimeSlices } from '../../../base/time-slices.ts'
 import {
   type Millis,
@@ -116,11 +117,16 @@ interface Cursor extends TopicPartition {
   endOffset: Offset
   /** The offset after the results that await decoding; 0 if there are none. */
   aheadOffset: Offset
+  /** The offset and the leader epoch of the latest attempt. */
+  fetchOffset: Offset
+  fetchEpoch: number
   readonly epochs: ReadEpochs
   /** The time spent on failed attempts since the last success. The time that the caller takes does not count. */
   failingMs: Millis
   /** In a request, or with a result that must be processed before the next request. */
   isBusy: boolean
+  /** The end of its back-off. A new leader ends it earlier. */
+  retryAt: Millis
   /** A feed's unprocessed results. The first is being decoded. */
   readonly results: Result[]
   onResult: () => void
@@ -139,6 +145,7 @@ type PartitionData = FetchResponse['responses'][number]['partitions'][number]
 
 /** One partition's part of a `Fetched`. */
 interface Result {
+  readonly fetchOffset: Offset
   readonly data: PartitionData | undefined
   /** NONE without data if the request was throttled. */
   readonly errorCode: number
@@ -164,9 +171,22 @@ const shortWaitMs: Millis = 20
 /** Reading the clock costs as much as decoding a record. */
 const recordsPerClockCheck = 64
 const fetchByIdMin = 13
+/** The pauses of a partition that keeps failing. Each divides the one before, so that partitions retry together and share a refresh. */
+const backoffStepsMs = [1_000, 500, 250, 125] as const
+/** A pause is at most this share of the outage so far, so it adds little to the time of any election. */
+const backoffShare = 1 / 8
 
 function newCursor({ topic, partition, offset, endOffset }: OffsetRange, topicId: Uuid | null = null, epochs = new ReadEpochs()): Cursor {
-  const idle = { aheadOffset: 0, failingMs: 0, isBusy: false, results: [], onResult: () => {} }
+  const idle = {
+    aheadOffset: 0,
+    fetchOffset: offset,
+    fetchEpoch: NO_EPOCH,
+    failingMs: 0,
+    isBusy: false,
+    retryAt: -Infinity,
+    results: [],
+    onResult: () => {},
+  }
   return { topic, partition, topicId, offset, endOffset, epochs, ...idle }
 }
 
@@ -195,6 +215,9 @@ function noStatesIfCorrupt(error: unknown): BatchStates {
  *
  * Feeds are decoded independently, and fetch one result ahead. A feed that becomes idle during its leader's long poll uses a second, short
  * request. Memory is bounded by `feedBytesMax`, the responses in flight, and the decompressed form of the batches that are being read.
+ *
+ * Asserted invariants: a cursor is in at most one request; decoding never continues past offsets that were not fetched; a feed's offsets
+ * ascend unless a page reports a reset; a feed holds at most two results, and `feedBytes` covers them. A failure rejects the pages.
  */
 export class Fetcher {
   /** The given ranges. While the caller holds a page, each `offset` is the next one after the pages so far. */
@@ -210,6 +233,10 @@ export class Fetcher {
   private readonly completed: Promise<Fetched>[] = []
   private onCompleted = (): void => {}
   private readonly partitionCounts: Map<string, number>
+  /** The partitions whose latest feed timed out. Their next feed continues with the longest pause. */
+  private readonly timedOut = new Set<string>()
+  /** The back-offs up to this time have ended. The clock cannot say so, because a timer can fire early. */
+  private resumedAt: Millis = -Infinity
   private feedBytes = 0
   private isSendScheduled = false
   private bytesFetched = 0
@@ -244,7 +271,9 @@ export class Fetcher {
         }
         request.then(complete, complete)
       }
-      const fetched = await this.nextCompleted()
+      if (this.completed.length === 0) await new Promise<void>((resolve) => (this.onCompleted = resolve))
+      const fetched = await this.completed.shift()
+      if (fetched === undefined) continue
       yield* this.process(fetched)
       this.longPolls.delete(fetched.leader)
       for (const cursor of fetched.cursors) cursor.isBusy = false
@@ -278,9 +307,17 @@ export class Fetcher {
     const [result] = cursor.results
     if (result === undefined) return
     if (result.failure !== undefined) throw result.failure
+    assert(cursor.results.length <= 2, 'a feed fetches only one result ahead')
+    assert(this.feedBytes >= bytesOf(result) + bytesOf(cursor.results[1]), 'the bytes of every result are counted')
+    assert(result.fetchOffset <= cursor.offset, 'a feed leaves no gap between its results')
     const { data } = result
     const reset = hasRecords(data) ? undefined : await this.recover(cursor, result)
-    if (hasRecords(data)) for await (const records of this.advance(cursor, data, false, null)) yield { records, nextOffset: cursor.offset }
+    let nextOffset = cursor.offset
+    for await (const records of hasRecords(data) ? this.advance(cursor, data, false, null) : []) {
+      assert((records[0]?.offset ?? -1) >= nextOffset, 'a feed repeats no record without a reset')
+      nextOffset = cursor.offset
+      yield { records, nextOffset }
+    }
     yield reset === undefined ? { records: [], nextOffset: cursor.offset } : { records: [], nextOffset: cursor.offset, reset }
     this.feedBytes -= bytesOf(cursor.results.shift())
     if (!hasRecords(data)) cursor.isBusy = false
@@ -315,7 +352,11 @@ export class Fetcher {
         return this.resultsOf(fetched)
       }
       void request().then(deliver, (failure: Error) =>
-        deliver(new Map(cursors.map((it) => [it, { data: undefined, errorCode: ErrorCode.NONE, tookMs: 0, failure }]))),
+        deliver(
+          new Map(
+            cursors.map((it) => [it, { fetchOffset: it.fetchOffset, data: undefined, errorCode: ErrorCode.NONE, tookMs: 0, failure }]),
+          ),
+        ),
       )
     }
   }
@@ -325,6 +366,7 @@ export class Fetcher {
     if (hasRecords(data)) {
       cursor.failingMs = 0
       cursor.isBusy = false
+      if (this.timedOut.size > 0) this.timedOut.delete(partitionName(cursor.topic, cursor.partition))
       if (data.records === null || !this.readAhead(cursor, data.records)) return
       // A slow partition must not keep the bytes of the others alive.
       if (isShared) result = { ...result, data: { ...data, records: Buffer.from(data.records) } }
@@ -365,6 +407,7 @@ export class Fetcher {
     const byLeader = new Map<NodeId, Cursor[]>()
     for (const cursor of this.cursors) {
       if (cursor.isBusy || cursor.results.length > resultsMax) continue
+      if (cursor.retryAt > this.resumedAt && this.view.leaderOf(cursor).epoch <= cursor.fetchEpoch) continue
       addTo(byLeader, this.isReplaced(cursor) ? NO_NODE : this.view.leaderOf(cursor).id, cursor)
     }
     return byLeader
@@ -374,19 +417,17 @@ export class Fetcher {
     return topicId !== null && this.view.topic(topic)?.id !== topicId
   }
 
-  private async nextCompleted(): Promise<Fetched> {
-    for (;;) {
-      const next = this.completed.shift()
-      if (next !== undefined) return next
-      await new Promise<void>((resolve) => (this.onCompleted = resolve))
-    }
-  }
-
   /** The partitions without a leader share the leader -1, for which this only waits. The caller removes the leader from `polls`. */
   private async fetch(leader: NodeId, cursors: readonly Cursor[], polls: Set<NodeId>, startedAt: Millis): Promise<Fetched> {
     const { client, options, view } = this
     polls.add(leader)
-    for (const cursor of cursors) cursor.isBusy = true
+    for (const cursor of cursors) {
+      assert(!cursor.isBusy, 'a partition is in at most one fetch request')
+      cursor.isBusy = true
+      cursor.retryAt = -Infinity
+      cursor.fetchEpoch = view.leaderOf(cursor).epoch
+      cursor.fetchOffset = Math.max(cursor.offset, cursor.aheadOffset)
+    }
     const outcome = (response: FetchResponse | null, errorCode: number): Fetched => {
       return { leader, cursors, response, errorCode, tookMs: client.ports.clock.mono() - startedAt }
     }
@@ -400,13 +441,14 @@ export class Fetcher {
       await view.refresh()
       return outcome(null, ErrorCode.NONE)
     }
-    const topics = [...grouped(cursors, (it) => it.topicId ?? it.topic).values()].map((own) => ({
-      topic: own[0]?.topic ?? '',
-      topicId: own[0]?.topicId ?? NO_UUID,
+    // A broker fills its response in the order of the request. To keep the cursors' order, a topic can appear several times, as in Java.
+    const topics = groupedRuns(cursors, (it) => it.topicId ?? it.topic).map((own) => ({
+      topic: own[0].topic,
+      topicId: own[0].topicId ?? NO_UUID,
       partitions: own.map((it) => ({
         partition: it.partition,
         currentLeaderEpoch: view.leaderOf(it).epoch,
-        fetchOffset: Math.max(it.offset, it.aheadOffset),
+        fetchOffset: it.fetchOffset,
         lastFetchedEpoch: this.precedesRecords(it) ? NO_EPOCH : it.epochs.latest,
         partitionMaxBytes,
       })),
@@ -441,7 +483,7 @@ export class Fetcher {
       const data = byName.get(partitionName(cursor.topicId ?? cursor.topic, cursor.partition))
       if (data !== undefined) this.view.onLeaderHint(cursor, data.currentLeader, response?.nodeEndpoints)
       const withoutResponse = response === null ? this.view.leaderOf(cursor).errorCode || ErrorCode.LEADER_NOT_AVAILABLE : ErrorCode.NONE
-      return { data, errorCode: data?.errorCode ?? (errorCode || withoutResponse), tookMs }
+      return { fetchOffset: cursor.fetchOffset, data, errorCode: data?.errorCode ?? (errorCode || withoutResponse), tookMs }
     }
     return new Map(cursors.map((it) => [it, resultOf(it)]))
   }
@@ -457,6 +499,7 @@ export class Fetcher {
     const transactions = this.options.marksTransactions === true ? new TransactionStates(this.client, leader) : null
     for (const [cursor, result] of results) {
       const before = cursor.offset
+      assert(result.fetchOffset === before, 'a cursor does not move during its request')
       try {
         if (awaitingStore.has(cursor)) this.onError(cursor, ErrorCode.REQUEST_TIMED_OUT, tookMs, remoteTimeoutText)
         else if (hasRecords(result.data)) {
@@ -585,10 +628,29 @@ export class Fetcher {
 
   private onError(cursor: Cursor, errorCode: number, tookMs: Millis, detail = unavailability(errorCode)): void {
     cursor.failingMs += Math.max(1, tookMs)
-    this.view.invalidate()
-    const error = brokerError(errorCode, `read ${partitionName(cursor.topic, cursor.partition)} at offset ${cursor.offset}`, detail)
-    if (!isRetriable(errorCode) || errorCode === ErrorCode.CORRUPT_MESSAGE || cursor.failingMs >= this.client.options.timeoutMs) throw error
+    const name = partitionName(cursor.topic, cursor.partition)
+    const isOverdue = cursor.failingMs >= this.client.options.timeoutMs
+    if (isOverdue) this.timedOut.add(name)
+    const pauseMs = backoffStepsMs.find((it) => it <= cursor.failingMs * backoffShare || this.timedOut.has(name))
+    // Without a leader, the next attempt is itself a refresh.
+    if (pauseMs === undefined || this.view.leaderOf(cursor).id >= 0) this.view.invalidate()
+    const error = brokerError(errorCode, `read ${name} at offset ${cursor.offset}`, detail)
+    if (!isRetriable(errorCode) || errorCode === ErrorCode.CORRUPT_MESSAGE || isOverdue) throw error
+    if (pauseMs !== undefined) this.backOff(cursor, pauseMs)
     this.options.onRetry?.(error)
+  }
+
+  /** Leaves the partition out of the requests, so that the others continue. */
+  private backOff(cursor: Cursor, pauseMs: Millis): void {
+    const now = this.client.ports.clock.mono()
+    const retryAt = (cursor.retryAt = (Math.floor(now / pauseMs) + 1) * pauseMs)
+    cursor.failingMs += retryAt - now
+    const resume = (): void => {
+      this.resumedAt = Math.max(this.resumedAt, retryAt)
+      if (cursor.topicId === null) this.onCompleted()
+      else this.scheduleFeeds()
+    }
+    this.client.sleep(retryAt - now).then(resume, resume)
   }
 
   private moveTo(cursor: Cursor, offset: Offset): void {
