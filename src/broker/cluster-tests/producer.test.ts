@@ -198,9 +198,7 @@ for (const version of [1, 2]) {
     await write('fenced')
     await commit('c', rival)
     await assertAborts()
-    const fencedAt = world.clock.mono()
     await commit('d')
-    assert.ok(world.clock.mono() - fencedAt >= 1_000, 'a fenced producer pauses')
     assert.deepEqual(await committed(world), ['a', 'b', 'c', 'd'])
   })
 }

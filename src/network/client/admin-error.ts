@@ -10,6 +10,10 @@ export type AdminErrorCode =
   | 'WRONG_PROTOCOL'
   /** The TLS handshake or the SASL login failed. */
   | 'AUTHENTICATION_FAILED'
+  /** The coordinator has aborted a transaction for its age. */
+  | 'TRANSACTION_TIMED_OUT'
+  /** Another producer has fenced this one. */
+  | 'TRANSACTIONAL_ID_TAKEN'
   | 'INVALID_ARGUMENT'
   | 'CANCELLED'
 
@@ -39,6 +43,7 @@ export function isRetriableError(error: unknown): error is AdminError {
   if (!(error instanceof AdminError)) return false
   const { code } = error
   if (code === 'UNREACHABLE' || code === 'WRONG_PROTOCOL' || code === 'BROKER_NOT_AVAILABLE') return true
+  if (code === 'TRANSACTION_TIMED_OUT' || code === 'TRANSACTIONAL_ID_TAKEN') return false
   return code !== 'AUTHENTICATION_FAILED' && code !== 'INVALID_ARGUMENT' && code !== 'CANCELLED' && isRetriable(ErrorCode[code])
 }
 

@@ -29,7 +29,12 @@ export interface TopicSettings {
 type PartitionResponse = ProduceResponse['responses'][number]['partitionResponses'][number]
 /** The result of one attempt. `error` replaces the error code's own, and `isUnsent` says that no broker has seen the attempt. */
 export type Outcome = Pick<PartitionResponse, 'errorCode'> &
-  Partial<PartitionResponse> & { readonly error?: AdminError; readonly isUnsent?: boolean }
+  Partial<PartitionResponse> & {
+    readonly error?: AdminError
+    readonly isUnsent?: boolean
+    /** The producer is replacing the refused identity. */
+    readonly awaitsIdentity?: boolean
+  }
 
 /** One record that is sent with the base sequence of a refused batch in doubt. */
 interface Probe {
@@ -79,9 +84,9 @@ export class PartitionQueue implements TopicPartition {
   /** The reason for the current delay. */
   lastError: AdminError | null = null
   acknowledgedAt: Millis = -Infinity
-  private readonly settings: TopicSettings
   /** The producer's identity when the sequence began. `epoch` can be above its epoch. */
-  private identity: ProducerIdentity | null = null
+  identity: ProducerIdentity | null = null
+  private readonly settings: TopicSettings
   private epoch = 0
   private nextSequence = 0
   private inFlight = 0
@@ -252,7 +257,7 @@ export class PartitionQueue implements TopicPartition {
       const refusal = isForContent ? error : (this.probe?.refusal ?? error)
       if (isForContent && settings.sendsProbes && this.startProbe(first, outcome, refusal)) return
       for (const batch of this.batches) if (batch === first || batch.isInDoubt) batch.failAll(refusal)
-    } else if (lostStateCodes.has(errorCode) && !settings.isTransactional) {
+    } else if (settings.isTransactional ? outcome.awaitsIdentity === true : lostStateCodes.has(errorCode)) {
       this.backOff(this.route, error, now)
     } else if (recordErrors.some((it) => it.batchIndex >= 0 && it.batchIndex < first.recordCount)) {
       for (const it of recordErrors) first.fail(it.batchIndex, this.errorOf(outcome, it.batchIndexErrorMessage), true)

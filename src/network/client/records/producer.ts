@@ -31,6 +31,7 @@ export interface ProducerOptions {
   /** False is for a caller that stops at a refused record, because a probe could store a later one. */
   readonly sendsProbes?: boolean
   readonly onRetry?: ((error: AdminError) => void) | undefined
+  readonly onThrottled?: ((broker: NodeId, throttleMs: Millis) => void) | undefined
 }
 
 /** The link to a TransactionalProducer, which also sets the producer's identity. */
@@ -39,6 +40,8 @@ export interface TransactionHooks {
   produceVersionMax(): number
   /** If false, the owner calls `wake` when the partition has become part of the transaction. */
   includes(at: TopicPartition): boolean
+  /** Sees the outcome of each attempt with pending records, and returns the one that counts. */
+  onOutcome(identity: ProducerIdentity | null, outcome: Outcome): Outcome
 }
 
 interface TopicState extends TopicSettings {
@@ -70,6 +73,8 @@ interface Sent {
 export const sendTimeoutMsDefault: Millis = 120_000
 /** Below the default of `socket.request.max.bytes`, above which a broker closes the connection without a reason. */
 export const recordBytesMax = 90 * 1024 * 1024
+/** A response does not say which of the two has caused its throttle time. */
+export const quotaName = "the client's quota (producer_byte_rate or request_percentage)"
 const bufferBytesDefault = 32 * 1024 * 1024
 const batchBytesMax = 256 * 1024
 /** Later versions identify topics only by id. */
@@ -100,6 +105,9 @@ export class Producer {
   /** Null until the cluster has issued one. A partition changes to a new identity when it has no sealed batch. */
   identity: ProducerIdentity | null = null
   readonly sendTimeoutMs: Millis
+  /** The total time for which at least one broker has throttled the producer, including the rest of a current throttle. */
+  throttledMs: Millis = 0
+  private throttledUntil: Millis = -Infinity
   private readonly view: ClusterView
   private readonly clock: Clock
   private readonly options: ProducerOptions
@@ -493,7 +501,7 @@ export class Producer {
         versionMax,
         onUnsent: () => (isUnsent = true),
       })
-      if (throttleTimeMs > 0) broker.throttledUntil = this.clock.mono() + throttleTimeMs
+      if (throttleTimeMs > 0) this.onThrottled(leader, broker, throttleTimeMs)
       const outcomes = new Map<string, Outcome>()
       for (const { name, topicId, partitionResponses } of responses) {
         const topic = name || (topicData.find((it) => it.topicId === topicId)?.name ?? '')
@@ -510,7 +518,16 @@ export class Producer {
     }
   }
 
-  private onOutcome({ queue, batch }: Sent, outcome: Outcome): void {
+  private onThrottled(id: NodeId, broker: { throttledUntil: Millis }, throttleMs: Millis): void {
+    const now = this.clock.mono()
+    broker.throttledUntil = now + throttleMs
+    this.throttledMs += Math.max(0, broker.throttledUntil - Math.max(now, this.throttledUntil))
+    this.throttledUntil = Math.max(this.throttledUntil, broker.throttledUntil)
+    this.options.onThrottled?.(id, throttleMs)
+  }
+
+  private onOutcome({ queue, batch }: Sent, received: Outcome): void {
+    const outcome = this.transaction !== null && batch.pendingCount > 0 ? this.transaction.onOutcome(queue.identity, received) : received
     const before = queue.lastError
     // A record whose cancellation had to wait for this outcome may be free now.
     if (!queue.onOutcome(batch, outcome, this.clock.mono()) && this.options.extendsTimeouts === true) this.isSweepDue = true

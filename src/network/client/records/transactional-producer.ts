@@ -4,16 +4,19 @@ import { OdradekError } from '../../../base/odradek-error.ts'
 import { type Millis, type Offset, partitionName, type TopicPartition } from '../../../base/units.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { AdminError, asAdminError, check, hasCode, isRetriableError } from '../admin-error.ts'
+import { AdminError, asAdminError, brokerError, check, hasCode, isRetriableError } from '../admin-error.ts'
 import { apiVersionsVersion, software } from '../negotiation.ts'
+import { Stopwatch } from '../stopwatch.ts'
 import type { ClusterView } from './cluster-view.ts'
-import type { ProducerIdentity } from './partition-queue.ts'
-import { Producer, type ProducerOptions } from './producer.ts'
+import type { Outcome, ProducerIdentity } from './partition-queue.ts'
+import { Producer, type ProducerOptions, quotaName } from './producer.ts'
 import { FailedTransactionError, SendError, type SendResult, TransactionError } from './send-error.ts'
 import type { RecordToProduce } from './topic-record.ts'
+import { fencedCodes, TransactionalId } from './transactional-id.ts'
 
 export interface TransactionalProducerOptions extends ProducerOptions {
-  readonly transactionalId: string
+  /** A string is a name that no other process uses. The producer takes it back after any fencing. */
+  readonly transactionalId: string | TransactionalId
   /** The coordinator aborts a transaction after this time. Default: 60 s. */
   readonly transactionTimeoutMs?: Millis | undefined
 }
@@ -31,7 +34,15 @@ export interface TransactionOffset extends TopicPartition {
 }
 
 interface Transaction {
-  readonly identity: ProducerIdentity
+  /** Changes at most once, through `renewal`. */
+  identity: ProducerIdentity
+  /** The replacement of an expired transactional id. It never rejects. */
+  renewal: { readonly expired: ProducerIdentity; readonly done: Promise<void> } | null
+  /** A broker has accepted one of the transaction's requests. */
+  hasWritten: boolean
+  /** Runs from the first call, so it is never behind the coordinator's timer. */
+  readonly age: Stopwatch
+  readonly throttledMsBefore: Millis
   /** False from the call of `commit` or `abort`. */
   isOpen: boolean
   isEmpty: boolean
@@ -46,9 +57,8 @@ interface Transaction {
 
 const transactionTimeoutMsDefault: Millis = 60_000
 const retryBackoff = { firstMs: 5, maxMs: 250 }
-/** The pause before a fenced producer takes its id back. It doubles while the fencing repeats within `fencingMemoryMs`. */
-const fencedBackoff = { firstMs: 1_000, maxMs: 30_000 }
-const fencingMemoryMs: Millis = 120_000
+/** An older identity is replaced before its next use, because the brokers may have forgotten it. */
+const idleMsMax: Millis = 3_600_000
 /** The last request versions of transaction version 1, and those that version 2 uses (KIP-890). */
 const versionsMax = {
   1: { produce: 11, txnOffsetCommit: 4, endTxn: 4 },
@@ -75,24 +85,31 @@ const endReasons: ReadonlyMap<number, string> = new Map([
  * Runs one transaction at a time for a transactional id.
  *
  * idle → open (`begin`) → ending (`commit` or `abort`) → idle. After anything but a clean end, the next `begin` gets a new epoch, which also
- * ends the old transaction and fences its requests. The producer is therefore usable after any error.
+ * ends the old transaction and fences its requests. The producer is therefore usable after any error but TRANSACTIONAL_ID_TAKEN.
  */
 export class TransactionalProducer {
+  /** A change applies from the next `begin`, which then needs a new epoch. */
+  transactionTimeoutMs: Millis
+  private readonly id: TransactionalId
+  private readonly sinceWrite: Stopwatch
   private readonly view: ClusterView
   private readonly options: TransactionalProducerOptions
   private readonly key: { readonly transactionalId: string }
   private readonly producer: Producer
   private readonly unsubscribe: () => void
   private version: 1 | 2 = 1
-  private identity: ProducerIdentity | null = null
+  private coordinatorTimeoutMs: Millis = 0
   private needsEpoch = true
   private initializing: Promise<ProducerIdentity> | null = null
   private current: Transaction | null = null
-  private fencing = { count: 0, at: -Infinity }
   private isClosed = false
 
   constructor(view: ClusterView, options: TransactionalProducerOptions) {
-    const { transactionalId } = options
+    const { transactionalId: id } = options
+    this.id = typeof id === 'string' ? new TransactionalId(id, { staysFenced: false }) : id
+    const transactionalId = this.id.name
+    this.transactionTimeoutMs = options.transactionTimeoutMs ?? transactionTimeoutMsDefault
+    this.sinceWrite = new Stopwatch(view.client.ports.clock)
     this.view = view
     this.options = options
     this.key = { transactionalId }
@@ -100,6 +117,7 @@ export class TransactionalProducer {
       transactionalId,
       produceVersionMax: () => versionsMax[this.version].produce,
       includes: (at) => this.includes(at),
+      onOutcome: (identity, outcome) => this.onOutcome(identity, outcome),
     })
     this.unsubscribe = view.subscribe(({ type }) => {
       if (type !== 'cluster') return
@@ -109,15 +127,21 @@ export class TransactionalProducer {
     })
   }
 
+  /** The total time for which brokers have throttled the records so far. */
+  get throttledMs(): Millis {
+    return this.producer.throttledMs
+  }
+
   /** Rejects with a TransactionError. The signal only ends the wait for the coordinator. */
   async begin(signal?: AbortSignal): Promise<void> {
     let onAbort = (): void => {}
     try {
       if (this.isClosed || signal?.aborted === true) throw new AdminError('CANCELLED', 'The transaction was cancelled.')
-      let { identity } = this
+      let { identity } = this.id
+      this.needsEpoch ||= this.transactionTimeoutMs !== this.coordinatorTimeoutMs || this.sinceWrite.elapsedMs > idleMsMax
       if (identity === null || this.needsEpoch || this.initializing !== null) {
         this.checkIdle()
-        const initializing = (this.initializing ??= this.initialize().finally(() => (this.initializing = null)))
+        const initializing = this.newEpoch()
         identity = await new Promise<ProducerIdentity>((resolve, reject) => {
           onAbort = () => reject(new AdminError('CANCELLED', 'The transaction was cancelled.'))
           signal?.addEventListener('abort', onAbort)
@@ -126,7 +150,19 @@ export class TransactionalProducer {
       }
       this.checkIdle()
       this.producer.identity = identity
-      this.current = { identity, isOpen: true, isEmpty: true, failure: null, calls: new Set(), added: new Set(), toAdd: new Map() }
+      this.current = {
+        identity,
+        renewal: null,
+        hasWritten: false,
+        age: new Stopwatch(this.view.client.ports.clock),
+        throttledMsBefore: this.throttledMs,
+        isOpen: true,
+        isEmpty: true,
+        failure: null,
+        calls: new Set(),
+        added: new Set(),
+        toAdd: new Map(),
+      }
     } catch (error) {
       const cause = asAdminError(error)
       throw new TransactionError(cause.code, cause.message, 'no', { cause })
@@ -154,14 +190,14 @@ export class TransactionalProducer {
       }),
     }))
     return this.call(async (transaction) => {
-      const body = { ...this.key, ...transaction.identity, groupId }
+      const body = () => ({ ...this.key, ...transaction.identity, groupId })
       if (this.version === 1) {
-        await this.retrying(transaction, async () => {
-          check((await this.view.toCoordinator(this.key, apis.addOffsetsToTxn, body, { connection: 'transactions' })).errorCode, action)
+        await this.write(transaction, async () => {
+          check((await this.view.toCoordinator(this.key, apis.addOffsetsToTxn, body(), { connection: 'transactions' })).errorCode, action)
         })
       }
-      await this.retrying(transaction, async () => {
-        const request = { ...body, memberId, generationIdOrMemberEpoch: memberEpoch, topics }
+      await this.write(transaction, async () => {
+        const request = { ...body(), memberId, generationIdOrMemberEpoch: memberEpoch, topics }
         const options = { connection: 'transactions', versionMax: versionsMax[this.version].txnOffsetCommit }
         const response = await this.view.toCoordinator(groupId, apis.txnOffsetCommit, request, options)
         const codes = response.topics.flatMap((it) => it.partitions.map(({ errorCode }) => errorCode))
@@ -182,7 +218,7 @@ export class TransactionalProducer {
     try {
       if (failure === null) return await this.end(transaction, true, doubt)
     } catch (error) {
-      failure = asAdminError(error)
+      failure = this.timeoutBehind(transaction, error) ?? asAdminError(error)
     } finally {
       if (failure !== null) await this.rollBack(transaction, failure, !doubt.isInDoubt)
       this.current = null
@@ -206,6 +242,7 @@ export class TransactionalProducer {
     this.isClosed = true
     this.producer.close()
     this.unsubscribe()
+    this.view.forgetCoordinator(this.key)
   }
 
   private checkIdle(): void {
@@ -220,6 +257,7 @@ export class TransactionalProducer {
       const cause = new FailedTransactionError(transaction.failure)
       return Promise.reject(new SendError(cause.code, cause.message, 'no', { cause }))
     }
+    if (transaction.isEmpty) transaction.age.restart()
     transaction.isEmpty = false
     const result = start(transaction)
     const settled: Promise<void> = result.then(
@@ -239,10 +277,13 @@ export class TransactionalProducer {
   private async rollBack(transaction: Transaction, cause: OdradekError, sendsAbort: boolean): Promise<void> {
     this.fail(transaction, cause)
     if (transaction.isEmpty) return
-    const before = this.identity
+    await transaction.renewal?.done
+    const before = this.id.identity
+    // A request whose response was lost may have begun the transaction.
+    this.id.hasUnfinishedTransaction ||= transaction.hasWritten || this.isOverdue(transaction)
     if (sendsAbort) await this.end(transaction, false, { isInDoubt: false }).catch(() => {})
     // Version 2 has raised the epoch with the abort.
-    if (this.identity === before) this.needsEpoch = true
+    if (this.id.identity === before) this.needsEpoch = true
   }
 
   private async end(transaction: Transaction, committed: boolean, doubt: { isInDoubt: boolean }): Promise<void> {
@@ -256,14 +297,15 @@ export class TransactionalProducer {
       const { errorCode, producerId, producerEpoch } = await this.view.toCoordinator(this.key, apis.endTxn, body, options)
       if (refusalCodes.has(errorCode)) onUnsent()
       check(errorCode, `${committed ? 'commit' : 'abort'} the transaction of ${this.key.transactionalId}`, endReasons.get(errorCode))
-      if (producerId >= 0) this.identity = { producerId, producerEpoch }
+      this.id.hasUnfinishedTransaction = false
+      if (producerId >= 0) this.id.identity = { producerId, producerEpoch }
     })
   }
 
   /** Version 2 adds a partition with its first batch. */
   private includes({ topic, partition }: TopicPartition): boolean {
     const transaction = this.current
-    if (transaction === null || transaction.failure !== null) return false
+    if (transaction === null || transaction.failure !== null || transaction.identity === transaction.renewal?.expired) return false
     const name = partitionName(topic, partition)
     if (this.version === 2 || transaction.added.has(name)) return true
     if (transaction.toAdd.size === 0) this.view.client.ports.clock.endOfIteration(() => void this.addPartitions(transaction))
@@ -272,9 +314,10 @@ export class TransactionalProducer {
   }
 
   private async addPartitions(transaction: Transaction): Promise<void> {
-    const { identity, toAdd, added } = transaction
+    const { toAdd, added } = transaction
     try {
-      await this.retrying(transaction, async () => {
+      await this.write(transaction, async () => {
+        const { identity } = transaction
         const wanted = [...toAdd]
         const topics = [...grouped(toAdd.values(), (it) => it.topic)]
         const body = {
@@ -302,24 +345,82 @@ export class TransactionalProducer {
     this.producer.wake()
   }
 
-  /** With the previous identity, the coordinator distinguishes a timed-out producer from one that another has replaced (KIP-360). */
-  private async initialize(): Promise<ProducerIdentity> {
-    const { view, key } = this
-    const transactionTimeoutMs = this.options.transactionTimeoutMs ?? transactionTimeoutMsDefault
-    const request = (): Promise<ProducerIdentity> =>
-      this.retrying(null, async () => {
-        const needs = { version: 3, feature: 'the recovery of transactional producers (Kafka 2.5)' }
-        const body = { ...key, transactionTimeoutMs, ...this.identity }
-        const response = await view.toCoordinator(key, apis.initProducerId, body, { connection: 'transactions', versionMax: 5, needs })
-        check(response.errorCode, `initialize transactional id ${key.transactionalId}`)
-        return { producerId: response.producerId, producerEpoch: response.producerEpoch }
+  /** Sends one of the transaction's requests to a coordinator. */
+  private async write(transaction: Transaction, attempt: () => Promise<void>): Promise<void> {
+    let { identity } = transaction
+    try {
+      await this.retrying(transaction, () => {
+        identity = transaction.identity
+        return attempt()
       })
-    this.identity = await request().catch(async (error: unknown) => {
-      if (this.identity === null || isRetriableError(error) || hasCode(error, 'CANCELLED')) throw error
-      if (hasCode(error, 'PRODUCER_FENCED', 'INVALID_PRODUCER_EPOCH')) await this.pauseAfterFencing(error)
-      this.identity = null
-      return request()
-    })
+      this.onWritten(transaction, identity)
+    } catch (error) {
+      if (!this.maybeRenew(transaction, identity, error)) throw this.timeoutBehind(transaction, error) ?? error
+      await transaction.renewal?.done
+      await this.write(transaction, attempt)
+    }
+  }
+
+  private onOutcome(identity: ProducerIdentity | null, outcome: Outcome): Outcome {
+    const transaction = this.current
+    if (transaction === null) return outcome
+    if (outcome.errorCode === ErrorCode.NONE || outcome.errorCode === ErrorCode.DUPLICATE_SEQUENCE_NUMBER) {
+      this.onWritten(transaction, identity)
+      return outcome
+    }
+    const refusal = brokerError(outcome.errorCode, 'produce')
+    if (this.maybeRenew(transaction, identity, refusal)) return { ...outcome, awaitsIdentity: true }
+    const error = this.timeoutBehind(transaction, refusal)
+    return error === null ? outcome : { ...outcome, error }
+  }
+
+  private onWritten(transaction: Transaction, identity: ProducerIdentity | null): void {
+    transaction.hasWritten = true
+    this.sinceWrite.restart()
+    // The commit would not cover this request.
+    if (identity !== transaction.identity || identity === transaction.renewal?.expired)
+      this.fail(transaction, new AdminError('TRANSACTION_ABORTABLE', 'A request of the transaction was stored with an earlier epoch.'))
+  }
+
+  /** Replaces an expired transactional id if nothing is written yet. Returns whether the request can be repeated afterwards. */
+  private maybeRenew(transaction: Transaction, identity: ProducerIdentity | null, error: unknown): boolean {
+    if (!hasCode(error, 'INVALID_PRODUCER_ID_MAPPING') || transaction.failure !== null) return false
+    if (transaction.renewal !== null) return identity === transaction.renewal.expired
+    if (transaction.hasWritten) return false
+    const done = this.newEpoch().then(
+      (renewed) => {
+        this.producer.identity = transaction.identity = renewed
+        this.producer.wake()
+      },
+      (failure: unknown) => this.fail(transaction, asAdminError(failure)),
+    )
+    transaction.renewal = { expired: transaction.identity, done }
+    return true
+  }
+
+  private isOverdue({ age }: Transaction): boolean {
+    return age.elapsedMs >= this.coordinatorTimeoutMs
+  }
+
+  /** Brokers report a timeout with the same codes as a fencing. */
+  private timeoutBehind(transaction: Transaction, cause: unknown): AdminError | null {
+    if (!hasCode(cause, ...fencedCodes, 'INVALID_TXN_STATE', 'TRANSACTION_ABORTABLE') || !this.isOverdue(transaction)) return null
+    const throttledMs = Math.round(this.throttledMs - transaction.throttledMsBefore)
+    const quota = throttledMs > 0 ? ` Brokers throttled it for ${throttledMs} ms, because it exceeds ${quotaName}.` : ''
+    const message = `The transaction of ${this.id.name} timed out after ${this.coordinatorTimeoutMs} ms.${quota}`
+    return new AdminError('TRANSACTION_TIMED_OUT', message, { cause })
+  }
+
+  private newEpoch(): Promise<ProducerIdentity> {
+    this.needsEpoch = true
+    return (this.initializing ??= this.initialize().finally(() => (this.initializing = null)))
+  }
+
+  private async initialize(): Promise<ProducerIdentity> {
+    const { view, transactionTimeoutMs } = this
+    const identity = await this.retrying(null, () => this.id.initialize(view, Math.ceil(transactionTimeoutMs)))
+    this.coordinatorTimeoutMs = transactionTimeoutMs
+    this.sinceWrite.restart()
     const { clusterId } = view
     const { finalizedFeatures } = await this.retrying(null, () =>
       view.toAny(apis.apiVersions, software, { versionMax: apiVersionsVersion }),
@@ -327,16 +428,7 @@ export class TransactionalProducer {
     this.version = finalizedFeatures.some((it) => it.name === 'transaction.version' && it.maxVersionLevel >= 2) ? 2 : 1
     if (view.clusterId !== clusterId) return this.initialize()
     this.needsEpoch = false
-    return this.identity
-  }
-
-  private async pauseAfterFencing({ code }: AdminError): Promise<void> {
-    const { client } = this.view
-    const now = client.ports.clock.mono()
-    this.fencing = { count: now - this.fencing.at < fencingMemoryMs ? this.fencing.count + 1 : 0, at: now }
-    const message = `Another producer has taken transactional id ${this.key.transactionalId}. Give each process its own id.`
-    this.options.onRetry?.(new AdminError(code, message))
-    await client.sleep(backoffMs(fencedBackoff, this.fencing.count))
+    return identity
   }
 
   /** Repeats the attempt until the send timeout, or until `transaction` has failed. */
