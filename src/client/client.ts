@@ -11,10 +11,11 @@ import { Producer, type ProducerOptions } from '../network/client/records/produc
 import { TransactionError } from '../network/client/records/send-error.ts'
 import type { RecordToProduce } from '../network/client/records/topic-record.ts'
 import { Consumer as RawConsumer } from './consumer/consumer.ts'
-import type { RawHandler } from './consumer/types.ts'
+import type { RawContext, RawHandler } from './consumer/types.ts'
 import { Wakeup } from './consumer/wakeup.ts'
 import type { Reporter } from './events.ts'
-import { HandlerScope } from './handler-scope.ts'
+import { HandlerBudget } from './handler-budget.ts'
+import { type CallTracker, HandlerScope, outsideHandlers } from './handler-scope.ts'
 import { Sender, type SenderDeps } from './sender.ts'
 import { Transactions } from './transactions.ts'
 import type { Client, CloseOptions, ConsumeOptions, Consumer, HandlerContext, Send, Topic, TopicRef, Worker, WorkOptions } from './types.ts'
@@ -34,6 +35,7 @@ export interface ClientOptions
   /** Creates the members that the context of each codec also has. */
   readonly codecServices?: (admin: AdminClient) => object
   readonly checkSend?: SenderDeps['checkCall']
+  readonly tracker?: CallTracker
   readonly onClosed?: () => void
 }
 
@@ -51,7 +53,7 @@ const closeStepMs: Millis = 1_000
 
 /** Rejects at once if no bootstrap server accepts the connection and the login. A Duration must be a number here. */
 export async function openClient(ports: PeerPorts, options: ClientOptions): Promise<Client> {
-  const client = new OpenClient(ports, options)
+  const client = new OpenClient(ports, { ...options, reporter: outsideHandlers(options.reporter, options.tracker) })
   await client.connect()
   const close = (given?: CloseOptions): Promise<void> => client.close(timeoutOf(given))
   return {
@@ -87,6 +89,7 @@ class OpenClient {
   private readonly producer: Producer
   private readonly senderDeps: SenderDeps
   private readonly transactions: Transactions
+  private readonly budget: HandlerBudget
   /** The open consumers and workers, by the function that closes them. */
   private readonly subscribers = new Map<(timeoutMs: Millis) => Promise<void>, HandlerScope>()
   /** The pending work that keeps the process alive. */
@@ -100,6 +103,7 @@ class OpenClient {
     const { codec, bufferBytes, sendTimeoutMs } = options
     const admin = new AdminClient(ports, { bootstrap, clientId, timeoutMs, ...(security && { security }) })
     this.options = options
+    this.budget = new HandlerBudget(ports.clock)
     this.view = new ClusterView(admin)
     this.view.subscribe((it) => it.type === 'cluster' && reporter.emit({ type: 'cluster-changed', clusterId: it.to }))
     this.producerOptions = { codec, bufferBytes, sendTimeoutMs, onRetry: (error) => reporter.emit({ type: 'retry', error }) }
@@ -175,18 +179,19 @@ class OpenClient {
 
   /** Creates a consumer or a worker, which keeps the client busy until it is closed. */
   private subscribe<T extends Subscriber>(
-    { signal, onError = this.options.reporter.onError }: Pick<WorkOptions, 'signal' | 'onError'>,
+    { signal, onError = this.options.reporter.onError, handlerTimeout }: Pick<WorkOptions, 'signal' | 'onError' | 'handlerTimeout'>,
     create: (reporter: Reporter, scope: HandlerScope) => T,
   ): [T, Worker] {
     if (this.closing !== null) throw new OdradekError('CANCELLED', 'The client was closed.')
-    const scope = new HandlerScope()
-    const subscriber = create(scope.outside({ ...this.options.reporter, onError }), scope)
+    const { reporter, tracker } = this.options
+    const scope = new HandlerScope(this.budget, { tracker, timeoutMs: handlerTimeout === undefined ? undefined : Number(handlerTimeout) })
+    const subscriber = create(outsideHandlers({ ...reporter, onError }, tracker), scope)
     let onClosed = (): void => {}
     void this.during(new Promise<void>((resolve) => (onClosed = resolve)))
     const closeWithin = async (timeoutMs: Millis): Promise<void> => {
       signal?.removeEventListener('abort', onAbort)
       await subscriber.close(timeoutMs)
-      this.subscribers.delete(closeWithin)
+      if (this.subscribers.delete(closeWithin)) scope.close()
       onClosed()
     }
     const close = (given?: CloseOptions): Promise<void> => {
@@ -204,20 +209,21 @@ class OpenClient {
   private rawHandler({ topics }: ConsumeOptions, handler: Handler, batches: boolean): RawHandler {
     const { converter } = this.senderDeps
     const typed = typedTopics(topics)
-    return (records, from, to, { signal, attempt, stage }) => {
+    const call = (input: unknown, { signal, attempt, stage }: RawContext): unknown => {
+      const outputs = stage === null ? null : this.stagingSender(stage)
+      const context = { signal, attempt, send: (outputs ?? this.sender).send as HandlerContext['send'] }
+      return outputs === null ? handler(input as never, context) : this.withOutputs(outputs, () => handler(input as never, context))
+    }
+    return (records, from, to, context) => {
       const first = records[from]
       assert(first !== undefined, 'a handler gets at least one record')
       const topic = typed.get(first.topic)
-      const outputs = stage === null ? null : this.stagingSender(stage)
-      const context = { signal, attempt, send: (outputs ?? this.sender).send as HandlerContext['send'] }
       const input = batches ? mapInOrder(records.slice(from, to), (it) => converter.decode(topic, it)) : converter.decode(topic, first)
-      const whenDecoded = async (): Promise<void> => {
-        const decoded: unknown = await input
-        signal.throwIfAborted()
-        await handler(decoded as never, context)
-      }
-      const run = (): unknown => (isPromise(input) ? whenDecoded() : handler(input as never, context))
-      return outputs === null ? run() : this.withOutputs(outputs, run)
+      if (!isPromise(input)) return call(input, context)
+      return context.afterDecoding<unknown>(input, (decoded) => {
+        context.signal.throwIfAborted()
+        return call(decoded, context)
+      })
     }
   }
 

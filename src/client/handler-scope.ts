@@ -1,53 +1,177 @@
+import { OdradekError } from '../base/odradek-error.ts'
+import type { Timer } from '../base/ports.ts'
+import { type Millis, NEVER } from '../base/units.ts'
 import type { Reporter } from './events.ts'
+import type { HandlerBudget, Period, StartQueue } from './handler-budget.ts'
+import { isPromise } from './values.ts'
 
-let scopeCount = 0
+/** A call is reported after this time, and again whenever its age has doubled. */
+const slowMs: Millis = 120_000
+const slowCheckMs: Millis = 10_000
+
+/** Passes the number of a handler call on to the code that the call starts, as AsyncLocalStorage does. */
+export interface CallTracker {
+  run<T>(call: number, work: () => T): T
+  current(): number | undefined
+  /** These count the open consumers and workers. */
+  retain(): void
+  release(): void
+}
+
+export interface ScopeOptions {
+  /** Without it, every `close()` waits for the handlers. */
+  readonly tracker?: CallTracker | undefined
+  readonly timeoutMs?: Millis | undefined
+}
+
+const noCall = 0
+let callCount = 0
+
+/** No handler awaits the reporter's listeners, so they belong to no call. */
+export function outsideHandlers(reporter: Reporter, tracker: CallTracker | undefined): Reporter {
+  const wrap =
+    <T>(report: (value: T) => void) =>
+    (value: T): void =>
+      tracker?.current() === undefined ? report(value) : tracker.run(noCall, () => report(value))
+  return { emit: wrap(reporter.emit), onError: wrap(reporter.onError) }
+}
+
+/** The handler calls of one consumer or worker. */
+export class HandlerScope {
+  readonly budget: HandlerBudget
+  readonly options: ScopeOptions
+  readonly queue: StartQueue = new Set()
+  private readonly slots = new Set<HandlerSlot>()
+  private timer: Timer | null = null
+
+  constructor(budget: HandlerBudget, options: ScopeOptions = {}) {
+    this.budget = budget
+    this.options = options
+    options.tracker?.retain()
+  }
+
+  /** Whether a running handler has started the calling code. `close()` must not wait for its own caller. */
+  get isInside(): boolean {
+    const call = this.options.tracker?.current() ?? noCall
+    return call !== noCall && [...this.slots].some((it) => it.call === call)
+  }
+
+  add(slot: HandlerSlot): void {
+    this.slots.add(slot)
+    this.timer ??= this.budget.clock.after(slowCheckMs, this.reportSlowCalls)
+  }
+
+  delete(slot: HandlerSlot): void {
+    this.slots.delete(slot)
+  }
+
+  /** Ends the reports about handlers that outlive their consumer or worker. */
+  close(): void {
+    this.slots.clear()
+    this.timer?.cancel()
+    this.options.tracker?.release()
+  }
+
+  private readonly reportSlowCalls = (): void => {
+    const { clock } = this.budget
+    this.timer = this.slots.size === 0 ? null : clock.after(slowCheckMs, this.reportSlowCalls)
+    for (const slot of this.slots) slot.maybeReport(clock.mono())
+  }
+}
+
+export interface SlotHooks {
+  /** Names the record of the running call. */
+  readonly place: () => string
+  /** Aborts the signal of the running call. */
+  readonly onTimeout: (error: OdradekError) => void
+  readonly onError: Reporter['onError']
+}
 
 /**
- * Tells whether the handlers of one consumer or worker are waiting for the calling code, so that `close()` does not wait for its own caller.
+ * Runs one call at a time, for a partition or for one of a worker's slots. Without a timeout, a call costs no timer and no promise.
  *
- * The handlers run below an async function with a unique name, and V8's asynchronous stack trace follows their `await`s up to it. That costs
- * nothing until `isInside` is read. Before Node 24, AsyncLocalStorage would slow down every promise of the process.
+ *   idle → waiting (`untilStart`, only if `mayStart` is false) → running (`start`) → idle (`end`)
  */
-export class HandlerScope {
-  /** Pass a loop that awaits handlers. */
-  readonly run: (work: () => Promise<void>) => Promise<void>
-  private readonly name = `odradekHandlers${++scopeCount}`
-  private reportDepth = 0
+export class HandlerSlot {
+  call = noCall
+  private readonly scope: HandlerScope
+  private readonly hooks: SlotHooks
+  private startedAt: Millis = NEVER
+  private reportAfterMs = slowMs
+  private period: Period | null = null
+  private onStart: (() => void) | null = null
+  private isDecoding = false
 
-  constructor() {
-    this.run = async (work) => {
-      await work()
-    }
-    Object.defineProperty(this.run, 'name', { value: this.name })
+  constructor(scope: HandlerScope, hooks: SlotHooks) {
+    this.scope = scope
+    this.hooks = hooks
   }
 
-  /** The loop calls the reporter's listeners but does not await them, so they are not inside. */
-  outside(reporter: Reporter): Reporter {
-    const wrap =
-      <T>(report: (value: T) => void) =>
-      (value: T): void => {
-        this.reportDepth += 1
-        try {
-          report(value)
-        } finally {
-          this.reportDepth -= 1
-        }
-      }
-    return { emit: wrap(reporter.emit), onError: wrap(reporter.onError) }
+  mayStart(): boolean {
+    return this.scope.budget.mayStart()
   }
 
-  get isInside(): boolean {
-    if (this.reportDepth > 0) return false
-    const { stackTraceLimit } = Error
-    const prepare: unknown = Reflect.get(Error, 'prepareStackTrace')
-    const hasFrame = (_: Error, frames: readonly NodeJS.CallSite[]): boolean => frames.some((it) => it.getFunctionName() === this.name)
-    try {
-      Reflect.set(Error, 'stackTraceLimit', Infinity)
-      Reflect.set(Error, 'prepareStackTrace', hasFrame)
-      return Object.is(new Error().stack, true)
-    } finally {
-      Reflect.set(Error, 'stackTraceLimit', stackTraceLimit)
-      Reflect.set(Error, 'prepareStackTrace', prepare)
-    }
+  untilStart(): Promise<void> {
+    return new Promise((resolve) => this.scope.budget.enqueue(this.scope.queue, (this.onStart = resolve)))
+  }
+
+  /** Resolves `untilStart` at once. */
+  cancelWait(): void {
+    if (this.onStart !== null && this.scope.queue.delete(this.onStart)) this.onStart()
+  }
+
+  /** Returns the handler's result. If that is a promise, it also rejects at the timeout. */
+  start(handler: () => unknown): unknown {
+    const { budget, options } = this.scope
+    this.call = ++callCount
+    this.startedAt = budget.checkedAt
+    this.reportAfterMs = slowMs
+    const result = options.tracker === undefined ? handler() : options.tracker.run(this.call, handler)
+    if (this.isDecoding || !isPromise(result)) return result
+    this.period = budget.onPending()
+    return options.timeoutMs === undefined ? result : this.within(options.timeoutMs, result)
+  }
+
+  /** Starts the running call again when its input is decoded. A wait for the schema registry therefore causes no timeout. */
+  readonly afterDecoding = async <T>(input: Promise<T>, handler: (decoded: T) => unknown): Promise<void> => {
+    this.isDecoding = true
+    const decoded = await input
+    this.isDecoding = false
+    if (!this.mayStart()) await this.untilStart()
+    await this.start(() => handler(decoded))
+  }
+
+  end(): void {
+    if (this.period !== null) this.scope.budget.onSettled(this.period)
+    this.period = null
+    this.call = noCall
+    this.isDecoding = false
+  }
+
+  maybeReport(now: Millis): void {
+    const ageMs = now - this.startedAt
+    if (this.call === noCall || ageMs < this.reportAfterMs) return
+    // The application has said how long a call may take.
+    if (!this.isDecoding && this.scope.options.timeoutMs !== undefined) return
+    this.reportAfterMs = 2 * ageMs
+    const call = `for ${this.hooks.place()} has been running for ${Math.round(ageMs / 1_000)} s`
+    const text = this.isDecoding
+      ? `The codec ${call}. Check the codec and its schema registry.`
+      : `The handler ${call}. Set handlerTimeout to the longest time that a call may take.`
+    this.hooks.onError(new OdradekError('HANDLER_SLOW', text))
+  }
+
+  private within(timeoutMs: Millis, result: Promise<unknown>): Promise<unknown> {
+    const { clock } = this.scope.budget
+    return new Promise((resolve, reject) => {
+      const timer = clock.after(Math.max(0, this.startedAt + timeoutMs - clock.mono()), () => {
+        const error = new OdradekError('HANDLER_TIMED_OUT', `The call exceeded the handlerTimeout of ${timeoutMs} ms.`)
+        reject(error)
+        this.hooks.onTimeout(error)
+      })
+      Promise.resolve(result)
+        .finally(() => timer.cancel())
+        .then(resolve, reject)
+    })
   }
 }

@@ -124,6 +124,8 @@ export interface ConsumeOptions<T extends TopicRef = TopicRef> {
   readonly attempts?: number | undefined
   /** Commits the records of the handler's `send` and the offset in one transaction. Requires `group`. */
   readonly exactlyOnce?: boolean | undefined
+  /** Aborts the signal of a call that takes longer, and fails its attempt. Default: no limit. */
+  readonly handlerTimeout?: Duration | undefined
   /** Closes the consumer. */
   readonly signal?: AbortSignal | undefined
   /** Default: the client's `onError`. */
@@ -131,7 +133,7 @@ export interface ConsumeOptions<T extends TopicRef = TopicRef> {
 }
 
 export interface HandlerContext {
-  /** Aborts when the result can no longer be committed: the partition is lost, or `close` has timed out. */
+  /** Aborts when the result can no longer be committed: the partition is lost, or the call or `close` has timed out. */
   readonly signal: AbortSignal
   /** Counts from 1. */
   readonly attempt: number
@@ -156,6 +158,8 @@ export interface WorkOptions<T extends TopicRef = TopicRef> {
   readonly topics: readonly T[]
   /** The number of handlers that run at once. Default: 1. */
   readonly concurrency?: number | undefined
+  /** Aborts the signal of a call that takes longer, and fails its attempt. Default: no limit. */
+  readonly handlerTimeout?: Duration | undefined
   /** Closes the worker. */
   readonly signal?: AbortSignal | undefined
   /** Default: the client's `onError`. */
@@ -165,7 +169,7 @@ export interface WorkOptions<T extends TopicRef = TopicRef> {
 export type Job<T extends TopicRef = string> = RecordOf<T> & {
   /** Counts from 1. */
   readonly attempt: number
-  /** Aborts when the result no longer counts: the job's lock is lost, or `close` has timed out. */
+  /** Aborts when the result no longer counts: the job's lock is lost, or the call or `close` has timed out. */
   readonly signal: AbortSignal
 }
 

@@ -6,6 +6,7 @@ import { Producer } from '../../network/client/records/producer.ts'
 import type { ConsumedRecord } from '../../network/client/records/topic-record.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ClusterWorld } from '../../sim/cluster-world.ts'
+import { HandlerBudget } from '../handler-budget.ts'
 import { HandlerScope } from '../handler-scope.ts'
 import type { ClientEvent } from '../types.ts'
 import { Consumer } from './consumer.ts'
@@ -43,7 +44,7 @@ async function start(topics: Readonly<Record<string, number>>, replicationFactor
     const consumer = new Consumer(
       {
         view: own,
-        scope: new HandlerScope(),
+        scope: new HandlerScope(new HandlerBudget(world.clock)),
         producer: new Producer(own, {}),
         reporter: { emit: (it) => events.push(it), onError: (it) => errors.push(it.code) },
       },

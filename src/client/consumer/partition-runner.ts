@@ -1,12 +1,13 @@
 import { OdradekError } from '../../base/odradek-error.ts'
-import type { Clock } from '../../base/ports.ts'
+import type { Clock, Timer } from '../../base/ports.ts'
 import { type Millis, NO_OFFSET, type Offset, partitionName, type Uuid } from '../../base/units.ts'
 import type { Feed, Fetcher, OffsetReset } from '../../network/client/records/fetcher.ts'
 import type { Producer } from '../../network/client/records/producer.ts'
 import { ReadEpochs } from '../../network/client/records/read-epochs.ts'
 import type { ConsumedRecord, RecordToProduce } from '../../network/client/records/topic-record.ts'
 import type { Reporter } from '../events.ts'
-import type { HandlerScope } from '../handler-scope.ts'
+import { type HandlerScope, HandlerSlot } from '../handler-scope.ts'
+import { copyOf, isPromise } from '../values.ts'
 import type { Failure, Failures } from './failures.ts'
 import { Retries } from './retries.ts'
 import type { AssignedPartition, ConsumerOptions, OffsetSpan, Output, RawContext, RawHandler } from './types.ts'
@@ -21,7 +22,7 @@ export interface RunnerDeps {
   readonly handler: RawHandler
   readonly scope: HandlerScope
   /** The position has moved, and these outputs were added. Returns a promise if the runner must wait for a commit. */
-  readonly onProgress: (outputs: readonly Output[]) => Promise<void> | null
+  readonly onProgress: (outputs: readonly Output[], runner: PartitionRunner) => Promise<void> | null
 }
 
 export interface Start {
@@ -33,13 +34,9 @@ export interface Start {
 
 /** A longer back-off releases the fetched records, and fetches them again afterwards. */
 const holdMsMax: Millis = 1_000
-/** Handlers that never wait for I/O would otherwise keep heartbeats and commits from running. */
-const blockingMsMax: Millis = 50
+/** The same for a pause. */
+const pausedHoldMsMax: Millis = 5_000
 const noOutputs: readonly Output[] = []
-
-function isThenable(value: unknown): value is PromiseLike<unknown> {
-  return typeof (value as Partial<PromiseLike<unknown>> | null | undefined)?.then === 'function'
-}
 
 function spanOf(records: readonly ConsumedRecord[], from: number, to: number): OffsetSpan {
   return { offset: records[from]?.offset ?? 0, endOffset: (records[to - 1]?.offset ?? 0) + 1 }
@@ -66,13 +63,15 @@ export class PartitionRunner implements AssignedPartition {
   finished: Promise<void> = Promise.resolve()
   private readonly deps: RunnerDeps
   private readonly wakeup: Wakeup
-  private readonly abort = new AbortController()
-  private readonly firstAttempt: RawContext = { signal: this.abort.signal, attempt: 1, stage: null }
+  private readonly slot: HandlerSlot
+  /** The calls share one signal until a timeout aborts it. */
+  private abort = new AbortController()
+  private callOffset: Offset = NO_OFFSET
+  private isAbandoned = false
+  private pauseTimer: Timer | null = null
   private feed: Feed | null = null
   private isPaused = false
   private isAtLogStart = false
-  private yieldAt: Millis = 0
-  private calls = 0
 
   constructor({ topic, partition, topicId }: AssignedPartition, failures: Failures, deps: RunnerDeps) {
     this.topic = topic
@@ -81,6 +80,14 @@ export class PartitionRunner implements AssignedPartition {
     this.failures = failures
     this.deps = deps
     this.wakeup = new Wakeup(deps.clock)
+    this.slot = new HandlerSlot(deps.scope, {
+      place: () => `${partitionName(topic, partition)} at offset ${this.callOffset}`,
+      onTimeout: (error) => {
+        this.abort.abort(error)
+        this.abort = new AbortController()
+      },
+      onError: deps.reporter.onError,
+    })
   }
 
   get isDirty(): boolean {
@@ -96,23 +103,25 @@ export class PartitionRunner implements AssignedPartition {
     // Without a commit, a restart would apply `from` to this partition.
     if (isCommitted || (offset === null && this.deps.options.from.type === 'start')) this.committed = this.position
     if (epochs !== undefined) this.epochs = epochs
-    this.finished = Promise.resolve(predecessor).then(() => this.deps.scope.run(() => this.loop()))
+    this.finished = Promise.resolve(predecessor).then(() => this.loop())
   }
 
   setPaused(isPaused: boolean): void {
     this.isPaused = isPaused
-    if (isPaused) this.closeFeed()
+    if (!isPaused) this.cancelPauseTimer()
+    else if (this.feed !== null) this.pauseTimer ??= this.deps.clock.after(pausedHoldMsMax, () => this.closeFeed())
     this.wakeup.notify()
   }
 
   stop(): void {
     if (this.state !== 'lost') this.state = 'stopping'
     this.closeFeed()
-    this.wakeup.notify()
+    this.slot.cancelWait()
   }
 
   /** Keeps the progress so far, but gives up on the running handler. */
   abandonHandler(): void {
+    this.isAbandoned = true
     this.abort.abort(new OdradekError('CANCELLED', `This consumer no longer has ${partitionName(this.topic, this.partition)}.`))
   }
 
@@ -126,12 +135,20 @@ export class PartitionRunner implements AssignedPartition {
   private closeFeed(): void {
     this.feed?.close()
     this.feed = null
+    this.cancelPauseTimer()
+    this.wakeup.notify()
+  }
+
+  private cancelPauseTimer(): void {
+    this.pauseTimer?.cancel()
+    this.pauseTimer = null
   }
 
   private async loop(): Promise<void> {
-    const { clock, reporter } = this.deps
+    const { clock, reporter, scope } = this.deps
     const retries = new Retries(clock, reporter)
     const isOver = (): boolean => this.state !== 'running'
+    scope.add(this.slot)
     while (!isOver()) {
       await this.wakeup.until(() => isOver() || !this.isPaused)
       if (isOver() || this.isPaused) continue
@@ -143,6 +160,7 @@ export class PartitionRunner implements AssignedPartition {
       this.closeFeed()
       if (pauseMs > 0) await this.wakeup.until(isOver, pauseMs)
     }
+    scope.delete(this.slot)
   }
 
   /** Reads from `position` until the feed is closed or a long back-off begins. Returns the pause before the next read. */
@@ -161,41 +179,54 @@ export class PartitionRunner implements AssignedPartition {
 
   /** Returns null if every record was handled, and otherwise the pause before the next read. */
   private async handlePage(feed: Feed, records: readonly ConsumedRecord[]): Promise<Millis | null> {
-    const { clock, handler, options } = this.deps
-    const { failures } = this
-    const { signal } = this.abort
+    const { clock, options } = this.deps
+    const { failures, slot } = this
+    const isCopying = failures.needsCopies
     for (let from = 0; from < records.length;) {
-      if (++this.calls % 16 === 0 && clock.mono() >= this.yieldAt) {
-        await this.wakeup.until(() => false, 0)
-        this.yieldAt = clock.mono() + blockingMsMax
-      }
       const first = records[from]
       if (this.feed !== feed || first === undefined) return 0
       const failure = failures.byOffset.size === 0 ? undefined : failures.byOffset.get(first.offset)
       const waitMs = failure === undefined ? 0 : failure.retryAt - clock.mono()
       if (waitMs > holdMsMax) return waitMs
       if (waitMs > 0) await this.wakeup.until(() => this.feed !== feed, waitMs)
+      if (this.feed === feed && !slot.mayStart()) await slot.untilStart()
       if (this.feed !== feed) return 0
+      if (this.isPaused) {
+        await this.wakeup.until(() => this.feed !== feed || !this.isPaused)
+        continue
+      }
       const to = options.batches === true && failure?.isDead !== true ? this.batchEnd(records, from) : from + 1
       const call = options.exactlyOnce === true ? new StagingCall(spanOf(records, from, to)) : null
       try {
         const attempt = (failure?.attempts ?? 0) + 1
-        const context = call === null && attempt === 1 ? this.firstAttempt : { signal, attempt, stage: call?.stage ?? null }
-        const result = failure?.isDead === true ? this.sendDeadLetter(first, failure, call) : handler(records, from, to, context)
-        if (isThenable(result)) await result
+        const context = { signal: this.abort.signal, attempt, stage: call?.stage ?? null, afterDecoding: slot.afterDecoding }
+        this.callOffset = first.offset
+        const result =
+          failure?.isDead === true ? this.sendDeadLetter(first, failure, call) : this.callHandler(records, from, to, context, isCopying)
+        if (isPromise(result)) await result
       } catch (error) {
-        if (signal.aborted) return 0
+        if (this.isAbandoned) return 0
         failures.add(spanOf(records, from, to), error)
+        // The handler may have changed the fetched bytes.
+        if (!isCopying) return 0
         continue
       } finally {
+        slot.end()
         if (call !== null) call.isOpen = false
       }
-      if (signal.aborted) return 0
+      if (this.isAbandoned) return 0
       const commit = this.advance((records[to - 1]?.offset ?? 0) + 1, call?.outputs ?? noOutputs)
       if (commit !== null) await commit
       from = to
     }
     return null
+  }
+
+  private callHandler(records: readonly ConsumedRecord[], from: number, to: number, context: RawContext, isCopying: boolean): unknown {
+    const { handler } = this.deps
+    return this.slot.start(() =>
+      isCopying ? handler(records.slice(from, to).map(copyOf), 0, to - from, context) : handler(records, from, to, context),
+    )
   }
 
   /** A record that has failed before starts a batch, because its attempts are counted by that offset. */
@@ -217,7 +248,7 @@ export class PartitionRunner implements AssignedPartition {
     this.isAtLogStart = false
     if (outputs.length > 0) for (const output of outputs) this.outputs.push(output)
     if (this.failures.byOffset.size > 0 && this.deps.options.exactlyOnce !== true) this.failures.onFinal(offset)
-    return this.deps.onProgress(outputs)
+    return this.deps.onProgress(outputs, this)
   }
 
   private onReset({ topic, partition, from, to }: OffsetReset): void {

@@ -1,6 +1,7 @@
 import type { Offset, TopicPartition, Uuid } from '../../base/units.ts'
 import type { Position } from '../../network/client/records/positions.ts'
 import type { ConsumedRecord, RecordToProduce } from '../../network/client/records/topic-record.ts'
+import type { HandlerSlot } from '../handler-scope.ts'
 
 export interface ConsumerOptions {
   readonly group?: string | undefined
@@ -18,6 +19,7 @@ export interface RawContext {
   readonly attempt: number
   /** With `exactlyOnce`: buffers records for the transaction that commits the offset. Throws once the handler has ended. */
   readonly stage: ((topic: string, records: readonly RecordToProduce[]) => void) | null
+  readonly afterDecoding: HandlerSlot['afterDecoding']
 }
 
 /** Handles `records[from]` up to, but without, `records[to]`. It may throw, or return a promise. */

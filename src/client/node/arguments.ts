@@ -8,7 +8,17 @@ import { nameOf } from '../values.ts'
 const topicName = /^[\w.-]{1,249}$/
 const int32Max = 2 ** 31 - 1
 const concurrencyMax = 100_000
-const consumeKeys = ['group', 'topics', 'from', 'deadLetterTopic', 'attempts', 'exactlyOnce', 'signal', 'onError'] as const
+const consumeKeys = [
+  'group',
+  'topics',
+  'from',
+  'deadLetterTopic',
+  'attempts',
+  'exactlyOnce',
+  'handlerTimeout',
+  'signal',
+  'onError',
+] as const
 
 export function checkFunction(name: string, value: unknown): (argument: unknown) => unknown {
   if (typeof value !== 'function') throw check.invalid(name, 'a function', value)
@@ -46,14 +56,18 @@ function checkTopics(topics: unknown): string[] {
   return names
 }
 
+function checkHandlerTimeout(value: unknown): number | undefined {
+  return optional(value, (it) => check.duration('handlerTimeout', it, 1))
+}
+
 export function checkWork(options: unknown): WorkOptions {
-  const given = check.options('the options of work', options, ['group', 'topics', 'concurrency', 'signal', 'onError'])
+  const given = check.options('the options of work', options, ['group', 'topics', 'concurrency', 'handlerTimeout', 'signal', 'onError'])
   check.string('group', given.group)
   checkTopics(given.topics)
   optional(given.concurrency, (it) => check.integer('concurrency', it, 1, concurrencyMax))
   checkSignal(given.signal)
   optional(given.onError, (it) => checkFunction('onError', it))
-  return given as WorkOptions
+  return { ...(given as WorkOptions), handlerTimeout: checkHandlerTimeout(given.handlerTimeout) }
 }
 
 export function checkConsume(options: unknown): ConsumeOptions {
@@ -71,7 +85,7 @@ export function checkConsume(options: unknown): ConsumeOptions {
   if (check.flag('exactlyOnce', given.exactlyOnce) && group === undefined) throw check.error('exactlyOnce needs a group.')
   checkSignal(given.signal)
   optional(given.onError, (it) => checkFunction('onError', it))
-  return given as ConsumeOptions
+  return { ...(given as ConsumeOptions), handlerTimeout: checkHandlerTimeout(given.handlerTimeout) }
 }
 
 export function checkPartitions(partitions: unknown): TopicPartition[] | undefined {

@@ -21,6 +21,7 @@ import {
   checkTransaction,
   checkWork,
 } from './arguments.ts'
+import { callTracker } from './call-tracker.ts'
 import { codecServices } from './registry-access.ts'
 import { createReporter } from './reporter.ts'
 
@@ -54,6 +55,7 @@ export async function connectClient(options: ConnectOptions): Promise<Client> {
     clientId,
     reporter,
     checkSend,
+    tracker: callTracker,
     codecServices: (admin) =>
       codecServices(async () => new (await import('./registry-formats.ts')).RegistryFormats(admin, registry, reporter, closed.signal)),
     onBusy: (isBusy) => void (isBusy ? keepAlive.ref() : keepAlive.unref()),

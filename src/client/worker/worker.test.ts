@@ -9,6 +9,7 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import { queueFeaturesField } from '../../protocol/share-returns.ts'
 import { ClusterWorld } from '../../sim/cluster-world.ts'
 import { openClient } from '../client.ts'
+import { callTracker } from '../node/call-tracker.ts'
 import type { ClientEvent, Consumer, Job, TopicRef, Worker, WorkOptions } from '../types.ts'
 import { RejectJob } from './reject-job.ts'
 
@@ -43,7 +44,11 @@ async function start(
   const open = async (place = '') => {
     const [errors, events]: [string[], ClientEvent[]] = [[], []]
     const reporter = { emit: (it: ClientEvent) => events.push(it), onError: (it: { code: string }) => errors.push(it.code) }
-    return { client: await run(openClient(world.clientPorts(place), { bootstrap: world.endpoints, reporter })), errors, events }
+    return {
+      client: await run(openClient(world.clientPorts(place), { bootstrap: world.endpoints, reporter, tracker: callTracker })),
+      errors,
+      events,
+    }
   }
   const { client } = await open()
   const send = (values: readonly string[], partition = 0) =>

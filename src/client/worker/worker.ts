@@ -1,7 +1,6 @@
 import { addTo } from '../../base/grouped.ts'
 import { OdradekError } from '../../base/odradek-error.ts'
 import type { Clock, Timer } from '../../base/ports.ts'
-import { sleep } from '../../base/time-slices.ts'
 import { type Millis, NEVER, type NodeId } from '../../base/units.ts'
 import { type ClusterView, isSameEndpoint, type ViewChange } from '../../network/client/records/cluster-view.ts'
 import type { ConsumedRecord } from '../../network/client/records/topic-record.ts'
@@ -11,7 +10,7 @@ import { watchTopics } from '../consumer/topic-watch.ts'
 import type { AssignedPartition } from '../consumer/types.ts'
 import { Wakeup } from '../consumer/wakeup.ts'
 import type { Reporter } from '../events.ts'
-import type { HandlerScope } from '../handler-scope.ts'
+import { type HandlerScope, HandlerSlot } from '../handler-scope.ts'
 import { type AnyRecord, isPromise, type MaybePromise } from '../values.ts'
 import { GroupStart } from './group-start.ts'
 import { type HeldJob, RunningJob } from './held-job.ts'
@@ -56,7 +55,7 @@ const closeStepMsMin: Millis = 1_000
  *   starting → working (it has joined the group) → closing (it fetches no more) → closed
  *
  * Invariants:
- * 1. At most `concurrency` handlers run, including those whose lock is lost.
+ * 1. At most `concurrency` handlers run, including those whose lock is lost. One that has exceeded `handlerTimeout` no longer counts.
  * 2. A handler starts only under a valid lock, and its signal aborts when the lock is lost.
  * 3. A fetch is sent only while the worker has fewer jobs than it can run.
  * 4. A fetch names only partitions that the group coordinator has recorded as initialized.
@@ -91,7 +90,6 @@ export class Worker {
   /** The sessions are compared with the view at this time. */
   private reconcileAt: Millis = NEVER
   private isScheduled = false
-  private steppedAt: Millis = -Infinity
   private timer: Timer | null = null
   private timerAt: Millis = NEVER
   private closing: Promise<void> | null = null
@@ -245,7 +243,6 @@ export class Worker {
 
   private step(): void {
     const now = this.clock.mono()
-    this.steppedAt = now
     if (now >= this.reconcileAt || [...this.sessions.values()].some((it) => it.state === 'ended')) this.reconcile()
     const sessions = this.allSessions().filter((it) => it.state !== 'ended')
     for (const it of sessions) it.maintainLocks(now)
@@ -331,35 +328,45 @@ export class Worker {
     }
     const returnAt = this.clock.mono() + slotWaitMsMax
     for (const job of jobs) this.waiting.push({ job, session, returnAt })
-    while (this.slots < this.options.concurrency && this.waiting.length > 0) void this.deps.scope.run(this.runSlot)
+    while (this.slots < this.options.concurrency && this.waiting.length > 0) void this.runSlot()
   }
 
-  private readonly runSlot = async (): Promise<void> => {
-    const { decode, handler } = this.deps
+  private async runSlot(): Promise<void> {
+    const { decode, handler, scope, reporter } = this.deps
+    let job: HeldJob
+    const slot = new HandlerSlot(scope, { place: () => placeOf(job), onTimeout: (error) => job.abort(error), onError: reporter.onError })
+    scope.add(slot)
     this.slots += 1
     for (let entry = this.waiting.shift(); entry !== undefined; entry = this.waiting.shift()) {
-      const { job, session } = entry
+      const taken = entry
+      job = taken.job
       if (job.state !== 'waiting' || job.record === null) continue
-      const takenAt = this.clock.mono()
+      const { record } = job
+      const call = (decoded: AnyRecord): unknown =>
+        this.begin(taken, scope.budget.checkedAt) ? handler(new RunningJob(decoded, taken.job)) : undefined
       job.state = 'decoding'
       this.running.add(entry)
+      const mayStart = slot.mayStart()
+      const takenAt = scope.budget.checkedAt
+      if (!mayStart) await slot.untilStart()
       try {
-        const decoded = decode(job.record)
-        const record = isPromise(decoded) ? await decoded : decoded
-        if (this.begin(entry, record === decoded ? takenAt : this.clock.mono())) {
-          await handler(new RunningJob(record, job))
-          session.finish(job, 'completed')
+        if (job.isOpen) {
+          await slot.start(() => {
+            const decoded = decode(record)
+            return isPromise(decoded) ? slot.afterDecoding(decoded, call) : call(decoded)
+          })
         }
+        if (taken.job.state === 'running') entry.session.finish(job, 'completed')
       } catch (error) {
         this.onFailure(entry, error)
       }
+      slot.end()
       this.running.delete(entry)
       const now = this.clock.mono()
       if (now - takenAt < aheadMs) this.countQuickJobs(now, 1)
       this.schedule()
-      // Handlers that never wait for I/O would keep the event loop from sending outcomes, renewals and returns.
-      if (now - this.steppedAt >= aheadMs && this.waiting.length > 0) await sleep(this.clock, 0)
     }
+    scope.delete(slot)
     this.slots -= 1
   }
 

@@ -10,8 +10,8 @@ export const clientMutants = [
     rule: 'CL-6',
     ...edit(
       'client/consumer/partition-runner.ts',
-      'if (isThenable(result)) await result',
-      'if (call === null) this.advance(first.offset + 1, noOutputs)\nif (isThenable(result)) await result',
+      'if (isPromise(result)) await result',
+      'if (call === null) this.advance(first.offset + 1, noOutputs)\nif (isPromise(result)) await result',
     ),
   },
   {
