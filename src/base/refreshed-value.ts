@@ -66,6 +66,11 @@ export class RefreshedValue<T> {
     if (this.cached !== null) this.cached = { ...this.cached, refreshAt: -Infinity }
   }
 
+  /** Forgets a value that has expired early. */
+  discard(): void {
+    this.cached = null
+  }
+
   private async loadOnce(): Promise<void> {
     try {
       const { value, refreshAfterMs, expiresAfterMs } = await this.load()

@@ -5,10 +5,15 @@ import type { Millis } from '../../base/units.ts'
 import type { OAuthLoginSettings } from '../../config/oauth-settings.ts'
 import { isBearerToken } from '../security/sasl/oauthbearer.ts'
 import { LoginError } from './login-error.ts'
+import { Stopwatch } from './stopwatch.ts'
 
 const tokenResponseBytesMax = 256 * 1024
 /** For a token that is not a JWT and comes without `expires_in`. */
 const assumedLifetimeMs: Millis = 300_000
+/** Request Timeout and Too Many Requests. Like the server errors, they say nothing about the credentials. */
+const busyStatuses: ReadonlySet<number> = new Set([408, 429])
+/** Other failures, such as an untrusted certificate, need a change of the configuration. */
+const outageCodes = /^E(?:CONN|HOST|NET|TIMEDOUT|PIPE|NOTFOUND|AI_AGAIN|ADDRNOTAVAIL)/
 
 /** Gets access tokens with the client credentials grant (RFC 6749, section 4.4; KIP-768), or from a file, and caches them. */
 export class AccessTokens {
@@ -17,6 +22,7 @@ export class AccessTokens {
   private readonly token: RefreshedValue<string>
   /** The configuration key that errors name. */
   private readonly urlKey: string
+  private latest: (Loaded<string> & { readonly age: Stopwatch }) | null = null
 
   constructor(ports: AccessTokens['ports'], settings: OAuthLoginSettings, urlKey = 'sasl.oauthbearer.token.endpoint.url') {
     this.urlKey = urlKey
@@ -27,6 +33,10 @@ export class AccessTokens {
 
   /** Rejects with LoginError. */
   get(): Promise<string> {
+    const { latest } = this
+    // The cache's own clock stands while the machine is suspended.
+    if (latest !== null && latest.age.elapsedMs >= latest.refreshAfterMs) this.token.markStale()
+    if (latest !== null && latest.age.elapsedMs >= latest.expiresAfterMs) this.token.discard()
     return this.token.get()
   }
 
@@ -44,7 +54,8 @@ export class AccessTokens {
     if (lifetimeMs <= 0) throw this.error('it returned an expired token; compare the clocks of both machines')
     const { refreshWindowFactor, refreshWindowJitter } = this.settings
     const share = Math.min(1, refreshWindowFactor + (refreshWindowJitter * this.ports.entropy.uint32()) / 2 ** 32)
-    return { value: token, refreshAfterMs: share * lifetimeMs, expiresAfterMs: lifetimeMs }
+    this.latest = { value: token, refreshAfterMs: share * lifetimeMs, expiresAfterMs: lifetimeMs, age: new Stopwatch(this.ports.clock) }
+    return this.latest
   }
 
   private async retrieve(): Promise<{ readonly token: unknown; readonly expiresIn?: unknown }> {
@@ -60,15 +71,16 @@ export class AccessTokens {
       if (status === 200 || status === 201) return { token, expiresIn }
       // The rest of an error response may repeat the credentials.
       const code = typeof error === 'string' && /^[a-z_]{1,40}$/.test(error) ? ` (${error})` : ''
-      throw this.error(`it responded with HTTP status ${status}${code}`)
+      throw this.error(`it responded with HTTP status ${status}${code}`, status >= 500 || busyStatuses.has(status))
     } catch (error) {
       if (!(error instanceof NetworkError)) throw error
       // The system's messages quote the path of a file.
-      throw this.error(client === null ? `the file cannot be read (${error.code})` : error.message)
+      if (client === null) throw this.error(`the file cannot be read (${error.code})`)
+      throw this.error(error.message, outageCodes.test(error.code))
     }
   }
 
-  private error(cause: string): LoginError {
-    return new LoginError('token', `cannot get a token from ${this.urlKey}: ${cause}`)
+  private error(cause: string, isOutage = false): LoginError {
+    return new LoginError('token', `cannot get a token from ${this.urlKey}: ${cause}`, isOutage)
   }
 }

@@ -1,36 +1,37 @@
+import { addressOf } from '../../base/address.ts'
+import type { Millis } from '../../base/units.ts'
 import type { Api } from '../../protocol/apis.ts'
-import type { Draft, Message, Schema } from '../../protocol/schema.ts'
-import { negotiate, type PeerVersions } from './negotiation.ts'
-import { Peer, PeerError, type PeerOptions, type PeerPorts, type RequestOptions } from './peer.ts'
+import type { Message, Schema } from '../../protocol/schema.ts'
+import { ClientConnection, type ClientRequestOptions, latencyMs, type RequestBody } from './client-connection.ts'
+import { isProviderOutage } from './login-error.ts'
+import type { PeerVersions } from './negotiation.ts'
+import { PeerError, type PeerOptions, type PeerPorts } from './peer.ts'
+import { RoundTrips } from './round-trips.ts'
+
+export type { RequestBody } from './client-connection.ts'
 
 export interface Endpoint {
   readonly host: string
   readonly port: number
 }
 
-/** A function receives the negotiated version, and is called once for each attempt that is sent. */
-export type RequestBody<Req extends Schema> = Draft<Req> | ((version: number) => Draft<Req>)
-
-export interface ConnectionRequestOptions extends RequestOptions {
-  readonly versionMax?: number | undefined
+export interface ConnectionRequestOptions extends ClientRequestOptions {
   /** Requests with another name use another connection, so that they do not wait behind a long poll. */
   readonly connection?: string | undefined
+  /** Replaces the client's id, if this is the first request with its connection name. */
+  readonly clientId?: string
 }
 
-interface Connected {
-  readonly peer: Peer
-  versions: Promise<PeerVersions> | null
-}
-
-function keyOf({ host, port }: Endpoint, name: string): string {
+function keyOf({ host, port }: Endpoint, name = ''): string {
   return `${host}:${port} ${name}`
 }
 
-/** A client's connections, opened on demand, with the negotiated API versions of each. Methods reject with PeerError and do not retry. */
+/** A client's connections, opened on demand. Methods reject with PeerError, and never send a change twice. */
 export class Connections {
   private readonly ports: PeerPorts
   private readonly options: Pick<PeerOptions, 'clientId' | 'browserAddress' | 'dialTimeoutMs'>
-  private readonly connected = new Map<string, Connected>()
+  private readonly connected = new Map<string, ClientConnection>()
+  private readonly roundTrips = new RoundTrips()
   private isClosed = false
 
   constructor(ports: PeerPorts, options: Connections['options']) {
@@ -39,13 +40,10 @@ export class Connections {
   }
 
   async versions(endpoint: Endpoint, options: ConnectionRequestOptions): Promise<PeerVersions> {
-    const connected = this.connectionTo(endpoint, options.connection)
-    connected.versions ??= negotiate(connected.peer, options)
     try {
-      return await connected.versions
+      return await this.connectionTo(endpoint, options).versions(options)
     } catch (error) {
-      connected.versions = null
-      throw error
+      throw this.errorForCaller(error, options)
     }
   }
 
@@ -55,36 +53,49 @@ export class Connections {
     body: RequestBody<Req>,
     options: ConnectionRequestOptions,
   ): Promise<Message<Res>> {
-    const connected = this.connectionTo(endpoint, options.connection)
     try {
-      const version = (await this.versions(endpoint, options)).require(api, options.versionMax)
-      return await connected.peer.request(api, version, typeof body === 'function' ? body(version) : body, options)
+      return await this.connectionTo(endpoint, options).send(api, body, options)
     } catch (error) {
-      // The next connection may reach another release.
-      connected.versions = null
-      const isDropped = !this.isClosed && error instanceof PeerError && error.code === 'ESHUTDOWN'
-      throw isDropped ? new PeerError('ECLOSED', 'the client has left the connection') : error
+      throw this.errorForCaller(error, options)
     }
   }
 
-  /** Closes one connection, or stops its dial. Its pending `send` calls reject with ECLOSED, and the next one connects again. */
-  drop(endpoint: Endpoint, name = ''): void {
+  /** The time that the network may add to a request that starts now, by the measured round trip. */
+  latencyMs(endpoint: Endpoint, name?: string): Millis {
+    return latencyMs(this.roundTrips.to(addressOf(endpoint)), this.connected.get(keyOf(endpoint, name))?.peer.connected === true)
+  }
+
+  /** See `Peer.silentFrom`. */
+  silentFrom(endpoint: Endpoint, name: string | undefined, sentAt: Millis, waitMs: Millis): Millis {
+    return this.connected.get(keyOf(endpoint, name))?.peer.silentFrom(sentAt, waitMs) ?? sentAt + waitMs
+  }
+
+  /** Closes one connection, or stops its dial. Its pending calls reject with ECLOSED, and the next one connects again. */
+  drop(endpoint: Endpoint, name?: string): void {
     const key = keyOf(endpoint, name)
-    this.connected.get(key)?.peer.close()
+    this.connected.get(key)?.close()
     this.connected.delete(key)
   }
 
   /** Pending and later requests reject with ESHUTDOWN. */
   close(): void {
     this.isClosed = true
-    for (const { peer } of this.connected.values()) peer.close()
+    for (const connection of this.connected.values()) connection.close()
   }
 
-  private connectionTo({ host, port }: Endpoint, name = ''): Connected {
+  private errorForCaller(error: unknown, { isMonitored }: ConnectionRequestOptions): unknown {
+    if (!(error instanceof PeerError)) return error
+    const { code, message, cause } = error
+    if (code === 'ESHUTDOWN' && !this.isClosed) return new PeerError('ECLOSED', 'the client has left the connection')
+    return isMonitored === true && isProviderOutage(cause) ? new PeerError('EUNREACHABLE', message, cause) : error
+  }
+
+  private connectionTo(endpoint: Endpoint, { connection, clientId = this.options.clientId }: ConnectionRequestOptions): ClientConnection {
     if (this.isClosed) throw new PeerError('ESHUTDOWN', 'the client was closed')
-    const key = keyOf({ host, port }, name)
-    const connected = this.connected.get(key) ?? { peer: new Peer(this.ports, { ...this.options, host, port }), versions: null }
-    this.connected.set(key, connected)
-    return connected
+    const { host, port } = endpoint
+    const key = keyOf(endpoint, connection)
+    const found = this.connected.get(key) ?? new ClientConnection(this.ports, { ...this.options, clientId, host, port }, this.roundTrips)
+    this.connected.set(key, found)
+    return found
   }
 }

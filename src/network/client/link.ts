@@ -10,8 +10,8 @@ import { PeerError } from './peer-error.ts'
 export interface Outstanding {
   readonly correlationId: number
   readonly frame: readonly Buffer[]
-  /** On the monotonic clock. */
-  readonly deadline: Millis
+  /** On the monotonic clock. Throttling extends it. */
+  deadline: Millis
   /** If false, there is no response, and the request completes when it is written to the connection. */
   readonly expectsResponse: boolean
   /** The frame is valid until this returns. @throws MalformedError */
@@ -53,6 +53,9 @@ export class Link {
   private lost = false
   /** No request times out before this time. It is extended while a response keeps arriving, however slow the link is. */
   private noTimeoutBefore: Millis = -Infinity
+  private receivedAt: Millis = -Infinity
+  private throttledUntil: Millis = -Infinity
+  private loginError: Error | undefined
 
   constructor(clock: Clock, connection: Connection, responseBytesMax: number, events: LinkEvents, session: Session | null) {
     this.clock = clock
@@ -78,8 +81,25 @@ export class Link {
     return Math.max(earliest, this.noTimeoutBefore)
   }
 
+  get oldestRequestBytes(): number {
+    return (this.inFlight[0] ?? this.outgoing[0])?.frame.reduce((sum, it) => sum + it.length, 0) ?? 0
+  }
+
+  silentFrom(sentAt: Millis, waitMs: Millis): Millis {
+    return Math.max(Math.max(sentAt, this.throttledUntil) + waitMs, this.receivedAt)
+  }
+
+  onThrottled(throttleMs: Millis): void {
+    const now = this.clock.mono()
+    const addedMs = now + throttleMs - Math.max(now, this.throttledUntil)
+    if (addedMs <= 0) return
+    this.throttledUntil = now + throttleMs
+    for (const request of [...this.inFlight, ...this.outgoing]) request.deadline += addedMs
+  }
+
   send(request: Outstanding): void {
     assert(!this.lost, 'cannot send on a lost connection')
+    if (this.throttledUntil !== -Infinity) request.deadline += Math.max(0, this.throttledUntil - this.clock.mono())
     this.outgoing.push(request)
     if (this.flushDue || this.awaitsDrain) return
     this.flushDue = true
@@ -99,7 +119,8 @@ export class Link {
     if (!this.lost && this.outgoing.length > 0) this.writeOutgoing()
   }
 
-  onLoginFailed(message: string): void {
+  onLoginFailed(message: string, cause: Error): void {
+    this.loginError = cause
     this.connection.destroy()
     this.lose('EAUTHENTICATION', 'EAUTHENTICATION', message, ...this.outgoing)
   }
@@ -113,6 +134,11 @@ export class Link {
   close(): void {
     this.connection.destroy()
     this.lose(null, 'ESHUTDOWN', 'the peer was closed')
+  }
+
+  disconnect(reason: string): void {
+    this.connection.destroy()
+    this.lose(null, 'ECLOSED', reason)
   }
 
   private flush(): void {
@@ -140,6 +166,7 @@ export class Link {
 
   private onData(bytes: BorrowedBytes): void {
     if (this.lost) return
+    this.receivedAt = this.clock.mono()
     try {
       this.assembler.push(bytes)
       for (let frame = this.assembler.next(); frame !== null && !this.lost; frame = this.assembler.next()) this.take(frame)
@@ -181,6 +208,7 @@ export class Link {
     this.outgoing = []
     this.events.onLost(code, blame)
     const forAll = blame === 'ESHUTDOWN' ? blame : 'ECLOSED'
-    for (const request of orphans) request.onError(new PeerError(blamed.includes(request) ? blame : forAll, message))
+    for (const request of orphans)
+      request.onError(blamed.includes(request) ? new PeerError(blame, message, this.loginError) : new PeerError(forAll, message))
   }
 }

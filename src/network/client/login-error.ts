@@ -5,8 +5,15 @@ export type LoginCause = 'protocol' | 'mechanism' | 'credentials' | 'token'
 export class LoginError extends Error {
   override readonly name = 'LoginError'
   readonly reason: LoginCause
-  constructor(reason: LoginCause, message: string) {
+  /** The identity provider is unavailable, so the credentials may be right. */
+  readonly isOutage: boolean
+  constructor(reason: LoginCause, message: string, isOutage = false) {
     super(message)
     this.reason = reason
+    this.isOutage = isOutage
   }
+}
+
+export function isProviderOutage(error: unknown): error is LoginError {
+  return error instanceof LoginError && error.isOutage
 }

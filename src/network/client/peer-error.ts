@@ -22,8 +22,8 @@ export type PeerErrorCode =
 export class PeerError extends Error {
   override readonly name = 'PeerError'
   readonly code: PeerErrorCode
-  constructor(code: PeerErrorCode, message: string) {
-    super(message)
+  constructor(code: PeerErrorCode, message: string, cause?: unknown) {
+    super(message, cause === undefined ? undefined : { cause })
     this.code = code
   }
 }

@@ -126,6 +126,25 @@ export class Peer {
     return this.queued.length + (this.link?.waiting ?? 0)
   }
 
+  get oldestRequestBytes(): number {
+    return this.link?.oldestRequestBytes ?? 0
+  }
+
+  /** The time from which the peer counts as silent, for a request that it may hold for `waitMs`. Throttling and received bytes defer it. */
+  silentFrom(sentAt: Millis, waitMs: Millis): Millis {
+    return this.link?.silentFrom(sentAt, waitMs) ?? sentAt + waitMs
+  }
+
+  /** The peer reads nothing from this connection for this time (KIP-219), so the time does not count towards any timeout. */
+  onThrottled(throttleMs: Millis): void {
+    this.link?.onThrottled(throttleMs)
+  }
+
+  /** Ends the current connection, whose requests reject with ECLOSED. The next request opens a new one. */
+  disconnect(reason: string): void {
+    this.link?.disconnect(reason)
+  }
+
   /**
    * Calls `send` with the highest version of `api` that both sides support, and with the time that remains. The first call on a connection
    * sends ApiVersions; later calls run `send` at once. Rejects with EUNSUPPORTED if no common version can express the request.
@@ -236,7 +255,7 @@ export class Peer {
           this.growth?.onResponse(this.ports.clock.mono(), now + options.timeoutMs)
           resolve(read(frame))
         },
-        onError: (error) => reject(this.error(error.code, `${api.name}: ${error.message}`)),
+        onError: (error) => reject(this.error(error.code, `${api.name}: ${error.message}`, error.cause)),
       })
     })
   }
@@ -251,8 +270,8 @@ export class Peer {
     }
   }
 
-  private error(code: PeerError['code'], message: string): PeerError {
-    return new PeerError(code, `${this.host}:${this.port}: ${message}`)
+  private error(code: PeerError['code'], message: string, cause?: unknown): PeerError {
+    return new PeerError(code, `${this.host}:${this.port}: ${message}`, cause)
   }
 
   private dialSoon(): void {

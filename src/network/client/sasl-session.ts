@@ -77,7 +77,7 @@ export class SaslSession implements Session {
 
   private fail(link: Link, error: LoginError): void {
     this.onFailed(error)
-    link.onLoginFailed(`${this.credentials.mechanism} authentication failed: ${error.message}`)
+    link.onLoginFailed(`${this.credentials.mechanism} authentication failed: ${error.message}`, error)
   }
 
   /** Resolves with the time at which the next login is due. */

@@ -7,7 +7,9 @@ import { isFromIsolatedBroker } from '../../../protocol/isolated-broker.ts'
 import type { MetadataResponse } from '../../../protocol/messages/metadata.ts'
 import type { Message, Schema } from '../../../protocol/schema.ts'
 import type { AdminClient, CoordinatorKey } from '../admin-client.ts'
-import { AdminError, check, isBrokerUnavailable, onlyResult } from '../admin-error.ts'
+import { AdminError, check, hasCode, isBrokerUnavailable, onlyResult } from '../admin-error.ts'
+import { otherClusterText } from '../client-connection.ts'
+import { isRedirect } from '../cluster-identity.ts'
 import { requestError } from '../connection-errors.ts'
 import type { Endpoint, RequestBody } from '../connections.ts'
 import { PeerError } from '../peer-error.ts'
@@ -33,7 +35,7 @@ export type ViewChange =
   /** A Metadata response or a leader hint was applied. It follows the other changes of the same response. */
   | { readonly type: 'metadata' }
   /** The client now talks to another cluster. Topic ids, epochs, producer ids and coordinators of the old one mean nothing there. */
-  | { readonly type: 'cluster'; readonly from: string; readonly to: string }
+  | { readonly type: 'cluster'; readonly from: string; readonly to: string; readonly isRedirect: boolean }
   /** The topic has a new id in the same cluster. */
   | { readonly type: 'recreated'; readonly topic: string }
 
@@ -59,7 +61,7 @@ const staleMs: Millis = metadataAgeMsMax + 5_000
 /** After a failure, the age doubles from this value: the metadata may still name an isolated leader, whose fetches succeed but stay empty. */
 const metadataAgeMsMin: Millis = 500
 const refreshBackoff = { firstMs: retryBackoffMs, maxMs: 500 }
-/** A broker that is silent for this long, beyond the request's own wait, may be dead. */
+/** A broker that is silent for this long, beyond the request's own wait, throttling and the network's latency, may be dead. */
 const silenceMs: Millis = 300
 /** The pause between the checks of a silent broker is a share of its silence, so they add little to the time of any election. */
 const checkPause = { share: 1 / 8, minMs: 100, maxMs: 2_000 }
@@ -91,6 +93,8 @@ export function isSameEndpoint(a: Endpoint | undefined, b: Endpoint): boolean {
  * An attempt has a long timeout. While its broker is silent, the view asks other brokers, and gives the attempt up only if the leader or
  * coordinator has moved. Methods reject with AdminError, and the caller retries. The view has no background work of its own: requests
  * refresh it, and closing the AdminClient ends them.
+ *
+ * Only the view's own Metadata requests can reach another cluster. It follows one that its own cluster or a bootstrap server names.
  */
 export class ClusterView {
   readonly client: AdminClient
@@ -233,14 +237,20 @@ export class ClusterView {
     options: Pick<AttemptOptions, 'needs' | 'versionMax'> = {},
   ): Promise<Message<Res>> {
     // Only Metadata shows which cluster a bootstrap name leads to.
-    if (this.brokers.size === 0 || this.failure !== null) await this.refresh()
+    if (this.brokers.size === 0 || this.failure !== null || this.isStale) await this.refresh()
     if (this.failure !== null) throw this.failure
     const candidates = this.candidates().filter((it) => !it.isBootstrap)
     const clusterId = this.clusterId
     const ask = ({ endpoint }: Candidate) => this.send(endpoint, api, body, { ...options, connection: 'any' })
-    const request = hedgedRequest(this.client.ports.clock, candidates, ask, () => true)
+    const request = hedgedRequest(
+      this.client.ports.clock,
+      candidates,
+      ask,
+      () => true,
+      (it) => this.client.connections.latencyMs(it.endpoint, 'any'),
+    )
     const hasMoved = (): boolean => clusterId !== null && this.clusterId !== clusterId
-    return (await this.supervise(request, null, {}, hasMoved, () => this.refresh())).response
+    return (await this.supervise(request, null, { connection: 'any' }, hasMoved, () => this.refresh())).response
   }
 
   /** One attempt, to the broker that leads `partitions` now. It is given up if the broker is silent and one of them has moved. */
@@ -304,12 +314,12 @@ export class ClusterView {
   }
 
   /** Applies a response that the caller has requested itself. */
-  update(response: MetadataResponse): void {
+  update(response: MetadataResponse, isRedirected = false): void {
     const now = this.client.ports.clock.mono()
     const changes: ViewChange[] = []
     const [from, to] = [this.clusterId, response.clusterId ?? this.clusterId]
     if (from !== null && to !== null && from !== to) {
-      changes.push({ type: 'cluster', from, to })
+      changes.push({ type: 'cluster', from, to, isRedirect: isRedirected })
       for (const map of [this.topics, this.regressedSince, this.coordinators, this.suspectedAt]) map.clear()
     }
     this.clusterId = to
@@ -361,6 +371,9 @@ export class ClusterView {
   private async requestMetadata(): Promise<void> {
     const { clock } = this.client.ports
     const body = { topics: [...this.watchCounts.keys()].map((name) => ({ name })), allowAutoTopicCreation: false }
+    const ownId = this.clusterId
+    const isOwn = ({ clusterId }: MetadataResponse): boolean => ownId === null || (clusterId ?? ownId) === ownId
+    const redirects = new Set<MetadataResponse>()
     const ask = async ({ endpoint, isBootstrap }: Candidate): Promise<MetadataResponse> => {
       // A bootstrap name is resolved again for each request.
       const options = isBootstrap
@@ -368,7 +381,14 @@ export class ClusterView {
         : { connection: 'metadata' }
       this.suspect(endpoint)
       try {
-        const response = await this.send(endpoint, apis.metadata, body, options)
+        const response = await this.send(endpoint, apis.metadata, body, options, null)
+        if (ownId !== null && !isOwn(response)) {
+          if (await isRedirect(this.client, endpoint, ownId)) redirects.add(response)
+          else if (!isBootstrap) {
+            this.client.connections.drop(endpoint, options.connection)
+            throw requestError(new PeerError('EUNREACHABLE', otherClusterText(response.clusterId, ownId)), endpoint)
+          }
+        }
         if (response.errorCode !== ErrorCode.REBOOTSTRAP_REQUIRED) return response
         this.brokers = new Map()
         throw new AdminError('UNREACHABLE', `${addressOf(endpoint)} has asked the client to bootstrap again.`)
@@ -377,14 +397,15 @@ export class ClusterView {
       }
     }
     // A bootstrap name that leads to another cluster counts only if no broker of this one responds.
-    const isGood = ({ response, isBootstrap }: Hedged<MetadataResponse>): boolean =>
+    const isGood = ({ response }: Hedged<MetadataResponse>): boolean =>
       !isFromIsolatedBroker(response) &&
       response.brokers.length > 0 &&
-      (!isBootstrap || this.brokers.size === 0 || response.clusterId === (this.clusterId ?? response.clusterId))
+      (isOwn(response) || redirects.has(response) || this.brokers.size === 0)
+    const latencyMs = (it: Candidate): Millis => this.client.connections.latencyMs(it.endpoint, it.isBootstrap ? 'bootstrap' : 'metadata')
     try {
-      const result = await hedgedRequest(clock, this.candidates(), ask, isGood)
+      const result = await hedgedRequest(clock, this.candidates(), ask, isGood, latencyMs)
       this.failedRefreshes = 0
-      this.update(result.response)
+      this.update(result.response, redirects.has(result.response))
       if (isGood(result) && this.regressedSince.size === 0) this.suspectedAt.delete(addressOf(result.endpoint))
     } catch (error) {
       this.failedRefreshes += 1
@@ -430,7 +451,11 @@ export class ClusterView {
     lookUp: () => Promise<unknown>,
   ): Promise<T> {
     const { clock } = this.client.ports
-    const dueAt = clock.mono() + waitMs
+    const { connections } = this.client
+    const sentAt = clock.mono()
+    const target = endpoint ?? this.candidates()[0]?.endpoint
+    const toleratedMs = silenceMs + (target === undefined ? 0 : connections.latencyMs(target, connection))
+    const silentFrom = (): Millis => (endpoint === null ? sentAt : connections.silentFrom(endpoint, connection, sentAt, waitMs))
     return new Promise<T>((resolve, reject) => {
       let state: 'waiting' | 'silent' | 'settled' = 'waiting'
       const settle = (): boolean => {
@@ -442,21 +467,23 @@ export class ClusterView {
       }
       const giveUp = (): void => {
         if (!settle()) return
-        if (endpoint !== null) this.client.connections.drop(endpoint, connection)
+        if (endpoint !== null) connections.drop(endpoint, connection)
         reject(new AdminError('UNREACHABLE', `${endpoint ? addressOf(endpoint) : 'The cluster'} did not respond, and has been replaced.`))
       }
       const onLookedUp = (): void => {
         if (state === 'settled') return
         if (hasMoved()) return giveUp()
         const { share, minMs, maxMs } = checkPause
-        timer = clock.after(Math.min(maxMs, Math.max(minMs, (clock.mono() - dueAt) * share)), onSilence)
+        timer = clock.after(Math.min(maxMs, Math.max(minMs, (clock.mono() - silentFrom()) * share)), onSilence)
       }
       const onSilence = (): void => {
-        state = 'silent'
+        const remainingMs = silentFrom() + toleratedMs - clock.mono()
+        state = remainingMs >= 1 ? 'waiting' : 'silent'
+        if (state === 'waiting') return void (timer = clock.after(remainingMs, onSilence))
         if (endpoint !== null) this.suspect(endpoint)
         lookUp().then(onLookedUp, onLookedUp)
       }
-      let timer = clock.after(waitMs + silenceMs, onSilence)
+      let timer = clock.after(waitMs + toleratedMs, onSilence)
       const unsubscribe = this.subscribe(({ type }) => {
         if (type === 'cluster' || (state === 'silent' && hasMoved())) giveUp()
       })
@@ -464,7 +491,12 @@ export class ClusterView {
         (response) => {
           if (settle()) resolve(response)
         },
-        (error: Error) => {
+        async (error: Error) => {
+          // The address may now belong to another cluster, with other users or certificates.
+          if (endpoint !== null && state !== 'settled' && hasCode(error, 'AUTHENTICATION_FAILED')) {
+            await lookUp().catch(() => {})
+            if (hasMoved()) return giveUp()
+          }
           if (!settle()) return
           if (endpoint !== null) this.suspect(endpoint)
           if (isBrokerUnavailable(error)) this.invalidate()
@@ -479,6 +511,7 @@ export class ClusterView {
     api: Api<Req, Res>,
     body: RequestBody<Req>,
     { connection, waitMs = 0, timeoutMs = this.client.options.timeoutMs + waitMs, versionMax, needs, onUnsent }: AttemptOptions,
+    clusterId = this.clusterId,
   ): Promise<Message<Res>> {
     const tooOld = (): AdminError =>
       new AdminError(
@@ -492,7 +525,14 @@ export class ClusterView {
       return typeof body === 'function' ? body(version) : body
     }
     try {
-      return await this.client.connections.send(endpoint, api, encode, { connection, timeoutMs, versionMax })
+      return await this.client.connections.send(endpoint, api, encode, {
+        connection,
+        timeoutMs,
+        versionMax,
+        waitMs,
+        clusterId,
+        isMonitored: true,
+      })
     } catch (error) {
       if (!isEncoded || (error instanceof PeerError && unsentCodes.has(error.code))) onUnsent?.()
       if (!(error instanceof PeerError)) throw error

@@ -21,13 +21,14 @@ const roundMs: Millis = 1_000
 /**
  * Asks the candidates in order, the next one after a failure or a short silence, and resolves with the first response that `isGood`. No
  * request is given up, so a slow link only costs extra requests. Without a good response, the first other one stands. While requests hang,
- * the bootstrap servers are dialled again, because their names may have moved to another site.
+ * the bootstrap servers are dialled again, because their names may have moved to another site. `latencyMs` extends the wait for a distant node.
  */
 export function hedgedRequest<T>(
   clock: Clock,
   candidates: readonly Candidate[],
   ask: (candidate: Candidate) => Promise<T>,
   isGood: (result: Hedged<T>) => boolean,
+  latencyMs: (candidate: Candidate) => Millis = () => 0,
 ): Promise<Hedged<T>> {
   return new Promise((resolve, reject) => {
     const unasked = [...candidates]
@@ -54,7 +55,8 @@ export function hedgedRequest<T>(
       if (candidate === undefined && pending.size === 0) return finish(fallback)
       if (candidate === undefined) return void (timer ??= clock.after(roundMs, onRoundEnd))
       timer?.cancel()
-      timer = unasked.length > 0 ? clock.after(hedgeMs, askNext) : clock.after(roundMs, onRoundEnd)
+      timer =
+        unasked.length > 0 ? clock.after(hedgeMs + latencyMs(candidate), askNext) : clock.after(roundMs + latencyMs(candidate), onRoundEnd)
       pending.add(candidate)
       ask(candidate).then(
         (response) => {

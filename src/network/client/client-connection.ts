@@ -1,0 +1,183 @@
+import { addressOf } from '../../base/address.ts'
+import type { Clock } from '../../base/ports.ts'
+import type { Millis } from '../../base/units.ts'
+import { type Api, apis } from '../../protocol/apis.ts'
+import type { Draft, Message, Schema } from '../../protocol/schema.ts'
+import { ConnectionMonitor, type MonitoredRequest } from './connection-monitor.ts'
+import { apiVersionsVersion, negotiate, type PeerVersions, software } from './negotiation.ts'
+import { Peer, PeerError, type PeerOptions, type PeerPorts, type RequestOptions } from './peer.ts'
+import type { RoundTrips } from './round-trips.ts'
+import { Stopwatch } from './stopwatch.ts'
+
+/** A function receives the negotiated version, and is called once for each attempt that is sent. */
+export type RequestBody<Req extends Schema> = Draft<Req> | ((version: number) => Draft<Req>)
+
+export interface ClientRequestOptions extends RequestOptions {
+  readonly versionMax?: number | undefined
+  /** The request is sent only on a connection whose broker has named this cluster. Otherwise it fails with EUNREACHABLE. */
+  readonly clusterId?: string | null | undefined
+  /** A silently dropped connection is replaced, throttling extends the timeout, and an identity provider's outage is EUNREACHABLE. */
+  readonly isMonitored?: boolean | undefined
+  /** The time for which a healthy broker may hold the request. */
+  readonly waitMs?: Millis | undefined
+}
+
+/** After this idle time, a probe precedes the next request in the same write. */
+const probeAfterIdleMs: Millis = 500
+/** After this idle time a drop is likely, so the request waits for the probe's response, and cannot end in doubt. */
+const awaitProbeAfterIdleMs: Millis = 30_000
+/** A share session ends with its connection, and its records are delivered again. */
+const shareSessionSilenceMs: Millis = 5_000
+/** With a margin. A new connection adds TCP, TLS, SASL, ApiVersions and Metadata. */
+const roundTripsPerRequest = { open: 2, new: 9 }
+/** A lost response of these does no harm. Monitored producers are idempotent. */
+const repeatableKeys: ReadonlySet<number> = new Set(
+  (['produce', 'fetch', 'metadata', 'findCoordinator', 'offsetFetch', 'consumerGroupHeartbeat', 'shareGroupHeartbeat'] as const).map(
+    (name) => apis[name].key,
+  ),
+)
+
+/** The knowledge about one TCP connection. The next one may reach another release or another cluster. */
+interface Established {
+  /** Requests wait for the negotiation and for the checks behind it, and so keep their order. */
+  ready: Promise<PeerVersions> | null
+  /** The cluster that `ready` verifies. */
+  clusterId: string | null
+  /** Whether a request has followed the latest negotiation or probe. */
+  isUsed: boolean
+}
+
+export function otherClusterText(found: string | null, expected: string): string {
+  return `the address leads to cluster ${found} instead of ${expected}`
+}
+
+/** A Peer that checks the versions, the cluster and the liveness of its connection before a request. Methods reject with PeerError. */
+export class ClientConnection {
+  readonly peer: Peer
+  private readonly clock: Clock
+  private readonly address: string
+  private readonly roundTrips: RoundTrips
+  private readonly monitor: ConnectionMonitor
+  private readonly idle: Stopwatch
+  private current: Established = { ready: null, clusterId: null, isUsed: false }
+
+  constructor(ports: PeerPorts, options: PeerOptions, roundTrips: RoundTrips) {
+    const onClosed = (): void => void (this.current = { ready: null, clusterId: null, isUsed: false })
+    const createPeer = (): Peer => new Peer(ports, options)
+    this.peer = new Peer(ports, { ...options, onClosed })
+    this.clock = ports.clock
+    this.address = addressOf(options)
+    this.roundTrips = roundTrips
+    this.monitor = new ConnectionMonitor(ports.clock, this.peer, createPeer, () => latencyMs(roundTrips.to(this.address), true))
+    this.idle = new Stopwatch(ports.clock)
+  }
+
+  async versions(options: ClientRequestOptions): Promise<PeerVersions> {
+    const { current } = this
+    const { clusterId = null } = options
+    current.ready ??= negotiate(this.peer, options)
+    if (clusterId !== null && clusterId !== current.clusterId) {
+      current.clusterId = clusterId
+      current.ready = current.ready.then((versions) => this.verifyCluster(versions, clusterId, options))
+    }
+    try {
+      return await current.ready
+    } catch (error) {
+      current.ready = current.clusterId = null
+      throw error
+    }
+  }
+
+  async send<Req extends Schema, Res extends Schema>(
+    api: Api<Req, Res>,
+    body: RequestBody<Req>,
+    options: ClientRequestOptions,
+  ): Promise<Message<Res>> {
+    const { current } = this
+    const isMonitored = options.isMonitored === true
+    const isProbing = isMonitored && this.maybeProbe(options)
+    let isSent = false
+    try {
+      const version = (await this.versions(options)).require(api, options.versionMax)
+      if (current !== this.current) throw new PeerError('ECLOSED', 'the connection was closed')
+      const request = typeof body === 'function' ? body(version) : body
+      // Directly after a response to a check, silence means a slow broker or link.
+      const kind = isMonitored && current.isUsed && repeatableKeys.has(api.key) ? 'repeatable' : 'other'
+      current.isUsed = isSent = true
+      if (api.key === apis.shareFetch.key) this.monitor.extraSilenceMs = shareSessionSilenceMs
+      return await this.request(api, version, request, options, { kind, waitMs: options.waitMs ?? 0 })
+    } catch (error) {
+      // The loss of an idle connection says nothing about the broker.
+      const wasLostWhileIdle = isProbing && error instanceof PeerError && error.code === 'ECLOSED'
+      if (wasLostWhileIdle && (!isSent || api.key === apis.metadata.key)) return this.send(api, body, options)
+      // A broker offers further versions when a feature is enabled.
+      if (!isSent) current.ready = current.clusterId = null
+      throw error
+    }
+  }
+
+  close(): void {
+    this.monitor.cancel()
+    this.peer.close()
+  }
+
+  /** Returns whether the connection was idle. */
+  private maybeProbe(options: ClientRequestOptions): boolean {
+    const { current } = this
+    if (current.ready === null || !this.peer.connected || this.peer.waiting > 0) return false
+    const idleMs = this.idle.elapsedMs
+    if (idleMs < probeAfterIdleMs) return false
+    this.idle.restart()
+    current.isUsed = false
+    current.ready = current.ready.then((versions) => {
+      const version = versions.best(apis.apiVersions, apiVersionsVersion) ?? 0
+      const probe = this.request(apis.apiVersions, version, software, options, { kind: 'probe', waitMs: 0 })
+      if (idleMs >= awaitProbeAfterIdleMs) return probe.then(() => versions)
+      // Its failure also fails the request behind it.
+      probe.catch(() => {})
+      return versions
+    })
+    return true
+  }
+
+  /** Metadata names the cluster on every broker. ApiVersions checks it only from Kafka 4.4 on, and accepts the other site of a switch. */
+  private async verifyCluster(versions: PeerVersions, expected: string, options: ClientRequestOptions): Promise<PeerVersions> {
+    const version = versions.best(apis.metadata)
+    const response =
+      version === undefined ? null : await this.request(apis.metadata, version, { topics: [] }, options, { kind: 'other', waitMs: 0 })
+    if (response?.clusterId === expected) return versions
+    const text = response === null ? 'the address does not lead to a broker' : otherClusterText(response.clusterId, expected)
+    // The next connection resolves the name again.
+    this.peer.disconnect(text)
+    throw new PeerError('EUNREACHABLE', text)
+  }
+
+  private async request<Req extends Schema, Res extends Schema>(
+    api: Api<Req, Res>,
+    version: number,
+    body: Draft<Req>,
+    options: ClientRequestOptions,
+    monitored: MonitoredRequest,
+  ): Promise<Message<Res>> {
+    const { clock, peer, monitor } = this
+    const sentAt = clock.mono()
+    const isNext = peer.waiting === 0 && peer.silentFrom(sentAt, 0) === sentAt
+    const isImmediate = isNext && (api.key === apis.metadata.key || api.key === apis.apiVersions.key)
+    monitor.onSent(monitored)
+    try {
+      const response = await peer.request(api, version, body, options)
+      const { throttleTimeMs = 0 } = response as { throttleTimeMs?: Millis }
+      if (throttleTimeMs > 0 && options.isMonitored === true) peer.onThrottled(throttleTimeMs)
+      this.roundTrips.onResponse(this.address, clock.mono() - sentAt, isImmediate)
+      this.idle.restart()
+      return response
+    } finally {
+      monitor.onSettled(monitored)
+    }
+  }
+}
+
+/** The time that the network may add to a request. */
+export function latencyMs(roundTripMs: Millis, isConnected: boolean): Millis {
+  return roundTripMs * roundTripsPerRequest[isConnected ? 'open' : 'new']
+}
