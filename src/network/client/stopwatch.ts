@@ -1,5 +1,5 @@
 import type { Clock } from '../../base/ports.ts'
-import type { Millis } from '../../base/units.ts'
+import type { Millis, Timestamp } from '../../base/units.ts'
 
 /**
  * Measures an age that includes a suspension of the machine, during which only the wall clock advances. A step of the wall clock can make
@@ -8,7 +8,7 @@ import type { Millis } from '../../base/units.ts'
 export class Stopwatch {
   private readonly clock: Clock
   private startMono: Millis = 0
-  private startWall: Millis = 0
+  private startWall: Timestamp = 0
 
   constructor(clock: Clock) {
     this.clock = clock
