@@ -146,12 +146,21 @@ class OpenClient {
       : Promise.reject(new TransactionError('CANCELLED', 'The client was closed.', 'no'))
 
   consume(options: ConsumeOptions, handler: Handler, batches: boolean): Consumer {
-    const { group, deadLetterTopic, attempts, exactlyOnce } = options
+    const { group, deadLetterTopic, attempts, exactlyOnce, transactionTimeoutMs } = options
     const { view, producer, producerOptions } = this
     const [consumer, closable] = this.subscribe(options, (reporter, scope) => {
       return new RawConsumer(
         { view, producer, producerOptions, reporter, scope },
-        { group, topics: options.topics.map(nameOf), from: positionOf(options.from), deadLetterTopic, attempts, exactlyOnce, batches },
+        {
+          group,
+          topics: options.topics.map(nameOf),
+          from: positionOf(options.from),
+          deadLetterTopic,
+          attempts,
+          exactlyOnce,
+          transactionTimeoutMs,
+          batches,
+        },
         this.rawHandler(options, handler, batches),
       )
     })

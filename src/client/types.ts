@@ -124,6 +124,8 @@ export interface ConsumeOptions<T extends TopicRef = TopicRef> {
   readonly attempts?: number | undefined
   /** Commits the records of the handler's `send` and the offset in one transaction. Requires `group`. */
   readonly exactlyOnce?: boolean | undefined
+  /** Requires `exactlyOnce`. A crash delays the output's readers for this long. It rises while transactions need more. Default: 10 s. */
+  readonly transactionTimeoutMs?: number | undefined
   /** Aborts the signal of a call that takes longer, and fails its attempt. Default: no limit. */
   readonly handlerTimeout?: Duration | undefined
   /** Closes the consumer. */
@@ -142,7 +144,7 @@ export interface HandlerContext {
 }
 
 export interface Consumer {
-  /** Resolves when the consumer has joined its group and knows where to start. Rejects if it is closed before. */
+  /** Resolves when the consumer has joined its group and knows where to start. Rejects if it is closed before, or cannot join. */
   readonly ready: Promise<void>
   /** Starts no further handler for these partitions, by default for all. The consumer stays in its group. */
   pause(partitions?: readonly TopicPartition[]): void

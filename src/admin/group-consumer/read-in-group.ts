@@ -1,7 +1,9 @@
 import { grouped } from '../../base/grouped.ts'
-import { type Millis, type Offset, partitionName, type TopicPartition } from '../../base/units.ts'
+import { type Millis, partitionName, type TopicPartition } from '../../base/units.ts'
 import { AdminClient } from '../../network/client/admin-client.ts'
 import { type AdminError, check } from '../../network/client/admin-error.ts'
+import { isOfDeletedTopic } from '../../network/client/offset-origin.ts'
+import { ClusterView } from '../../network/client/records/cluster-view.ts'
 import { Fetcher, type RecordPage } from '../../network/client/records/fetcher.ts'
 import { resolvePosition, selectPartitions } from '../../network/client/records/positions.ts'
 import { apis } from '../../protocol/apis.ts'
@@ -10,12 +12,15 @@ import { offsetFetchByNameMax } from '../groups/group-lag.ts'
 import type { ReadOptions } from '../records/read-records.ts'
 import { type Generation, Membership, requiresRejoin } from './membership.ts'
 import { Session } from './session.ts'
+import { TopicIds } from './topic-ids.ts'
 
 export interface GroupReadOptions extends Omit<ReadOptions, 'partitions' | 'signal'> {
   readonly groupId: string
   readonly onAssigned: (partitions: readonly TopicPartition[]) => void
   /** The group has rebalanced without this member, so the records since the last commit will be read again. */
   readonly onCommitRefused: (error: AdminError) => void
+  /** The topic was deleted and created again, so the old topic's offsets do not apply. */
+  readonly onRecreated: (topic: string) => void
 }
 
 const idlePage: RecordPage = { records: [], progress: { bytesFetched: 0, offsetsRead: 0, offsetsRemaining: 0 } }
@@ -36,15 +41,24 @@ export async function* readInGroup(client: AdminClient, options: GroupReadOption
   const uncancelled = new AdminClient(client.ports, withoutSignal)
   const membership = new Membership(options.groupId, topics)
   const budget = { records: options.recordsMax ?? Infinity }
+  const view = new ClusterView(client, topics)
+  view.subscribe((change) => {
+    if (change.type !== 'recreated') return
+    for (const { topic, partition } of selected.flat())
+      if (topic === change.topic) initialPartitions.delete(partitionName(topic, partition))
+    options.onRecreated(change.topic)
+  })
   try {
     await uncancelled.metadata([])
     for (;;) {
       const generation = await membership.join(client)
       options.onAssigned(generation.partitions)
-      const session = new Session(uncancelled, generation)
+      await view.refresh()
+      const topicIds = new TopicIds(view, topics)
+      const session = new Session(uncancelled, generation, topicIds)
       try {
         if (generation.partitions.length === 0) yield* awaitRebalance(client, session, options.toEnd ? assignmentWaitMs : Infinity)
-        else yield* readAssigned(await openFetcher(client, generation, initialPartitions, options), session, budget)
+        else yield* readAssigned(await openFetcher(topicIds, generation, initialPartitions, options), view, session, budget)
         if (budget.records === 0 || !session.mustRejoin()) return
       } finally {
         await session.end().catch((error: unknown) => {
@@ -65,8 +79,15 @@ async function* awaitRebalance(client: AdminClient, session: Session, timeoutMs:
   }
 }
 
-async function* readAssigned(fetcher: Fetcher, session: Session, budget: { records: number }): AsyncGenerator<RecordPage, void, undefined> {
+async function* readAssigned(
+  fetcher: Fetcher,
+  view: ClusterView,
+  session: Session,
+  budget: { records: number },
+): AsyncGenerator<RecordPage, void, undefined> {
   for await (const page of fetcher.pages()) {
+    // If a new topic has caused the reset, the next generation reads it.
+    if (page.reset !== undefined) await view.refresh()
     if (session.mustRejoin()) return
     const records = page.records.slice(0, budget.records)
     yield { ...page, records }
@@ -80,23 +101,31 @@ async function* readAssigned(fetcher: Fetcher, session: Session, budget: { recor
 
 /** A partition that was added after the start has only new records, so `from` must not skip any. */
 async function openFetcher(
-  client: AdminClient,
+  topicIds: TopicIds,
   generation: Generation,
   initialPartitions: ReadonlySet<string>,
   options: GroupReadOptions,
 ): Promise<Fetcher> {
   const { from, toEnd, readCommitted = false, decompressedBytesMax } = options
+  const { view } = topicIds
+  const { client } = view
   const committed = await stableOffsets(client, generation)
+  const recreated = new Set<string>()
   const defaults = await resolvePosition(client, generation.partitions, from, { readCommitted })
   const ranges = defaults.map((it) => {
     const name = partitionName(it.topic, it.partition)
-    return { ...it, offset: committed.get(name) ?? (initialPartitions.has(name) ? it.offset : it.logStartOffset) }
+    const stored = committed.get(name)
+    if (stored === undefined) return { ...it, offset: initialPartitions.has(name) ? it.offset : it.logStartOffset }
+    const isOutdated = isOfDeletedTopic(stored.metadata, stored.committedLeaderEpoch, topicIds.originOf(it.topic))
+    if (isOutdated && initialPartitions.has(name)) recreated.add(it.topic)
+    return { ...it, offset: isOutdated ? it.logStartOffset : stored.committedOffset }
   })
-  return new Fetcher(client, ranges, { toEnd, readCommitted, decompressedBytesMax })
+  for (const topic of recreated) options.onRecreated(topic)
+  return new Fetcher(client, ranges, { toEnd, readCommitted, decompressedBytesMax, view })
 }
 
 /** The committed offsets by partition name. Waits for those of a previous owner's open transaction (KIP-447). */
-async function stableOffsets(client: AdminClient, { member: { groupId }, partitions }: Generation): Promise<Map<string, Offset>> {
+async function stableOffsets(client: AdminClient, { member: { groupId }, partitions }: Generation) {
   const topics = [...grouped(partitions, (it) => it.topic)].map(([name, own]) => ({
     name,
     partitionIndexes: own.map((it) => it.partition),
@@ -109,5 +138,5 @@ async function stableOffsets(client: AdminClient, { member: { groupId }, partiti
   const response = await client.toCoordinator(groupId, apis.offsetFetch, body, { versionMax: offsetFetchByNameMax, errorCodes })
   for (const errorCode of errorCodes(response)) check(errorCode, `fetch the offsets of group ${groupId}`)
   const committed = resultsOf(response).filter((it) => it.committedOffset >= 0)
-  return new Map(committed.map((it) => [partitionName(it.topic, it.partitionIndex), it.committedOffset]))
+  return new Map(committed.map((it) => [partitionName(it.topic, it.partitionIndex), it]))
 }

@@ -1,10 +1,12 @@
 import { grouped } from '../../base/grouped.ts'
-import { type Millis, type Offset, partitionName, type TopicPartition } from '../../base/units.ts'
+import { type Millis, NO_EPOCH, type Offset, partitionName, type TopicPartition } from '../../base/units.ts'
 import type { AdminClient, RetryOptions } from '../../network/client/admin-client.ts'
 import { check, isRetriableError } from '../../network/client/admin-error.ts'
+import { originMetadata } from '../../network/client/offset-origin.ts'
 import { apis } from '../../protocol/apis.ts'
 import { offsetCommitOptions } from '../groups/reset-offsets.ts'
 import { countPartitions, followsCoordinator, type Generation, requiresRejoin } from './membership.ts'
+import type { TopicIds } from './topic-ids.ts'
 
 interface NextOffset extends TopicPartition {
   readonly offset: Offset
@@ -18,13 +20,15 @@ const backgroundAttempt: RetryOptions = { timeoutMs: 3_000 }
 export class Session {
   private readonly client: AdminClient
   private readonly generation: Generation
+  private readonly topicIds: TopicIds
   private readonly positions = new Map<string, NextOffset>()
   private readonly uncommitted = new Set<NextOffset>()
   private isOutdated = false
   private isEnded = false
   private failure: { readonly error: unknown } | null = null
 
-  constructor(client: AdminClient, generation: Generation) {
+  constructor(client: AdminClient, generation: Generation, topicIds: TopicIds) {
+    this.topicIds = topicIds
     this.client = client
     this.generation = generation
     this.run().catch((error: unknown) => (this.failure = { error }))
@@ -33,7 +37,7 @@ export class Session {
   /** @throws the error that has ended the background requests */
   mustRejoin(): boolean {
     if (this.failure !== null) throw this.failure.error
-    return this.isOutdated
+    return this.isOutdated || this.topicIds.haveChanged
   }
 
   /** The reader has processed the partition's records below this offset. */
@@ -85,12 +89,15 @@ export class Session {
   }
 
   private async haveTopicsChanged(): Promise<boolean> {
+    // `mustRejoin` reads the result.
+    this.topicIds.view.refresh().catch(() => {})
     const { partitionCounts } = this.generation
     const current = await countPartitions(this.client, [...partitionCounts.keys()], backgroundAttempt)
     return [...current].some(([topic, count]) => partitionCounts.get(topic) !== count)
   }
 
   private async commit(attempt: RetryOptions): Promise<void> {
+    for (const it of this.uncommitted) if (this.topicIds.isRecreated(it.topic)) this.uncommitted.delete(it)
     if (this.uncommitted.size === 0) return
     const { groupId, memberId, generationId } = this.generation.member
     let sent: readonly NextOffset[] = []
@@ -99,7 +106,11 @@ export class Session {
       sent = [...this.uncommitted]
       const topics = [...grouped(sent, (it) => it.topic)].map(([name, own]) => ({
         name,
-        partitions: own.map((it) => ({ partitionIndex: it.partition, committedOffset: it.offset, committedMetadata: '' })),
+        partitions: own.map((it) => ({
+          partitionIndex: it.partition,
+          committedOffset: it.offset,
+          committedMetadata: originMetadata(this.topicIds.originOf(name), NO_EPOCH),
+        })),
       }))
       return { groupId, memberId, generationIdOrMemberEpoch: generationId, topics }
     }

@@ -50,10 +50,11 @@ export async function consume(context: Context, topics: readonly string[], flags
     if (stderr.isTTY === true || names === '') context.note(`Group ${groupId} assigned ${names || 'no partitions'} to this consumer.`)
   }
   const onCommitRefused = ({ message }: Error): void => context.note(`${message} The group will read the latest records again.`)
+  const onRecreated = (topic: string): void => context.note(`Topic ${topic} was deleted and created again. Reading the new topic.`)
   const pages =
     groupId === undefined
       ? readRecords(context.client, options)
-      : readInGroup(context.client, { ...options, groupId, onAssigned, onCommitRefused })
+      : readInGroup(context.client, { ...options, groupId, onAssigned, onCommitRefused, onRecreated })
   for await (const { records, progress, reset } of pages) {
     if (activeAt === null && flags.from === undefined && from.type === 'end' && stderr.isTTY === true)
       context.note('Waiting for new records. Pass --from start to read the existing ones.')

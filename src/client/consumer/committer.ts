@@ -1,16 +1,21 @@
+import { assert, AssertionError } from '../../base/assert.ts'
+import { OdradekError } from '../../base/odradek-error.ts'
 import type { Clock } from '../../base/ports.ts'
-import { type Millis, partitionName } from '../../base/units.ts'
+import { type Millis, NO_EPOCH, partitionName } from '../../base/units.ts'
 import { brokerError } from '../../network/client/admin-error.ts'
+import { originMetadata } from '../../network/client/offset-origin.ts'
 import type { ClusterView } from '../../network/client/records/cluster-view.ts'
+import { quotaName } from '../../network/client/records/producer.ts'
 import { SendError, TransactionError } from '../../network/client/records/send-error.ts'
-import { contentBytes } from '../../network/client/records/topic-record.ts'
 import type { TransactionalProducer } from '../../network/client/records/transactional-producer.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { Reporter } from '../events.ts'
 import type { Member } from './member.ts'
 import { commitOffsets, type Committed } from './offsets.ts'
-import type { PartitionRunner } from './partition-runner.ts'
-import { Retries } from './retries.ts'
+import type { PartitionRunner, Start } from './partition-runner.ts'
+import { quietMsMax, Retries } from './retries.ts'
+import { bytesOf, positionOf, type StagedCall, StagedCalls } from './staged-calls.ts'
+import { TransactionLimits, type TransactionSample } from './transaction-limits.ts'
 import type { AssignedPartition, Output } from './types.ts'
 import { Wakeup } from './wakeup.ts'
 
@@ -20,22 +25,28 @@ export interface CommitterDeps {
   readonly member: Member
   /** Null unless the consumer has `exactlyOnce`. */
   readonly transactions: TransactionalProducer | null
+  readonly transactionTimeoutMs: Millis | undefined
   readonly runners: () => Iterable<PartitionRunner>
   readonly onCommitted: (runners: readonly PartitionRunner[]) => void
-  /** Loses every runner, so that its successor starts at the committed offset. */
-  readonly rewind: () => void
+  /** Loses the runners, so that their successors start at the committed offsets. */
+  readonly rewind: (runners: readonly PartitionRunner[]) => void
 }
 
 interface Progress extends AssignedPartition, Committed {
   readonly runner: PartitionRunner
-  readonly outputs: readonly Output[]
+  readonly metadata: string
+  /** The group already has this offset. */
+  readonly isRenewal: boolean
 }
 
 /** The time for which progress accumulates before its commit. */
 const commitDelayMs: Millis = 100
-/** Handlers wait while their sends exceed this. As much again can be in the running transaction. */
-const stagedBytesMax = 4 * 1024 * 1024
-const stagedRecordOverheadBytes = 200
+/** Handlers wait while their uncommitted sends fill this many transactions: the running one and the next. */
+const stagedTransactionsMax = 2
+/** Kafka expires the offsets of an empty KIP-848 group by their commit time, so unchanged ones are committed again. */
+const renewal = { intervalMs: 60_000, ageMsMin: 10_000 }
+/** This many aborts within the time need a person, whatever was committed between them. */
+const repeatedAborts = { count: 3, withinMs: 300_000 }
 /** A rebalance causes these, and the next heartbeat resolves them. */
 const membershipCodes = ['STALE_MEMBER_EPOCH', 'FENCED_MEMBER_EPOCH', 'ILLEGAL_GENERATION', 'UNKNOWN_MEMBER_ID', 'GROUP_ID_NOT_FOUND']
 /** With these, the record is the cause, so its handler has failed. */
@@ -55,18 +66,40 @@ function codeOf(error: unknown): string {
   return error instanceof Error && 'code' in error ? String(error.code) : ''
 }
 
+/** Nothing is lost by an abort, so it needs a person only if it repeats, or if rights are missing. */
+function isRoutineAbort(error: unknown): boolean {
+  return (error instanceof TransactionError || error instanceof SendError) && !error.code.endsWith('AUTHORIZATION_FAILED')
+}
+
 function checkOwned(progress: readonly Progress[]): void {
   if (progress.some((it) => it.runner.state === 'lost'))
     throw new TransactionError('TRANSACTION_ABORTABLE', 'This member no longer has a partition of the transaction.', 'no')
 }
 
-/** Commits the runners' positions, one request or transaction at a time. Handlers continue meanwhile. */
+/**
+ * Commits the runners' positions, one request or transaction at a time. Handlers continue meanwhile (decision 0166).
+ *
+ * A handler call with sends is staged → in a transaction → committed. After a certain abort it is staged again. It is dropped only with its
+ * runner, which is rewound if its own record was refused or if the outcome of its transaction is unknown.
+ *
+ * Invariants:
+ *  1. A transaction has whole calls, the oldest first. Each is committed at most once.
+ *  2. A transaction has an offset for each of its calls' runners. That offset covers no call that stays staged.
+ *  3. Only a runner that has started, and is not lost, enters a commit.
+ *  4. A renewal changes no offset. With `exactlyOnce` it is a transaction too, because a delayed plain commit could undo a later one.
+ */
 export class Committer {
   private readonly deps: CommitterDeps
   private readonly clock: Clock
   private readonly retries: Retries
   private readonly wakeup: Wakeup
-  private stagedBytes = 0
+  private readonly limits: TransactionLimits
+  private readonly staged = new StagedCalls()
+  /** The offsets that the group is known to have, with the time of their commit. */
+  private readonly stored = new WeakMap<PartitionRunner, Committed & { readonly at: Millis }>()
+  private abortTimes: Millis[] = []
+  private renewAt: Millis
+  private isRenewing = false
   private hasProgress = false
   private isUrgent = false
   private isClosed = false
@@ -76,12 +109,14 @@ export class Committer {
     this.clock = deps.view.client.ports.clock
     this.retries = new Retries(this.clock, deps.reporter)
     this.wakeup = new Wakeup(this.clock)
+    this.limits = new TransactionLimits(deps.transactionTimeoutMs)
+    this.renewAt = this.clock.mono() + renewal.intervalMs
   }
 
   /** Never rejects. */
   async run(): Promise<void> {
     while (!this.isClosed) {
-      await this.wakeup.until(() => this.hasProgress || this.isClosed)
+      await this.wakeup.until(() => this.hasProgress || this.isClosed, this.renewAt - this.clock.mono())
       await this.wakeup.until(() => this.isUrgent || this.isClosed, commitDelayMs)
       if (this.isClosed) return
       try {
@@ -89,21 +124,28 @@ export class Committer {
         this.retries.onSuccess()
       } catch (error) {
         if (this.isClosed) return
+        if (error instanceof AssertionError) this.rewind([...this.deps.runners()])
         const isRebalance = membershipCodes.includes(codeOf(error))
         if (isRebalance) this.deps.member.heartbeatNow()
-        await this.wakeup.until(() => this.isClosed, this.retries.onFailure(error, isRebalance || this.isRoutineAbort(error)))
+        await this.wakeup.until(() => this.isClosed, this.retries.onFailure(error, isRebalance || isRoutineAbort(error)))
         this.hasProgress = this.isUrgent = true
       }
+      this.isRenewing = false
+      this.wakeup.notify()
     }
   }
 
-  /** Returns a promise if the caller must wait for the next transaction. */
-  onProgress(outputs: readonly Output[]): Promise<void> | null {
-    if (outputs.length > 0)
-      for (const { records } of outputs) for (const it of records) this.stagedBytes += contentBytes(it) + stagedRecordOverheadBytes
-    if (this.stagedBytes >= stagedBytesMax) {
-      this.commitNow()
-      return this.wakeup.until(() => this.stagedBytes < stagedBytesMax || this.isClosed)
+  onStart(runner: PartitionRunner, { isCommitted, epochs }: Start): void {
+    if (isCommitted === true) this.stored.set(runner, { offset: runner.committed, leaderEpoch: epochs?.latest ?? NO_EPOCH, at: -Infinity })
+    if (runner.isDirty) this.commitNow()
+  }
+
+  /** Returns a promise if the runner must wait for a commit. */
+  onProgress(outputs: readonly Output[], runner: PartitionRunner): Promise<void> | null {
+    if (outputs.length > 0) {
+      this.staged.add(runner, outputs)
+      if (this.staged.bytes >= this.limits.bytes && !this.isUrgent) this.commitNow()
+      if (this.isFull) return this.wakeup.until(() => !this.isFull || runner.state !== 'running')
     }
     if (this.hasProgress) return null
     this.hasProgress = true
@@ -111,9 +153,22 @@ export class Committer {
     return null
   }
 
+  /** Releases the runners that wait in `onProgress` and no longer run. */
+  onStopped(): void {
+    this.wakeup.notify()
+  }
+
   commitNow(): void {
     this.hasProgress = this.isUrgent = true
     this.wakeup.notify()
+  }
+
+  /** Makes one attempt to commit the unchanged offsets again. */
+  async renew(timeoutMs: Millis): Promise<void> {
+    if (![...this.deps.runners()].some((it) => this.renewable(it) !== undefined)) return
+    this.renewAt = -Infinity
+    this.commitNow()
+    await this.wakeup.until(() => this.renewAt > -Infinity && !this.isRenewing, timeoutMs)
   }
 
   close(): void {
@@ -121,24 +176,26 @@ export class Committer {
     this.wakeup.notify()
   }
 
-  /** Nothing is lost by an abort, so it needs a person only if it repeats, or if rights are missing. */
-  private isRoutineAbort(error: unknown): boolean {
-    return (error instanceof TransactionError || error instanceof SendError) && !error.code.endsWith('AUTHORIZATION_FAILED')
+  private get isFull(): boolean {
+    return this.staged.bytes >= stagedTransactionsMax * this.limits.bytes
+  }
+
+  private renewable(runner: PartitionRunner): Committed | undefined {
+    const stored = this.stored.get(runner)
+    return stored !== undefined && !runner.isDirty && this.clock.mono() - stored.at >= renewal.ageMsMin ? stored : undefined
   }
 
   private async commit(): Promise<void> {
     const { transactions, view, member } = this.deps
-    const progress = [...this.deps.runners()]
-      .filter((it) => it.isDirty || it.outputs.length > 0)
-      .map((runner): Progress => {
-        const { topic, partition, topicId, position: offset } = runner
-        return { topic, partition, topicId, offset, leaderEpoch: runner.epochs.before(offset), runner, outputs: runner.outputs.splice(0) }
-      })
-    this.hasProgress = this.isUrgent = false
-    this.stagedBytes = 0
+    this.isRenewing = this.clock.mono() >= this.renewAt
+    if (this.isRenewing) this.renewAt = this.clock.mono() + renewal.intervalMs
+    const { calls, unfinished } = this.staged.next(this.limits.bytes)
+    const progress = this.progressOf(calls, unfinished)
+    this.hasProgress = this.isUrgent = unfinished.size > 0
     this.wakeup.notify()
     if (progress.length === 0) return
-    if (transactions !== null) return this.transact(transactions, progress)
+    if (transactions !== null) return this.transact(transactions, calls, progress)
+    assert(this.staged.isEmpty, 'only a transaction commits sends')
     const codes = await commitOffsets(view, member, progress)
     this.onCommitted(progress.filter((_, at) => codes[at] === ErrorCode.NONE))
     for (const [at, { topic, partition }] of progress.entries()) {
@@ -148,49 +205,131 @@ export class Committer {
     }
   }
 
-  private async transact(transactions: TransactionalProducer, progress: readonly Progress[]): Promise<void> {
+  private progressOf(calls: readonly StagedCall[], unfinished: ReadonlySet<PartitionRunner>): Progress[] {
+    const lastCalls = new Map(calls.map((it) => [it.runner, it]))
+    const progress: Progress[] = []
+    const add = (runner: PartitionRunner, committed: Committed | undefined, isRenewal: boolean): void => {
+      if (committed === undefined) return
+      const { topic, partition, topicId, state } = runner
+      const { offset, leaderEpoch } = committed
+      assert(offset >= 0 && (state === 'running' || state === 'stopping'), 'only a started runner that has its partition commits')
+      assert(!isRenewal || offset === runner.committed, 'a renewal changes no offset')
+      const metadata = originMetadata({ clusterId: this.deps.view.clusterId, topicId }, leaderEpoch)
+      progress.push({ topic, partition, topicId, offset, leaderEpoch, metadata, runner, isRenewal })
+      lastCalls.delete(runner)
+    }
+    for (const runner of this.deps.runners()) {
+      if (unfinished.has(runner)) add(runner, lastCalls.get(runner), false)
+      else if (runner.isDirty || lastCalls.has(runner)) add(runner, positionOf(runner), false)
+      else if (this.isRenewing) add(runner, this.renewable(runner), true)
+    }
+    assert(lastCalls.size === 0, 'every send is committed with an offset of its input')
+    return progress
+  }
+
+  private async transact(transactions: TransactionalProducer, calls: readonly StagedCall[], progress: readonly Progress[]): Promise<void> {
+    await this.begin(transactions)
+    const beganAt = this.clock.mono()
+    const throttledBeforeMs = transactions.throttledMs
+    const measure = (): TransactionSample => ({ bytes: bytesOf(calls), elapsedMs: this.clock.mono() - beganAt })
+    let isCommitting = false
     try {
-      await transactions.begin()
-      const sends = progress.flatMap(({ runner, outputs }) => outputs.map((it) => this.send(transactions, runner, it)))
-      for (const result of await Promise.allSettled(sends)) if (result.status === 'rejected') throw result.reason
+      checkOwned(progress)
+      await this.send(transactions, calls)
       // A member that has rejoined meanwhile has a valid epoch again, which must not cover the work of its earlier ownership.
       checkOwned(progress)
       await transactions.sendOffsets(this.deps.member, progress)
-      // The offsets went by topic name, so they would skip the records of a topic that was recreated before. That loses its runners.
+      // The offsets went by topic name, so other clients would apply them to a topic that was recreated before. That loses its runners.
       await this.deps.view.refresh()
       checkOwned(progress)
+      isCommitting = true
       await transactions.commit()
     } catch (error) {
-      this.deps.rewind()
+      // A rebalance needs no person, and a refused record is reported as its handler's failure.
+      const isExplained = membershipCodes.includes(codeOf(error)) || progress.some((it) => it.runner.state === 'lost')
+      const isInDoubt = isCommitting && !(error instanceof TransactionError && error.committed === 'no')
+      if (isInDoubt) this.rewind(progress.filter((it) => !it.isRenewal).map((it) => it.runner))
+      const failure = isExplained ? error : this.onFailed(error, measure(), transactions.throttledMs - throttledBeforeMs)
       await transactions.abort()
       // A new epoch ends a transaction whose outcome is unknown. Until then, its offsets cannot be fetched.
-      await transactions.begin().then(
+      await this.begin(transactions).then(
         () => transactions.abort(),
         () => {},
       )
-      throw error
+      throw failure
     }
+    this.limits.onCommitted(measure())
+    this.staged.onCommitted(calls)
     this.onCommitted(progress)
   }
 
-  private async send(transactions: TransactionalProducer, runner: PartitionRunner, { topic, records, input }: Output): Promise<void> {
-    try {
-      await transactions.sendAll(topic, records)
-    } catch (error) {
-      const isCause = error instanceof SendError && !error.isSecondary
-      if (isCause && refusedRecordCodes.includes(error.code)) runner.failures.add(input, error)
-      throw error
+  private async begin(transactions: TransactionalProducer): Promise<void> {
+    for (;;) {
+      transactions.transactionTimeoutMs = this.limits.timeoutMs
+      try {
+        return await transactions.begin()
+      } catch (error) {
+        if (codeOf(error) !== 'INVALID_TRANSACTION_TIMEOUT') throw error
+        if (this.limits.onTimeoutRefused()) continue
+        const text = `The transaction timeout of ${this.limits.timeoutMs} ms exceeds the brokers' transaction.max.timeout.ms.`
+        throw new OdradekError('INVALID_TRANSACTION_TIMEOUT', `${text} Lower transactionTimeoutMs.`, { cause: error })
+      }
     }
   }
 
+  /** Rewinds the runners whose records are refused. */
+  private async send(transactions: TransactionalProducer, calls: readonly StagedCall[]): Promise<void> {
+    const refused = new Set<PartitionRunner>()
+    const errors: unknown[] = []
+    const sendOne = (runner: PartitionRunner, { topic, records, input }: Output): Promise<unknown> =>
+      transactions.sendAll(topic, records).catch((error: unknown) => {
+        errors.push(error)
+        if (!(error instanceof SendError) || error.isSecondary || !refusedRecordCodes.includes(error.code)) return
+        runner.failures.add(input, error)
+        refused.add(runner)
+      })
+    await Promise.all(calls.flatMap(({ runner, outputs }) => outputs.map((it) => sendOne(runner, it))))
+    this.rewind([...refused])
+    if (errors.length > 0) throw errors[0]
+  }
+
+  private rewind(runners: readonly PartitionRunner[]): void {
+    const owned = runners.filter((it) => it.state !== 'lost')
+    if (owned.length > 0) this.deps.rewind(owned)
+  }
+
+  /** Adapts the limits, and reports a failure that repeats or has taken long. Returns the error with its cause. */
+  private onFailed(cause: unknown, sample: TransactionSample, throttledMs: Millis): unknown {
+    const { limits } = this
+    const { timeoutMs } = limits
+    const now = this.clock.mono()
+    if (this.isClosed || !(cause instanceof OdradekError)) return cause
+    let error = cause
+    const isNamed = cause.code === 'TRANSACTION_TIMED_OUT'
+    if (isNamed || sample.elapsedMs >= timeoutMs) {
+      limits.onTimedOut(sample)
+      const quota = throttledMs > 0 ? `, and ${quotaName} delayed it by ${Math.round(throttledMs)} ms` : ''
+      const text =
+        `A transaction of group ${this.deps.member.groupId} timed out: it took over ${timeoutMs} ms for about ${sample.bytes} bytes${quota}. ` +
+        `Retrying with a timeout of up to ${limits.timeoutMs} ms.${isNamed ? '' : ` The last error was: ${cause.message}`}`
+      error = new TransactionError('TRANSACTION_TIMED_OUT', text, cause instanceof TransactionError ? cause.committed : 'no', { cause })
+    }
+    this.abortTimes = [...this.abortTimes.filter((it) => now - it < repeatedAborts.withinMs), now].slice(-repeatedAborts.count)
+    if (this.abortTimes.length === repeatedAborts.count || sample.elapsedMs >= quietMsMax) this.retries.reportNext()
+    return error
+  }
+
   private onCommitted(progress: readonly Progress[]): void {
-    if (progress.length === 0) return
-    for (const { runner, offset } of progress) {
+    const at = this.clock.mono()
+    for (const { runner, offset, leaderEpoch } of progress) this.stored.set(runner, { offset, leaderEpoch, at })
+    const moved = progress.filter((it) => !it.isRenewal)
+    if (moved.length === 0) return
+    for (const { runner, offset } of moved) {
       runner.committed = offset
       runner.failures.onFinal(offset)
     }
-    const offsets = progress.map(({ topic, partition, offset }) => ({ topic, partition, offset }))
+    const offsets = moved.map(({ topic, partition, offset }) => ({ topic, partition, offset }))
     this.deps.reporter.emit({ type: 'committed', group: this.deps.member.groupId, offsets })
-    this.deps.onCommitted(progress.map((it) => it.runner))
+    this.deps.onCommitted(moved.map((it) => it.runner))
   }
 }

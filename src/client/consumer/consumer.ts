@@ -34,8 +34,6 @@ const finalCommitMsMax: Millis = 30_000
 const closeStepMsMin: Millis = 1_000
 /** A partition that returns waits this long for a handler that ignores its signal. */
 const lostHandlerMsMax: Millis = 10_000
-/** A crashed member's transaction delays readers for this long. No transaction waits for a handler. */
-const transactionTimeoutMs: Millis = 10_000
 
 /** The numbers of the open consumers of each client. They name the fetch connections, which a later consumer reuses. */
 const slotsByView = new WeakMap<ClusterView, Set<number>>()
@@ -49,7 +47,7 @@ function keyOf({ topicId, partition }: Pick<AssignedPartition, 'topicId' | 'part
  * Every fault ends in one step: the affected runners are lost, and `reconcile` starts new ones at the committed offsets.
  */
 export class Consumer {
-  /** Rejects if the consumer is closed before it knows where to start. */
+  /** Rejects if the consumer is closed before it knows where to start, or after a refusal to join that cannot end by itself. */
   readonly ready: Promise<void>
   private readonly view: ClusterView
   private readonly reporter: Reporter
@@ -70,11 +68,12 @@ export class Consumer {
   private isPaused = false
   private readonly pauseExceptions = new Set<string>()
   private hasStarted = false
+  private refusal: OdradekError | null = null
   private closing: Promise<void> | null = null
 
   constructor({ view, producer, producerOptions, reporter, scope }: ConsumerDeps, options: ConsumerOptions, handler: RawHandler) {
     const { client } = view
-    const { group, topics } = options
+    const { group, topics, transactionTimeoutMs } = options
     this.view = view
     this.reporter = reporter
     this.options = options
@@ -91,7 +90,7 @@ export class Consumer {
       options,
       handler,
       scope,
-      onProgress: (outputs) => this.committer?.onProgress(outputs) ?? null,
+      onProgress: (outputs, runner) => this.committer?.onProgress(outputs, runner) ?? null,
     }
     if (group !== undefined) {
       const runners = () => this.runners.values()
@@ -103,19 +102,30 @@ export class Consumer {
           held: () => [...runners()],
           onTarget: () => this.reconcile(),
           onLost: () => this.lose([...runners()]),
+          onRefused: (it) => this.onRefused(it),
         },
       )
       // The member epoch fences zombies (KIP-447), so the id need not survive a restart.
       const transactionalId = `${group}-${client.randomUuid()}`
-      const settings = { ...producerOptions, onRetry, transactionalId, transactionTimeoutMs }
+      // The committer limits the size, and one call's output may need longer than the send timeout.
+      const settings = { ...producerOptions, onRetry, transactionalId, bufferBytes: Infinity, extendsTimeouts: true }
       const transactions = options.exactlyOnce === true ? new TransactionalProducer(view, settings) : null
-      const rewind = (): void => {
-        this.lose([...runners()])
+      const rewind = (failed: readonly PartitionRunner[]): void => {
+        this.lose(failed)
         this.reconcile()
       }
       this.member = member
       this.transactions = transactions
-      this.committer = new Committer({ view, reporter, member, transactions, runners, rewind, onCommitted: (it) => this.onCommitted(it) })
+      this.committer = new Committer({
+        view,
+        reporter,
+        member,
+        transactions,
+        transactionTimeoutMs,
+        runners,
+        rewind,
+        onCommitted: (it) => this.onCommitted(it),
+      })
     }
     this.cleanups.push(...topics.map((it) => view.watch(it)))
     this.cleanups.push(view.subscribe((it) => this.onViewChange(it)))
@@ -172,8 +182,14 @@ export class Consumer {
     const hasPartitions = (): boolean => (member === null ? options.topics.every(isKnown) : member.target?.length === this.runners.size)
     const isPlaced = (it: PartitionRunner): boolean => it.state !== 'new' && (member === null || it.committed >= 0)
     const isReady = (): boolean => isResolved && hasPartitions() && [...this.runners.values()].every(isPlaced)
-    await this.wakeup.until(() => this.isClosed || isReady())
+    await this.wakeup.until(() => this.isClosed || this.refusal !== null || isReady())
+    if (this.refusal !== null) throw this.refusal
     if (this.isClosed) throw new OdradekError('CANCELLED', 'The consumer was closed before it was ready.')
+  }
+
+  private onRefused(error: OdradekError): void {
+    this.refusal = error
+    this.wakeup.notify()
   }
 
   private allPartitions(): AssignedPartition[] {
@@ -224,7 +240,7 @@ export class Consumer {
   private onStart(runner: PartitionRunner, start: Start): void {
     this.starts.remember(runner, { offset: start.offset })
     runner.run(start, this.lostHandlers.get(keyOf(runner)))
-    if (runner.isDirty) this.committer?.commitNow()
+    this.committer?.onStart(runner, start)
     this.wakeup.notify()
   }
 
@@ -249,6 +265,7 @@ export class Consumer {
       runner.stop()
       void runner.finished.then(() => busy.delete(runner) && this.wakeup.notify())
     }
+    this.committer?.onStopped()
     const isHolding = (it: PartitionRunner): boolean => it.state !== 'lost' && busy.has(it)
     await this.wakeup.until(() => !runners.some(isHolding), handlerMs)
     for (const runner of runners.filter(isHolding)) {
@@ -272,6 +289,7 @@ export class Consumer {
       if (this.member === null && runner.state !== 'new') this.starts.remember(runner, { offset, epochs }, clusterId)
       this.remove(runner)
     }
+    this.committer?.onStopped()
     this.emit('lost', runners)
     this.wakeup.notify()
   }
@@ -309,6 +327,7 @@ export class Consumer {
     const remainingMs = (): Millis => Math.max(closeStepMsMin, deadline - this.clock.mono())
     this.starts.close()
     await this.finish([...this.runners.values()], timeoutMs, remainingMs)
+    await this.committer?.renew(closeStepMsMin)
     const runners = [...this.runners.values()]
     for (const runner of runners) this.remove(runner)
     this.emit('revoked', runners)

@@ -1,5 +1,6 @@
 import { backoffMs } from '../../base/backoff.ts'
 import { grouped } from '../../base/grouped.ts'
+import type { OdradekError } from '../../base/odradek-error.ts'
 import type { Timer } from '../../base/ports.ts'
 import type { Millis, Uuid } from '../../base/units.ts'
 import { check, isRetriableError } from '../../network/client/admin-error.ts'
@@ -27,6 +28,8 @@ export interface MemberHooks {
   readonly onTarget: () => void
   /** Another member may already have the partitions. */
   readonly onLost: () => void
+  /** The refusal cannot end by itself. The member still keeps trying, because an operator can end it. */
+  readonly onRefused?: (error: OdradekError) => void
 }
 
 /** The coordinator removes a member that takes longer to release a partition. */
@@ -83,6 +86,7 @@ export class Member {
     while (!this.isLeaving) {
       this.isDue = false
       const pauseMs = await this.heartbeat().catch((error: unknown) => (this.isLeaving ? 0 : this.retries.onFailure(error)))
+      if (this.retries.finalRefusal !== null) this.hooks.onRefused?.(this.retries.finalRefusal)
       await this.wakeup.until(() => this.isDue, pauseMs)
     }
   }

@@ -27,7 +27,7 @@ export async function fetchOffsets(
   view: ClusterView,
   groupId: string,
   partitions: readonly TopicPartition[],
-): Promise<Map<string, Committed & { readonly errorCode: number }>> {
+): Promise<Map<string, Committed & { readonly metadata: string | null; readonly errorCode: number }>> {
   const topics = [...grouped(partitions, (it) => it.topic)].map(([name, own]) => ({
     name,
     partitionIndexes: own.map((it) => it.partition),
@@ -40,8 +40,8 @@ export async function fetchOffsets(
   check(group.errorCode, action)
   return new Map(
     group.topics.flatMap(({ name, partitions: all }) =>
-      all.map(({ partitionIndex, committedOffset: offset, committedLeaderEpoch: leaderEpoch, errorCode }) => {
-        return [partitionName(name, partitionIndex), { offset, leaderEpoch, errorCode }] as const
+      all.map(({ partitionIndex, committedOffset: offset, committedLeaderEpoch: leaderEpoch, metadata, errorCode }) => {
+        return [partitionName(name, partitionIndex), { offset, leaderEpoch, metadata, errorCode }] as const
       }),
     ),
   )
@@ -51,13 +51,13 @@ export async function fetchOffsets(
 export async function commitOffsets(
   view: ClusterView,
   { groupId, memberId, memberEpoch }: GroupMember,
-  offsets: readonly (AssignedPartition & Committed)[],
+  offsets: readonly (AssignedPartition & Committed & { readonly metadata?: string })[],
 ): Promise<number[]> {
   const topics = [...grouped(offsets, (it) => it.topicId)].map(([topicId, own]) => ({
     topicId,
     name: own[0]?.topic ?? '',
-    partitions: own.map((it) => {
-      return { partitionIndex: it.partition, committedOffset: it.offset, committedLeaderEpoch: it.leaderEpoch, committedMetadata: '' }
+    partitions: own.map(({ partition, offset, leaderEpoch, metadata = '' }) => {
+      return { partitionIndex: partition, committedOffset: offset, committedLeaderEpoch: leaderEpoch, committedMetadata: metadata }
     }),
   }))
   const body = { groupId, memberId, generationIdOrMemberEpoch: memberEpoch, topics }

@@ -57,8 +57,6 @@ export class PartitionRunner implements AssignedPartition {
   position: Offset = NO_OFFSET
   committed: Offset = NO_OFFSET
   epochs = new ReadEpochs()
-  /** The sends of the handler calls below `position` that no transaction has taken yet. */
-  outputs: Output[] = []
   /** Resolves when no handler runs or will run. */
   finished: Promise<void> = Promise.resolve()
   private readonly deps: RunnerDeps
@@ -127,7 +125,6 @@ export class PartitionRunner implements AssignedPartition {
 
   lose(): void {
     this.state = 'lost'
-    this.outputs = []
     this.stop()
     this.abandonHandler()
   }
@@ -246,7 +243,6 @@ export class PartitionRunner implements AssignedPartition {
   private advance(offset: Offset, outputs: readonly Output[]): Promise<void> | null {
     this.position = offset
     this.isAtLogStart = false
-    if (outputs.length > 0) for (const output of outputs) this.outputs.push(output)
     if (this.failures.byOffset.size > 0 && this.deps.options.exactlyOnce !== true) this.failures.onFinal(offset)
     return this.deps.onProgress(outputs, this)
   }

@@ -8,7 +8,9 @@ import type { Reporter } from '../events.ts'
 const transientBackoff = { firstMs: 20, maxMs: 500 }
 const lastingBackoff = { firstMs: 100, maxMs: 5_000 }
 /** An outage that lasts this long needs a person. */
-const quietMsMax: Millis = 30_000
+export const quietMsMax: Millis = 30_000
+/** Only a change of the program or the cluster ends these. */
+const finalCodes = ['UNSUPPORTED_VERSION', 'UNSUPPORTED_ASSIGNOR', 'INVALID_GROUP_ID', 'INVALID_REQUEST']
 
 export function messageOf(error: unknown): string {
   try {
@@ -20,10 +22,13 @@ export function messageOf(error: unknown): string {
 
 /** Reports the consecutive failures of work that is repeated without end. */
 export class Retries {
+  /** The latest failure, if it cannot end by itself. Missing rights count after `quietMsMax`, because a new ACL needs time to spread. */
+  finalRefusal: OdradekError | null = null
   private readonly clock: Clock
   private readonly reporter: Reporter
   private count = 0
   private since: Millis = 0
+  private reportsNext = false
 
   constructor(clock: Clock, reporter: Reporter) {
     this.clock = clock
@@ -32,6 +37,12 @@ export class Retries {
 
   onSuccess(): void {
     this.count = 0
+    this.finalRefusal = null
+  }
+
+  /** The next failure reaches `onError` even if it is transient. */
+  reportNext(): void {
+    this.reportsNext = true
   }
 
   /** Returns the pause before the next attempt. */
@@ -39,8 +50,12 @@ export class Retries {
     const error = cause instanceof OdradekError ? cause : new OdradekError('UNKNOWN_SERVER_ERROR', messageOf(cause), { cause })
     if (this.count === 0) this.since = this.clock.mono()
     const isTransient = isExpected || (cause instanceof AdminError && isRetriableError(cause))
+    const isLasting = this.clock.mono() - this.since >= quietMsMax
+    const isFinal = finalCodes.includes(error.code) || (isLasting && error.code.endsWith('AUTHORIZATION_FAILED'))
+    this.finalRefusal = isFinal ? error : null
     this.reporter.emit({ type: 'retry', error })
-    if (!isTransient || this.clock.mono() - this.since >= quietMsMax) this.reporter.onError(error)
+    if (!isTransient || isLasting || this.reportsNext) this.reporter.onError(error)
+    this.reportsNext = false
     return backoffMs(isTransient ? transientBackoff : lastingBackoff, this.count++)
   }
 }

@@ -1,12 +1,13 @@
 import { grouped } from '../../base/grouped.ts'
 import { partitionName } from '../../base/units.ts'
 import { brokerError } from '../../network/client/admin-error.ts'
+import { isOfDeletedTopic } from '../../network/client/offset-origin.ts'
 import type { ClusterView } from '../../network/client/records/cluster-view.ts'
 import { type Position, resolvePosition } from '../../network/client/records/positions.ts'
 import { ReadEpochs } from '../../network/client/records/read-epochs.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { Reporter } from '../events.ts'
-import { fetchOffsets } from './offsets.ts'
+import { type Committed, fetchOffsets } from './offsets.ts'
 import { type PartitionRunner, reportReset, type Start } from './partition-runner.ts'
 import { Retries } from './retries.ts'
 import type { AssignedPartition } from './types.ts'
@@ -63,14 +64,12 @@ export class Starts {
       let failure: Error | null = null
       for (const runner of pending) {
         const name = partitionName(runner.topic, runner.partition)
-        const { offset = -1, leaderEpoch = -1, errorCode = ErrorCode.UNKNOWN_SERVER_ERROR } = results.get(name) ?? {}
+        const { offset = -1, leaderEpoch = -1, metadata = null, errorCode = ErrorCode.UNKNOWN_SERVER_ERROR } = results.get(name) ?? {}
         if (errorCode !== ErrorCode.NONE) failure = brokerError(errorCode, `fetch the offset of group ${group} in ${name}`)
         if (errorCode !== ErrorCode.NONE) continue
         pending.delete(runner)
-        const epochs = new ReadEpochs()
-        epochs.onBatch(leaderEpoch, offset)
         if (offset < 0) void useKnown(runner)
-        else if (runner.state === 'new') onStart(runner, { offset, epochs, isCommitted: true })
+        else if (runner.state === 'new') onStart(runner, this.atCommit(runner, { offset, leaderEpoch }, metadata))
       }
       if (failure !== null) throw failure
     })
@@ -79,6 +78,17 @@ export class Starts {
   close(): void {
     this.isClosed = true
     this.wakeup.notify()
+  }
+
+  private atCommit({ topic, partition, topicId }: AssignedPartition, { offset, leaderEpoch }: Committed, metadata: string | null): Start {
+    if (isOfDeletedTopic(metadata, leaderEpoch, { clusterId: this.view.clusterId, topicId })) {
+      reportReset(this.reporter, { topic, partition, from: offset, to: 0 }, 'recreated')
+      // An explicit offset is committed at once, which protects the group's other clients too.
+      return { offset: 0 }
+    }
+    const epochs = new ReadEpochs()
+    epochs.onBatch(leaderEpoch, offset)
+    return { offset, epochs, isCommitted: true }
   }
 
   private withoutCommit(runner: PartitionRunner, hasGroup: boolean): Start {

@@ -1,4 +1,4 @@
-import type { Offset, TopicPartition, Uuid } from '../../base/units.ts'
+import type { Millis, Offset, TopicPartition, Uuid } from '../../base/units.ts'
 import type { Position } from '../../network/client/records/positions.ts'
 import type { ConsumedRecord, RecordToProduce } from '../../network/client/records/topic-record.ts'
 import type { HandlerSlot } from '../handler-scope.ts'
@@ -11,6 +11,7 @@ export interface ConsumerOptions {
   readonly attempts?: number | undefined
   /** Requires `group`. */
   readonly exactlyOnce?: boolean | undefined
+  readonly transactionTimeoutMs?: Millis | undefined
   readonly batches?: boolean | undefined
 }
 

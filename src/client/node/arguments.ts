@@ -15,6 +15,7 @@ const consumeKeys = [
   'deadLetterTopic',
   'attempts',
   'exactlyOnce',
+  'transactionTimeoutMs',
   'handlerTimeout',
   'signal',
   'onError',
@@ -83,6 +84,8 @@ export function checkConsume(options: unknown): ConsumeOptions {
   if (attempts !== undefined && deadLetterTopic === undefined)
     throw check.error('attempts needs deadLetterTopic, because a consumer never skips a record.')
   if (check.flag('exactlyOnce', given.exactlyOnce) && group === undefined) throw check.error('exactlyOnce needs a group.')
+  const timeoutMs = optional(given.transactionTimeoutMs, (it) => check.integer('transactionTimeoutMs', it, 1, int32Max))
+  if (timeoutMs !== undefined && given.exactlyOnce !== true) throw check.error('transactionTimeoutMs needs exactlyOnce.')
   checkSignal(given.signal)
   optional(given.onError, (it) => checkFunction('onError', it))
   return { ...(given as ConsumeOptions), handlerTimeout: checkHandlerTimeout(given.handlerTimeout) }

@@ -92,6 +92,7 @@ export class Worker {
   private isScheduled = false
   private timer: Timer | null = null
   private timerAt: Millis = NEVER
+  private refusal: OdradekError | null = null
   private closing: Promise<void> | null = null
 
   constructor(deps: WorkerDeps, options: WorkerOptions) {
@@ -108,7 +109,7 @@ export class Worker {
       view,
       reporter,
       { type: 'share', groupId: group, topics },
-      { held: () => [], onTarget: () => this.onTarget(), onLost: () => {} },
+      { held: () => [], onTarget: () => this.onTarget(), onLost: () => {}, onRefused: (it) => this.onRefused(it) },
     )
     this.hooks = {
       beforeOpen: (id) => this.groupStart.checkBroker(id),
@@ -138,8 +139,13 @@ export class Worker {
     const { view, reporter } = this.deps
     void watchTopics(view, reporter, this.options.topics, this.wakeup, this.isClosed)
     void this.join()
-    await this.wakeup.until(() => this.isClosed() || this.hasJoined)
-    if (!this.hasJoined) throw new OdradekError('CANCELLED', 'The worker was closed before it was ready.')
+    await this.wakeup.until(() => this.isClosed() || this.hasJoined || this.refusal !== null)
+    if (!this.hasJoined) throw this.refusal ?? new OdradekError('CANCELLED', 'The worker was closed before it was ready.')
+  }
+
+  private onRefused(error: OdradekError): void {
+    this.refusal = error
+    this.wakeup.notify()
   }
 
   private async join(): Promise<void> {
@@ -150,6 +156,7 @@ export class Worker {
         (error: unknown) => (this.isClosed() ? 0 : retries.onFailure(error)),
       )
       if (pauseMs === null) break
+      if (retries.finalRefusal !== null) this.onRefused(retries.finalRefusal)
       await this.wakeup.until(this.isClosed, pauseMs)
     }
     if (this.isClosed()) return

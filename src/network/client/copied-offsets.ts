@@ -6,6 +6,7 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import { mirroredOffsetsField } from '../../protocol/mirrored-offsets.ts'
 import type { AdminClient, RetryOptions } from './admin-client.ts'
 import { check } from './admin-error.ts'
+import { withoutOrigin } from './offset-origin.ts'
 
 const groupsInFlightMax = 200
 /** Keeps a commit within one batch of `__consumer_offsets`, even with 4 KiB of metadata per partition. */
@@ -94,7 +95,11 @@ export async function forEachCoordinator(
 function commitRequest(groupId: string, offsets: readonly GroupOffset[], versions: ReadonlyMap<string, number> | null) {
   const topics = [...grouped(offsets, (it) => it.topic)].map(([name, own]) => ({
     name,
-    partitions: own.map((it) => ({ partitionIndex: it.partition, committedOffset: it.offset, committedMetadata: it.metadata })),
+    partitions: own.map((it) => ({
+      partitionIndex: it.partition,
+      committedOffset: it.offset,
+      committedMetadata: withoutOrigin(it.metadata),
+    })),
   }))
   return {
     groupId,

@@ -15,10 +15,10 @@ export const clientMutants = [
     ),
   },
   {
-    name: 'the client does not rewind after an aborted transaction',
+    name: 'the client drops the sends of an aborted transaction',
     history: 'The next transaction commits past the aborted input',
     rule: 'CL-7',
-    ...edit('client/consumer/committer.ts', 'this.deps.rewind()', ''),
+    ...edit('client/consumer/committer.ts', 'const isInDoubt =', 'this.staged.onCommitted(calls)\nconst isInDoubt ='),
   },
   {
     name: 'the client sends a batch in doubt with a new epoch',
