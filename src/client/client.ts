@@ -5,7 +5,7 @@ import { OdradekError } from '../base/odradek-error.ts'
 import type { Millis } from '../base/units.ts'
 import { AdminClient, type AdminClientOptions } from '../network/client/admin-client.ts'
 import type { PeerPorts } from '../network/client/peer.ts'
-import { ClusterView } from '../network/client/records/cluster-view.ts'
+import { ClusterView, type ViewChange } from '../network/client/records/cluster-view.ts'
 import type { Position } from '../network/client/records/positions.ts'
 import { Producer, type ProducerOptions } from '../network/client/records/producer.ts'
 import { TransactionError } from '../network/client/records/send-error.ts'
@@ -80,6 +80,14 @@ function positionOf(from: ConsumeOptions['from'] = 'start'): Position {
   return typeof from === 'number' ? { type: 'offset', offset: from } : { type: 'time', timestamp: from.getTime() }
 }
 
+function reportMove(reporter: Reporter, { from, to, isRedirect }: Extract<ViewChange, { type: 'cluster' }>): void {
+  const cause = isRedirect
+    ? 'its cluster redirects it there. Point the bootstrap servers to the new site'
+    : 'its cluster is unavailable and a bootstrap server leads there. Unless this is a switch of sites, correct the bootstrap servers and restart'
+  reporter.emit({ type: 'cluster-changed', clusterId: to })
+  reporter.onError(new OdradekError('CLUSTER_CHANGED', `The client has moved from cluster ${from} to cluster ${to}, because ${cause}.`))
+}
+
 /** open → closing (running handlers and transactions may still send) → closed. */
 class OpenClient {
   readonly sender: Sender
@@ -105,7 +113,7 @@ class OpenClient {
     this.options = options
     this.budget = new HandlerBudget(ports.clock)
     this.view = new ClusterView(admin)
-    this.view.subscribe((it) => it.type === 'cluster' && reporter.emit({ type: 'cluster-changed', clusterId: it.to }))
+    this.view.subscribe((it) => it.type === 'cluster' && reportMove(reporter, it))
     this.producerOptions = { codec, bufferBytes, sendTimeoutMs, onRetry: (error) => reporter.emit({ type: 'retry', error }) }
     const producer = (this.producer = new Producer(this.view, this.producerOptions))
     this.senderDeps = {
