@@ -9,6 +9,7 @@
 //   … --quorum zookeeper                                             use a simulated ZooKeeper ensemble, and inject faults into it too
 //   … --workload share                                               run a share group in place of the other groups and the transactions
 //   … --workload client                                              run applications on odradek/client in place of the other clients
+//   … --workload client-conditions                                   only its second part: backlogs, quotas, idle periods, reused addresses
 //   … --workload partial                                             run default clients through one lasting partial network fault
 //   … --workload slow                                                run default clients on slow disks, links or CPUs, and fail a node
 //   … --workload repair                                              lose brokers for good, with replica repair and balancing on
@@ -50,7 +51,7 @@ if (quorum !== 'kraft' && quorum !== 'zookeeper') {
 }
 if (!['mixed', 'share', 'client', 'partial', 'slow', 'repair', ...scenarioWorkloads].includes(workload)) {
   process.stderr.write(
-    '--workload takes mixed, share, client, partial, slow, repair, mirroring, tiered-storage, restores, combined or backups\n',
+    '--workload takes mixed, share, client, client-conditions, partial, slow, repair, mirroring, tiered-storage, restores, combined or backups\n',
   )
   process.exit(64)
 }

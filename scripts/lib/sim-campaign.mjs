@@ -17,6 +17,7 @@ const scenarios = {
   restores: 'restores',
   combined: 'combined',
   backups: 'combined',
+  'client-conditions': 'client/conditions',
 }
 export const scenarioWorkloads = Object.keys(scenarios)
 
@@ -27,7 +28,7 @@ function load(dist, name, directory = 'campaign') {
 /** The functions that run one seed of a workload, and describe its failure. */
 export async function loadRunner(dist, workload) {
   const { describeFailure } = await load(dist, 'run-seed')
-  const { runSeed } = await load(dist, 'run-seed', scenarios[workload])
+  const { runSeed } = await load(dist, 'run-seed', workload === 'client' ? 'client' : scenarios[workload])
   return { runSeed, describeFailure }
 }
 

@@ -141,10 +141,18 @@ export class MemoryConnection implements Connection {
   private receive(bytes: Buffer): void {
     if (this.state === 'closed') return
     const most = this.network.pieceBytesMax
-    const at = this.arrivalOf(bytes.length)
-    for (let from = 0; from < bytes.length; from += most) this.arriving.push({ at, bytes: Buffer.from(bytes.subarray(from, from + most)) })
+    const now = this.network.clock.mono()
+    const { connectionBytesPerMs } = this.network.links.stateOf(this.remotePlace, this.place)
+    let at = this.arrivalOf(bytes.length)
+    for (let from = 0; from < bytes.length; from += most) {
+      const piece = Buffer.from(bytes.subarray(from, from + most))
+      if (from > 0 && connectionBytesPerMs < Infinity) this.deliverAfter(at - now)
+      at += piece.length / connectionBytesPerMs
+      this.arriving.push({ at, bytes: piece })
+    }
+    this.latest = at
     this.arrivingBytes += bytes.length
-    this.deliverAfter(at - this.network.clock.mono())
+    this.deliverAfter(at - now)
   }
 
   /** The arrival time of a write, which is never before that of an earlier write. */

@@ -56,6 +56,7 @@ export class MemoryNetwork implements Network {
   private readonly frozen = new Set<string>()
   private readonly rules = new Set<FirewallRule>()
   private readonly open = new Set<MemoryConnection>()
+  private readonly dropped = new WeakSet<MemoryConnection>()
   private nextPort = 40_000
 
   constructor(clock: Clock, options: MemoryNetworkOptions = {}) {
@@ -158,6 +159,11 @@ export class MemoryNetwork implements Network {
     return between.length
   }
 
+  /** The open connections of a place deliver nothing from now on, and neither end is notified, as when a NAT gateway forgets them. */
+  dropSilently(place: Place): void {
+    for (const connection of this.open) if (connection.place === place || connection.remotePlace === place) this.dropped.add(connection)
+  }
+
   private releaseAfter(from: Place, to: Place, delay: Millis): void {
     for (const connection of this.open) if (connection.remotePlace === from && connection.place === to) connection.deliverAfter(delay)
   }
@@ -201,6 +207,7 @@ export class MemoryNetwork implements Network {
 
   /** Whether delivery to this end is currently suspended. */
   isSuspended(connection: MemoryConnection): boolean {
+    if (this.dropped.has(connection)) return true
     if (this.frozen.size > 0 && [...this.frozen].some((key) => key.endsWith(`:${connection.serverPort}`))) return true
     for (const rule of this.rules) if (rule.action === 'drop' && interrupts(rule, connection)) return true
     return this.links.isQuiet(connection.remotePlace, connection.place, this.clock.mono() + timeGrain)

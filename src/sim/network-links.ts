@@ -18,6 +18,8 @@ export interface LinkState {
   readonly lossProbability: number
   /** The bandwidth; Infinity if unlimited. */
   readonly bytesPerMs: number
+  /** The sustained rate of each connection. Unlike with `bytesPerMs`, writes queue behind each other, and arrive chunk by chunk. */
+  readonly connectionBytesPerMs: number
 }
 
 export const defaultLink: LinkState = {
@@ -27,6 +29,7 @@ export const defaultLink: LinkState = {
   jitterMs: 0,
   lossProbability: 0,
   bytesPerMs: Infinity,
+  connectionBytesPerMs: Infinity,
 }
 
 interface Link {

@@ -8,6 +8,7 @@ import { dayMs, poison } from './producers.ts'
 /** Longer than the group's session timeout. */
 const slowHandlerMsMax: Millis = 3_000
 const attempts = 2
+const firstRecord = { start: 'start', time: new Date(1), offset: 0 } as const
 
 export function startMember(process: ApplicationProcess, context: ApplicationContext): Consumer {
   return consume(process, context, { group: handlerGroup, ...(context.options.hasDeadLetters ? { deadLetterTopic, attempts } : {}) })
@@ -31,6 +32,7 @@ function consume(process: ApplicationProcess, context: ApplicationContext, optio
     const values = records.map(({ value }) => String(value))
     for (const { partition, offset, value } of records)
       journal.steps.push({ ...who, type: 'started', partition, offset, value: String(value) })
+    process.compute(context.options.handlerCpuMs)
     if (options.exactlyOnce === true) {
       // The broker refuses this timestamp, which aborts the transaction with the output of other handlers.
       const timestamp = context.world.clock.wall() + (process.fails() ? dayMs : 0)
@@ -49,6 +51,6 @@ function consume(process: ApplicationProcess, context: ApplicationContext, optio
     for (const { partition, offset } of records) journal.steps.push({ ...who, type: 'resolved', partition, offset })
   }
 
-  const all = { ...options, topics: [context.topic] }
+  const all = { ...options, topics: [context.topic], from: firstRecord[context.options.from] }
   return prng.chance(0.3) ? client.consumeBatches(all, handle) : client.consume(all, (record, rest) => handle([record], rest))
 }

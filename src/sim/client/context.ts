@@ -28,6 +28,8 @@ export interface ApplicationProcess {
   readonly isClosing: boolean
   /** Never resolves after a crash. */
   sleep(ms: Millis): Promise<void>
+  /** Blocks the event loop. */
+  compute(ms: Millis): void
   /** Whether the program should make a mistake now. */
   fails(): boolean
 }

@@ -1,5 +1,5 @@
 import type { Offset } from '../../base/units.ts'
-import type { SendResult } from '../../client/types.ts'
+import type { ClientEvent, SendResult } from '../../client/types.ts'
 
 /** One record that an application has passed to `send`. */
 export interface Sent {
@@ -29,6 +29,10 @@ export type ConsumerStep = Position & { readonly group: string; readonly process
     /** A broker has received the request, whether or not it then accepts it. */
     | { readonly type: 'commit' }
   )
+
+export function describeEvent(event: ClientEvent): string {
+  return JSON.stringify(event, (_key, value: unknown) => (value instanceof Error ? value.message : value))
+}
 
 /** The applications' calls and their results, in the order in which they happened. */
 export class Journal {

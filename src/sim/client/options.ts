@@ -23,6 +23,10 @@ export interface ApplicationOptions {
   /** The mean time between two disruptions of an application. */
   readonly uptimeMs: Millis
   readonly disruptions: readonly ('close' | 'crash' | 'freeze')[]
+  /** The CPU time of each handler call. */
+  readonly handlerCpuMs: Millis
+  /** Each stands for the first record, but a time and an offset need a lookup. */
+  readonly from: 'start' | 'time' | 'offset'
 }
 
 /** Uses a separate generator, so the applications do not affect the seed's other options. */
@@ -38,6 +42,8 @@ export function drawApplications(seed: number): ApplicationOptions {
     failureProbability: prng.pick([0.02, 0.05, 0.15]),
     uptimeMs: prng.pick([2_000, 4_000, 12_000]),
     disruptions: ['close', 'crash', 'freeze'],
+    handlerCpuMs: prng.pick([0, 0, 3, 20]),
+    from: prng.pick(['start', 'start', 'time', 'offset'] as const),
   }
 }
 

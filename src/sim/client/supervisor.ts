@@ -7,6 +7,7 @@ import type { ClientEvent } from '../../client/types.ts'
 import { prngFor, sleep } from '../campaign/clients/client.ts'
 import { checkRule } from '../violation.ts'
 import type { ApplicationProcess, SupervisorContext } from './context.ts'
+import { describeEvent } from './journal.ts'
 
 /** The default timeout of `close`, and time to commit and leave after it. */
 const closeMsMax: Millis = 15_000
@@ -73,6 +74,7 @@ export class Supervisor {
         return isClosing
       },
       sleep: (ms) => new Promise((resolve) => void host.after(ms, resolve)),
+      compute: (ms) => host.compute(ms),
       fails: () => context.phase === 'faults' && prng.chance(options.failureProbability),
     }
     const calls = program.start(process)
@@ -108,7 +110,7 @@ export class Supervisor {
   }
 
   private onEvent(process: string, event: ClientEvent): void {
-    const text = JSON.stringify(event, (_key, value: unknown) => (value instanceof Error ? value.message : value))
+    const text = describeEvent(event)
     this.context.eventLog.record('client', `${process}: ${text}`, true)
     this.program.onEvent(process, event, text)
   }

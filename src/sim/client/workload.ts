@@ -1,14 +1,11 @@
 import type { Millis } from '../../base/units.ts'
 import type { Handlers, RequestOf } from '../../network/server/handlers.ts'
-import { apis } from '../../protocol/apis.ts'
-import { batchHeaders } from '../../protocol/records/batch-header.ts'
 import type { ClientContext } from '../campaign/clients/client.ts'
-import { GroupLink } from '../campaign/clients/group-link.ts'
 import { createTopic } from '../cluster-requests.ts'
-import { copyBatch, visibleRecordsOf } from '../mirroring/committed-log.ts'
 import { checkRule } from '../violation.ts'
 import { Application } from './application.ts'
-import { checkConsumers, checkCopy, checkDeadLetters, checkSends, type StoredRecord } from './checker.ts'
+import { checkConsumers, checkCopy, checkDeadLetters, checkSends } from './checker.ts'
+import { committedLogOf, GroupOffsets, logOf } from './cluster-state.ts'
 import type { ApplicationContext } from './context.ts'
 import { Journal, type Position, type Sent } from './journal.ts'
 import { type ApplicationOptions, applicationsOf, deadLetterTopic, handlerGroup, outputTopic, pipelineGroup } from './options.ts'
@@ -107,8 +104,7 @@ export class ClientWorkload {
 
   /** Call when the producers have stopped and the cluster is idle. Lets the consumers finish every record, and closes them. @throws Violation */
   async finish(): Promise<void> {
-    const { topic, partitions } = this.context
-    const input = this.logOf(topic, partitions).filter((it) => it.isCommitted)
+    const input = committedLogOf(this.context.world, this.context.topic)
     // A skipped record would otherwise look like a stall.
     checkConsumers(this.journal.steps, input)
     await this.until(() => this.groups().flatMap((group) => this.lagOf(group, input)))
@@ -119,20 +115,17 @@ export class ClientWorkload {
 
   /** Call after `finish`, when the cluster is idle. @throws Violation */
   check(): void {
-    const { options, topic, partitions } = this.context
+    const { options, topic, world } = this.context
     const { sent, steps, falseAlarms } = this.journal
-    const log = this.logOf(topic, partitions)
+    const log = logOf(world, topic)
     const committed = log.filter((it) => it.isCommitted)
     checkSends(sent, log)
     this.journal.count('records handled again', checkConsumers(steps, committed))
     checkRule(falseAlarms.length === 0, 'CL-5', () => `no committed record was lost, but a client reports ${falseAlarms[0]}`)
     const givenUp = steps.filter((it) => it.type === 'dead-letter' && it.group === handlerGroup)
-    if (givenUp.length > 0) checkDeadLetters(givenUp, committed, this.logOf(deadLetterTopic, 1))
+    if (givenUp.length > 0) checkDeadLetters(givenUp, committed, logOf(world, deadLetterTopic))
     if (options.pipelineInstances === 0) return
-    checkCopy(
-      committed,
-      this.logOf(outputTopic, 1).filter((it) => it.isCommitted),
-    )
+    checkCopy(committed, committedLogOf(world, outputTopic))
     this.journal.count('records copied exactly once', committed.length)
   }
 
@@ -151,17 +144,13 @@ export class ClientWorkload {
   }
 
   private async untilCommitted(groupId: string, records: readonly Position[]): Promise<void> {
-    const { world } = this.context
-    const link = new GroupLink(world, groupId, 'operator', '', 0)
+    const offsets = new GroupOffsets(this.context.world, groupId)
     await this.until(async () => {
-      const body = { groups: [{ groupId, topics: null }], requireStable: true }
-      const response = await world.run(link.call(apis.offsetFetch, body, { timeoutMs: 1_000 }))
-      const offsets = response?.groups[0]?.topics[0]?.partitions ?? []
-      if (offsets.length === 0) link.forget()
-      const first = records.find((it) => it.offset >= (offsets.find((p) => p.partitionIndex === it.partition)?.committedOffset ?? -1))
+      const committed = await offsets.fetch({ requireStable: true })
+      const first = records.find((it) => it.offset >= (committed.get(it.partition) ?? -1))
       return first === undefined ? [] : [`${groupId} has not committed offset ${first.offset} of partition ${first.partition}`]
     })
-    link.close()
+    offsets.close()
   }
 
   /** @throws Violation */
@@ -172,16 +161,6 @@ export class ClientWorkload {
       checkRule(clock.mono() - begin < stallMsMax, 'CL-8', () => `after ${stallMsMax / 1000} s without faults: ${found.join('; ')}`)
       await this.pass(pollMs)
     }
-  }
-
-  private logOf(topic: string, partitions: number): readonly StoredRecord[] {
-    const { world } = this.context
-    return Array.from({ length: partitions }, (_unused, partition) => {
-      const bytes = world.wholeLog(world.leaderOf(topic, partition), topic, partition)
-      const batches = [...batchHeaders(bytes)].map(({ at, header }) => copyBatch(bytes, at, header))
-      const visible = new Set(visibleRecordsOf(batches))
-      return batches.flatMap(({ records }) => records.map((it) => ({ ...it, partition, isCommitted: visible.has(it) })))
-    }).flat()
   }
 }
 

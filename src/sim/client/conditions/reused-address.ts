@@ -1,0 +1,77 @@
+/** CL-11: a broker of another cluster, with the same topic, takes over the address of a stopped broker. */
+import type { Network } from '../../../base/ports.ts'
+import type { Prng } from '../../../base/prng.ts'
+import { createTopic } from '../../cluster-requests.ts'
+import { checkRule } from '../../violation.ts'
+import { checkSends } from '../checker.ts'
+import { committedLogOf, logOf } from '../cluster-state.ts'
+import { handlerGroup } from '../options.ts'
+import { type ClientProcess, type ConditionContext, inputTopic, oneInEach, slowTimers } from './context.ts'
+
+const nodes = 3
+const partitions = 3
+/** Each client asks the brokers in its own order. */
+const clients = 4
+
+export function drawReusedAddress(prng: Prng) {
+  return {
+    kind: 'reused address' as const,
+    node: prng.between(1, nodes),
+    isKilled: prng.chance(0.5),
+    isBootstrapServer: prng.chance(0.3),
+    idleMs: prng.pick([0, 0, 2_000, 6_000]),
+  }
+}
+
+export async function runReusedAddress(context: ConditionContext, options: ReturnType<typeof drawReusedAddress>): Promise<void> {
+  const { journal } = context
+  // The network has addresses for only one ZooKeeper ensemble.
+  const other = await context.startCluster('other', 1, slowTimers, 'kraft')
+  await createTopic(other, inputTopic, 1, {}, partitions)
+  const world = await context.startCluster('own', nodes, {})
+  await createTopic(world, inputTopic, nodes, {}, partitions)
+  const reused = world.endpoint(options.node)
+  const bootstrap = world.endpoints.filter((it) => options.isBootstrapServer || it.port !== reused.port)
+  let owner = reused
+
+  const processes: ClientProcess[] = []
+  for (let number = 1; number <= clients; number += 1) {
+    const name = `client-${number}`
+    const direct = world.network.from(name)
+    const network: Network = {
+      ...direct,
+      dial: (host, port, rest) =>
+        host === reused.host && port === reused.port ? direct.dial(owner.host, owner.port, rest) : direct.dial(host, port, rest),
+    }
+    processes.push(await context.connect(world, name, { bootstrap, network }))
+  }
+  const [member, transactor] = processes
+  const handled = new Set<string>()
+  member?.client.consume({ group: handlerGroup, topics: [inputTopic] }, ({ value }) => void handled.add(String(value)))
+  const sendFrom = (process: ClientProcess): Promise<unknown> =>
+    process === transactor
+      ? process.client.transaction(({ send }) => context.send(process.name, send, oneInEach(partitions)))
+      : context.send(process.name, process.client.send, oneInEach(partitions))
+  async function sendAndConsume(rule: string): Promise<void> {
+    await context.step('sending', Promise.all(processes.map(sendFrom)), rule)
+    const misplaced = logOf(other, inputTopic).length
+    checkRule(misplaced === 0, rule, () => `${misplaced} records are stored in another cluster`)
+    await context.until('consuming', () => journal.sent.every((it) => handled.has(it.value)), rule)
+  }
+  await sendAndConsume('CL-8')
+
+  context.eventLog.record('fault', `node ${options.node} stops, and another cluster gets its address`)
+  if (options.isKilled) world.kill(options.node)
+  else await world.stop(options.node)
+  owner = other.endpoint(1)
+  await context.pass(options.idleMs)
+  await sendAndConsume('CL-11')
+  await sendAndConsume('CL-11')
+  await context.close(...processes)
+
+  for (const { name, events } of processes)
+    checkRule(!events.some((it) => it.type === 'cluster-changed'), 'CL-11', () => `${name} has moved to another cluster`)
+  for (const topic of ['__consumer_offsets', '__transaction_state'])
+    checkRule(other.partition(topic, 0) === undefined, 'CL-11', () => `a client has made another cluster create ${topic}`)
+  checkSends(journal.sent, committedLogOf(world, inputTopic))
+}
