@@ -9,8 +9,8 @@ import type { StoredRecord } from './checker.ts'
 
 /** The records on the disks of a topic's leaders. */
 export function logOf(world: ClusterWorld, topic: string): readonly StoredRecord[] {
-  return (world.image().topics.byName(topic)?.partitions ?? []).flatMap(({ leader }, partition) => {
-    const bytes = world.wholeLog(leader, topic, partition)
+  return (world.image().topics.byName(topic)?.partitions ?? []).flatMap((_unused, partition) => {
+    const bytes = world.wholeLog(world.leaderOf(topic, partition), topic, partition)
     const batches = [...batchHeaders(bytes)].map(({ at, header }) => copyBatch(bytes, at, header))
     const visible = new Set(visibleRecordsOf(batches))
     return batches.flatMap(({ records }) => records.map((it) => ({ ...it, partition, isCommitted: visible.has(it) })))

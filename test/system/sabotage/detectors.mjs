@@ -3,6 +3,7 @@
 import { violatedRule, simulateGroups } from '../../../src/sim/groups/simulate-groups.ts'
 import { drawOptions as drawGroups } from '../../../src/sim/groups/options.ts'
 import { runSeed } from '../../../src/sim/campaign/run-seed.ts'
+import { runSeed as runCondition } from '../../../src/sim/client/conditions/run-seed.ts'
 import { runSeed as runCombined } from '../../../src/sim/combined/run-seed.ts'
 import { simulateLogCrash } from '../../../src/sim/log-crash.ts'
 import { runSeed as runPair } from '../../../src/sim/mirroring/run-seed.ts'
@@ -64,6 +65,7 @@ const simulations = {
     })
     return findingOfSeed(result)
   },
+  'client conditions': async (seed, overrides) => findingOfSeed(await runCondition(seed, { overrides })),
   mirroring: async (seed, overrides) => findingOfSeed(await runPair(seed, { overrides })),
   'tiered storage': async (seed, overrides) => findingOfSeed(await runTiered(seed, { overrides })),
   restores: async (seed, overrides) => findingOfSeed(await runRestores(seed, { overrides })),

@@ -1,7 +1,7 @@
 /** CL-12: the lookups for `from` and for schemas leave a failed broker, and give the right results. */
 import type { Prng } from '../../../base/prng.ts'
 import type { Millis } from '../../../base/units.ts'
-import { createTopic as typedTopic, registryCodec } from '../../../client/node/codecs.ts'
+import { bytesCodec, registryCodec } from '../../../client/node/codecs.ts'
 import type { ConsumeOptions } from '../../../client/types.ts'
 import { createTopic } from '../../cluster-requests.ts'
 import { hasSettled } from '../../manual-clock.ts'
@@ -26,6 +26,10 @@ export function drawLookups(prng: Prng) {
   }
 }
 
+function withSchema(schema: object | undefined) {
+  return { name: avroTopic, key: bytesCodec, value: registryCodec('AVRO', 'avro()', { schema }), tombstones: false } as const
+}
+
 export async function runLookups(context: ConditionContext, options: ReturnType<typeof drawLookups>): Promise<void> {
   const { node } = options
   // Brokers and clients import these on first use. Reading them from disk takes real time, in which no simulated time may pass.
@@ -48,7 +52,7 @@ export async function runLookups(context: ConditionContext, options: ReturnType<
   const encoded: string[] = []
   const decoded = processes.map(({ client, name }) => {
     const values = new Set<string>()
-    const topics = [typedTopic(avroTopic, { value: registryCodec('AVRO', 'avro()', undefined) })]
+    const topics = [withSchema(undefined)]
     client.consume({ topics, group: `decoder-${name}` }, ({ value }) => void values.add(JSON.stringify(value)))
     return values
   })
@@ -58,7 +62,7 @@ export async function runLookups(context: ConditionContext, options: ReturnType<
     const schema = { type: 'record', name: 'Value', fields: [{ name: field, type: 'int', default: 0 }] }
     const value = { [field]: encoded.length }
     encoded.push(JSON.stringify(value))
-    return client.send(typedTopic(avroTopic, { value: registryCodec('AVRO', 'avro()', { schema }) }), { value })
+    return client.send(withSchema(schema), { value })
   }
   await context.step('sending', Promise.all([sendFromAll(), ...processes.map(sendWithNewSchema)]))
   await context.until('decoding', hasDecodedAll)

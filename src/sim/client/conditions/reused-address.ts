@@ -10,7 +10,6 @@ import { type ClientProcess, type ConditionContext, inputTopic, oneInEach, slowT
 
 const nodes = 3
 const partitions = 3
-/** Each client asks the brokers in its own order. */
 const clients = 4
 
 export function drawReusedAddress(prng: Prng) {
@@ -18,7 +17,8 @@ export function drawReusedAddress(prng: Prng) {
     kind: 'reused address' as const,
     node: prng.between(1, nodes),
     isKilled: prng.chance(0.5),
-    isBootstrapServer: prng.chance(0.3),
+    /** For every second client, the address is the first bootstrap server. */
+    isBootstrapServer: prng.chance(0.6),
     idleMs: prng.pick([0, 0, 2_000, 6_000]),
   }
 }
@@ -31,12 +31,13 @@ export async function runReusedAddress(context: ConditionContext, options: Retur
   const world = await context.startCluster('own', nodes, {})
   await createTopic(world, inputTopic, nodes, {}, partitions)
   const reused = world.endpoint(options.node)
-  const bootstrap = world.endpoints.filter((it) => options.isBootstrapServer || it.port !== reused.port)
+  const remaining = world.endpoints.filter((it) => it.port !== reused.port)
   let owner = reused
 
   const processes: ClientProcess[] = []
   for (let number = 1; number <= clients; number += 1) {
     const name = `client-${number}`
+    const bootstrap = options.isBootstrapServer && number % 2 === 1 ? [reused, ...remaining] : remaining
     const direct = world.network.from(name)
     const network: Network = {
       ...direct,
