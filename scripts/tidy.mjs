@@ -53,6 +53,7 @@ const DIRECTORIES = {
   cli: { layer: 6, ioClass: 'shell' },
   api: { layer: 6, ioClass: 'shell' },
   'client/node': { layer: 6, ioClass: 'shell', mayImport: ['api'] },
+  'sim/client/conditions': { layer: 6, ioClass: 'shell', mayImport: ['client/node'] },
   kafkajs: { layer: 6, ioClass: 'shell' },
   testing: { layer: 6, ioClass: 'shell' },
 }

@@ -28,7 +28,9 @@ function load(dist, name, directory = 'campaign') {
 /** The functions that run one seed of a workload, and describe its failure. */
 export async function loadRunner(dist, workload) {
   const { describeFailure } = await load(dist, 'run-seed')
-  const { runSeed } = await load(dist, 'run-seed', workload === 'client' ? 'client' : scenarios[workload])
+  const { runSeed } = await (workload === 'client'
+    ? load(dist, 'after-faults', 'client/conditions')
+    : load(dist, 'run-seed', scenarios[workload]))
   return { runSeed, describeFailure }
 }
 

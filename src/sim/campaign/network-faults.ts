@@ -33,7 +33,7 @@ export class NetworkFaults {
   }
 
   private stateOf(from: Place, to: Place): LinkState {
-    let { blocked, refusesNew, delayMs, jitterMs, lossProbability, bytesPerMs } = this.plain
+    let { blocked, refusesNew, delayMs, jitterMs, lossProbability, bytesPerMs, connectionBytesPerMs } = this.plain
     for (const link of [...this.faults].flat()) {
       if (link.from !== from || link.to !== to) continue
       blocked ||= link.blocked === true
@@ -42,8 +42,9 @@ export class NetworkFaults {
       jitterMs += link.jitterMs ?? 0
       lossProbability = Math.max(lossProbability, link.lossProbability ?? 0)
       bytesPerMs = Math.min(bytesPerMs, link.bytesPerMs ?? Infinity)
+      connectionBytesPerMs = Math.min(connectionBytesPerMs, link.connectionBytesPerMs ?? Infinity)
     }
-    return { blocked, refusesNew, delayMs, jitterMs, lossProbability, bytesPerMs }
+    return { blocked, refusesNew, delayMs, jitterMs, lossProbability, bytesPerMs, connectionBytesPerMs }
   }
 }
 

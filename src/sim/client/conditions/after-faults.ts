@@ -1,5 +1,5 @@
-import { runSeed as runFaults, type SeedOptions, type SeedResult } from '../campaign/run-seed.ts'
-import { runSeed as runCondition } from './conditions/run-seed.ts'
+import { runSeed as runFaults, type SeedOptions, type SeedResult } from '../../campaign/run-seed.ts'
+import { runSeed as runCondition } from './run-seed.ts'
 
 /** Runs both parts of a seed: the applications under faults, and then one lasting condition. */
 export async function runSeed(seed: number, { overrides = {} }: Pick<SeedOptions, 'overrides'> = {}): Promise<SeedResult> {
