@@ -8,6 +8,8 @@ import { isPromise, mapInOrder, type MaybePromise, nameOf, type RecordConverter 
 
 /** A producer, a transaction, or the outputs of a handler. */
 export interface Destination {
+  /** The owner reports `Sender.failure` and the destination's failures, so the caller need not await a call. */
+  readonly reportsFailures?: boolean
   send(topic: string, record: RecordToProduce, signal?: AbortSignal): Promise<unknown>
   sendAll(topic: string, records: readonly RecordToProduce[], signal?: AbortSignal): Promise<unknown>
 }
@@ -48,11 +50,11 @@ export class Sender {
       checkCall?.(topic, options)
       encoded = Array.isArray(records) ? mapInOrder(records, (it) => converter.encode(topic, it)) : converter.encode(topic, records)
     } catch (error) {
-      return Promise.reject(this.refuse(error, records))
+      return this.maybeMarkHandled(Promise.reject(this.refuse(error, records)))
     }
     const name = nameOf(topic)
     if (!isPromise(encoded) && !this.tails.has(name)) return this.pass(name, encoded, options?.signal)
-    return this.passLater(name, records, encoded, options?.signal)
+    return this.maybeMarkHandled(this.passLater(name, records, encoded, options?.signal))
   }
 
   /** Resolves when no call waits for a codec. */
@@ -69,6 +71,12 @@ export class Sender {
   end(): void {
     this.hasEnded = true
     this.cancel()
+  }
+
+  /** Nobody else reports a call that comes after the end. */
+  private maybeMarkHandled(call: Promise<unknown>): Promise<unknown> {
+    if (this.destination.reportsFailures === true && !this.hasEnded) call.catch(() => {})
+    return call
   }
 
   private pass(topic: string, encoded: Encoded, signal: AbortSignal | undefined): Promise<unknown> {

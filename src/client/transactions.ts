@@ -1,14 +1,28 @@
 import type { ClusterView } from '../network/client/records/cluster-view.ts'
 import type { ProducerOptions } from '../network/client/records/producer.ts'
-import { TransactionError } from '../network/client/records/send-error.ts'
+import { SendError, TransactionError } from '../network/client/records/send-error.ts'
+import { fencedCodes, TransactionalId } from '../network/client/records/transactional-id.ts'
 import { TransactionalProducer } from '../network/client/records/transactional-producer.ts'
 import { Sender, type SenderDeps } from './sender.ts'
 import type { Send, Transaction, TransactionOptions } from './types.ts'
 
 interface Lane {
+  readonly id: TransactionalId
   readonly producer: TransactionalProducer
+  /** The running transaction and the waiting ones. */
+  transactionCount: number
   /** Resolves when the transactions so far have ended. */
   tail: Promise<unknown>
+}
+
+/** Producers that are kept for their next transaction, among explicit ids and again among random ones. Each takes about 4 KiB. */
+export const idleProducersMax = 100
+/** Further explicit ids keep only their epoch. A forgotten id starts again as in a new process, and so fences its successor. */
+const retiredIdsMax = 10_000
+
+function mayBeFenced(error: unknown): boolean {
+  const isAborted = error instanceof SendError || (error instanceof TransactionError && error.committed === 'no')
+  return isAborted && fencedCodes.some((it) => it === error.code)
 }
 
 /** Runs `client.transaction`. Those with the same id take turns. The others run concurrently, and reuse their random ids. */
@@ -17,7 +31,12 @@ export class Transactions {
   private readonly options: ProducerOptions
   private readonly senderDeps: SenderDeps
   private readonly lanes = new Map<string, Lane>()
-  private readonly idleIds: string[] = []
+  private readonly idleRandomIds: string[] = []
+  /** The lanes of explicit ids without a transaction. This and `retiredIds` begin with the least recently used. */
+  private readonly idleLanes = new Set<Lane>()
+  private readonly retiredIds = new Map<string, TransactionalId>()
+  /** Never forgotten, because fencing is final. */
+  private readonly takenIds = new Map<string, TransactionalId>()
   private readonly cancellers = new Set<() => void>()
 
   constructor(view: ClusterView, options: ProducerOptions, senderDeps: SenderDeps) {
@@ -27,12 +46,10 @@ export class Transactions {
   }
 
   async run<Result>(work: (transaction: Transaction) => Result, { id, signal }: TransactionOptions): Promise<Awaited<Result>> {
-    const transactionalId = id ?? this.idleIds.pop() ?? `${this.view.client.options.clientId}-${this.view.client.randomUuid()}`
-    const lane = this.lanes.get(transactionalId) ?? {
-      producer: new TransactionalProducer(this.view, { ...this.options, transactionalId }),
-      tail: Promise.resolve(),
-    }
-    this.lanes.set(transactionalId, lane)
+    const transactionalId = id ?? this.idleRandomIds.pop() ?? `${this.view.client.options.clientId}-${this.view.client.randomUuid()}`
+    const lane = this.lanes.get(transactionalId) ?? this.addLane(transactionalId, id !== undefined)
+    this.idleLanes.delete(lane)
+    lane.transactionCount += 1
     let cancel = (): void => {}
     const cancelled = new Promise<never>((_, reject) => {
       cancel = () => reject(new TransactionError('CANCELLED', 'The transaction was cancelled.', 'no'))
@@ -40,14 +57,20 @@ export class Transactions {
     this.cancellers.add(cancel)
     signal?.addEventListener('abort', cancel)
     if (signal?.aborted === true) cancel()
-    const result = Promise.race([cancelled, lane.tail]).then(() => this.attempt(lane.producer, work, cancelled, signal))
+    const result = Promise.race([cancelled, lane.tail]).then(() =>
+      this.attempt(lane.producer, work, cancelled, signal).catch(async (error: unknown) => {
+        if (id !== undefined && mayBeFenced(error)) await this.checkNotTaken(lane, signal)
+        throw error
+      }),
+    )
     lane.tail = Promise.allSettled([lane.tail, result]).then(() => {})
     try {
       return await result
     } finally {
       this.cancellers.delete(cancel)
       signal?.removeEventListener('abort', cancel)
-      if (id === undefined) this.idleIds.push(transactionalId)
+      lane.transactionCount -= 1
+      if (lane.transactionCount === 0) this.onIdle(lane, id !== undefined)
     }
   }
 
@@ -65,6 +88,48 @@ export class Transactions {
     for (const { producer } of this.lanes.values()) producer.close()
   }
 
+  private addLane(name: string, isExplicit: boolean): Lane {
+    const id = this.takenIds.get(name) ?? this.retiredIds.get(name) ?? new TransactionalId(name, { staysFenced: isExplicit })
+    const producer = new TransactionalProducer(this.view, { ...this.options, transactionalId: id })
+    const lane = { id, producer, transactionCount: 0, tail: Promise.resolve() }
+    this.retiredIds.delete(name)
+    this.lanes.set(name, lane)
+    return lane
+  }
+
+  private removeLane(lane: Lane): void {
+    lane.producer.close()
+    this.lanes.delete(lane.id.name)
+    this.idleLanes.delete(lane)
+  }
+
+  private onIdle(lane: Lane, isExplicit: boolean): void {
+    if (isExplicit) this.idleLanes.add(lane)
+    else if (this.idleRandomIds.length < idleProducersMax) this.idleRandomIds.push(lane.id.name)
+    else this.removeLane(lane)
+    // A cancelled `begin` may still get an epoch, which must not compete with that of the id's next producer.
+    const oldest = this.idleLanes.size > idleProducersMax ? [...this.idleLanes].slice(0, -idleProducersMax) : []
+    for (const it of oldest) if (!it.producer.isInitializing) this.retire(it)
+  }
+
+  private retire(lane: Lane): void {
+    this.removeLane(lane)
+    const ids = lane.id.isTaken ? this.takenIds : this.retiredIds
+    ids.set(lane.id.name, lane.id)
+    const [oldest] = this.retiredIds.keys()
+    if (oldest !== undefined && this.retiredIds.size > retiredIdsMax) this.retiredIds.delete(oldest)
+  }
+
+  /** Only the request for a new epoch shows whether another producer has the id. */
+  private async checkNotTaken({ id, producer }: Lane, signal: AbortSignal | undefined): Promise<void> {
+    try {
+      await producer.begin(signal)
+      await producer.abort()
+    } catch (error) {
+      if (id.isTaken) throw error
+    }
+  }
+
   private async attempt<Result>(
     producer: TransactionalProducer,
     work: (transaction: Transaction) => Result,
@@ -72,7 +137,11 @@ export class Transactions {
     signal: AbortSignal | undefined,
   ): Promise<Awaited<Result>> {
     await producer.begin(signal)
-    const sender = new Sender(this.senderDeps, producer)
+    const sender = new Sender(this.senderDeps, {
+      reportsFailures: true,
+      send: producer.send.bind(producer),
+      sendAll: producer.sendAll.bind(producer),
+    })
     let result: Awaited<Result>
     try {
       result = await Promise.race([cancelled, work({ send: sender.send as Send })])

@@ -9,8 +9,14 @@ import { describeConfigs } from '../configs.ts'
 import type { ClusterView } from './cluster-view.ts'
 
 const lookupBackoff = { firstMs: 10, maxMs: 500 }
+const lookupPause = { share: 1 / 16, minMs: 50, maxMs: 1_000 }
 /** The time that a broker may take to learn of a topic that has just been created. */
 const propagationMs: Millis = 2_000
+
+/** The pause between lookups of a missing topic or leader. It is a share of the wait so far, so it adds little to any election. */
+export function lookupPauseMs(waitedMs: Millis): Millis {
+  return Math.min(lookupPause.maxMs, Math.max(lookupPause.minMs, waitedMs * lookupPause.share))
+}
 
 function missing(topic: string, reason: string): AdminError {
   const message = `Cannot produce to topic ${topic}: it does not exist, and ${reason}. Create it with "odradek topic create".`
@@ -24,10 +30,11 @@ export async function findTopic(
   options: { readonly creates: boolean; readonly isWanted: () => boolean; readonly onRetry: (error: AdminError) => void },
 ): Promise<AdminError | null> {
   const { client } = view
+  const startedAt = client.ports.clock.mono()
   let creation: { readonly since: Millis; isForbidden: boolean } | undefined
   for (let retries = 0; options.isWanted(); retries += 1) {
     try {
-      if (retries > 0) await client.sleep(backoffMs(lookupBackoff, retries))
+      if (retries > 0) await client.sleep(Math.max(backoffMs(lookupBackoff, retries), lookupPauseMs(client.ports.clock.mono() - startedAt)))
       await view.refresh()
       if (view.failure !== null) throw view.failure
       const errorCode = view.topic(topic)?.errorCode ?? ErrorCode.LEADER_NOT_AVAILABLE

@@ -1,3 +1,4 @@
+import { assert } from '../../../base/assert.ts'
 import { backoffMs } from '../../../base/backoff.ts'
 import { type Millis, partitionName, type Timestamp, type TopicPartition } from '../../../base/units.ts'
 import { CodecUnavailableError } from '../../../protocol/compression/outcomes.ts'
@@ -7,7 +8,7 @@ import { addToSequence, batchHeaderBytes } from '../../../protocol/records/batch
 import { AdminError, brokerError } from '../admin-error.ts'
 import { unavailability } from './cluster-view.ts'
 import type { Delivery } from './delivery.ts'
-import { type Compressor, ProduceBatch, recordPrefixBytesMax } from './produce-batch.ts'
+import { type Compressor, ProduceBatch, recordPrefixBytesMax, type UnplacedRecord } from './produce-batch.ts'
 import type { RecordToProduce } from './topic-record.ts'
 
 export interface ProducerIdentity {
@@ -84,6 +85,8 @@ export class PartitionQueue implements TopicPartition {
   /** The reason for the current delay. */
   lastError: AdminError | null = null
   acknowledgedAt: Millis = -Infinity
+  /** Null unless records wait for a leader. */
+  leaderlessSince: Millis | null = null
   /** The producer's identity when the sequence began. `epoch` can be above its epoch. */
   identity: ProducerIdentity | null = null
   private readonly settings: TopicSettings
@@ -113,6 +116,10 @@ export class PartitionQueue implements TopicPartition {
     return this.batches.reduce((sum, it) => sum + it.sizeBytes, 0)
   }
 
+  get hasAttempts(): boolean {
+    return this.inFlight > 0
+  }
+
   /** The epoch cannot rise again, so the producer needs a new id. */
   isExhausted(identity: ProducerIdentity | null): boolean {
     return this.epoch > epochMax && identity === this.identity
@@ -122,6 +129,7 @@ export class PartitionQueue implements TopicPartition {
     const { batchBytesMax } = this.settings
     let batch = this.batches[this.batches.length - 1]
     if (batch === undefined || !batch.fits(contentBytes, timestamp, batchBytesMax)) {
+      if (batch === undefined) this.leaderlessSince = null
       const expectedBytes = Math.min(batchBytesMax, batch?.sealed === null ? 2 * batch.sizeBytes : Math.ceil(1.25 * this.lastBatchBytes))
       batch = new ProduceBatch(Math.max(expectedBytes, batchHeaderBytes + recordPrefixBytesMax + contentBytes))
       if (record.timestamp === undefined) batch.risk = record.key === null ? 'no key' : 'none'
@@ -135,10 +143,11 @@ export class PartitionQueue implements TopicPartition {
     return route === this.route ? this.retryAt : -Infinity
   }
 
-  backOff(route: string, error: AdminError, now: Millis): void {
+  backOff(route: string, error: AdminError, now: Millis, pauseMs = backoffMs(retryBackoff, this.failures)): void {
     this.route = route
     this.lastError = error
-    this.retryAt = now + backoffMs(retryBackoff, this.failures++)
+    this.retryAt = now + pauseMs
+    this.failures += 1
   }
 
   errorOf({ errorCode, error, errorMessage = null }: Outcome, detail: string | null = null): AdminError {
@@ -163,6 +172,15 @@ export class PartitionQueue implements TopicPartition {
     if (this.batches.some(isStale)) this.batches = this.batches.flatMap((it) => (isStale(it) ? it.repack(this.settings.batchBytesMax) : it))
   }
 
+  /** Removes the records that can move to another partition. `isDeleted` says that no attempt can have left a record in this one. */
+  evict(isDeleted: boolean): UnplacedRecord[] {
+    if (isDeleted) this.clearDoubt()
+    if (this.batches.some((it) => it.sealed !== null) && !this.batches.some((it) => it.isInDoubt)) this.restart()
+    const open = this.batches.filter((it) => it.sealed === null)
+    this.batches = this.batches.filter((it) => it.sealed !== null)
+    return open.flatMap((it) => it.unpack(this))
+  }
+
   /** The next batch to send, which is then in flight. Call `dropFailed` first. */
   take(route: string, identity: ProducerIdentity | null, now: Millis): ProduceBatch | null {
     const batch = this.batches[this.inFlight]
@@ -173,6 +191,12 @@ export class PartitionQueue implements TopicPartition {
       return null
     if (this.mustGoLast(this.batches[this.inFlight - 1])) return null
     if (batch.sealed === null && !this.seal(batch, identity)) return null
+    assert(
+      !batch.isInFlight && this.inFlight < inFlightMax,
+      'a batch has one attempt at a time, and brokers remember all that are in flight',
+    )
+    assert(this.probe === null || this.inFlight === 0, 'a probe is sent alone')
+    this.leaderlessSince = null
     this.route = route
     this.inFlight += 1
     batch.isInFlight = true
@@ -184,6 +208,7 @@ export class PartitionQueue implements TopicPartition {
     const { errorCode } = outcome
     const { probe } = this
     const isStored = errorCode === ErrorCode.NONE || (errorCode === ErrorCode.DUPLICATE_SEQUENCE_NUMBER && probe === null)
+    assert(this.inFlight > 0 && this.batches.includes(batch), 'a batch stays in its queue until its attempt has ended')
     this.inFlight -= 1
     batch.isInFlight = false
     if (isStored) {
@@ -195,7 +220,10 @@ export class PartitionQueue implements TopicPartition {
       this.acceptedBytes = Math.max(this.acceptedBytes, batch.sealed?.length ?? 0)
       this.acceptsNoKey ||= batch.risk === 'no key'
       batch.onStored(this.partition, outcome.baseOffset ?? -1)
-      if (probe !== null) this.restart()
+      if (probe !== null) {
+        this.clearDoubt()
+        this.restart()
+      }
     } else {
       const isDoubtful = outcome.isUnsent !== true && doubtfulCodes.has(errorCode)
       batch.isInDoubt ||= isDoubtful
@@ -222,6 +250,7 @@ export class PartitionQueue implements TopicPartition {
   private seal(batch: ProduceBatch, identity: ProducerIdentity | null): boolean {
     if (identity === null || this.isExhausted(identity)) return false
     if (identity !== this.identity) {
+      assert(batch === this.batches[0], 'the identity changes only while no batch has a sequence number')
       this.identity = identity
       this.epoch = identity.producerEpoch
       this.nextSequence = 0
@@ -263,6 +292,8 @@ export class PartitionQueue implements TopicPartition {
       for (const it of recordErrors) first.fail(it.batchIndex, this.errorOf(outcome, it.batchIndexErrorMessage), true)
     } else if (!isTooLarge && !invalidRecordCodes.has(errorCode)) {
       first.failAll(error)
+    } else if (isTooLarge && first.isCompressionSkipped && first.recordCount === 1) {
+      settings.compressor.neverSkip(first.sizeBytes - batchHeaderBytes)
     } else if (first.recordCount === 1) {
       first.fail(0, error, true)
     } else {
@@ -290,9 +321,16 @@ export class PartitionQueue implements TopicPartition {
     return true
   }
 
+  private clearDoubt(): void {
+    for (const batch of this.batches) batch.isInDoubt = false
+  }
+
   /** Opens the sealed batches again. Requires that none with pending records can have been stored. */
   private restart(firstBytesMax = this.settings.batchBytesMax): void {
     const { batchBytesMax, isTransactional } = this.settings
+    // No batch is stored unless the first one is.
+    const mayBeStored = this.batches[0]?.isInDoubt === true && this.batches.some((it) => it.isInDoubt && it.pendingCount > 0)
+    assert(this.inFlight === 0 && !mayBeStored, 'records in flight or in doubt keep their sequence numbers')
     // Only the coordinator raises the epoch of a transaction. It does so after every failed record.
     this.nextSequence = isTransactional ? (this.batches[0]?.baseSequence ?? 0) : 0
     if (!isTransactional) this.epoch += 1

@@ -1,5 +1,6 @@
+import { assert } from '../../../base/assert.ts'
 import type { OdradekError } from '../../../base/odradek-error.ts'
-import type { Offset, Timestamp } from '../../../base/units.ts'
+import type { Offset, Timestamp, TopicPartition } from '../../../base/units.ts'
 import { CodecUnavailableError, compress } from '../../../protocol/compression/compression.ts'
 import { Reader } from '../../../protocol/reader.ts'
 import { type BatchOptions, writeBatchHeader } from '../../../protocol/records/batch-builder.ts'
@@ -15,6 +16,8 @@ const compressedBytesMin = 1_024
 const usefulRatioMax = 0.9
 /** After a batch that did not shrink, this many are sent without an attempt. */
 const skippedBatches = 16
+/** Just below the default `max.message.bytes`. A larger batch may fit only when it is compressed. */
+const skippedBytesMax = 1_000_000
 
 function fieldBytes(bytes: Buffer | null): number {
   return bytes === null ? 1 : varintBytes(bytes.length) + bytes.length
@@ -42,27 +45,64 @@ function writeField(bytes: Buffer, from: number, field: Buffer | null): number {
   return at + field.length
 }
 
+function readField(reader: Reader): Buffer | null {
+  const length = reader.varint()
+  return length < 0 ? null : reader.slice(length)
+}
+
+/** The record's index in its Delivery, inverted if the caller has chosen the partition. One number keeps `append` cheap. */
+type Slot = number
+
+function indexIn(slot: Slot = 0): number {
+  return slot < 0 ? ~slot : slot
+}
+
+/** A record that is in no batch. */
+export interface UnplacedRecord {
+  readonly topic: string
+  readonly record: RecordToProduce
+  readonly sizeBytes: number
+  readonly timestamp: Timestamp
+  readonly delivery: Delivery
+  readonly index: number
+}
+
 /** Compresses the batches of one topic. Without a codec it uses lz4 where that helps and its native package loads. */
 export class Compressor {
   private readonly codec: Codec | undefined
   private skips = 0
+  private skippedBytesMax = skippedBytesMax
+  private isUnavailable = false
 
   constructor(codec: Codec | undefined) {
     this.codec = codec
+  }
+
+  /** Whether `compress` would make no attempt only because of an earlier batch. */
+  wouldSkip(plainBytes: number): boolean {
+    return this.skips > 0 && plainBytes >= compressedBytesMin && plainBytes <= this.skippedBytesMax
+  }
+
+  neverSkip(plainBytes: number): void {
+    this.skippedBytesMax = Math.min(this.skippedBytesMax, plainBytes - 1)
   }
 
   /** Null leaves the records as they are. @throws CodecUnavailableError */
   compress(plain: Buffer): { readonly codec: Codec; readonly bytes: Buffer } | null {
     const { codec } = this
     if (codec !== undefined) return codec === 'none' ? null : { codec, bytes: compress(codec, plain) }
-    if (plain.length < compressedBytesMin || this.skips-- > 0) return null
+    if (plain.length < compressedBytesMin || this.isUnavailable) return null
+    if (this.wouldSkip(plain.length)) {
+      this.skips -= 1
+      return null
+    }
     try {
       const bytes = compress('lz4', plain)
       this.skips = bytes.length > plain.length * usefulRatioMax ? skippedBatches : 0
       return this.skips > 0 ? null : { codec: 'lz4', bytes }
     } catch (error) {
       if (!(error instanceof CodecUnavailableError)) throw error
-      this.skips = Infinity
+      this.isUnavailable = true
       return null
     }
   }
@@ -76,6 +116,7 @@ export class ProduceBatch {
   isInFlight = false
   /** An attempt may have appended the batch, or may still do so. */
   isInDoubt = false
+  isCompressionSkipped = false
   /** The part of the first record that a topic may refuse, apart from its size. */
   risk: 'none' | 'no key' | 'unknown' = 'unknown'
   sizeBytes = batchHeaderBytes
@@ -83,7 +124,7 @@ export class ProduceBatch {
   pendingCount = 0
   /** Null for a record that has its outcome. */
   readonly deliveries: (Delivery | null)[] = []
-  private readonly indexes: number[] = []
+  private readonly slots: Slot[] = []
   private bytes: Buffer
   private baseTimestamp: Timestamp = -1
   private maxTimestamp: Timestamp = -1
@@ -103,8 +144,14 @@ export class ProduceBatch {
     return this.sealed === null && isNear && this.sizeBytes + recordPrefixBytesMax + contentBytes <= bytesMax
   }
 
-  append({ key, value, headers }: RecordToProduce, contentBytes: number, timestamp: Timestamp, delivery: Delivery, index: number): void {
-    let at = this.startRecord(contentBytes, timestamp, delivery, index)
+  append(
+    { key, value, headers, partition }: RecordToProduce,
+    contentBytes: number,
+    timestamp: Timestamp,
+    delivery: Delivery,
+    index: number,
+  ): void {
+    let at = this.startRecord(contentBytes, timestamp, delivery, partition === undefined ? index : ~index)
     const { bytes } = this
     at = writeVarint(bytes, writeField(bytes, writeField(bytes, at, key), value), headers.length)
     for (const header of headers) at = writeField(bytes, writeField(bytes, at, header.key), header.value)
@@ -112,6 +159,8 @@ export class ProduceBatch {
 
   /** @throws CodecUnavailableError */
   seal(options: BatchOptions & { readonly baseSequence: number }, compressor: Compressor): Buffer {
+    assert(this.sealed === null && !this.isInDoubt, 'a batch is sealed only once, before its first attempt')
+    this.isCompressionSkipped = compressor.wouldSkip(this.sizeBytes - batchHeaderBytes)
     const packed = compressor.compress(this.bytes.subarray(batchHeaderBytes, this.sizeBytes))
     const batch = packed === null ? this.bytes.subarray(0, this.sizeBytes) : Buffer.allocUnsafe(batchHeaderBytes + packed.bytes.length)
     packed?.bytes.copy(batch, batchHeaderBytes)
@@ -123,23 +172,27 @@ export class ProduceBatch {
   /** Open batches of up to `bytesMax` with the pending records. */
   repack(bytesMax: number, batchesMax = Infinity): ProduceBatch[] {
     const batches: ProduceBatch[] = []
-    if (this.pendingCount === 0) return batches
-    const reader = new Reader(this.bytes, batchHeaderBytes)
-    for (const [at, delivery] of this.deliveries.entries()) {
-      const body = reader.slice(reader.varint())
-      if (delivery === null) continue
-      const timestampDelta = Number(new Reader(body, 1).varlong())
-      const content = body.subarray(1 + varintBytes(timestampDelta) + varintBytes(at))
-      const timestamp = this.baseTimestamp + timestampDelta
+    for (const { content, timestamp, delivery, slot } of this.pending()) {
       let batch = batches.at(-1)
       if (batch?.fits(content.length, timestamp, bytesMax) !== true) {
         if (batches.length === batchesMax) break
         batches.push((batch = new ProduceBatch(Math.min(bytesMax, this.sizeBytes))))
       }
-      const contentAt = batch.startRecord(content.length, timestamp, delivery, this.indexes[at] ?? 0)
+      const contentAt = batch.startRecord(content.length, timestamp, delivery, slot)
       batch.bytes.set(content, contentAt)
     }
     return batches
+  }
+
+  /** The pending records, as they were before they got their partition. */
+  unpack({ topic, partition }: TopicPartition): UnplacedRecord[] {
+    return Array.from(this.pending(), ({ content, timestamp, delivery, slot }) => {
+      const reader = new Reader(content)
+      const [key, value] = [readField(reader), readField(reader)]
+      const headers = Array.from({ length: reader.varint() }, () => ({ key: reader.slice(reader.varint()), value: readField(reader) }))
+      const record = { key, value, headers, timestamp, partition: slot < 0 ? partition : undefined }
+      return { topic, record, sizeBytes: content.length, timestamp, delivery, index: indexIn(slot) }
+    })
   }
 
   /** Moves the first pending record into an open batch of its own. */
@@ -152,10 +205,10 @@ export class ProduceBatch {
   }
 
   onStored(partition: number, baseOffset: Offset): void {
-    const { deliveries, indexes } = this
+    const { deliveries, slots } = this
     this.pendingCount = 0
     for (let at = 0; at < deliveries.length; at += 1)
-      deliveries[at]?.onStored(indexes[at] ?? 0, partition, baseOffset < 0 ? -1 : baseOffset + at)
+      deliveries[at]?.onStored(indexIn(slots[at]), partition, baseOffset < 0 ? -1 : baseOffset + at)
   }
 
   fail(at: number, cause: OdradekError, isRefused = false): void {
@@ -163,15 +216,27 @@ export class ProduceBatch {
     if (delivery === null || delivery === undefined) return
     this.deliveries[at] = null
     this.pendingCount -= 1
-    delivery.onFailed(this.indexes[at] ?? 0, cause, this.isInFlight || this.isInDoubt ? 'unknown' : 'no', isRefused)
+    delivery.onFailed(indexIn(this.slots[at]), cause, this.isInFlight || this.isInDoubt ? 'unknown' : 'no', isRefused)
   }
 
   failAll(cause: OdradekError): void {
     for (let at = 0; at < this.recordCount; at += 1) this.fail(at, cause)
   }
 
+  private *pending(): Generator<{ content: Buffer; timestamp: Timestamp; delivery: Delivery; slot: Slot }> {
+    if (this.pendingCount === 0) return
+    const reader = new Reader(this.bytes, batchHeaderBytes)
+    for (const [at, delivery] of this.deliveries.entries()) {
+      const body = reader.slice(reader.varint())
+      if (delivery === null) continue
+      const timestampDelta = Number(new Reader(body, 1).varlong())
+      const content = body.subarray(1 + varintBytes(timestampDelta) + varintBytes(at))
+      yield { content, timestamp: this.baseTimestamp + timestampDelta, delivery, slot: this.slots[at] ?? 0 }
+    }
+  }
+
   /** Returns the position of the record's content. */
-  private startRecord(contentBytes: number, timestamp: Timestamp, delivery: Delivery, index: number): number {
+  private startRecord(contentBytes: number, timestamp: Timestamp, delivery: Delivery, slot: Slot): number {
     const offsetDelta = this.deliveries.length
     if (offsetDelta === 0) this.baseTimestamp = timestamp
     if (timestamp > this.maxTimestamp) this.maxTimestamp = timestamp
@@ -188,7 +253,7 @@ export class ProduceBatch {
     at = writeVarint(bytes, writeVarint(bytes, at + 1, timestampDelta), offsetDelta)
     this.sizeBytes = at + contentBytes
     this.deliveries.push(delivery)
-    this.indexes.push(index)
+    this.slots.push(slot)
     this.pendingCount += 1
     return at
   }

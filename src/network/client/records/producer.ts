@@ -1,5 +1,6 @@
 import { backoffMs } from '../../../base/backoff.ts'
 import { addTo, grouped } from '../../../base/grouped.ts'
+import { messageOf } from '../../../base/log-text.ts'
 import type { OdradekError } from '../../../base/odradek-error.ts'
 import type { Clock, Timer } from '../../../base/ports.ts'
 import { type Millis, NEVER, type NodeId, partitionName, type Timestamp, type TopicPartition } from '../../../base/units.ts'
@@ -7,13 +8,13 @@ import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode, isRetriable } from '../../../protocol/errors.ts'
 import type { Codec } from '../../../protocol/records/batch-header.ts'
 import { AdminError, asAdminError, check, hasCode, isRetriableError } from '../admin-error.ts'
-import { findTopic } from './await-topic.ts'
+import { findTopic, lookupPauseMs } from './await-topic.ts'
 import type { ClusterView } from './cluster-view.ts'
 import { type Delivery, SendCall } from './delivery.ts'
 import { inFlightMax, type Outcome, PartitionQueue, type ProducerIdentity, type TopicSettings } from './partition-queue.ts'
 import { partitionForKey } from './partitioner.ts'
 import { noPartition } from './positions.ts'
-import { Compressor, encodedBytes, type ProduceBatch, recordPrefixBytesMax } from './produce-batch.ts'
+import { Compressor, encodedBytes, type ProduceBatch, recordPrefixBytesMax, type UnplacedRecord } from './produce-batch.ts'
 import type { SendResult } from './send-error.ts'
 import type { RecordToProduce } from './topic-record.ts'
 
@@ -50,19 +51,18 @@ interface TopicState extends TopicSettings {
   /** Whether the view has the topic's partitions. Otherwise, records wait in `unplaced`. */
   isKnown: boolean
   isLookingUp: boolean
+  placement: Placement
   lastError: AdminError | null
-  unplaced: Waiting[]
+  unplaced: UnplacedRecord[]
   stickyPartition: number
   stickyBytes: number
 }
 
-interface Waiting {
-  readonly topic: string
-  readonly record: RecordToProduce
-  readonly sizeBytes: number
-  readonly timestamp: Timestamp
-  readonly delivery: Delivery
-  readonly index: number
+/** The topic for which the queued records were given their partitions. */
+interface Placement {
+  readonly clusterId: string | null
+  readonly topicId: string
+  readonly partitionCount: number
 }
 
 interface Sent {
@@ -99,7 +99,8 @@ function copyOf({ key, value, headers, partition, timestamp }: RecordToProduce):
  *
  * A record waits for the buffer → waits for its topic's metadata → is in a batch of its PartitionQueue → has an outcome. Each stage keeps
  * the order of the calls, and the first two are skipped if nothing waits there. A call copies the record's buffers before it returns.
- * Requests leave at the end of an event-loop iteration, so batches grow with the load and need no delay. No error is fatal.
+ * Requests leave at the end of an event-loop iteration, so batches grow with the load and need no delay. Only a broken
+ * invariant is fatal.
  */
 export class Producer {
   /** Null until the cluster has issued one. A partition changes to a new identity when it has no sealed batch. */
@@ -117,14 +118,19 @@ export class Producer {
   private readonly topics = new Map<string, TopicState>()
   /** The queues with batches. One that has sent moves to the back, so that full requests do not starve the others. */
   private readonly active = new Set<PartitionQueue>()
+  /** Topics whose successor has another partition count. They send nothing until their queued records are placed again. */
+  private readonly replaced = new Map<string, TopicState>()
   private readonly brokers = new Map<NodeId, { inFlight: number; throttledUntil: Millis }>()
   /** The number of pending calls of each signal. They share one listener. */
   private readonly signals = new Map<AbortSignal, number>()
   private readonly flushes: (() => void)[] = []
-  private waiting: Waiting[] = []
+  private waiting: UnplacedRecord[] = []
   private usedBytes = 0
   private unplacedBytes = 0
   private isPumpDue = false
+  /** Read once for each event-loop iteration, because it costs two clock reads. */
+  private isViewStale: boolean | null = null
+  private leadersRequestedAt: Millis = -Infinity
   private isSweepDue = false
   private sweepAt: Millis = NEVER
   private timer: { readonly at: Millis; readonly handle: Timer } | null = null
@@ -143,8 +149,8 @@ export class Producer {
       // The new cluster may give the same id to another producer. Batches in doubt keep it, because a mirror recognizes them.
       if (type === 'cluster' && transaction === null) this.identity = null
       if (type !== 'metadata') return
-      for (const topic of this.topics.values()) topic.isKnown &&= this.hasPartitions(topic.name)
-      if (this.active.size > 0) this.wake()
+      for (const topic of this.topics.values()) this.onMetadata(topic)
+      if (this.active.size > 0 || this.replaced.size > 0) this.wake()
     })
   }
 
@@ -206,17 +212,37 @@ export class Producer {
 
   /** Fails the pending records and all later ones. Call `flush` first. */
   close(): void {
-    if (this.closed !== null) return
-    this.closed = new AdminError('CANCELLED', 'The client was closed.')
-    this.failAll(this.closed)
-    this.unsubscribe()
-    for (const topic of this.topics.values()) topic.unwatch()
+    this.stop(new AdminError('CANCELLED', 'The client was closed.'))
   }
 
   wake(): void {
     if (this.isPumpDue) return
     this.isPumpDue = true
-    this.clock.endOfIteration(() => this.pump())
+    this.clock.endOfIteration(() => {
+      try {
+        this.pump()
+      } catch (error) {
+        this.onDefect(error)
+      }
+    })
+  }
+
+  private stop(cause: AdminError): void {
+    if (this.closed !== null) return
+    this.closed = cause
+    this.failAll(cause)
+    this.unsubscribe()
+    for (const topic of this.topics.values()) topic.unwatch()
+  }
+
+  /** Going on could duplicate or reorder records, and throwing would end the application's process. */
+  private onDefect(cause: unknown): void {
+    const message = `The producer has stopped after an internal error (${messageOf(cause)}). Create a new client, and report this bug.`
+    for (const { batches } of this.active) for (const batch of batches) batch.isInDoubt ||= batch.sealed !== null
+    this.stop(new AdminError('UNKNOWN_SERVER_ERROR', message, { cause }))
+    this.active.clear()
+    this.replaced.clear()
+    this.onIdle()
   }
 
   private listenTo<T>(signal: AbortSignal | undefined, call: Promise<T>): Promise<T> {
@@ -242,11 +268,41 @@ export class Producer {
     return known.errorCode === ErrorCode.NONE || known.errorCode === ErrorCode.LEADER_NOT_AVAILABLE
   }
 
+  private placementOf(topic: string): Placement {
+    const { view } = this
+    return { clusterId: view.clusterId, topicId: view.topic(topic)?.id ?? '', partitionCount: view.partitionCount(topic) }
+  }
+
+  private onMetadata(topic: TopicState): void {
+    if (!this.hasPartitions(topic.name) || this.replaced.has(topic.name)) return void (topic.isKnown = false)
+    const [before, now] = [topic.placement, this.placementOf(topic.name)]
+    if (topic.queues.length > 0 && now.topicId !== before.topicId && now.partitionCount !== before.partitionCount) {
+      topic.isKnown = false
+      this.replaced.set(topic.name, topic)
+    } else {
+      topic.placement = now
+    }
+  }
+
+  /** Waits for all of the topic's attempts, so that no record passes an earlier one with its key. */
+  private maybePlaceAgain(topic: TopicState): void {
+    if (topic.queues.some((it) => it.hasAttempts)) return
+    const placement = this.placementOf(topic.name)
+    // Another site's topic may be a mirror, whose source still has the records in doubt.
+    const isSameCluster = placement.clusterId === topic.placement.clusterId
+    const evicted = topic.queues.flatMap((it) => it.evict(isSameCluster && it.partition >= placement.partitionCount))
+    for (const { sizeBytes } of evicted) this.unplacedBytes += sizeBytes + recordPrefixBytesMax
+    topic.unplaced = evicted.concat(topic.unplaced)
+    topic.placement = placement
+    this.replaced.delete(topic.name)
+    if (!topic.isLookingUp) void this.lookUp(topic)
+  }
+
   private admit(name: string, record: RecordToProduce, sizeBytes: number, timestamp: Timestamp, delivery: Delivery, index: number): void {
     const topic = this.topics.get(name) ?? this.addTopic(name)
     this.usedBytes += sizeBytes + recordPrefixBytesMax
     const isPlaceable = topic.isKnown && !topic.isLookingUp && (record.partition ?? 0) < this.view.partitionCount(name)
-    if (isPlaceable) return this.place(topic, record, sizeBytes, timestamp, delivery, index)
+    if (isPlaceable && !(this.isViewStale ??= this.view.isStale)) return this.place(topic, record, sizeBytes, timestamp, delivery, index)
     this.unplacedBytes += sizeBytes + recordPrefixBytesMax
     topic.unplaced.push({ topic: name, record: copyOf(record), sizeBytes, timestamp, delivery, index })
     if (!topic.isLookingUp) void this.lookUp(topic)
@@ -263,6 +319,7 @@ export class Producer {
       unwatch: this.view.watch(name),
       isKnown: this.hasPartitions(name),
       isLookingUp: false,
+      placement: this.placementOf(name),
       lastError: null,
       unplaced: [],
       stickyPartition: Buffer.from(this.view.client.randomUuid(), 'base64url').readUInt16BE(14),
@@ -276,10 +333,12 @@ export class Producer {
     topic.isLookingUp = true
     const failure = await findTopic(this.view, topic.name, {
       creates: this.options.createsTopics !== false,
-      isWanted: () => topic.unplaced.length > 0,
+      isWanted: () => topic.unplaced.length > 0 || this.queuesWithoutTopic(topic).length > 0,
       onRetry: (error) => this.options.onRetry?.((topic.lastError = error)),
     })
     topic.isLookingUp = false
+    if (failure === null && this.replaced.has(topic.name)) return this.wake()
+    if (failure !== null) for (const queue of this.queuesWithoutTopic(topic)) this.failUnsent(queue, failure)
     topic.isKnown = failure === null && this.hasPartitions(topic.name)
     // The view can change again before this continues.
     if (failure === null && !topic.isKnown && topic.unplaced.length > 0) return this.lookUp(topic)
@@ -294,6 +353,12 @@ export class Producer {
       this.topics.delete(topic.name)
     }
     this.wake()
+  }
+
+  /** The queues whose records wait for a deleted topic. */
+  private queuesWithoutTopic({ name, queues }: TopicState): PartitionQueue[] {
+    if (this.view.topic(name)?.errorCode !== ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) return []
+    return queues.filter(({ batches }) => batches.some((it) => it.pendingCount > 0))
   }
 
   private place(
@@ -338,7 +403,9 @@ export class Producer {
     const now = this.clock.mono()
     if (hasCode(this.view.failure, 'CANCELLED')) this.close()
     this.isPumpDue = false
+    for (const topic of this.replaced.values()) this.maybePlaceAgain(topic)
     this.admitWaiting()
+    this.isViewStale = null
     let wakeAt = NEVER
     const byLeader = new Map<NodeId, { queue: PartitionQueue; route: string }[]>()
     // A failed record can cancel others, which must then not be sent.
@@ -347,7 +414,7 @@ export class Producer {
       for (const queue of this.active) queue.dropFailed(this.identity)
     } while (this.isSweepDue)
     for (const queue of this.active) {
-      if (queue.batches.length === 0) continue
+      if (queue.batches.length === 0 || this.replaced.has(queue.topic)) continue
       if (this.transaction === null && queue.isExhausted(this.identity)) this.identity = null
       const { id, epoch, errorCode } = this.view.leaderOf(queue)
       const route = `${this.view.topic(queue.topic)?.id} ${id} ${epoch}`
@@ -413,16 +480,23 @@ export class Producer {
       if (reason === null) nextDeadline = Math.min(nextDeadline, deadline)
       return reason
     }
-    const keepWaiting = (all: readonly Waiting[], timeout: () => AdminError): Waiting[] =>
+    const keepWaiting = (all: readonly UnplacedRecord[], timeout: () => AdminError): UnplacedRecord[] =>
       all.filter(({ delivery, index }) => {
         const reason = reasonFor(delivery, false, -Infinity, timeout)
         if (reason !== null) delivery.onFailed(index, reason, 'no', false)
         return reason === null
       })
     const timedOut = (reason: string): AdminError => new AdminError('REQUEST_TIMED_OUT', `Cannot produce within the timeout: ${reason}.`)
+    const isThrottled = (until: Millis): boolean => now - until < this.sendTimeoutMs / attemptsPerTimeout
     for (const queue of this.active) {
-      const notBefore = this.options.extendsTimeouts === true ? queue.acknowledgedAt + this.sendTimeoutMs : -Infinity
-      const timeout = () => (queue.lastError ??= this.idError ?? queue.errorOf({ errorCode: ErrorCode.NETWORK_EXCEPTION }))
+      const throttledUntil = this.brokers.get(this.view.leaderOf(queue).id)?.throttledUntil ?? -Infinity
+      const progressAt = queue.lastError === null ? Math.max(queue.acknowledgedAt, throttledUntil) : queue.acknowledgedAt
+      const notBefore = this.options.extendsTimeouts === true ? progressAt + this.sendTimeoutMs : -Infinity
+      let overQuota: AdminError | undefined
+      const timeout = (): AdminError =>
+        queue.lastError === null && isThrottled(throttledUntil)
+          ? (overQuota ??= timedOut(`the records for ${partitionName(queue.topic, queue.partition)} exceed ${quotaName}`))
+          : (queue.lastError ??= this.idError ?? queue.errorOf({ errorCode: ErrorCode.NETWORK_EXCEPTION }))
       for (const batch of queue.batches) {
         batch.deliveries.forEach((delivery, at) => {
           const reason = delivery && reasonFor(delivery, batch.isInFlight || batch.isInDoubt, notBefore, timeout)
@@ -436,7 +510,8 @@ export class Producer {
       for (const { sizeBytes } of topic.unplaced) this.unplacedBytes += sizeBytes + recordPrefixBytesMax
     }
     let full: AdminError | undefined
-    this.waiting = keepWaiting(this.waiting, () => (full ??= timedOut('the buffer is full of unacknowledged records')))
+    const quota = isThrottled(this.throttledUntil) ? `, which exceed ${quotaName}` : ''
+    this.waiting = keepWaiting(this.waiting, () => (full ??= timedOut(`the buffer is full of unacknowledged records${quota}`)))
     this.sweepAt = Math.max(nextDeadline, now + sweepIntervalMsMin)
     // The failed records have freed a part of the buffer.
     if (this.waiting.length > 0) this.wake()
@@ -444,9 +519,24 @@ export class Producer {
 
   private onNoLeader(queue: PartitionQueue, route: string, errorCode: number, now: Millis): void {
     const error = (errorCode === ErrorCode.NETWORK_EXCEPTION ? this.view.failure : null) ?? queue.errorOf({ errorCode })
-    queue.backOff(route, error, now)
-    this.view.invalidate()
-    if (isRetriable(errorCode)) return this.options.onRetry?.(error)
+    const since = (queue.leaderlessSince ??= now)
+    // All partitions share the requests, and the latest one to lose its leader sets their pace.
+    const nextRequestAt = (): Millis => this.leadersRequestedAt + lookupPauseMs(this.leadersRequestedAt - since)
+    const topic = this.topics.get(queue.topic)
+    if (topic !== undefined && this.view.topic(topic.name)?.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) {
+      if (!topic.isLookingUp) void this.lookUp(topic)
+      return queue.backOff(route, error, now, lookupPauseMs(now - since))
+    }
+    if (now >= nextRequestAt()) {
+      this.leadersRequestedAt = now
+      this.view.invalidate()
+    }
+    queue.backOff(route, error, now, Math.ceil(nextRequestAt() - now))
+    if (isRetriable(errorCode)) this.options.onRetry?.(error)
+    else this.failUnsent(queue, error)
+  }
+
+  private failUnsent(queue: PartitionQueue, error: AdminError): void {
     for (const batch of queue.batches) if (!batch.isInFlight) batch.failAll(error)
     this.wake()
   }
@@ -467,11 +557,13 @@ export class Producer {
       }
       if (sent.length === 0) return
       broker.inFlight += 1
-      void this.request(leader, sent, broker).then((outcomeOf) => {
-        broker.inFlight -= 1
-        for (const it of sent) this.onOutcome(it, outcomeOf(it.queue))
-        this.wake()
-      })
+      this.request(leader, sent, broker)
+        .then((outcomeOf) => {
+          broker.inFlight -= 1
+          for (const it of sent) this.onOutcome(it, outcomeOf(it.queue))
+          this.wake()
+        })
+        .catch((error: unknown) => this.onDefect(error))
     }
   }
 

@@ -1,3 +1,4 @@
+import { assert } from '../../../base/assert.ts'
 import { backoffMs } from '../../../base/backoff.ts'
 import { grouped } from '../../../base/grouped.ts'
 import { OdradekError } from '../../../base/odradek-error.ts'
@@ -125,6 +126,10 @@ export class TransactionalProducer {
       if (this.current !== null)
         this.fail(this.current, new AdminError('TRANSACTION_ABORTABLE', 'The client has moved to another cluster.'))
     })
+  }
+
+  get isInitializing(): boolean {
+    return this.initializing !== null
   }
 
   /** The total time for which brokers have throttled the records so far. */
@@ -255,7 +260,10 @@ export class TransactionalProducer {
     if (transaction?.isOpen !== true) return Promise.reject(new SendError('INVALID_TXN_STATE', 'The transaction has ended.', 'no'))
     if (transaction.failure !== null) {
       const cause = new FailedTransactionError(transaction.failure)
-      return Promise.reject(new SendError(cause.code, cause.message, 'no', { cause }))
+      const refused = Promise.reject(new SendError(cause.code, cause.message, 'no', { cause }))
+      // `commit` reports the failure, so the caller need not await this call either.
+      refused.catch(() => {})
+      return refused
     }
     if (transaction.isEmpty) transaction.age.restart()
     transaction.isEmpty = false
@@ -289,6 +297,10 @@ export class TransactionalProducer {
   private async end(transaction: Transaction, committed: boolean, doubt: { isInDoubt: boolean }): Promise<void> {
     if (transaction.isEmpty) return
     const body = { ...this.key, ...transaction.identity, committed }
+    assert(
+      !committed || (transaction.failure === null && transaction.calls.size === 0),
+      'a transaction commits only if all its calls have succeeded',
+    )
     await this.retrying(null, async () => {
       const wasInDoubt = doubt.isInDoubt
       doubt.isInDoubt = true
@@ -318,8 +330,10 @@ export class TransactionalProducer {
     try {
       await this.write(transaction, async () => {
         const { identity } = transaction
-        const wanted = [...toAdd]
-        const topics = [...grouped(toAdd.values(), (it) => it.topic)]
+        // The records of a deleted partition are placed again.
+        const wanted = [...toAdd].filter(([, at]) => this.view.leaderOf(at).errorCode !== ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
+        if (wanted.length === 0) return
+        const topics = [...grouped(new Map(wanted).values(), (it) => it.topic)]
         const body = {
           v3AndBelowTransactionalId: this.key.transactionalId,
           v3AndBelowProducerId: identity.producerId,
@@ -333,6 +347,7 @@ export class TransactionalProducer {
         for (const { name, resultsByPartition } of response.resultsByTopicV3AndBelow) {
           for (const { partitionErrorCode: code } of resultsByPartition) {
             if (code === ErrorCode.NOT_COORDINATOR || code === ErrorCode.COORDINATOR_NOT_AVAILABLE) this.view.forgetCoordinator(this.key)
+            if (code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) this.view.invalidate()
             if (code !== ErrorCode.OPERATION_NOT_ATTEMPTED) check(code, `add topic ${name} to a transaction`, endReasons.get(code))
           }
         }
