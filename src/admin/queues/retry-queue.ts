@@ -9,6 +9,7 @@ import { ClusterView } from '../../network/client/records/cluster-view.ts'
 import { Fetcher } from '../../network/client/records/fetcher.ts'
 import { ReadEpochs } from '../../network/client/records/read-epochs.ts'
 import { type ConsumedRecord, contentBytes, type RecordToProduce } from '../../network/client/records/topic-record.ts'
+import { TransactionalId } from '../../network/client/records/transactional-id.ts'
 import { TransactionalProducer } from '../../network/client/records/transactional-producer.ts'
 import type { BatchHeader } from '../../protocol/records/batch-header.ts'
 import { crc32c } from '../../protocol/records/crc32c.ts'
@@ -38,7 +39,7 @@ const transactionBytesMax = 8 * 2 ** 20
 const transactionTimeoutMs: Millis = 20_000
 /** The two dead letters of one job are close together, so this many recent ones are compared. */
 const recentLettersMax = 100_000
-const fencedCodes: readonly string[] = ['PRODUCER_FENCED', 'INVALID_PRODUCER_EPOCH']
+const fencedCodes: readonly string[] = ['PRODUCER_FENCED', 'INVALID_PRODUCER_EPOCH', 'TRANSACTIONAL_ID_TAKEN']
 
 /** Stops at the end offsets that it sees at its start, so a job that dies again is not retried twice. */
 export async function retryQueue(client: AdminClient, name: string, options: RetryOptions = {}): Promise<RetriedQueue> {
@@ -48,7 +49,7 @@ export async function retryQueue(client: AdminClient, name: string, options: Ret
   const { signal: _signal, ...uncancelled } = client.options
   const writer = new AdminClient(client.ports, uncancelled)
   const producer = new TransactionalProducer(new ClusterView(writer), {
-    transactionalId: retryIdOf(name),
+    transactionalId: new TransactionalId(retryIdOf(name), { staysFenced: true }),
     transactionTimeoutMs,
     sendTimeoutMs: transactionTimeoutMs,
     createsTopics: false,
@@ -60,7 +61,7 @@ export async function retryQueue(client: AdminClient, name: string, options: Ret
   } catch (error) {
     if (!(error instanceof OdradekError)) throw error
     const code = error.code as AdminErrorCode
-    const reason = fencedCodes.includes(code) ? 'Another retry has taken over, or the transaction has timed out.' : error.message
+    const reason = fencedCodes.includes(code) ? 'Another retry has taken over.' : error.message
     const advice =
       code === 'MESSAGE_TOO_LARGE' ? `Raise the max.message.bytes of topic ${name}, and retry again` : 'It is safe to retry again'
     throw new AdminError(code, `The retry of queue ${name} stopped after ${counted(run.counts.retried, 'job')}. ${reason} ${advice}.`)
