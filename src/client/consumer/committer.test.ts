@@ -84,11 +84,18 @@ test("one call's output may need longer than the timeout, and repeated timeouts 
   await send(['a'])
   const records = numbers(60).map((it) => ({ value: it.padEnd(10_000) }))
   client.consume({ ...pipeline, transactionTimeoutMs: 2_000 }, (_, context) => context.send('out', records))
-  await until(() => outputs.length > 0)
   await until(() => outputs.length >= 60)
   assert.deepEqual(outputs, numbers(60))
-  assert.equal(errors[0]?.code, 'TRANSACTION_TIMED_OUT')
-  assert.match(errors[0].message, /quota/)
+  assert.match(errors.find((it) => it.code === 'TRANSACTION_TIMED_OUT')?.message ?? '', /quota/)
+})
+
+test('a transaction that does not end is reported with the last error', async () => {
+  const { world, client, until, send, errors } = await start()
+  await send(['a'])
+  client.consume(pipeline, () => world.kill(1))
+  const report = () => errors.find((it) => it.code === 'TRANSACTION_SLOW')
+  await until(() => report() !== undefined, 35_000)
+  assert.match(report()?.message ?? '', /The last error was/)
 })
 
 test('aborts are reported even if commits come between them', async () => {

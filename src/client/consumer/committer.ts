@@ -1,6 +1,6 @@
 import { assert, AssertionError } from '../../base/assert.ts'
 import { OdradekError } from '../../base/odradek-error.ts'
-import type { Clock } from '../../base/ports.ts'
+import type { Clock, Timer } from '../../base/ports.ts'
 import { type Millis, NO_EPOCH, partitionName } from '../../base/units.ts'
 import { brokerError } from '../../network/client/admin-error.ts'
 import { originMetadata } from '../../network/client/offset-origin.ts'
@@ -71,6 +71,11 @@ function isRoutineAbort(error: unknown): boolean {
   return (error instanceof TransactionError || error instanceof SendError) && !error.code.endsWith('AUTHORIZATION_FAILED')
 }
 
+function describeLoad(bytes: number, throttledMs: Millis): string {
+  const quota = throttledMs > 0 ? `, and ${quotaName} has delayed it by ${Math.round(throttledMs)} ms` : ''
+  return `It has about ${bytes} bytes${quota}.`
+}
+
 function checkOwned(progress: readonly Progress[]): void {
   if (progress.some((it) => it.runner.state === 'lost'))
     throw new TransactionError('TRANSACTION_ABORTABLE', 'This member no longer has a partition of the transaction.', 'no')
@@ -89,6 +94,8 @@ function checkOwned(progress: readonly Progress[]): void {
  *  4. A renewal changes no offset. With `exactlyOnce` it is a transaction too, because a delayed plain commit could undo a later one.
  */
 export class Committer {
+  /** The latest error that the transactional producer has retried. */
+  lastRetry: OdradekError | null = null
   private readonly deps: CommitterDeps
   private readonly clock: Clock
   private readonly retries: Retries
@@ -194,7 +201,10 @@ export class Committer {
     this.hasProgress = this.isUrgent = unfinished.size > 0
     this.wakeup.notify()
     if (progress.length === 0) return
-    if (transactions !== null) return this.transact(transactions, calls, progress)
+    if (transactions !== null) {
+      const timer = this.reportIfSlow(transactions, calls)
+      return this.transact(transactions, calls, progress).finally(() => timer.cancel())
+    }
     assert(this.staged.isEmpty, 'only a transaction commits sends')
     const codes = await commitOffsets(view, member, progress)
     this.onCommitted(progress.filter((_, at) => codes[at] === ErrorCode.NONE))
@@ -263,6 +273,19 @@ export class Committer {
     this.onCommitted(progress)
   }
 
+  /** Sends and coordinator requests are retried for minutes before they fail. */
+  private reportIfSlow(transactions: TransactionalProducer, calls: readonly StagedCall[]): Timer {
+    const throttledBeforeMs = transactions.throttledMs
+    this.lastRetry = null
+    return this.clock.after(quietMsMax, () => {
+      if (this.isClosed) return
+      const load = describeLoad(bytesOf(calls), transactions.throttledMs - throttledBeforeMs)
+      const reason = this.lastRetry === null ? '' : ` The last error was: ${this.lastRetry.message}`
+      const text = `A transaction of group ${this.deps.member.groupId} has not ended after ${quietMsMax} ms. ${load}${reason}`
+      this.deps.reporter.onError(new OdradekError('TRANSACTION_SLOW', text))
+    })
+  }
+
   private async begin(transactions: TransactionalProducer): Promise<void> {
     for (;;) {
       transactions.transactionTimeoutMs = this.limits.timeoutMs
@@ -308,9 +331,8 @@ export class Committer {
     const isNamed = cause.code === 'TRANSACTION_TIMED_OUT'
     if (isNamed || sample.elapsedMs >= timeoutMs) {
       limits.onTimedOut(sample)
-      const quota = throttledMs > 0 ? `, and ${quotaName} delayed it by ${Math.round(throttledMs)} ms` : ''
       const text =
-        `A transaction of group ${this.deps.member.groupId} timed out: it took over ${timeoutMs} ms for about ${sample.bytes} bytes${quota}. ` +
+        `A transaction of group ${this.deps.member.groupId} timed out after ${timeoutMs} ms. ${describeLoad(sample.bytes, throttledMs)} ` +
         `Retrying with a timeout of up to ${limits.timeoutMs} ms.${isNamed ? '' : ` The last error was: ${cause.message}`}`
       error = new TransactionError('TRANSACTION_TIMED_OUT', text, cause instanceof TransactionError ? cause.committed : 'no', { cause })
     }

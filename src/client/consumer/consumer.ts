@@ -107,8 +107,12 @@ export class Consumer {
       )
       // The member epoch fences zombies (KIP-447), so the id need not survive a restart.
       const transactionalId = `${group}-${client.randomUuid()}`
+      const onTransactionRetry = (error: OdradekError): void => {
+        if (this.committer !== null) this.committer.lastRetry = error
+        onRetry(error)
+      }
       // The committer limits the size, and one call's output may need longer than the send timeout.
-      const settings = { ...producerOptions, onRetry, transactionalId, bufferBytes: Infinity, extendsTimeouts: true }
+      const settings = { ...producerOptions, onRetry: onTransactionRetry, transactionalId, bufferBytes: Infinity, extendsTimeouts: true }
       const transactions = options.exactlyOnce === true ? new TransactionalProducer(view, settings) : null
       const rewind = (failed: readonly PartitionRunner[]): void => {
         this.lose(failed)
