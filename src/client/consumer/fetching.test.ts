@@ -12,7 +12,13 @@ async function start(partitionCounts: Readonly<Record<string, number>>) {
   const world = new ClusterWorld(1, 1, { 'fetch.max.bytes': '16384' })
   await world.startAll()
   const admin = world.admin()
-  const topics = Object.entries(partitionCounts).map(([name, numPartitions]) => ({ name, numPartitions, replicationFactor: 1 }))
+  const topics = Object.entries(partitionCounts).map(([name, numPartitions]) => ({
+    name,
+    numPartitions,
+    replicationFactor: 1,
+    assignments: [],
+    configs: [],
+  }))
   await world.run(admin.toController(apis.createTopics, { topics, timeoutMs: 5_000 }))
   await world.clock.advance(200)
   const producer = new Producer(new ClusterView(admin), {})
