@@ -114,7 +114,13 @@ class OpenClient {
     this.budget = new HandlerBudget(ports.clock)
     this.view = new ClusterView(admin)
     this.view.subscribe((it) => it.type === 'cluster' && reportMove(reporter, it))
-    this.producerOptions = { codec, bufferBytes, sendTimeoutMs, onRetry: (error) => reporter.emit({ type: 'retry', error }) }
+    this.producerOptions = {
+      codec,
+      bufferBytes,
+      sendTimeoutMs,
+      onRetry: (error) => reporter.emit({ type: 'retry', error }),
+      onThrottled: (broker, throttleMs) => reporter.emit({ type: 'throttled', broker, throttleMs }),
+    }
     const producer = (this.producer = new Producer(this.view, this.producerOptions))
     this.senderDeps = {
       clock: ports.clock,
@@ -247,7 +253,7 @@ class OpenClient {
   /** The records are produced after the handler has ended, when it may have reused their buffers. */
   private stagingSender(stage: (topic: string, records: readonly RecordToProduce[]) => void): Sender {
     const sendAll = async (topic: string, records: readonly RecordToProduce[]): Promise<void> => stage(topic, records.map(copyOf))
-    return new Sender(this.senderDeps, { send: (topic, record) => sendAll(topic, [record]), sendAll })
+    return new Sender(this.senderDeps, { reportsFailures: true, send: (topic, record) => sendAll(topic, [record]), sendAll })
   }
 
   /** An output that is missing fails the handler, even if the handler has not awaited its `send`. */

@@ -187,7 +187,7 @@ export interface Worker {
 }
 
 export interface TransactionOptions {
-  /** The `transactional.id`. A transaction with the same id in another process is aborted. Default: a random one. */
+  /** The `transactional.id`. A client that used it earlier then fails with TRANSACTIONAL_ID_TAKEN. Default: a random one. */
   readonly id?: string | undefined
   /** Aborts the transaction. */
   readonly signal?: AbortSignal | undefined
@@ -264,6 +264,8 @@ interface JobAttempt extends TopicPartition {
 export type ClientEvent =
   /** A request failed, and is repeated. */
   | { readonly type: 'retry'; readonly error: ClientError }
+  /** A broker delays further records, because the client exceeds its quota: `producer_byte_rate` or `request_percentage`. */
+  | { readonly type: 'throttled'; readonly broker: number; readonly throttleMs: number }
   /** The bootstrap servers now lead to another cluster. */
   | { readonly type: 'cluster-changed'; readonly clusterId: string | null }
   | { readonly type: 'assigned' | 'revoked' | 'lost'; readonly group: string; readonly partitions: readonly TopicPartition[] }

@@ -27,7 +27,7 @@ export const clientMutants = [
     ...edit(
       'network/client/records/partition-queue.ts',
       'const isObsolete = first.isInDoubt',
-      'const isObsolete = !this.settings.isTransactional && first.isInDoubt ? true : first.isInDoubt',
+      'const isObsolete = !this.settings.isTransactional && first.isInDoubt ? (this.clearDoubt(), true) : first.isInDoubt',
     ),
   },
   {
