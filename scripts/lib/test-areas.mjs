@@ -90,6 +90,7 @@ export const areas = {
   'src/metadata/': storedData,
   'src/metadata/quorum/': [`${runbooks}quorum`, `${runbooks}controllers`, 'test/system/mixed/quorum'],
   'src/metadata/raft/': ['test/metadata/quorum/', 'test/system/mixed/quorum'],
+  'src/network/client/': ['test/api/admin', 'test/api/client'],
   'src/network/security/': security,
   'src/node/': ['test/cli/start-up', 'test/cli/signals', 'test/config/'],
   'src/node/tls/': security,

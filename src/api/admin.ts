@@ -9,7 +9,8 @@ import type { Admin, AdminOptions } from './index.ts'
 const keepAliveMs = 60_000
 
 export async function openAdmin(options: AdminOptions): Promise<Admin> {
-  const client = new AdminClient(clientPorts(), clientOptionsOf(options))
+  const onClusterChanged = (message: string): void => process.emitWarning(message)
+  const client = new AdminClient(clientPorts(), { ...clientOptionsOf(options), isMonitored: true, onClusterChanged })
   const pending = new Set<Promise<unknown>>()
 
   function bound<Args extends unknown[], Result>(operation: (client: AdminClient, ...args: Args) => Promise<Result>) {

@@ -109,10 +109,11 @@ class OpenClient {
   constructor(ports: PeerPorts, options: ClientOptions) {
     const { bootstrap, security, clientId = 'odradek-client', timeoutMs = requestTimeoutMsDefault, reporter } = options
     const { codec, bufferBytes, sendTimeoutMs } = options
-    const admin = new AdminClient(ports, { bootstrap, clientId, timeoutMs, ...(security && { security }) })
+    const admin = new AdminClient(ports, { bootstrap, clientId, timeoutMs, isMonitored: true, ...(security && { security }) })
     this.options = options
     this.budget = new HandlerBudget(ports.clock)
     this.view = new ClusterView(admin)
+    admin.useView(this.view)
     this.view.subscribe((it) => it.type === 'cluster' && reportMove(reporter, it))
     this.producerOptions = {
       codec,

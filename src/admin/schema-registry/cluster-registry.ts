@@ -25,7 +25,7 @@ export async function callClusterRegistry(client: AdminClient, { method, path, b
   const api = apis.callSchemaRegistry
   const preferred = preferredBrokers.get(client)
   let outage: AdminError | HttpResponse | null = null
-  for await (const id of brokerIds(client, preferred)) {
+  for await (const id of brokerIds(client, preferred, method === 'GET')) {
     try {
       // A hung broker must not use up the time of the request.
       if (id !== preferred) await client.toBroker(id, apis.metadata, { topics: [] }, { retry: false, timeoutMs: probeTimeoutMs })
@@ -47,7 +47,10 @@ export async function callClusterRegistry(client: AdminClient, { method, path, b
   return outage
 }
 
-async function* brokerIds(client: AdminClient, preferred: number | undefined): AsyncGenerator<number> {
-  if (preferred !== undefined) yield preferred
-  for (const { nodeId } of (await client.metadata([])).brokers) if (nodeId !== preferred) yield nodeId
+/** Only a read goes to a broker that may have been fenced since the last call: a frozen one would execute a change when it wakes up. */
+async function* brokerIds(client: AdminClient, preferred: number | undefined, isRead: boolean): AsyncGenerator<number> {
+  if (preferred !== undefined && isRead) yield preferred
+  const live = (await client.metadata([])).brokers.map((it) => it.nodeId)
+  if (preferred !== undefined && !isRead && live.includes(preferred)) yield preferred
+  yield* live.filter((id) => id !== preferred)
 }

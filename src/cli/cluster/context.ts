@@ -64,7 +64,8 @@ export class Context {
 
   /** Another client, which `signal` does not cancel: for cleaning up after an interrupt. It is closed when the command ends. */
   newClient(options: Partial<AdminClientOptions> = {}): AdminClient {
-    const client = new AdminClient(this.ports, { ...this.connection, timeoutMs: this.flags.timeout, ...options })
+    const onClusterChanged = (message: string): void => this.note(message)
+    const client = new AdminClient(this.ports, { ...this.connection, timeoutMs: this.flags.timeout, onClusterChanged, ...options })
     this.clients.push(client)
     return client
   }

@@ -3,7 +3,7 @@ import { addTo } from '../../base/grouped.ts'
 import { type Millis, type NodeId, partitionName, type TopicPartition } from '../../base/units.ts'
 import { Connections, type Endpoint, type RequestBody } from './connections.ts'
 import { type Dialer, withDialer } from './dialer.ts'
-import { PeerError, type PeerPorts } from './peer.ts'
+import type { PeerPorts } from './peer.ts'
 import type { ClientSecurity } from '../../config/client-security.ts'
 import { plaintext } from '../../config/plaintext.ts'
 import { type Api, apis } from '../../protocol/apis.ts'
@@ -12,7 +12,8 @@ import { isFromIsolatedBroker } from '../../protocol/isolated-broker.ts'
 import type { MetadataResponse } from '../../protocol/messages/metadata.ts'
 import type { Message, Schema } from '../../protocol/schema.ts'
 import { AdminError, brokerError, check, hasCode, isBrokerUnavailable } from './admin-error.ts'
-import { bootstrapError, type BootstrapFailure, requestError } from './connection-errors.ts'
+import type { ClusterView } from './records/cluster-view.ts'
+import { Router } from './router.ts'
 
 export type { Endpoint } from './connections.ts'
 
@@ -29,6 +30,10 @@ export interface AdminClientOptions {
   readonly timeoutMs: Millis
   /** A fixed pause between attempts, instead of one that doubles. */
   readonly retryBackoffMs?: Millis
+  /** For a client that may be idle for long. See `ClientRequestOptions`. */
+  readonly isMonitored?: boolean
+  /** Called with a message for the user when the client moves to another cluster. */
+  readonly onClusterChanged?: (message: string) => void
   /** Aborting closes the client. */
   readonly signal?: AbortSignal
 }
@@ -55,10 +60,6 @@ export interface PartitionResult extends TopicPartition {
   readonly errorCode: number
 }
 
-/** The time for a bootstrap server's connection, login and first response. */
-const bootstrapMsMax: Millis = 8_000
-/** The wait for a connected broker, before the client uses an isolated one. */
-const searchWaitMsMax: Millis = 1_000
 const dialTimeoutMs: Millis = 4_000
 const retryBackoff: Backoff = { firstMs: 25, maxMs: 500 }
 /** A broker gets this share of a timeout, so that its own timeout error arrives before the client gives up. */
@@ -89,8 +90,6 @@ export function isTransient(code: number): boolean {
  * new → bootstrapped (a bootstrap server has responded) → closed. Until it is bootstrapped, a call tries every bootstrap server once, in
  * parallel, so a wrong address or password fails at once. Afterwards, a call retries lost connections until its timeout, because the cluster
  * is known to exist. A request may therefore be executed twice.
- *
- * An isolated broker's metadata is stale, so the client uses such a broker only while no connected one responds.
  */
 export class AdminClient {
   /** With the dialer for this client's TLS and SASL settings. */
@@ -99,13 +98,7 @@ export class AdminClient {
   /** Shared with the ClusterViews of this client, so that `close` ends their requests too. */
   readonly connections: Connections
   private readonly sleepers = new Set<() => void>()
-  private bootstrapped: Promise<Endpoint> | null = null
-  private preferred: Endpoint | null = null
-  private brokers: ReadonlyMap<NodeId, Endpoint> = new Map()
-  private search: Promise<void> | null = null
-  /** Stays resolved until a connected broker responds, so that a last survivor delays the client only once. */
-  private searchWait: Promise<void> | null = null
-  private failovers = 0
+  private readonly router = new Router(this)
   private isClosed = false
 
   constructor(ports: PeerPorts, options: AdminClientOptions) {
@@ -124,7 +117,17 @@ export class AdminClient {
 
   /** The brokers of the latest Metadata response. */
   get knownBrokers(): ReadonlyMap<NodeId, Endpoint> {
-    return this.brokers
+    return this.router.brokers
+  }
+
+  /** Null until a broker has responded. */
+  get clusterId(): string | null {
+    return this.router.clusterId
+  }
+
+  /** From now on, this client moves to another cluster exactly when `view` does. */
+  useView(view: ClusterView): void {
+    this.router.useView(view)
   }
 
   randomUuid(): string {
@@ -157,17 +160,15 @@ export class AdminClient {
 
   /** The highest version of the API that both sides support, or undefined. */
   version(api: Api): Promise<number | undefined> {
-    return this.retrying({}, (timeoutMs) =>
-      this.onAnyNode(async (endpoint) => (await this.connections.versions(endpoint, { timeoutMs })).best(api)),
-    )
+    return this.retrying({}, (timeoutMs) => this.router.version(api, timeoutMs))
   }
 
   /** Null requests all topics. Never creates a topic. The caller checks each topic's error code. */
   async metadata(topics: readonly string[] | null, options: RetryOptions = {}): Promise<MetadataResponse> {
     const body = { topics: topics?.map((name) => ({ name })) ?? null, allowAutoTopicCreation: false }
     const response = await this.toAny(apis.metadata, body, options)
-    const hasMoved = isFromIsolatedBroker(response) && (await this.leaveIsolatedBroker(response))
-    return this.rememberBrokers(hasMoved ? await this.toAny(apis.metadata, body, options) : response)
+    const hasMoved = isFromIsolatedBroker(response) && (await this.router.leaveIsolatedBroker(response))
+    return this.router.rememberBrokers(hasMoved ? await this.toAny(apis.metadata, body, options) : response)
   }
 
   toAny<Req extends Schema, Res extends Schema>(
@@ -175,7 +176,7 @@ export class AdminClient {
     body: RequestBody<Req>,
     options: SendOptions<Message<Res>> = {},
   ): Promise<Message<Res>> {
-    return this.exchange(options, (timeoutMs) => this.onAnyNode((it) => this.connections.send(it, api, body, { ...options, timeoutMs })))
+    return this.exchange(options, (timeoutMs) => this.router.toAny(api, body, { ...options, timeoutMs }))
   }
 
   /** Rejects with BROKER_NOT_AVAILABLE, without a retry, if the broker is fenced or unknown. */
@@ -186,11 +187,11 @@ export class AdminClient {
     options: SendOptions<Message<Res>> = {},
   ): Promise<Message<Res>> {
     return this.exchange(options, async (timeoutMs, isRetry) => {
-      await this.bootstrap()
-      if (isRetry || !this.brokers.has(id)) await this.metadata([], { timeoutMs })
-      const endpoint = this.brokers.get(id)
+      await this.router.anyNode()
+      if (isRetry || !this.router.brokers.has(id)) await this.metadata([], { timeoutMs })
+      const endpoint = this.router.brokers.get(id)
       if (endpoint === undefined) throw new AdminError('BROKER_NOT_AVAILABLE', `Broker ${id} is offline or does not exist.`)
-      return this.send(endpoint, api, body, { ...options, timeoutMs })
+      return this.router.toNode(endpoint, api, body, { ...options, timeoutMs })
     })
   }
 
@@ -201,7 +202,7 @@ export class AdminClient {
     body: RequestBody<Req>,
     options: SendOptions<Message<Res>> = {},
   ): Promise<Message<Res>> {
-    if (this.brokers.size > 0 || (await this.version(apis.metadata)) !== undefined) return this.toBroker(id, api, body, options)
+    if (this.router.brokers.size > 0 || (await this.version(apis.metadata)) !== undefined) return this.toBroker(id, api, body, options)
     const response = await this.toAny(apis.describeCluster, {
       endpointType: controllerEndpointType,
       includeClusterAuthorizedOperations: false,
@@ -212,14 +213,14 @@ export class AdminClient {
     return this.toEndpoint(endpoint, api, body, options)
   }
 
-  /** Does not use the bootstrap servers. */
+  /** Sends to the node at this address, whatever the cluster knows about it. Does not use the bootstrap servers. */
   toEndpoint<Req extends Schema, Res extends Schema>(
     endpoint: Endpoint,
     api: Api<Req, Res>,
     body: RequestBody<Req>,
     options: SendOptions<Message<Res>> = {},
   ): Promise<Message<Res>> {
-    return this.exchange(options, (timeoutMs) => this.send(endpoint, api, body, { ...options, timeoutMs }))
+    return this.exchange(options, (timeoutMs) => this.router.toAddress(endpoint, api, body, { ...options, timeoutMs }))
   }
 
   /** Sends to the broker that Metadata names, which forwards the request; or to the active controller, if bootstrapped from controllers. */
@@ -231,10 +232,10 @@ export class AdminClient {
     return this.exchange(options, async (timeoutMs) => {
       const attempt = { ...options, timeoutMs }
       const endpoint = await this.findController(timeoutMs)
-      return this.send(endpoint, api, body, attempt).catch((error: unknown) => {
-        if (!hasCode(error, 'UNREACHABLE', 'AUTHENTICATION_FAILED') || this.brokers.size === 0) throw error
+      return this.router.toNode(endpoint, api, body, attempt).catch((error: unknown) => {
+        if (!hasCode(error, 'UNREACHABLE', 'AUTHENTICATION_FAILED') || this.router.brokers.size === 0) throw error
         // The named broker may be down and not yet fenced, or its certificate may have expired. Every KRaft broker forwards.
-        return this.onAnyNode((it) => this.connections.send(it, api, body, attempt))
+        return this.router.toAny(api, body, attempt)
       })
     })
   }
@@ -247,7 +248,7 @@ export class AdminClient {
     options: SendOptions<Message<Res>> = {},
   ): Promise<Message<Res>> {
     return this.exchange(options, async (timeoutMs) =>
-      this.send(await this.findCoordinator(key, timeoutMs), api, body, { ...options, timeoutMs }),
+      this.router.toNode(await this.findCoordinator(key, timeoutMs), api, body, { ...options, timeoutMs }),
     )
   }
 
@@ -316,7 +317,7 @@ export class AdminClient {
         const result = await attempt(deadline - clock.mono(), count > 0)
         if (!isPending(result) || isLast()) return result
       } catch (error) {
-        if (!hasCode(error, 'UNREACHABLE', 'NOT_CONTROLLER', 'REQUEST_TIMED_OUT') || this.preferred === null || isLast()) throw error
+        if (!hasCode(error, 'UNREACHABLE', 'NOT_CONTROLLER', 'REQUEST_TIMED_OUT') || !this.router.isBootstrapped || isLast()) throw error
       }
       await this.sleep(delayMs)
     }
@@ -326,92 +327,10 @@ export class AdminClient {
     return this.retrying(options, attempt, (response) => options.errorCodes?.(response).some(isTransient) === true)
   }
 
-  private send<Req extends Schema, Res extends Schema>(
-    endpoint: Endpoint,
-    api: Api<Req, Res>,
-    body: RequestBody<Req>,
-    options: SendOptions<Message<Res>> & { readonly timeoutMs: Millis },
-  ): Promise<Message<Res>> {
-    return this.connections.send(endpoint, api, body, options).catch((error: unknown) => {
-      throw error instanceof PeerError ? requestError(error, endpoint) : error
-    })
-  }
-
-  /** Uses the node that responded last, and moves to the next one after a failure. */
-  private async onAnyNode<T>(use: (endpoint: Endpoint) => Promise<T>): Promise<T> {
-    const first = await this.bootstrap()
-    const endpoint = this.preferred ?? first
-    try {
-      return await use(endpoint)
-    } catch (error) {
-      if (!(error instanceof PeerError)) throw error
-      const known = [...this.brokers.values(), ...this.options.bootstrap]
-      if (this.preferred === endpoint) {
-        // Another attempt on a hung node would cost a second timeout.
-        const isFailed = (it: Endpoint | undefined): boolean => it?.host === endpoint.host && it.port === endpoint.port
-        if (isFailed(known[this.failovers % known.length])) this.failovers += 1
-        this.preferred = known[this.failovers++ % known.length] ?? first
-      }
-      throw requestError(error, endpoint)
-    }
-  }
-
-  private bootstrap(): Promise<Endpoint> {
-    const timeoutMs = Math.min(bootstrapMsMax, this.options.timeoutMs)
-    const failures: BootstrapFailure[] = []
-    const contact = async (endpoint: Endpoint, index: number): Promise<Endpoint> => {
-      try {
-        // A SASL listener responds to ApiVersions without a login, so only a second request shows that the settings are right.
-        if ((await this.connections.versions(endpoint, { timeoutMs })).best(apis.metadata) !== undefined) {
-          const response = await this.connections.send(endpoint, apis.metadata, { topics: [] }, { timeoutMs })
-          if (this.preferred === null && isFromIsolatedBroker(response)) await this.leaveIsolatedBroker(response)
-          if (this.brokers.size === 0) this.rememberBrokers(response)
-        }
-        return (this.preferred ??= endpoint)
-      } catch (error) {
-        if (error instanceof PeerError) failures[index] = { endpoint, error }
-        throw error
-      }
-    }
-    this.bootstrapped ??= Promise.any(this.options.bootstrap.map(contact)).catch((all: AggregateError) => {
-      this.bootstrapped = null
-      const unexpected: unknown = all.errors.find((it) => !(it instanceof PeerError))
-      throw unexpected instanceof Error ? unexpected : bootstrapError(failures, (this.options.security ?? plaintext).protocol)
-    })
-    return this.bootstrapped
-  }
-
-  /** Returns whether a connected broker responded in time. The search continues afterwards, for later requests. */
-  private async leaveIsolatedBroker(stale: MetadataResponse): Promise<boolean> {
-    this.search ??= this.preferConnectedBroker(stale).finally(() => (this.search = null))
-    this.searchWait ??= Promise.race([this.search, this.sleep(Math.min(searchWaitMsMax, this.options.timeoutMs / 4))])
-    await this.searchWait
-    return this.searchWait === null
-  }
-
-  private async preferConnectedBroker({ brokers, clusterId }: MetadataResponse): Promise<void> {
-    const options = { timeoutMs: bootstrapMsMax, connection: 'search' }
-    const contact = async (endpoint: Endpoint) => {
-      const response = await this.connections.send(endpoint, apis.metadata, { topics: [] }, options)
-      if (isFromIsolatedBroker(response) || response.clusterId !== clusterId) throw new Error('not connected to the cluster')
-      return { endpoint, response }
-    }
-    const found = await Promise.any([...this.options.bootstrap, ...brokers].map(contact)).catch(() => null)
-    if (found === null) return
-    this.preferred = found.endpoint
-    this.rememberBrokers(found.response)
-  }
-
-  private rememberBrokers(response: MetadataResponse): MetadataResponse {
-    if (!isFromIsolatedBroker(response)) this.searchWait = null
-    this.brokers = new Map(response.brokers.map(({ nodeId, host, port }) => [nodeId, { host, port }]))
-    return response
-  }
-
   private async findController(timeoutMs: Millis): Promise<Endpoint> {
     if ((await this.version(apis.metadata)) !== undefined) {
       const { controllerId } = await this.metadata([], { timeoutMs })
-      return this.brokers.get(controllerId) ?? this.preferred ?? this.bootstrap()
+      return this.router.brokers.get(controllerId) ?? this.router.anyNode()
     }
     const response = await this.toAny(
       apis.describeCluster,

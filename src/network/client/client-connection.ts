@@ -47,8 +47,14 @@ interface Established {
   isUsed: boolean
 }
 
+const otherClusterPrefix = 'the address leads to cluster'
+
 export function otherClusterText(found: string | null, expected: string): string {
-  return `the address leads to cluster ${found} instead of ${expected}`
+  return `${otherClusterPrefix} ${found} instead of ${expected}`
+}
+
+export function isOtherCluster(error: unknown): boolean {
+  return error instanceof PeerError && error.message.includes(otherClusterPrefix)
 }
 
 /** A Peer that checks the versions, the cluster and the liveness of its connection before a request. Methods reject with PeerError. */

@@ -122,6 +122,7 @@ export class ClusterView {
   constructor(client: AdminClient, topics: readonly string[] = []) {
     this.client = client
     this.sinceUpdate = new Stopwatch(client.ports.clock)
+    this.clusterId = client.clusterId
     this.brokers = client.knownBrokers
     for (const topic of topics) this.watch(topic)
   }
@@ -165,6 +166,10 @@ export class ClusterView {
   topicName(id: string): string | undefined {
     for (const [name, topic] of this.topics) if (topic.id === id) return name
     return undefined
+  }
+
+  get knownBrokers(): ReadonlyMap<NodeId, Endpoint> {
+    return this.brokers
   }
 
   endpointOf(id: NodeId): Endpoint | undefined {
