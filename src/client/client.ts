@@ -35,7 +35,7 @@ export interface ClientOptions
   /** Creates the members that the context of each codec also has. */
   readonly codecServices?: (admin: AdminClient) => object
   readonly checkSend?: SenderDeps['checkCall']
-  readonly tracker?: CallTracker
+  readonly tracker?: CallTracker | undefined
   readonly onClosed?: () => void
 }
 
@@ -238,16 +238,17 @@ class OpenClient {
       const context = { signal, attempt, send: (outputs ?? this.sender).send as HandlerContext['send'] }
       return outputs === null ? handler(input as never, context) : this.withOutputs(outputs, () => handler(input as never, context))
     }
+    const callLater = (input: Promise<unknown>, context: RawContext): Promise<void> =>
+      context.afterDecoding(input, (decoded) => {
+        context.signal.throwIfAborted()
+        return call(decoded, context)
+      })
     return (records, from, to, context) => {
       const first = records[from]
       assert(first !== undefined, 'a handler gets at least one record')
       const topic = typed.get(first.topic)
       const input = batches ? mapInOrder(records.slice(from, to), (it) => converter.decode(topic, it)) : converter.decode(topic, first)
-      if (!isPromise(input)) return call(input, context)
-      return context.afterDecoding<unknown>(input, (decoded) => {
-        context.signal.throwIfAborted()
-        return call(decoded, context)
-      })
+      return isPromise(input) ? callLater(input, context) : call(input, context)
     }
   }
 

@@ -9,7 +9,7 @@ import { isPromise } from './values.ts'
 const slowMs: Millis = 120_000
 const slowCheckMs: Millis = 10_000
 
-/** Passes the number of a handler call on to the code that the call starts, as AsyncLocalStorage does. */
+/** Passes the number of a handler call on to the code that continues it after an `await` or a `then`. */
 export interface CallTracker {
   run<T>(call: number, work: () => T): T
   current(): number | undefined

@@ -64,6 +64,7 @@ export class PartitionRunner implements AssignedPartition {
   private readonly slot: HandlerSlot
   /** The calls share one signal until a timeout aborts it. */
   private abort = new AbortController()
+  private firstAttempt: RawContext | null = null
   private callOffset: Offset = NO_OFFSET
   private isAbandoned = false
   private pauseTimer: Timer | null = null
@@ -83,6 +84,7 @@ export class PartitionRunner implements AssignedPartition {
       onTimeout: (error) => {
         this.abort.abort(error)
         this.abort = new AbortController()
+        this.firstAttempt = null
       },
       onError: deps.reporter.onError,
     })
@@ -196,7 +198,7 @@ export class PartitionRunner implements AssignedPartition {
       const call = options.exactlyOnce === true ? new StagingCall(spanOf(records, from, to)) : null
       try {
         const attempt = (failure?.attempts ?? 0) + 1
-        const context = { signal: this.abort.signal, attempt, stage: call?.stage ?? null, afterDecoding: slot.afterDecoding }
+        const context = call === null && attempt === 1 ? (this.firstAttempt ??= this.contextOf(1, null)) : this.contextOf(attempt, call)
         this.callOffset = first.offset
         const result =
           failure?.isDead === true ? this.sendDeadLetter(first, failure, call) : this.callHandler(records, from, to, context, isCopying)
@@ -217,6 +219,10 @@ export class PartitionRunner implements AssignedPartition {
       from = to
     }
     return null
+  }
+
+  private contextOf(attempt: number, call: StagingCall | null): RawContext {
+    return { signal: this.abort.signal, attempt, stage: call?.stage ?? null, afterDecoding: this.slot.afterDecoding }
   }
 
   private callHandler(records: readonly ConsumedRecord[], from: number, to: number, context: RawContext, isCopying: boolean): unknown {

@@ -41,11 +41,11 @@ async function start(
   const changes = Object.entries(settings).map(([name, value]) => ({ name, value, operation: 'set' as const }))
   if (changes.length > 0) await run(alterConfigs(admin, [{ type: 'group', name: 'g', changes }]))
   await create()
-  const open = async (place = '') => {
+  const open = async (tracker?: typeof callTracker) => {
     const [errors, events]: [string[], ClientEvent[]] = [[], []]
     const reporter = { emit: (it: ClientEvent) => events.push(it), onError: (it: { code: string }) => errors.push(it.code) }
     return {
-      client: await run(openClient(world.clientPorts(place), { bootstrap: world.endpoints, reporter, tracker: callTracker })),
+      client: await run(openClient(world.clientPorts(), { bootstrap: world.endpoints, reporter, tracker })),
       errors,
       events,
     }
@@ -59,7 +59,8 @@ async function start(
       ),
     )
   const work = async (options: Partial<WorkOptions<TopicRef>>, handle?: (job: Job) => unknown) => {
-    const own = await open()
+    // Most tests leave their workers open, and the tracker would then slow down all later ones.
+    const own = await open(options.onError && callTracker)
     const started: Job[] = []
     const worker = own.client.work({ group: 'g', topics: ['jobs'], ...options }, (job) => {
       started.push(job as Job)
@@ -385,7 +386,7 @@ for (const kind of ['consume', 'work'] as const) {
     test(`an async handler of ${kind} can await the close of ${target}`, async () => {
       const { world, run, open, send, until } = await start(1)
       await send(['a'])
-      const { client, errors, events } = await open()
+      const { client, errors, events } = await open(callTracker)
       let hasEnded = false
       const handler = async (): Promise<void> => {
         await sleep(world.clock, 10)
