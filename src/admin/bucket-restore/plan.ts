@@ -4,7 +4,7 @@ import type { Epoch, Timestamp, Uuid } from '../../base/units.ts'
 import { stillLostOffsets, type TopicObject } from '../../log/remote/topic-object.ts'
 import { isRestoring, restoreLink } from '../../metadata/mirrors.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
-import { AdminError } from '../../network/client/admin-error.ts'
+import { AdminError, hasCode } from '../../network/client/admin-error.ts'
 import { describeConfigs } from '../../network/client/configs.ts'
 import { apis } from '../../protocol/apis.ts'
 import type { RestoredTopic } from '../../protocol/messages/mirrors.ts'
@@ -82,9 +82,7 @@ export async function planRestore(client: AdminClient, store: ObjectStore, optio
 export async function readCluster(client: AdminClient, what: string): Promise<NewCluster> {
   if ((await client.version(apis.appendRestored)) === undefined)
     throw new AdminError('UNSUPPORTED_VERSION', `These nodes cannot restore ${what}. Connect to brokers of this version of Odradek.`)
-  const { clusterId, brokers, topics } = await client.metadata(null)
-  const resources = brokers.map((it) => ({ type: 'broker', name: String(it.nodeId) }) as const)
-  const described = await describeConfigs(client, resources, { keys: [systemKey] })
+  const { clusterId, brokers, topics, described } = await readBrokers(client)
   const mirrors = await describeMirrors(client)
   return {
     clusterId,
@@ -94,6 +92,23 @@ export async function readCluster(client: AdminClient, what: string): Promise<Ne
     restores: new Map(mirrors.topics.filter((it) => it.link === restoreLink).map((it) => [it.name, it])),
     now: client.ports.clock.wall(),
   }
+}
+
+/** Starts again if a broker is fenced between the two requests. */
+async function readBrokers(client: AdminClient) {
+  const read = async () => {
+    const metadata = await client.metadata(null)
+    const resources = metadata.brokers.map((it) => ({ type: 'broker', name: String(it.nodeId) }) as const)
+    try {
+      return { ...metadata, described: await describeConfigs(client, resources, { keys: [systemKey] }) }
+    } catch (error) {
+      if (hasCode(error, 'BROKER_NOT_AVAILABLE')) return error
+      throw error
+    }
+  }
+  const outcome = await client.retrying({}, read, (it) => it instanceof AdminError)
+  if (outcome instanceof AdminError) throw outcome
+  return outcome
 }
 
 function planTopic(
