@@ -19,13 +19,30 @@ const storedAt = (site: ClusterWorld) => textsOf(site.recordsOf(site.leaderOf('t
 async function application(site: ClusterWorld, timeoutMs = 30_000) {
   const ports = site.clientPorts('app')
   const clock = new SkewedClock(ports.clock, 1)
-  const gateway = { dials: 0, droppedUpTo: 0, route: (host: string, port: number) => ({ host, port }), bootstrap: site.endpoint(1) }
+  const gateway = {
+    dials: 0,
+    droppedUpTo: 0,
+    partPauseMs: 0,
+    route: (host: string, port: number) => ({ host, port }),
+    bootstrap: site.endpoint(1),
+  }
   const dial: Network['dial'] = async (host, port, options) => {
     const number = (gateway.dials += 1)
     const target = host === 'bootstrap' ? gateway.bootstrap : gateway.route(host, port)
     const connection = await ports.network.dial(target.host, target.port, options)
     const write = connection.write.bind(connection)
     connection.write = (pieces) => number <= gateway.droppedUpTo || write(pieces)
+    const start = connection.start.bind(connection)
+    connection.start = (events) =>
+      start({
+        ...events,
+        onData: (bytes) => {
+          events.onData(bytes)
+          if (gateway.partPauseMs === 0 || bytes.length < 10_000) return
+          connection.pause()
+          clock.after(gateway.partPauseMs, () => connection.resume())
+        },
+      })
     return connection
   }
   const errors: string[] = []
@@ -149,6 +166,17 @@ test('a round trip of 400 ms opens no further connections, and a slow upload or 
   site.freeze(1)
   site.clock.after(1_500, () => site.thaw(1))
   await send('frozen', 5_000)
+  assert.deepEqual(retries, [])
+})
+
+test('a response that arrives in parts 2 s apart outlasts the timeout', async () => {
+  const site = await oneSite()
+  const { client, gateway, retries, send } = await application(site, 2_000)
+  await send('x'.repeat(150_000))
+  gateway.partPauseMs = 2_000
+  let count = 0
+  client.consume({ topics: ['t'] }, () => void (count += 1))
+  await site.until(() => count === 2, 10_000)
   assert.deepEqual(retries, [])
 })
 

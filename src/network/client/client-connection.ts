@@ -28,6 +28,8 @@ const probeAfterIdleMs: Millis = 500
 const awaitProbeAfterIdleMs: Millis = 30_000
 /** A share session ends with its connection, and its records are delivered again. */
 const shareSessionSilenceMs: Millis = 5_000
+/** TLS delivers 16 KiB at a time, which takes seconds on a slow link. */
+const arrivalPauseMsMax: Millis = 10_000
 /** With a margin. A new connection adds TCP, TLS, SASL, ApiVersions and Metadata. */
 const roundTripsPerRequest = { open: 2, new: 9 }
 /** A lost response of these does no harm. Monitored producers are idempotent. */
@@ -171,7 +173,8 @@ export class ClientConnection {
     const isImmediate = isNext && (api.key === apis.metadata.key || api.key === apis.apiVersions.key)
     monitor.onSent(monitored)
     try {
-      const response = await peer.request(api, version, body, options)
+      const limits = options.isMonitored === true ? { timeoutMs: options.timeoutMs, arrivalPauseMsMax } : options
+      const response = await peer.request(api, version, body, limits)
       const { throttleTimeMs = 0 } = response as { throttleTimeMs?: Millis }
       if (throttleTimeMs > 0 && options.isMonitored === true) peer.onThrottled(throttleTimeMs)
       this.roundTrips.onResponse(this.address, clock.mono() - sentAt, isImmediate)

@@ -12,7 +12,9 @@ export interface MonitoredRequest {
 const probeSilenceMs: Millis = 300
 const requestSilenceMs: Millis = 1_000
 /** The kernel does not show the progress of an upload, so a request gets the time that it needs at 64 kbit/s. */
-const uploadBytesPerMsMin = 8
+const bytesPerMsMin = 8
+/** A long poll's response can be large, and shows progress only after each TLS record. */
+const tlsRecordBytes = 16_384
 /** With each response, the slowest earlier one counts this much. */
 const slowestDecay = 0.95
 const comparisonTimeoutMs: Millis = 8_000
@@ -93,7 +95,8 @@ export class ConnectionMonitor {
     const dueAt = peer.silentFrom(this.oldestSince, oldest.waitMs) + this.latencyMs() + this.extraSilenceMs
     if (oldest.kind === 'probe') return dueAt + probeSilenceMs
     if (pending.some((it) => it.kind === 'other')) return NEVER
-    return dueAt + Math.max(requestSilenceMs, 2 * this.slowestMs) + peer.oldestRequestBytes / uploadBytesPerMsMin
+    const unseenBytes = peer.oldestRequestBytes + (oldest.waitMs > 0 ? tlsRecordBytes : 0)
+    return dueAt + Math.max(requestSilenceMs, 2 * this.slowestMs) + unseenBytes / bytesPerMsMin
   }
 
   private async compare(): Promise<void> {

@@ -12,6 +12,7 @@ export interface Outstanding {
   readonly frame: readonly Buffer[]
   /** On the monotonic clock. Throttling extends it. */
   deadline: Millis
+  readonly arrivalPauseMsMax?: Millis | undefined
   /** If false, there is no response, and the request completes when it is written to the connection. */
   readonly expectsResponse: boolean
   /** The frame is valid until this returns. @throws MalformedError */
@@ -33,7 +34,7 @@ export interface Session {
 }
 
 const noResponse = Buffer.alloc(0)
-/** The longest allowed pause within a partly received response. */
+/** The longest allowed pause within a partly received response, unless its request sets one. */
 const arrivalPauseMsMax: Millis = 1_000
 
 /** One established connection. Requests are sent with one write per event-loop iteration, and responses arrive in request order. */
@@ -171,7 +172,8 @@ export class Link {
       this.assembler.push(bytes)
       for (let frame = this.assembler.next(); frame !== null && !this.lost; frame = this.assembler.next()) this.take(frame)
       this.assembler.copyUnread()
-      this.noTimeoutBefore = this.assembler.incompleteBytes > 0 ? this.clock.mono() + arrivalPauseMsMax : -Infinity
+      this.noTimeoutBefore =
+        this.assembler.incompleteBytes > 0 ? this.clock.mono() + (this.inFlight[0]?.arrivalPauseMsMax ?? arrivalPauseMsMax) : -Infinity
     } catch (error) {
       if (!(error instanceof MalformedError)) throw error
       this.abort('EMALFORMED', error.message, -Infinity)

@@ -55,6 +55,8 @@ export interface PeerOptions {
 export interface RequestOptions {
   /** The time until the response, including the time to connect. */
   readonly timeoutMs: Millis
+  /** The timeout waits for a response that keeps arriving, with pauses up to this length; default 1,000. */
+  readonly arrivalPauseMsMax?: Millis | undefined
 }
 
 /**
@@ -251,6 +253,7 @@ export class Peer {
         frame: writeRequest(api, version, correlationId, this.options.clientId, body, this.options.browserAddress),
         deadline: now + (this.growth?.timeoutMs(now, options.timeoutMs) ?? options.timeoutMs),
         expectsResponse,
+        arrivalPauseMsMax: options.arrivalPauseMsMax,
         onResponse: (frame) => {
           this.growth?.onResponse(this.ports.clock.mono(), now + options.timeoutMs)
           resolve(read(frame))
