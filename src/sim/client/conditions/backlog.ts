@@ -1,6 +1,7 @@
 /** CL-9: consumers work off a backlog in a healthy cluster, limited by their CPU, a quota or their link. */
 import { alterQuotas } from '../../../admin/quotas.ts'
 import type { Prng } from '../../../base/prng.ts'
+import { sleep } from '../../../base/time-slices.ts'
 import type { Millis } from '../../../base/units.ts'
 import { createTopic } from '../../cluster-requests.ts'
 import type { ClusterWorld } from '../../cluster-world.ts'
@@ -14,7 +15,7 @@ const backlogMs: Millis = 40_000
 const silenceMsMax: Millis = 60_000
 /** Leaves time for limits that add up, and for transactions that time out before their size fits. */
 const finishMsMax: Millis = 8 * backlogMs
-/** A timer of the application waits for at most two handler calls and this time. */
+/** A timer of the application waits for at most this time and two handler calls; with `awaitsFirst`, two for each partition. */
 const timerDelayMsMax: Millis = 100
 const pollMs: Millis = 1_000
 const limits = ['cpu', 'produce quota', 'fetch quota', 'uplink', 'downlink'] as const
@@ -32,6 +33,8 @@ export function drawBacklog(prng: Prng) {
     callMs: prng.pick([30, 100, 250, 250]),
     bytesPerMs: prng.pick([8, 16, 32]),
     linkDelayMs: prng.pick([0, 20, 100]),
+    /** Handlers compute after an `await`, where the client cannot delay them. */
+    awaitsFirst: prng.chance(0.3),
   }
 }
 
@@ -61,12 +64,13 @@ export async function runBacklog(context: ConditionContext, options: Options): P
   await applyLimits(context, world, process.name, options)
   for (const group of groups)
     process.client.consume({ group, topics: [inputTopic], exactlyOnce }, async ({ partition, offset, key, value }, { send }) => {
+      if (options.awaitsFirst) await sleep(process.host, 1)
       process.host.compute(callMs)
       // Without a transaction, an awaited send would yield to the event loop, and hide a client that does not.
       if (exactlyOnce || callMs === 0) await send(outputOf(group), { key, value })
       journal.steps.push({ type: 'resolved', group, process: process.name, partition, offset })
     })
-  watchTimers(process, 2 * callMs + timerDelayMsMax)
+  watchTimers(process, (options.awaitsFirst ? partitions * groups.length : 1) * 2 * callMs + timerDelayMsMax)
   await untilCommitted(context, world, process, groups)
   checkRule(!process.events.some((it) => it.type === 'lost'), 'CL-9', () => 'the consumer lost its partitions in a healthy cluster')
   await context.close(process)

@@ -10,7 +10,7 @@ import { RegistryFormats } from '../../../client/node/registry-formats.ts'
 import type { Client, ClientEvent, OutgoingRecord, Send } from '../../../client/types.ts'
 import type { Endpoint } from '../../../network/client/connections.ts'
 import { EventLog } from '../../campaign/event-log.ts'
-import { ClusterWorld } from '../../cluster-world.ts'
+import { ClusterWorld, type ClusterWorldOptions } from '../../cluster-world.ts'
 import { hasSettled, ManualClock } from '../../manual-clock.ts'
 import { MemoryNetwork } from '../../memory-network.ts'
 import { SkewedClock } from '../../skewed-clock.ts'
@@ -72,13 +72,13 @@ export class ConditionContext {
     this.network = new MemoryNetwork(this.clock, { latencyMs: this.prng.pick([0.5, 1, 3]), pieceBytesMax: 8_192, seed })
   }
 
-  async startCluster(name: string, nodes: number, properties: Readonly<Record<string, string>>, quorum = this.quorum) {
-    const { clock, network, eventLog } = this
+  async startCluster(name: string, nodes: number, properties: Readonly<Record<string, string>>, options: ClusterWorldOptions = {}) {
+    const { clock, network, eventLog, quorum } = this
     const world = new ClusterWorld(
       nodes,
       this.prng.uint32(),
       { ...internalTopics(nodes), ...properties },
-      { site: { name, clock, network }, quorum, onLine: (line) => eventLog.onLine(line) },
+      { site: { name, clock, network }, quorum, onLine: (line) => eventLog.onLine(line), ...options },
     )
     await world.startAll(stepMsMax)
     return world

@@ -1,10 +1,12 @@
 /** CL-11: a broker of another cluster, with the same topic, takes over the address of a stopped broker. */
+import { assert } from '../../../base/assert.ts'
 import type { Network } from '../../../base/ports.ts'
 import type { Prng } from '../../../base/prng.ts'
+import type { Handlers } from '../../../network/server/handlers.ts'
 import { createTopic } from '../../cluster-requests.ts'
-import { checkRule } from '../../violation.ts'
+import { checkRule, Violation } from '../../violation.ts'
 import { checkSends } from '../checker.ts'
-import { committedLogOf, logOf } from '../cluster-state.ts'
+import { committedLogOf } from '../cluster-state.ts'
 import { handlerGroup } from '../options.ts'
 import { type ClientProcess, type ConditionContext, inputTopic, oneInEach, slowTimers } from './context.ts'
 
@@ -23,10 +25,23 @@ export function drawReusedAddress(prng: Prng) {
   }
 }
 
+/** The request counts even if the broker refuses it for its topic id, because a broker without topic ids would store the records. */
+function forbidRecords(context: ConditionContext, handlers: Handlers): Handlers {
+  const { produce } = handlers
+  assert(produce !== undefined, 'a broker serves Produce')
+  return {
+    ...handlers,
+    produce: (request, requestContext) => {
+      context.uncaught ??= new Violation('CL-11', `${requestContext.clientId} has sent records to another cluster`)
+      return produce(request, requestContext)
+    },
+  }
+}
+
 export async function runReusedAddress(context: ConditionContext, options: ReturnType<typeof drawReusedAddress>): Promise<void> {
   const { journal } = context
   // The network has addresses for only one ZooKeeper ensemble.
-  const other = await context.startCluster('other', 1, slowTimers, 'kraft')
+  const other = await context.startCluster('other', 1, slowTimers, { quorum: 'kraft', wrapHandlers: (it) => forbidRecords(context, it) })
   await createTopic(other, inputTopic, 1, {}, partitions)
   const world = await context.startCluster('own', nodes, {})
   await createTopic(world, inputTopic, nodes, {}, partitions)
@@ -55,8 +70,6 @@ export async function runReusedAddress(context: ConditionContext, options: Retur
       : context.send(process.name, process.client.send, oneInEach(partitions))
   async function sendAndConsume(rule: string): Promise<void> {
     await context.step('sending', Promise.all(processes.map(sendFrom)), rule)
-    const misplaced = logOf(other, inputTopic).length
-    checkRule(misplaced === 0, rule, () => `${misplaced} records are stored in another cluster`)
     await context.until('consuming', () => journal.sent.every((it) => handled.has(it.value)), rule)
   }
   await sendAndConsume('CL-8')

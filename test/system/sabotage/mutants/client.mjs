@@ -1,6 +1,7 @@
 // Bugs in `odradek/client`.
 const detectors = [{ simulation: 'cluster', seeds: 20, overrides: { workload: 'client' } }]
 const edit = (file, find, replace) => ({ edits: [{ file, find, replace }], detectors })
+const conditions = [{ simulation: 'client conditions', seeds: 80 }]
 
 /** @type {readonly import('../mutants.mjs').Mutant[]} */
 export const clientMutants = [
@@ -35,5 +36,26 @@ export const clientMutants = [
     history: 'An application that sends it again creates a duplicate',
     rule: 'CL-2',
     ...edit('network/client/records/partition-queue.ts', 'batch.isInFlight = true', ''),
+  },
+  {
+    name: 'the client starts handlers after their time slice has ended',
+    history: 'Handlers that computed blocked heartbeats and commits, so a backlog became permanent',
+    rule: 'CL-9',
+    ...edit('client/handler-budget.ts', 'now >= (this.sliceEndsAt ??= this.openSlice(now))', 'false'),
+    detectors: conditions,
+  },
+  {
+    name: 'the client accepts the metadata of any cluster',
+    history: 'After an address was reused, acknowledged records were stored in another cluster',
+    rule: 'CL-11',
+    edits: [{ file: 'network/client/records/cluster-view.ts', find: '(clusterId ?? ownId) === ownId', replace: 'true' }],
+    detectors: conditions,
+  },
+  {
+    name: 'the client does not verify the cluster of a new connection',
+    history: 'Requests for a known broker reach the new owner of its address',
+    rule: 'CL-11',
+    ...edit('network/client/client-connection.ts', 'response?.clusterId === expected', 'true'),
+    detectors: conditions,
   },
 ]

@@ -1,0 +1,69 @@
+// @tier integration, full
+// @needs only-cpu
+// @seconds 6
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { describeFailure } from '../../campaign/run-seed.ts'
+import { type Condition, drawCondition } from './condition-run.ts'
+import { type ConditionOverrides, runSeed } from './run-seed.ts'
+
+const furtherSeeds = Number(process.env['ODRADEK_SEEDS'] ?? 0) / 10
+const backlog = {
+  kind: 'backlog',
+  nodes: 1,
+  partitions: 6,
+  groups: 1,
+  exactlyOnce: true,
+  callMs: 250,
+  bytesPerMs: 16,
+  linkDelayMs: 20,
+  awaitsFirst: false,
+} as const
+const conditions: Readonly<Record<string, Condition>> = {
+  'two groups with busy handlers commit': { ...backlog, groups: 2, limits: ['cpu'] },
+  'exactlyOnce commits under a quota': { ...backlog, limits: ['produce quota'] },
+  'exactlyOnce commits over a slow link': { ...backlog, limits: ['uplink', 'downlink'] },
+  'a refused output is reported, and stalls no other partition': {
+    kind: 'stall',
+    cause: 'refused output',
+    exactlyOnce: true,
+    handlerMs: 5_000,
+  },
+  'frozen clients continue after their connections, ids and offsets are gone': {
+    kind: 'idle',
+    nodes: 1,
+    idleMs: 130_000,
+    skippedDays: 8,
+    isFrozen: true,
+    dropsConnections: true,
+    addsPartitions: true,
+    hasTransactionalId: true,
+    transactsFirst: false,
+  },
+  'another cluster at a reused address gets no record': {
+    kind: 'reused address',
+    node: 1,
+    isKilled: false,
+    isBootstrapServer: true,
+    idleMs: 0,
+  },
+}
+
+async function digestOf(seed: number, overrides: ConditionOverrides): Promise<string> {
+  const { report, failure } = await runSeed(seed, { overrides })
+  if (failure !== null) assert.fail(describeFailure(failure))
+  assert.ok(report !== null && report.acknowledged > 0)
+  return report.digest
+}
+
+for (const [name, condition] of Object.entries(conditions)) test(name, async () => void (await digestOf(2, { condition })))
+
+test('lookups leave a frozen broker, with the same digest before and after the codecs are loaded', async () => {
+  const condition = { kind: 'lookups', node: 1, fault: 'freeze', from: 'end', hasGroups: true, delayMs: 300 } as const
+  assert.equal(await digestOf(1, { condition }), await digestOf(1, { condition }))
+})
+
+for (let seed = 1; seed <= furtherSeeds; seed += 1) {
+  const quorum = seed % 5 === 0 ? 'zookeeper' : 'kraft'
+  test(`the condition "${drawCondition(seed).kind}" (${quorum}, seed ${seed})`, async () => void (await digestOf(seed, { quorum })))
+}
