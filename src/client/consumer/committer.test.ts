@@ -78,13 +78,13 @@ test('under a quota, a backlog is committed at about its rate, and no record is 
   assert.deepEqual([outputs, calls], [numbers(300), 300])
 })
 
-test("one call's output may need longer than the timeout, and repeated timeouts name the quota", async () => {
+test("one call's output may need longer than the timeout, and the report names the quota", async () => {
   const { client, until, send, setQuota, outputs, errors } = await start({ 'transaction.max.timeout.ms': '60000' })
   await setQuota(20_000)
   await send(['a'])
-  const records = numbers(60).map((it) => ({ value: it.padEnd(10_000) }))
+  const records = numbers(60).map((it) => ({ value: it.padEnd(14_000) }))
   client.consume({ ...pipeline, transactionTimeoutMs: 2_000 }, (_, context) => context.send('out', records))
-  await until(() => outputs.length >= 60)
+  await until(() => outputs.length >= 60, 120_000)
   assert.deepEqual(outputs, numbers(60))
   assert.match(errors.find((it) => it.code === 'TRANSACTION_TIMED_OUT')?.message ?? '', /quota/)
 })

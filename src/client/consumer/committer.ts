@@ -259,7 +259,7 @@ export class Committer {
       const isExplained = membershipCodes.includes(codeOf(error)) || progress.some((it) => it.runner.state === 'lost')
       const isInDoubt = isCommitting && !(error instanceof TransactionError && error.committed === 'no')
       if (isInDoubt) this.rewind(progress.filter((it) => !it.isRenewal).map((it) => it.runner))
-      const failure = isExplained ? error : this.onFailed(error, measure(), transactions.throttledMs - throttledBeforeMs)
+      const failure = isExplained ? error : this.onFailed(error, measure(), calls[0], transactions.throttledMs - throttledBeforeMs)
       await transactions.abort()
       // A new epoch ends a transaction whose outcome is unknown. Until then, its offsets cannot be fetched.
       await this.begin(transactions).then(
@@ -322,7 +322,7 @@ export class Committer {
   }
 
   /** Adapts the limits, and reports a failure that repeats or has taken long. Returns the error with its cause. */
-  private onFailed(cause: unknown, sample: TransactionSample, throttledMs: Millis): unknown {
+  private onFailed(cause: unknown, sample: TransactionSample, first: StagedCall | undefined, throttledMs: Millis): unknown {
     const { limits } = this
     const { timeoutMs } = limits
     const now = this.clock.mono()
@@ -330,7 +330,8 @@ export class Committer {
     let error = cause
     const isNamed = cause.code === 'TRANSACTION_TIMED_OUT'
     if (isNamed || sample.elapsedMs >= timeoutMs) {
-      limits.onTimedOut(sample)
+      // Each further attempt would use the quota again, and the first call cannot be split.
+      limits.onTimedOut(sample, first === undefined ? 0 : (throttledMs * first.bytes) / Math.max(1, sample.bytes))
       const text =
         `A transaction of group ${this.deps.member.groupId} timed out after ${timeoutMs} ms. ${describeLoad(sample.bytes, throttledMs)} ` +
         `Retrying with a timeout of up to ${limits.timeoutMs} ms.${isNamed ? '' : ` The last error was: ${cause.message}`}`

@@ -38,16 +38,17 @@ export class TransactionLimits {
     const isFull = bytes >= this.bytes
     if (isFull || headroom < 1) this.resize(Math.min(2 * this.bytes, bytes * headroom || 0))
     this.acceptedMs = Math.max(this.acceptedMs, this.timeoutMs)
-    if (isFull && bytes <= sizeBytes.small && headroom < 2) return this.setTimeout(2 * this.timeoutMs)
+    if (isFull && bytes <= sizeBytes.small && headroom < 2) return this.changeTimeout(2 * this.timeoutMs)
     if (this.recentMs.push(elapsedMs) < reviewCommits) return
     const enoughMs = (2 * Math.max(...this.recentMs)) / targetShare
-    this.setTimeout(enoughMs <= this.timeoutMs / 2 ? enoughMs : this.timeoutMs)
+    this.changeTimeout(enoughMs <= this.timeoutMs / 2 ? enoughMs : this.timeoutMs)
   }
 
-  onTimedOut({ bytes, elapsedMs }: TransactionSample): void {
+  /** `neededMs` is a known lower bound for the next attempt. The elapsed time is none, because it can be that of an outage. */
+  onTimedOut({ bytes, elapsedMs }: TransactionSample, neededMs: Millis = 0): void {
     this.resize(Math.min(this.bytes, bytes) * Math.min(1 / 2, this.timeoutMs / 2 / elapsedMs))
     this.acceptedMs = Math.max(this.acceptedMs, this.timeoutMs)
-    this.setTimeout(2 * this.timeoutMs)
+    this.changeTimeout(2 * Math.max(this.timeoutMs, neededMs))
   }
 
   /** Searches the brokers' maximum, which only an administrator may read. Returns false if the configured timeout exceeds it. */
@@ -55,7 +56,7 @@ export class TransactionLimits {
     if (this.timeoutMs === this.configuredMs) return false
     if (this.acceptedMs >= this.timeoutMs) this.acceptedMs = this.configuredMs
     this.ceilingMs = this.timeoutMs - 1
-    this.setTimeout((this.acceptedMs + this.timeoutMs) / 2)
+    this.changeTimeout((this.acceptedMs + this.timeoutMs) / 2)
     return true
   }
 
@@ -63,7 +64,7 @@ export class TransactionLimits {
     this.bytes = Math.min(sizeBytes.max, Math.max(sizeBytes.min, Math.floor(bytes)))
   }
 
-  private setTimeout(timeoutMs: Millis): void {
+  private changeTimeout(timeoutMs: Millis): void {
     this.timeoutMs = Math.min(this.ceilingMs, Math.max(this.configuredMs, Math.floor(timeoutMs)))
     this.recentMs = []
   }
