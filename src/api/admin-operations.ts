@@ -18,7 +18,7 @@ import { retryQueue as retryNamedQueue } from '../admin/queues/retry-queue.ts'
 import * as topicChanges from '../admin/topic-changes.ts'
 import { describeTopicDetails, summarizeTopic } from '../admin/topic-details.ts'
 import { describeTopics } from '../admin/topics.ts'
-import { AdminClient } from '../network/client/admin-client.ts'
+import type { AdminClient } from '../network/client/admin-client.ts'
 import { hasCode } from '../network/client/admin-error.ts'
 import type { ConfigChange } from '../network/client/configs.ts'
 import { check } from './arguments.ts'
@@ -139,7 +139,7 @@ export async function drain(client: AdminClient, brokerId: unknown, options?: un
   const { hold } = check.options('the options of drain', options, ['hold'])
   const request = { id: check.integer('brokerId', brokerId, ...ranges.nodeId), hold: check.flag('options.hold', hold) }
   const state = await readDrainState(client, request)
-  const uninterrupted = new AdminClient(client.ports, client.options)
+  const uninterrupted = client.fork()
   return drainBroker(uninterrupted, state, request).finally(uninterrupted.close)
 }
 

@@ -1,6 +1,6 @@
 import { grouped } from '../../base/grouped.ts'
 import { type Millis, partitionName, type TopicPartition } from '../../base/units.ts'
-import { AdminClient } from '../../network/client/admin-client.ts'
+import type { AdminClient } from '../../network/client/admin-client.ts'
 import { type AdminError, check } from '../../network/client/admin-error.ts'
 import { isOfDeletedTopic } from '../../network/client/offset-origin.ts'
 import { ClusterView } from '../../network/client/records/cluster-view.ts'
@@ -37,8 +37,7 @@ export async function* readInGroup(client: AdminClient, options: GroupReadOption
   // A misspelled topic must not rebalance the group.
   const selected = await Promise.all(topics.map((it) => selectPartitions(client, it)))
   const initialPartitions = new Set(selected.flat().map((it) => partitionName(it.topic, it.partition)))
-  const { signal: _signal, ...withoutSignal } = client.options
-  const uncancelled = new AdminClient(client.ports, withoutSignal)
+  const uncancelled = client.fork()
   const membership = new Membership(options.groupId, topics)
   const budget = { records: options.recordsMax ?? Infinity }
   const view = new ClusterView(client, topics)

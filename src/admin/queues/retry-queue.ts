@@ -3,7 +3,7 @@
 import { deadLetterHeaderPrefix } from '../../protocol/dead-letter-headers.ts'
 import { OdradekError } from '../../base/odradek-error.ts'
 import { type Millis, type Offset, partitionName, type TopicPartition } from '../../base/units.ts'
-import { AdminClient } from '../../network/client/admin-client.ts'
+import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError, type AdminErrorCode } from '../../network/client/admin-error.ts'
 import { ClusterView } from '../../network/client/records/cluster-view.ts'
 import { Fetcher } from '../../network/client/records/fetcher.ts'
@@ -46,8 +46,7 @@ export async function retryQueue(client: AdminClient, name: string, options: Ret
   const { deadLetterTopic } = await findQueue(client, name)
   const partitionCount = (await describeTopic(client, name)).partitions.length
   // A cancelled run still ends its transaction.
-  const { signal: _signal, ...uncancelled } = client.options
-  const writer = new AdminClient(client.ports, uncancelled)
+  const writer = client.fork()
   const producer = new TransactionalProducer(new ClusterView(writer), {
     transactionalId: new TransactionalId(retryIdOf(name), { staysFenced: true }),
     transactionTimeoutMs,

@@ -1,6 +1,6 @@
 import type { Int64 } from '../../base/int64.ts'
 import { partitionName, type TopicPartition } from '../../base/units.ts'
-import { AdminClient } from '../../network/client/admin-client.ts'
+import type { AdminClient } from '../../network/client/admin-client.ts'
 import { Fetcher, type FetcherOptions, type OffsetRange, type RecordPage } from '../../network/client/records/fetcher.ts'
 import { type Position, resolvePosition, selectPartitions } from '../../network/client/records/positions.ts'
 
@@ -21,7 +21,7 @@ export interface ReadOptions extends Pick<FetcherOptions, 'toEnd' | 'readCommitt
  */
 export async function* readRecords(client: AdminClient, options: ReadOptions): AsyncGenerator<RecordPage, void, undefined> {
   const { topic, partitions, from, toEnd, readCommitted = false, decompressedBytesMax, signal } = options
-  const own = new AdminClient(client.ports, client.options)
+  const own = client.fork(client.options.signal)
   signal?.addEventListener('abort', own.close)
   if (signal?.aborted === true) own.close()
   try {

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { readRecords } from '../../admin/records/read-records.ts'
 import { callClusterRegistry } from '../../admin/schema-registry/cluster-registry.ts'
 import { hasClusterRegistry } from '../../admin/schema-registry/discovery.ts'
 import { addressOf } from '../../base/address.ts'
@@ -163,4 +164,31 @@ test('lookups move to another cluster with their view, although the old one retu
   await world.run(view.refresh())
   world.thaw(1)
   assert.equal((await world.run(client.metadata([]), 2_000)).clusterId, other.clusterId)
+})
+
+test('a call with connections of its own stays in the cluster, although the bootstrap server is dead or foreign', async () => {
+  const world = await started(2)
+  const other = await started(1, { site: { name: 'other', clock: world.clock, network: world.network } })
+  await createTopic(world, 't', 1, {}, 1)
+  const routes = new Map([[addressOf(alias), world.endpoint(1)]])
+  const client = await connected(world, alias, routes)
+  for (const target of [other.endpoint(1), { ...world.endpoint(1), port: 1 }]) {
+    routes.set(addressOf(alias), target)
+    const pages = readRecords(client, { topic: 't', from: { type: 'start' }, toEnd: false })
+    assert.equal((await world.run(pages.next(), 2_000)).done, false)
+    await world.run(pages.return())
+  }
+})
+
+test("the move of a command's views is reported once, and its lookups follow", async () => {
+  const world = await started(1)
+  const other = await started(1, { site: { name: 'other', clock: world.clock, network: world.network } })
+  const routes = new Map([[addressOf(alias), world.endpoint(1)]])
+  const moves: string[] = []
+  const client = await connected(world, alias, routes, (it) => moves.push(it))
+  const views = [new ClusterView(client), new ClusterView(client)]
+  world.kill(1)
+  routes.set(addressOf(alias), other.endpoint(1))
+  for (const view of views) await world.run(view.refresh())
+  assert.deepEqual([moves.length, client.clusterId], [1, other.clusterId])
 })

@@ -63,9 +63,12 @@ export class Context {
   }
 
   /** Another client, which `signal` does not cancel: for cleaning up after an interrupt. It is closed when the command ends. */
-  newClient(options: Partial<AdminClientOptions> = {}): AdminClient {
+  newClient(options?: Partial<AdminClientOptions>): AdminClient {
     const onClusterChanged = (message: string): void => this.note(message)
-    const client = new AdminClient(this.ports, { ...this.connection, timeoutMs: this.flags.timeout, onClusterChanged, ...options })
+    const client =
+      options === undefined
+        ? this.client.fork()
+        : new AdminClient(this.ports, { ...this.connection, timeoutMs: this.flags.timeout, onClusterChanged, ...options })
     this.clients.push(client)
     return client
   }

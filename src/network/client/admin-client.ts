@@ -125,6 +125,22 @@ export class AdminClient {
     return this.router.clusterId
   }
 
+  /**
+   * A client with connections of its own, and without this one's signal. It starts in this client's cluster, because the bootstrap servers
+   * may since have died or lead elsewhere.
+   */
+  fork(signal?: AbortSignal): AdminClient {
+    const { signal: _signal, ...options } = this.options
+    const forked = new AdminClient(this.ports, { ...options, ...(signal && { signal }) })
+    forked.router.startFrom(this.router)
+    return forked
+  }
+
+  /** When `view` moves to another cluster, this client moves too, and reports it. */
+  follow(view: ClusterView): void {
+    this.router.follow(view)
+  }
+
   /** From now on, this client moves to another cluster exactly when `view` does. */
   useView(view: ClusterView): void {
     this.router.useView(view)

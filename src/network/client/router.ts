@@ -81,7 +81,16 @@ export class Router {
   }
 
   useView(view: ClusterView): void {
-    this.view = this.following(view)
+    this.view = view
+  }
+
+  /** Replaces the bootstrap, if `parent` has completed its own. */
+  startFrom(parent: Router): void {
+    if (parent.preferred === undefined) return
+    this.clusterId = parent.clusterId
+    this.brokers = parent.brokers
+    this.preferred = parent.preferred
+    this.bootstrapped = Promise.resolve(parent.preferred)
   }
 
   async anyNode(): Promise<Endpoint> {
@@ -173,15 +182,15 @@ export class Router {
   }
 
   private relocate(): Promise<void> {
-    return (this.relocation ??= (this.view ?? this.following(new ClusterView(this.client)))
+    return (this.relocation ??= (this.view ?? new ClusterView(this.client))
       .refresh()
       .catch(() => {})
       .finally(() => (this.relocation = null)))
   }
 
-  private following(view: ClusterView): ClusterView {
+  follow(view: ClusterView): void {
     view.subscribe((change) => {
-      if (change.type !== 'cluster') return
+      if (change.type !== 'cluster' || change.to === this.clusterId) return
       const { bootstrap, onClusterChanged } = this.client.options
       this.clusterId = change.to
       this.brokers = view.knownBrokers
@@ -189,7 +198,6 @@ export class Router {
       const cause = change.isRedirect ? 'redirects its clients' : 'does not respond, and the bootstrap servers lead'
       onClusterChanged?.(`Cluster ${change.from} ${cause} to cluster ${change.to}. Further requests go there.`)
     })
-    return view
   }
 
   private hasJustResponded(): boolean {

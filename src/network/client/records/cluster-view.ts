@@ -124,6 +124,7 @@ export class ClusterView {
     this.sinceUpdate = new Stopwatch(client.ports.clock)
     this.clusterId = client.clusterId
     this.brokers = client.knownBrokers
+    client.follow(this)
     for (const topic of topics) this.watch(topic)
   }
 
