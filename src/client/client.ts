@@ -239,10 +239,7 @@ class OpenClient {
       return outputs === null ? handler(input as never, context) : this.withOutputs(outputs, () => handler(input as never, context))
     }
     const callLater = (input: Promise<unknown>, context: RawContext): Promise<void> =>
-      context.afterDecoding(input, (decoded) => {
-        context.signal.throwIfAborted()
-        return call(decoded, context)
-      })
+      context.afterDecoding(input, (decoded) => call(decoded, context))
     return (records, from, to, context) => {
       const first = records[from]
       assert(first !== undefined, 'a handler gets at least one record')
@@ -254,7 +251,16 @@ class OpenClient {
 
   /** The records are produced after the handler has ended, when it may have reused their buffers. */
   private stagingSender(stage: (topic: string, records: readonly RecordToProduce[]) => void): Sender {
-    const sendAll = async (topic: string, records: readonly RecordToProduce[]): Promise<void> => stage(topic, records.map(copyOf))
+    const sendAll = (topic: string, records: readonly RecordToProduce[]): Promise<void> => {
+      try {
+        return Promise.resolve(stage(topic, records.map(copyOf)))
+      } catch (error) {
+        const refused = Promise.reject(error instanceof Error ? error : new Error(String(error)))
+        // A call that has timed out is already reported, and need not await its sends.
+        if (error instanceof OdradekError && error.code === 'INVALID_TXN_STATE') refused.catch(() => {})
+        return refused
+      }
+    }
     return new Sender(this.senderDeps, { reportsFailures: true, send: (topic, record) => sendAll(topic, [record]), sendAll })
   }
 

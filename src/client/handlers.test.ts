@@ -258,3 +258,35 @@ for (const exactlyOnce of [false, true]) {
     await close()
   })
 }
+
+for (const action of ['pause', 'close'] as const) {
+  test(`${action} starts no handler whose decoded record waits for the time budget`, async () => {
+    const { world, host, client, errors, until, subscribe, finished, close } = await start(12, 1)
+    const codec = { encode: () => Buffer.alloc(0), decode: () => sleep(host, 100) }
+    let calls = 0
+    const consumer = client.consume({ group: 'g', topics: [{ name: 'in', key: codec, value: codec, tombstones: false }] }, () => {
+      host.compute(1_000)
+      if (++calls === 2) void consumer[action]()
+    })
+    await world.clock.advance(20_000)
+    assert.deepEqual([calls, finished()], [2, 2])
+    if (action === 'pause') consumer.resume()
+    else subscribe('consume', {}, () => void ++calls)
+    await until(() => finished() === 12)
+    assert.deepEqual([calls, errors], [12, []])
+    await close()
+  })
+}
+
+test('with exactlyOnce, a send after the timeout is dropped, and is no unhandled rejection', async () => {
+  const { world, host, client, close } = await start(1, 1)
+  const outputs: string[] = []
+  client.consume({ topics: ['out'] }, ({ value }) => void outputs.push(String(value)))
+  client.consume({ group: 'g', topics: ['in'], exactlyOnce: true, handlerTimeout: 500 }, async (_, { attempt, send }) => {
+    if (attempt === 1) await sleep(host, 550)
+    void send('out', { value: `attempt ${attempt}` })
+  })
+  await world.clock.advance(5_000)
+  assert.deepEqual(outputs, ['attempt 2'])
+  await close()
+})

@@ -37,6 +37,8 @@ const holdMsMax: Millis = 1_000
 /** The same for a pause. */
 const pausedHoldMsMax: Millis = 5_000
 const noOutputs: readonly Output[] = []
+/** Ends a call without using an attempt. */
+const notStarted = new Error('The partition was paused or stopped before the handler started.')
 
 function spanOf(records: readonly ConsumedRecord[], from: number, to: number): OffsetSpan {
   return { offset: records[from]?.offset ?? 0, endOffset: (records[to - 1]?.offset ?? 0) + 1 }
@@ -205,6 +207,7 @@ export class PartitionRunner implements AssignedPartition {
         if (isPromise(result)) await result
       } catch (error) {
         if (this.isAbandoned) return 0
+        if (error === notStarted) continue
         failures.add(spanOf(records, from, to), error)
         // The handler may have changed the fetched bytes.
         if (!isCopying) return 0
@@ -222,8 +225,14 @@ export class PartitionRunner implements AssignedPartition {
   }
 
   private contextOf(attempt: number, call: StagingCall | null): RawContext {
-    return { signal: this.abort.signal, attempt, stage: call?.stage ?? null, afterDecoding: this.slot.afterDecoding }
+    return { signal: this.abort.signal, attempt, stage: call?.stage ?? null, afterDecoding: this.afterDecoding }
   }
+
+  private readonly afterDecoding: RawContext['afterDecoding'] = (input, handler) =>
+    this.slot.afterDecoding(input, (decoded) => {
+      if (this.state !== 'running' || this.isPaused) throw notStarted
+      return handler(decoded)
+    })
 
   private callHandler(records: readonly ConsumedRecord[], from: number, to: number, context: RawContext, isCopying: boolean): unknown {
     const { handler } = this.deps
