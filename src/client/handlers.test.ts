@@ -62,6 +62,20 @@ async function start(partitions: number, count: number) {
   return { world, host, client, errors, run, until, configure, subscribe, finished, close }
 }
 
+test('a handler that blocks beyond the session timeout reports the lost membership once', async () => {
+  const { host, errors, until, subscribe, finished, close } = await start(1, 1)
+  let calls = 0
+  subscribe('consume', {}, () => calls++ === 0 && host.compute(50_000))
+  await until(() => finished() === 1, 120_000)
+  assert.equal(calls, 2)
+  assert.deepEqual(
+    errors.map((it) => it.code),
+    ['MEMBERSHIP_LOST'],
+  )
+  assert.match(errors[0]?.message ?? '', /group g .* 5\d s ago.*handled again.*blocks the event loop/)
+  await close()
+})
+
 const waits = {
   'at once': () => null,
   'after a promise': () => Promise.resolve(),

@@ -1,6 +1,6 @@
 import { backoffMs } from '../../base/backoff.ts'
 import { grouped } from '../../base/grouped.ts'
-import type { OdradekError } from '../../base/odradek-error.ts'
+import { OdradekError } from '../../base/odradek-error.ts'
 import type { Timer } from '../../base/ports.ts'
 import type { Millis, Uuid } from '../../base/units.ts'
 import { check, isRetriableError } from '../../network/client/admin-error.ts'
@@ -59,12 +59,15 @@ export class Member {
   /** The partitions that the coordinator lets this member have. Null while joining. */
   target: readonly PartitionId[] | null = null
   private readonly view: ClusterView
+  private readonly reporter: Reporter
   private readonly type: Subscription['type']
   private readonly topics: readonly string[]
   private readonly hooks: MemberHooks
   private readonly retries: Retries
   private readonly wakeup: Wakeup
   private sessionTimer: Timer | null = null
+  /** When the last successful heartbeat was sent. */
+  private heartbeatAt: Millis = 0
   private quietHeartbeats = 0
   private isDue = false
   private isLeaving = false
@@ -72,6 +75,7 @@ export class Member {
   constructor(view: ClusterView, reporter: Reporter, { type, groupId, topics }: Subscription, hooks: MemberHooks) {
     const { clock } = view.client.ports
     this.view = view
+    this.reporter = reporter
     this.type = type
     this.groupId = groupId
     this.topics = topics
@@ -139,16 +143,17 @@ export class Member {
     const response = await this.send(body)
     if (this.isLeaving || this.memberId !== memberId || this.memberEpoch !== memberEpoch) return 0
     if (memberEpoch !== joinEpoch && fencedCodes.has(response.errorCode)) {
-      this.becomeJoining()
+      this.onRemoved('the coordinator removed it')
       return 0
     }
     const isOff = response.errorCode === ErrorCode.UNSUPPORTED_VERSION
     const detail = isOff ? `the cluster has not enabled ${needs.feature}; it needs ${level}` : response.errorMessage
     check(response.errorCode, `${memberEpoch === joinEpoch ? 'join' : 'stay in'} group ${groupId}`, detail)
     this.retries.onSuccess()
+    this.heartbeatAt = sentAt
     this.sessionTimer?.cancel()
     const sessionMs = Math.max(sessionTimeoutMs, 3 * response.heartbeatIntervalMs)
-    this.sessionTimer = clock.after(Math.max(0, sentAt + sessionMs - clock.mono()), () => this.becomeJoining())
+    this.sessionTimer = clock.after(Math.max(0, sentAt + sessionMs - clock.mono()), () => this.onRemoved('its session timed out'))
     this.memberEpoch = response.memberEpoch
     const assigned = response.assignment?.topicPartitions
     const target = assigned?.flatMap(({ topicId, partitions }) => partitions.map((partition) => ({ topicId, partition })))
@@ -165,6 +170,18 @@ export class Member {
     return this.type === 'share'
       ? view.toCoordinator(groupId, apis.shareGroupHeartbeat, body, { needs })
       : view.toCoordinator(groupId, apis.consumerGroupHeartbeat, body, { needs })
+  }
+
+  /** A handler that always outlasts the session never commits, and has no other symptom. */
+  private onRemoved(cause: string): void {
+    const hasLostPartitions = this.hooks.held().length > 0
+    this.becomeJoining()
+    if (!hasLostPartitions) return
+    const seconds = Math.round((this.view.client.ports.clock.mono() - this.heartbeatAt) / 1_000)
+    const text =
+      `The consumer is rejoining group ${this.groupId} because ${cause}. Its last successful heartbeat was ${seconds} s ago. ` +
+      'Uncommitted records will be handled again. If a handler blocks the event loop for that long, move its work to a worker thread.'
+    this.reporter.onError(new OdradekError('MEMBERSHIP_LOST', text))
   }
 
   private becomeJoining(): void {
