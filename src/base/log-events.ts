@@ -261,6 +261,7 @@ export const logEvents = {
     'share-records-lost': 'Retention or DeleteRecords removed records that a share group had not finished.',
     'share-state-change-failed':
       'The state of a share group could not be initialized or deleted. The next heartbeat repeats an initialization.',
+    'share-state-write-failed': "A share-partition's state writes have failed for 10 s or more. No record completes until one succeeds.",
     'client-state-refused':
       'A new producer id, group, member, offset or transactional id exceeds a memory limit. The line names the client and the setting.',
     'producer-state-evicted': 'The broker has too many producer ids and forgot idle ones. Make the named client reuse its producer.',

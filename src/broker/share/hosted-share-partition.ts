@@ -15,6 +15,7 @@ import type {
   AcknowledgementBatch,
   AcquiredRecords,
   ArchivingRecords,
+  DeliveryLimit,
   RecordCounts,
   ReleaseCause,
   StateWrite,
@@ -33,6 +34,7 @@ import { firstReusedOffset } from './reused-offsets.ts'
 import type { ShareSettings } from './share-settings.ts'
 import { offsetCount } from './unfinished/count-records.ts'
 import type { LostOffsets } from './unfinished/lost-offsets.ts'
+import { type WriteFailure, WriteFailures } from './write-failures.ts'
 
 /** The knowledge of a partition's leader that outlives its share-partitions, within one leader epoch. */
 export interface LeaderMemory {
@@ -137,6 +139,7 @@ export class HostedSharePartition implements Sleeper {
   private verifications = 0
   private writeInFlight: number | null = null
   private hasFailedWrite = false
+  private readonly writeFailures: WriteFailures
   /** By write id. */
   private readonly writeWaiters = new Map<number, ((result: StateResult) => void)[]>()
   private readonly deadLetterCancels = new Set<() => void>()
@@ -151,6 +154,7 @@ export class HostedSharePartition implements Sleeper {
     this.key = { groupId, topicId: hosted.topicId, partition: hosted.partition }
     this.hosted = hosted
     this.deps = deps
+    this.writeFailures = new WriteFailures(deps, groupId, hosted.name)
     this.settings = deps.settingsOf(groupId, hosted)
     this.leaderEpoch = hosted.replica.leaderEpoch
     this.storedLeaderEpoch = this.leaderEpoch
@@ -164,6 +168,17 @@ export class HostedSharePartition implements Sleeper {
 
   get inFlightCount(): number {
     return this.core?.inFlightCount ?? 0
+  }
+
+  /** The limit behind which readable records wait for their first delivery, or null. */
+  get reachedLimit(): DeliveryLimit | null {
+    const { core } = this
+    return core !== null && core.endOffset < this.readableEnd() ? core.reachedLimit : null
+  }
+
+  /** Null unless the state writes keep failing. */
+  get writeFailure(): WriteFailure | null {
+    return this.writeFailures.current
   }
 
   /** The counts from the start offset to the end offset, which is exclusive. No later record was delivered. Null while loading. */
@@ -506,12 +521,14 @@ export class HostedSharePartition implements Sleeper {
 
   private async store(core: SharePartition, { id, ...change }: StateWrite): Promise<void> {
     this.writeInFlight = id
+    this.writeFailures.onStarted()
     if (!this.writeWaiters.has(id) && !this.deps.hasSessions(this.key.groupId)) await this.discardIfReplaced()
     if (this.isDiscarded) return
     const refusal = this.storedLeaderEpoch < this.leaderEpoch ? await this.storeLeaderEpoch() : null
     const { stateEpoch, leaderEpoch, version } = this
     const result = refusal ?? (await this.deps.persister.write(this.key, { ...change, stateEpoch, leaderEpoch, version }))
     this.writeInFlight = null
+    if (!this.isDiscarded) this.writeFailures.onResult(result)
     this.hasFailedWrite = result.errorCode !== ErrorCode.NONE
     if (!this.hasFailedWrite) {
       this.storedStart = change.startOffset

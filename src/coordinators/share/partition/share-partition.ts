@@ -38,6 +38,7 @@ import {
   type AcquireRequest,
   type ArchivingRecords,
   type DeadLetterCause,
+  type DeliveryLimit,
   type FetchedBatch,
   type LoadedState,
   type OffsetRange,
@@ -127,6 +128,15 @@ export class SharePartition {
   /** The ends of back-offs are not stored, so they are lost with this object. */
   get hasBackoffs(): boolean {
     return this.waiting.size > this.waiting.undelivered
+  }
+
+  /** The limit that pauses first deliveries. Null while undelivered records wait only for a member or for the delivery delay. */
+  get reachedLimit(): DeliveryLimit | null {
+    if (this.freeLocks() > 0 || this.waiting.undelivered > 0) return null
+    const available = this.records.ranges.filter((it) => it.state === RecordState.AVAILABLE && this.isDurable(it))
+    if (available.some((it) => it.deliveryCount === 0)) return null
+    if (this.freeCapacity() <= 0) return 'incomplete-records'
+    return available.length > 0 ? null : 'record-locks'
   }
 
   /** The coordinator refused a write for good. The caller discards this object and loads the state again. */
@@ -377,6 +387,11 @@ export class SharePartition {
     if (cause !== 'unstarted' && range.deliveryCount >= this.settings.deliveryCountLimit) return this.giveUp(range, 'delivery-limit')
     this.transition(range, range.lastOffset < this.logStartOffset ? RecordState.ARCHIVED : RecordState.AVAILABLE)
     this.noteIfLost(range)
+  }
+
+  /** How many more records may be incomplete. */
+  private freeCapacity(): number {
+    return INCOMPLETE_RECORDS_MAX - this.waiting.size - this.inFlightCount
   }
 
   private freeLocks(): number {

@@ -100,6 +100,9 @@ export interface RecordCounts {
   readonly running: number
 }
 
+/** `record-locks` is `share.partition.max.record.locks`. `incomplete-records` also counts the records in a back-off. */
+export type DeliveryLimit = 'record-locks' | 'incomplete-records'
+
 export type DeadLetterCause = 'rejected' | 'delivery-limit'
 
 /** The range may include offsets whose records retention or compaction removed, and control records. */
