@@ -25,7 +25,7 @@ export interface LocatedBatch extends FetchedBatch {
   readonly to: number
 }
 
-/** The batches of a read, from their headers alone. As in Kafka, markers are delivered, and the client acknowledges them as gaps. */
+/** The batches of a read, from their headers alone. */
 export function locateBatches(read: CommittedRead): readonly LocatedBatch[] {
   const abortedByProducer = read.aborted === undefined ? null : grouped(read.aborted, (it) => it.producerId)
   const batches: LocatedBatch[] = []
@@ -42,13 +42,25 @@ export function locateBatches(read: CommittedRead): readonly LocatedBatch[] {
   return batches
 }
 
+/**
+ * Lets the leader archive transaction markers as it does aborted batches. Kafka delivers them, and the client acknowledges them as gaps,
+ * so a marker whose consumers crash would become a dead letter.
+ */
+export function withMarkersArchived(batches: readonly LocatedBatch[]): readonly LocatedBatch[] {
+  return batches.map((batch) => (isMarker(batch) ? { ...batch, aborted: true } : batch))
+}
+
+function isMarker({ piece, from }: LocatedBatch): boolean {
+  return (piece.readInt16BE(from + attributesAtByte) & controlBit) !== 0
+}
+
 function isTransactionalData(attributes: number): boolean {
   return (attributes & (transactionalBit | controlBit)) === transactionalBit
 }
 
 /** Null for a transaction marker. */
-export function maxTimestampOf({ piece, from }: LocatedBatch): number | null {
-  return (piece.readInt16BE(from + attributesAtByte) & controlBit) === 0 ? Number(piece.readBigInt64BE(from + maxTimestampAtByte)) : null
+export function maxTimestampOf(batch: LocatedBatch): number | null {
+  return isMarker(batch) ? null : Number(batch.piece.readBigInt64BE(batch.from + maxTimestampAtByte))
 }
 
 /**

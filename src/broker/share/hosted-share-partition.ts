@@ -28,7 +28,7 @@ import type { HostedPartition } from '../replicas/hosted-partition.ts'
 import type { Sleeper, WakeQueue } from '../scheduling/wake-queue.ts'
 import type { ArrivalTimes } from './arrival-times.ts'
 import type { DeadLetters } from './dead-letters/dead-letter.ts'
-import { bytesOfRanges, type LocatedBatch, locateBatches, maxTimestampOf } from './fetched-batches.ts'
+import { bytesOfRanges, type LocatedBatch, locateBatches, maxTimestampOf, withMarkersArchived } from './fetched-batches.ts'
 import type { Persister } from '../coordinators/persister.ts'
 import { firstReusedOffset } from './reused-offsets.ts'
 import type { ShareSettings } from './share-settings.ts'
@@ -478,12 +478,14 @@ export class HostedSharePartition implements Sleeper {
   private acquire(request: DeliveryRequest, fetchOffset: Offset, read: CommittedRead): Delivery | null {
     const { core } = this
     if (core === null || read.sizeBytes === 0 || this.fetchOffset() === null || !request.isWanted()) return null
-    const batches = this.withDelays(locateBatches(read))
+    const located = locateBatches(read)
+    const batches = this.withDelays(this.settings.deadLetters ? withMarkersArchived(located) : located)
     this.bytesPerOffset = read.sizeBytes / (read.endOffset - read.startOffset)
     this.batchBytes = Math.ceil(read.sizeBytes / batches.length)
     const { memberId, maxRecords, batchSize, recordLimit } = request
     const acquired = core.acquire({ memberId, fetchOffset, batches, maxRecords, batchSize, recordLimit }, this.now())
     this.runEffects()
+    if (this.isDiscarded) return null
     if (acquired.length === 0) {
       // The read held only aborted, removed or delayed records, so the next one starts later.
       if (core.nextFetchOffset() !== fetchOffset) this.notify()
@@ -506,7 +508,12 @@ export class HostedSharePartition implements Sleeper {
     })
   }
 
+  /** A broken invariant discards this share-partition, and does not fail the other partitions of a request. */
   private runEffects(): void {
+    this.guarded(() => this.startEffects())
+  }
+
+  private startEffects(): void {
     const { core } = this
     if (core === null || this.isDiscarded) return
     if (core.fenced) return this.discard()

@@ -90,6 +90,14 @@ export class InFlightRecords {
     return this.ranges.slice(from, this.splitAt(lastOffset + 1))
   }
 
+  /** Splits a range into at most `partsMax` parts of about equal size, and returns them. */
+  divide(range: InFlightRange, partsMax: number): InFlightRange[] {
+    const { firstOffset, lastOffset } = range
+    const step = Math.ceil(sizeOf(range) / partsMax)
+    for (let offset = firstOffset + step; offset <= lastOffset; offset += step) this.splitAt(offset)
+    return this.isolate(firstOffset, lastOffset)
+  }
+
   removeIf(shouldRemove: (range: InFlightRange) => boolean): void {
     let kept = 0
     for (const range of this.ranges) {

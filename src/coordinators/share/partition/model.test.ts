@@ -251,7 +251,7 @@ class Model {
 
   private expectRetry(offset: number, count: number, cause: ReleaseCause, time: number): void {
     const { retryBackoffMs, retryBackoffMaxMs } = this.settings
-    const waitMs = cause === 'failed' ? Math.min(retryBackoffMaxMs, retryBackoffMs * 2 ** (count - 1)) : 0
+    const waitMs = cause === 'failed' ? Math.min(retryBackoffMaxMs / 1.2, retryBackoffMs * 2 ** (count - 1)) : 0
     this.retries.set(offset, { count: cause === 'unstarted' ? count : count + 1, notBefore: time + waitMs })
   }
 

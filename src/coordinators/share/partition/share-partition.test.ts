@@ -241,7 +241,7 @@ test('the back-off doubles up to its maximum, after a release, an expired lock o
     assert.equal(fetch(partition, '0-0', {}, now), `0-0#${index + 1}`)
     fail()
     commit(partition, now)
-    const wait = Math.min(7_000, 2_000 * 2 ** index)
+    const wait = Math.min(7_000 / 1.2, 2_000 * 2 ** index)
     partition.onTime(now + wait - 1)
     assert.deepEqual([partition.nextFetchOffset(), partition.count()], [1, { waiting: 0, delayed: 1, running: 0 }])
     assert.ok(partition.deadline <= now + Math.min(7_000, wait * 1.2))
@@ -325,9 +325,10 @@ function workPastFailures(step: number) {
   let write = null
   for (let first: number | null = 0; first !== null && first < 100_000; first = partition.nextFetchOffset()) {
     const from: number = first
-    assert.equal(fetch(partition, `${from}-${from + 999}`, { maxRecords: 1_000 }), `${from}-${from + 999}#1`)
-    const types = Array.from({ length: 1_000 }, (_, at) => ((from + at) % step === 0 ? RELEASE : at % 7 === 0 ? REJECT : ACCEPT))
-    acknowledge(partition, from, from + 999, ...types)
+    const length = Math.min(1_000, INCOMPLETE_RECORDS_MAX - partition.count().delayed)
+    assert.equal(fetch(partition, `${from}-${from + 999}`, { maxRecords: 1_000 }), `${from}-${from + length - 1}#1`)
+    const types = Array.from({ length }, (_, at) => ((from + at) % step === 0 ? RELEASE : at % 7 === 0 ? REJECT : ACCEPT))
+    acknowledge(partition, from, from + length - 1, ...types)
     write = commit(partition)
     stored = combineBatches(stored, write.stateBatches, write.startOffset)
   }

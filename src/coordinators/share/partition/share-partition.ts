@@ -22,6 +22,7 @@
  *    the cost of a fetch do not grow with the distance between the start offset and the end offset.
  * 7. An AVAILABLE record is not acquired before its back-off or the delivery delay has ended. A new leader shortens a long back-off
  *    (decision 0167).
+ * 8. No fetch raises the number of incomplete records above INCOMPLETE_RECORDS_MAX, however large a batch is.
  *
  * After each input the caller runs `takeWrite` and `takeDeadLetters`, and sets a timer for `deadline`.
  */
@@ -29,6 +30,7 @@ import { assert } from '../../../base/assert.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { Acquisition } from './acquisition.ts'
 import { InFlightRecords, isTerminal, NOT_WAITING, sizeOf, type InFlightRange } from './in-flight-records.ts'
+import { assertInvariants } from './invariants.ts'
 import {
   AcknowledgeType,
   RecordState,
@@ -47,7 +49,7 @@ import {
   type SharePartitionSettings,
   type StateWrite,
 } from './types.ts'
-import { dueTimeOf, restartTimeOf, type WaitingRange, WaitingRecords } from './waiting-records.ts'
+import { DUE_TIMES_PER_RANGE_MAX, dueTimeOf, restartTimeOf, type WaitingRange, WaitingRecords } from './waiting-records.ts'
 
 /** The pause between a failed state write and the next one. */
 export const WRITE_RETRY_BACKOFF_MS = 100
@@ -75,6 +77,8 @@ export class SharePartition {
   private readonly records: InFlightRecords
   private readonly waiting = new WaitingRecords()
   private lost: OffsetRange[] = []
+  /** The loaded start offset, plus the number of later offsets that are stored as complete. */
+  private completeCount: number
   private logStartOffset = 0
   private isFenced = false
   /** No lock expires before this time. */
@@ -93,6 +97,7 @@ export class SharePartition {
     this.startOffsetStored = loaded.startOffsetStored
     this.needsWrite = !loaded.startOffsetStored
     this.records = new InFlightRecords(loaded.startOffset)
+    this.completeCount = loaded.startOffset
     for (const batch of loaded.stateBatches) {
       this.records.extendTo(batch.lastOffset + 1)
       for (const range of this.records.isolate(batch.firstOffset, batch.lastOffset)) {
@@ -102,7 +107,8 @@ export class SharePartition {
         range.deliveryCount = batch.deliveryCount
         range.batchFirstOffset = range.firstOffset
         range.batchSize = sizeOf(range)
-        if (batch.deliveryCount > 0 && loaded.restartsBackoffs === true) range.waitingSince = restartTimeOf(range, settings, now)
+        if (batch.deliveryCount > 0 && loaded.restartsBackoffs === true)
+          for (const part of this.splitForJitter(range)) part.waitingSince = restartTimeOf(part, settings, now)
         // Kafka's format has no field for the cause.
         if (range.state === RecordState.ARCHIVING)
           range.cause = batch.deliveryCount >= settings.deliveryCountLimit ? 'delivery-limit' : 'rejected'
@@ -180,11 +186,18 @@ export class SharePartition {
 
     // At the limit of record locks, only offsets that are already in flight can be acquired.
     const freeLocks = this.freeLocks()
+    const freeCapacity = this.freeCapacity()
     this.archiveAvailable(request.fetchOffset, first.firstOffset - 1)
-    const batches = settings.deliveryDelayMs > 0 ? this.holdBack(request.batches, records.endOffset + freeLocks, now) : request.batches
+    const locksEnd = records.endOffset + freeLocks
+    const capacityEnd = records.endOffset + freeCapacity
+    const waitingBefore = this.waiting.size
+    const batches = settings.deliveryDelayMs > 0 ? this.holdBack(request.batches, locksEnd, capacityEnd, now) : request.batches
     const last = batches.at(-1)
     if (last === undefined) return []
-    const lastOffset = freeLocks > 0 ? last.lastOffset : Math.min(last.lastOffset, records.endOffset - 1)
+    // As in Kafka, `batch_optimized` passes the limit of record locks to finish a batch. A record that is held back uses no lock.
+    const finishesBatch = freeLocks > 0 && !request.recordLimit
+    const endOffsetMax = finishesBatch ? capacityEnd : Math.min(capacityEnd, locksEnd + this.waiting.size - waitingBefore)
+    const lastOffset = Math.min(last.lastOffset, Math.max(records.endOffset, endOffsetMax) - 1)
     const aborted = batches.filter((batch) => batch.aborted)
     for (const batch of aborted) this.archiveAvailable(batch.firstOffset, Math.min(batch.lastOffset, records.endOffset - 1))
 
@@ -192,7 +205,7 @@ export class SharePartition {
     const acquired = new Acquisition(records, request, {
       firstOffset: first.firstOffset,
       lastOffset,
-      maxRecords: freeLocks > 0 ? Math.min(request.maxRecords, freeLocks) : request.maxRecords,
+      maxRecords: finishesBatch ? Math.min(request.maxRecords, freeLocks) : request.maxRecords,
       deliveryCountLimit: settings.deliveryCountLimit,
       lockDeadline,
       committedWriteId: this.committedWriteId,
@@ -279,6 +292,8 @@ export class SharePartition {
   /** The next state write, if one is due. The caller reports its outcome to `onWritten`. */
   takeWrite(): StateWrite | null {
     if (!this.needsWrite || this.writing || this.retryAt !== null || this.isFenced) return null
+    const { records, waiting, completeCount, lockDeadline, committedWriteId } = this
+    assertInvariants({ records, waiting, completeCount, lockDeadline, committedWriteId })
     this.needsWrite = false
     this.writing = true
     // The write is atomic, so its start offset can already pass the records that it completes.
@@ -387,6 +402,13 @@ export class SharePartition {
     if (cause !== 'unstarted' && range.deliveryCount >= this.settings.deliveryCountLimit) return this.giveUp(range, 'delivery-limit')
     this.transition(range, range.lastOffset < this.logStartOffset ? RecordState.ARCHIVED : RecordState.AVAILABLE)
     this.noteIfLost(range)
+    if (range.waitingSince !== NOT_WAITING) this.splitForJitter(range)
+  }
+
+  /** A range has one due time, so records that failed together need several ranges to return at different times. */
+  private splitForJitter(range: InFlightRange): readonly InFlightRange[] {
+    const waits = range.state === RecordState.AVAILABLE && this.settings.retryBackoffMs > 0
+    return waits ? this.records.divide(range, DUE_TIMES_PER_RANGE_MAX) : [range]
   }
 
   /** How many more records may be incomplete. */
@@ -396,17 +418,20 @@ export class SharePartition {
 
   private freeLocks(): number {
     const { maxRecordLocks, retryBackoffMs, deliveryDelayMs } = this.settings
-    if (retryBackoffMs > 0 || deliveryDelayMs > 0)
-      return Math.min(maxRecordLocks, INCOMPLETE_RECORDS_MAX - this.waiting.size) - this.inFlightCount
     // A leader that runs Kafka stops at a state that ends in more complete records than the limit, so other groups count as Kafka does.
-    return maxRecordLocks - Math.max(0, this.records.endOffset - Math.max(this.startOffset, this.logStartOffset))
+    const used =
+      retryBackoffMs > 0 || deliveryDelayMs > 0
+        ? this.inFlightCount
+        : Math.max(0, this.records.endOffset - Math.max(this.startOffset, this.logStartOffset))
+    return Math.min(maxRecordLocks - used, this.freeCapacity())
   }
 
   /**
    * Moves the undelivered records of the batches whose delay has not ended to `waiting`. Returns the batches before the first such batch
-   * for which there is no capacity. The offsets before a waiting batch are in flight, so it must start below `endOffsetMax`.
+   * for which there is no capacity. The offsets before a waiting batch are in flight, so it must start below `locksEnd`.
+   * Its records from `capacityEnd` on stay in the log.
    */
-  private holdBack(batches: readonly FetchedBatch[], endOffsetMax: number, now: number): readonly FetchedBatch[] {
+  private holdBack(batches: readonly FetchedBatch[], locksEnd: number, capacityEnd: number, now: number): readonly FetchedBatch[] {
     const { records } = this
     let capacity = 2 * DELAYED_RECORDS_AHEAD - this.waiting.undelivered
     let index = 0
@@ -414,9 +439,9 @@ export class SharePartition {
     for (; index < batches.length; index++) {
       const batch = batches[index]
       if (batch?.delayedSince === undefined || batch.aborted || batch.delayedSince + this.settings.deliveryDelayMs <= now) continue
-      if (batch.lastOffset >= records.endOffset && (capacity <= 0 || batch.firstOffset >= endOffsetMax)) break
+      if (batch.firstOffset >= records.endOffset && (capacity <= 0 || batch.firstOffset >= locksEnd)) break
       this.archiveAvailable((batches[index - 1]?.lastOffset ?? Infinity) + 1, batch.firstOffset - 1)
-      records.extendTo(batch.lastOffset + 1)
+      records.extendTo(Math.min(batch.lastOffset + 1, capacityEnd))
       for (const range of records.isolate(batch.firstOffset, batch.lastOffset)) {
         if (range.state !== RecordState.AVAILABLE || range.deliveryCount > 0) continue
         range.waitingSince = batch.delayedSince
@@ -433,6 +458,7 @@ export class SharePartition {
     const waiting: WaitingRange[] = []
     this.records.removeIf((range) => {
       if (!this.isDurable(range)) return false
+      if (isTerminal(range)) this.completeCount += sizeOf(range)
       if (range.state !== RecordState.AVAILABLE) return isTerminal(range)
       const dueAt = dueTimeOf(range, this.settings)
       if (dueAt > now) waiting.push({ dueAt, range })
@@ -447,7 +473,9 @@ export class SharePartition {
   }
 
   private noteIfLost({ firstOffset, lastOffset }: OffsetRange): void {
-    if (lastOffset < this.logStartOffset) this.lost.push({ firstOffset, lastOffset })
+    if (lastOffset >= this.logStartOffset) return
+    const adjacent = this.lost.at(-1)?.lastOffset === firstOffset - 1 ? this.lost.pop() : undefined
+    this.lost.push({ firstOffset: adjacent?.firstOffset ?? firstOffset, lastOffset })
   }
 
   private giveUp(range: InFlightRange, cause: DeadLetterCause): void {

@@ -5,25 +5,43 @@ import type { SharePartitionSettings } from './types.ts'
 
 /** A retry waits up to this fraction longer, so that records which failed together do not return together. */
 const JITTER = 0.2
+/** Consecutive records that fail together return in at most this many parts. */
+export const DUE_TIMES_PER_RANGE_MAX = 64
 /** For more ranges than this, one sort is faster than an insertion for each. */
 const INSERTIONS_MAX = 100
 /** A longer back-off that every new leader started again would never end in a cluster that restarts daily. */
 export const RESTARTED_BACKOFF_MS_MAX = 3_600_000
 
 /** When an available range can be acquired: after the topic's delay if it was never delivered, else after its back-off. */
-export function dueTimeOf({ waitingSince, deliveryCount, firstOffset }: InFlightRange, settings: SharePartitionSettings): Millis {
-  if (deliveryCount <= 0) return waitingSince + settings.deliveryDelayMs
-  const { retryBackoffMs, retryBackoffMaxMs } = settings
-  // A multiplicative hash in place of a random number keeps the core pure, and gives the same time after a change of other settings.
-  const fraction = (Math.imul(firstOffset + deliveryCount, 0x9e3779b1) >>> 0) / 2 ** 32
-  const doubled = retryBackoffMs * 2 ** Math.min(deliveryCount - 1, 64) * (1 + JITTER * fraction)
-  return waitingSince + Math.min(doubled, Math.max(retryBackoffMs, retryBackoffMaxMs))
+export function dueTimeOf(range: InFlightRange, settings: SharePartitionSettings): Millis {
+  const { waitingSince, deliveryCount } = range
+  return deliveryCount <= 0 ? waitingSince + settings.deliveryDelayMs : waitingSince + backoffOf(range, settings, jitterOf(range))
 }
 
-/** The time from which a new leader counts the back-off of a range that an earlier leader released. */
+/** The time from which a new leader counts the back-off of a range that an earlier leader released. A shortened one keeps its jitter. */
 export function restartTimeOf(range: InFlightRange, settings: SharePartitionSettings, now: Millis): Millis {
-  const backoffMs = dueTimeOf({ ...range, waitingSince: 0 }, settings)
-  return now - Math.max(0, backoffMs - RESTARTED_BACKOFF_MS_MAX)
+  const longestMs = backoffOf(range, settings, 1)
+  if (longestMs <= RESTARTED_BACKOFF_MS_MAX) return now
+  const backoffMs = backoffOf(range, settings, jitterOf(range))
+  return now - backoffMs + RESTARTED_BACKOFF_MS_MAX * (backoffMs / longestMs)
+}
+
+/** `jitter` is from 0 to 1. At the maximum, the waits spread downwards, but none is shorter than the first back-off. */
+function backoffOf(
+  { deliveryCount }: InFlightRange,
+  { retryBackoffMs, retryBackoffMaxMs }: SharePartitionSettings,
+  jitter: number,
+): Millis {
+  const doubled = retryBackoffMs * 2 ** Math.min(deliveryCount - 1, 64) * (1 + JITTER)
+  const longestMs = Math.min(doubled, Math.max(retryBackoffMs, retryBackoffMaxMs))
+  const shortestMs = Math.max(retryBackoffMs, longestMs / (1 + JITTER))
+  return shortestMs + (longestMs - shortestMs) * jitter
+}
+
+/** A hash in place of a random number keeps the core pure. One multiplication alone would give similar values at some distances. */
+function jitterOf({ firstOffset, deliveryCount }: InFlightRange): number {
+  const hash = Math.imul(firstOffset ^ (deliveryCount << 24), 0x9e3779b1)
+  return (Math.imul(hash ^ (hash >>> 15), 0x85ebca6b) >>> 0) / 2 ** 32
 }
 
 export interface WaitingRange {

@@ -17,7 +17,7 @@ const releasedAt = (at: number) => ({ release: { requestedAt: at, storedAt: at }
 const newLeader = { firstEpoch: 1, lastEpoch: 1 }
 
 test('a back-off counts from the release, doubles up to its maximum, and outlives the leader', () => {
-  for (const [attempt, dueAt] of [1_500, 2_500, 3_500].entries()) {
+  for (const [attempt, dueAt] of [1_500, 2_500, 3_000].entries()) {
     const failed = acquired(0, attempt + 1, releasedAt(500))
     checkBackoffs([[failed, acquired(dueAt, attempt + 2)]], backoff)
     for (const leader of [{}, newLeader])

@@ -71,7 +71,7 @@ function checkNotOvertaken(failed: Acquisition, next: Acquisition, byTime: reado
 }
 
 function backoffOf(attempt: number, jitter: number, { backoffMs, backoffMsMax }: Backoff): Millis {
-  return Math.min(Math.max(backoffMs, backoffMsMax), backoffMs * 2 ** (attempt - 1) * jitter)
+  return Math.min(Math.max(backoffMs, (backoffMsMax * jitter) / jitterMax), backoffMs * 2 ** (attempt - 1) * jitter)
 }
 
 /** Returns how many records it has checked, by their plural name. @throws Violation */
