@@ -40,8 +40,7 @@ export async function runStall(context: ConditionContext, { cause, exactlyOnce, 
     await send(outputTopic, { value, timestamp: host.wall() + (partition === stalledPartition ? dayMs : 0) })
   })
 
-  // A handler runs twice if its output has shared a transaction with the refused one.
-  await context.pass(2 * handlerMs + commitMsMax)
+  await context.pass(handlerMs + commitMsMax)
   const offsets = new GroupOffsets(world, pipelineGroup)
   const committed = await offsets.fetch()
   offsets.close()
