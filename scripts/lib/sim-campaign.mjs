@@ -17,6 +17,7 @@ const scenarios = {
   restores: 'restores',
   combined: 'combined',
   backups: 'combined',
+  queues: 'combined/queues',
   'client-conditions': 'client/conditions',
 }
 export const scenarioWorkloads = Object.keys(scenarios)

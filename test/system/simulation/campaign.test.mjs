@@ -76,6 +76,18 @@ for (const [quorum, count] of [
   })
 }
 
+// In the integration tier, src/sim/combined/queues/simulation.test.ts runs the only seeds.
+for (const [quorum, count] of [
+  ['kraft', 8 * Math.floor(seeds / 16)],
+  ['zookeeper', 2 * Math.floor(seeds / 16)],
+].filter(([, runs]) => runs > 0)) {
+  test(`the queues of ${count} ${quorum} clusters lose no job in switches of sites, restores and elections`, async (t) => {
+    const { status, out } = await simulate('--workload', 'queues', '--quorum', quorum, '--seeds', String(count))
+    t.diagnostic(out.trimEnd().split('\n').at(-1) ?? '')
+    assert.equal(status, 0, out)
+  })
+}
+
 test('--explain prints a description of the run, a legend and the timeline', async () => {
   const { status, out } = await simulate('--seed', '1', '--explain')
   assert.equal(status, 0, out)

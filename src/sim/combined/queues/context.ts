@@ -1,0 +1,19 @@
+import type { Prng } from '../../../base/prng.ts'
+import type { EventLog } from '../../campaign/event-log.ts'
+import type { NetworkFaults } from '../../campaign/network-faults.ts'
+import type { Sites } from '../../mirroring/sites.ts'
+import type { JobChecker } from './job-checker.ts'
+import type { QueueRunOptions } from './options.ts'
+
+export interface QueueContext {
+  readonly options: QueueRunOptions
+  readonly sites: Sites
+  readonly networkFaults: NetworkFaults
+  readonly eventLog: EventLog
+  readonly prng: Prng
+  readonly checker: JobChecker
+  /** Adds to an outcome of the report. */
+  readonly count: (outcome: string) => void
+  /** Ends the run from code whose exceptions the product would catch. */
+  readonly fail: (error: unknown) => void
+}

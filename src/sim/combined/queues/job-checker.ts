@@ -1,0 +1,128 @@
+import { assert } from '../../../base/assert.ts'
+import type { Clock } from '../../../base/ports.ts'
+import type { Millis } from '../../../base/units.ts'
+import { checkRule } from '../../violation.ts'
+import type { QueueRunOptions } from './options.ts'
+
+/** A `flaky` job fails once, and a `failing` one always. A `long` job outlasts its lock, and a `busy` one blocks the event loop. */
+export type JobKind = 'quick' | 'long' | 'busy' | 'flaky' | 'failing' | 'rejected' | 'aborted'
+
+export interface TrackedJob {
+  /** Also the record's value. */
+  readonly name: string
+  readonly kind: JobKind
+  readonly sentAt: Millis
+  /** When the primary site first had the job. Null if a fault may have removed it. */
+  storedAt: Millis | null
+  /** When a broker confirmed the completion. Null if the job may run again. */
+  finishedAt: Millis | null
+  retryAt: Millis
+  hasSucceeded: boolean
+  failures: number
+  /** The faults that may each have cost the job an attempt. */
+  interruptions: number
+}
+
+/** Timestamps are whole milliseconds. */
+const roundingMs: Millis = 1
+
+export function errorTextOf(job: TrackedJob): string {
+  return `cannot process ${job.name}`
+}
+
+/** The model of every job that was sent. Its methods throw Violation. */
+export class JobChecker {
+  readonly jobs = new Map<string, TrackedJob>()
+  /** The jobs that have a dead letter on the primary site. */
+  readonly dead = new Set<TrackedJob>()
+  /** False while confirmed outcomes may still be lost. */
+  keepsOutcomes = true
+  private readonly clock: Clock
+  private readonly queue: QueueRunOptions['queue']
+
+  constructor(clock: Clock, queue: QueueRunOptions['queue']) {
+    this.clock = clock
+    this.queue = queue
+  }
+
+  create(kind: JobKind): TrackedJob {
+    const name = `${kind} job ${this.jobs.size}`
+    const state = { storedAt: null, finishedAt: null, retryAt: 0, hasSucceeded: false, failures: 0, interruptions: 0 }
+    const job = { name, kind, sentAt: this.clock.mono(), ...state }
+    this.jobs.set(name, job)
+    return job
+  }
+
+  named(name: string): TrackedJob {
+    const job = this.jobs.get(name)
+    assert(job !== undefined, `the application has sent "${name}"`)
+    return job
+  }
+
+  get unfinished(): TrackedJob[] {
+    return [...this.jobs.values()].filter((it) => it.storedAt !== null && !this.isFinished(it))
+  }
+
+  onStored(job: TrackedJob): void {
+    job.storedAt ??= this.clock.mono()
+  }
+
+  onDeleted(job: TrackedJob): void {
+    checkRule(this.isFinished(job), 'J-2', () => `${job.name} was deleted, but has neither succeeded nor a dead letter`)
+  }
+
+  onStart(job: TrackedJob, attempt: number, now: Millis): void {
+    const { name, failures, interruptions, finishedAt } = job
+    const earlyMs = Math.max(job.sentAt + this.queue.delayMs, job.retryAt) - now
+    checkRule(job.kind !== 'aborted', 'J-3', () => `${name} runs`)
+    checkRule(earlyMs <= roundingMs, 'J-3', () => `attempt ${attempt} of ${name} starts ${earlyMs} ms early`)
+    checkRule(finishedAt === null, 'J-4', () => `${name} runs again, although its completion was confirmed at ${finishedAt} ms`)
+    checkRule(attempt <= 1 + failures + interruptions, 'J-5', () => `${name} is in attempt ${attempt} ${causesOf(job)}`)
+  }
+
+  onConfirmed(job: TrackedJob, outcome: string, startedAt: Millis): void {
+    if (!this.keepsOutcomes) return
+    if (outcome === 'completed') job.finishedAt = this.clock.mono()
+    if (outcome === 'retried') job.retryAt = startedAt + this.queue.backoffMs
+  }
+
+  onDeadLetter(value: string, reason: string): void {
+    const job = this.jobs.get(value)
+    checkRule(
+      job !== undefined && job.kind !== 'aborted',
+      'J-1',
+      () => `a dead letter has "${value}", which is no committed job: ${reason}`,
+    )
+    const mayDie = (job.kind === 'rejected' && job.failures > 0) || job.failures + job.interruptions >= this.queue.attempts
+    checkRule(mayDie, 'J-5', () => `${job.name} is dead ${causesOf(job)}: ${reason}`)
+    const hasReason = job.interruptions > 0 ? reason !== '' : reason.includes(errorTextOf(job))
+    checkRule(hasReason, 'J-1', () => `the dead letter of ${job.name} lacks its error: "${reason}"`)
+    this.dead.add(job)
+  }
+
+  /** Any job may have been on its way to a worker. */
+  onInterruption(): void {
+    for (const job of this.jobs.values()) if (job.finishedAt === null) job.interruptions += 1
+  }
+
+  /** The jobs that were stored from this time on count again only when a leader has them. */
+  forgetJobs(since: Millis): void {
+    for (const job of this.jobs.values()) if ((job.storedAt ?? since) >= since) job.storedAt = null
+  }
+
+  /** The jobs that were finished from this time on may run again, and back-offs may end. */
+  forgetOutcomes(since: Millis): void {
+    for (const job of this.jobs.values()) {
+      if ((job.finishedAt ?? since) >= since) job.finishedAt = null
+      job.retryAt = 0
+    }
+  }
+
+  private isFinished(job: TrackedJob): boolean {
+    return job.hasSucceeded || this.dead.has(job)
+  }
+}
+
+function causesOf({ failures, interruptions }: TrackedJob): string {
+  return `after ${failures} failures and ${interruptions} interruptions`
+}

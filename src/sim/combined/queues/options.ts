@@ -1,0 +1,64 @@
+import type { Millis } from '../../../base/units.ts'
+import { prngFor } from '../../campaign/clients/client.ts'
+import { sourceProperties } from '../options.ts'
+
+export const queueName = 'jobs'
+export const deadLetterTopic = 'dlq.jobs'
+export const lockDurationMs: Millis = 2_000
+
+const dataSteps = ['promotion', 'redirect', 'failover', 'restore', 'uncleanElection', 'uncleanReturn'] as const
+const workerSteps = ['deploy', 'workerCrash', 'leaderMove', 'brokerRestart', 'reset', 'busyHandlers'] as const
+export type Step = (typeof dataSteps)[number] | (typeof workerSteps)[number]
+
+export interface QueueRunOptions {
+  readonly seed: number
+  readonly quorum: 'kraft' | 'zookeeper'
+  readonly steps: readonly Step[]
+  readonly workers: number
+  readonly concurrency: number
+  readonly queue: {
+    readonly partitions: number
+    readonly attempts: number
+    readonly backoffMs: Millis
+    readonly maxBackoffMs: Millis
+    readonly delayMs: Millis
+    readonly keepFinishedMs: Millis
+  }
+}
+
+export function drawOptions(seed: number, overrides: Partial<QueueRunOptions>): QueueRunOptions {
+  const prng = prngFor(seed, 'queue options')
+  const backoffMs = prng.pick([100, 600, 2_500])
+  const drawRound = (): Step[] => [prng.pick(workerSteps), prng.pick(dataSteps)]
+  return {
+    seed,
+    quorum: 'kraft',
+    steps: Array.from({ length: prng.between(2, 3) }, drawRound).flat(),
+    workers: prng.between(1, 2),
+    concurrency: prng.pick([3, 12, 12]),
+    queue: {
+      partitions: prng.pick([1, 1, 2]),
+      attempts: prng.between(2, 3),
+      backoffMs,
+      maxBackoffMs: backoffMs * 1.5,
+      delayMs: prng.pick([0, 0, 400]),
+      keepFinishedMs: prng.pick([200, 1_000, 4_000]),
+    },
+    ...overrides,
+  }
+}
+
+/** Only the queue's topic has two replicas, so an unclean election leaves the share state and the dead letters intact. */
+export const siteProperties = {
+  ...sourceProperties,
+  'broker.heartbeat.interval.ms': '1000',
+  'default.replication.factor': '1',
+  'min.insync.replicas': '1',
+  'offsets.topic.replication.factor': '1',
+  'transaction.state.log.replication.factor': '1',
+  'transaction.state.log.min.isr': '1',
+  'share.coordinator.state.topic.num.partitions': '1',
+  'share.coordinator.state.topic.replication.factor': '1',
+  'share.coordinator.state.topic.min.isr': '1',
+  'group.share.min.record.lock.duration.ms': String(lockDurationMs),
+}

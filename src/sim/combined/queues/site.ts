@@ -1,0 +1,94 @@
+import { electLeaders } from '../../../admin/elections.ts'
+import { reassign } from '../../../admin/rebalance/reassignments.ts'
+import type { NodeId } from '../../../base/units.ts'
+import type { AdminClient } from '../../../network/client/admin-client.ts'
+import { CorruptionTracker } from '../../campaign/corruption-tracker.ts'
+import { Nodes } from '../../campaign/nodes.ts'
+import type { ClusterWorld } from '../../cluster-world.ts'
+import { eventually } from '../context.ts'
+import type { QueueContext } from './context.ts'
+import { queueName, siteProperties } from './options.ts'
+
+/** One cluster. Node 1 is its controller and holds all topics. To save CPU time, brokers 2 and 3 start only when a step needs them. */
+export class Site {
+  readonly name: string
+  readonly world: ClusterWorld
+  readonly nodes: Nodes
+  private readonly context: QueueContext
+  private readonly usedNodes = new Set<NodeId>([1])
+
+  constructor(context: QueueContext, name: string) {
+    const { sites, options, eventLog, networkFaults } = context
+    this.context = context
+    this.name = name
+    this.world = sites.add(name, {
+      nodes: 3,
+      ...(options.quorum === 'kraft' ? { controllers: 1 } : {}),
+      quorum: options.quorum,
+      properties: siteProperties,
+      onLine: (line) => eventLog.onLine({ ...line, message: `(${name}) ${line.message}` }),
+    })
+    this.nodes = new Nodes(this.world, networkFaults, eventLog, [], new CorruptionTracker(this.world))
+  }
+
+  async start(ids: readonly NodeId[] = [...this.usedNodes]): Promise<void> {
+    for (const id of ids) {
+      this.usedNodes.add(id)
+      this.nodes.start(id)
+    }
+    await this.until(`nodes ${ids.join()} to start`, () => ids.every((id) => this.nodes.incarnationOf(id)?.started === true))
+  }
+
+  async stop(id: NodeId): Promise<void> {
+    this.nodes.stop(id)
+    await this.until(`node ${id} to stop`, () => this.nodes.incarnationOf(id) === null)
+  }
+
+  kill(): void {
+    this.context.eventLog.record('fault', `kill of ${this.name}`)
+    for (const id of this.usedNodes) this.nodes.kill(id)
+  }
+
+  command<T>(name: string, run: (client: AdminClient) => Promise<T>): Promise<T> {
+    const client = this.world.admin('operator')
+    this.context.eventLog.record('client', `${name} on ${this.name}`)
+    return run(client).finally(client.close)
+  }
+
+  /** Moves the queue to brokers 2 and 3 with a new leader, and all other topics to node 1. Resolves with the leader and the follower. */
+  async moveLeader(): Promise<readonly [NodeId, NodeId]> {
+    const { world } = this
+    const replicas = world.leaderOf(queueName, 0) === 2 ? ([3, 2] as const) : ([2, 3] as const)
+    await this.start(replicas)
+    const targets = [...world.image().topics.all()].flatMap(({ name, partitions }) =>
+      partitions.map((_, partition) => ({ topic: name, partition, to: name === queueName ? replicas : [1] })),
+    )
+    await this.command('reassign', (client) => reassign(client, targets))
+    await this.until('the reassignment', () =>
+      targets.every(({ topic, partition, to }) => world.partition(topic, partition)?.replicas.join() === to.join()),
+    )
+    await this.untilInSync()
+    await this.elect('preferred', replicas[0])
+    return replicas
+  }
+
+  elect(type: 'preferred' | 'unclean', id: NodeId): Promise<void> {
+    return eventually(this.world, 'REP-15', async () => {
+      const partitions = this.partitions.map((_, partition) => ({ topic: queueName, partition }))
+      await this.command(`${type} election`, (client) => electLeaders(client, type, partitions))
+      return this.partitions.every((it) => it.leader === id) ? null : `node ${id} of ${this.name} does not become the leader`
+    })
+  }
+
+  untilInSync(): Promise<void> {
+    return this.until('full ISRs', () => this.partitions.every((it) => it.isr.length === it.replicas.length))
+  }
+
+  private get partitions() {
+    return this.world.image().topics.byName(queueName)?.partitions.filter((it) => it !== undefined) ?? []
+  }
+
+  private until(goal: string, isDone: () => boolean): Promise<void> {
+    return eventually(this.world, 'REP-15', () => (isDone() ? null : `${this.name} still waits for ${goal}`))
+  }
+}
