@@ -20,6 +20,7 @@ import { Sender, type SenderDeps } from './sender.ts'
 import { Transactions } from './transactions.ts'
 import type { Client, CloseOptions, ConsumeOptions, Consumer, HandlerContext, Send, Topic, TopicRef, Worker, WorkOptions } from './types.ts'
 import { copyOf, isPromise, mapInOrder, nameOf, RecordConverter } from './values.ts'
+import { type WorkCall, workCallOf } from './worker/work-call.ts'
 import { Worker as RawWorker, type WorkerDeps } from './worker/worker.ts'
 
 export interface ClientOptions
@@ -60,7 +61,7 @@ export async function openClient(ports: PeerPorts, options: ClientOptions): Prom
     send: client.sender.send as Send,
     consume: (given, handler) => client.consume(given, handler, false),
     consumeBatches: (given, handler) => client.consume(given, handler, true),
-    work: (given, handler) => client.work(given, handler),
+    work: (...given: readonly unknown[]) => client.work(workCallOf(given)),
     transaction: client.transaction,
     close,
     [asyncDispose]: () => close(),
@@ -182,13 +183,14 @@ class OpenClient {
     return { ...closable, pause: (partitions) => consumer.pause(partitions), resume: (partitions) => consumer.resume(partitions) }
   }
 
-  work(options: WorkOptions, handler: (job: never) => unknown): Worker {
+  work({ queue, options: given, handler }: WorkCall): Worker {
+    const options = { ...(given as WorkOptions), ...(queue !== null && { group: nameOf(queue), topics: [queue] }) }
     const { group, topics, concurrency = 1 } = options
     const typed = typedTopics(topics)
     const decode: WorkerDeps['decode'] = (record) => this.senderDeps.converter.decode(typed.get(record.topic), record)
     const [, closable] = this.subscribe(options, (reporter, scope) => {
       const deps = { view: this.view, reporter, scope, decode, handler: handler as WorkerDeps['handler'] }
-      return new RawWorker(deps, { group, topics: topics.map(nameOf), concurrency })
+      return new RawWorker(deps, { group, topics: topics.map(nameOf), concurrency, needsQueue: queue !== null })
     })
     return closable
   }

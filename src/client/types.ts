@@ -49,7 +49,10 @@ export interface Client {
     options: ConsumeOptions<T>,
     handler: (records: RecordOf<T>[], context: HandlerContext) => unknown,
   ): Consumer
-  /** Runs the records of a share group as jobs, in no order. A job is complete when `handler` resolves, and is retried when it throws. */
+  /** Runs a queue's jobs, in no order. A job is complete when `handler` resolves, and is retried when it throws. Waits for a missing queue. */
+  work<const T extends TopicRef>(queue: T, handler: (job: Job<T>) => unknown): Worker
+  work<const T extends TopicRef>(queue: T, options: WorkerOptions | undefined, handler: (job: Job<T>) => unknown): Worker
+  /** Runs the records of any share group as jobs. Without a dead-letter topic, the group drops the jobs that fail for good. */
   work<const T extends TopicRef>(options: WorkOptions<T>, handler: (job: Job<T>) => unknown): Worker
   /** Commits the records that `work` sends when it resolves, and aborts them when it throws. */
   transaction<Result>(work: (transaction: Transaction) => Result, options?: TransactionOptions): Promise<Awaited<Result>>
@@ -154,10 +157,13 @@ export interface Consumer {
   [Symbol.asyncDispose](): Promise<void>
 }
 
-export interface WorkOptions<T extends TopicRef = TopicRef> {
+export interface WorkOptions<T extends TopicRef = TopicRef> extends WorkerOptions {
   /** The share group. Each job goes to one of its workers at a time. */
   readonly group: string
   readonly topics: readonly T[]
+}
+
+export interface WorkerOptions {
   /** The number of handlers that run at once. Default: 1. */
   readonly concurrency?: number | undefined
   /** Aborts the signal of a call that takes longer, and fails its attempt. Default: no limit. */

@@ -412,6 +412,24 @@ export const privateFields = {
     sender: 'tool',
     meaning: 'The leader epoch of the last batch that the sender read. The leader refuses if a truncation has replaced the records.',
   },
+  QueueQuery: {
+    tag: 22_558,
+    messages: ['ShareFetchRequest', 'ShareAcknowledgeRequest'],
+    sender: 'worker',
+    meaning: 'Asks for QueueStatus. It can also forbid acquiring records while the group has no dead-letter topic.',
+  },
+  QueueStatus: {
+    tag: 22_559,
+    messages: ['ShareFetchResponse', 'ShareAcknowledgeResponse'],
+    sender: 'broker',
+    meaning: "The group's delivery limit, whether it has a dead-letter topic, and the session's topics that are other groups' queues.",
+  },
+  JobErrors: {
+    tag: 22_560,
+    messages: ['ShareAcknowledgeRequest'],
+    sender: 'worker',
+    meaning: 'The message and stack of the last error of each job that becomes a dead letter.',
+  },
   TransactionNumber: {
     tag: 23_175,
     messages: ['WriteTxnMarkersRequest'],

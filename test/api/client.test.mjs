@@ -73,6 +73,9 @@ test('wrong arguments are refused with the reason', async () => {
   assert.throws(() => client.consume({ topics: ['plain'], attempts: 3 }, () => {}), /needs deadLetterTopic/)
   assert.throws(() => client.work({ topics: ['plain'] }, () => {}), /group/)
   assert.throws(() => client.work({ group: 'g', topics: ['plain'], concurrency: 0 }, () => {}), /concurrency/)
+  assert.throws(() => client.work('plain', { group: 'g' }, () => {}), /group/)
+  assert.throws(() => client.work('plain', { concurrency: 2 }), /handler/)
+  assert.throws(() => client.work('a b', () => {}), { code: 'INVALID_ARGUMENT' })
 })
 
 test('a worker runs the typed jobs that were sent before its group, and its handler can await close', async () => {
@@ -92,7 +95,7 @@ test('a worker runs the typed jobs that were sent before its group, and its hand
     [runs, errors].map((all) => all.toSorted((a, b) => a.localeCompare(b))),
     [
       ['0 1', '1 1', '1 2', 'closing'],
-      ['HANDLER_FAILED', 'JOB_REJECTED'],
+      ['HANDLER_FAILED', 'JOB_DEAD', 'JOB_REJECTED', 'NO_DEAD_LETTER_TOPIC'],
     ],
   )
 })

@@ -28,6 +28,7 @@ import type { HostedPartition } from '../replicas/hosted-partition.ts'
 import type { Sleeper, WakeQueue } from '../scheduling/wake-queue.ts'
 import type { ArrivalTimes } from './arrival-times.ts'
 import type { DeadLetters } from './dead-letters/dead-letter.ts'
+import { LastErrors, type ReportedErrors } from './dead-letters/last-errors.ts'
 import { bytesOfRanges, type LocatedBatch, locateBatches, maxTimestampOf, withMarkersArchived } from './fetched-batches.ts'
 import type { Persister } from '../coordinators/persister.ts'
 import { firstReusedOffset } from './reused-offsets.ts'
@@ -143,6 +144,7 @@ export class HostedSharePartition implements Sleeper {
   /** By write id. */
   private readonly writeWaiters = new Map<number, ((result: StateResult) => void)[]>()
   private readonly deadLetterCancels = new Set<() => void>()
+  private readonly lastErrors: LastErrors
   private readonly watchers = new Set<() => void>()
   private readonly trimmer = new BatchTrimmer()
   private reading: Promise<unknown> | null = null
@@ -154,6 +156,7 @@ export class HostedSharePartition implements Sleeper {
     this.key = { groupId, topicId: hosted.topicId, partition: hosted.partition }
     this.hosted = hosted
     this.deps = deps
+    this.lastErrors = new LastErrors(deps.deadLetters.errorMemory)
     this.writeFailures = new WriteFailures(deps, groupId, hosted.name)
     this.settings = deps.settingsOf(groupId, hosted)
     this.leaderEpoch = hosted.replica.leaderEpoch
@@ -230,11 +233,17 @@ export class HostedSharePartition implements Sleeper {
     return delivery
   }
 
-  acknowledge(memberId: string, batches: readonly AcknowledgementBatch[], cause: ReleaseCause): StateResult | Promise<StateResult> {
+  acknowledge(
+    memberId: string,
+    batches: readonly AcknowledgementBatch[],
+    cause: ReleaseCause,
+    errors?: ReportedErrors,
+  ): StateResult | Promise<StateResult> {
     const { core } = this
     if (core === null) return { errorCode: ErrorCode.INVALID_RECORD_STATE, errorMessage: 'The member has acquired no records here.' }
     const result = core.acknowledge(memberId, batches, this.now(), cause)
     if (result.kind === 'refused') return result
+    this.lastErrors.add(core.takeGivenUp(), errors)
     const outcome = result.kind === 'done' ? succeeded : this.outcomeOfWrite(result.writeId)
     this.runEffects()
     // No write follows the return of a record.
@@ -246,6 +255,7 @@ export class HostedSharePartition implements Sleeper {
   release(memberId: string, cause: ReleaseCause): void {
     this.guarded(() => {
       this.core?.releaseMember(memberId, cause, this.now())
+      this.lastErrors.add(this.core?.takeGivenUp() ?? [], cause === 'closed' ? 'closed' : 'disconnected')
       this.runEffects()
       if (cause === 'unstarted') this.notify()
     })
@@ -297,6 +307,7 @@ export class HostedSharePartition implements Sleeper {
     this.deps.wakeQueue.cancel(this)
     for (const cancel of this.deadLetterCancels) cancel()
     this.deadLetterCancels.clear()
+    this.lastErrors.clear()
     for (const writeId of this.writeWaiters.keys()) if (writeId !== this.writeInFlight) this.completeWrite(writeId, moved)
     this.deps.onDiscarded(this)
     this.notify()
@@ -315,6 +326,7 @@ export class HostedSharePartition implements Sleeper {
       }
       const before = this.core?.nextFetchOffset()
       this.lockTimeouts += this.core?.onTime(this.now()) ?? 0
+      this.lastErrors.add(this.core?.takeGivenUp() ?? [], 'expired')
       this.runEffects()
       if (this.core?.nextFetchOffset() !== before) this.notify()
     })
@@ -565,9 +577,10 @@ export class HostedSharePartition implements Sleeper {
   }
 
   private writeDeadLetter(core: SharePartition, letter: ArchivingRecords): void {
-    const cancel = this.deps.deadLetters.write({ ...this.key, ...letter, topic: this.hosted.topic }, () =>
+    const cancel = this.deps.deadLetters.write({ ...this.key, ...letter, topic: this.hosted.topic, errorAt: this.lastErrors.at }, () =>
       this.guarded(() => {
         this.deadLetterCancels.delete(cancel)
+        this.lastErrors.delete(letter)
         core.onDeadLetterWritten(letter)
         this.runEffects()
       }),

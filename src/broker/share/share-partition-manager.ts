@@ -14,6 +14,7 @@ import type { Confirmation, ConfirmLeader } from '../coordinators/leader-confirm
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
 import { hasUncleanChangeSince, isFirstEpoch } from '../replicas/lost-records.ts'
 import { ArrivalTimes } from './arrival-times.ts'
+import type { ReportedErrors } from './dead-letters/last-errors.ts'
 import { HostedSharePartition, type LeaderMemory, type SharePartitionDeps } from './hosted-share-partition.ts'
 import { type ShareGroupSettings, shareSettingsOf } from './share-settings.ts'
 
@@ -141,8 +142,9 @@ export class SharePartitionManager {
     hosted: HostedPartition,
     batches: readonly AcknowledgementBatch[],
     cause: ReleaseCause,
+    errors?: ReportedErrors,
   ): Promise<StateResult> {
-    const outcome = this.byGroup.get(session.groupId)?.get(hosted)?.acknowledge(session.memberId, batches, cause) ?? nothingAcquired
+    const outcome = this.byGroup.get(session.groupId)?.get(hosted)?.acknowledge(session.memberId, batches, cause, errors) ?? nothingAcquired
     const isWritten = outcome instanceof Promise
     if (!isWritten && (await replyTo<Confirmation>((resolve) => this.confirmLeader(hosted, resolve))) !== 'confirmed') return unconfirmed
     const result = await outcome

@@ -4,6 +4,7 @@ import { check } from '../../api/arguments.ts'
 import { isDate } from '../../schemas/plain-values.ts'
 import type { CloseOptions, Codec, ConsumeOptions, Topic, TopicPartition, TopicRef, TransactionOptions, WorkOptions } from '../types.ts'
 import { nameOf } from '../values.ts'
+import type { WorkCall } from '../worker/work-call.ts'
 
 const topicName = /^[\w.-]{1,249}$/
 const int32Max = 2 ** 31 - 1
@@ -61,10 +62,11 @@ function checkHandlerTimeout(value: unknown): number | undefined {
   return optional(value, (it) => check.duration('handlerTimeout', it, 1))
 }
 
-export function checkWork(options: unknown): WorkOptions {
-  const given = check.options('the options of work', options, ['group', 'topics', 'concurrency', 'handlerTimeout', 'signal', 'onError'])
-  check.string('group', given.group)
-  checkTopics(given.topics)
+export function checkWork({ queue, options }: WorkCall): WorkOptions {
+  const subscriptionKeys = queue === null ? (['group', 'topics'] as const) : []
+  const given = check.options('the options of work', options, [...subscriptionKeys, 'concurrency', 'handlerTimeout', 'signal', 'onError'])
+  if (queue === null) check.string('group', given.group)
+  checkTopics(queue === null ? given.topics : [queue])
   optional(given.concurrency, (it) => check.integer('concurrency', it, 1, concurrencyMax))
   checkSignal(given.signal)
   optional(given.onError, (it) => checkFunction('onError', it))

@@ -11,6 +11,7 @@ import { CodecUnavailableError, compress } from '../../protocol/compression/comp
 import { openClient } from '../client.ts'
 import { maybeLoadBundledDecoder } from './bundled-zstd.ts'
 import type { Client, Compression, ConnectOptions, ConsumeOptions, Consumer } from '../types.ts'
+import { workCallOf } from '../worker/work-call.ts'
 import {
   checkClose,
   checkConsume,
@@ -82,10 +83,12 @@ export async function connectClient(options: ConnectOptions): Promise<Client> {
     send: client.send,
     consume: consumeWith('consume'),
     consumeBatches: consumeWith('consumeBatches'),
-    work(workOptions, handler) {
-      const checked = checkWork(workOptions)
+    work(...all: readonly unknown[]) {
+      const call = workCallOf(all)
+      const checked = checkWork(call)
       const own = checked.onError && createReporter(clientId, checked.onError).onError
-      const worker = client.work({ ...checked, onError: own }, checkFunction('The handler', handler))
+      const rest = [{ ...checked, onError: own }, checkFunction('The handler', call.handler)] as const
+      const worker = call.queue === null ? client.work(...rest) : client.work(call.queue, ...rest)
       return { ...worker, close: (it) => worker.close(checkClose(it)) }
     },
     async transaction(work, transactionOptions): Promise<Awaited<ReturnType<typeof work>>> {

@@ -7,12 +7,16 @@ import type { ClientError } from '../types.ts'
 const events = channel('odradek:client')
 /** Errors with the same code are printed once in this time. */
 const printIntervalMs: Millis = 10_000
+/** Each of these is the only report about one job, so none is omitted. */
+const alwaysPrinted: ReadonlySet<string> = new Set(['JOB_DEAD', 'LOCK_LOST'])
+/** A worker limits these itself, and each names another queue or group. */
+const queueWarning = /^(QUEUE_|NO_DEAD_LETTER_TOPIC$)/
 
 /** Publishes the events of one client, and passes its problems to `onError`, or else to standard error. */
 export function createReporter(clientId: string, onError: ((error: ClientError) => unknown) | undefined): Reporter {
   const printed = new Map<string, { readonly at: Millis; omitted: number }>()
   function print({ code, message }: Pick<ClientError, 'code' | 'message'>): void {
-    const last = printed.get(code)
+    const last = alwaysPrinted.has(code) || queueWarning.test(code) ? undefined : printed.get(code)
     if (last !== undefined && performance.now() - last.at < printIntervalMs) return void (last.omitted += 1)
     printed.set(code, { at: performance.now(), omitted: 0 })
     const omitted = last === undefined || last.omitted === 0 ? '' : ` (${last.omitted} similar errors were not shown)`

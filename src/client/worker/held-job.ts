@@ -17,6 +17,8 @@ export class HeldJob {
   state: 'waiting' | 'decoding' | 'running' | 'finished' | 'sent' | 'over' = 'waiting'
   /** `gap` is for an offset without a record. */
   outcome: JobOutcome | 'gap' = 'gap'
+  /** The cause of the outcome `retried` or `rejected`. */
+  error: unknown = undefined
   /** The broker refused a request with this job and others, without saying which of them it does not hold. */
   isSuspect = false
   readonly at: AssignedPartition

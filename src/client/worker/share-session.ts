@@ -13,9 +13,12 @@ import type { AssignedPartition } from '../consumer/types.ts'
 import { batchesOf, byPartition, byTopic, isAboutOneJob, nextRequest, type PartitionResult, resultsOf } from './acknowledgements.ts'
 import { AcquiredRecords } from './acquired-records.ts'
 import { HeldJob } from './held-job.ts'
+import { deadJobError, isFatal, withinErrorLimit, withJobErrors } from './job-errors.ts'
+import { missingQueuePauseMs, QueueCheck, type QueueWarnings } from './queue-check.ts'
 import { SessionEpochs, type Ticket } from './session-epochs.ts'
 
 export interface SessionHooks {
+  readonly queueWarnings: QueueWarnings
   /** Resolves when the broker may get a fetch. */
   readonly beforeOpen: (id: NodeId) => Promise<void>
   /** Called after every fetch, also an empty one. */
@@ -81,6 +84,7 @@ export class ShareSession {
   state: 'preparing' | 'new' | 'open' | 'ended' = 'preparing'
   readonly id: NodeId
   readonly endpoint: Endpoint
+  readonly queue: QueueCheck
   /** The last fetch got fewer jobs than it asked for, so the next one is a long poll. */
   isDrained = false
   fetchedAt: Millis = -Infinity
@@ -121,6 +125,7 @@ export class ShareSession {
     this.endpoint = endpoint
     this.retries = retries
     this.hooks = hooks
+    this.queue = new QueueCheck(view, hooks.queueWarnings)
     this.inBackground(this.prepare())
   }
 
@@ -166,6 +171,8 @@ export class ShareSession {
   }
 
   fetch(maxRecords: number, now: Millis): void {
+    if (this.queue.isStale(now)) return this.onMain(this.describeQueue())
+    if (!this.queue.mayAcquire) return this.onMain(this.requestJobs(0, 0, [], now))
     this.fetchedAt = now
     if (!this.isDrained) this.reservation = { count: maxRecords, until: now + reservationMs }
     const outcomes = this.hasQueueFeatures ? [] : this.takeOutcomes()
@@ -175,10 +182,13 @@ export class ShareSession {
   }
 
   /** Records the job's outcome, unless its lock is lost. */
-  finish(job: HeldJob, outcome: HeldJob['outcome']): void {
+  finish(job: HeldJob, outcome: HeldJob['outcome'], error?: unknown): void {
     if (!job.isOpen) return
     job.state = 'finished'
     job.outcome = outcome
+    job.error = error
+    // Without the queue, the broker would drop the job.
+    if (this.queue.isMissing && this.hasQueueFeatures && isFatal(job, this.queue.status)) job.outcome = 'returned'
     this.outbox.push(job)
   }
 
@@ -254,6 +264,15 @@ export class ShareSession {
     if (!this.isEnded) this.state = 'new'
   }
 
+  private async describeQueue(): Promise<void> {
+    await this.queue.describe({ id: this.id, connection: this.connection('main') })
+    this.pauseWithoutQueue()
+  }
+
+  private pauseWithoutQueue(): void {
+    if (this.queue.isMissing) this.fetchNotBefore = this.clock.mono() + missingQueuePauseMs
+  }
+
   /** Returns false if the broker has not applied the request. Throws if the session is unusable. */
   private isApplied(ticket: Ticket, response: { readonly errorCode: number; readonly errorMessage: string | null }): boolean {
     if (this.isEnded) return false
@@ -289,13 +308,18 @@ export class ShareSession {
       })),
       forgottenTopicsData: byTopic(missingIn(registered, wanted), (it) => it.partition),
     }
-    const response = await this.view.toLeader(this.id, [], apis.shareFetch, body, { connection: this.connection('main'), waitMs, needs })
+    const response = await this.view.toLeader(this.id, [], apis.shareFetch, this.queue.withQuery(body), {
+      connection: this.connection('main'),
+      waitMs,
+      needs,
+    })
     this.reservation = { count: 0, until: -Infinity }
     if (!this.isApplied(ticket, response)) return
     if (outcomes.length > 0)
       this.onAcknowledged(resultsOf(outcomes, response.responses, (it) => [it.acknowledgeErrorCode, it.acknowledgeErrorMessage]))
     this.state = 'open'
     this.registered = wanted
+    this.queue.onFetched(response)
     const features = queueFeaturesField.read(response)
     this.hasQueueFeatures = features !== null
     this.startsAtEarliest = features?.startsAtEarliest === true
@@ -322,6 +346,8 @@ export class ShareSession {
     this.isDrained = acquired < maxRecords
     if (acquired === 0 && waitMs > 0) for (const it of wanted.values()) it.records.clear()
     this.pace(failures, failures.length === wanted.size, acquired)
+    this.pauseWithoutQueue()
+    if (this.queue.isMissing && this.hasQueueFeatures) for (const job of jobs.splice(0)) this.finish(job, 'returned')
     this.hooks.onJobs(this, jobs)
   }
 
@@ -359,7 +385,7 @@ export class ShareSession {
         partition.jobs.set(offset, job)
         this.watchLock(job)
         if (job.record !== null) jobs.push(job)
-        else this.finish(job, found === null ? 'gap' : 'retried')
+        else this.finish(job, found === null ? 'gap' : 'retried', found)
         if (!(found instanceof Error) || found === reported) continue
         reported = found
         const text = `Cannot read the batch with ${placeOf(job)} (attempt ${deliveryCount}): ${found.message}. Its jobs count as failed.`
@@ -410,7 +436,7 @@ export class ShareSession {
     // One flag says for a whole request that its released jobs are unstarted.
     const firstRelease = finished.find((it) => it.outcome === 'returned' || it.outcome === 'retried')
     const excluded = firstRelease?.outcome === 'returned' ? 'retried' : 'returned'
-    const jobs = nextRequest(finished.filter((it) => it.outcome !== excluded))
+    const jobs = withinErrorLimit(nextRequest(finished.filter((it) => it.outcome !== excluded)), this.queue.status)
     for (const job of jobs) job.state = 'sent'
     this.outbox = finished.filter((it) => it.state === 'finished')
     if (jobs.length > 0) this.acknowledging = jobs
@@ -452,9 +478,17 @@ export class ShareSession {
     }))
     const flag = !isRenewAck && jobs.some((it) => it.outcome === 'returned') ? unstartedField.write({}) : {}
     const ticket = this.epochs.take()
-    const body = { groupId, memberId, shareSessionEpoch: ticket.epoch, isRenewAck, topics, ...flag }
+    const body = this.queue.withQuery({
+      groupId,
+      memberId,
+      shareSessionEpoch: ticket.epoch,
+      isRenewAck,
+      topics,
+      ...withJobErrors(jobs, this.queue.status, flag),
+    })
     const response = await this.view.toLeader(this.id, [], apis.shareAcknowledge, body, { connection: this.connection(connection), needs })
     if (!this.isApplied(ticket, response)) return null
+    this.queue.onResponse(response)
     for (const { topicId, partitions } of response.responses) {
       for (const it of partitions) {
         const partition = this.partitions.get(partitionName(topicId, it.partitionIndex))
@@ -487,6 +521,7 @@ export class ShareSession {
       if (latest !== job && latest !== undefined) this.lose(latest, 'an earlier attempt has finished the job')
     }
     this.hooks.onSettled(job, error)
+    if (error === null && isFatal(job, this.queue.status)) this.hooks.onError(deadJobError(job, placeOf(job), this.queue.status))
   }
 
   /** The response decides about a job that has been sent. */

@@ -29,7 +29,12 @@ async function start(
     [`${it}.replication.factor`, String(brokers)] as const,
   ])
   const minIsr = { 'transaction.state.log.min.isr': '1', 'share.coordinator.state.topic.min.isr': '1' }
-  const world = new ClusterWorld(brokers, 1, { ...Object.fromEntries(replication), ...(brokers === 1 && minIsr), ...properties })
+  const world = new ClusterWorld(brokers, 1, {
+    ...Object.fromEntries(replication),
+    ...(brokers === 1 && minIsr),
+    'errors.deadletterqueue.auto.create.topics.enable': 'true',
+    ...properties,
+  })
   await world.startAll()
   const admin = world.admin()
   const run = <T>(promise: Promise<T>): Promise<T> => world.run(promise, limitMs)
@@ -38,8 +43,12 @@ async function start(
     await run(admin.toController(apis.createTopics, { topics, timeoutMs: 5_000 }))
     await world.clock.advance(200)
   }
-  const changes = Object.entries(settings).map(([name, value]) => ({ name, value, operation: 'set' as const }))
-  if (changes.length > 0) await run(alterConfigs(admin, [{ type: 'group', name: 'g', changes }]))
+  const changes = Object.entries({ 'errors.deadletterqueue.topic.name': 'dlq.g', ...settings }).map(([name, value]) => ({
+    name,
+    value,
+    operation: 'set' as const,
+  }))
+  await run(alterConfigs(admin, [{ type: 'group', name: 'g', changes }]))
   await create()
   const open = async (tracker?: typeof callTracker) => {
     const [errors, events]: [string[], ClientEvent[]] = [[], []]

@@ -15,6 +15,7 @@ import { type AnyRecord, isPromise, type MaybePromise } from '../values.ts'
 import { GroupStart } from './group-start.ts'
 import { type HeldJob, RunningJob } from './held-job.ts'
 import { InitializedPartitions } from './initialized-partitions.ts'
+import { missingQueuePauseMs, QueueCheck, QueueWarnings, type Subscription } from './queue-check.ts'
 import { RejectJob } from './reject-job.ts'
 import { placeOf, type SessionHooks, ShareSession } from './share-session.ts'
 
@@ -26,9 +27,7 @@ export interface WorkerDeps {
   readonly handler: (job: RunningJob) => unknown
 }
 
-export interface WorkerOptions {
-  readonly group: string
-  readonly topics: readonly string[]
+export interface WorkerOptions extends Subscription {
   readonly concurrency: number
 }
 
@@ -112,6 +111,7 @@ export class Worker {
       { held: () => [], onTarget: () => this.onTarget(), onLost: () => {}, onRefused: (it) => this.onRefused(it) },
     )
     this.hooks = {
+      queueWarnings: new QueueWarnings(this.clock, options, (it) => this.warn(it)),
       beforeOpen: (id) => this.groupStart.checkBroker(id),
       onJobs: (session, jobs) => this.onJobs(session, jobs),
       onSettled: (job, error) => this.onSettled(job, error),
@@ -151,8 +151,8 @@ export class Worker {
   private async join(): Promise<void> {
     const retries = new Retries(this.clock, this.deps.reporter)
     while (!this.isClosed()) {
-      const pauseMs = await this.groupStart.prepare().then(
-        () => null,
+      const pauseMs = await this.prepareGroup().then(
+        (isPrepared) => (isPrepared ? null : missingQueuePauseMs),
         (error: unknown) => (this.isClosed() ? 0 : retries.onFailure(error)),
       )
       if (pauseMs === null) break
@@ -162,6 +162,14 @@ export class Worker {
     if (this.isClosed()) return
     this.hasStarted = true
     await this.member.run()
+  }
+
+  /** False while the queue is known to be missing, so that a mistyped name creates no group and no settings. */
+  private async prepareGroup(): Promise<boolean> {
+    const queue = new QueueCheck(this.deps.view, this.hooks.queueWarnings)
+    if (this.options.needsQueue) await queue.describe(null)
+    if (!queue.isMissing) await this.groupStart.prepare()
+    return !queue.isMissing
   }
 
   /** The assignment only reveals new and initialized partitions. The worker fetches from all, so that none waits for a busy or dead member. */
@@ -328,7 +336,7 @@ export class Worker {
   }
 
   private onJobs(session: ShareSession, jobs: readonly HeldJob[]): void {
-    this.groupStart.onFetched(session.startsAtEarliest)
+    if (!session.queue.isMissing) this.groupStart.onFetched(session.startsAtEarliest)
     if (!session.hasQueueFeatures && !this.warned.has('BACKOFF_UNSUPPORTED')) {
       const text = `Broker ${session.id} has no retry back-off, as in Kafka. A failed job of group ${this.options.group} is delivered again at once.`
       this.warnOnce(new OdradekError('BACKOFF_UNSUPPORTED', text))
@@ -389,7 +397,7 @@ export class Worker {
     if (!job.isOpen) return
     const { at, offset, attempt } = job
     const isRejected = error instanceof RejectJob
-    session.finish(job, isRejected ? 'rejected' : 'retried')
+    session.finish(job, isRejected ? 'rejected' : 'retried', error)
     this.deps.reporter.emit({ type: 'handler-failed', topic: at.topic, partition: at.partition, offset, attempt, error })
     const text = `The handler ${isRejected ? 'rejected' : 'failed for'} ${placeOf(job)} (attempt ${attempt}): ${messageOf(error).replace(/\.$/, '')}.`
     this.deps.reporter.onError(new OdradekError(isRejected ? 'JOB_REJECTED' : 'HANDLER_FAILED', text, { cause: error }))
@@ -440,7 +448,7 @@ export class Worker {
     for (const { job, session } of unfinished()) {
       const text = `The handler for ${placeOf(job)} did not finish within ${timeoutMs} ms. The attempt counts as failed.`
       const error = new OdradekError('HANDLER_TIMED_OUT', text)
-      session.finish(job, 'retried')
+      session.finish(job, 'retried', error)
       job.abort(error)
       this.deps.reporter.onError(error)
     }

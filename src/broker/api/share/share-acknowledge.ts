@@ -2,6 +2,7 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { unstartedField } from '../../../protocol/share-returns.ts'
 import type { Handler } from '../../../network/server/handlers.ts'
 import { closingEpoch } from '../../../coordinators/share/sessions/share-sessions.ts'
+import { withQueueStatus } from './queue-status.ts'
 import { acknowledgeAll, byTopic, leaderHintOf, leaderHintsFor, memberOf, type ShareRequestDeps } from './share-request.ts'
 
 /**
@@ -28,6 +29,7 @@ export function shareAcknowledgeHandler(deps: ShareRequestDeps): Handler<'shareA
       currentLeader: leaderHintOf(hints, it, it.errorCode),
     }))
     const acquisitionLockTimeoutMs = shares.settingsOf(member.groupId).recordLockDurationMs
-    return { errorCode: ErrorCode.NONE, acquisitionLockTimeoutMs, responses, nodeEndpoints: hints.endpoints() }
+    const response = { errorCode: ErrorCode.NONE, acquisitionLockTimeoutMs, responses, nodeEndpoints: hints.endpoints() }
+    return withQueueStatus(deps, context, session, request, response)
   }
 }

@@ -4,6 +4,7 @@ import { queueFeaturesField } from '../../../protocol/share-returns.ts'
 import type { Handler, RequestContext, RequestOf, ResponseDraftOf } from '../../../network/server/handlers.ts'
 import { closingEpoch, openingEpoch, partitionKeyOf, type ShareSession } from '../../../coordinators/share/sessions/share-sessions.ts'
 import type { StateResult } from '../../../coordinators/share/state/share-state.ts'
+import { lacksQueue, withQueueStatus } from './queue-status.ts'
 import { AcquireMode, type FetchedShare, ShareFetchOperation } from './share-fetch-operation.ts'
 import {
   acknowledgeAll,
@@ -47,13 +48,18 @@ export function shareFetchHandler(deps: ShareRequestDeps): Handler<'shareFetch'>
     const acknowledging = hasAcknowledgements ? acknowledgeAll(deps, context, session, request) : []
     const isClosing = request.shareSessionEpoch === closingEpoch
     if (isClosing) deps.shares.closeSession(session)
-    const operation = new ShareFetchOperation(deps, context, session, request)
+    const operation = new ShareFetchOperation(
+      deps,
+      context,
+      session,
+      lacksQueue(deps, session, request) ? { ...request, maxRecords: 0 } : request,
+    )
     // Both settle before the response memory is released.
     const [acknowledged, fetched] = await Promise.allSettled([acknowledging, isClosing || request.isRenewAck ? [] : operation.run()])
     operation.releaseMemory()
     if (acknowledged.status === 'rejected') throw acknowledged.reason
     if (fetched.status === 'rejected') throw fetched.reason
-    return responseOf(deps, context, session, acknowledged.value, fetched.value)
+    return withQueueStatus(deps, context, session, request, responseOf(deps, context, session, acknowledged.value, fetched.value))
   }
 }
 

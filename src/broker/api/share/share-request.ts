@@ -4,6 +4,8 @@ import { grouped } from '../../../base/grouped.ts'
 import type { Uuid } from '../../../base/units.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
+import { jobErrorsField } from '../../../protocol/queue-fields.ts'
+import type { Tagged } from '../../../protocol/schema.ts'
 import { accessOf } from '../../../network/server/authorization/access.ts'
 import type { RequestContext } from '../../../network/server/handlers.ts'
 import { AcknowledgeType, type AcknowledgementBatch, type ReleaseCause } from '../../../coordinators/share/partition/types.ts'
@@ -30,7 +32,7 @@ export interface Member {
   readonly memberId: string
 }
 
-interface AcknowledgingRequest {
+interface AcknowledgingRequest extends Tagged {
   readonly isRenewAck: boolean
   readonly topics: readonly {
     readonly topicId: Uuid
@@ -77,9 +79,11 @@ export function acknowledgeAll(
   deps: ShareRequestDeps,
   context: RequestContext,
   session: ShareSession,
-  { topics, isRenewAck }: AcknowledgingRequest,
+  request: AcknowledgingRequest,
   cause: ReleaseCause = 'failed',
 ): Promise<readonly PartitionOutcome[]> {
+  const { topics, isRenewAck } = request
+  const errors = grouped(jobErrorsField.read(request)?.errors ?? [], partitionKeyOf)
   const entries = topics.flatMap(({ topicId, partitions }) =>
     partitions.map((it) => ({ topicId, partition: it.partitionIndex, batches: it.acknowledgementBatches })),
   )
@@ -88,7 +92,8 @@ export function acknowledgeAll(
     if (batches.length === 0 && (typeof hosted !== 'number' || hosted === ErrorCode.NOT_LEADER_OR_FOLLOWER)) return succeeded
     if (typeof hosted === 'number') return failure(hosted)
     if (!isRenewAck && batches.some((it) => it.acknowledgeTypes.includes(AcknowledgeType.RENEW))) return failure(ErrorCode.INVALID_REQUEST)
-    return deps.shares.acknowledge(session, hosted, batches, cause)
+    const reported = errors.get(partitionKeyOf(id))
+    return deps.shares.acknowledge(session, hosted, batches, cause, reported && new Map(reported.map((it) => [it.offset, it])))
   }
   // A partition has one outcome, so the batches of repeated entries succeed or fail together.
   const outcomes = [...grouped(entries, partitionKeyOf).values()].flatMap((same) =>

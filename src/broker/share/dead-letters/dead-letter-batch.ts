@@ -1,5 +1,5 @@
 import type { Offset, Timestamp } from '../../../base/units.ts'
-import { BatchBuilder } from '../../../protocol/records/batch-builder.ts'
+import { BatchBuilder, type NewRecord } from '../../../protocol/records/batch-builder.ts'
 import { type DeadLetter, deadLetterRecord } from './dead-letter.ts'
 import type { SourceRecords } from './source-records.ts'
 
@@ -31,11 +31,17 @@ export async function buildDeadLetterBatch<Range extends PendingRange>(
 ): Promise<DeadLetterBatch<Range>> {
   const builder = new BatchBuilder({ timestamp })
   const limit = Math.min(bytesMax, batchBytesTarget)
+  const recordBytesMax = bytesMax - builder.sizeBytes
+  const fitsAlone = (record: NewRecord): boolean => BatchBuilder.recordBytesBound(record) <= recordBytesMax
   const counts = new Map<Range, number>()
   let missingCount = 0
   for (const [range, offset] of offsetsOf(ranges)) {
     const copy = await source?.at(offset)
-    const record = deadLetterRecord(range.letter, offset, copy)
+    const error = range.letter.errorAt?.(offset) ?? null
+    let record = deadLetterRecord(range.letter, offset, copy, error)
+    // The error must never be the reason why a dead letter is held.
+    for (const shorter of error === null ? [] : [{ ...error, stack: '' }, null])
+      if (!fitsAlone(record)) record = deadLetterRecord(range.letter, offset, copy, shorter)
     if (builder.recordCount > 0 && builder.sizeBytes + BatchBuilder.recordBytesBound(record) > limit) break
     builder.append(record)
     counts.set(range, (counts.get(range) ?? 0) + 1)

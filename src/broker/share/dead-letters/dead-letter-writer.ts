@@ -73,6 +73,7 @@ const warningIntervalMs: Millis = 60_000
  *  3. A waiting queue holds offsets, never bytes. `share.partition.max.record.locks` bounds its jobs.
  */
 export class DeadLetterWriter implements DeadLetters, Sleeper {
+  readonly errorMemory = { bytes: 0 }
   private readonly context: Context
   private readonly deps: DeadLetterProducerDeps
   private readonly producer: DeadLetterProducer

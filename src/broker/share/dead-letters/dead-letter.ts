@@ -2,15 +2,19 @@ import type { Offset } from '../../../base/units.ts'
 import type { ArchivingRecords, DeadLetterCause } from '../../../coordinators/share/partition/types.ts'
 import type { SharePartitionKey } from '../../../coordinators/share/state/share-state.ts'
 import { deadLetterHeaderPrefix } from '../../../protocol/dead-letter-headers.ts'
+import type { JobError } from '../../../protocol/queue-fields.ts'
 import type { NewRecord } from '../../../protocol/records/batch-builder.ts'
+import type { ErrorMemory } from './last-errors.ts'
 
 /** Consecutive records of one share-partition that are durably in the state Archiving (KIP-1191). */
 export interface DeadLetter extends SharePartitionKey, ArchivingRecords {
   readonly topic: string
+  readonly errorAt?: (offset: Offset) => JobError | null
 }
 
 /** The share-partitions' view of the dead-letter writer. */
 export interface DeadLetters {
+  readonly errorMemory: ErrorMemory
   /** Whether the group names a dead-letter topic. The topic may be missing or unwritable. */
   isEnabled(groupId: string): boolean
   /**
@@ -26,11 +30,15 @@ const causeMessages: Readonly<Record<DeadLetterCause, string>> = {
   'delivery-limit': 'Offset delivery count exceeded the threshold.',
 }
 
-/** The dead-letter record for one offset, as Kafka 4.4.0 writes it. Own headers come first, so a reader of the last one gets the broker's. */
+/**
+ * The dead-letter record for one offset, as Kafka 4.4.0 writes it, and the error under Kafka Connect's names. Own headers come first, so a
+ * reader of the last one gets the broker's.
+ */
 export function deadLetterRecord(
   letter: DeadLetter,
   offset: Offset,
   source: Pick<NewRecord, 'key' | 'value' | 'encodedHeaders'> | undefined,
+  error: JobError | null,
 ): NewRecord {
   const context = {
     topic: letter.topic,
@@ -39,6 +47,8 @@ export function deadLetterRecord(
     group: letter.groupId,
     'delivery.count': letter.deliveryCount,
     message: causeMessages[letter.cause],
+    ...(error !== null && { 'exception.message': error.message }),
+    ...(error !== null && error.stack !== '' && { 'exception.stacktrace': error.stack }),
   }
   const headers = Object.entries(context).map(([name, value]) => ({
     key: deadLetterHeaderPrefix + name,

@@ -79,6 +79,7 @@ export class SharePartition {
   private lost: OffsetRange[] = []
   /** The loaded start offset, plus the number of later offsets that are stored as complete. */
   private completeCount: number
+  private readonly givenUp: OffsetRange[] = []
   private logStartOffset = 0
   private isFenced = false
   /** No lock expires before this time. */
@@ -289,6 +290,11 @@ export class SharePartition {
     return lost
   }
 
+  /** The offsets that have become ARCHIVING since the last call, so that the caller can note the reason. */
+  takeGivenUp(): readonly OffsetRange[] {
+    return this.givenUp.length === 0 ? NO_RANGES : this.givenUp.splice(0)
+  }
+
   /** The next state write, if one is due. The caller reports its outcome to `onWritten`. */
   takeWrite(): StateWrite | null {
     if (!this.needsWrite || this.writing || this.retryAt !== null || this.isFenced) return null
@@ -480,7 +486,9 @@ export class SharePartition {
 
   private giveUp(range: InFlightRange, cause: DeadLetterCause): void {
     this.transition(range, this.settings.deadLetters ? RecordState.ARCHIVING : RecordState.ARCHIVED)
-    if (this.settings.deadLetters) range.cause = cause
+    if (!this.settings.deadLetters) return
+    range.cause = cause
+    this.givenUp.push({ firstOffset: range.firstOffset, lastOffset: range.lastOffset })
   }
 
   /** Also splits acquired ranges at both bounds, so no range straddles the log start offset. */

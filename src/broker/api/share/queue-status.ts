@@ -1,0 +1,31 @@
+import { deadLetterTopicOf } from '../../../config/dead-letter-configs.ts'
+import type { ShareSession } from '../../../coordinators/share/sessions/share-sessions.ts'
+import { ResourceType } from '../../../metadata/configs-image.ts'
+import { accessOf } from '../../../network/server/authorization/access.ts'
+import type { RequestContext } from '../../../network/server/handlers.ts'
+import { apis } from '../../../protocol/apis.ts'
+import { queueQueryField, queueStatusField } from '../../../protocol/queue-fields.ts'
+import type { Tagged } from '../../../protocol/schema.ts'
+import type { ShareRequestDeps } from './share-request.ts'
+
+/** The member wants records only from a queue, and its group is none. */
+export function lacksQueue({ shares }: ShareRequestDeps, { groupId }: ShareSession, request: Tagged): boolean {
+  return queueQueryField.read(request)?.needsQueue === true && !shares.settingsOf(groupId).deadLetters
+}
+
+/** Adds the field QueueStatus to the response, if the request asks for it. */
+export function withQueueStatus<Response extends object>(
+  { shares, view: { image } }: ShareRequestDeps,
+  context: RequestContext,
+  { groupId, partitions }: ShareSession,
+  request: Tagged,
+  response: Response,
+): Response {
+  if (queueQueryField.read(request) === null) return response
+  const otherQueues = [...new Set(Array.from(partitions.values(), (it) => it.topicId))]
+    .flatMap((id) => image.topics.byId(id)?.name ?? [])
+    .filter((name) => name !== groupId && deadLetterTopicOf(image.configs.of(ResourceType.GROUP, name)) !== null)
+    .filter((name) => accessOf(context).authorize(apis.shareFetch.rules.topic, name))
+  const { deadLetters: hasDeadLetterTopic, deliveryCountLimit: attempts } = shares.settingsOf(groupId)
+  return { ...response, ...queueStatusField.write({ hasDeadLetterTopic, attempts, otherQueues }, response) }
+}

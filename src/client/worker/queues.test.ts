@@ -1,0 +1,165 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { createAcls } from '../../admin/acls.ts'
+import { createQueue } from '../../admin/queues/create-queue.ts'
+import { retryQueue } from '../../admin/queues/retry-queue.ts'
+import type { OdradekError } from '../../base/odradek-error.ts'
+import { alterConfigs } from '../../network/client/configs.ts'
+import { queueQueryField } from '../../protocol/queue-fields.ts'
+import { ClusterWorld } from '../../sim/cluster-world.ts'
+import { openClient } from '../client.ts'
+import { createReporter } from '../node/reporter.ts'
+import { jobErrorOf } from './job-errors.ts'
+import { RejectJob } from './reject-job.ts'
+
+const deadLetterKey = 'errors.deadletterqueue.topic.name'
+
+async function start() {
+  const internal = ['offsets.topic', 'transaction.state.log', 'share.coordinator.state.topic']
+  const ones = [
+    ...internal.flatMap((it) => [`${it}.num.partitions`, `${it}.replication.factor`]),
+    ...internal.slice(1).map((it) => `${it}.min.isr`),
+  ]
+  const world = new ClusterWorld(1, 1, {
+    ...Object.fromEntries([...ones, 'num.partitions', 'default.replication.factor'].map((it) => [it, '1'])),
+    'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+    'allow.everyone.if.no.acl.found': 'true',
+  })
+  await world.startAll()
+  const admin = world.admin()
+  const run = <T>(promise: Promise<T>): Promise<T> => world.run(promise, 60_000)
+  const errors: OdradekError[] = []
+  const reporter = { emit() {}, onError: (it: OdradekError) => errors.push(it) }
+  const client = await run(openClient(world.clientPorts(), { bootstrap: world.endpoints, reporter }))
+  const configure = (type: 'group' | 'topic', resource: string, settings: Readonly<Record<string, string>>) => {
+    const changes = Object.entries(settings).map(([name, value]) => ({ name, value, operation: 'set' as const }))
+    return run(alterConfigs(admin, [{ type, name: resource, changes }]))
+  }
+  const until = async (condition: () => boolean): Promise<void> => {
+    await world.until(condition, 30_000)
+    assert.ok(condition(), errors.join('\n'))
+  }
+  const entry = { principal: 'User:ANONYMOUS', host: '*', permission: 'ALLOW', resourceType: 'GROUP', patternType: 'LITERAL' } as const
+  return {
+    world,
+    admin,
+    client,
+    run,
+    errors,
+    configure,
+    until,
+    codes: () => errors.map((it) => it.code),
+    create: () => run(createQueue(admin, { name: 'jobs', attempts: 2, backoffMs: 10 })),
+    allow: (operation: 'READ' | 'ALL') => run(createAcls(admin, [{ ...entry, operation, resourceName: 'jobs' }])),
+  }
+}
+
+for (const isEarlier of [false, true]) {
+  const broker = isEarlier ? 'a broker without QueueStatus' : 'a current broker'
+
+  for (const right of ['ALL', 'READ'] as const) {
+    test(`a worker with ${right} waits for its queue on ${broker}, and then runs the earlier jobs`, async (t) => {
+      if (isEarlier) t.mock.method(queueQueryField, 'read', () => null)
+      const { world, client, run, codes, configure, until, create, allow } = await start()
+      await allow(right)
+      await run(client.send('jobs', { value: 'early' }))
+      const values: string[] = []
+      client.work('jobs', (job) => values.push(String(job.value)))
+      await world.clock.advance(13_000)
+      assert.deepEqual([values, codes()], [[], ['QUEUE_NOT_FOUND', 'QUEUE_NOT_FOUND']])
+      await allow('ALL')
+      await configure('topic', 'jobs', { 'retention.ms': '-1', 'odradek.share.finished.retention.ms': '0' })
+      await world.clock.advance(1_000)
+      await create()
+      await until(() => values.includes('early'))
+      assert.equal(codes().includes('QUEUE_UNVERIFIED'), isEarlier && right === 'READ')
+    })
+  }
+
+  test(`a worker drops no job while its queue is gone from ${broker}`, async (t) => {
+    if (isEarlier) t.mock.method(queueQueryField, 'read', () => null)
+    const { world, client, run, codes, configure, until, create } = await start()
+    await create()
+    const runs: string[] = []
+    let reject = (_: Error): void => {}
+    client.work('jobs', { concurrency: 2 }, ({ value, attempt }) =>
+      runs.push(`${String(value)} ${attempt}`) === 1 ? new Promise((_, it) => (reject = it)) : null,
+    )
+    await run(client.send('jobs', { value: 'running' }))
+    await until(() => runs.length === 1)
+    await configure('group', 'jobs', { [deadLetterKey]: '' })
+    await until(() => codes().includes('QUEUE_NOT_FOUND'))
+    reject(new RejectJob())
+    await run(client.send('jobs', { value: 'later' }))
+    await world.clock.advance(2_000)
+    assert.equal(runs.length, 1)
+    await configure('group', 'jobs', { [deadLetterKey]: 'dlq.jobs' })
+    await until(() => runs.length === 3)
+    assert.deepEqual(runs.toSorted(), ['later 1', 'running 1', 'running 1'])
+  })
+
+  test(`another group on a queue warns once on ${broker}, and reports the job that it drops`, async (t) => {
+    if (isEarlier) t.mock.method(queueQueryField, 'read', () => null)
+    const { client, run, errors, codes, until, create } = await start()
+    await create()
+    await run(client.send('jobs', { value: 'a' }))
+    client.work({ group: 'other', topics: ['jobs'] }, () => Promise.reject(new Error('SMTP is down')))
+    await until(() => codes().includes('JOB_DEAD'))
+    assert.deepEqual(
+      codes().filter((it) => it !== 'HANDLER_FAILED'),
+      ['QUEUE_GROUP_MISMATCH', 'NO_DEAD_LETTER_TOPIC', 'JOB_DEAD'],
+    )
+    assert.match(String(errors.at(-1)), /after attempt 5: SMTP is down\. The job is dropped/)
+  })
+}
+
+test('each dead job is printed and has its own last error, which a retry removes', async (t) => {
+  const { admin, client, run, errors, until, create } = await start()
+  await create()
+  const count = 300
+  await run(
+    client.send(
+      'jobs',
+      Array.from({ length: count }, (_, at) => ({ value: String(at), headers: { own: 'a' } })),
+    ),
+  )
+  const retried: string[] = []
+  client.work('jobs', { concurrency: count }, function sendMail({ offset, attempt, headers }) {
+    if (offset < count) throw new (offset < 3 ? Error : RejectJob)(`job ${offset}, attempt ${attempt}`)
+    retried.push(Object.keys(headers).join())
+  })
+  const letters = new Map<number, string[]>()
+  client.consume({ topics: ['dlq.jobs'] }, ({ value, headers }) =>
+    letters.set(
+      Number(value),
+      ['message', 'stacktrace'].map((it) => String(headers[`__dlq.errors.exception.${it}`])),
+    ),
+  )
+  const dead = () => errors.filter((it) => it.code === 'JOB_DEAD')
+  await until(() => letters.size === count && dead().length === count)
+  for (const [offset, [message, stack]] of letters) {
+    assert.equal(message, `job ${offset}, attempt ${offset < 3 ? 2 : 1}`)
+    assert.match(String(stack), /at .*sendMail/)
+  }
+  const print = t.mock.method(console, 'error', () => {})
+  dead().forEach(createReporter('app', undefined).onError)
+  assert.equal(print.mock.callCount(), count)
+  await run(retryQueue(admin, 'jobs'))
+  await until(() => retried.length === count)
+  assert.deepEqual(new Set(retried), new Set(['own']))
+})
+
+test('any thrown value gives a bounded error, with its frames and causes', () => {
+  const long = jobErrorOf(new Error('😀'.repeat(5_000)))
+  assert.equal(long.message, `${'😀'.repeat(255)}…`)
+  assert.match(long.stack, /…\n +at /)
+  assert.match(jobErrorOf(new Error('fetch failed', { cause: new Error('refused') })).stack, /\nCaused by: Error: refused/)
+  const cyclic = new Error('x'.repeat(2_000))
+  cyclic.cause = cyclic
+  assert.equal(Buffer.byteLength(jobErrorOf(cyclic).stack), 3_072)
+  const unreadable = new Proxy({}, { get: () => assert.fail() })
+  assert.deepEqual(
+    ['text', undefined, null, { message: 'plain' }, new TypeError(), unreadable].map((it) => jobErrorOf(it).message),
+    ['text', 'undefined', 'null', 'plain', 'TypeError', 'The handler threw a value that cannot be read.'],
+  )
+})

@@ -1,0 +1,42 @@
+// The private fields through which a worker learns about its queue, and says why a job failed.
+import { PrivateField } from './private-field.ts'
+import { array, bool, int16, int32, int64, string, structs, uuid } from './schema.ts'
+
+/** In ShareFetch and ShareAcknowledge: asks for `queueStatusField`. */
+export const queueQueryField = new PrivateField('QueueQuery', {
+  /** The fetch acquires nothing, and stores no start offset, while the group has no dead-letter topic. */
+  needsQueue: bool('0+'),
+})
+
+/** A worker with only READ cannot describe these settings. */
+export const queueStatusField = new PrivateField('QueueStatus', {
+  hasDeadLetterTopic: bool('0+'),
+  attempts: int16('0+'),
+  /** The session's topics that are the queues of other groups. */
+  otherQueues: array('0+', 'string'),
+})
+
+/** In ShareAcknowledge: the errors of the jobs that this request rejects, or releases for the last time. */
+export const jobErrorsField = new PrivateField('JobErrors', {
+  errors: structs('0+', { topicId: uuid('0+'), partition: int32('0+'), offset: int64('0+'), message: string('0+'), stack: string('0+') }),
+})
+
+export interface JobError {
+  readonly message: string
+  /** Empty if there is none. */
+  readonly stack: string
+}
+
+export const jobErrorBytesMax = { message: 1_024, stack: 3_072 } as const
+
+/** The result shares no memory with the argument. */
+export function boundedJobError({ message, stack }: JobError): JobError {
+  return { message: truncated(message, jobErrorBytesMax.message), stack: truncated(stack, jobErrorBytesMax.stack) }
+}
+
+function truncated(text: string, bytesMax: number): string {
+  const bytes = Buffer.from(text.slice(0, bytesMax + 1))
+  if (bytes.length <= bytesMax) return bytes.toString()
+  // `write` stores only whole characters.
+  return `${bytes.toString('utf8', 0, bytes.write(text, 0, bytesMax - Buffer.byteLength('…')))}…`
+}
