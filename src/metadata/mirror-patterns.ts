@@ -19,9 +19,15 @@ export function matchesTopic(link: Pick<MirrorLink, 'topics' | 'excludedTopics'>
   return isMirrorable(name) && matchesPatterns(link, name)
 }
 
-/** Records cannot be decoded without their schemas, so a link may also mirror the registry's topic, unless it excludes it. */
-export function mayMirrorTopic(link: Pick<MirrorLink, 'topics' | 'excludedTopics'>, name: string): boolean {
-  return name === SCHEMAS_TOPIC ? !matchesAny(link.excludedTopics, name) : matchesTopic(link, name)
+/** Records need their schemas, and a queue needs its dead-letter topic. A link may therefore mirror those, unless it excludes them. */
+export function mayMirrorTopic(
+  link: Pick<MirrorLink, 'topics' | 'excludedTopics'>,
+  name: string,
+  { isDeadLetterTopic = false } = {},
+): boolean {
+  return name === SCHEMAS_TOPIC || isDeadLetterTopic
+    ? isMirrorable(name) && !matchesAny(link.excludedTopics, name)
+    : matchesTopic(link, name)
 }
 
 /** Whether only the prefix `__` keeps a topic from being mirrored. */
@@ -33,8 +39,10 @@ function matchesPatterns(link: Pick<MirrorLink, 'topics' | 'excludedTopics'>, na
   return matchesAny(link.topics, name) && !matchesAny(link.excludedTopics, name)
 }
 
+/** The groups in which `queue retry` keeps its position go with the queue's group. */
 export function matchesGroup(link: Pick<MirrorLink, 'groups'>, groupId: string): boolean {
-  return matchesAny(link.groups, groupId)
+  const queue = /^(.+):retr(?:y|ied)$/.exec(groupId)?.[1]
+  return matchesAny(link.groups, groupId) || (queue !== undefined && matchesAny(link.groups, queue))
 }
 
 function matchesAny(expressions: readonly string[], name: string): boolean {

@@ -55,6 +55,7 @@ export type MirrorProblem =
   | 'group-not-selected'
   | 'acl-skipped'
   | 'setting-skipped'
+  | 'queue-incomplete'
   | 'offsets-skipped'
   | 'records-missing'
   | 'source-error'

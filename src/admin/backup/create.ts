@@ -79,7 +79,7 @@ const growthMax = { factor: 3, bytes: 8 * 1024 * 1024 }
 
 /** The topics that `createBackup` would copy, and the settings that it would leave out. */
 export async function planBackup(client: AdminClient, options: Pick<CreateOptions, 'topics' | 'passphrase'> = {}): Promise<BackupPlan> {
-  const topics = await describeSourceTopics(client, backupSelector(options.topics))
+  const topics = await describeSourceTopics(client, await backupSelector(client, options.topics))
   const unseen = await checkSelection(client, topics, options.topics)
   const { omissions } = await settingsOf(client, topics, options)
   return {
@@ -92,12 +92,12 @@ export async function planBackup(client: AdminClient, options: Pick<CreateOption
 /** Rejects with AdminError or StoreError. A later run continues with the objects of a run that has failed. */
 export async function createBackup(client: AdminClient, store: ObjectStore, options: CreateOptions = {}): Promise<CreatedBackup> {
   const { topics: patterns = [], isFull } = options
-  const selects = backupSelector(patterns)
+  const selects = await backupSelector(client, patterns)
   const clusterId = await clusterIdOf(client)
   const omissions = await checkSelection(client, await describeSourceTopics(client, selects), patterns)
   const run = await BackupRun.start(new Repository(store, client), { clusterId, selection: patterns.length > 0 ? patterns : null, isFull })
   try {
-    const content = await new Capture(client, run, clusterId, options).take()
+    const content = await new Capture(client, run, clusterId, selects, options).take()
     const manifest = await run.finish({ ...content, omissions: [...omissions, ...content.omissions] })
     return { ...summaryOf(manifest), omissions: manifest.omissions }
   } catch (error) {
@@ -134,11 +134,11 @@ class Capture {
   private checkpointTimer: Timer | null = null
   private checkpointing: Promise<void> | null = null
 
-  constructor(client: AdminClient, run: BackupRun, clusterId: string, options: CreateOptions) {
+  constructor(client: AdminClient, run: BackupRun, clusterId: string, selects: (name: string) => boolean, options: CreateOptions) {
     this.client = client
     this.run = run
     this.options = options
-    this.selects = backupSelector(options.topics)
+    this.selects = selects
     this.copier = new Copier(client, {
       clusterId,
       bytesPerSecond: options.throttleBytesPerSecond ?? 0,

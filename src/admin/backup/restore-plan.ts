@@ -3,6 +3,7 @@ import { grouped } from '../../base/grouped.ts'
 import { sum } from '../../base/lists.ts'
 import type { ObjectStore } from '../../base/object-store.ts'
 import type { Millis, Timestamp, Uuid } from '../../base/units.ts'
+import { deadLetterKeys } from '../../config/dead-letter-configs.ts'
 import { Slots } from '../../log/descriptors/slots.ts'
 import { headerOrProblem } from '../../log/segments/batch.ts'
 import { isMirrorable } from '../../metadata/mirror-patterns.ts'
@@ -237,19 +238,23 @@ function targetsOf(manifest: Manifest, cluster: NewCluster, options: BackupResto
   return targets
 }
 
-function matchingTargets({ id, topics }: Manifest, { restores, topicIds }: NewCluster, options: BackupRestoreOptions): Target[] {
+/** A queue brings its dead-letter topic, unless the cluster has that topic already. */
+function matchingTargets({ id, topics, settings }: Manifest, { restores, topicIds }: NewCluster, options: BackupRestoreOptions): Target[] {
   const { topics: patterns, renames, skipSchemas = false } = options
   const matches = topicMatcher(patterns)
+  const matched = new Set(topics.map((it) => it.name).filter(matches))
+  const dead = new Set(settings.groups.filter((it) => matched.has(it.groupId)).map((it) => it.configs[deadLetterKeys.topicName]))
+  const isImplied = (name: string): boolean => dead.has(name) && !matched.has(name)
   return topics
-    .filter(({ name }) => (name === SCHEMAS_TOPIC ? !skipSchemas : matches(name)))
-    .map((source) => {
+    .filter(({ name }) => (name === SCHEMAS_TOPIC ? !skipSchemas : matched.has(name) || isImplied(name)))
+    .flatMap((source): Target[] => {
       const name = renames?.get(source.name) ?? source.name
       // Two backups of a topic can differ at the same offsets, so the controller must not let one continue the other.
       const sourceTopicId = Buffer.from(sha256Of(`${id} ${source.name}`), 'hex').toString('base64url', 0, 16)
       const earlier = restores.get(name)
       const isOwn = earlier?.sourceTopicId === sourceTopicId
       const state = isOwn ? (isRestoring(earlier) ? 'interrupted' : 'restored') : topicIds.has(name) ? 'exists' : 'new'
-      return { source, name, sourceTopicId, state }
+      return state === 'exists' && isImplied(name) ? [] : [{ source, name, sourceTopicId, state }]
     })
 }
 

@@ -1,10 +1,11 @@
 // The topics that a backup selects, and their configurations.
 import { compileRegex, isInvalid } from '../../base/regex.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
-import { AdminError } from '../../network/client/admin-error.ts'
+import { AdminError, hasCode } from '../../network/client/admin-error.ts'
 import { type ConfigEntry, describeConfigs } from '../../network/client/configs.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { isInternalTopic, SCHEMAS_TOPIC } from '../../protocol/internal-topics.ts'
+import { withDeadLetterTopics } from '../queues/queue.ts'
 import { describeTopics, type TopicDescription } from '../topics.ts'
 
 export interface SourceTopic extends TopicDescription {
@@ -34,10 +35,17 @@ export function topicMatcher(patterns: readonly string[] = []): (name: string) =
   return (name) => regexes.length === 0 || regexes.some((it) => it.matches(name))
 }
 
-/** Records cannot be decoded without their schemas. The coordinators' topics are copied as offsets and markers instead. */
-export function backupSelector(patterns?: readonly string[]): (name: string) => boolean {
+/** Records need their schemas, and queues their dead-letter topics. The coordinators' topics are copied as offsets and markers instead. */
+export async function backupSelector(client: AdminClient, patterns: readonly string[] = []): Promise<(name: string) => boolean> {
   const matches = topicMatcher(patterns)
-  return (name) => name === SCHEMAS_TOPIC || (!isInternalTopic(name) && matches(name))
+  const matched = patterns.length === 0 ? [] : (await describeTopics(client, null)).map((it) => it.name).filter(matches)
+  const queues = await withDeadLetterTopics(client, matched).catch((error: unknown) => {
+    // Kafka before 4.0 has no group settings.
+    if (!hasCode(error, 'INVALID_REQUEST')) throw error
+    return []
+  })
+  const dead = new Set(queues.map((it) => it.deadLetterTopic))
+  return (name) => name === SCHEMAS_TOPIC || (!isInternalTopic(name) && (matches(name) || dead.has(name)))
 }
 
 /** Leaves out a topic that is deleted meanwhile. */

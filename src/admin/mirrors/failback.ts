@@ -1,7 +1,7 @@
 // Makes diverged topics follow a source. See "Failback" in docs/internals/mirroring.md.
 import { chunked } from '../../base/grouped.ts'
 import { partitionName } from '../../base/units.ts'
-import { matchesTopic } from '../../metadata/mirror-patterns.ts'
+import { matchesTopic, mayMirrorTopic } from '../../metadata/mirror-patterns.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
 import { describeCluster } from '../cluster.ts'
@@ -12,7 +12,7 @@ import { changeLink, checkSameSource, createLink, type Link, type LinkChanges, l
 import { alterMirror, inspectSource, named } from './requests.ts'
 import { setAside, type SetAsideTopic } from './set-aside.ts'
 import { pendingReason } from './switch-over.ts'
-import { selectedTopics } from './selected-topics.ts'
+import { deadLetterTopicsOf, selectedTopics } from './selected-topics.ts'
 
 export interface TruncationPlan {
   readonly link: Link
@@ -48,7 +48,10 @@ export async function planFailback(
   const filter = { ...settings, topics: changes.topics ?? ['.*'] }
   const candidates = source.topics.filter((it) => it.mirror?.state === 'stopped' && it.mirror.sourceClusterId === clusterId)
   const taken = mirrors.topics.filter((it) => it.link !== name && !independentStates.includes(it.state))
-  const switched = await selectedTopics(client, filter, candidates, taken)
+  const selected = await selectedTopics(client, filter, candidates, taken)
+  const dead = await deadLetterTopicsOf(client, changes.topics === undefined ? [] : selected.map((it) => it.name))
+  const implied = candidates.filter((it) => dead.has(it.name) && mayMirrorTopic(filter, it.name, { isDeadLetterTopic: true }))
+  const switched = [...selected, ...implied]
   if (!switched.some((it) => matchesTopic(filter, it.name)))
     throw new AdminError(
       'INVALID_REQUEST',

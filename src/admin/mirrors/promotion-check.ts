@@ -8,6 +8,7 @@ import { abbreviated } from '../abbreviated.ts'
 import { describeMirrors, selectLink } from './describe-mirrors.ts'
 import { checkSameSource } from './links.ts'
 import { checkInspection } from './requests.ts'
+import { withWholeQueues } from './selected-topics.ts'
 
 const checkTimeoutMs: Millis = 30_000
 
@@ -23,7 +24,8 @@ export interface PromotionChoices {
 
 /** The most severe findings come first. */
 export async function checkPromotion(client: AdminClient, name: string, choices: PromotionChoices = {}): Promise<Finding[]> {
-  const { topics: names = [], isSourceStopped = false, redirects = false, pauseMsMax = 0 } = choices
+  const names = await withWholeQueues(client, name, choices.topics)
+  const { isSourceStopped = false, redirects = false, pauseMsMax = 0 } = choices
   const { link, topics } = selectLink(await describeMirrors(client), name, names)
   if (topics.length === 0) throw new AdminError('INVALID_REQUEST', `Cannot promote: link ${name} has no mirror topics yet.`)
   const blockers = topics

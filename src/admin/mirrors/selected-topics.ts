@@ -4,6 +4,8 @@ import type { AdminClient } from '../../network/client/admin-client.ts'
 import { hasCode } from '../../network/client/admin-error.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
+import { withDeadLetterTopics } from '../queues/queue.ts'
+import { describeMirrors } from './describe-mirrors.ts'
 
 /** The source's topics that the patterns match, and its schemas if this cluster has a registry and they are not in `takenByOtherLinks`. */
 export async function selectedTopics<Topic extends { readonly name: string }>(
@@ -15,6 +17,19 @@ export async function selectedTopics<Topic extends { readonly name: string }>(
   const implied = topics.find(({ name }) => mayMirrorTopic(link, name) && !matchesTopic(link, name))
   const isIncluded = implied !== undefined && !takenByOtherLinks.some((it) => it.name === implied.name) && (await hasSchemaRegistry(client))
   return topics.filter((it) => (it === implied ? isIncluded : matchesTopic(link, it.name)))
+}
+
+/** The dead-letter topics of the queues among these topics, by this cluster's settings. */
+export async function deadLetterTopicsOf(client: AdminClient, names: readonly string[]): Promise<Set<string>> {
+  return new Set((await withDeadLetterTopics(client, names)).map((it) => it.deadLetterTopic))
+}
+
+/** A switch of single topics also takes the dead-letter topics of their queues, if the link mirrors them. */
+export async function withWholeQueues(client: AdminClient, link: string, names: readonly string[] = []): Promise<readonly string[]> {
+  const dead = await deadLetterTopicsOf(client, names)
+  if (dead.size === 0) return names
+  const mirrored = (await describeMirrors(client)).topics.filter((it) => it.link === link && it.state !== 'fenced' && dead.has(it.name))
+  return [...new Set([...names, ...mirrored.map((it) => it.name)])]
 }
 
 async function hasSchemaRegistry(client: AdminClient): Promise<boolean> {

@@ -8,6 +8,7 @@ import { describeMirrors, type LinkDescription, type MirrorPartition, type Mirro
 import { checkPromotion, type PromotionChoices, refusalOf } from './promotion-check.ts'
 import { awaitSteering } from './redirects.ts'
 import { alterMirror, inspectSource, named } from './requests.ts'
+import { withWholeQueues } from './selected-topics.ts'
 
 const recheckPauseMs: Millis = 500
 const unfenceWaitMs: Millis = 5_000
@@ -44,9 +45,10 @@ export interface PromoteOptions extends SwitchOptions, PromotionChoices {
 export async function promote(
   client: AdminClient,
   name: string,
-  options: PromoteOptions = {},
+  chosen: PromoteOptions = {},
 ): Promise<{ topics: string[]; findings: Finding[] }> {
-  const { topics: names = [], isSourceStopped = false, redirects = false, pauseMsMax = 0 } = options
+  const options = { ...chosen, topics: await withWholeQueues(client, name, chosen.topics) }
+  const { topics: names, isSourceStopped = false, redirects = false, pauseMsMax = 0 } = options
   const earlierSwitches = await awaitEarlierPromotion(client, name, options)
   const findings = await awaitReady(client, name, options)
   options.onFindings?.(findings)
@@ -127,9 +129,10 @@ async function awaitReady(client: AdminClient, name: string, options: PromoteOpt
   }
 }
 
-export async function failover(client: AdminClient, name: string, options: SwitchOptions = {}): Promise<FailoverReport> {
+export async function failover(client: AdminClient, name: string, chosen: SwitchOptions = {}): Promise<FailoverReport> {
+  const options = { ...chosen, topics: await withWholeQueues(client, name, chosen.topics) }
   const { link, topics } = selectLink(await describeMirrors(client), name, options.topics)
-  await alterMirror(client, { operation: 'failover', link: name, topics: named(options.topics ?? []) })
+  await alterMirror(client, { operation: 'failover', link: name, topics: named(options.topics) })
   const switched = (await awaitWritable(client, name, options)).topics.filter((it) => it.state === 'stopped')
   return {
     topics: switched.map((it) => it.name),

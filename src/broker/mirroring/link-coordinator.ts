@@ -239,7 +239,7 @@ export class LinkCoordinator {
       const source = await readSource(client, names)
       checkClusterId(round.link, source)
       this.contactAt = this.context.ports.clock.mono()
-      return { ...round, client, source }
+      return { ...round, client, source, shareGroups: this.offsets.shareGroups }
     } catch (error) {
       // An unreachable source keeps its client, which knows brokers beyond the bootstrap servers.
       if (this.connection === connection && !hasCode(error, 'UNREACHABLE', 'REQUEST_TIMED_OUT')) this.disconnect()

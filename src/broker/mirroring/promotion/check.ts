@@ -14,6 +14,7 @@ import type { SourceRound } from '../sync/round.ts'
 import { localSideOf, planTopic, selectsTopic } from '../sync/topic-plan.ts'
 import { copiedOffset, readLocalLeaders } from './drain.ts'
 import { foreignFenceId, topicsToFence } from './fence.ts'
+import { queueFindings } from './queues.ts'
 import { transactionFindings } from './transactions.ts'
 
 /** The mirror must reach the source's present end within this share of the pause limit. */
@@ -37,6 +38,7 @@ export async function checkPromotion(round: SourceRound, deps: CheckDeps): Promi
     lagFindings(round).then(async (lags) => [...lags, ...(await recordFindings(round))]),
     deps.offsets.copy(round).then(groupFindings),
     transactionFindings(round),
+    queueFindings(round),
   ]
   return [...findings, ...(await Promise.all(checks.map((it) => it.catch(failedCheck)))).flat(), ...problemNotes(deps)]
 }

@@ -16,6 +16,7 @@ import { copyTransactionalIds } from '../sync/source-transactions.ts'
 import { type CheckDeps, checkPromotion, groupFindings, recordFindings, topicFindings } from './check.ts'
 import { Drain } from './drain.ts'
 import { fence, liftAbandonedFences, needsWritableSource, topicsToFence } from './fence.ts'
+import { queueFindings } from './queues.ts'
 import { endTransactions } from './transactions.ts'
 
 /** The command starts a promotion only after a successful check, so the coordinator's own check should pass at once. */
@@ -108,14 +109,16 @@ export class Promotion {
   }
 
   private async copyOffsetsAndRecheck(round: SourceRound): Promise<LinkProblem[]> {
-    const [skipped, records] = await Promise.all([
+    const [skipped, records, queues] = await Promise.all([
       this.copyFinalOffsets(round),
       recordFindings(round),
+      queueFindings(round),
       copyTransactionalIds(round, { isFinal: true }),
     ])
     return this.evaluate(round, [
       ...topicFindings(round, this.deps),
       ...records,
+      ...queues,
       ...(await redirectFindings(round)),
       ...groupFindings(skipped),
     ])

@@ -67,6 +67,7 @@ export function offsetsToCommit(
 export class OffsetSync {
   /** When the latest complete copy began. */
   copiedAt: Millis | null = null
+  shareGroups: ReadonlySet<string> = new Set()
   private refreshedAt: Millis = -Infinity
   private previous: Promise<unknown> = Promise.resolve()
   private readonly skipLog = new LogRateLimiter(skipLogIntervalMs, skipLinesMax)
@@ -93,6 +94,7 @@ export class OffsetSync {
       readGroupOffsets(client, topics, { selects, requireStable: isFinal, includesShareGroups: true, uncommittedOf: topics }),
       unselectedGroups(round),
     ])
+    this.shareGroups = new Set(offsets.filter((it) => it.isShare === true).map((it) => it.group))
     if (isRefresh) this.refreshedAt = startedAt
     const skipped = offsets.length === 0 ? [] : await locally(this.commit(round, offsets, isRefresh))
     if (error !== null) throw error

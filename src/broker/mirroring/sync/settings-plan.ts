@@ -1,3 +1,4 @@
+import { deadLetterKeys } from '../../../config/dead-letter-configs.ts'
 import { topicConfigs } from '../../../config/topic-configs.ts'
 import { topicText } from '../../../config/layers.ts'
 import type { ConfigLayer } from '../../../config/primitives.ts'
@@ -22,13 +23,32 @@ const segmentBytesMin = 1024 * 1024
 /** For a source that hides these settings. The brokers' defaults could delete records that the source keeps. */
 const keepEverything = { 'cleanup.policy': 'delete', 'retention.bytes': '-1', 'retention.ms': '-1' }
 
+/** Has no effect on a mirror topic until its switch. */
+export const finishedRetentionKey = 'odradek.share.finished.retention.ms'
+const queueTopicKeys: readonly string[] = [finishedRetentionKey, 'odradek.share.delivery.delay.ms']
+
+export function overridesOf(source: readonly SourceSetting[]): ConfigLayer {
+  return new Map(source.filter((it) => it.configSource === topicOverride).map((it) => [it.name, it.value ?? '']))
+}
+
 /** `topic` and `broker` are the local settings. */
-export function planSettings(source: readonly SourceSetting[], topic: ConfigLayer, broker: ConfigLayer): SettingsPlan {
+export function planSettings(
+  source: readonly SourceSetting[],
+  topic: ConfigLayer,
+  broker: ConfigLayer,
+  { isQueue = false } = {},
+): SettingsPlan {
   const copied = new Map<string, string>()
   const skipped: string[] = []
+  const overrides = overridesOf(source)
+  for (const name of isQueue ? queueTopicKeys : []) {
+    // A link cannot delete a setting, so the default replaces one that the source has deleted.
+    const value = overrides.get(name) ?? (topic.has(name) ? topicText(new Map(), new Map(), name) : null)
+    if (typeof value === 'string') copied.set(name, value)
+  }
   for (const { name, value, configSource } of source) {
-    if (value === null) continue
-    if (linkOwnedKeys.includes(name)) copied.set(name, value)
+    if (value === null || copied.has(name)) continue
+    if (linkOwnedKeys.includes(name) || (name === deadLetterKeys.topicEnable && overrides.has(name))) copied.set(name, value)
     // Throttles name the source's brokers.
     else if (configSource !== topicOverride || name.endsWith('.throttled.replicas')) continue
     else if (!topicConfigs.has(name)) skipped.push(`${name} (not supported)`)

@@ -1,8 +1,9 @@
 // Creates mirror topics, copies partition counts and settings, and fails the mirrors whose source topic is gone.
-import { chunked, grouped } from '../../../base/grouped.ts'
+import { grouped } from '../../../base/grouped.ts'
+import { deadLetterKeys } from '../../../config/dead-letter-configs.ts'
 import { ResourceType } from '../../../metadata/configs-image.ts'
-import { matchesReservedTopic } from '../../../metadata/mirror-patterns.ts'
-import { isFetching } from '../../../metadata/mirrors.ts'
+import { matchesReservedTopic, mayMirrorTopic } from '../../../metadata/mirror-patterns.ts'
+import { addsTopics, isFetching } from '../../../metadata/mirrors.ts'
 import { brokerError } from '../../../network/client/admin-error.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
@@ -10,8 +11,9 @@ import { problemOf } from '../source-error.ts'
 import { checkClusterId, isSourceOf, oneAttempt, type SourceTopic } from './cluster-state.ts'
 import { sendUpdates, type TopicUpdate, updateOf } from './link-topics.ts'
 import type { LinkProblem } from './problems.ts'
+import { type CopiedQueues, copyQueueGroups, deadLetterProblems } from './queue-settings.ts'
 import type { SourceRound } from './round.ts'
-import { planSettings } from './settings-plan.ts'
+import { overridesOf, planSettings } from './settings-plan.ts'
 import { localSideOf, planTopic } from './topic-plan.ts'
 
 const topicsPerRequestMax = 200
@@ -27,17 +29,46 @@ export async function syncTopics(round: SourceRound): Promise<LinkProblem[]> {
     else if (plan !== 'ignore') problems.push({ topic: name, ...plan })
     else if (matchesReservedTopic(link, name)) problems.push({ topic: name, problem: 'topic-skipped', detail: reservedName })
   }
-  for (const topics of chunked(selected, topicsPerRequestMax)) problems.push(...(await copySettings(round, topics)))
-  return [...problems, ...(await failOrphans(round))]
+  return [...problems, ...(await copyTopics(round, selected)), ...(await failOrphans(round))]
+}
+
+/** Creates or updates the mirrors of these topics. A queue brings its dead-letter topic, unless the link excludes that. */
+export async function copyTopics(round: SourceRound, selected: readonly SourceTopic[]): Promise<LinkProblem[]> {
+  const { context, link, source } = round
+  const problems: LinkProblem[] = []
+  const pending = [...selected]
+  const included = new Set(selected.map((it) => it.name))
+  while (pending.length > 0) {
+    const copied = await copySettings(round, pending.splice(0, topicsPerRequestMax))
+    problems.push(...copied.problems)
+    for (const [queue, name] of copied.queues) {
+      if (name === null || included.has(name)) continue
+      const dead = source.topics.get(name)
+      const mayCreate = addsTopics(link) && mayMirrorTopic(link, name, { isDeadLetterTopic: true })
+      if (dead !== undefined && mayCreate && !localSideOf(context, name).exists) {
+        included.add(name)
+        pending.push(dead)
+        problems.push({ topic: queue, problem: 'waiting', detail: `The link has yet to create the dead-letter topic ${name}.` })
+      } else problems.push(...deadLetterProblems(context, queue, name))
+    }
+  }
+  return problems
 }
 
 /** No mirror is created without its settings, because the local retention could delete records that the source keeps. */
-async function copySettings({ context, link, client, topics }: SourceRound, sources: readonly SourceTopic[]): Promise<LinkProblem[]> {
+async function copySettings(round: SourceRound, sources: readonly SourceTopic[]): Promise<CopiedQueues> {
+  const { context, link, client, topics } = round
   const resources = sources.map((it) => ({ resourceType: ResourceType.TOPIC, resourceName: it.name, configurationKeys: null }))
   const results = new Map((await client.toAny(apis.describeConfigs, { resources })).results.map((it) => [it.resourceName, it]))
   const defaults = new Map([...context.view.config.staticConfig, ...context.view.image.configs.clusterDefaults()])
   const mirrors = new Map(topics.map((it) => [it.name, it]))
-  const problems: LinkProblem[] = []
+  // A source without this key has no queues. The groups come first, so that a failover never finds a queue's topic without its settings.
+  const possibleQueues = [...results].filter(([, it]) => it.configs.some(({ name }) => name === deadLetterKeys.topicEnable))
+  const { queues, problems: ofGroups } = await copyQueueGroups(
+    round,
+    new Map(possibleQueues.map(([name, it]) => [name, overridesOf(it.configs)])),
+  )
+  const problems = [...ofGroups]
   const updates: TopicUpdate[] = []
   for (const { name, topicId, partitionCount } of sources) {
     const result = results.get(name)
@@ -51,7 +82,7 @@ async function copySettings({ context, link, client, topics }: SourceRound, sour
       continue
     }
     const stored = context.view.image.configs.ofTopic(name)
-    const { configs, skipped } = planSettings(result.configs, stored, defaults)
+    const { configs, skipped } = planSettings(result.configs, stored, defaults, { isQueue: queues.has(name) })
     if (skipped.length > 0)
       problems.push({ topic: name, problem: 'setting-skipped', detail: `These settings are not copied: ${skipped.join(', ')}.` })
     if (local !== undefined && local.partitionCount >= partitionCount && configs.every((it) => stored.get(it.name) === it.value)) continue
@@ -59,7 +90,7 @@ async function copySettings({ context, link, client, topics }: SourceRound, sour
     const intactAt = local === undefined ? Math.floor(context.ports.clock.wall()) : -1
     updates.push({ ...update, intactAt, partitionCount: Math.max(partitionCount, local?.partitionCount ?? 0), configs })
   }
-  return [...problems, ...(await sendUpdates(context, link.name, updates))]
+  return { queues, problems: [...problems, ...(await sendUpdates(context, link.name, updates))] }
 }
 
 /** A listing also omits a topic that the user may not see, or that one broker has yet to learn of, so every broker is asked by name. */

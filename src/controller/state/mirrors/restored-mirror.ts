@@ -1,4 +1,5 @@
 import type { Epoch } from '../../../base/units.ts'
+import { acceptsDeadLetters } from '../../../config/dead-letter-configs.ts'
 import type { ClusterImage } from '../../../metadata/image.ts'
 import { isMirrorable, mayMirrorTopic } from '../../../metadata/mirror-patterns.ts'
 import {
@@ -19,13 +20,15 @@ import { tieredMirrorProblem } from '../tiering/tiering-rules.ts'
 import { firstVersion, sourceEpochMax } from './mirror-writer.ts'
 import { enter, withoutTruncation } from './transitions.ts'
 
+type NewTopic = ControllerRequest<'createTopics'>['topics'][number]
+
 /** Leaves room in the config value for the gaps. */
 const storedBytesMax = 4000
 
 /** The mirror configs and the lowest leader epoch of a new topic. Only a restored topic brings a state, which it had when it was deleted. */
 export function restoredMirror(
   state: ControllerState,
-  topic: ControllerRequest<'createTopics'>['topics'][number],
+  topic: NewTopic,
   partitions: readonly { readonly leaderEpoch?: Epoch }[],
   { isTiered }: { readonly isTiered: boolean },
 ): { readonly configs: readonly [string, string][]; readonly firstEpoch: Epoch } | Outcome {
@@ -35,7 +38,7 @@ export function restoredMirror(
   if (!isMirrorable(topic.name) || !isWithinLimits(stored))
     return refused('INVALID_CONFIG', 'The mirror state of the restored topic is invalid.')
   const highestEpoch = partitions.reduce((max, it) => Math.max(max, it.leaderEpoch ?? 0), 0)
-  const mirror = restoredState(state.image, topic.name, stored, highestEpoch)
+  const mirror = restoredState(state.image, topic, stored, highestEpoch)
   const problem = isTiered ? tieredMirrorProblem(mirror) : null
   if (problem !== null) return refused('INVALID_CONFIG', problem)
   return { configs: mirrorConfigs({ ...mirror, version: firstVersion(state) }), firstEpoch: Math.max(0, mirror.promotionEpoch) }
@@ -53,10 +56,12 @@ function isWithinLimits(mirror: TopicMirror): boolean {
 }
 
 /** A mirror returns paused. Without its link it returns stopped, so that its logs are sealed before the first write. */
-function restoredState(image: ClusterImage, topic: string, stored: TopicMirror, highestEpoch: Epoch): TopicMirror {
+function restoredState(image: ClusterImage, topic: NewTopic, stored: TopicMirror, highestEpoch: Epoch): TopicMirror {
   if (isSwitched(stored) || isRestoring(stored)) return enter(stored, stored.state, { fencedBy: stored.fencedBy })
   if (stored.state === 'truncating') return withoutTruncation(stored)
   const link = linkOf(image, stored.link)
-  if (link?.sourceClusterId === stored.sourceClusterId && mayMirrorTopic(link, topic)) return enter(stored, 'paused')
+  const isDeadLetterTopic = acceptsDeadLetters(new Map(topic.configs.map((it) => [it.name, it.value ?? ''])))
+  if (link?.sourceClusterId === stored.sourceClusterId && mayMirrorTopic(link, topic.name, { isDeadLetterTopic }))
+    return enter(stored, 'paused')
   return enter(stored, 'stopped', { promotionEpoch: highestEpoch + promotionEpochGap })
 }

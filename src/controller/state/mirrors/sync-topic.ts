@@ -1,4 +1,5 @@
 // Gives a mirror topic the source's partition count and settings, under the same rules as a client's request.
+import { acceptsDeadLetters } from '../../../config/dead-letter-configs.ts'
 import { ResourceType } from '../../../metadata/configs-image.ts'
 import { mayMirrorTopic } from '../../../metadata/mirror-patterns.ts'
 import { addsTopics, blankMirror, type MirrorLink, mirrorOf, type TopicMirror } from '../../../metadata/mirrors.ts'
@@ -23,7 +24,8 @@ const safeReplicationFactor = 3
 
 export function createMirrorTopic(state: ControllerState, link: MirrorLink, update: TopicUpdate, out: RecordBatch): Outcome {
   const { name, sourceTopicId, intactAt } = update
-  if (!addsTopics(link) || !mayMirrorTopic(link, name)) return staleVersion
+  const isDeadLetterTopic = acceptsDeadLetters(new Map(update.configs.map((it) => [it.name, it.value])))
+  if (!addsTopics(link) || !mayMirrorTopic(link, name, { isDeadLetterTopic })) return staleVersion
   const isPromoting = link.state === 'promoting'
   const isSourceStopped = isPromoting && dependentTopics(state.image, link.name).some((it) => mirrorOf(state.image, it)?.isSourceStopped)
   const fields = { link: link.name, sourceClusterId: link.sourceClusterId, sourceTopicId, intactAt, isSourceStopped }

@@ -1,0 +1,42 @@
+// Checks that each queue is whole after a promotion.
+import { owningLink } from '../../../metadata/mirror-settings.ts'
+import { isNotice } from '../../../metadata/mirrors.ts'
+import { type Finding, finding } from '../../../metadata/promotions.ts'
+import { topicsOfLink } from '../sync/link-topics.ts'
+import { localDeadLetterTopic, queueSign } from '../sync/queue-settings.ts'
+import type { SourceRound } from '../sync/round.ts'
+import { localSideOf, planTopic } from '../sync/topic-plan.ts'
+import { copyTopics } from '../sync/topic-sync.ts'
+
+/** Copies the settings once more, because the periodic copy can be seconds old. Sends no request if the link has no queue. */
+export async function queueFindings(round: SourceRound): Promise<Finding[]> {
+  const { context, link, source, topics } = round
+  const queues = topics.map((it) => it.name).filter((it) => queueSign(round, it, context.view.image.configs.ofTopic(it)) !== null)
+  const names = new Set([...queues, ...queues.flatMap((it) => localDeadLetterTopic(context, it) ?? [])])
+  const sources = [...names]
+    .flatMap((it) => source.topics.get(it) ?? [])
+    .filter((it) => planTopic(link, it, localSideOf(context, it.name)) === 'sync')
+  const problems = (await copyTopics(round, sources)).filter((it) => !isNotice(it.problem))
+  return [
+    ...problems.map((it) => finding(it.problem === 'waiting' || it.topic === '' ? 'wait' : 'loss', it.problem, it.topic, it.detail)),
+    ...splitQueues(round),
+  ]
+}
+
+/** A queue cannot write dead letters to a topic that is a mirror here, or fenced on the source. */
+function splitQueues({ context, link, topics }: SourceRound): Finding[] {
+  const { image } = context.view
+  const selected = new Set(topics.map((it) => it.name))
+  const switches = (name: string): boolean =>
+    selected.has(name) || (link.state === 'promoting' && owningLink(image, name)?.name === link.name)
+  return topicsOfLink(image, link.name).flatMap(({ name }) => {
+    const dead = localDeadLetterTopic(context, name)
+    if (dead === null || [name, dead].some((it) => owningLink(image, it) === null) || switches(name) === switches(dead)) return []
+    return finding(
+      'loss',
+      'queue-incomplete',
+      name,
+      `The queue and its dead-letter topic ${dead} would be on different sites. Promote both.`,
+    )
+  })
+}

@@ -1,0 +1,100 @@
+// Copies the group settings that make a topic a queue. Without them, workers would drop failed jobs after a switch.
+import { acceptsDeadLetters, deadLetterKeys, deadLetterPrefixOf, deadLetterTopicOf } from '../../../config/dead-letter-configs.ts'
+import type { ConfigLayer } from '../../../config/primitives.ts'
+import { ResourceType } from '../../../metadata/configs-image.ts'
+import { owningLink } from '../../../metadata/mirror-settings.ts'
+import { isSwitched, mirrorOf } from '../../../metadata/mirrors.ts'
+import { AdminError, hasCode } from '../../../network/client/admin-error.ts'
+import { alterConfigs, type ConfigChange, describeConfigs, ownSource } from '../../../network/client/configs.ts'
+import type { MirrorContext } from '../context.ts'
+import type { LinkProblem } from './problems.ts'
+import type { SourceRound } from './round.ts'
+import { finishedRetentionKey } from './settings-plan.ts'
+
+export interface CopiedQueues {
+  /** The dead-letter topic of each queue. Null if the source hides the group's settings. */
+  readonly queues: ReadonlyMap<string, string | null>
+  readonly problems: readonly LinkProblem[]
+}
+
+/**
+ * The source logs each refused request, so a link asks only for the groups of topics that show a sign of a queue. The name of another
+ * topic is a weak sign, because applications have dead-letter topics of their own.
+ */
+export function queueSign({ context, source, shareGroups }: SourceRound, name: string, topic: ConfigLayer): 'strong' | 'weak' | null {
+  const keepsJobs = topic.get('retention.ms') === '-1'
+  const hasQueueSettings = keepsJobs && topic.has(finishedRetentionKey)
+  if (hasQueueSettings || shareGroups.has(name) || localDeadLetterTopic(context, name) !== null) return 'strong'
+  return keepsJobs && source.topics.has(deadLetterPrefixOf(new Map()) + name) ? 'weak' : null
+}
+
+export function localDeadLetterTopic(context: MirrorContext, group: string): string | null {
+  return deadLetterTopicOf(localSettings(context, group))
+}
+
+function localSettings({ view }: MirrorContext, name: string): ConfigLayer {
+  return view.image.configs.of(ResourceType.GROUP, name)
+}
+
+export function incompleteQueue(topic: string, detail: string): LinkProblem {
+  return { topic, problem: 'queue-incomplete', detail }
+}
+
+/** `topics` has the overrides of the source's topics. */
+export async function copyQueueGroups(round: SourceRound, topics: ReadonlyMap<string, ConfigLayer>): Promise<CopiedQueues> {
+  const candidates = [...topics].map(([name, own]) => ({ name, sign: queueSign(round, name, own) })).filter((it) => it.sign !== null)
+  const resources = candidates.map(({ name }) => ({ type: 'group', name }) as const)
+  const groups = new Map((await describeConfigs(round.client, resources, { ignoreForbidden: true })).map((it) => [it.name, it]))
+  const queues = new Map<string, string | null>()
+  const problems: LinkProblem[] = []
+  for (const { name, sign } of candidates) {
+    const group = groups.get(name)
+    if (group === undefined) {
+      if (sign === 'weak') continue
+      queues.set(name, null)
+      problems.push(incompleteQueue(name, `To copy a queue's settings, the link's user needs DescribeConfigs on the source group ${name}.`))
+      continue
+    }
+    const wanted = new Map(group.configs.filter((it) => it.source === ownSource(group)).map((it) => [it.name, it.value ?? '']))
+    if (deadLetterTopicOf(wanted) === null) continue
+    queues.set(name, deadLetterTopicOf(wanted))
+    const refusals = await alterGroup(round.context, name, changesBetween(localSettings(round.context, name), wanted))
+    if (refusals.length > 0) problems.push(incompleteQueue(name, `This cluster refuses settings of the queue. ${refusals.join(' ')}`))
+  }
+  return { queues, problems }
+}
+
+function changesBetween(local: ConfigLayer, wanted: ConfigLayer): ConfigChange[] {
+  return [...new Set([...local.keys(), ...wanted.keys()])].flatMap((name): ConfigChange[] => {
+    const value = wanted.get(name)
+    if (value === local.get(name)) return []
+    return [value === undefined ? { name, operation: 'delete' } : { name, operation: 'set', value }]
+  })
+}
+
+/** Returns the refusals. One refused value does not keep out the others, so failed jobs still become dead letters after a failover. */
+async function alterGroup(context: MirrorContext, name: string, changes: readonly ConfigChange[]): Promise<string[]> {
+  const mirror = mirrorOf(context.view.image, name)
+  // A switch can overtake a slow round, and the settings are then this cluster's own.
+  if (changes.length === 0 || (mirror !== null && isSwitched(mirror))) return []
+  try {
+    await alterConfigs(context.local, [{ type: 'group', name, changes }])
+    return []
+  } catch (error) {
+    if (!(error instanceof AdminError)) throw error
+    if (changes.length === 1 || !hasCode(error, 'INVALID_CONFIG')) return [error.message]
+    return (await Promise.all(changes.map((it) => alterGroup(context, name, [it])))).flat()
+  }
+}
+
+/** For a dead-letter topic that the link does not create. A mirror of any link will do, or a local topic that accepts dead letters. */
+export function deadLetterProblems({ view: { image } }: MirrorContext, queue: string, dead: string): LinkProblem[] {
+  const problem = (text: string) => [incompleteQueue(queue, `The queue's dead-letter topic ${dead} ${text}.`)]
+  if (image.topics.byName(dead) === undefined)
+    return problem(
+      "is not mirrored. It must exist on the source, the link's user must be able to read it, and the link must not exclude it",
+    )
+  if (mirrorOf(image, dead)?.state === 'fenced') return problem('is fenced here. Include it in the failback, or unfence it')
+  if (owningLink(image, dead) !== null || acceptsDeadLetters(image.configs.ofTopic(dead))) return []
+  return problem(`is a local topic without ${deadLetterKeys.topicEnable}=true. Set that, or delete the topic`)
+}
