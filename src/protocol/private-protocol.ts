@@ -382,6 +382,30 @@ export const privateFields = {
     sender: 'watchdog',
     meaning: "A disk call has blocked the event loop of the watchdog's broker.",
   },
+  CopiesProgress: {
+    tag: 22_561,
+    messages: ['DescribeShareGroupOffsetsRequest'],
+    sender: 'tool or mirror link',
+    meaning: 'Asks for FinishedRanges and DeadLetterTopic.',
+  },
+  FinishedRanges: {
+    tag: 22_562,
+    messages: ['DescribeShareGroupOffsetsResponse', 'AlterShareGroupOffsetsRequest', 'InitializeShareGroupStateRequest'],
+    sender: 'tool or node',
+    meaning: 'The finished records above a start offset, for mirrors and backups.',
+  },
+  DeadLetterTopic: {
+    tag: 22_563,
+    messages: ['DescribeShareGroupOffsetsResponse'],
+    sender: 'broker',
+    meaning: 'The topic that has the dead letters of the finished records.',
+  },
+  ValidStartOffset: {
+    tag: 22_564,
+    messages: ['DescribeSharePartitionsResponse'],
+    sender: 'broker',
+    meaning: 'The start offset, lowered to the first offset that an unclean election has reused.',
+  },
   TruncatedTopics: {
     tag: 23_200,
     messages: ['LeaveGroupRequest'],

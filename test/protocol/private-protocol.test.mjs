@@ -108,6 +108,10 @@ const pinnedTags = {
   ReadEpoch: 22_552,
   TruncatedTopics: 23_200,
   MoveState: 23_300,
+  CopiesProgress: 22_561,
+  FinishedRanges: 22_562,
+  DeadLetterTopic: 22_563,
+  ValidStartOffset: 22_564,
   TransactionNumber: 23_175,
 }
 

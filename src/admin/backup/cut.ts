@@ -4,6 +4,7 @@ import type { Epoch, Offset, Timestamp, TopicPartition, Uuid } from '../../base/
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { check, isRetriableError } from '../../network/client/admin-error.ts'
 import { earliestTimestamp, latestTimestamp, listOffsets } from '../../network/client/offsets.ts'
+import { withinLog } from '../../network/client/share-progress.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { isInternalTopic, OFFSETS_TOPIC, SCHEMAS_TOPIC, TRANSACTIONS_TOPIC } from '../../protocol/internal-topics.ts'
@@ -121,6 +122,7 @@ async function attemptCut(client: AdminClient, topics: readonly CutTopic[], lead
   const logStart = await readRound(client, data, earliestTimestamp, false)
   const offsetsStable = await read(offsetLogs, true)
   const offsetsReported = await read(offsetLogs)
+  // Before the end offsets, so that the cut has the dead letter of every job that counts as finished.
   const reported = await readGroupOffsets(client, new Set(topicIds.keys()))
   const e0 = await read(all)
   const stable = await read(all, true)
@@ -181,7 +183,7 @@ async function attemptCut(client: AdminClient, topics: readonly CutTopic[], lead
   })
   // A client can commit any number. Beyond the end, the group would skip the records that are written after a restore.
   const groupOffsets = replayOffsets(reported.offsets, logs, choice).flatMap((it) =>
-    byName.has(nameOf(it)) ? [{ ...it, offset: Math.min(it.offset, endOf(it)) }] : [],
+    byName.has(nameOf(it)) ? [withinLog(it, endOf(it))] : [],
   )
   return { cut: { cutAt, partitions, groupOffsets, omissions }, isDoubtful: doubtful.length > 0 || unknown.length > 0 }
 }

@@ -4,7 +4,7 @@ import type { Offset, TopicPartition } from '../../base/units.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { check } from '../../network/client/admin-error.ts'
 import type { GroupOffset } from '../../network/client/copied-offsets.ts'
-import { fetchShareStartOffsets } from '../../network/client/share-start-offsets.ts'
+import { fetchShareProgress } from '../../network/client/share-progress.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { abbreviated } from '../abbreviated.ts'
@@ -51,16 +51,18 @@ export async function readGroupOffsets(
   const read = async (listing: GroupListing): Promise<void> => {
     const { groupId: group } = listing
     const isShare = listing.type === 'share'
-    const results = isShare ? await fetchShareStartOffsets(client, listing.coordinator, [group]) : await fetchOffsets(client, listing)
+    const results = isShare ? await fetchShareProgress(client, listing.coordinator, [group], topics) : await fetchOffsets(client, listing)
     for (const { errorCode, topics: fetched } of results) {
       if (errorCode === ErrorCode.GROUP_AUTHORIZATION_FAILED) denied.push(group)
       // Share groups remain listed after their feature has been disabled.
       else if (isShare && errorCode === ErrorCode.UNSUPPORTED_VERSION) disabled.push(group)
       else if (errorCode !== ErrorCode.GROUP_ID_NOT_FOUND) check(errorCode, `fetch the offsets of group ${group}`)
       for (const { name: topic, partitions } of fetched.filter((it) => topics.has(it.name))) {
-        for (const { partitionIndex: partition, committedOffset: offset, metadata, errorCode: code } of partitions) {
+        for (const entry of partitions) {
+          const { partitionIndex: partition, committedOffset: offset, metadata, errorCode: code } = entry
           check(code, `fetch the offset of group ${group} for topic ${topic}`)
-          if (offset >= 0) offsets.push({ group, topic, partition, offset, metadata: metadata ?? '', isShare })
+          if (offset >= 0)
+            offsets.push({ group, topic, partition, offset, metadata: metadata ?? '', isShare, ...('progress' in entry && entry.progress) })
         }
       }
     }

@@ -7,6 +7,8 @@ import { messageOf } from '../../base/log-text.ts'
 import type { Offset, Timestamp, Uuid } from '../../base/units.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
 import type { GroupOffset } from '../../network/client/copied-offsets.ts'
+import type { DeadLetterTopic } from '../../network/client/share-progress.ts'
+import type { FinishedRange } from '../../protocol/finished-ranges.ts'
 import { isValidTopicName } from '../../protocol/topic-names.ts'
 import { isBackupId, runOfObject } from './keys.ts'
 import { type ClusterSettings, type Configs, parseSettings } from './settings-format.ts'
@@ -239,6 +241,10 @@ function listOf(itemRule: Rule): Rule {
   }
 }
 
+function optional(valueRule: Rule): Rule {
+  return (value) => (value === undefined ? null : valueRule(value))
+}
+
 function isRecord(value: unknown): value is Readonly<Record<string, unknown>> {
   return typeof value === 'object' && value !== null && !Array.isArray(value)
 }
@@ -293,7 +299,7 @@ const continuationRule = objectOf<Continuation>({
   crc: number,
   batchBytes: number,
   compactionId: number,
-  replacements: (it) => (it === undefined ? null : replacementsRule(it)),
+  replacements: optional(replacementsRule),
 })
 const partitionRule = objectOf<BackupPartition>({
   logStartOffset: count,
@@ -310,13 +316,16 @@ const topicRule = objectOf<BackupTopic>({
   inherited: configs,
   partitions: listOf(partitionRule),
 })
+const flag = rule((it) => typeof it === 'boolean')
 const groupOffsetRule = objectOf<BackupGroupOffset>({
   group: text,
   topic: topicName,
   partition: integer(0, 2 ** 31 - 1),
   offset: count,
   metadata: text,
-  isShare: rule((it) => typeof it === 'boolean'),
+  isShare: flag,
+  finished: optional(listOf(objectOf<FinishedRange>({ firstOffset: count, lastOffset: count, isAccepted: flag }))),
+  deadLetterTopic: optional(objectOf<DeadLetterTopic>({ name: topicName, partitionCount: count })),
 })
 const manifestRule = objectOf<Omit<Manifest, 'settings'>>({
   ...commonFields,

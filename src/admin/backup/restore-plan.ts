@@ -11,6 +11,7 @@ import { isRestoring } from '../../metadata/mirrors.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError, hasCode } from '../../network/client/admin-error.ts'
 import { describeConfigs } from '../../network/client/configs.ts'
+import { withinLog, withoutDeadJobs } from '../../network/client/share-progress.ts'
 import { apis } from '../../protocol/apis.ts'
 import { isInternalTopic, OFFSETS_TOPIC, SCHEMAS_TOPIC, SHARE_STATE_TOPIC } from '../../protocol/internal-topics.ts'
 import type { RestoredTopic } from '../../protocol/messages/mirrors.ts'
@@ -112,6 +113,7 @@ async function planOnce(client: AdminClient, store: ObjectStore, options: Backup
     passphrase,
     skipUsers,
   })
+  const sourceNames = new Set(targets.map((it) => it.source.name))
   const planTopic = async (target: Target): Promise<PlannedBackupTopic> => {
     const { source, name, sourceTopicId } = target
     const state = target.state === 'exists' ? 'restored' : target.state
@@ -139,7 +141,8 @@ async function planOnce(client: AdminClient, store: ObjectStore, options: Backup
       groupOffsets: (offsets.get(source.name) ?? []).flatMap((it) => {
         const end = source.partitions[it.partition]?.endOffset
         const group = (it.isShare ? settings.groupRenames.get(it.group) : undefined) ?? it.group
-        return end === undefined ? [] : { ...it, group, topic: name, offset: Math.min(it.offset, end) }
+        const kept = it.deadLetterTopic === undefined || sourceNames.has(it.deadLetterTopic.name) ? it : withoutDeadJobs(it)
+        return end === undefined ? [] : withinLog({ ...kept, group, topic: name }, end)
       }),
     }
   }

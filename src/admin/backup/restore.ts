@@ -158,14 +158,10 @@ class BackupRestore {
     )
     // A share group also joins the partitions that it had not started, so that a queue keeps their jobs for it.
     const startOffsets = [...shareGroups].flatMap(([group, own]) => {
-      const offsets = new Map(own.map((it) => [it.partition, it.offset]))
-      return partitions.map((_, partition) => ({
-        group,
-        topic: topic.name,
-        partition,
-        offset: offsets.get(partition) ?? NO_OFFSET,
-        metadata: '',
-      }))
+      const offsets = new Map(own.map((it) => [it.partition, it]))
+      return partitions.map(
+        (_, partition) => offsets.get(partition) ?? { group, topic: topic.name, partition, offset: NO_OFFSET, metadata: '' },
+      )
     })
     const committed = groupOffsets.filter((it) => !it.isShare)
     return [

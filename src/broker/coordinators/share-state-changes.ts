@@ -67,7 +67,8 @@ export class ShareStateChanges {
   private persist(change: ShareStateChange, key: SharePartitionKey, version: StateVersion): Promise<StateResult> {
     if (change.kind !== 'initialize') return this.deps.persister.delete(key, version)
     const startOffset = change.startOffsets.get(key.topicId)?.get(key.partition) ?? NO_OFFSET
-    return this.deps.persister.initialize(key, { stateEpoch: change.stateEpoch, startOffset, version })
+    const finished = change.finished?.get(key.topicId)?.get(key.partition)
+    return this.deps.persister.initialize(key, { stateEpoch: change.stateEpoch, startOffset, version, ...(finished && { finished }) })
   }
 
   private warn({ kind, groupId }: ShareStateChange, failures: StateFailures): void {

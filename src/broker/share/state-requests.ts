@@ -6,6 +6,7 @@ import type { Tagged } from '../../protocol/schema.ts'
 import { failureReply, type ShareStateReply, type ShareStateRequest, successReply } from '../../coordinators/share/state/commands.ts'
 import { coordinatorKeyOf, type StateWrite } from '../../coordinators/share/state/share-state.ts'
 import { stateVersionOf, stateVersionTag } from '../../coordinators/share/state/state-version.ts'
+import { finishedRangesTag } from '../../protocol/finished-ranges.ts'
 import type { BrokerRequests } from '../channels/broker-channel.ts'
 
 type PartitionResult = Tagged & Partial<Omit<ShareStateReply, 'errorCode'>> & { readonly partition: number; readonly errorCode: number }
@@ -76,7 +77,7 @@ function partitionEntryOf(request: ShareStateRequest): StateWrite & Tagged & { r
   }
   switch (request.api) {
     case 'initialize':
-      return { ...entry, ...request.state, ...stateVersionTag(request.state.version) }
+      return { ...entry, ...request.state, ...finishedRangesTag(request.state.finished, stateVersionTag(request.state.version)) }
     case 'read':
       return { ...entry, leaderEpoch: request.leaderEpoch }
     case 'write':

@@ -3,10 +3,12 @@ import { chunked, grouped } from '../../base/grouped.ts'
 import type { NodeId, Offset, TopicPartition } from '../../base/units.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
+import { finishedRangesTag } from '../../protocol/finished-ranges.ts'
 import { mirroredOffsetsField } from '../../protocol/mirrored-offsets.ts'
 import type { AdminClient, RetryOptions } from './admin-client.ts'
 import { check } from './admin-error.ts'
 import { withoutOrigin } from './offset-origin.ts'
+import type { ShareProgress } from './share-progress.ts'
 
 const groupsInFlightMax = 200
 /** Keeps a commit within one batch of `__consumer_offsets`, even with 4 KiB of metadata per partition. */
@@ -16,7 +18,7 @@ const byName = { versionMax: 9, connection: 'offsets' }
 const groupKeyType = 0
 const shareRefusals: ReadonlySet<number> = new Set([ErrorCode.NON_EMPTY_GROUP, ErrorCode.GROUP_ID_NOT_FOUND, ErrorCode.UNSUPPORTED_VERSION])
 
-export interface GroupOffset extends TopicPartition {
+export interface GroupOffset extends TopicPartition, ShareProgress {
   readonly group: string
   readonly offset: Offset
   readonly metadata: string
@@ -50,7 +52,7 @@ export async function commitCopiedOffsets(
   return refused
 }
 
-/** Also forgets the acknowledgements above the start offsets. Returns the error code of each group that refused. */
+/** Replaces the whole state of each partition. Returns the error code of each group that refused. */
 export async function commitCopiedShareOffsets(
   client: AdminClient,
   mirrorVersions: ReadonlyMap<string, number>,
@@ -63,7 +65,7 @@ export async function commitCopiedShareOffsets(
   await forEachCoordinator(client, [...byGroup.keys()], async (groupId, coordinator) => {
     const topics = [...grouped(byGroup.get(groupId) ?? [], (it) => it.topic)].map(([topicName, own]) => ({
       topicName,
-      partitions: own.map((it) => ({ partitionIndex: it.partition, startOffset: it.offset })),
+      partitions: own.map((it) => ({ partitionIndex: it.partition, startOffset: it.offset, ...finishedRangesTag(it.finished) })),
     }))
     const versions = mirroredOffsetsField.write({ versions: topics.map((it) => mirrorVersions.get(it.topicName) ?? -1) })
     const response = await client.toBroker(coordinator, apis.alterShareGroupOffsets, { groupId, topics, ...versions }, options)

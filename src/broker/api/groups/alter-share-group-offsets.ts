@@ -37,12 +37,13 @@ export function alterShareGroupOffsetsHandler(
     const lowered: string[] = []
     const topics = request.topics.map(({ topicName, partitions }) => ({
       topicName,
-      partitions: partitions.map(({ partitionIndex, startOffset }) => {
+      partitions: partitions.map((entry) => {
+        const { partitionIndex, startOffset } = entry
         const name = partitionName(topicName, partitionIndex)
         const end = ends.get(name) ?? Infinity
         if (startOffset > end)
           lowered.push(`Offset ${startOffset} of share group ${quoted(groupId)} is out of range for ${name}, which ends at ${end}.`)
-        return { partitionIndex, startOffset: Math.min(startOffset, end) }
+        return { ...entry, startOffset: Math.min(startOffset, end) }
       }),
     }))
     const response = await broker.groups.submit(groupId, groupCommand('alterShareGroupOffsets', { ...request, topics }, context))

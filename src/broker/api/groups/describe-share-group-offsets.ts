@@ -1,10 +1,13 @@
 import { NO_OFFSET, NO_UUID, type Uuid } from '../../../base/units.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { Handler, RequestContext, RequestOf, ResponseDraftOf } from '../../../network/server/handlers.ts'
-import type { StateSummaryResult } from '../../../coordinators/share/state/share-state.ts'
+import type { SharePartitionKey, StateSummaryResult } from '../../../coordinators/share/state/share-state.ts'
+import { copiesProgressField } from '../../../protocol/finished-ranges.ts'
+import type { Tagged } from '../../../protocol/schema.ts'
 import type { EndOffsets } from '../../lag/end-offsets.ts'
 import type { Persister } from '../../coordinators/persister.ts'
 import type { GroupHandlersContext } from './context.ts'
+import { deadLetterTopicTag, progressReader } from './copied-progress.ts'
 import { groupCommand } from './group-command.ts'
 import { hasShareGroups } from './share-groups.ts'
 
@@ -12,9 +15,10 @@ type RequestedGroup = RequestOf<'describeShareGroupOffsets'>['groups'][number]
 type GroupResult = ResponseDraftOf<'describeShareGroupOffsets'>['groups'][number]
 type TopicResult = GroupResult['topics'][number]
 type PartitionResult = TopicResult['partitions'][number]
+type Summary = StateSummaryResult & Tagged
 
 export interface ShareOffsetSources {
-  readonly persister: Pick<Persister, 'readSummary'>
+  readonly persister: Pick<Persister, 'read' | 'readSummary'>
   readonly endOffsets: Pick<EndOffsets, 'read'>
 }
 
@@ -32,9 +36,13 @@ export function describeShareGroupOffsetsHandler(
   sources: ShareOffsetSources,
 ): Handler<'describeShareGroupOffsets'> {
   return async (request, context) => {
+    const { persister, endOffsets } = sources
+    const isCopy = copiesProgressField.read(request) !== null
+    const read = isCopy ? progressReader(broker, persister) : (key: SharePartitionKey) => persister.readSummary(key)
     const describe = async (group: RequestedGroup): Promise<GroupResult> => {
       const listed = await listPartitions(broker, group, context)
-      return { ...listed, topics: await withOffsets(sources, group.groupId, listed.topics) }
+      const topics = await withOffsets(read, endOffsets, group.groupId, listed.topics)
+      return { ...listed, topics, ...(isCopy && deadLetterTopicTag(broker.image, group.groupId)) }
     }
     return { groups: await Promise.all(request.groups.map(describe)) }
   }
@@ -58,7 +66,8 @@ async function listPartitions(broker: GroupHandlersContext, group: RequestedGrou
 }
 
 async function withOffsets(
-  { persister, endOffsets }: ShareOffsetSources,
+  read: (key: SharePartitionKey) => Promise<Summary>,
+  endOffsets: ShareOffsetSources['endOffsets'],
   groupId: string,
   topics: readonly TopicResult[],
 ): Promise<TopicResult[]> {
@@ -68,9 +77,9 @@ async function withOffsets(
       if (errorCode === ErrorCode.NONE) wanted.set(topicId, (wanted.get(topicId) ?? new Set<number>()).add(partitionIndex))
     }
   }
-  const summaries = new Map<string, StateSummaryResult>()
+  const summaries = new Map<string, Summary>()
   const keys = [...wanted].flatMap(([topicId, partitions]) => [...partitions].map((partition) => ({ groupId, topicId, partition })))
-  await Promise.all(keys.map(async (key) => summaries.set(`${key.topicId}:${key.partition}`, await persister.readSummary(key))))
+  await Promise.all(keys.map(async (key) => summaries.set(`${key.topicId}:${key.partition}`, await read(key))))
   // End offsets only grow, so reading them last cannot make the lag of an active group negative
   const endOf = await endOffsets.read(wanted)
   return topics.map(({ topicName, topicId, partitions }) => ({
@@ -83,8 +92,8 @@ async function withOffsets(
   }))
 }
 
-function resultOf(partitionIndex: number, summary: StateSummaryResult, endOffset: number | undefined): PartitionResult {
-  const { errorCode, errorMessage, startOffset, leaderEpoch, deliveryCompleteCount } = summary
+function resultOf(partitionIndex: number, summary: Summary, endOffset: number | undefined): PartitionResult {
+  const { errorCode, errorMessage, startOffset, leaderEpoch, deliveryCompleteCount, unknownTags } = summary
   if (errorCode !== ErrorCode.NONE) return { partitionIndex, ...noState, errorCode, errorMessage }
   const isKnown = startOffset !== NO_OFFSET && deliveryCompleteCount >= 0 && endOffset !== undefined
   return {
@@ -93,5 +102,6 @@ function resultOf(partitionIndex: number, summary: StateSummaryResult, endOffset
     leaderEpoch,
     lag: isKnown ? endOffset - startOffset - deliveryCompleteCount : unknownLag,
     errorCode,
+    ...(unknownTags && { unknownTags }),
   }
 }

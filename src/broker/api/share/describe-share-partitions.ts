@@ -1,5 +1,6 @@
 import type { Handler, ResponseDraftOf } from '../../../network/server/handlers.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
+import { validStartOffsetField } from '../../../protocol/finished-ranges.ts'
 import type { TopicSettingsCache } from '../../metadata/topic-settings.ts'
 import type { HostedPartition } from '../../replicas/hosted-partition.ts'
 import { countRecords, isReadFailure, offsetCount } from '../../share/unfinished/count-records.ts'
@@ -75,6 +76,7 @@ async function describe(deps: Deps, groupId: string, hosted: HostedPartition, by
       lost: deps.lost.countOf(groupId, hosted),
       oldestTimestamp: oldestTimestamp ?? -1,
       isExact,
+      ...(progress.finishedBelow !== null && validStartOffsetField.write({ offset: progress.finishedBelow })),
     }
   } catch (error) {
     if (!hosted.isLeader) return failed(ErrorCode.NOT_LEADER_OR_FOLLOWER)

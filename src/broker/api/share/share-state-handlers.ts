@@ -3,6 +3,7 @@ import type { Handlers } from '../../../network/server/handlers.ts'
 import type { ShareStateRequest } from '../../../coordinators/share/state/commands.ts'
 import type { SharePartitionKey } from '../../../coordinators/share/state/share-state.ts'
 import { stateVersionOf, stateVersionTag } from '../../../coordinators/share/state/state-version.ts'
+import { finishedRangesOf } from '../../../protocol/finished-ranges.ts'
 import type { ShareCoordinatorPort } from '../../coordinators/coordinator-ports.ts'
 
 interface StateRequest<Partition> {
@@ -34,7 +35,11 @@ export function shareStateHandlers(coordinator: ShareCoordinatorPort) {
   }
   return {
     initializeShareGroupState: (request) =>
-      serve(request, (key, state) => ({ api: 'initialize', key, state: { ...state, version: stateVersionOf(state) } })),
+      serve(request, (key, state) => ({
+        api: 'initialize',
+        key,
+        state: { ...state, version: stateVersionOf(state), finished: finishedRangesOf(state) },
+      })),
     readShareGroupState: (request) => serve(request, (key, { leaderEpoch }) => ({ api: 'read', key, leaderEpoch })),
     writeShareGroupState: (request) =>
       serve(request, (key, write) => ({ api: 'write', key, write: { ...write, version: stateVersionOf(write) } })),

@@ -8,7 +8,7 @@ import {
   commitCopiedShareOffsets,
   type GroupOffset as CommittedOffset,
 } from '../../../network/client/copied-offsets.ts'
-import { fetchShareStartOffsets } from '../../../network/client/share-start-offsets.ts'
+import { fetchShareProgress } from '../../../network/client/share-progress.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { MirrorContext } from '../context.ts'
@@ -29,7 +29,7 @@ export interface GroupOffset extends CommittedOffset {
 }
 
 type ListedGroup = Awaited<ReturnType<typeof listGroups>>[number]
-type FetchedGroup = Awaited<ReturnType<typeof fetchOffsets | typeof fetchShareStartOffsets>>[number]
+type FetchedGroup = Awaited<ReturnType<typeof fetchOffsets | typeof fetchShareProgress>>[number]
 
 export interface ReadOffsets {
   readonly offsets: readonly GroupOffset[]
@@ -42,8 +42,14 @@ export interface ReadOptions {
   /** Reports an offset in an open transaction as an error. */
   readonly requireStable?: boolean
   readonly includesShareGroups?: boolean
+  /** Also reads the finished ranges and the dead-letter topics of share groups. */
+  readonly includesFinished?: boolean
   /** A partition of these topics that a group is reading, but has no offset for, is returned with offset -1. */
   readonly uncommittedOf?: readonly LinkTopic[]
+}
+
+export function offsetKeyOf(it: GroupOffset): string {
+  return `${it.topic} ${it.partition} ${it.isShare === true} ${it.group}`
 }
 
 export async function listGroups(client: AdminClient, broker: NodeId) {
@@ -55,7 +61,7 @@ export async function listGroups(client: AdminClient, broker: NodeId) {
 export async function readGroupOffsets(
   client: AdminClient,
   topics: readonly Pick<LinkTopic, 'name'>[],
-  { selects, requireStable = false, includesShareGroups = false, uncommittedOf = [] }: ReadOptions,
+  { selects, requireStable = false, includesShareGroups = false, includesFinished = false, uncommittedOf = [] }: ReadOptions,
 ): Promise<ReadOffsets> {
   const names = new Set(topics.map((it) => it.name))
   const offsets: GroupOffset[] = []
@@ -70,9 +76,11 @@ export async function readGroupOffsets(
     const committed = new Set<string>()
     for (const { name: topic, partitions } of fetched) {
       if (!names.has(topic)) continue
-      for (const { partitionIndex: partition, committedOffset: offset, metadata, errorCode: code } of partitions) {
+      for (const entry of partitions) {
+        const { partitionIndex: partition, committedOffset: offset, metadata, errorCode: code } = entry
         onCode(code, group)
-        if (offset >= 0) offsets.push({ ...base, topic, partition, offset, metadata: metadata ?? '' })
+        if (offset >= 0)
+          offsets.push({ ...base, topic, partition, offset, metadata: metadata ?? '', ...('progress' in entry && entry.progress) })
         if (offset >= 0 || code !== ErrorCode.NONE) committed.add(partitionName(topic, partition))
       }
     }
@@ -83,7 +91,7 @@ export async function readGroupOffsets(
   const readGroups = async (broker: NodeId, type: string, groups: readonly ListedGroup[]): Promise<void> => {
     const groupIds = groups.map((it) => it.groupId)
     if (type === 'share') {
-      for (const it of await fetchShareStartOffsets(client, broker, groupIds, attempt)) {
+      for (const it of await fetchShareProgress(client, broker, groupIds, includesFinished ? names : null, attempt)) {
         const assigned = it.topics.map(({ name }) => name)
         // The groups remain listed after the feature has been disabled.
         if (it.errorCode !== ErrorCode.UNSUPPORTED_VERSION) collect(it, true, assigned)

@@ -2,11 +2,13 @@ import { LogRateLimiter } from '../../../base/log-rate-limiter.ts'
 import { type Millis, type Offset, partitionName } from '../../../base/units.ts'
 import { matchesGroup } from '../../../metadata/mirror-patterns.ts'
 import { earliestTimestamp, listOffsets } from '../../../network/client/offsets.ts'
+import { withinLog } from '../../../network/client/share-progress.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { isSourceOf, oneAttempt, readEndOffsets } from './cluster-state.ts'
-import { commitGroupOffsets, type GroupOffset, readGroupOffsets } from './group-offsets.ts'
+import { commitGroupOffsets, type GroupOffset, offsetKeyOf, readGroupOffsets } from './group-offsets.ts'
 import { partitionsOf } from './link-topics.ts'
 import { SourceError } from '../source-error.ts'
+import { type DeadLetterEnds, DeadLetterWait, readDeadLetterEnds } from './dead-letter-wait.ts'
 import { type LinkProblem, locally } from './problems.ts'
 import type { SourceRound } from './round.ts'
 
@@ -14,9 +16,11 @@ import type { SourceRound } from './round.ts'
 const refreshesPerRetention = 10
 const skipLogIntervalMs: Millis = 600_000
 const skipLinesMax = 20
+/** A longer wait for dead letters is a problem of the link. */
+const deadLetterWaitMsMax: Millis = 30_000
 
-function keyOf(it: GroupOffset): string {
-  return `${it.topic} ${it.partition} ${it.isShare === true} ${it.group}`
+function contentOf({ offset, metadata, finished = [] }: GroupOffset): string {
+  return JSON.stringify([offset, metadata, finished])
 }
 
 /**
@@ -53,13 +57,13 @@ export function offsetsToCommit(
   local: readonly GroupOffset[],
   highWatermarks: ReadonlyMap<string, Offset>,
 ): GroupOffset[] {
-  const committed = new Map(local.map((it) => [keyOf(it), it]))
+  const committed = new Map(local.map((it) => [offsetKeyOf(it), it]))
   return source.flatMap((it) => {
     const highWatermark = highWatermarks.get(partitionName(it.topic, it.partition))
     if (highWatermark === undefined) return []
-    const offset = Math.min(it.offset, highWatermark)
-    const known = committed.get(keyOf(it))
-    return known?.offset === offset && known.metadata === it.metadata ? [] : [{ ...it, offset }]
+    const wanted = withinLog(it, highWatermark)
+    const known = committed.get(offsetKeyOf(it))
+    return known !== undefined && contentOf(known) === contentOf(wanted) ? [] : [wanted]
   })
 }
 
@@ -70,6 +74,7 @@ export class OffsetSync {
   shareGroups: ReadonlySet<string> = new Set()
   private refreshedAt: Millis = -Infinity
   private previous: Promise<unknown> = Promise.resolve()
+  private readonly deadLetters = new DeadLetterWait()
   private readonly skipLog = new LogRateLimiter(skipLogIntervalMs, skipLinesMax)
 
   /**
@@ -91,18 +96,36 @@ export class OffsetSync {
     const topics = round.topics.filter((it) => isSourceOf(it, source.topics.get(it.name)))
     const selects = (group: string): boolean => matchesGroup(link, group)
     const [{ offsets, error }, unselected] = await Promise.all([
-      readGroupOffsets(client, topics, { selects, requireStable: isFinal, includesShareGroups: true, uncommittedOf: topics }),
+      readGroupOffsets(client, topics, {
+        selects,
+        requireStable: isFinal,
+        includesShareGroups: true,
+        includesFinished: true,
+        uncommittedOf: topics,
+      }),
       unselectedGroups(round),
     ])
     this.shareGroups = new Set(offsets.filter((it) => it.isShare === true).map((it) => it.group))
+    const deadLetterEnds = await readDeadLetterEnds(round, offsets)
     if (isRefresh) this.refreshedAt = startedAt
-    const skipped = offsets.length === 0 ? [] : await locally(this.commit(round, offsets, isRefresh))
+    const skipped = offsets.length === 0 ? [] : await locally(this.commit(round, offsets, deadLetterEnds, isRefresh))
     if (error !== null) throw error
+    const late = offsets.length === 0 ? undefined : this.deadLetters.waitingSince(isFinal ? Infinity : startedAt - deadLetterWaitMsMax)
+    if (late !== undefined)
+      throw new SourceError(
+        'waiting',
+        `The offsets of group ${JSON.stringify(late.group)} wait for the mirror of its dead-letter topic ${late.deadLetterTopic?.name}.`,
+      )
     this.copiedAt = startedAt
     return [...skipped, ...unselected]
   }
 
-  private async commit(round: SourceRound, offsets: readonly GroupOffset[], isRefresh: boolean): Promise<LinkProblem[]> {
+  private async commit(
+    round: SourceRound,
+    offsets: readonly GroupOffset[],
+    deadLetterEnds: DeadLetterEnds,
+    isRefresh: boolean,
+  ): Promise<LinkProblem[]> {
     const { context, topics } = round
     const { local } = context
     const groups = new Set(offsets.map((it) => it.group))
@@ -111,13 +134,15 @@ export class OffsetSync {
       return topics.filter((it) => names.has(it.name)).flatMap(partitionsOf)
     }
     const partitions = partitionsIn(offsets)
-    const [known, highWatermarks, starts] = await Promise.all([
-      readGroupOffsets(local, topics, { selects: (it) => groups.has(it), includesShareGroups: true }),
+    const [known, highWatermarks] = await Promise.all([
+      readGroupOffsets(local, topics, { selects: (it) => groups.has(it), includesShareGroups: true, includesFinished: true }),
       readEndOffsets(local, partitions),
-      listOffsets(local, partitionsIn(offsets.filter((it) => it.offset < 0)), earliestTimestamp, oneAttempt),
     ])
+    const versions = new Map(topics.map((it) => [it.name, it.mirror.version]))
+    const admitted = this.deadLetters.admit(offsets, deadLetterEnds, { ...known, highWatermarks, versions }, context.ports.clock.mono())
+    const starts = await listOffsets(local, partitionsIn(admitted.filter((it) => it.offset < 0)), earliestTimestamp, oneAttempt)
     const startOffsets = new Map(starts.map((it) => [partitionName(it.topic, it.partition), it.offset]))
-    const wanted = withStartOffsets(offsets, startOffsets)
+    const wanted = withStartOffsets(admitted, startOffsets)
     const changed = offsetsToCommit(wanted, known.offsets, highWatermarks)
     const refused = await commitGroupOffsets(context, topics, isRefresh ? offsetsToCommit(wanted, [], highWatermarks) : changed)
     const unavailable = partitions

@@ -37,7 +37,7 @@ async function lowerOffsets({ context, topics }: Round): Promise<void> {
   const ends = new Map(topics.map((it) => [it.name, it.mirror.truncateTo]))
   const lowered = offsets.flatMap((it) => {
     const offset = Math.min(it.offset, ends.get(it.topic)?.[it.partition] ?? Infinity)
-    // A share group may have acknowledged truncated records above its start offset.
+    // A share group may have acknowledged truncated records above its start offset. The link then copies the source's finished ranges.
     return offset < it.offset || it.isShare === true ? [{ ...it, offset }] : []
   })
   const [group] = (await commitGroupOffsets(context, topics, lowered)).keys()

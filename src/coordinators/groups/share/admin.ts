@@ -1,5 +1,6 @@
 import { NO_OFFSET, NO_UUID, type Offset, type Uuid } from '../../../base/units.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
+import { type FinishedRange, finishedRangesOf } from '../../../protocol/finished-ranges.ts'
 import { mirroredOffsetsField } from '../../../protocol/mirrored-offsets.ts'
 import type { ApiReply, ApiReplyOf, GroupRequest } from '../commands.ts'
 import { isRefusal, type Refusal, refusal } from '../consumer/refusal.ts'
@@ -48,26 +49,31 @@ function alter(
   const group = exists || groupId === '' ? findIdleGroup(state, result, groupId, copied) : new ShareGroup(groupId)
   if (isRefusal(group)) return group
   const startOffsets = new Map<Uuid, Map<number, Offset>>()
+  const finished = new Map<Uuid, Map<number, readonly FinishedRange[]>>()
   const topics = new Map<Uuid, NamedPartitions>()
   const responses = request.topics.map(({ topicName, partitions }) => {
     const topic = state.deps.topics.byName(topicName)
     const topicId = topic?.id ?? NO_UUID
     const offsets = startOffsets.get(topicId) ?? new Map<number, Offset>()
-    const results = partitions.map(({ partitionIndex, startOffset }) => {
+    const ranges = finished.get(topicId) ?? new Map<number, readonly FinishedRange[]>()
+    const results = partitions.map((entry) => {
+      const { partitionIndex, startOffset } = entry
       if (partitionIndex < 0 || partitionIndex >= (topic?.partitionCount ?? 0)) return { partitionIndex, ...unknownPartition }
       if (startOffset < NO_OFFSET)
         return { partitionIndex, errorCode: ErrorCode.INVALID_REQUEST, errorMessage: 'The start offset must be at least -1.' }
       offsets.set(partitionIndex, startOffset)
+      if (copied !== undefined) ranges.set(partitionIndex, finishedRangesOf(entry))
       return { partitionIndex, ...noError }
     })
     startOffsets.set(topicId, offsets)
+    finished.set(topicId, ranges)
     if (offsets.size > 0) topics.set(topicId, { topicName, partitions: new Set(offsets.keys()) })
     return { topicName, topicId, partitions: results }
   })
   const reply = { api: 'alterShareGroupOffsets', response: { ...noError, responses } } as const
   if (topics.size === 0) return reply
   const stateEpoch = group.groupEpoch + (exists ? 1 : 0)
-  const change = { kind: 'initialize', groupId, topics, stateEpoch, startOffsets } as const
+  const change = { kind: 'initialize', groupId, topics, stateEpoch, startOffsets, finished } as const
   const named = allPartitions([...topics.keys()].flatMap((topicId) => state.deps.topics.byId(topicId) ?? []))
   const records = [
     epochRecord(groupId, stateEpoch, group.metadataHash),

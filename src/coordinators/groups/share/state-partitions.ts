@@ -1,5 +1,6 @@
 import type { Offset, Uuid } from '../../../base/units.ts'
 import type { ErrorCode } from '../../../protocol/errors.ts'
+import type { FinishedRange } from '../../../protocol/finished-ranges.ts'
 import type { GroupValue } from '../records/group-record.ts'
 
 export interface NamedPartitions {
@@ -122,6 +123,8 @@ export type ShareStateChange = { readonly groupId: string; readonly topics: Part
       readonly stateEpoch: number
       /** By topic id and partition. Without an entry, `share.auto.offset.reset` applies. */
       readonly startOffsets: ReadonlyMap<Uuid, ReadonlyMap<number, Offset>>
+      /** From a mirror or a backup, by topic id and partition. */
+      readonly finished?: ReadonlyMap<Uuid, ReadonlyMap<number, readonly FinishedRange[]>>
     }
   | { readonly kind: 'deleteOffsets' | 'deleteGroup' }
 )

@@ -1,3 +1,4 @@
+import { bisect, sum } from '../../../base/lists.ts'
 import type { Decision, Ticket } from '../../../base/machine.ts'
 import {
   type Epoch,
@@ -13,8 +14,9 @@ import {
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { HostedStateMachine } from '../../../base/state-machine/state-machine-host.ts'
 import { failureReply, type ShareStateCommand, type ShareStateReply, type ShareStateRequest, successReply } from './commands.ts'
+import { finishedBatchOf } from './finished-batches.ts'
 import { type ShareSnapshot, type ShareStateChange, type ShareStateRecord, shareStateRecordBytesMax, type ShareUpdate } from './records.ts'
-import { coordinatorKeyOf, type SharePartitionKey, type StateInitialization, type StateWrite } from './share-state.ts'
+import { coordinatorKeyOf, type SharePartitionKey, type StateBatch, type StateInitialization, type StateWrite } from './share-state.ts'
 import { combineBatches, normalizeBatches } from './state-batches.ts'
 import { compareStateVersions, noStateVersion, type StateVersion, stateVersionOf, stateVersionTag } from './state-version.ts'
 
@@ -55,6 +57,8 @@ const compressionOverheadRatio = 1 / 64
 const recordsPerColdSnapshotMin = 4
 /** A record key stores the length of the group id as an int16. */
 const groupIdBytesMax = 0x7fff
+/** `deliveryCompleteCount` is an int32. */
+const completeCountMax = 2 ** 31 - 1
 
 const unknownPartition = refusal(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, 'This server does not host this topic-partition.')
 const fencedLeader = refusal(ErrorCode.FENCED_LEADER_EPOCH, 'The leader epoch in the request is older than the epoch on the broker.')
@@ -66,7 +70,7 @@ const invalidOffsets = refusal(ErrorCode.INVALID_REQUEST, 'An offset is out of r
  *
  *   absent      -> initialized  initialize writes a snapshot
  *   initialized -> initialized  write, or read in a new leader epoch, writes an update; every `updatesPerSnapshot` updates a snapshot
- *                               initialize, with a newer version or no lower state epoch, writes a snapshot without state batches
+ *                               initialize, with a newer version or no lower state epoch, writes a snapshot that replaces the state
  *   initialized -> absent       delete, or the deletion of the topic, writes a tombstone
  *
  *  1. The leader epoch and the state epoch never decrease, and a request with a lower epoch changes nothing.
@@ -195,26 +199,35 @@ export class ShareStateMachine implements HostedStateMachine<ShareStateCommand, 
     const isOrdered = order !== null && version?.offsetsTopicId !== NO_UUID
     if (!isOrdered && old !== undefined && isFenced(stateEpoch, old.stateEpoch)) return fencedState
     if (!this.exists(key)) return unknownPartition
-    if (!isStartOffset(startOffset)) return invalidOffsets
+    const finished = startOffset === NO_OFFSET ? [] : (request.finished ?? []).map(finishedBatchOf)
+    if (!hasValidOffsets({ startOffset, stateBatches: finished })) return invalidOffsets
     if (Buffer.byteLength(key.groupId) > groupIdBytesMax)
       return refusal(ErrorCode.INVALID_REQUEST, `The group id is longer than ${groupIdBytesMax} bytes.`)
     // A delayed duplicate must not erase the progress since then. Without a version, a start offset may be a reset within the epoch.
     const isDuplicate = order === null ? old?.stateEpoch === stateEpoch && startOffset === NO_OFFSET : order === 0
     if (isDuplicate) return { reply: successReply }
     const now = this.deps.wallTime()
+    const stateBatches = this.fitting(key, normalizeBatches(finished, startOffset))
+    const completeCount = sum(stateBatches, (it) => it.lastOffset - it.firstOffset + 1)
     const value = replaced(old, {
       snapshotEpoch: old === undefined ? 0 : nextEpoch(old.snapshotEpoch),
       stateEpoch,
       // A lower epoch would tell the leader that the start offset is from before an unclean election or a metadata recovery.
       leaderEpoch: Math.max(0, this.deps.leaderEpoch(key)),
       startOffset,
-      deliveryCompleteCount: startOffset === NO_OFFSET ? -1 : 0,
+      deliveryCompleteCount: startOffset === NO_OFFSET ? -1 : Math.min(completeCount, completeCountMax),
       createTimestamp: now,
       writeTimestamp: now,
-      stateBatches: [],
+      stateBatches,
       ...stateVersionTag(version),
     })
     return { reply: successReply, change: { type: 'snapshot', key, value } }
+  }
+
+  /** The first batches that fit in a snapshot, with space for a later batch in each gap between them. */
+  private fitting(key: SharePartitionKey, batches: readonly StateBatch[]): readonly StateBatch[] {
+    const count = bisect(batches.length, (at) => shareStateRecordBytesMax(key, 2 * (at + 1)) <= this.recordBytesMax())
+    return batches.slice(0, count)
   }
 
   private read(entry: Entry, leaderEpoch: Epoch): Outcome {
@@ -347,7 +360,7 @@ function isStartOffset(offset: Offset): boolean {
   return offset >= NO_OFFSET && Number.isSafeInteger(offset)
 }
 
-function hasValidOffsets({ startOffset, stateBatches }: StateWrite): boolean {
+function hasValidOffsets({ startOffset, stateBatches }: Pick<StateWrite, 'startOffset' | 'stateBatches'>): boolean {
   return (
     isStartOffset(startOffset) &&
     stateBatches.every((it) => it.firstOffset >= 0 && it.lastOffset >= it.firstOffset && Number.isSafeInteger(it.lastOffset))

@@ -1,5 +1,6 @@
 import type { Epoch, Offset, Uuid } from '../../../base/units.ts'
 import type { ErrorCode } from '../../../protocol/errors.ts'
+import type { FinishedRange } from '../../../protocol/finished-ranges.ts'
 import type { StateVersion } from './state-version.ts'
 
 /** Identifies a share-partition: one partition as one share group sees it. */
@@ -22,6 +23,8 @@ export interface StateBatch {
 export interface StateInitialization {
   readonly stateEpoch: Epoch
   readonly startOffset: Offset
+  /** From a mirror or a backup. The coordinator keeps the first ranges if not all fit. */
+  readonly finished?: readonly FinishedRange[]
   /** Missing if the sender runs Kafka or an earlier release. */
   readonly version?: StateVersion | undefined
 }

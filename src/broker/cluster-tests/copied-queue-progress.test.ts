@@ -1,0 +1,167 @@
+// Finished jobs stay finished through mirrors and backups, and no other job counts as finished.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { createBackup } from '../../admin/backup/create.ts'
+import { alterShareOffsets } from '../../admin/groups/share-offsets.ts'
+import { failback, planFailback } from '../../admin/mirrors/failback.ts'
+import { createLink } from '../../admin/mirrors/links.ts'
+import { alterMirror } from '../../admin/mirrors/requests.ts'
+import { failover, promote } from '../../admin/mirrors/switch-over.ts'
+import { createQueue } from '../../admin/queues/create-queue.ts'
+import { AcknowledgeType } from '../../coordinators/share/partition/types.ts'
+import { apis } from '../../protocol/apis.ts'
+import { ErrorCode } from '../../protocol/errors.ts'
+import { buildBatch } from '../../protocol/records/batch-builder.ts'
+import { ask, createTopic, produceRaw, recordsIn } from '../../sim/cluster-requests.ts'
+import type { ClusterWorld } from '../../sim/cluster-world.ts'
+import { bootstrapServersOf, startSites } from '../../sim/mirroring/sites.ts'
+import { start } from './backup-restore-fixture.test.ts'
+
+const { ACCEPT, RELEASE, REJECT } = AcknowledgeType
+const syncMs = 5_000
+const properties = {
+  'share.coordinator.state.topic.num.partitions': '1',
+  'share.coordinator.state.topic.replication.factor': '1',
+  'share.coordinator.state.topic.min.isr': '1',
+}
+
+async function send(world: ClusterWorld, ...jobs: string[]): Promise<void> {
+  const records = jobs.map((it) => ({ value: Buffer.from(it) }))
+  const batch = buildBatch({ timestamp: Math.floor(world.clock.wall()) }, records)
+  assert.equal((await produceRaw(world, world.leaderOf('jobs', 0), { topic: 'jobs', partition: 0 }, batch)).errorCode, ErrorCode.NONE)
+}
+
+/** Runs the available jobs, and returns them. The job `fails` waits for a retry, and `dies` becomes a dead letter. */
+async function work(world: ClusterWorld, queue = 'jobs', groupId = queue): Promise<string[]> {
+  const peer = world.peer(world.leaderOf(queue, 0))
+  const topicId = world.image().topics.byName(queue)?.id ?? assert.fail('no topic')
+  const bounds = { maxWaitMs: 500, minBytes: 1, maxRecords: 500, batchSize: 500, forgottenTopicsData: [] }
+  const ran: string[] = []
+  let acknowledgementBatches: { firstOffset: number; lastOffset: number; acknowledgeTypes: number[] }[] = []
+  for (let shareSessionEpoch = 0; shareSessionEpoch === 0 || acknowledgementBatches.length > 0; shareSessionEpoch += 1) {
+    const topics = [{ topicId, partitions: [{ partitionIndex: 0, acknowledgementBatches }] }]
+    const request = { groupId, memberId: 'member', shareSessionEpoch, topics, ...bounds }
+    const { responses } = await world.run(peer.request(apis.shareFetch, 2, request, { timeoutMs: 30_000 }))
+    acknowledgementBatches = []
+    for (const { errorCode, records, acquiredRecords } of responses.flatMap((it) => it.partitions)) {
+      assert.equal(errorCode, ErrorCode.NONE)
+      const values = new Map(recordsIn(records).map((it) => [it.offset, String(it.value)]))
+      for (const { firstOffset, lastOffset } of acquiredRecords) {
+        const jobs = Array.from({ length: lastOffset - firstOffset + 1 }, (_, at) => values.get(firstOffset + at) ?? '')
+        // A marker has no text.
+        ran.push(...jobs.filter((it) => /^\w+$/.test(it)))
+        const acknowledgeTypes = jobs.map((it) => (it === 'fails' ? RELEASE : it === 'dies' ? REJECT : ACCEPT))
+        acknowledgementBatches.push({ firstOffset, lastOffset, acknowledgeTypes })
+      }
+    }
+  }
+  peer.close()
+  return ran
+}
+
+async function run(world: ClusterWorld, ...jobs: string[]): Promise<void> {
+  await send(world, ...jobs)
+  assert.deepEqual(await work(world), jobs)
+  await world.clock.advance(syncMs)
+}
+
+async function startGroup(world: ClusterWorld): Promise<void> {
+  await world.run(alterShareOffsets(world.admin(), 'jobs', [{ topic: 'jobs', partition: 0, newOffset: 0 }]))
+}
+
+async function addQueue(world: ClusterWorld): Promise<void> {
+  await world.run(createQueue(world.admin(), { name: 'jobs', partitions: 1, backoffMs: 300_000 }))
+  await startGroup(world)
+}
+
+async function mirrored() {
+  const { east, west } = await startSites({ east: { properties }, west: { properties } })
+  await addQueue(east)
+  await west.run(createLink(west.admin(), 'east', { bootstrapServers: bootstrapServersOf(east), topics: ['.*'] }))
+  await west.clock.advance(syncMs)
+  const pause = async (name: string): Promise<void> => {
+    await west.run(alterMirror(west.admin(), { operation: 'pause', link: 'east', topics: [{ name }] }))
+    await west.clock.advance(1_000)
+  }
+  return { east, west, pause }
+}
+
+test('finished jobs stay finished through a promotion and a failback', async () => {
+  const { east, west } = await mirrored()
+  await run(east, 'fails', 'a', 'dies', 'b')
+  await send(east, 'waits')
+  await west.run(promote(west.admin(), 'east'))
+  assert.deepEqual(await work(west), ['fails', 'waits'])
+  await run(west, 'c')
+  const plan = await east.run(planFailback(east.admin(), 'west', { bootstrapServers: bootstrapServersOf(west) }))
+  await east.run(failback(east.admin(), plan))
+  await east.clock.advance(syncMs)
+  await east.run(promote(east.admin(), 'west'))
+  await send(east, 'new')
+  assert.deepEqual(await work(east), ['fails', 'new'])
+})
+
+test('a job runs again after a failover if its dead letter has not arrived, and the link reports the wait', async () => {
+  const { east, west, pause } = await mirrored()
+  await run(east, 'a')
+  await pause('dlq.jobs')
+  await run(east, 'dies')
+  await west.clock.advance(35_000)
+  const { links } = await ask(west, 1, apis.describeMirrors, { topics: null })
+  assert.match(JSON.stringify(links[0]?.coordinator?.problems), /wait for the mirror of its dead-letter topic dlq\.jobs/)
+  await west.run(failover(west.admin(), 'east'))
+  assert.deepEqual(await work(west), ['dies'])
+})
+
+test('a restore keeps thousands of finished jobs behind one back-off', async () => {
+  const { world, store, restore } = await start()
+  await addQueue(world)
+  await run(world, 'fails', 'dies')
+  for (let count = 0; count < 2; count += 1) await run(world, ...Array<string>(1_500).fill('done'))
+  await send(world, 'waits')
+  await world.run(createBackup(world.admin(), store))
+  const renames = new Map(Object.entries({ jobs: 'copy', 'dlq.jobs': 'dlq.copy' }))
+  assert.deepEqual((await restore({ renames })).failed, [])
+  assert.deepEqual(await work(world, 'copy'), ['fails', 'waits'])
+})
+
+test('a restore ignores finished ranges past the log, and dead jobs without their dead-letter topic', async () => {
+  const { world, backUp, restore, data } = await start(3, { 'offsets.topic.num.partitions': '3' })
+  // Each group has another coordinator, so two of them send their ranges to a remote share coordinator.
+  const groups = ['a', 'b', 'c']
+  const finished = [
+    { firstOffset: 1, lastOffset: 1, isAccepted: false },
+    { firstOffset: 2, lastOffset: 4, isAccepted: true },
+  ]
+  const progress = { offset: 0, finished, deadLetterTopic: { name: 'dlq.jobs', partitionCount: 1 } }
+  const topic = { name: 'jobs', logs: [{ batches: [data(0, ['waits', 'dead', 'done'])] }] }
+  await backUp(
+    [topic],
+    groups.map((group) => ({ group, topic: 'jobs', partition: 0, metadata: '', isShare: true, ...progress })),
+  )
+  await restore()
+  await send(world, 'new')
+  for (const group of groups) assert.deepEqual(await work(world, 'jobs', group), ['waits', 'dead', 'new'])
+})
+
+test('a backup does not count jobs as finished whose offsets an unclean election has reused', async () => {
+  const { world, store, restore } = await start(3)
+  await createTopic(world, 'jobs', 2, { 'unclean.leader.election.enable': 'true', 'min.insync.replicas': '1' })
+  await startGroup(world)
+  await run(world, 'a')
+  const partition = () => world.partition('jobs', 0) ?? assert.fail('no partition')
+  const { leader, replicas } = partition()
+  const follower = replicas.find((it) => it !== leader) ?? assert.fail('no follower')
+  await world.stop(follower)
+  await world.until(() => partition().isr.length === 1, 60_000)
+  await run(world, 'b', 'c')
+  world.start(follower)
+  world.kill(leader)
+  await world.until(() => partition().leader === follower, 60_000)
+  world.start(leader)
+  await world.untilAllServe(30_000)
+  await send(world, 'x', 'y', 'z')
+  await world.run(createBackup(world.admin(), store))
+  const { plan } = await restore({ renames: new Map([['jobs', 'copy']]) })
+  assert.equal(plan.topics[0]?.groupOffsets[0]?.offset, 1)
+})

@@ -1,0 +1,51 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { DeadLetterWait } from './dead-letter-wait.ts'
+import type { GroupOffset } from './group-offsets.ts'
+import { offsetsToCommit } from './offset-sync.ts'
+
+const range = (firstOffset: number, lastOffset: number, isAccepted = false) => ({ firstOffset, lastOffset, isAccepted })
+
+function at(offset: number, ...finished: ReturnType<typeof range>[]): GroupOffset {
+  const deadLetterTopic = { name: 'dlq', partitionCount: 1 }
+  return { group: 'g', topic: 't', partition: 0, metadata: '', isShare: true, offset, finished, deadLetterTopic }
+}
+
+/** Returns one round of a copy, which takes the ends of the dead-letter topic at both sites. */
+function copier() {
+  const wait = new DeadLetterWait()
+  let offsets: GroupOffset[] = []
+  return (progress: GroupOffset, source: number, local: number, { end = 100, version = 1, mirrored = ['dlq'] } = {}) => {
+    const ends = { mirrored: new Set(mirrored), source: new Map([['dlq-0', source]]), local: new Map([['dlq-0', local]]) }
+    const destination = { offsets, error: null, highWatermarks: new Map([['t-0', end]]), versions: new Map([['t', version]]) }
+    offsets = wait.admit([progress], ends, destination, 0)
+    return offsets[0]
+  }
+}
+
+test('a group advances behind a dead-letter topic that always lags, and rewinds at once', () => {
+  const copy = copier()
+  assert.deepEqual(copy(at(10), 1, 0), at(-1))
+  assert.deepEqual(copy(at(20), 2, 0), at(-1))
+  assert.deepEqual(copy(at(30), 3, 1), at(10))
+  assert.deepEqual(copy(at(40), 4, 2), at(10))
+  assert.deepEqual(copy(at(50), 5, 3), at(30))
+  assert.deepEqual(copy(at(5, range(7, 8)), 6, 3), at(5))
+})
+
+test('waiting progress covers no record that arrived after it, and ends with a change of the mirror state', () => {
+  const copy = copier()
+  copy(at(1, range(2, 50)), 1, 0, { end: 10 })
+  assert.deepEqual(copy(at(60), 2, 1), at(1, range(2, 9)))
+  assert.equal(copy(at(70), 3, 2, { version: 2 })?.offset, 1)
+})
+
+test('without a mirror of the dead-letter topic, only accepted ranges are copied', () => {
+  assert.deepEqual(copier()(at(1, range(2, 3), range(4, 5, true)), 1, 0, { mirrored: [] }), at(1, range(4, 5, true)))
+})
+
+test('finished ranges end at the high watermark, and are stored only when they change', () => {
+  const commit = (local: GroupOffset) => offsetsToCommit([at(1, range(2, 20), range(30, 40))], [local], new Map([['t-0', 10]]))
+  assert.deepEqual(commit(at(1)), [at(1, range(2, 9))])
+  assert.deepEqual(commit(at(1, range(2, 9))), [])
+})
