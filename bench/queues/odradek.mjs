@@ -9,7 +9,7 @@ await serve(async ({ concurrency, handler, onCompleted }) => {
   subscribe('odradek:client', ({ type, outcome, confirmed }) => {
     if (type === 'job-settled' && outcome === 'completed' && confirmed) onCompleted()
   })
-  await client.work({ group: 'jobs', topics: [queue], concurrency }, ({ value }) => handler(value)).ready
+  await client.work(queue, { concurrency }, ({ value }) => handler(value)).ready
   return (jobs) =>
     client.send(
       queue,

@@ -34,6 +34,7 @@ async function start(partitions: number, count: number) {
   await run(admin.toController(apis.createTopics, { topics, timeoutMs: 5_000 }))
   const configure = (type: 'group' | 'topic', name: string, key: string, value: string) =>
     run(alterConfigs(admin, [{ type, name, changes: [{ name: key, value, operation: 'set' }] }]))
+  for (const group of ['g', 'work', 'jobs']) await configure('group', group, 'errors.deadletterqueue.topic.name', 'dlq.in')
   const ports = world.clientPorts()
   const host = new SimulatedProcess(ports)
   const [errors, events]: [ClientError[], ClientEvent[]] = [[], []]

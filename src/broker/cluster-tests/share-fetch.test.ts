@@ -316,6 +316,25 @@ test('a held dead letter of a deleted group does not move the start offset of a 
   assert.deepEqual((await queue.member('2').fetch()).values, ['a', 'b', 'c'])
 })
 
+test("a dead letter has the broker's reason if its last attempt had no outcome", async () => {
+  const queue = await Queue.start({
+    group: { 'errors.deadletterqueue.topic.name': 'dlq.t', 'share.delivery.count.limit': '2', 'share.record.lock.duration.ms': '2000' },
+  })
+  const { world } = queue
+  await createTopic(world, 'dlq.t', 1, { 'errors.deadletterqueue.group.enable': 'true' })
+  for (const [offset, reason] of ['lock expired', 'connection to the worker was lost', 'closed its session'].entries()) {
+    await queue.produce(batchOf('a'))
+    const member = queue.member(String(offset))
+    await member.acquire()
+    await member.acknowledge([range(offset, offset, RELEASE)])
+    await member.acquire()
+    if (offset === 1) member.peer.close()
+    if (offset === 2) await member.acknowledge([], { shareSessionEpoch: -1 })
+    await world.until(() => world.recordsOf(1, 'dlq.t', 0).length > offset, 10_000)
+    assert.match(String(world.recordsOf(1, 'dlq.t', 0)[offset]?.headers.at(-1)?.value), new RegExp(reason))
+  }
+})
+
 test('a group starts by time in remote storage, and a dead letter copies its record from there', async () => {
   const queue = await Queue.start({
     broker: {

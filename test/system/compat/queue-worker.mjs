@@ -15,7 +15,7 @@ subscribe('odradek:client', ({ type, partition, offset, outcome, confirmed }) =>
 })
 
 const client = await connect({ bootstrapServers })
-client.work({ group: queue, topics: [queue], concurrency: 5 }, async ({ partition, offset, attempt, value }) => {
+client.work(queue, { concurrency: 5 }, async ({ partition, offset, attempt, value }) => {
   const plan = String(value).split(',')
   const type = hangs ? 'HANG' : plan[Math.min(attempt, plan.length) - 1]
   print({ event: 'run', partition, offset, count: attempt, type, polledAt: now() })

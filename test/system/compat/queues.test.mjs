@@ -189,7 +189,7 @@ describe('on Kafka', { skip: without('java') }, () => {
     assert.equal(status, 0, stderr)
     assert.match(stderr, /does not support odradek.share.retry.backoff.ms/)
     await client.send('mail', { value: 'bad' })
-    client.work({ group: 'mail', topics: ['mail'], onError() {} }, () => Promise.reject(new RejectJob()))
+    client.work('mail', { onError() {} }, () => Promise.reject(new RejectJob()))
     const dead = []
     client.consume({ topics: ['dlq.mail'], from: 'start' }, ({ value }) => void dead.push(String(value)))
     assert.equal(await until('the job is dead', () => dead[0], patience), 'bad')

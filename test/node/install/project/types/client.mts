@@ -21,6 +21,8 @@ async function main(): Promise<void> {
     if (value.item === '') throw new RejectJob(`No item in attempt ${attempt}.`)
   })
   await worker.ready
+  await client.work(orders, { concurrency: 2 }, ({ value }) => value.item).close()
+  await client.work('orders', ({ value }) => value?.length).close()
 }
 
 void main()
