@@ -121,6 +121,18 @@ export const privateFields = {
     sender: 'broker',
     meaning: 'The directory rejects appends for lack of space.',
   },
+  ShareLogEpochs: {
+    tag: 22_552,
+    messages: [
+      'InitializeShareGroupStateRequest',
+      'ReadShareGroupStateRequest',
+      'ReadShareGroupStateSummaryResponse',
+      'ShareSnapshotValue',
+      'ShareUpdateValue',
+    ],
+    sender: 'broker',
+    meaning: "The latest leader epochs of the log that a share partition's state describes.",
+  },
   BrowserAddress: {
     tag: 23_721,
     messages: ['RequestHeader'],

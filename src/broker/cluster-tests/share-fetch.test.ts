@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { NodeId, Uuid } from '../../base/units.ts'
+import { deadLetterKeys } from '../../config/dead-letter-configs.ts'
 import type { Peer } from '../../network/client/peer.ts'
 import { apis } from '../../protocol/apis.ts'
 import { errorName } from '../../protocol/errors.ts'
@@ -456,6 +457,35 @@ function transactionsOf({ world }: Queue, timestamp: number) {
   }
   return { transactional, end }
 }
+
+test('a group with a dead-letter topic acquires no transaction marker', async () => {
+  const broker = { 'transaction.partition.verification.enable': 'false' }
+  const queue = await Queue.start({ broker, group: { [deadLetterKeys.topicName]: 'dlq.t' } })
+  const { transactional, end } = transactionsOf(queue, written)
+  await transactional(1, 'job')
+  await end(1, true)
+  const member = queue.member('1')
+  assert.equal(await member.acquire(), '0-0:1')
+  assert.equal(await member.acknowledge([range(0, 0, ACCEPT)]), 'NONE')
+  assert.equal(await queue.storedStartOffset(), 2)
+})
+
+test('state writes that keep failing are logged once with their reason, and succeed when the cause is gone', async () => {
+  const queue = await Queue.start()
+  const stateTopic = { resourceType: 2, resourceName: '__share_group_state' }
+  await queue.configure({ 'max.message.bytes': '1000' }, stateTopic)
+  await queue.produce(batchOf(...Array<string>(100).fill('job')))
+  const member = queue.member('1')
+  await member.acquire()
+  const outcomes = Array.from({ length: 100 }, (_, index) => (index % 2 === 0 ? ACCEPT : RELEASE))
+  assert.equal(await member.acknowledge([range(0, 99, ...outcomes)]), 'UNKNOWN_SERVER_ERROR')
+  for (const count of [0, 1]) {
+    await queue.world.clock.advance(6_000)
+    assert.equal(queue.world.lines.filter((it) => /Failed to write the state .* t-0 .*max.message.bytes/.test(it)).length, count)
+  }
+  await queue.configure({ 'max.message.bytes': '100000' }, stateTopic)
+  assert.equal(await queue.storedStartOffset(), 1)
+})
 
 test('read_committed waits for an open transaction, and never sends aborted records', async () => {
   const broker = { 'transaction.partition.verification.enable': 'false' }

@@ -289,6 +289,41 @@ for (const resetTo of [null, 5]) {
   })
 }
 
+test('replicas that are elected uncleanly in turn skip none of their own jobs, and repeat none that both have', async () => {
+  const queue = await Queue.start({
+    nodes: 3,
+    controllers: 1,
+    broker: { 'offsets.topic.num.partitions': '1', 'min.insync.replicas': '1' },
+    topic: { 'unclean.leader.election.enable': 'true' },
+  })
+  const { world } = queue
+  await queue.reset(topic, 0)
+  for (const name of [SHARE_STATE_TOPIC, OFFSETS_TOPIC, topic]) {
+    const to = name === topic ? [2, 3] : [1]
+    await queue.admin((client) => reassign(client, [{ topic: name, partition: 0, to }]))
+    await world.until(() => world.partition(name, 0)?.replicas.join() === to.join(), 20_000)
+  }
+  await world.clock.advance(1_000)
+  const [a, b] = queue.leader === 2 ? [2, 3] : [3, 2]
+  await queue.produce(2)
+  await world.stop(b)
+  await queue.produce(2)
+  await queue.electUncleanly(a, b)
+  await queue.produce(5)
+  await (await queue.member(topic, 7)).acknowledge(0, ...Array<number>(7).fill(ACCEPT))
+  // No member fetches in this epoch, so the jobs of A then span two epochs.
+  await queue.electUncleanly(b, a)
+  await queue.produce(1)
+  assert.deepEqual(await queue.counts(), { ...nothing, waiting: 3 })
+  await queue.electUncleanly(a, b)
+  await queue.produce(1)
+  await (await queue.member(topic, 1)).acknowledge(7, ACCEPT)
+  await queue.electUncleanly(b, a)
+  await queue.configure(ResourceType.TOPIC, topic, keepsJobs)
+  assert.deepEqual([await queue.logStart(), await queue.counts()], [2, { ...nothing, waiting: 3 }])
+  assert.equal((await queue.member(topic, 3)).firstOffset, 2)
+})
+
 for (const lost of [0, 2]) {
   test(`an unclean election that loses ${lost} jobs repeats none that were accepted after a reassignment kept the leader`, async () => {
     const queue = await Queue.start({ nodes: 3, topic: { 'unclean.leader.election.enable': 'true', 'min.insync.replicas': '1' } })

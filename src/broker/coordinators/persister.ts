@@ -8,6 +8,7 @@ import type {
   StateWrite,
 } from '../../coordinators/share/state/share-state.ts'
 import type { StateVersion } from '../../coordinators/share/state/state-version.ts'
+import type { LogEpochs } from '../../coordinators/share/state/log-epochs.ts'
 
 /**
  * Reads and writes the state of share-partitions at their share coordinators (Kafka's Persister). Errors are values. A call retries while
@@ -18,7 +19,7 @@ export interface Persister {
   /** FENCED_STATE_EPOCH if the stored state is newer. */
   initialize(key: SharePartitionKey, state: StateInitialization): Promise<StateResult>
   /** Also stores `leaderEpoch`, which fences earlier leaders. INVALID_REQUEST if the share-partition is not initialized. */
-  read(key: SharePartitionKey, leaderEpoch: Epoch): Promise<ReadStateResult>
+  read(key: SharePartitionKey, leaderEpoch: Epoch, logEpochs?: LogEpochs): Promise<ReadStateResult>
   /** Resolves with NONE once the change is committed. FENCED_LEADER_EPOCH if the stored one is higher; FENCED_STATE_EPOCH if it differs. */
   write(key: SharePartitionKey, write: StateWrite): Promise<StateResult>
   /** FENCED_STATE_EPOCH if the stored version is newer. */

@@ -19,6 +19,7 @@ import type { StateVersion } from '../../coordinators/share/state/state-version.
 import { partitionOfKey } from '../metadata/partition-of-key.ts'
 import type { Persister } from '../coordinators/persister.ts'
 import type { StateRequestBatch } from './state-requests.ts'
+import type { LogEpochs } from '../../coordinators/share/state/log-epochs.ts'
 
 export interface PersisterDeps {
   readonly clock: Clock
@@ -89,8 +90,8 @@ export class CoordinatorPersister implements Persister {
     return this.call({ api: 'initialize', key, state })
   }
 
-  read(key: SharePartitionKey, leaderEpoch: Epoch): Promise<ShareStateReply> {
-    return this.call({ api: 'read', key, leaderEpoch })
+  read(key: SharePartitionKey, leaderEpoch: Epoch, logEpochs?: LogEpochs): Promise<ShareStateReply> {
+    return this.call({ api: 'read', key, leaderEpoch, logEpochs })
   }
 
   write(key: SharePartitionKey, write: StateWrite): Promise<ShareStateReply> {

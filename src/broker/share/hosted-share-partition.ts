@@ -10,6 +10,7 @@ import type { Reader } from '../../log/remote/download-cache.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { BatchTrimmer } from '../../protocol/records/batch-trimmer.ts'
+import type { DecompressedBatches } from '../../protocol/records/decompressed-batches.ts'
 import { clientErrorOf, SharePartition } from '../../coordinators/share/partition/share-partition.ts'
 import type {
   AcknowledgementBatch,
@@ -31,7 +32,7 @@ import type { DeadLetters } from './dead-letters/dead-letter.ts'
 import { LastErrors, type ReportedErrors } from './dead-letters/last-errors.ts'
 import { bytesOfRanges, type LocatedBatch, locateBatches, maxTimestampOf, withMarkersArchived } from './fetched-batches.ts'
 import type { Persister } from '../coordinators/persister.ts'
-import { firstReusedOffset } from './reused-offsets.ts'
+import { firstReusedOffset, latestEpochs } from './reused-offsets.ts'
 import type { ShareSettings } from './share-settings.ts'
 import { offsetCount } from './unfinished/count-records.ts'
 import type { LostOffsets } from './unfinished/lost-offsets.ts'
@@ -52,6 +53,7 @@ export interface SharePartitionDeps {
   readonly wakeQueue: WakeQueue
   readonly containedErrors: ContainedErrors
   readonly persister: Persister
+  readonly decompressedBatches: DecompressedBatches
   readonly deadLetters: DeadLetters
   readonly lost: Pick<LostOffsets, 'onArchived'>
   /** How far the clock of the record locks is ahead of the monotonic clock. Only a test cluster skips time. */
@@ -115,7 +117,7 @@ const readHeadroom = 1.1
  *  3. A discarded partition starts no write. The next fetch loads the state again, after the write in flight.
  *  4. One read of the log runs at a time, so concurrent members do not read the same batches.
  *  5. The coordinator stores a leader epoch before any state of that epoch's records. After an unclean election, the state counts only up
- *     to the end of the stored epoch.
+ *     to the offset at which this log diverges from the log of the stored epoch.
  */
 export class HostedSharePartition implements Sleeper {
   readonly key: SharePartitionKey
@@ -146,7 +148,7 @@ export class HostedSharePartition implements Sleeper {
   private readonly deadLetterCancels = new Set<() => void>()
   private readonly lastErrors: LastErrors
   private readonly watchers = new Set<() => void>()
-  private readonly trimmer = new BatchTrimmer()
+  private readonly trimmer: BatchTrimmer
   private reading: Promise<unknown> | null = null
   private bytesPerOffset: number | null = null
   private batchBytes = 0
@@ -157,6 +159,7 @@ export class HostedSharePartition implements Sleeper {
     this.hosted = hosted
     this.deps = deps
     this.lastErrors = new LastErrors(deps.deadLetters.errorMemory)
+    this.trimmer = new BatchTrimmer(deps.decompressedBatches)
     this.writeFailures = new WriteFailures(deps, groupId, hosted.name)
     this.settings = deps.settingsOf(groupId, hosted)
     this.leaderEpoch = hosted.replica.leaderEpoch
@@ -305,6 +308,7 @@ export class HostedSharePartition implements Sleeper {
     if (this.isDiscarded) return
     this.isDiscarded = true
     this.deps.wakeQueue.cancel(this)
+    this.trimmer.close()
     for (const cancel of this.deadLetterCancels) cancel()
     this.deadLetterCancels.clear()
     this.lastErrors.clear()
@@ -333,13 +337,15 @@ export class HostedSharePartition implements Sleeper {
   }
 
   private async load(): Promise<void> {
-    const { clock, persister } = this.deps
+    const { clock } = this.deps
     while (!this.isDiscarded) {
       if (this.deps.hasUncleanChangeSince(this.hosted, 0) && !(await this.resetReusedOffsets())) {
         await sleep(clock, retryBackoffMs)
         continue
       }
-      const stored = await persister.read(this.key, this.leaderEpoch)
+      // The log of a former leader may already follow another one, so its epochs must not be stored.
+      if (this.isDiscarded) return
+      const stored = await this.readAsLeader()
       const errorCode = clientErrorOf(stored.errorCode)
       if (errorCode === ErrorCode.NONE && (await this.activate(stored))) return
       // The Java client treats COORDINATOR_NOT_AVAILABLE in a fetch as fatal, so its fetches wait instead.
@@ -347,6 +353,10 @@ export class HostedSharePartition implements Sleeper {
         return this.failLoad({ errorCode, errorMessage: stored.errorMessage })
       await sleep(clock, retryBackoffMs)
     }
+  }
+
+  private readAsLeader(): Promise<ReadStateResult> {
+    return this.deps.persister.read(this.key, this.leaderEpoch, latestEpochs(this.hosted.log, this.leaderEpoch))
   }
 
   /** Returns false if the state must be read again: it was out of range, or the start offset cannot be chosen yet. */
@@ -406,6 +416,7 @@ export class HostedSharePartition implements Sleeper {
     const { errorCode } = await this.deps.persister.initialize(key, {
       stateEpoch,
       startOffset,
+      logEpochs: latestEpochs(hosted.log, this.leaderEpoch),
       version: { ...read, resets: read.resets + 1 },
     })
     if (errorCode !== ErrorCode.NONE) return
@@ -442,7 +453,7 @@ export class HostedSharePartition implements Sleeper {
    */
   private async discardIfReplaced(): Promise<void> {
     this.verifications += 1
-    const stored = await this.deps.persister.read(this.key, this.leaderEpoch)
+    const stored = await this.readAsLeader()
     this.verifications -= 1
     // A failed write may have committed.
     const hasSameOffsets = this.hasFailedWrite || (stored.startOffset === this.storedStart && endOf(stored) === this.storedEnd)
@@ -561,7 +572,7 @@ export class HostedSharePartition implements Sleeper {
   /** A read raises the stored leader epoch, and a write does not. Returns the error if no write may follow. */
   private async storeLeaderEpoch(): Promise<StateResult | null> {
     const { leaderEpoch } = this
-    const result = await this.deps.persister.read(this.key, leaderEpoch)
+    const result = await this.readAsLeader()
     if (result.errorCode !== ErrorCode.NONE) return result
     this.storedLeaderEpoch = leaderEpoch
     return this.isDiscarded ? { errorCode: ErrorCode.FENCED_LEADER_EPOCH, errorMessage: moved.errorMessage } : null

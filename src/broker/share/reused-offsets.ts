@@ -3,6 +3,9 @@ import type { SharePartitionKey } from '../../coordinators/share/state/share-sta
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { Persister } from '../coordinators/persister.ts'
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
+import { type LogEpochs, logEpochsMax } from '../../coordinators/share/state/log-epochs.ts'
+
+type EpochLog = Pick<HostedPartition['log'], 'epochs' | 'logStartOffset' | 'logEndOffset'>
 
 /**
  * The offset from which a group's stored state may describe records that an unclean election or a metadata recovery removed, and whose
@@ -17,10 +20,27 @@ export async function firstReusedOffset(
   hasUncleanChangeSince: (epoch: Epoch) => boolean,
 ): Promise<Offset | null> {
   if (!hasUncleanChangeSince(0)) return Infinity
-  const { errorCode, leaderEpoch } = await persister.readSummary(key)
+  const { errorCode, leaderEpoch, logEpochs } = await persister.readSummary(key)
   if (errorCode !== ErrorCode.NONE) return null
   if (!hasUncleanChangeSince(leaderEpoch)) return Infinity
   // Any election after the stored epoch may have been unclean. The metadata names only the latest.
-  const { endOffset } = hosted.log.endOffsetForEpoch(Math.max(0, leaderEpoch))
-  return endOffset < 0 ? hosted.replica.epochStartOffset : endOffset
+  return divergingOffset(hosted.log, logEpochs ?? [{ epoch: Math.max(0, leaderEpoch), startOffset: 0 }])
+}
+
+/**
+ * Two logs have the same records up to the earlier end of their latest common epoch (KIP-279). Without a known common epoch, any record may
+ * differ: replicas that were elected in turn each have epochs that the other lacks.
+ */
+export function divergingOffset({ epochs, logStartOffset, logEndOffset }: EpochLog, stored: LogEpochs): Offset {
+  const own = epochs.findLastIndex(({ epoch }) => stored.some((it) => it.epoch === epoch))
+  const common = epochs[own]
+  if (common === undefined) return logStartOffset
+  const storedEnd = stored.find((it) => it.epoch > common.epoch)?.startOffset ?? Infinity
+  return Math.max(logStartOffset, Math.min(storedEnd, epochs[own + 1]?.startOffset ?? logEndOffset))
+}
+
+/** The epochs that the leader of `leaderEpoch` stores with the state. */
+export function latestEpochs({ epochs, logEndOffset }: EpochLog, leaderEpoch: Epoch): LogEpochs {
+  const startOffset = epochs.find((it) => it.epoch >= leaderEpoch)?.startOffset ?? logEndOffset
+  return [...epochs.filter((it) => it.epoch < leaderEpoch), { epoch: leaderEpoch, startOffset }].slice(-logEpochsMax)
 }

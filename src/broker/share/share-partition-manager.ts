@@ -5,6 +5,7 @@ import { SHARE_VERSION } from '../../metadata/supported-features.ts'
 import { shareFamilies } from '../../base/metrics/families/share-groups.ts'
 import { labels, type MetricWriter } from '../../base/metrics/writer.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
+import { DecompressedBatches } from '../../protocol/records/decompressed-batches.ts'
 import { AcknowledgeType, type AcknowledgementBatch, type ReleaseCause } from '../../coordinators/share/partition/types.ts'
 import { type SessionRequest, type ShareSession, ShareSessions } from '../../coordinators/share/sessions/share-sessions.ts'
 import type { StateResult } from '../../coordinators/share/state/share-state.ts'
@@ -71,6 +72,7 @@ export class SharePartitionManager {
       log: ports.log,
       containedErrors: ports.containedErrors,
       wakeQueue,
+      decompressedBatches: new DecompressedBatches(),
       skippedMs: () => this.skippedMs,
       settingsOf: (groupId, hosted) => ({ ...this.settingsOf(groupId), deliveryDelayMs: this.delayOf(hosted) }),
       memoryOf: (hosted) => this.updateMemory(hosted),

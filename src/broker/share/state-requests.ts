@@ -8,6 +8,7 @@ import { coordinatorKeyOf, type StateWrite } from '../../coordinators/share/stat
 import { stateVersionOf, stateVersionTag } from '../../coordinators/share/state/state-version.ts'
 import { finishedRangesTag } from '../../protocol/finished-ranges.ts'
 import type { BrokerRequests } from '../channels/broker-channel.ts'
+import { logEpochsOf, logEpochsTag } from '../../coordinators/share/state/log-epochs.ts'
 
 type PartitionResult = Tagged & Partial<Omit<ShareStateReply, 'errorCode'>> & { readonly partition: number; readonly errorCode: number }
 
@@ -37,7 +38,14 @@ export async function sendStateRequests(
   for (const { topicId, partitions } of results)
     for (const { partition, errorCode, ...fields } of partitions) {
       const version = stateVersionOf(fields)
-      const reply = { ...successReply, ...fields, ...(version && { version }), errorCode: errorCode as ErrorCode }
+      const logEpochs = logEpochsOf(fields)
+      const reply = {
+        ...successReply,
+        ...fields,
+        ...(version && { version }),
+        ...(logEpochs && { logEpochs }),
+        errorCode: errorCode as ErrorCode,
+      }
       replies.set(coordinatorKeyOf({ groupId, topicId, partition }), reply)
     }
   return requests.map(({ key }) => replies.get(coordinatorKeyOf(key)) ?? missingResult)
@@ -77,9 +85,13 @@ function partitionEntryOf(request: ShareStateRequest): StateWrite & Tagged & { r
   }
   switch (request.api) {
     case 'initialize':
-      return { ...entry, ...request.state, ...finishedRangesTag(request.state.finished, stateVersionTag(request.state.version)) }
+      return {
+        ...entry,
+        ...request.state,
+        ...logEpochsTag(request.state.logEpochs, finishedRangesTag(request.state.finished, stateVersionTag(request.state.version))),
+      }
     case 'read':
-      return { ...entry, leaderEpoch: request.leaderEpoch }
+      return { ...entry, leaderEpoch: request.leaderEpoch, ...logEpochsTag(request.logEpochs) }
     case 'write':
       return { ...entry, ...request.write, ...stateVersionTag(request.write.version) }
     case 'delete':

@@ -8,28 +8,48 @@ import {
   batchHeaderBytes,
   codecMask,
   crcAtByte,
+  lastOffsetAt,
   lengthAtByte,
   recordCountAtByte,
   recordsLogOverhead,
   stampCrc,
 } from './batch-header.ts'
+import type { DecompressedBatches } from './decompressed-batches.ts'
 import { RecordCursor } from './record-cursor.ts'
+
+/** A larger part of a compressed batch is rarely much smaller than the whole batch, and is not worth a decompression. */
+const compressedFractionMax = 1 / 8
 
 /** Copies parts of batches. It remembers where the last part ended, so the consecutive parts of a batch take one pass over its records. */
 export class BatchTrimmer {
   /** The records before `position` of the batch with this base offset and checksum have offsets up to `lastOffset`. */
   private previous = { baseOffset: -1, crc: 0, lastOffset: -1, position: 0 }
+  private readonly decompressed: DecompressedBatches
+
+  constructor(decompressed: DecompressedBatches) {
+    this.decompressed = decompressed
+  }
+
+  close(): void {
+    this.decompressed.release(this)
+  }
 
   /**
    * A copy of the batch with only the records from `firstOffset` to `lastOffset`. It keeps the offsets and timestamps of the header, as a
-   * compacted batch does. Null if the batch is compressed or has no such record, and if it is corrupt, which a new checksum would hide.
+   * compacted batch does. The copy is not compressed. Null if it would be larger or have no record, and if the batch is corrupt,
+   * which a new checksum would hide.
    */
   trim(batch: Buffer, firstOffset: Offset, lastOffset: Offset): Buffer | null {
-    if ((batch.readInt16BE(attributesAtByte) & codecMask) !== 0 || !batchCrcIsValid(batch, 0, batch.length)) return null
     const { previous } = this
     const [baseOffset, crc] = [baseOffsetAt(batch, 0), int32At(batch, crcAtByte)]
+    const attributes = batch.readInt16BE(attributesAtByte)
+    const isCompressed = (attributes & codecMask) !== 0
+    const fraction = (lastOffset - firstOffset + 1) / (lastOffsetAt(batch, 0) - baseOffset + 1)
+    if ((isCompressed && fraction > compressedFractionMax) || !batchCrcIsValid(batch, 0, batch.length)) return null
+    const records = isCompressed ? this.decompressed.recordsOf(this, batch) : batch.subarray(batchHeaderBytes)
+    if (records === null) return null
     const continues = baseOffset === previous.baseOffset && crc === previous.crc && firstOffset > previous.lastOffset
-    const cursor = new RecordCursor(batch, continues ? previous.position : batchHeaderBytes)
+    const cursor = new RecordCursor(records, continues ? previous.position : 0)
     let [from, to, count] = [cursor.position, cursor.position, 0]
     try {
       while (!cursor.atEnd) {
@@ -46,7 +66,9 @@ export class BatchTrimmer {
     }
     if (count === 0) return null
     this.previous = { baseOffset, crc, lastOffset, position: to }
-    const trimmed = Buffer.concat([batch.subarray(0, batchHeaderBytes), batch.subarray(from, to)])
+    if (batchHeaderBytes + to - from > batch.length) return null
+    const trimmed = Buffer.concat([batch.subarray(0, batchHeaderBytes), records.subarray(from, to)])
+    trimmed.writeInt16BE(attributes & ~codecMask, attributesAtByte)
     trimmed.writeInt32BE(trimmed.length - recordsLogOverhead, lengthAtByte)
     trimmed.writeInt32BE(count, recordCountAtByte)
     stampCrc(trimmed, 0, trimmed.length)

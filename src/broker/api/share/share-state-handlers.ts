@@ -5,6 +5,7 @@ import type { SharePartitionKey } from '../../../coordinators/share/state/share-
 import { stateVersionOf, stateVersionTag } from '../../../coordinators/share/state/state-version.ts'
 import { finishedRangesOf } from '../../../protocol/finished-ranges.ts'
 import type { ShareCoordinatorPort } from '../../coordinators/coordinator-ports.ts'
+import { logEpochsOf, logEpochsTag } from '../../../coordinators/share/state/log-epochs.ts'
 
 interface StateRequest<Partition> {
   readonly groupId: string
@@ -27,7 +28,7 @@ export function shareStateHandlers(coordinator: ShareCoordinatorPort) {
       const replies = partitions.map(async (entry) => {
         const { partition } = entry
         const reply = await coordinator.submit(requestOf({ groupId, topicId, partition }, entry))
-        return { partition, ...reply, ...stateVersionTag(reply.version) }
+        return { partition, ...reply, ...logEpochsTag(reply.logEpochs, stateVersionTag(reply.version)) }
       })
       return { topicId, partitions: await Promise.all(replies) }
     })
@@ -38,9 +39,10 @@ export function shareStateHandlers(coordinator: ShareCoordinatorPort) {
       serve(request, (key, state) => ({
         api: 'initialize',
         key,
-        state: { ...state, version: stateVersionOf(state), finished: finishedRangesOf(state) },
+        state: { ...state, version: stateVersionOf(state), logEpochs: logEpochsOf(state), finished: finishedRangesOf(state) },
       })),
-    readShareGroupState: (request) => serve(request, (key, { leaderEpoch }) => ({ api: 'read', key, leaderEpoch })),
+    readShareGroupState: (request) =>
+      serve(request, (key, entry) => ({ api: 'read', key, leaderEpoch: entry.leaderEpoch, logEpochs: logEpochsOf(entry) })),
     writeShareGroupState: (request) =>
       serve(request, (key, write) => ({ api: 'write', key, write: { ...write, version: stateVersionOf(write) } })),
     deleteShareGroupState: (request) => serve(request, (key, entry) => ({ api: 'delete', key, version: stateVersionOf(entry) })),

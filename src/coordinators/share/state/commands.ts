@@ -2,11 +2,12 @@ import type { Epoch, Offset } from '../../../base/units.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { ReadStateResult, SharePartitionKey, StateInitialization, StateSummaryResult, StateWrite } from './share-state.ts'
 import type { StateVersion } from './state-version.ts'
+import type { LogEpochs } from './log-epochs.ts'
 
 /** One partition's entry of a request to the share coordinator. */
 export type ShareStateRequest =
   | { readonly api: 'initialize'; readonly key: SharePartitionKey; readonly state: StateInitialization }
-  | { readonly api: 'read'; readonly key: SharePartitionKey; readonly leaderEpoch: Epoch }
+  | { readonly api: 'read'; readonly key: SharePartitionKey; readonly leaderEpoch: Epoch; readonly logEpochs?: LogEpochs | undefined }
   | { readonly api: 'write'; readonly key: SharePartitionKey; readonly write: StateWrite }
   | { readonly api: 'delete'; readonly key: SharePartitionKey; readonly version?: StateVersion | undefined }
   | { readonly api: 'readSummary'; readonly key: SharePartitionKey }

@@ -19,6 +19,7 @@ import { type ShareSnapshot, type ShareStateChange, type ShareStateRecord, share
 import { coordinatorKeyOf, type SharePartitionKey, type StateBatch, type StateInitialization, type StateWrite } from './share-state.ts'
 import { combineBatches, normalizeBatches } from './state-batches.ts'
 import { compareStateVersions, noStateVersion, type StateVersion, stateVersionOf, stateVersionTag } from './state-version.ts'
+import { type LogEpochs, logEpochsBytesMax, logEpochsOf, logEpochsTag } from './log-epochs.ts'
 
 export interface ShareStateDeps {
   /** `share.coordinator.snapshot.update.records.per.snapshot` */
@@ -142,6 +143,7 @@ export class ShareStateMachine implements HostedStateMachine<ShareStateCommand, 
       const change = this.backgroundChange(this.entries.get(id))
       if (change !== null) {
         bytesLeft -= shareStateRecordBytesMax(change.key, change.value?.stateBatches.length ?? 0)
+        if (logEpochsOf(change.value ?? {}) !== undefined) bytesLeft -= logEpochsBytesMax
         if (bytesLeft < 0 && records.length > 0) break
         records.push({ ...change, batchOffset: this.nextOffset })
       }
@@ -174,7 +176,7 @@ export class ShareStateMachine implements HostedStateMachine<ShareStateCommand, 
       case 'initialize':
         return this.initialize(key, entry?.state, request.state)
       case 'read':
-        return entry === undefined ? uninitialized('Read') : this.read(entry, request.leaderEpoch)
+        return entry === undefined ? uninitialized('Read') : this.read(entry, request.leaderEpoch, request.logEpochs)
       case 'write':
         return entry === undefined ? uninitialized('Write') : this.write(entry, request.write)
       case 'delete':
@@ -186,7 +188,8 @@ export class ShareStateMachine implements HostedStateMachine<ShareStateCommand, 
         if (!this.exists(key)) return unknownPartition
         if (entry === undefined) return { reply: { ...successReply, startOffset: NO_OFFSET } }
         const { stateEpoch, leaderEpoch, startOffset, deliveryCompleteCount } = entry.state
-        return { reply: { ...successReply, stateEpoch, leaderEpoch, startOffset, deliveryCompleteCount } }
+        const logEpochs = currentLogEpochsOf(entry.state)
+        return { reply: { ...successReply, stateEpoch, leaderEpoch, startOffset, deliveryCompleteCount, ...(logEpochs && { logEpochs }) } }
       }
     }
   }
@@ -195,6 +198,8 @@ export class ShareStateMachine implements HostedStateMachine<ShareStateCommand, 
     const { stateEpoch, startOffset, version } = request
     const order = old === undefined ? null : orderOf(version, old)
     if (order !== null && order < 0) return fencedState
+    const senderEpoch = request.logEpochs?.at(-1)?.epoch
+    if (old !== undefined && isFenced(senderEpoch ?? NO_EPOCH, old.leaderEpoch)) return fencedLeader
     // Only the version of a group coordinator orders groups with the same id.
     const isOrdered = order !== null && version?.offsetsTopicId !== NO_UUID
     if (!isOrdered && old !== undefined && isFenced(stateEpoch, old.stateEpoch)) return fencedState
@@ -213,15 +218,15 @@ export class ShareStateMachine implements HostedStateMachine<ShareStateCommand, 
       snapshotEpoch: old === undefined ? 0 : nextEpoch(old.snapshotEpoch),
       stateEpoch,
       // A lower epoch would tell the leader that the start offset is from before an unclean election or a metadata recovery.
-      leaderEpoch: Math.max(0, this.deps.leaderEpoch(key)),
+      leaderEpoch: Math.max(0, senderEpoch ?? this.deps.leaderEpoch(key)),
       startOffset,
       deliveryCompleteCount: startOffset === NO_OFFSET ? -1 : Math.min(completeCount, completeCountMax),
       createTimestamp: now,
       writeTimestamp: now,
       stateBatches,
-      ...stateVersionTag(version),
+      ...logEpochsTag(request.logEpochs ?? logEpochsOf(old ?? {}), stateVersionTag(version)),
     })
-    return { reply: successReply, change: { type: 'snapshot', key, value } }
+    return { reply: successReply, change: this.snapshotOf(key, value) }
   }
 
   /** The first batches that fit in a snapshot, with space for a later batch in each gap between them. */
@@ -230,15 +235,18 @@ export class ShareStateMachine implements HostedStateMachine<ShareStateCommand, 
     return batches.slice(0, count)
   }
 
-  private read(entry: Entry, leaderEpoch: Epoch): Outcome {
+  private read(entry: Entry, leaderEpoch: Epoch, logEpochs: LogEpochs | undefined): Outcome {
     const { state } = entry
     if (isFenced(leaderEpoch, state.leaderEpoch)) return fencedLeader
     if (!this.exists(entry.key)) return unknownPartition
     const { stateEpoch, startOffset, stateBatches, snapshotEpoch, deliveryCompleteCount } = state
     const version = stateVersionOf(state)
     const reply = { ...successReply, stateEpoch, startOffset, stateBatches, ...(version && { version }) }
-    if (leaderEpoch <= state.leaderEpoch) return { reply }
-    return { reply, change: this.changeOf(entry, { snapshotEpoch, leaderEpoch, startOffset, deliveryCompleteCount, stateBatches: [] }) }
+    // An initialization has raised the leader epoch without them. A single epoch says no more than the leader epoch does.
+    const addsLogEpochs = leaderEpoch === state.leaderEpoch && (logEpochs?.length ?? 0) > 1 && currentLogEpochsOf(state) === undefined
+    if (leaderEpoch <= state.leaderEpoch && !addsLogEpochs) return { reply }
+    const update = { snapshotEpoch, leaderEpoch, startOffset, deliveryCompleteCount, stateBatches: [], ...logEpochsTag(logEpochs) }
+    return { reply, change: this.changeOf(entry, update) }
   }
 
   private write(entry: Entry, write: StateWrite): Outcome {
@@ -270,7 +278,13 @@ export class ShareStateMachine implements HostedStateMachine<ShareStateCommand, 
     if (updatesSinceSnapshot < this.deps.updatesPerSnapshot) return { type: 'update', key, value: update }
     const now = this.deps.wallTime()
     const snapshotEpoch = nextEpoch(state.snapshotEpoch)
-    return { type: 'snapshot', key, value: { ...updated(state, update), snapshotEpoch, createTimestamp: now, writeTimestamp: now } }
+    return this.snapshotOf(key, { ...updated(state, update), snapshotEpoch, createTimestamp: now, writeTimestamp: now })
+  }
+
+  /** A state at the size limit loses its log epochs, which can only cost repeats after an unclean election. */
+  private snapshotOf(key: SharePartitionKey, value: ShareSnapshot): ShareStateChange {
+    const isFull = shareStateRecordBytesMax(key, value.stateBatches.length) + logEpochsBytesMax > this.recordBytesMax()
+    return { type: 'snapshot', key, value: isFull && logEpochsOf(value) !== undefined ? { ...value, ...logEpochsTag([], value) } : value }
   }
 
   private addToBacklog(isDue: (entry: Entry) => boolean): Outcome {
@@ -283,11 +297,7 @@ export class ShareStateMachine implements HostedStateMachine<ShareStateCommand, 
     const { key, state } = entry
     if (this.isTopicDeleted(entry)) return { type: 'snapshot', key, value: null }
     if (!this.isCold(entry)) return null
-    return {
-      type: 'snapshot',
-      key,
-      value: { ...state, snapshotEpoch: nextEpoch(state.snapshotEpoch), writeTimestamp: this.deps.wallTime() },
-    }
+    return this.snapshotOf(key, { ...state, snapshotEpoch: nextEpoch(state.snapshotEpoch), writeTimestamp: this.deps.wallTime() })
   }
 
   /** A snapshot that only other cold snapshots follow is not rewritten, so an idle log stops growing. */
@@ -325,11 +335,18 @@ function updated(state: ShareSnapshot, update: ShareUpdate): ShareSnapshot {
   const startOffset = update.startOffset === NO_OFFSET ? state.startOffset : update.startOffset
   return {
     ...state,
+    ...logEpochsTag(logEpochsOf(update), state),
     leaderEpoch: Math.max(state.leaderEpoch, update.leaderEpoch),
     startOffset,
     deliveryCompleteCount: update.deliveryCompleteCount,
     stateBatches: combineBatches(state.stateBatches, update.stateBatches, startOffset),
   }
+}
+
+/** An offset reset, Kafka and earlier releases raise the leader epoch alone. The state may then describe another log. */
+function currentLogEpochsOf(state: ShareSnapshot): LogEpochs | undefined {
+  const logEpochs = logEpochsOf(state)
+  return logEpochs?.at(-1)?.epoch === state.leaderEpoch ? logEpochs : undefined
 }
 
 /** The epochs outlive a snapshot, so that earlier leaders stay fenced. */

@@ -2,6 +2,7 @@ import type { Epoch, Offset, Uuid } from '../../../base/units.ts'
 import type { ErrorCode } from '../../../protocol/errors.ts'
 import type { FinishedRange } from '../../../protocol/finished-ranges.ts'
 import type { StateVersion } from './state-version.ts'
+import type { LogEpochs } from './log-epochs.ts'
 
 /** Identifies a share-partition: one partition as one share group sees it. */
 export interface SharePartitionKey {
@@ -25,6 +26,8 @@ export interface StateInitialization {
   readonly startOffset: Offset
   /** From a mirror or a backup. The coordinator keeps the first ranges if not all fit. */
   readonly finished?: readonly FinishedRange[]
+  /** Set if the partition's leader resets the state. A later leader fences the reset. */
+  readonly logEpochs?: LogEpochs | undefined
   /** Missing if the sender runs Kafka or an earlier release. */
   readonly version?: StateVersion | undefined
 }
@@ -59,6 +62,8 @@ export interface ReadStateResult extends StateResult {
 export interface StateSummaryResult extends StateResult {
   readonly stateEpoch: Epoch
   readonly leaderEpoch: Epoch
+  /** Missing unless the leader of `leaderEpoch` has stored them. */
+  readonly logEpochs?: LogEpochs | undefined
   /** -1 if the share-partition has no state, or no leader has chosen a start offset. */
   readonly startOffset: Offset
   readonly deliveryCompleteCount: number

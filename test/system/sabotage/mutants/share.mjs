@@ -92,7 +92,7 @@ export const shareMutants = [
     name: 'a read does not fence earlier leaders',
     history: 'A deposed leader confirms the acceptance of a record that its successor delivers',
     rule: 'Q-3',
-    ...edit(coordinator, 'if (leaderEpoch <= state.leaderEpoch) return { reply }', 'return { reply }'),
+    ...edit(coordinator, 'if (leaderEpoch <= state.leaderEpoch && !addsLogEpochs) return { reply }', 'return { reply }'),
   },
   {
     name: 'a write with a higher state epoch is accepted',

@@ -1,0 +1,69 @@
+import { CodecUnavailableError, DecompressedTooLargeError } from '../compression/outcomes.ts'
+import { MalformedError } from '../reader.ts'
+import { readBatchHeader } from './batch-header.ts'
+import { recordBytes } from './records.ts'
+
+/** A batch is decompressed without a pause, so this bounds the time for which it blocks the event loop. */
+export const decompressedBatchBytesMax = 2 * 1024 * 1024
+const cachedBytesMaxDefault = 32 * 1024 * 1024
+/** Each entry counts at least this much, which bounds the length of a search. */
+const entryBytesMin = 64 * 1024
+
+interface Entry {
+  readonly owner: object
+  readonly baseOffset: number
+  readonly crc: number
+  readonly records: Buffer | null
+  readonly sizeBytes: number
+}
+
+/** The records of the most recently used compressed batches. Each owner reads one log, and sees only its own entries. */
+export class DecompressedBatches {
+  private readonly bytesMax: number
+  /** The least recently used one is first. */
+  private readonly entries = new Set<Entry>()
+  private sizeBytes = 0
+
+  constructor(bytesMax = cachedBytesMaxDefault) {
+    this.bytesMax = bytesMax
+  }
+
+  /** Null if the records are too large or cannot be decompressed. The caller verifies the checksum. */
+  recordsOf(owner: object, batch: Buffer): Buffer | null {
+    const entry = this.take(owner, batch)
+    this.entries.add(entry)
+    this.sizeBytes += entry.sizeBytes
+    for (const oldest of this.entries) {
+      if (this.sizeBytes <= this.bytesMax) break
+      this.remove(oldest)
+    }
+    return entry.records
+  }
+
+  release(owner: object): void {
+    for (const entry of this.entries) if (entry.owner === owner) this.remove(entry)
+  }
+
+  private take(owner: object, batch: Buffer): Entry {
+    const header = readBatchHeader(batch, 0)
+    const { baseOffset, crc } = header
+    for (const entry of this.entries) {
+      if (entry.owner !== owner || entry.baseOffset !== baseOffset || entry.crc !== crc) continue
+      this.remove(entry)
+      return entry
+    }
+    let records: Buffer | null = null
+    try {
+      records = recordBytes(batch, 0, header, decompressedBatchBytesMax)
+    } catch (error) {
+      if (!(error instanceof MalformedError || error instanceof DecompressedTooLargeError || error instanceof CodecUnavailableError))
+        throw error
+    }
+    return { owner, baseOffset, crc, records, sizeBytes: Math.max(entryBytesMin, records?.buffer.byteLength ?? 0) }
+  }
+
+  private remove(entry: Entry): void {
+    this.entries.delete(entry)
+    this.sizeBytes -= entry.sizeBytes
+  }
+}
