@@ -11,6 +11,7 @@ import { decodeRecords } from '../../protocol/records/records.ts'
 import { unstartedField } from '../../protocol/share-returns.ts'
 import { deny } from '../../network/security/acls/fixture.test.ts'
 import type { RequestOf } from '../../network/server/handlers.ts'
+import { SharePartition } from '../../coordinators/share/partition/share-partition.ts'
 import { AcknowledgeType, type AcknowledgementBatch, RecordState } from '../../coordinators/share/partition/types.ts'
 import { ask, batchOf, createTopic, produceOver, produceRaw } from '../../sim/cluster-requests.ts'
 import { ClusterWorld, type ClusterWorldOptions } from '../../sim/cluster-world.ts'
@@ -485,6 +486,17 @@ test('state writes that keep failing are logged once with their reason, and succ
   }
   await queue.configure({ 'max.message.bytes': '100000' }, stateTopic)
   assert.equal(await queue.storedStartOffset(), 1)
+})
+
+test('a broken invariant stores nothing, and the session continues from the stored state', async (t) => {
+  const queue = await Queue.start({ allowsContainedErrors: true })
+  await queue.produce(batchOf('a', 'b'))
+  const member = queue.member('1')
+  await member.acquire()
+  t.mock.method(SharePartition.prototype, 'takeWrite', () => assert.fail('injected bug'), { times: 1 })
+  assert.equal(await member.acknowledge([range(0, 1, ACCEPT)]), 'NOT_LEADER_OR_FOLLOWER')
+  assert.equal(await member.acquire(), '0-1:1')
+  assert.equal(queue.world.lines.filter((it) => it.includes('injected bug')).length, 1)
 })
 
 test('read_committed waits for an open transaction, and never sends aborted records', async () => {

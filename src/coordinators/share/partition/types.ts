@@ -42,7 +42,7 @@ export interface LoadedState {
 
 /** A record batch of the log. */
 export interface FetchedBatch extends OffsetRange {
-  /** Part of an aborted transaction, for a group with `read_committed`. It is archived without a delivery. */
+  /** Part of an aborted transaction, for a group with `read_committed`, or a skipped marker. It is archived without a delivery. */
   readonly aborted: boolean
   /** The time from which the delivery delay counts. Without it the batch is not delayed. */
   readonly delayedSince?: number
