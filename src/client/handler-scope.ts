@@ -13,6 +13,8 @@ const slowCheckMs: Millis = 10_000
 export interface CallTracker {
   run<T>(call: number, work: () => T): T
   current(): number | undefined
+  /** The number of uncaught exceptions that the process has had while it was retained. */
+  uncaughtCount(): number
   /** These count the open consumers and workers. */
   retain(): void
   release(): void

@@ -179,9 +179,11 @@ export type Job<T extends TopicRef = string> = RecordOf<T> & {
   readonly attempt: number
   /** Aborts when the result no longer counts: the job's lock is lost, or the call or `close` has timed out. */
   readonly signal: AbortSignal
+  /** Aborts when `close` starts to wait. The handler may finish, or throw the signal's reason to return the job without using an attempt. */
+  readonly closing: AbortSignal
 }
 
-/** `returned`: the job went back without having run. */
+/** `returned`: the job went back without using an attempt. */
 export type JobOutcome = 'completed' | 'retried' | 'rejected' | 'returned'
 
 export interface Worker {

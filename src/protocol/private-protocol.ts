@@ -442,6 +442,18 @@ export const privateFields = {
     sender: 'broker',
     meaning: 'The broker has retry back-off, and knows UnstartedRecords. It also reports whether the group starts at the earliest offset.',
   },
+  WorkerClaims: {
+    tag: 22_554,
+    messages: ['ShareFetchRequest'],
+    sender: 'worker',
+    meaning: 'The jobs that the worker has started under an earlier session or leader, or wants to run alone.',
+  },
+  ClaimResults: {
+    tag: 22_555,
+    messages: ['ShareFetchResponse'],
+    sender: 'broker',
+    meaning: 'The result of each claim, and the acquired jobs that must run alone because they have lost several workers.',
+  },
   ReadEpoch: {
     tag: 22_552,
     messages: ['DeleteRecordsRequest'],

@@ -105,6 +105,8 @@ const pinnedTags = {
   QueueQuery: 22_558,
   QueueStatus: 22_559,
   JobErrors: 22_560,
+  WorkerClaims: 22_554,
+  ClaimResults: 22_555,
   ReadEpoch: 22_552,
   TruncatedTopics: 23_200,
   MoveState: 23_300,

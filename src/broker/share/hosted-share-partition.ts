@@ -11,11 +11,14 @@ import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { BatchTrimmer } from '../../protocol/records/batch-trimmer.ts'
 import type { DecompressedBatches } from '../../protocol/records/decompressed-batches.ts'
+import { CLAIM_WINDOW_MS } from '../../coordinators/share/partition/lost-workers.ts'
 import { clientErrorOf, SharePartition } from '../../coordinators/share/partition/share-partition.ts'
 import type {
   AcknowledgementBatch,
   AcquiredRecords,
   ArchivingRecords,
+  Claim,
+  OffsetRange,
   DeliveryLimit,
   RecordCounts,
   ReleaseCause,
@@ -45,6 +48,8 @@ export interface LeaderMemory {
   readonly arrivals: ArrivalTimes
   /** The groups whose share-partition was freed after all its back-offs had ended. They do not start again at the next load. */
   readonly idleGroups: Set<string>
+  /** When the first share-partition was loaded. Null before that. */
+  firstLoadAt: Millis | null
 }
 
 export interface SharePartitionDeps {
@@ -72,6 +77,7 @@ export interface SharePartitionDeps {
 /** One member's request for records. */
 export interface DeliveryRequest {
   readonly memberId: string
+  readonly isWorker: boolean
   readonly reader: Reader
   readonly maxRecords: number
   readonly batchSize: number
@@ -85,6 +91,7 @@ export interface DeliveryRequest {
 
 export interface Delivery {
   readonly acquired: readonly AcquiredRecords[]
+  readonly mustRunAlone: readonly OffsetRange[]
   readonly recordCount: number
   readonly records: readonly Buffer[]
   readonly sizeBytes: number
@@ -152,7 +159,9 @@ export class HostedSharePartition implements Sleeper {
   private reading: Promise<unknown> | null = null
   private bytesPerOffset: number | null = null
   private batchBytes = 0
-  private leaseCheckAt: Millis = NEVER
+  /** The watchers are notified at this time, because the lease or the claim window has kept them waiting. */
+  private recheckAt: Millis = NEVER
+  private claimWindow = { endOffset: 0, until: 0 }
 
   constructor(groupId: string, hosted: HostedPartition, deps: SharePartitionDeps) {
     this.key = { groupId, topicId: hosted.topicId, partition: hosted.partition }
@@ -212,6 +221,10 @@ export class HostedSharePartition implements Sleeper {
   deliver(request: DeliveryRequest): Delivery | null | Promise<Delivery | null> {
     const offset = this.fetchOffset()
     if (offset === null || !request.isWanted()) return null
+    if (request.isWorker && offset < this.claimWindow.endOffset && this.deps.clock.mono() < this.claimWindow.until) {
+      this.notifyAt(this.claimWindow.until)
+      return null
+    }
     if (this.reading !== null) return this.reading.then(() => this.deliver(request))
     const { hosted, settings } = this
     const fetch = {
@@ -252,6 +265,26 @@ export class HostedSharePartition implements Sleeper {
     // No write follows the return of a record.
     if (cause === 'unstarted') this.notify()
     return outcome
+  }
+
+  /** Returns the granted claims, or null if this leader cannot decide yet. */
+  claim(memberId: string, claims: readonly (Claim & { readonly leaderEpoch: Epoch })[]): ReadonlySet<Claim> | null {
+    const { core } = this
+    const { log } = this.hosted
+    if (core === null || this.isDiscarded || !this.hasLease()) return null
+    const known = claims.filter((it) => it.offset < log.logEndOffset && log.epochForOffset(it.offset) === it.leaderEpoch)
+    // A new leader's high watermark may be behind that of the previous one.
+    if (known.some((it) => it.offset >= this.readableEnd())) return null
+    const granted = new Set(core.claim(memberId, known, this.now()))
+    this.runEffects()
+    return granted
+  }
+
+  onDisconnected(memberId: string): void {
+    this.guarded(() => {
+      this.core?.onDisconnected(memberId, this.now())
+      this.runEffects()
+    })
   }
 
   /** Releases the records of a member whose session has ended. */
@@ -300,6 +333,7 @@ export class HostedSharePartition implements Sleeper {
   maybeDiscardIdle(): void {
     const isBusy = this.writeInFlight !== null || this.hasFailedWrite || this.deadLetterCancels.size > 0
     if (isBusy || this.isDiscarded || this.core?.hasBackoffs === true || this.deps.hasSessions(this.key.groupId)) return
+    if (this.core?.awaitsWorkers === true) return
     if (this.core !== null && this.settings.retryBackoffMs > 0) this.deps.memoryOf(this.hosted).idleGroups.add(this.key.groupId)
     this.discard()
   }
@@ -319,18 +353,18 @@ export class HostedSharePartition implements Sleeper {
 
   wakeAt(): Millis {
     if (this.isDiscarded) return NEVER
-    return Math.min(this.leaseCheckAt, (this.core?.deadline ?? NEVER) - this.deps.skippedMs())
+    return Math.min(this.recheckAt, (this.core?.deadline ?? NEVER) - this.deps.skippedMs())
   }
 
   wake(now: Millis): void {
     this.guarded(() => {
-      if (this.leaseCheckAt <= now) {
-        this.leaseCheckAt = NEVER
+      if (this.recheckAt <= now) {
+        this.recheckAt = NEVER
         this.notify()
       }
       const before = this.core?.nextFetchOffset()
       this.lockTimeouts += this.core?.onTime(this.now()) ?? 0
-      this.lastErrors.add(this.core?.takeGivenUp() ?? [], 'expired')
+      for (const it of this.core?.takeGivenUp() ?? []) this.lastErrors.add([it], it.isDisconnected ? 'disconnected' : 'expired')
       this.runEffects()
       if (this.core?.nextFetchOffset() !== before) this.notify()
     })
@@ -377,7 +411,11 @@ export class HostedSharePartition implements Sleeper {
     this.version = stored.version ?? noStateVersion
     this.storedStart = stored.startOffset
     this.storedEnd = storedEnd
-    const restartsBackoffs = !this.deps.memoryOf(this.hosted).idleGroups.delete(this.key.groupId)
+    const memory = this.deps.memoryOf(this.hosted)
+    memory.firstLoadAt ??= this.deps.clock.mono()
+    if (startOffsetStored)
+      this.claimWindow = { endOffset: this.hosted.replica.epochStartOffset, until: memory.firstLoadAt + CLAIM_WINDOW_MS }
+    const restartsBackoffs = !memory.idleGroups.delete(this.key.groupId)
     this.core = new SharePartition(
       { startOffset, stateBatches: stored.stateBatches, startOffsetStored, restartsBackoffs },
       this.settings,
@@ -488,9 +526,13 @@ export class HostedSharePartition implements Sleeper {
   private hasLease(): boolean {
     const now = this.deps.clock.mono()
     if (now < this.deps.leaseUntil()) return true
-    this.leaseCheckAt = Math.min(this.leaseCheckAt, now + retryBackoffMs)
-    this.deps.wakeQueue.schedule(this)
+    this.notifyAt(now + retryBackoffMs)
     return false
+  }
+
+  private notifyAt(at: Millis): void {
+    this.recheckAt = Math.min(this.recheckAt, at)
+    this.deps.wakeQueue.schedule(this)
   }
 
   private bytesFor(records: number): number {
@@ -505,8 +547,8 @@ export class HostedSharePartition implements Sleeper {
     const batches = this.withDelays(this.settings.deadLetters ? withMarkersArchived(located) : located)
     this.bytesPerOffset = read.sizeBytes / (read.endOffset - read.startOffset)
     this.batchBytes = Math.ceil(read.sizeBytes / batches.length)
-    const { memberId, maxRecords, batchSize, recordLimit } = request
-    const acquired = core.acquire({ memberId, fetchOffset, batches, maxRecords, batchSize, recordLimit }, this.now())
+    const { memberId, maxRecords, batchSize, recordLimit, isWorker } = request
+    const acquired = core.acquire({ memberId, fetchOffset, batches, maxRecords, batchSize, recordLimit, isWorker }, this.now())
     this.runEffects()
     if (this.isDiscarded) return null
     if (acquired.length === 0) {
@@ -516,7 +558,8 @@ export class HostedSharePartition implements Sleeper {
     }
     const records = bytesOfRanges(batches, acquired, this.trimmer)
     const recordCount = offsetCount(acquired)
-    return { acquired, recordCount, records, sizeBytes: records.reduce((sum, it) => sum + it.length, 0) }
+    const mustRunAlone = isWorker ? core.mustRunAlone(acquired) : []
+    return { acquired, mustRunAlone, recordCount, records, sizeBytes: records.reduce((sum, it) => sum + it.length, 0) }
   }
 
   /** A delay counts from the batch's latest timestamp, or from its arrival if that is earlier or the batch has no timestamp. */

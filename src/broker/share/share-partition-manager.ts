@@ -103,7 +103,8 @@ export class SharePartitionManager {
     if (replaced !== undefined) this.unwatchConnection(replaced)
     const unwatch = connection.onClose(() => {
       this.sessionEvictions += 1
-      this.closeSession(session, 'failed')
+      if (session.isWorker) this.disconnect(session)
+      else this.closeSession(session, 'failed')
     })
     if (this.sessions.isOpen(session)) this.connectionWatches.set(session, unwatch)
     return session
@@ -117,6 +118,13 @@ export class SharePartitionManager {
       partition.release(session.memberId, cause)
       partition.maybeDiscardIdle()
     }
+  }
+
+  /** A worker has replaced this member's session. The records go back without using a delivery. */
+  supersede(groupId: string, memberId: string): void {
+    const session = this.sessions.get(groupId, memberId)
+    if (session !== undefined) return this.closeSession(session, 'unstarted')
+    for (const partition of this.byGroup.get(groupId)?.values() ?? []) partition.release(memberId, 'unstarted')
   }
 
   /** This broker must lead the partition, and the group must have a session. Null after `stop`. */
@@ -210,7 +218,10 @@ export class SharePartitionManager {
   private updateMemory(hosted: HostedPartition): LeaderMemory {
     const { leaderEpoch, highWatermark } = hosted.replica
     const known = this.memories.get(hosted)
-    const memory = known?.leaderEpoch === leaderEpoch ? known : { leaderEpoch, arrivals: new ArrivalTimes(), idleGroups: new Set<string>() }
+    const memory =
+      known?.leaderEpoch === leaderEpoch
+        ? known
+        : { leaderEpoch, arrivals: new ArrivalTimes(), idleGroups: new Set<string>(), firstLoadAt: null }
     if (memory !== known) this.memories.set(hosted, memory)
     memory.arrivals.observe(highWatermark, this.deps.clock.mono() + this.skippedMs, this.delayOf(hosted))
     return memory
@@ -223,6 +234,15 @@ export class SharePartitionManager {
     ofPartition?.delete(partition)
     if (ofGroup?.size === 0) this.byGroup.delete(key.groupId)
     if (ofPartition?.size === 0) this.byPartition.delete(hosted)
+  }
+
+  private disconnect(session: ShareSession): void {
+    if (!this.sessions.close(session)) return
+    this.unwatchConnection(session)
+    for (const partition of this.byGroup.get(session.groupId)?.values() ?? []) {
+      partition.onDisconnected(session.memberId)
+      partition.maybeDiscardIdle()
+    }
   }
 
   private unwatchConnection(session: ShareSession): void {

@@ -8,6 +8,8 @@ type TrackedPromise = Promise<unknown> & { [callKey]?: number }
 
 let current: number | undefined
 let users = 0
+let uncaughtCount = 0
+const onUncaught = (): void => void uncaughtCount++
 let stopHooks: (() => void) | null = null
 /** For runtimes without promise hooks. */
 let storage: AsyncLocalStorage<number> | null = null
@@ -45,11 +47,14 @@ export const callTracker: CallTracker = {
     }
   },
   current: () => (storage === null ? current : storage.getStore()),
+  uncaughtCount: () => uncaughtCount,
   retain() {
+    if (users === 0) process.on('uncaughtExceptionMonitor', onUncaught)
     if (users++ === 0 && !startHooks()) storage = new AsyncLocalStorage()
   },
   release() {
     if (--users > 0) return
+    process.off('uncaughtExceptionMonitor', onUncaught)
     stopHooks?.()
     storage?.disable()
     stopHooks = storage = null

@@ -1,9 +1,14 @@
-import type { Offset, TopicPartition } from '../../base/units.ts'
+import type { Epoch, Offset, TopicPartition } from '../../base/units.ts'
 import { batchRecords, decompressedBytesMaxDefault, isDecodingError } from '../../network/client/records/batch-records.ts'
 import type { ConsumedRecord } from '../../network/client/records/topic-record.ts'
 import { MalformedError } from '../../protocol/reader.ts'
 import { type BatchAt, batchHeaders } from '../../protocol/records/batch-header.ts'
 import { copyOf } from '../values.ts'
+
+export interface AcquiredRecord extends ConsumedRecord {
+  /** With the offset, it identifies the record on every replica. */
+  readonly leaderEpoch: Epoch
+}
 
 interface DecodedBatch {
   readonly baseOffset: Offset
@@ -26,7 +31,7 @@ export class AcquiredRecords {
   }
 
   /** The result takes ascending offsets. It returns null for a transaction marker or a compacted record, and an error for an unreadable batch. */
-  reader(bytes: Buffer): (offset: Offset) => ConsumedRecord | Error | null {
+  reader(bytes: Buffer): (offset: Offset) => AcquiredRecord | Error | null {
     const batches = batchHeaders(bytes)
     let batch: BatchAt | null = null
     let decoded: DecodedBatch | Error | null = null
@@ -48,7 +53,7 @@ export class AcquiredRecords {
       if (decoded instanceof Error) return decoded
       const record = decoded.records[offset - decoded.baseOffset]
       // A handler may change its buffers, and a long job must not keep a whole response in memory.
-      return record === undefined ? null : copyOf(record)
+      return record === undefined ? null : Object.assign(copyOf(record), { leaderEpoch: batch?.header.leaderEpoch ?? -1 })
     }
   }
 

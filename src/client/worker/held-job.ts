@@ -1,16 +1,16 @@
-import type { OdradekError } from '../../base/odradek-error.ts'
-import type { Millis, Offset } from '../../base/units.ts'
-import type { ConsumedRecord } from '../../network/client/records/topic-record.ts'
+import { OdradekError } from '../../base/odradek-error.ts'
+import { type Millis, type Offset, partitionName } from '../../base/units.ts'
 import type { AssignedPartition } from '../consumer/types.ts'
 import type { IncomingRecord, JobOutcome } from '../types.ts'
 import type { AnyRecord } from '../values.ts'
+import type { AcquiredRecord } from './acquired-records.ts'
 
 /**
  * An offset whose lock a share session holds.
  *
  *   waiting → decoding → running → finished → sent → over
  *   waiting, decoding → finished    it is returned, or has no record to run
- *   sent → finished                 the broker has not applied the request
+ *   sent → finished                 the broker has not applied the request, or the job is detached
  *   any but sent → over             the lock is lost
  */
 export class HeldJob {
@@ -21,16 +21,21 @@ export class HeldJob {
   error: unknown = undefined
   /** The broker refused a request with this job and others, without saying which of them it does not hold. */
   isSuspect = false
-  readonly at: AssignedPartition
+  /** The member id of its session. Null while the job is one of the `DetachedJobs`. */
+  holder: string | null = null
+  /** For a job that may have crashed earlier workers: `required` by the broker, then `claimed` when no other job runs. */
+  alone: 'no' | 'required' | 'claimed' = 'no'
+  at: AssignedPartition
   readonly offset: Offset
   readonly attempt: number
-  readonly record: ConsumedRecord | null
+  readonly record: AcquiredRecord | null
   /** When the request that took or renewed the lock was sent. The broker's lock starts later, so it also ends later. */
   lockedAt: Millis
   expiresAt: Millis
   private controller: AbortController | null = null
+  private closeController: AbortController | null = null
 
-  constructor(at: AssignedPartition, offset: Offset, attempt: number, record: ConsumedRecord | null, lockedAt: Millis, lockMs: Millis) {
+  constructor(at: AssignedPartition, offset: Offset, attempt: number, record: AcquiredRecord | null, lockedAt: Millis, lockMs: Millis) {
     this.at = at
     this.offset = offset
     this.attempt = attempt
@@ -48,9 +53,33 @@ export class HeldJob {
     return this.isUnstarted || this.state === 'running'
   }
 
+  /** Any other job loses nothing if the broker delivers it again. */
+  get needsClaim(): boolean {
+    if (this.state === 'finished') return this.record !== null && this.outcome !== 'returned'
+    return this.state === 'running' || (this.state === 'waiting' && this.alone === 'claimed')
+  }
+
   /** Created on demand, because a signal costs more than the rest of a job. */
   get signal(): AbortSignal {
     return (this.controller ??= new AbortController()).signal
+  }
+
+  get closing(): AbortSignal {
+    return (this.closeController ??= new AbortController()).signal
+  }
+
+  onClosing(): void {
+    ;(this.closeController ??= new AbortController()).abort(new OdradekError('CANCELLED', 'The worker is closing.'))
+  }
+
+  /** Whether `closing` has caused the handler's error. Node's APIs wrap the reason in an AbortError. */
+  isInterruption(error: unknown): boolean {
+    const reason: unknown = this.closeController?.signal.reason
+    return reason !== undefined && (error === reason || (error instanceof Error && error.cause === reason))
+  }
+
+  isAt({ topicId, partition }: AssignedPartition, offset: Offset): boolean {
+    return this.offset === offset && this.at.partition === partition && this.at.topicId === topicId
   }
 
   abort(reason: OdradekError): void {
@@ -88,4 +117,16 @@ export class RunningJob implements AnyRecord {
   get signal(): AbortSignal {
     return this.#held.signal
   }
+
+  get closing(): AbortSignal {
+    return this.#held.closing
+  }
+}
+
+export function placeOf({ at, offset }: HeldJob): string {
+  return `the job of ${partitionName(at.topic, at.partition)} at offset ${offset}`
+}
+
+export function lockLost(job: HeldJob, reason: string): OdradekError {
+  return new OdradekError('LOCK_LOST', `The lock of ${placeOf(job)} was lost: ${reason}.`)
 }

@@ -7,26 +7,28 @@ import type { ClusterView } from '../../network/client/records/cluster-view.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode, isRetriable } from '../../protocol/errors.ts'
 import type { ShareFetchResponse } from '../../protocol/messages/share-fetch.ts'
+import { ClaimResult, claimResultsField, workerClaimsField } from '../../protocol/share-claims.ts'
 import { queueFeaturesField, unstartedField } from '../../protocol/share-returns.ts'
 import type { Retries } from '../consumer/retries.ts'
 import type { AssignedPartition } from '../consumer/types.ts'
 import { batchesOf, byPartition, byTopic, isAboutOneJob, nextRequest, type PartitionResult, resultsOf } from './acknowledgements.ts'
 import { AcquiredRecords } from './acquired-records.ts'
-import { HeldJob } from './held-job.ts'
+import type { DetachedJobs, JobHooks } from './detached-jobs.ts'
+import { HeldJob, lockLost, placeOf } from './held-job.ts'
 import { deadJobError, isFatal, withinErrorLimit, withJobErrors } from './job-errors.ts'
 import { missingQueuePauseMs, QueueCheck, type QueueWarnings } from './queue-check.ts'
 import { SessionEpochs, type Ticket } from './session-epochs.ts'
 
-export interface SessionHooks {
+export interface SessionHooks extends JobHooks {
   readonly queueWarnings: QueueWarnings
+  readonly detached: DetachedJobs
   /** Resolves when the broker may get a fetch. */
   readonly beforeOpen: (id: NodeId) => Promise<void>
   /** Called after every fetch, also an empty one. */
   readonly onJobs: (session: ShareSession, jobs: readonly HeldJob[]) => void
-  /** `error` is null if the broker has confirmed the outcome. */
-  readonly onSettled: (job: HeldJob, error: OdradekError | null) => void
-  /** The job's handler is still running. */
-  readonly onLost: (job: HeldJob, error: OdradekError) => void
+  /** The session now holds a job that was detached. */
+  readonly onClaimed: (session: ShareSession, job: HeldJob) => void
+  readonly hasRunningJobs: () => boolean
   readonly onError: (error: OdradekError) => void
   readonly warn: (error: OdradekError) => void
   /** The session may have something to send, or has ended. */
@@ -52,6 +54,9 @@ const serialPollMs: Millis = 50
 const responseBytesMax = 4 * 1024 * 1024
 /** A busy worker does not fetch, so only a renewal shows it that a lock is lost. */
 const renewalMsMax: Millis = 1_000
+/** While jobs run, no poll and no pause between renewals is longer, so that a claim reaches a new leader within its window of 500 ms. */
+const claimDelayMsMax: Millis = 250
+const claimRetryMs: Millis = 20
 /** The slots of a fetch whose broker is silent for this long go to other brokers. */
 const reservationMs: Millis = 250
 const errorPauseMs = { someFailed: 20, starting: 100 }
@@ -79,6 +84,7 @@ const movedCodes: ReadonlySet<number> = new Set([
  *    fetch if a later request arrives meanwhile. There, one request is in flight, a fetch carries outcomes, and polls are short while jobs run.
  * 3. An outcome is sent only under a lock that is valid by the local clock, and again only if the broker has certainly not applied it.
  * 4. Each session has its own member id, so a late request of an earlier session changes no lock of this one.
+ * 5. If the broker knows claims, a started job is detached when it leaves the session before its lock ends. Otherwise it is lost.
  */
 export class ShareSession {
   state: 'preparing' | 'new' | 'open' | 'ended' = 'preparing'
@@ -94,10 +100,12 @@ export class ShareSession {
   startsAtEarliest = false
   /** After a failure: the pause before the next session. */
   pauseMs: Millis = 0
+  readonly memberId: string
+  /** The earlier sessions with this broker, whose locks the first request releases. */
+  formerMemberIds: readonly string[] = []
   private readonly view: ClusterView
   private readonly clock: Clock
   private readonly groupId: string
-  private readonly memberId: string
   private readonly retries: Retries
   private readonly hooks: SessionHooks
   private readonly epochs = new SessionEpochs()
@@ -112,6 +120,9 @@ export class ShareSession {
   private waitMs = pollMs
   private renewalMs = renewalMsMax
   private mayRenew = true
+  private knowsClaims = false
+  private hasAbandoned = false
+  private claimNotBefore: Millis = -Infinity
   /** No lock needs a renewal, or expires, before these times. */
   private renewAt: Millis = NEVER
   private expiryAt: Millis = NEVER
@@ -144,7 +155,7 @@ export class ShareSession {
 
   /** The next time after `now` at which the session may have something to do. */
   deadline(now: Millis): Millis {
-    const times = [this.renewAt, this.expiryAt, this.fetchNotBefore, this.epochs.notBefore, this.reservation.until]
+    const times = [this.renewAt, this.expiryAt, this.fetchNotBefore, this.claimNotBefore, this.epochs.notBefore, this.reservation.until]
     return times.reduce((least, it) => (it > now && it < least ? it : least), NEVER)
   }
 
@@ -158,7 +169,7 @@ export class ShareSession {
     for (const [key, partition] of this.partitions) {
       if (byKey.has(key)) continue
       this.partitions.delete(key)
-      this.loseAll(partition, 'the partition has another leader or was deleted')
+      this.detachAll(partition, 'the partition has another leader or was deleted')
     }
     for (const [key, it] of byKey)
       if (!this.partitions.has(key))
@@ -166,8 +177,20 @@ export class ShareSession {
   }
 
   mayFetch(now: Millis): boolean {
-    const isUsable = (this.state === 'new' || this.state === 'open') && this.hasPartitions
-    return isUsable && !this.isMainBusy && now >= this.fetchNotBefore && this.maySend(now)
+    return now >= this.fetchNotBefore && this.isMainFree(now)
+  }
+
+  /** Claims the detached jobs of this session's partitions, with a fetch for no records. */
+  maybeClaim(now: Millis): void {
+    if (this.hooks.detached.size === 0 || now < this.claimNotBefore || !this.isMainFree(now)) return
+    const claims = this.hooks.detached.all().filter((it) => this.partitionOf(it) !== undefined)
+    if (claims.length > 0) this.onMain(this.requestJobs(0, 0, [], now, claims))
+  }
+
+  /** The job may start when it has a holder again. */
+  claimAlone(job: HeldJob): void {
+    job.alone = 'claimed'
+    this.detach(job, 'the broker no longer holds it for this worker')
   }
 
   fetch(maxRecords: number, now: Millis): void {
@@ -177,7 +200,8 @@ export class ShareSession {
     if (!this.isDrained) this.reservation = { count: maxRecords, until: now + reservationMs }
     const outcomes = this.hasQueueFeatures ? [] : this.takeOutcomes()
     const mayDelayOutcome = !this.hasQueueFeatures && [...this.partitions.values()].some((it) => it.jobs.size > 0)
-    const waitMs = Math.min(this.waitMs, this.renewAt - now, mayDelayOutcome ? serialPollMs : pollMs)
+    const claimMs = this.hooks.detached.size > 0 ? claimRetryMs : this.hooks.hasRunningJobs() ? claimDelayMsMax : pollMs
+    const waitMs = Math.min(this.waitMs, claimMs, this.renewAt - now, mayDelayOutcome ? serialPollMs : pollMs)
     this.onMain(this.requestJobs(maxRecords, this.isDrained && outcomes.length === 0 ? Math.max(0, Math.floor(waitMs)) : 0, outcomes, now))
   }
 
@@ -189,7 +213,14 @@ export class ShareSession {
     job.error = error
     // Without the queue, the broker would drop the job.
     if (this.queue.isMissing && this.hasQueueFeatures && isFatal(job, this.queue.status)) job.outcome = 'returned'
-    this.outbox.push(job)
+    if (job.holder !== null) this.outbox.push(job)
+  }
+
+  /** Leaves a running job as a crash would. `close` then only ends the connection. */
+  abandon(job: HeldJob): void {
+    this.hasAbandoned = true
+    this.hooks.detached.lose(job)
+    this.lose(job, 'the worker has closed after an uncaught exception')
   }
 
   /** Gives up the expired locks, and sends the renewals that are due. */
@@ -214,9 +245,9 @@ export class ShareSession {
 
   /** Releases the remaining locks. Call it when the session is quiet. */
   close(): void {
-    if (this.state !== 'open') return this.end('the worker has closed its session')
+    if (this.state !== 'open' || this.hasAbandoned) return this.end('the worker has closed its session')
     const { groupId, memberId } = this
-    const body = { groupId, memberId, shareSessionEpoch: closingEpoch, topics: [] }
+    const body = { groupId, memberId, shareSessionEpoch: closingEpoch, topics: [], ...(this.knowsClaims && unstartedField.write({})) }
     const closed = this.view.toLeader(this.id, [], apis.shareAcknowledge, body, { connection: this.connection('main') })
     this.onMain(closed.then(() => this.end('the worker has closed its session')))
   }
@@ -226,13 +257,17 @@ export class ShareSession {
     if (this.state === 'ended') return
     this.state = 'ended'
     for (const name of ['main', 'outcomes'] as const) this.view.client.connections.drop(this.endpoint, this.connection(name))
-    for (const job of this.acknowledging ?? []) this.settle(job, lockLost(job, reason))
-    for (const partition of this.partitions.values()) this.loseAll(partition, reason)
+    for (const job of this.acknowledging ?? []) this.detachSent(job, reason)
+    for (const partition of this.partitions.values()) this.detachAll(partition, reason)
     this.hooks.onChange()
   }
 
   private get isEnded(): boolean {
     return this.state === 'ended'
+  }
+
+  private isMainFree(now: Millis): boolean {
+    return (this.state === 'new' || this.state === 'open') && this.hasPartitions && !this.isMainBusy && this.maySend(now)
   }
 
   private maySend(now: Millis): boolean {
@@ -285,7 +320,13 @@ export class ShareSession {
     return true
   }
 
-  private async requestJobs(maxRecords: number, waitMs: Millis, outcomes: readonly HeldJob[], sentAt: Millis): Promise<void> {
+  private async requestJobs(
+    maxRecords: number,
+    waitMs: Millis,
+    outcomes: readonly HeldJob[],
+    sentAt: Millis,
+    claims: readonly HeldJob[] = [],
+  ): Promise<void> {
     const { groupId, memberId, registered } = this
     const wanted = new Map(this.partitions)
     for (const it of wanted.values()) it.confirmed.clear()
@@ -307,6 +348,7 @@ export class ShareSession {
         acknowledgementBatches: batchesOf(it.own, false),
       })),
       forgottenTopicsData: byTopic(missingIn(registered, wanted), (it) => it.partition),
+      ...workerClaimsField.write({ formerMemberIds: this.state === 'new' ? this.formerMemberIds : [], claims: claims.map(claimOf) }),
     }
     const response = await this.view.toLeader(this.id, [], apis.shareFetch, this.queue.withQuery(body), {
       connection: this.connection('main'),
@@ -324,6 +366,14 @@ export class ShareSession {
     this.hasQueueFeatures = features !== null
     this.startsAtEarliest = features?.startsAtEarliest === true
     const lockMs = response.acquisitionLockTimeoutMs
+    const claimed = features && claimResultsField.read(response)
+    this.knowsClaims = claimed !== null
+    for (const [at, job] of claims.entries()) {
+      const result = claimed?.results[at]
+      if (result === ClaimResult.GRANTED) this.attach(job, sentAt, lockMs)
+      else if (result === ClaimResult.UNDECIDED) this.claimNotBefore = this.clock.mono() + claimRetryMs
+      else this.hooks.detached.lose(job)
+    }
     const jobs: HeldJob[] = []
     const failures: { readonly error: AdminError; readonly errorCode: number }[] = []
     let acquired = 0
@@ -342,6 +392,10 @@ export class ShareSession {
         })
         this.onPartitionError(partition, fetched, response.nodeEndpoints)
       }
+    }
+    for (const { topicId, partition, firstOffset, lastOffset } of claimed?.mustRunAlone ?? []) {
+      const at = this.partitions.get(partitionName(topicId, partition))
+      for (const job of jobs) if (job.at === at && job.offset >= firstOffset && job.offset <= lastOffset) job.alone = 'required'
     }
     this.isDrained = acquired < maxRecords
     if (acquired === 0 && waitMs > 0) for (const it of wanted.values()) it.records.clear()
@@ -370,7 +424,8 @@ export class ShareSession {
   /** Adds the jobs to `jobs`, and returns the number of acquired offsets. */
   private acquire(partition: Partition, fetched: FetchedPartition, sentAt: Millis, lockMs: Millis, jobs: HeldJob[]): number {
     if (fetched.acquiredRecords.length === 0) return 0
-    this.renewalMs = Math.min(renewalMsMax, lockMs / 3)
+    this.setRenewalMs(lockMs)
+    const detached = this.hooks.detached.all()
     const read = partition.records.reader(fetched.records ?? Buffer.alloc(0))
     let count = 0
     let reported: Error | null = null
@@ -382,6 +437,11 @@ export class ShareSession {
         if (partition.confirmed.has(offset)) continue
         const found = read(offset)
         const job = new HeldJob(partition, offset, deliveryCount, found instanceof Error ? null : found, sentAt, lockMs)
+        const started = detached.find((it) => it.isAt(partition, offset))
+        const isSame = started?.attempt === deliveryCount && started.record?.leaderEpoch === job.record?.leaderEpoch
+        if (isSame && this.attach(started, sentAt, lockMs)) continue
+        if (started !== undefined) this.hooks.detached.lose(started)
+        job.holder = this.memberId
         partition.jobs.set(offset, job)
         this.watchLock(job)
         if (job.record !== null) jobs.push(job)
@@ -415,11 +475,11 @@ export class ShareSession {
         this.hooks.warn(new OdradekError('RENEWAL_DISABLED', text, { cause: error }))
       } else if (error === null) {
         for (const job of own) Object.assign(job, { isSuspect: false, lockedAt: sentAt, expiresAt: sentAt + result.lockMs })
-        this.renewalMs = Math.min(renewalMsMax, result.lockMs / 3)
+        this.setRenewalMs(result.lockMs)
       } else if (isAboutOneJob(error) || error.code === 'UNKNOWN_TOPIC_OR_PARTITION') {
         for (const job of own) {
           if (own.length > 1 && isAboutOneJob(error)) job.isSuspect = true
-          else if (job.isOpen) this.lose(job, 'the broker no longer holds it for this worker')
+          else if (job.isOpen) this.detach(job, 'the broker no longer holds it for this worker')
         }
       } else {
         // A leader that cannot confirm its role may still have the locks. They last until the partition moves or they expire.
@@ -453,6 +513,8 @@ export class ShareSession {
       if (error !== null && isAboutOneJob(error) && own.length > 1) {
         for (const job of own) job.isSuspect = true
         this.sendAgain(own)
+      } else if (error?.code === 'NOT_LEADER_OR_FOLLOWER') {
+        for (const job of own) this.detachSent(job, 'the partition has another leader')
       } else {
         for (const job of own) this.settle(job, error)
       }
@@ -460,12 +522,12 @@ export class ShareSession {
   }
 
   private sendAgain(jobs: readonly HeldJob[]): void {
+    this.outbox = [...jobs, ...this.outbox]
     for (const job of jobs) {
       job.state = 'finished'
-      if (this.partitionOf(job)?.jobs.get(job.offset) !== job) this.lose(job, 'the job has moved')
+      if (this.partitionOf(job)?.jobs.get(job.offset) !== job) this.detach(job, 'the job has moved')
       else this.watchLock(job)
     }
-    this.outbox = [...jobs, ...this.outbox]
   }
 
   /** Sends renewals on the main connection, or outcomes on the other. Null if the broker has not applied the request. */
@@ -505,6 +567,10 @@ export class ShareSession {
     return this.partitions.get(partitionName(at.topicId, at.partition))
   }
 
+  private setRenewalMs(lockMs: Millis): void {
+    this.renewalMs = Math.min(this.knowsClaims ? claimDelayMsMax : renewalMsMax, lockMs / 3)
+  }
+
   private watchLock(job: HeldJob): void {
     this.expiryAt = Math.min(this.expiryAt, job.expiresAt)
     if (job.isOpen && this.mayRenew) this.renewAt = Math.min(this.renewAt, job.lockedAt + this.renewalMs)
@@ -534,15 +600,41 @@ export class ShareSession {
     if (wasRunning) this.hooks.onLost(job, lockLost(job, reason))
   }
 
-  private loseAll(partition: Partition, reason: string): void {
-    for (const job of [...partition.jobs.values()]) this.lose(job, reason)
+  private detach(job: HeldJob, reason: string): void {
+    if (job.holder !== this.memberId) return
+    const jobs = this.partitionOf(job)?.jobs
+    const isLatest = (jobs?.get(job.offset) ?? job) === job
+    if (!this.knowsClaims || !isLatest || !job.needsClaim) return this.lose(job, reason)
+    jobs?.delete(job.offset)
+    if (job.state === 'finished') this.outbox = this.outbox.filter((it) => it !== job)
+    this.hooks.detached.add(job, reason)
+  }
+
+  /** The broker may have applied the outcome. It then refuses the claim. */
+  private detachSent(job: HeldJob, reason: string): void {
+    job.state = 'finished'
+    this.detach(job, reason)
+  }
+
+  private detachAll(partition: Partition, reason: string): void {
+    for (const job of [...partition.jobs.values()]) this.detach(job, reason)
+  }
+
+  /** Returns false if the session cannot take the job: its partition has moved on, a later delivery has replaced it, or it is over. */
+  private attach(job: HeldJob, lockedAt: Millis, lockMs: Millis): boolean {
+    const at = this.partitionOf(job)
+    if (at?.jobs.has(job.offset) === true) this.hooks.detached.lose(job)
+    if (at === undefined || !this.hooks.detached.take(job)) return false
+    Object.assign(job, { at, holder: this.memberId, isSuspect: false, lockedAt, expiresAt: lockedAt + lockMs })
+    at.jobs.set(job.offset, job)
+    this.setRenewalMs(lockMs)
+    this.watchLock(job)
+    if (job.state === 'finished') this.outbox.push(job)
+    this.hooks.onClaimed(this, job)
+    return true
   }
 }
 
-export function placeOf({ at, offset }: HeldJob): string {
-  return `the job of ${partitionName(at.topic, at.partition)} at offset ${offset}`
-}
-
-function lockLost(job: HeldJob, reason: string): OdradekError {
-  return new OdradekError('LOCK_LOST', `The lock of ${placeOf(job)} was lost: ${reason}.`)
+function claimOf({ at: { topicId, partition }, offset, attempt, record, alone }: HeldJob) {
+  return { topicId, partition, offset, deliveryCount: attempt, leaderEpoch: record?.leaderEpoch ?? -1, runsAlone: alone === 'claimed' }
 }

@@ -313,30 +313,29 @@ test('close gives up on a hung handler, whose job runs again', async () => {
   await run(first.worker.close({ timeoutMs: 500 }))
   assert.deepEqual([first.started[0]?.signal.aborted, first.errors], [true, ['HANDLER_TIMED_OUT']])
   const second = await work({})
-  await until(() => second.started[0]?.attempt === 2, 1_000)
+  await until(() => second.started[0]?.attempt === 1, 1_000)
 })
 
 for (const fault of ['kill', 'freeze'] as const) {
-  test(`after a leader's ${fault}, the signal aborts, every job completes, and no confirmed one runs again`, async () => {
+  test(`after a leader's ${fault}, a long job runs on, every job completes, and no confirmed one runs again`, async () => {
     const { world, send, work, until } = await start(3)
     await send(['long'])
     const repeated: string[] = []
     const confirmed = () => new Set(worker.settled('completed').map((it) => ('offset' in it ? `${it.partition} ${it.offset}` : '')))
-    const worker = await work({ concurrency: 5 }, async ({ value, signal, partition, offset }) => {
+    const worker = await work({ concurrency: 5 }, async ({ value, partition, offset }) => {
       if (confirmed().has(`${partition} ${offset}`)) repeated.push(String(value))
-      if (String(value) === 'long' && worker.started.length === 1) await new Promise((resolve) => signal.addEventListener('abort', resolve))
+      if (String(value) === 'long' && worker.started.length === 1) await sleep(world.clock, 3_000)
       else await sleep(world.clock, 30)
     })
     await until(() => worker.started.length === 1)
     for (const partition of [0, 1, 2]) await send(numbers(40), partition)
     await until(() => worker.started.length > 30)
     world[fault](world.leaderOf('jobs', 0))
-    await until(() => worker.started[0]?.signal.aborted === true, 5_000)
-    await until(() => worker.values().filter((it) => it === 'long').length === 2, 5_000)
+    await until(() => confirmed().has('0 0'), 5_000)
     await until(() => new Set(worker.started.map((it) => `${it.partition} ${it.offset}`)).size === 121, 5_000)
     await world.clock.advance(2_000)
-    assert.deepEqual([repeated, worker.errors], [[], []])
-    assert.ok(worker.events.some((it) => it.type === 'job-lost' && it.offset === 0))
+    assert.deepEqual([repeated, worker.errors], [[], worker.settled('completed', false).map(() => 'OUTCOME_UNCONFIRMED')])
+    assert.deepEqual([worker.started[0]?.signal.aborted, worker.values().lastIndexOf('long')], [false, 0])
   })
 }
 

@@ -4,6 +4,7 @@ import type { Clock, Timer } from '../../base/ports.ts'
 import { type Millis, NEVER, type NodeId } from '../../base/units.ts'
 import { type ClusterView, isSameEndpoint, type ViewChange } from '../../network/client/records/cluster-view.ts'
 import type { ConsumedRecord } from '../../network/client/records/topic-record.ts'
+import { formerMembersMax } from '../../protocol/share-claims.ts'
 import { Member } from '../consumer/member.ts'
 import { messageOf, Retries } from '../consumer/retries.ts'
 import { watchTopics } from '../consumer/topic-watch.ts'
@@ -12,12 +13,13 @@ import { Wakeup } from '../consumer/wakeup.ts'
 import type { Reporter } from '../events.ts'
 import { type HandlerScope, HandlerSlot } from '../handler-scope.ts'
 import { type AnyRecord, isPromise, type MaybePromise } from '../values.ts'
+import { DetachedJobs } from './detached-jobs.ts'
 import { GroupStart } from './group-start.ts'
-import { type HeldJob, RunningJob } from './held-job.ts'
+import { type HeldJob, placeOf, RunningJob } from './held-job.ts'
 import { InitializedPartitions } from './initialized-partitions.ts'
 import { missingQueuePauseMs, QueueCheck, QueueWarnings, type Subscription } from './queue-check.ts'
 import { RejectJob } from './reject-job.ts'
-import { placeOf, type SessionHooks, ShareSession } from './share-session.ts'
+import { type SessionHooks, ShareSession } from './share-session.ts'
 
 export interface WorkerDeps {
   readonly view: ClusterView
@@ -33,9 +35,12 @@ export interface WorkerOptions extends Subscription {
 
 interface Entry {
   readonly job: HeldJob
-  readonly session: ShareSession
+  /** The latest session that has held the job. */
+  session: ShareSession
   /** The end of its wait for a slot. The timer and the check use this one value, because a second calculation may round differently. */
   readonly returnAt: Millis
+  /** The tracker's count when the job arrived. */
+  readonly uncaughtCount: number | undefined
 }
 
 /** Beyond its free slots, a worker takes as many jobs as it has started and finished in this time. */
@@ -43,6 +48,8 @@ const aheadMs: Millis = 20
 const aheadJobsMax = 256
 /** A job that finds no slot in this time goes back to the broker, for another worker. */
 const slotWaitMsMax: Millis = 500
+/** A job that must run alone waits this long for the running jobs, so that a long one does not leave the other slots idle. */
+const drainMsMax: Millis = 60_000
 /** The requests in flight to a broker that no longer leads a partition get this long. */
 const retireMsMax: Millis = 1_000
 /** After the handlers, `close` gives the last outcomes and the leave at least this long each. */
@@ -58,6 +65,8 @@ const closeStepMsMin: Millis = 1_000
  * 2. A handler starts only under a valid lock, and its signal aborts when the lock is lost.
  * 3. A fetch is sent only while the worker has fewer jobs than it can run.
  * 4. A fetch names only partitions that the group coordinator has recorded as initialized.
+ * 5. A job does not start while a handler that counts under 1 still runs it.
+ * 6. While a job waits to run alone or runs alone, no other job starts, and no fetch is sent.
  *
  * Every input ends in `schedule`, and `step` then sends whatever is due.
  */
@@ -75,11 +84,18 @@ export class Worker {
   private readonly sessions = new Map<NodeId, ShareSession>()
   /** Sessions that are being closed, with the time limit for that. */
   private readonly retiring = new Map<ShareSession, Millis>()
-  private readonly brokers = new Map<NodeId, { readonly retries: Retries; notBefore: Millis }>()
+  private readonly brokers = new Map<NodeId, { readonly retries: Retries; notBefore: Millis; memberIds: readonly string[] }>()
   private readonly warned = new Set<string>()
   private readonly cleanups: (() => void)[] = []
   private waiting: Entry[] = []
   private readonly running = new Set<Entry>()
+  /** The jobs in `running` whose lock is lost. */
+  private readonly lost = new Set<HeldJob>()
+  private readonly detached = new DetachedJobs({
+    onSettled: (job, error) => this.onSettled(job, error),
+    onLost: (job, error) => this.onLost(job, error),
+  })
+  private alone: { readonly entry: Entry; readonly startBy: Millis } | null = null
   private slots = 0
   private readonly quickJobs = { since: 0, current: 0, previous: 0 }
   private hasStarted = false
@@ -112,6 +128,11 @@ export class Worker {
     )
     this.hooks = {
       queueWarnings: new QueueWarnings(this.clock, options, (it) => this.warn(it)),
+      detached: this.detached,
+      onClaimed: (session, job) => {
+        for (const it of [...this.running, ...this.waiting]) if (it.job === job) it.session = session
+      },
+      hasRunningJobs: () => this.running.size > 0,
       beforeOpen: (id) => this.groupStart.checkBroker(id),
       onJobs: (session, jobs) => this.onJobs(session, jobs),
       onSettled: (job, error) => this.onSettled(job, error),
@@ -129,6 +150,7 @@ export class Worker {
   /** Returns the unstarted jobs, gives running handlers `timeoutMs`, and leaves. Never rejects. */
   close(timeoutMs: Millis): Promise<void> {
     this.closing ??= this.shutDown(timeoutMs)
+    for (const { job } of this.running) job.onClosing()
     this.wakeup.notify()
     return this.closing
   }
@@ -186,6 +208,7 @@ export class Worker {
   private onViewChange(change: ViewChange): void {
     if (change.type === 'cluster') {
       for (const it of this.allSessions()) it.end('the client has moved to another cluster')
+      this.detached.loseIf(() => true)
       this.groupStart.onClusterChanged()
       this.initialized.clear()
       this.member.onClusterChanged()
@@ -225,16 +248,19 @@ export class Worker {
       if (session.state === 'ended' && broker !== undefined) broker.notBefore = now + session.pauseMs
       if (session.state === 'ended' || !session.hasPartitions) this.retire(session, now + retireMsMax)
     }
-    for (const [id, partitions] of isWorking ? byLeader : []) {
+    this.detached.loseIf(({ at }) => view.topic(at.topic)?.id !== at.topicId)
+    const needsSessions = isWorking || (this.detached.size > 0 && !this.hasStopped)
+    for (const [id, partitions] of needsSessions ? byLeader : []) {
       const endpoint = view.endpointOf(id)
       if (endpoint === undefined || this.sessions.has(id)) continue
-      const broker = this.brokers.get(id) ?? { retries: new Retries(this.clock, reporter), notBefore: now }
+      const broker = this.brokers.get(id) ?? { retries: new Retries(this.clock, reporter), notBefore: now, memberIds: [] }
       this.brokers.set(id, broker)
       if (now < broker.notBefore) {
         this.reconcileAt = Math.min(this.reconcileAt, broker.notBefore)
         continue
       }
       const session = new ShareSession(view, this.options.group, id, endpoint, broker.retries, this.hooks)
+      session.formerMemberIds = broker.memberIds
       session.setPartitions(partitions)
       this.sessions.set(id, session)
     }
@@ -242,6 +268,8 @@ export class Worker {
   }
 
   private retire(session: ShareSession, until: Millis): void {
+    const broker = this.brokers.get(session.id)
+    if (broker !== undefined) broker.memberIds = [...broker.memberIds, session.memberId].slice(-formerMembersMax)
     this.sessions.delete(session.id)
     this.retiring.set(session, until)
   }
@@ -260,8 +288,11 @@ export class Worker {
     const now = this.clock.mono()
     if (now >= this.reconcileAt || [...this.sessions.values()].some((it) => it.state === 'ended')) this.reconcile()
     const sessions = this.allSessions().filter((it) => it.state !== 'ended')
+    this.detached.loseIf((it) => now >= it.expiresAt || this.hasStopped)
     for (const it of sessions) it.maintainLocks(now)
     this.returnSurplus(now)
+    this.maybeRunAlone(now)
+    for (const it of this.sessions.values()) it.maybeClaim(now)
     // Kafka picks a fetch's first partition by the epoch. If fetches and outcomes alternated strictly, half of the partitions would starve.
     const isFetchFirst = this.deps.view.client.ports.entropy.uint32() % 8 !== 0
     if (isFetchFirst) this.fetch(now)
@@ -272,9 +303,12 @@ export class Worker {
       else if (session.state !== 'ended' && session.isQuiet) session.close()
       if (session.state === 'ended') this.retiring.delete(session)
     }
-    const returnAt = this.waiting.find((it) => it.session.hasQueueFeatures)?.returnAt ?? NEVER
-    this.stepAt(Math.min(this.reconcileAt, returnAt, ...this.retiring.values(), ...sessions.map((it) => it.deadline(now))), now)
+    const returnAt = this.waiting.find((it) => it.session.hasQueueFeatures && it !== this.alone?.entry)?.returnAt ?? NEVER
+    const aloneAt = this.alone?.entry.job.alone === 'required' ? this.alone.startBy : NEVER
+    const jobsAt = Math.min(returnAt, aloneAt, this.detached.deadline)
+    this.stepAt(Math.min(this.reconcileAt, jobsAt, ...this.retiring.values(), ...sessions.map((it) => it.deadline(now))), now)
     if (this.isClosed()) this.wakeup.notify()
+    this.startJobs()
   }
 
   private stepAt(at: Millis, now: Millis): void {
@@ -289,8 +323,10 @@ export class Worker {
 
   /** Other brokers would count the attempt, so their jobs keep waiting. */
   private returnSurplus(now: Millis): void {
-    for (const { job, session, returnAt } of this.isClosed() ? [...this.waiting, ...this.running] : this.waiting)
-      if ((this.isClosed() || now >= returnAt) && job.isUnstarted && session.hasQueueFeatures) session.finish(job, 'returned')
+    for (const { job, session, returnAt } of this.isClosed() ? [...this.waiting, ...this.running] : this.waiting) {
+      const isSurplus = this.isClosed() || (this.alone === null ? now >= returnAt : job !== this.alone.entry.job)
+      if (isSurplus && job.isUnstarted && session.hasQueueFeatures) session.finish(job, 'returned')
+    }
     this.waiting = this.waiting.filter((it) => it.job.state === 'waiting')
   }
 
@@ -299,7 +335,7 @@ export class Worker {
    * may stay empty. It asks for its broker's share, so all polls together bring about as many jobs as the worker had free slots.
    */
   private fetch(now: Millis): void {
-    if (this.isClosed()) return
+    if (this.isClosed() || this.alone !== null) return
     const { concurrency } = this.options
     const sessions = [...this.sessions.values()]
     let free = concurrency + this.jobsAhead(now) - this.running.size - this.waiting.length
@@ -316,7 +352,7 @@ export class Worker {
     }
   }
 
-  /** A retried job may have crashed its last worker. Another crash would use up the attempts of the jobs that wait behind it. */
+  /** A retried job may have crashed its last worker. On Kafka, another crash would use attempts of the jobs that wait behind it. */
   private jobsAhead(now: Millis): number {
     const count = this.countQuickJobs(now, 0)
     if (count === 0 || [...this.running, ...this.waiting].some((it) => it.job.attempt > 1)) return 0
@@ -342,8 +378,41 @@ export class Worker {
       this.warnOnce(new OdradekError('BACKOFF_UNSUPPORTED', text))
     }
     const returnAt = this.clock.mono() + slotWaitMsMax
-    for (const job of jobs) this.waiting.push({ job, session, returnAt })
-    while (this.slots < this.options.concurrency && this.waiting.length > 0) void this.runSlot()
+    const uncaughtCount = this.deps.scope.options.tracker?.uncaughtCount()
+    for (const job of jobs) this.waiting.push({ job, session, returnAt, uncaughtCount })
+    this.maybeRunAlone(this.clock.mono())
+    this.startJobs()
+  }
+
+  private startJobs(): void {
+    while (this.slots < this.options.concurrency && this.waiting.some(this.mayStart)) void this.runSlot()
+  }
+
+  private maybeRunAlone(now: Millis): void {
+    // Until the outcome is settled, a crash would count against the job.
+    if (this.alone?.entry.job.state === 'over') this.alone = null
+    if (this.alone === null) {
+      const entry = this.waiting.find(({ job }) => job.alone === 'required' && job.state === 'waiting' && !this.isStillRunning(job))
+      if (entry === undefined) return
+      this.alone = { entry, startBy: now + drainMsMax }
+      this.returnSurplus(now)
+      const text = `Several workers crashed or stalled while they held ${placeOf(entry.job)}. This worker starts no other job until it has ended.`
+      this.warn(new OdradekError('JOB_RUNS_ALONE', text))
+    }
+    const { job, session } = this.alone.entry
+    if (job.alone === 'required' && (this.running.size === 0 || now >= this.alone.startBy)) session.claimAlone(job)
+  }
+
+  private isStillRunning({ at, offset }: HeldJob): boolean {
+    return this.lost.size > 0 && [...this.lost].some((it) => it.isAt(at, offset))
+  }
+
+  private readonly mayStart = ({ job }: Entry): boolean =>
+    this.alone === null ? job.alone === 'no' && !this.isStillRunning(job) : job.alone === 'claimed' && job.holder !== null
+
+  private takeWaiting(): Entry | undefined {
+    const at = this.waiting.findIndex(this.mayStart)
+    return at < 0 ? undefined : this.waiting.splice(at, 1)[0]
   }
 
   private async runSlot(): Promise<void> {
@@ -352,7 +421,7 @@ export class Worker {
     const slot = new HandlerSlot(scope, { place: () => placeOf(job), onTimeout: (error) => job.abort(error), onError: reporter.onError })
     scope.add(slot)
     this.slots += 1
-    for (let entry = this.waiting.shift(); entry !== undefined; entry = this.waiting.shift()) {
+    for (let entry = this.takeWaiting(); entry !== undefined; entry = this.takeWaiting()) {
       const taken = entry
       job = taken.job
       if (job.state !== 'waiting' || job.record === null) continue
@@ -377,6 +446,7 @@ export class Worker {
       }
       slot.end()
       this.running.delete(entry)
+      this.lost.delete(job)
       const now = this.clock.mono()
       if (now - takenAt < aheadMs) this.countQuickJobs(now, 1)
       this.schedule()
@@ -390,11 +460,21 @@ export class Worker {
     if (job.state !== 'decoding' || now >= job.expiresAt) return false
     if (this.isClosed() && session.hasQueueFeatures) session.finish(job, 'returned')
     else if (!this.hasStopped) job.state = 'running'
+    if (this.isClosed()) job.onClosing()
     return job.state === 'running'
   }
 
-  private onFailure({ job, session }: Entry, error: unknown): void {
+  /** An application may close because this job has caused an uncaught exception. If it were returned, it would do so for ever. */
+  private interrupt({ job, session, uncaughtCount }: Entry, error: unknown): void {
+    if (!session.hasQueueFeatures) session.finish(job, 'retried', error)
+    else if (uncaughtCount === this.deps.scope.options.tracker?.uncaughtCount()) session.finish(job, 'returned')
+    else session.abandon(job)
+  }
+
+  private onFailure(entry: Entry, error: unknown): void {
+    const { job, session } = entry
     if (!job.isOpen) return
+    if (job.isInterruption(error) && session.hasQueueFeatures) return this.interrupt(entry, error)
     const { at, offset, attempt } = job
     const isRejected = error instanceof RejectJob
     session.finish(job, isRejected ? 'rejected' : 'retried', error)
@@ -403,15 +483,23 @@ export class Worker {
     this.deps.reporter.onError(new OdradekError(isRejected ? 'JOB_REJECTED' : 'HANDLER_FAILED', text, { cause: error }))
   }
 
-  private onSettled({ at: { topic, partition }, offset, attempt, outcome }: HeldJob, error: OdradekError | null): void {
+  private onSettled(job: HeldJob, error: OdradekError | null): void {
+    const { offset, attempt, outcome } = job
+    const { topic, partition } = job.at
     const { reporter } = this.deps
     if (outcome === 'gap') return
     reporter.emit({ type: 'job-settled', group: this.options.group, topic, partition, offset, attempt, outcome, confirmed: error === null })
     if (error?.code === 'TOPIC_AUTHORIZATION_FAILED') reporter.onError(error)
+    else if (error !== null && outcome !== 'returned') {
+      const text = `The broker did not confirm that ${placeOf(job)} was ${outcome}, so it may run again. ${error.message}`
+      reporter.onError(new OdradekError('OUTCOME_UNCONFIRMED', text, { cause: error }))
+    }
   }
 
   private onLost(job: HeldJob, error: OdradekError): void {
     const { at, offset, attempt } = job
+    this.lost.add(job)
+    this.deps.reporter.onError(error)
     job.abort(error)
     this.deps.reporter.emit({
       type: 'job-lost',
@@ -443,12 +531,14 @@ export class Worker {
     this.schedule()
     const mayGetJobs = (it: ShareSession): boolean => !it.hasQueueFeatures && it.state === 'open' && it.isFetching
     const hasWork = (): boolean => [...this.waiting, ...this.running].some((it) => it.job.isOpen) || this.allSessions().some(mayGetJobs)
-    await wakeup.until(() => !hasWork(), timeoutMs)
+    await wakeup.until(() => !hasWork() && this.detached.size === 0, timeoutMs)
     this.hasStopped = true
-    for (const { job, session } of unfinished()) {
-      const text = `The handler for ${placeOf(job)} did not finish within ${timeoutMs} ms. The attempt counts as failed.`
+    for (const entry of unfinished()) {
+      const { job, session } = entry
+      const effect = session.hasQueueFeatures ? 'The job goes back to the queue' : 'The attempt counts as failed'
+      const text = `The handler for ${placeOf(job)} did not finish within ${timeoutMs} ms. ${effect}.`
       const error = new OdradekError('HANDLER_TIMED_OUT', text)
-      session.finish(job, 'retried', error)
+      this.interrupt(entry, error)
       job.abort(error)
       this.deps.reporter.onError(error)
     }
@@ -456,6 +546,7 @@ export class Worker {
     for (const session of [...this.sessions.values()]) this.retire(session, until)
     this.schedule()
     await wakeup.until(() => this.retiring.size === 0)
+    this.detached.loseIf(() => true)
     if (this.hasStarted) await this.member.leave(remainingMs())
     this.timer?.cancel()
     for (const cleanup of this.cleanups) cleanup()

@@ -184,6 +184,7 @@ export class ShareFetchOperation implements Sleeper {
         maxRecords,
         maxBytes,
         batchSize: request.batchSize,
+        isWorker: session.isWorker,
         recordLimit: request.shareAcquireMode === AcquireMode.RECORD_LIMIT,
       }
       try {

@@ -1,10 +1,12 @@
 import { sleep } from '../../../base/time-slices.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
+import { claimResultsField, workerClaimsField } from '../../../protocol/share-claims.ts'
 import { queueFeaturesField } from '../../../protocol/share-returns.ts'
 import type { Handler, RequestContext, RequestOf, ResponseDraftOf } from '../../../network/server/handlers.ts'
 import { closingEpoch, openingEpoch, partitionKeyOf, type ShareSession } from '../../../coordinators/share/sessions/share-sessions.ts'
 import type { StateResult } from '../../../coordinators/share/state/share-state.ts'
 import { lacksQueue, withQueueStatus } from './queue-status.ts'
+import { applyClaims } from './share-claims.ts'
 import { AcquireMode, type FetchedShare, ShareFetchOperation } from './share-fetch-operation.ts'
 import {
   acknowledgeAll,
@@ -37,7 +39,8 @@ const sessionLimitPauseMsMax = 5_000
 export function shareFetchHandler(deps: ShareRequestDeps): Handler<'shareFetch'> {
   return async (request, context) => {
     const hasAcknowledgements = request.topics.some((topic) => topic.partitions.some((it) => it.acknowledgementBatches.length > 0))
-    const session = sessionOf(deps, request, context, hasAcknowledgements)
+    const claims = workerClaimsField.read(request)
+    const session = sessionOf(deps, request, context, hasAcknowledgements, claims !== null)
     if ('errorCode' in session) {
       if (session.errorCode === ErrorCode.SHARE_SESSION_LIMIT_REACHED) {
         const pauseMs = Math.min(Math.max(0, request.maxWaitMs), sessionLimitPauseMsMax)
@@ -45,6 +48,7 @@ export function shareFetchHandler(deps: ShareRequestDeps): Handler<'shareFetch'>
       }
       return { ...session, acquisitionLockTimeoutMs: 0, responses: [], nodeEndpoints: [] }
     }
+    const results = claims && applyClaims(deps, context, session, claims)
     const acknowledging = hasAcknowledgements ? acknowledgeAll(deps, context, session, request) : []
     const isClosing = request.shareSessionEpoch === closingEpoch
     if (isClosing) deps.shares.closeSession(session)
@@ -59,7 +63,12 @@ export function shareFetchHandler(deps: ShareRequestDeps): Handler<'shareFetch'>
     operation.releaseMemory()
     if (acknowledged.status === 'rejected') throw acknowledged.reason
     if (fetched.status === 'rejected') throw fetched.reason
-    return withQueueStatus(deps, context, session, request, responseOf(deps, context, session, acknowledged.value, fetched.value))
+    const response = withQueueStatus(deps, context, session, request, responseOf(deps, context, session, acknowledged.value, fetched.value))
+    if (results === null) return response
+    const mustRunAlone = fetched.value.flatMap(({ topicId, partition, delivery }) =>
+      (delivery?.mustRunAlone ?? []).map((it) => ({ topicId, partition, ...it })),
+    )
+    return { ...response, ...claimResultsField.write({ results, mustRunAlone }, response) }
   }
 }
 
@@ -68,6 +77,7 @@ function sessionOf(
   request: Request,
   context: RequestContext,
   hasAcknowledgements: boolean,
+  isWorker: boolean,
 ): ShareSession | StateResult {
   const member = memberOf(deps, request)
   if ('errorCode' in member) return member
@@ -79,7 +89,7 @@ function sessionOf(
   const forgotten = request.forgottenTopicsData.flatMap(({ topicId, partitions }) =>
     partitions.map((partition) => ({ topicId, partition })),
   )
-  const update = { ...member, epoch, added, forgotten }
+  const update = { ...member, epoch, isWorker, added, forgotten }
   const session = epoch === openingEpoch ? deps.shares.openSession(update, context.connection) : deps.shares.sessions.resume(update)
   return typeof session === 'number' ? failure(session) : session
 }

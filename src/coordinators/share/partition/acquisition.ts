@@ -75,12 +75,14 @@ export class Acquisition {
   /**
    * Acquires the available offsets of one earlier acquisition. A record that keeps failing must not use up the deliveries of its neighbours:
    * after half of the delivery limit each redelivery is half as large and shares a fetch with nothing else, and the last one is a single record.
+   * The client's worker needs none of that, because it runs such a record alone.
    */
   private acquireAgain(firstOffset: number, lastOffset: number): number {
     const { deliveryCountLimit } = this.limits
     const throttleAt = Math.max(MIN_THROTTLED_DELIVERY_COUNT, Math.ceil(deliveryCountLimit / 2))
     const candidates = this.records.overlapping(firstOffset, lastOffset).filter((range) => this.isAcquirable(range))
-    const throttled = candidates.find((range) => range.deliveryCount >= throttleAt)
+    const shrinks = this.request.isWorker !== true
+    const throttled = candidates.find((range) => shrinks && range.deliveryCount >= throttleAt)
     let allowed = this.request.recordLimit ? this.remaining : Infinity
     if (throttled !== undefined) {
       const halvings = throttled.deliveryCount - throttleAt + 1
@@ -88,7 +90,7 @@ export class Acquisition {
     }
     let continues = false
     for (const range of candidates) {
-      if (deliveryCountLimit > 2 && range.deliveryCount >= deliveryCountLimit - 1) allowed = continues ? 0 : Math.min(allowed, 1)
+      if (shrinks && deliveryCountLimit > 2 && range.deliveryCount >= deliveryCountLimit - 1) allowed = continues ? 0 : Math.min(allowed, 1)
       if (allowed === 0) break
       const from = Math.max(firstOffset, range.firstOffset)
       const to = Math.min(lastOffset, range.lastOffset, from + allowed - 1)
@@ -105,6 +107,8 @@ export class Acquisition {
       range.state = RecordState.ACQUIRED
       range.deliveryCount++
       range.memberId = this.request.memberId
+      range.isDisconnected = false
+      range.countsLoss = this.request.isWorker !== true
       range.lockDeadline = this.limits.lockDeadline
       this.remaining -= sizeOf(range)
       const previous = mayJoinPrevious ? this.acquired.at(-1) : undefined

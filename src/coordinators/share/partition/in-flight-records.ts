@@ -10,6 +10,12 @@ export interface InFlightRange {
   /** The holder of the acquisition lock and its expiry time. Valid while ACQUIRED. */
   memberId: string
   lockDeadline: number
+  /** The expiry of the lock uses the delivery. Valid while ACQUIRED. */
+  countsLoss: boolean
+  /** The holder's connection has ended. Valid while ACQUIRED. */
+  isDisconnected: boolean
+  /** The locks that have expired since a member last reported a failure. */
+  losses: number
   /** The start of the back-off or the delivery delay, or NOT_WAITING. Valid while AVAILABLE. */
   waitingSince: number
   /** The first state write that carries this state, or 0 if the state needs no write. */
@@ -46,6 +52,9 @@ export class InFlightRecords {
       deliveryCount: 0,
       memberId: '',
       lockDeadline: 0,
+      countsLoss: true,
+      isDisconnected: false,
+      losses: 0,
       waitingSince: NOT_WAITING,
       writeId: 0,
       batchFirstOffset: NO_BATCH,

@@ -6,6 +6,8 @@
  *   ACQUIRED  → ACKNOWLEDGED  accept
  *   ACQUIRED  → AVAILABLE     release, lock expiry or session close, below the delivery limit
  *   ACQUIRED  → AVAILABLE     the member returns a record that it has not started on; the delivery count falls back
+ *   ACQUIRED  → AVAILABLE     a worker's lock expires, and the record has not run alone; the delivery count falls back
+ *   AVAILABLE → ACQUIRED      a worker claims a delivery that it has from an earlier session or leader, even during a restarted back-off
  *   ACQUIRED  → ARCHIVING     reject, or a release at the delivery limit, with a dead-letter topic
  *   ACQUIRED  → ARCHIVED      the same without a dead-letter topic; a gap
  *   ARCHIVING → ARCHIVED      the dead letter is written
@@ -31,6 +33,7 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { Acquisition } from './acquisition.ts'
 import { InFlightRecords, isTerminal, NOT_WAITING, sizeOf, type InFlightRange } from './in-flight-records.ts'
 import { assertInvariants } from './invariants.ts'
+import { LOSSES_BEFORE_RUNNING_ALONE, LOSSES_KEPT_MS, RECONNECT_MS, UNCOUNTED_LOSSES_MAX } from './lost-workers.ts'
 import {
   AcknowledgeType,
   RecordState,
@@ -39,9 +42,11 @@ import {
   type AcquiredRecords,
   type AcquireRequest,
   type ArchivingRecords,
+  type Claim,
   type DeadLetterCause,
   type DeliveryLimit,
   type FetchedBatch,
+  type GivenUpRange,
   type LoadedState,
   type OffsetRange,
   type RecordCounts,
@@ -68,7 +73,7 @@ const COMPLETE = { state: RecordState.ARCHIVED, deliveryCount: 2 ** 15 - 1 }
 
 const MAX_INT32 = 2 ** 31 - 1
 const WAIT_SETTINGS = ['retryBackoffMs', 'retryBackoffMaxMs', 'deliveryDelayMs'] as const
-const NO_RANGES: readonly OffsetRange[] = []
+const NO_RANGES: readonly never[] = []
 const DONE: AcknowledgeResult = { kind: 'done' }
 
 export class SharePartition {
@@ -79,11 +84,12 @@ export class SharePartition {
   private lost: OffsetRange[] = []
   /** The loaded start offset, plus the number of later offsets that are stored as complete. */
   private completeCount: number
-  private readonly givenUp: OffsetRange[] = []
+  private readonly givenUp: GivenUpRange[] = []
   private logStartOffset = 0
   private isFenced = false
   /** No lock expires before this time. */
   private lockDeadline = Infinity
+  private lossesKeptUntil: number | null = null
 
   private nextWriteId = 1
   private committedWriteId = 0
@@ -146,6 +152,11 @@ export class SharePartition {
     return available.length > 0 ? null : 'record-locks'
   }
 
+  /** The locks and losses of workers without a session are lost with this object too. */
+  get awaitsWorkers(): boolean {
+    return this.lossesKeptUntil !== null && this.records.ranges.some((it) => it.state === RecordState.ACQUIRED || it.losses > 0)
+  }
+
   /** The coordinator refused a write for good. The caller discards this object and loads the state again. */
   get fenced(): boolean {
     return this.isFenced
@@ -153,7 +164,9 @@ export class SharePartition {
 
   /** When to call `onTime`, or Infinity. It may be early. */
   get deadline(): number {
-    return this.isFenced ? Infinity : Math.min(this.lockDeadline, this.retryAt ?? Infinity, this.waiting.deadline)
+    return this.isFenced
+      ? Infinity
+      : Math.min(this.lockDeadline, this.retryAt ?? Infinity, this.lossesKeptUntil ?? Infinity, this.waiting.deadline)
   }
 
   count(): RecordCounts {
@@ -235,6 +248,7 @@ export class SharePartition {
         const type = types[from]
         while (to < types.length && types[to] === type) to++
         for (const range of this.records.isolate(firstOffset + from, to === types.length ? lastOffset : firstOffset + to - 1)) {
+          if (type === AcknowledgeType.RELEASE && cause !== 'unstarted') range.losses = 0
           if (type === AcknowledgeType.ACCEPT) this.transition(range, RecordState.ACKNOWLEDGED)
           else if (type === AcknowledgeType.RELEASE) this.release(range, cause, now)
           else if (type === AcknowledgeType.REJECT) this.giveUp(range, 'rejected')
@@ -253,12 +267,54 @@ export class SharePartition {
       if (range.state === RecordState.ACQUIRED && range.memberId === memberId) this.release(range, cause, now)
   }
 
+  /** Shortens the locks of a worker whose connection has ended. */
+  onDisconnected(memberId: string, now: number): void {
+    this.lossesKeptUntil = now + LOSSES_KEPT_MS
+    for (const range of this.records.ranges) {
+      if (range.state !== RecordState.ACQUIRED || range.memberId !== memberId) continue
+      range.isDisconnected = true
+      range.lockDeadline = Math.min(range.lockDeadline, now + RECONNECT_MS)
+      this.lockDeadline = Math.min(this.lockDeadline, range.lockDeadline)
+    }
+  }
+
+  /** Returns the granted claims. The caller has checked that the log has their records. */
+  claim(memberId: string, claims: readonly Claim[], now: number): readonly Claim[] {
+    if (this.isFenced || !this.startOffsetStored) return []
+    const mayWait = claims.some(({ offset }) => offset >= this.waiting.firstOffset && this.records.overlapping(offset, offset).length === 0)
+    const endOffsetMax = this.records.endOffset + this.freeLocks()
+    if (mayWait) this.restore(this.waiting.takeDue(Infinity))
+    const granted = claims.filter(({ offset, deliveryCount, runsAlone }) => {
+      if (offset < endOffsetMax) this.records.extendTo(offset + 1)
+      const [range] = this.records.isolate(offset, offset)
+      if (range === undefined || !this.isDurable(range)) return false
+      const isOwn = range.state === RecordState.ACQUIRED && range.memberId === memberId && range.deliveryCount === deliveryCount
+      if (!isOwn && (range.state !== RecordState.AVAILABLE || range.deliveryCount !== deliveryCount - 1)) return false
+      Object.assign(range, { state: RecordState.ACQUIRED, deliveryCount, memberId, countsLoss: runsAlone, isDisconnected: false })
+      if (range.batchSize === 0) Object.assign(range, { batchFirstOffset: offset, batchSize: 1 })
+      if (runsAlone) range.losses = Math.max(range.losses, LOSSES_BEFORE_RUNNING_ALONE)
+      this.renew(range, now)
+      return true
+    })
+    if (mayWait) this.sweep(now)
+    return granted
+  }
+
+  /** The acquired records that may have crashed their earlier holders. */
+  mustRunAlone(acquired: readonly OffsetRange[]): readonly OffsetRange[] {
+    return acquired
+      .flatMap((it) => this.records.overlapping(it.firstOffset, it.lastOffset))
+      .filter((it) => it.losses >= LOSSES_BEFORE_RUNNING_ALONE)
+      .map(({ firstOffset, lastOffset }) => ({ firstOffset, lastOffset }))
+  }
+
   /** Releases expired locks, and ends waits and the pause after a failed write. Returns the number of offsets whose locks expired. */
   onTime(now: number): number {
     const due = this.waiting.takeDue(now)
     for (const range of due) range.waitingSince = NOT_WAITING
     this.restore(due)
     if (this.retryAt !== null && this.retryAt <= now) this.retryAt = null
+    if (this.lossesKeptUntil !== null && this.lossesKeptUntil <= now) this.lossesKeptUntil = null
     if (now < this.lockDeadline) return 0
     let expired = 0
     this.lockDeadline = Infinity
@@ -268,7 +324,8 @@ export class SharePartition {
         this.lockDeadline = Math.min(this.lockDeadline, range.lockDeadline)
       } else {
         expired += sizeOf(range)
-        this.release(range, 'failed', now)
+        if (this.onLoss(range) === 'uncounted') this.release(range, 'unstarted', now)
+        else this.release(range, 'failed', now)
       }
     }
     return expired
@@ -291,7 +348,7 @@ export class SharePartition {
   }
 
   /** The offsets that have become ARCHIVING since the last call, so that the caller can note the reason. */
-  takeGivenUp(): readonly OffsetRange[] {
+  takeGivenUp(): readonly GivenUpRange[] {
     return this.givenUp.length === 0 ? NO_RANGES : this.givenUp.splice(0)
   }
 
@@ -392,6 +449,13 @@ export class SharePartition {
     return null
   }
 
+  private onLoss(range: InFlightRange): 'counted' | 'uncounted' {
+    // Without renewals, the lock is the record's own time limit.
+    if (!this.settings.renewEnabled) return 'counted'
+    range.losses += 1
+    return range.countsLoss || range.losses > UNCOUNTED_LOSSES_MAX ? 'counted' : 'uncounted'
+  }
+
   private renew(range: InFlightRange, now: number): void {
     range.lockDeadline = now + this.settings.recordLockDurationMs
     this.lockDeadline = Math.min(this.lockDeadline, range.lockDeadline)
@@ -488,7 +552,7 @@ export class SharePartition {
     this.transition(range, this.settings.deadLetters ? RecordState.ARCHIVING : RecordState.ARCHIVED)
     if (!this.settings.deadLetters) return
     range.cause = cause
-    this.givenUp.push({ firstOffset: range.firstOffset, lastOffset: range.lastOffset })
+    this.givenUp.push({ firstOffset: range.firstOffset, lastOffset: range.lastOffset, isDisconnected: range.isDisconnected })
   }
 
   /** Also splits acquired ranges at both bounds, so no range straddles the log start offset. */

@@ -59,6 +59,16 @@ export interface AcquireRequest {
   readonly batchSize: number
   /** True in `record_limit` mode. In `batch_optimized` mode an acquisition passes `maxRecords` to finish a batch. */
   readonly recordLimit: boolean
+  /** The member is the client's worker, which can claim records and run them alone (decision 0169). */
+  readonly isWorker?: boolean
+}
+
+/** A worker's request to continue a delivery. */
+export interface Claim {
+  readonly offset: number
+  readonly deliveryCount: number
+  /** The worker starts no other job beside this one, so the loss of the worker is this record's failure. */
+  readonly runsAlone: boolean
 }
 
 export interface AcknowledgementBatch extends OffsetRange {
@@ -102,6 +112,11 @@ export interface RecordCounts {
 
 /** `record-locks` is `share.partition.max.record.locks`. `incomplete-records` also counts the records in a back-off. */
 export type DeliveryLimit = 'record-locks' | 'incomplete-records'
+
+export interface GivenUpRange extends OffsetRange {
+  /** The lock has expired early, because its worker's connection had ended. */
+  readonly isDisconnected: boolean
+}
 
 export type DeadLetterCause = 'rejected' | 'delivery-limit'
 

@@ -31,6 +31,8 @@ export interface ShareSession {
   readonly memberId: string
   /** The epoch that the next request must have. */
   epoch: number
+  /** The member is the client's worker (decision 0169). */
+  readonly isWorker: boolean
   readonly partitions: Map<string, SessionPartition>
 }
 
@@ -38,6 +40,7 @@ export interface SessionRequest {
   readonly groupId: string
   readonly memberId: string
   readonly epoch: number
+  readonly isWorker?: boolean
   readonly added: readonly TopicPartitionId[]
   readonly forgotten: readonly TopicPartitionId[]
 }
@@ -86,13 +89,13 @@ export class ShareSessions {
     return [...this.groups.values()].flatMap((members) => [...members.values()])
   }
 
-  open({ groupId, memberId, added }: SessionRequest): ShareSession | ErrorCode {
+  open({ groupId, memberId, added, isWorker = false }: SessionRequest): ShareSession | ErrorCode {
     const replaced = this.get(groupId, memberId)
     const partitions = new Map(added.map((it) => [partitionKeyOf(it), sessionPartition(it)]))
     const isFull = replaced === undefined && this.sessions >= this.sessionsMax
     if (isFull || !this.hasCapacity(partitions.size - (replaced?.partitions.size ?? 0))) return ErrorCode.SHARE_SESSION_LIMIT_REACHED
     if (replaced !== undefined) this.close(replaced)
-    const session = { groupId, memberId, epoch: nextEpoch(openingEpoch), partitions }
+    const session = { groupId, memberId, epoch: nextEpoch(openingEpoch), isWorker, partitions }
     this.groups.set(groupId, (this.groups.get(groupId) ?? new Map<string, ShareSession>()).set(memberId, session))
     this.sessions += 1
     this.partitions += partitions.size

@@ -1,13 +1,16 @@
 import { addTo } from '../../../base/grouped.ts'
 import type { Epoch, Millis, NodeId, Offset } from '../../../base/units.ts'
 import { AcknowledgeType } from '../../../coordinators/share/partition/types.ts'
-import { closingEpoch } from '../../../coordinators/share/sessions/share-sessions.ts'
+import { closingEpoch, openingEpoch } from '../../../coordinators/share/sessions/share-sessions.ts'
 import type { Handlers, RequestOf } from '../../../network/server/handlers.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
+import { ClaimResult, claimResultsField, workerClaimsField } from '../../../protocol/share-claims.ts'
+import { unstartedField } from '../../../protocol/share-returns.ts'
 import { recordsIn } from '../../cluster-requests.ts'
 import type { ClientContext } from '../clients/client.ts'
 import { keyOf, type Position } from './checker.ts'
-import type { Acquisition, Deletion } from './queue-checker.ts'
+import { lockDurationMs } from './options.ts'
+import { type Acquisition, clockError, type Deletion } from './queue-checker.ts'
 
 type Request = RequestOf<'shareFetch' | 'shareAcknowledge'>
 
@@ -19,6 +22,8 @@ export class BrokerObserver {
   private readonly context: ClientContext
   private readonly logStarts = new Map<number, Offset>()
   private readonly members = new Map<string | null, Acquisition['member']>()
+  /** The acquisitions of each worker's session. */
+  private readonly held = new Map<string | null, Acquisition[]>()
   private wallAheadMs: Millis = 0
 
   constructor(context: ClientContext) {
@@ -63,8 +68,15 @@ export class BrokerObserver {
         const sentAt = clock.mono()
         const epochsBefore = this.leaderEpochsAt(node)
         const confirm = this.onAcknowledgements(request)
+        const worker = workerClaimsField.read(request)
+        for (const it of worker?.formerMemberIds ?? []) this.onSessionEnd(it)
+        if (worker !== null && request.shareSessionEpoch === openingEpoch)
+          context.connection.onClose(() => this.onSessionEnd(request.memberId))
         const response = await shareFetch(request, context)
         if (typeof response !== 'object') return response
+        const results = claimResultsField.read(response)?.results ?? []
+        for (const [at, claim] of worker?.claims.entries() ?? [])
+          if (results[at] === ClaimResult.GRANTED) this.onGranted(claim, context.clientId, request)
         for (const it of response.responses.flatMap((topic) => topic.partitions)) {
           const { partitionIndex: partition, acquiredRecords } = it
           confirm(partition, it.acknowledgeErrorCode)
@@ -85,8 +97,10 @@ export class BrokerObserver {
           for (const { firstOffset, lastOffset, deliveryCount } of acquiredRecords) {
             for (let offset = firstOffset; offset <= lastOffset; offset++) {
               const { value = 'missing', timestamp = NaN } = records.get(offset) ?? {}
-              const acquisition = { ...common, offset, deliveryCount, value: String(value), timestamp, release: null }
+              const lock = worker && { workerLock: { mayEndAt: sentAt + lockDurationMs * (1 - clockError), grantedAt: sentAt } }
+              const acquisition = { ...common, ...lock, offset, deliveryCount, value: String(value), timestamp, release: null }
               addTo(this.acquisitions, keyOf(acquisition), acquisition)
+              if (worker !== null) this.onGranted(acquisition, context.clientId, request)
             }
           }
         }
@@ -95,19 +109,43 @@ export class BrokerObserver {
     }
   }
 
+  private onGranted(job: Position & { readonly deliveryCount: number }, consumer: string, request: Request): void {
+    for (const it of this.acquisitionsOf(job)) {
+      if (it.workerLock === undefined || it.consumer !== consumer || it.deliveryCount !== job.deliveryCount) continue
+      it.workerLock.grantedAt = this.context.world.clock.mono()
+      it.member = this.memberOf(request)
+      addTo(this.held, request.memberId, it)
+    }
+  }
+
+  private onSessionEnd(memberId: string | null): void {
+    for (const it of this.held.get(memberId) ?? []) this.allowEnd(it)
+    this.held.delete(memberId)
+  }
+
+  private allowEnd({ workerLock }: Acquisition): void {
+    if (workerLock !== undefined) workerLock.mayEndAt = Math.min(workerLock.mayEndAt, this.context.world.clock.mono())
+  }
+
   /** Returns a function that takes each partition's result, and records the successful releases. */
   private onAcknowledgements(request: Request): (partition: number, errorCode: number | undefined) => void {
     const { clock } = this.context.world
     const requestedAt = clock.mono()
     const member = this.memberOf(request)
-    if (request.shareSessionEpoch === closingEpoch) member.closedSessionAt = requestedAt
+    if (request.shareSessionEpoch === closingEpoch) {
+      member.closedSessionAt = requestedAt
+      this.onSessionEnd(request.memberId)
+    }
+    const isReturn = unstartedField.read(request) !== null
     const released: Acquisition[] = []
     for (const { partitionIndex: partition, acknowledgementBatches } of request.topics.flatMap((it) => [...it.partitions])) {
       for (const { firstOffset, lastOffset, acknowledgeTypes: types } of acknowledgementBatches) {
         for (let offset = firstOffset; offset <= lastOffset; offset++) {
           if ((types[offset - firstOffset] ?? types[0]) !== AcknowledgeType.RELEASE) continue
           const held = this.acquisitionsOf({ partition, offset }).at(-1)
-          if (held?.member === member) released.push(held)
+          if (isReturn) {
+            for (const it of this.acquisitionsOf({ partition, offset })) if (it.member === member) this.allowEnd(it)
+          } else if (held?.member === member) released.push(held)
         }
       }
     }

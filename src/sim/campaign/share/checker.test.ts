@@ -37,6 +37,15 @@ test('a record may be delivered again after a release, a lock expiry, a closed s
   assert.equal(violatedRule([delivery(0, 1, null), delivery(20, 1, 'reject', 1)], [{ ...record, deliveryCount: 1 }]), null)
 })
 
+test("only a worker's attempt repeats, after its lock may have ended and unless it has failed", () => {
+  const workerLock = { mayEndAt: 100, grantedAt: 0 }
+  const held = { ...delivery(0, 1, null), lockedUntil: 0 }
+  assert.equal(violatedRule([{ ...held, workerLock }, delivery(200, 1, 'accept')]), null)
+  assert.equal(violatedRule([held, delivery(200, 1, 'accept')]), 'Q-2')
+  assert.equal(violatedRule([{ ...held, workerLock }, delivery(50, 1, 'accept')]), 'Q-2')
+  assert.equal(violatedRule([{ ...delivery(0, 1, 'release'), workerLock }, delivery(200, 1, 'accept')]), 'Q-2')
+})
+
 test('each rule catches its anomaly', () => {
   assert.equal(violatedRule([]), 'Q-1')
   assert.equal(violatedRule([delivery(0, 1, 'release')]), 'Q-1')

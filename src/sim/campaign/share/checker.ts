@@ -15,7 +15,16 @@ export interface Exchange {
   readonly lastEpoch: Epoch
 }
 
+/** The broker's view of a delivery to the client's worker. */
+export interface WorkerLock {
+  /** From this time on, the delivery may have ended without using an attempt: by a return, the end of its session or the lock's expiry. */
+  mayEndAt: Millis
+  /** When a broker last gave the record to this worker for this attempt, by a delivery or a claim. */
+  grantedAt: Millis
+}
+
 export interface Delivery extends Exchange {
+  readonly workerLock?: WorkerLock
   readonly consumer: string
   readonly partition: number
   readonly offset: Offset
@@ -95,8 +104,14 @@ export function checkShareHistory({ records, deliveries, deadLetters, deliveryCo
 function areHeldTogether(one: Delivery, other: Delivery): boolean {
   if (Math.min(one.firstEpoch, other.firstEpoch) !== Math.max(one.lastEpoch, other.lastEpoch)) return false
   return (
-    one.deliveryCount === other.deliveryCount || Math.max(one.receivedAt, other.receivedAt) < Math.min(heldUntil(one), heldUntil(other))
+    (one.deliveryCount === other.deliveryCount && !mayRepeatAttempt(one, other) && !mayRepeatAttempt(other, one)) ||
+    Math.max(one.receivedAt, other.receivedAt) < Math.min(heldUntil(one), heldUntil(other))
   )
+}
+
+function mayRepeatAttempt({ workerLock, outcome, sentAt }: Delivery, later: Delivery): boolean {
+  const isUsed = (outcome?.confirmed?.receivedAt ?? Infinity) <= later.sentAt
+  return workerLock !== undefined && !isUsed && Math.max(sentAt, workerLock.mayEndAt) <= later.receivedAt
 }
 
 function heldUntil({ lockedUntil, outcome, session }: Delivery): Millis {

@@ -2,11 +2,11 @@
 import type { Millis, Timestamp } from '../../../base/units.ts'
 import { checkRule } from '../../violation.ts'
 import { farFutureMs } from '../clients/producer.ts'
-import { type Delivery, type Exchange, keyOf, type Position, type SourceRecord } from './checker.ts'
+import { type Delivery, type Exchange, keyOf, type Position, type SourceRecord, type WorkerLock } from './checker.ts'
 import type { QueueOptions } from './options.ts'
 
 /** A broker's clock runs up to 2 % fast or slow. */
-const clockError = 0.03
+export const clockError = 0.03
 const jitterMax = 1.2
 /** A broker that resumes after a pause may serve a request before its overdue timer. */
 const timerSlackMs: Millis = 50
@@ -14,7 +14,9 @@ const timerSlackMs: Millis = 50
 /** A record in a ShareFetch response. The times are those at the broker. */
 export interface Acquisition extends Exchange, SourceRecord {
   readonly consumer: string
-  readonly member: { closedSessionAt: Millis }
+  /** A claim changes it. */
+  member: { closedSessionAt: Millis }
+  readonly workerLock?: WorkerLock
   readonly deliveryCount: number
   readonly timestamp: Timestamp
   /** The true time, and the most by which a broker's wall clock has been ahead of it so far. */

@@ -43,13 +43,14 @@ export class Worker implements Program {
   start(process: ApplicationProcess): Promise<void> {
     const { topic, options } = this.context
     const { concurrency } = options
-    let running = 0
+    const running = new Set<string>()
     const worker = process.client.work({ group: shareGroup, topics: [topic], concurrency }, async (job) => {
-      running += 1
+      if (running.has(keyOf(job))) this.fail(process.name, job, 'starts while the worker still runs it')
+      running.add(keyOf(job))
       try {
-        await this.run(process, job, running)
+        await this.run(process, job, running.size)
       } finally {
-        running -= 1
+        running.delete(keyOf(job))
       }
     })
     worker.ready.then(
@@ -107,7 +108,8 @@ export class Worker implements Program {
     let lostMs = 0
     for (let ms = 0; ms < durationMs && !(obeysSignal && job.signal.aborted); ms += stepMs) {
       await process.sleep(stepMs)
-      if (!job.signal.aborted && observer.acquisitionsOf(job).some((it) => it.sentAt > own.receivedAt)) lostMs += stepMs
+      const grantedAt = own.workerLock?.grantedAt ?? own.receivedAt
+      lostMs = !job.signal.aborted && observer.acquisitionsOf(job).some((it) => it.sentAt > grantedAt) ? lostMs + stepMs : 0
       if (lostMs > signalMsMax) return this.fail(name, job, `was delivered again ${lostMs} ms ago, but its signal has not fired`)
     }
     if (durationMs > lockDurationMs && !job.signal.aborted) journal.count('handlers that outlasted a lock duration')

@@ -1,0 +1,25 @@
+import { grouped } from '../../../base/grouped.ts'
+import { partitionKeyOf, type ShareSession } from '../../../coordinators/share/sessions/share-sessions.ts'
+import type { RequestContext } from '../../../network/server/handlers.ts'
+import type { Message } from '../../../protocol/schema.ts'
+import { ClaimResult, formerMembersMax, type workerClaimsField } from '../../../protocol/share-claims.ts'
+import { readablePartition, type ShareRequestDeps } from './share-request.ts'
+
+/** Returns a ClaimResult for each claim. It is synchronous, so no other member acquires a record between its release and its claim. */
+export function applyClaims(
+  deps: ShareRequestDeps,
+  context: RequestContext,
+  session: ShareSession,
+  { formerMemberIds, claims }: Message<typeof workerClaimsField.schema>,
+): number[] {
+  const { groupId, memberId } = session
+  for (const it of formerMemberIds.slice(-formerMembersMax)) if (it !== memberId) deps.shares.supersede(groupId, it)
+  const results = new Map<object, number>()
+  for (const [key, own] of grouped(claims, partitionKeyOf)) {
+    const entry = session.partitions.get(key)
+    const hosted = entry && readablePartition(deps, context, entry)
+    const granted = typeof hosted === 'object' ? (deps.shares.load(groupId, hosted, false)?.claim(memberId, own) ?? null) : null
+    if (granted !== null) for (const it of own) results.set(it, granted.has(it) ? ClaimResult.GRANTED : ClaimResult.REFUSED)
+  }
+  return claims.map((it) => results.get(it) ?? ClaimResult.UNDECIDED)
+}

@@ -1,0 +1,188 @@
+import assert from 'node:assert/strict'
+import { EventEmitter } from 'node:events'
+import { test } from 'node:test'
+import { SimulatedProcess } from '../../base/simulated-process.ts'
+import { sleep } from '../../base/time-slices.ts'
+import { alterConfigs } from '../../network/client/configs.ts'
+import { apis } from '../../protocol/apis.ts'
+import { claimResultsField, workerClaimsField } from '../../protocol/share-claims.ts'
+import { ClusterWorld } from '../../sim/cluster-world.ts'
+import { openClient } from '../client.ts'
+import type { CallTracker } from '../handler-scope.ts'
+import { callTracker } from '../node/call-tracker.ts'
+import type { ClientEvent, Job } from '../types.ts'
+
+const never = new Promise<void>(() => {})
+
+/** One partition with `jobs` jobs. Runs and outcomes are recorded as "offset/attempt". */
+async function start({ brokers = 1, jobs = 1, attempts = 2 } = {}) {
+  const properties = ['offsets.topic', 'share.coordinator.state.topic'].flatMap((it) => [
+    [`${it}.num.partitions`, '1'] as const,
+    [`${it}.replication.factor`, String(brokers)] as const,
+  ])
+  const world = new ClusterWorld(brokers, 1, { ...Object.fromEntries(properties), 'share.coordinator.state.topic.min.isr': '1' })
+  await world.startAll()
+  const admin = world.admin()
+  const settings = { 'share.delivery.count.limit': String(attempts), 'share.record.lock.duration.ms': '15000' }
+  const changes = Object.entries(settings).map(([name, value]) => ({ name, value, operation: 'set' as const }))
+  await world.run(alterConfigs(admin, [{ type: 'group', name: 'g', changes }]))
+  const topics = [{ name: 'jobs', numPartitions: 1, replicationFactor: brokers, assignments: [], configs: [] }]
+  await world.run(admin.toController(apis.createTopics, { topics, timeoutMs: 5_000 }))
+  const [runs, completed, errors]: [string[], string[], string[]] = [[], [], []]
+  const reporter = {
+    emit: (it: ClientEvent) => {
+      if (it.type === 'job-settled' && it.confirmed && it.outcome === 'completed') completed.push(`${it.offset}/${it.attempt}`)
+    },
+    onError: ({ code }: { code: string }) => void (code === 'NO_DEAD_LETTER_TOPIC' || errors.push(code)),
+  }
+  const open = async (tracker?: CallTracker) => {
+    const { entropy, ...machine } = world.clientPorts('app')
+    const host = new SimulatedProcess(machine)
+    return {
+      host,
+      client: await world.run(openClient({ clock: host, network: host, entropy }, { bootstrap: world.endpoints, reporter, tracker })),
+    }
+  }
+  await world.run(
+    (await open()).client.send(
+      'jobs',
+      Array.from({ length: jobs }, () => ({ value: 'job' })),
+    ),
+  )
+  const work = async (concurrency: number, handle: (job: Job, host: SimulatedProcess) => unknown, tracker?: CallTracker) => {
+    const { host, client } = await open(tracker)
+    return client.work({ group: 'g', topics: ['jobs'], concurrency }, (job) => {
+      runs.push(`${job.offset}/${job.attempt}`)
+      return handle(job, host)
+    })
+  }
+  const reset = (): void => assert.ok(world.network.reset('app', world.placeOf(world.leaderOf('jobs', 0)), () => true) > 0)
+  return { world, work, reset, runs, completed, errors }
+}
+
+test('a job that crashes its workers dies at its limit, and its neighbours use no attempt', async () => {
+  const { world, work, runs, completed, errors } = await start({ jobs: 4 })
+  let crashes = 0
+  const handle = async ({ offset }: Job, host: SimulatedProcess): Promise<void> => {
+    await sleep(host, offset === 1 ? 30 : 100)
+    if (offset !== 1) return
+    crashes += 1
+    host.kill()
+    await never
+  }
+  for (const count of [1, 2, 3, 4]) {
+    await work(4, handle)
+    await world.until(() => crashes === count, 5_000)
+    await world.clock.advance(2_100)
+  }
+  await work(4, handle)
+  await world.clock.advance(1_000)
+  assert.deepEqual(
+    runs.filter((it) => it.startsWith('1/')),
+    ['1/1', '1/1', '1/1', '1/2'],
+  )
+  assert.deepEqual([completed.toSorted(), [...new Set(errors)]], [['0/1', '2/1', '3/1'], ['JOB_RUNS_ALONE']])
+})
+
+test('a job dies at its limit also if the application closes after its uncaught exception', async () => {
+  const { world, work, runs } = await start()
+  const handle = (): Promise<void> => {
+    EventEmitter.prototype.emit.call(process, 'uncaughtExceptionMonitor', new Error('in a callback'), 'uncaughtException')
+    return never
+  }
+  for (let restart = 0; restart < 5; restart++) {
+    const worker = await work(1, handle, callTracker)
+    await world.clock.advance(300)
+    await world.run(worker.close({ timeoutMs: 10 }))
+    await world.clock.advance(2_100)
+  }
+  assert.deepEqual(runs, ['0/1', '0/1', '0/1', '0/2'])
+})
+
+test('a busy worker keeps its job through a reset and a planned leader move, beside an idle worker', async () => {
+  const { world, work, reset, runs, completed, errors } = await start({ brokers: 3 })
+  let finish = (): void => {}
+  await work(1, () => new Promise<void>((resolve) => (finish = resolve)))
+  await world.until(() => runs.length === 1, 5_000)
+  await work(1, () => {})
+  reset()
+  await world.clock.advance(2_500)
+  await world.stop(world.leaderOf('jobs', 0))
+  await world.clock.advance(1_000)
+  finish()
+  await world.until(() => completed.length === 1, 5_000)
+  assert.deepEqual([runs, completed, errors], [['0/1'], ['0/1'], []])
+})
+
+test('resets under load repeat no job and use no attempt', async () => {
+  const { world, work, reset, runs } = await start({ jobs: 200 })
+  await work(5, ({ offset }, host) => sleep(host, offset % 7))
+  for (const count of [20, 70, 120, 170]) {
+    await world.until(() => runs.length >= count, 1_000)
+    reset()
+  }
+  await world.clock.advance(2_500)
+  assert.deepEqual(runs.toSorted(), Array.from({ length: 200 }, (_, at) => `${at}/1`).toSorted())
+})
+
+test('a closing worker claims its running job after a reset', async () => {
+  const { world, work, reset, runs, completed } = await start()
+  const worker = await work(1, (_, host) => sleep(host, 500))
+  await world.until(() => runs.length === 1, 1_000)
+  const closed = worker.close()
+  reset()
+  await world.run(closed)
+  assert.deepEqual(completed, ['0/1'])
+})
+
+test('without claims, a lost lock is reported, and the job starts again only after its first call', async (t) => {
+  for (const field of [workerClaimsField, claimResultsField]) t.mock.method(field, 'read', () => null)
+  const { world, work, reset, runs, completed, errors } = await start()
+  await work(5, ({ attempt }, host) => sleep(host, attempt === 1 ? 2_000 : 0))
+  await world.until(() => runs.length === 1, 1_000)
+  reset()
+  await world.clock.advance(1_900)
+  assert.deepEqual([runs, errors], [['0/1'], ['LOCK_LOST']])
+  await world.until(() => completed.includes('0/2'), 1_000)
+})
+
+test('an outcome that no broker confirms is reported', async () => {
+  const { world, work, errors } = await start()
+  await work(1, () => world.kill(1))
+  await world.until(() => errors.length > 0, 17_000)
+  assert.deepEqual(errors, ['OUTCOME_UNCONFIRMED'])
+})
+
+test('close aborts only job.closing, and only a job that fails by itself uses an attempt', async () => {
+  const { world, work, runs, completed } = await start({ jobs: 5 })
+  const worker = await work(5, async ({ offset, closing, signal }) => {
+    await new Promise((resolve) => closing.addEventListener('abort', resolve))
+    signal.throwIfAborted()
+    if (offset === 1) closing.throwIfAborted()
+    if (offset === 2) throw new Error('aborted', { cause: closing.reason })
+    if (offset === 3) await never
+    if (offset === 4) throw new Error('failed')
+  })
+  await world.until(() => runs.length === 5, 1_000)
+  await world.run(worker.close({ timeoutMs: 100 }))
+  assert.deepEqual([...completed], ['0/1'])
+  await work(5, () => {})
+  await world.until(() => completed.length === 5, 1_000)
+  assert.deepEqual(completed.toSorted(), ['0/1', '1/1', '2/1', '3/1', '4/2'])
+})
+
+test('last attempts after reported failures share their fetches', async () => {
+  const { world, work, runs, completed } = await start({ jobs: 200, attempts: 3 })
+  const outage = new Error('the outage lasts')
+  await work(100, ({ attempt }) => (attempt < 3 ? Promise.reject(outage) : undefined))
+  await world.until(() => runs.length > 0, 1_000)
+  await world.until(() => completed.length === 200, 100)
+  assert.equal(runs.length, 600)
+})
+
+test('handlers that together compute for longer than the lock run once each', async () => {
+  const { world, work, runs, completed, errors } = await start({ jobs: 20 })
+  await work(20, (_, host) => host.compute(1_000))
+  await world.until(() => completed.length === 20, 25_000)
+  assert.deepEqual([runs.length, errors], [20, []])
+})

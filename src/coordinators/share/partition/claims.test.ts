@@ -1,0 +1,54 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { ErrorCode } from '../../../protocol/errors.ts'
+import { LOSSES_KEPT_MS, RECONNECT_MS, UNCOUNTED_LOSSES_MAX } from './lost-workers.ts'
+import { SharePartition } from './share-partition.ts'
+import { type LoadedState, RecordState } from './types.ts'
+
+function load(stateBatches: LoadedState['stateBatches'] = [], renewEnabled = true) {
+  const limits = { recordLockDurationMs: 15_000, deliveryCountLimit: 3, maxRecordLocks: 100 }
+  const settings = { ...limits, renewEnabled, deadLetters: true, retryBackoffMs: 1_000, retryBackoffMaxMs: 1_000, deliveryDelayMs: 0 }
+  const core = new SharePartition({ startOffset: 0, stateBatches, startOffsetStored: true, restartsBackoffs: true }, settings, 0)
+  const request = { memberId: 'a', fetchOffset: 0, maxRecords: 1, batchSize: 1, recordLimit: true }
+  const acquire = (isWorker: boolean, now: number) =>
+    core.acquire({ ...request, isWorker, batches: [{ firstOffset: 0, lastOffset: 0, aborted: false }] }, now)
+  return { core, acquire }
+}
+
+test('a claim continues only the next delivery of a record that nobody holds', () => {
+  const { core } = load([
+    { firstOffset: 0, lastOffset: 2, deliveryState: RecordState.AVAILABLE, deliveryCount: 1 },
+    { firstOffset: 3, lastOffset: 3, deliveryState: RecordState.ACKNOWLEDGED, deliveryCount: 1 },
+  ])
+  const claim = (member: string, offset: number, deliveryCount: number) =>
+    core.claim(member, [{ offset, deliveryCount, runsAlone: false }], 0).length
+  assert.deepEqual([claim('a', 1, 2), claim('a', 1, 2), claim('a', 5, 1)], [1, 1, 1])
+  assert.deepEqual([claim('b', 1, 2), claim('a', 0, 1), claim('a', 0, 3), claim('a', 3, 1), claim('a', 500, 1)], [0, 0, 0, 0, 0])
+  assert.deepEqual(core.count(), { waiting: 1, delayed: 2, running: 2 })
+})
+
+for (const [holder, isWorker, renewEnabled, uncounted] of [
+  ['a worker that never runs it alone', true, true, UNCOUNTED_LOSSES_MAX],
+  ['a worker that may not renew', true, false, 0],
+  ['another client', false, true, 0],
+] as const) {
+  test(`a record whose locks keep expiring reaches its limit with ${holder}`, () => {
+    const { core, acquire } = load([], renewEnabled)
+    let deliveries = 0
+    for (let now = 0; deliveries < 50 && acquire(isWorker, now).length > 0; deliveries++) {
+      core.onTime((now += 15_000))
+      if (core.takeWrite() !== null) core.onWritten(ErrorCode.NONE, now)
+      core.onTime((now += 2_000))
+    }
+    assert.deepEqual([deliveries, core.takeDeadLetters().length], [3 + uncounted, 1])
+  })
+}
+
+test('a loss keeps the share-partition loaded for a limited time', () => {
+  const { core, acquire } = load()
+  acquire(true, 0)
+  core.onDisconnected('a', 0)
+  assert.deepEqual([core.onTime(RECONNECT_MS), core.awaitsWorkers, core.deadline], [1, true, LOSSES_KEPT_MS])
+  core.onTime(LOSSES_KEPT_MS)
+  assert.equal(core.awaitsWorkers, false)
+})

@@ -1,0 +1,31 @@
+import { PrivateField } from './private-field.ts'
+import { array, bool, int16, int32, int64, structs, uuid } from './schema.ts'
+
+/** The broker reads this many of the latest `formerMemberIds`. */
+export const formerMembersMax = 8
+
+const partitionFields = { topicId: uuid('0+'), partition: int32('0+') }
+
+/** In every ShareFetch of the client's worker. It selects the rules of decision 0169 for the session. */
+export const workerClaimsField = new PrivateField('WorkerClaims', {
+  /** The worker's earlier sessions with this broker. It has not started their records, except those that it claims. */
+  formerMemberIds: array('0+', 'string'),
+  claims: structs('0+', {
+    ...partitionFields,
+    offset: int64('0+'),
+    deliveryCount: int16('0+'),
+    /** Of the record's batch. After an unclean election, the offset may belong to another record. */
+    leaderEpoch: int32('0+'),
+    runsAlone: bool('0+'),
+  }),
+})
+
+export const ClaimResult = { UNDECIDED: 0, GRANTED: 1, REFUSED: 2 } as const
+
+/** In the response to a request with `workerClaimsField`. */
+export const claimResultsField = new PrivateField('ClaimResults', {
+  /** One ClaimResult for each claim. */
+  results: array('0+', 'int8'),
+  /** The acquired records that may have crashed their earlier workers. */
+  mustRunAlone: structs('0+', { ...partitionFields, firstOffset: int64('0+'), lastOffset: int64('0+') }),
+})
