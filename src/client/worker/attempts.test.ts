@@ -5,6 +5,7 @@ import { SimulatedProcess } from '../../base/simulated-process.ts'
 import { sleep } from '../../base/time-slices.ts'
 import { alterConfigs } from '../../network/client/configs.ts'
 import { apis } from '../../protocol/apis.ts'
+import type { Tagged } from '../../protocol/schema.ts'
 import { claimResultsField, workerClaimsField } from '../../protocol/share-claims.ts'
 import { ClusterWorld } from '../../sim/cluster-world.ts'
 import { openClient } from '../client.ts'
@@ -133,6 +134,24 @@ test('a closing worker claims its running job after a reset', async () => {
   reset()
   await world.run(closed)
   assert.deepEqual(completed, ['0/1'])
+})
+
+test('a claim for a record of another leader epoch is refused, and does not complete the record at its offset', async (t) => {
+  const read = workerClaimsField.read.bind(workerClaimsField)
+  t.mock.method(workerClaimsField, 'read', (request: Tagged) => {
+    const field = read(request)
+    return field && { ...field, claims: field.claims.map((it) => ({ ...it, leaderEpoch: it.leaderEpoch + 1 })) }
+  })
+  const { world, work, reset, runs, completed, errors } = await start()
+  const signals: AbortSignal[] = []
+  await work(2, ({ signal }, host) => {
+    signals.push(signal)
+    return sleep(host, 500)
+  })
+  await world.until(() => runs.length === 1, 1_000)
+  reset()
+  await world.until(() => completed.length === 1, 2_000)
+  assert.deepEqual([runs, signals.map((it) => it.aborted), errors], [['0/1', '0/1'], [true, false], ['LOCK_LOST']])
 })
 
 test('without claims, a lost lock is reported, and the job starts again only after its first call', async (t) => {
