@@ -81,7 +81,7 @@ for (const isEarlier of [false, true]) {
     const { world, client, run, codes, configure, until, create } = await start()
     await create()
     const runs: string[] = []
-    let reject = (_: Error): void => {}
+    let reject: (error: Error) => void = () => {}
     client.work('jobs', { concurrency: 2 }, ({ value, attempt }) =>
       runs.push(`${String(value)} ${attempt}`) === 1 ? new Promise((_, it) => (reject = it)) : null,
     )
