@@ -166,10 +166,10 @@ test('without claims, a lost lock is reported, and the job starts again only aft
 })
 
 test('an outcome that no broker confirms is reported', async () => {
-  const { world, work, errors } = await start()
+  const { world, work, completed, errors } = await start()
   await work(1, () => world.kill(1))
   await world.until(() => errors.length > 0, 17_000)
-  assert.deepEqual(errors, ['OUTCOME_UNCONFIRMED'])
+  assert.deepEqual([completed, errors], [[], ['OUTCOME_UNCONFIRMED']])
 })
 
 test('close aborts only job.closing, and only a job that fails by itself uses an attempt', async () => {

@@ -271,7 +271,7 @@ export class SharePartition {
   onDisconnected(memberId: string, now: number): void {
     this.lossesKeptUntil = now + LOSSES_KEPT_MS
     for (const range of this.records.ranges) {
-      if (range.state !== RecordState.ACQUIRED || range.memberId !== memberId) continue
+      if (range.memberId !== memberId || range.state !== RecordState.ACQUIRED) continue
       range.isDisconnected = true
       range.lockDeadline = Math.min(range.lockDeadline, now + RECONNECT_MS)
       this.lockDeadline = Math.min(this.lockDeadline, range.lockDeadline)
