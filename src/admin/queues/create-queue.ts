@@ -34,8 +34,10 @@ interface Setting {
   readonly isDefault?: boolean
 }
 
-const attemptsDefault = 5
-const backoffMsDefault: Millis = 1_000
+/** The most that default brokers allow. */
+const attemptsDefault = 10
+/** With the default maximum and the lowest jitter, the nine waits add up to 65 minutes. */
+const backoffMsDefault: Millis = 30_000
 const keepFinishedMsDefault: Millis = 86_400_000
 /** A dead letter is not compressed, so it can be far larger than its job. This stays below the default `socket.request.max.bytes`. */
 const deadLetterBytesMin = 96 * 2 ** 20
@@ -45,6 +47,7 @@ const kafkaDeadLetterLevel = 2
 const shareKeyType = 2
 const racesMax = 10
 const raceBackoffMs: Millis = 200
+const attemptsMaxKey = 'group.share.max.delivery.count.limit'
 const stateReplicasKey = 'share.coordinator.state.topic.replication.factor'
 
 /** The keys that Kafka and earlier releases lack. A queue works without them. */
@@ -91,7 +94,13 @@ async function attemptCreation(client: AdminClient, queue: NewQueue, validateOnl
       ? alterConfigs(client, [{ ...groupChanges(it.configs ?? []), type: 'topic', name: it.name }], { validateOnly: true })
       : createTopic(client, it, { validateOnly: true })
   const missing: string[] = []
-  const wanted = settingsOf(queue, dead.name, Number(topic?.settings.get('max.message.bytes') ?? broker.get('message.max.bytes') ?? 0))
+  const attempts = queue.attempts ?? (await defaultAttempts(client, name, group, broker))
+  const wanted = settingsOf(
+    queue,
+    dead.name,
+    attempts,
+    Number(topic?.settings.get('max.message.bytes') ?? broker.get('message.max.bytes') ?? 0),
+  )
   const main = { name, partitions, replicationFactor }
   const configs = await supported(wanted.topic, missing, (it) => validateTopic({ ...main, configs: it }, topic !== null))
   const groupConfigs = await supported(wanted.group, missing, (it) => alterConfigs(client, [groupChanges(it)], { validateOnly: true }))
@@ -126,6 +135,21 @@ async function attemptCreation(client: AdminClient, queue: NewQueue, validateOnl
   return result
 }
 
+/** An existing queue keeps its attempts. A new one gets fewer than the default if the brokers allow no more. */
+async function defaultAttempts(client: AdminClient, name: string, group: Settings, broker: ConfigLayer): Promise<number> {
+  const current = Number(group.get(queueKeys.attempts) ?? attemptsDefault)
+  if (group.get(deadLetterKeys.topicName)) return current
+  if (broker.has(attemptsMaxKey)) return Math.min(attemptsDefault, Number(broker.get(attemptsMaxKey)))
+  try {
+    const changes = [{ name: queueKeys.attempts, value: String(attemptsDefault), operation: 'set' }] as const
+    await alterConfigs(client, [{ type: 'group', name, changes }], { validateOnly: true })
+    return attemptsDefault
+  } catch (error) {
+    if (!hasCode(error, 'INVALID_CONFIG')) throw error
+    return current
+  }
+}
+
 /** The first lookup of a share coordinator creates its topic. If the lookup fails, the first worker waits for that instead. */
 async function prepareShareState(client: AdminClient, name: string): Promise<void> {
   try {
@@ -139,7 +163,12 @@ async function prepareShareState(client: AdminClient, name: string): Promise<voi
   }
 }
 
-function settingsOf(queue: NewQueue, deadLetterTopic: string, jobBytesMax: number): Record<'topic' | 'group' | 'dead', Setting[]> {
+function settingsOf(
+  queue: NewQueue,
+  deadLetterTopic: string,
+  attempts: number,
+  jobBytesMax: number,
+): Record<'topic' | 'group' | 'dead', Setting[]> {
   const option = (key: keyof typeof queueKeys, fallback?: number): Setting[] => {
     const value = queue[key] ?? fallback
     return value === undefined ? [] : [{ name: queueKeys[key], value: String(Math.round(value)), isDefault: queue[key] === undefined }]
@@ -157,7 +186,7 @@ function settingsOf(queue: NewQueue, deadLetterTopic: string, jobBytesMax: numbe
       { name: deadLetterKeys.topicName, value: deadLetterTopic },
       { name: deadLetterKeys.copyRecord, value: 'true' },
       { name: deadLetterKeys.copyHeaders, value: 'true' },
-      ...option('attempts', attemptsDefault),
+      ...option('attempts', attempts),
       ...option('backoffMs', Math.min(backoffMsDefault, queue.maxBackoffMs ?? Infinity)),
       ...option('maxBackoffMs'),
       ...option('lockDurationMs'),
@@ -209,7 +238,7 @@ async function checkCluster(client: AdminClient, name: string, share: Feature | 
   if (share === undefined) throw refusal(name, 'the cluster has no share groups. A queue needs Odradek, or Kafka 4.4 or later')
   if (share.level < 1) throw refusal(name, `share groups are disabled. ${upgradeAdvice(share.maxLevel)}`)
   const brokers = await liveBrokers(client)
-  const keys = [deadLetterKeys.namePrefix, stateReplicasKey, 'message.max.bytes']
+  const keys = [deadLetterKeys.namePrefix, stateReplicasKey, attemptsMaxKey, 'message.max.bytes']
   const describe = (id: number) => describeConfigs(client, [{ type: 'broker', name: String(id) }], { keys, ignoreForbidden: true })
   // A broker that has just died is still listed.
   const described = await Promise.any(brokers.map(describe)).catch((error: AggregateError) => Promise.reject(error.errors[0] as Error))

@@ -11,8 +11,8 @@ export function addQueueCommands(program: Command, run: Run): void {
 
   clusterCommand(queue, 'create', 'create a topic, a share group and a dead-letter topic; safe to repeat')
     .argument('<name>', 'name of the new queue, and of its topic and group')
-    .option('--attempts <n>', 'deliveries of a job before it is dead (default: 5)', integerParser(...ranges.attempts))
-    .option('--backoff <duration>', 'pause before the second attempt, which doubles with each one (default: 1s)', parseDurationOrZero)
+    .option('--attempts <n>', 'deliveries of a job before it is dead (default: 10)', integerParser(...ranges.attempts))
+    .option('--backoff <duration>', 'pause before the second attempt, which doubles with each one (default: 30s)', parseDurationOrZero)
     .option('--max-backoff <duration>', 'longest pause between two attempts (default: 15m)', parseDurationOrZero)
     .option('--delay <duration>', 'time from the sending of each job to its first attempt (default: none)', parseDurationOrZero)
     .option('--lock-duration <duration>', 'time after which the job of a silent worker goes to another one', parseDurationOrZero)

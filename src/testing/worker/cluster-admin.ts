@@ -28,6 +28,9 @@ import { type Deadline, Pending } from './deadline.ts'
 import type { FetchPositions } from './fetch-positions.ts'
 import { produce, withDefaults } from './produce.ts'
 
+/** Lower than those of `queue create`, because a test cannot wait an hour for a dead job. */
+const queueDefaults = { attempts: 5, backoffMs: 1_000 }
+
 /** The client id of the cluster's own requests. Injected failures never match it. */
 export const internalClientId = 'odradek-testing'
 
@@ -78,7 +81,9 @@ export class ClusterAdmin {
   }
 
   /** Only for the start, when no broker is paused. */
-  async createQueue(queue: NewQueue): Promise<void> {
+  async createQueue(chosen: NewQueue): Promise<void> {
+    const { attempts = queueDefaults.attempts, backoffMs = Math.min(queueDefaults.backoffMs, chosen.maxBackoffMs ?? Infinity) } = chosen
+    const queue = { ...chosen, attempts, backoffMs }
     try {
       await this.deadline.until(() => this.attempt((client) => createQueue(client, queue)))
     } catch (error) {
