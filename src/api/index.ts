@@ -268,9 +268,9 @@ export interface OffsetChange {
 }
 
 export interface QueueOptions {
-  /** The deliveries of a job before it is dead. Default: 5. */
+  /** The deliveries of a job before it is dead. Default: 10. */
   readonly attempts?: number | undefined
-  /** The pause before the second attempt. It doubles with each attempt, up to `maxBackoff`. Default: 1 s. */
+  /** The pause before the second attempt. It doubles with each attempt, up to `maxBackoff`. Default: 30 s. */
   readonly backoff?: Duration | undefined
   /** Default: 15 min. */
   readonly maxBackoff?: Duration | undefined
@@ -326,7 +326,7 @@ export interface RetriedQueue {
   readonly retried: number
   /** Dead letters of other groups or topics. They stay in the dead-letter topic. */
   readonly foreign: number
-  /** Dead letters without a copy of their job. They stay too. */
+  /** Dead letters without a copy of their job. Each stays while the queue's topic has its job. */
   readonly withoutCopy: number
 }
 

@@ -52,7 +52,7 @@ test('a queue stays whole through a promotion, a failback and a failover that na
   const topics = ['jobs']
   assert.equal(await link(), '')
   await assert.rejects(west.run(promote(west.admin(), 'east', { topics: ['dlq.jobs'] })), /jobs \(queue-incomplete\)/)
-  const confirm = async () => void (await change(east, 'group', queueKeys.attempts, '3'))
+  const confirm = () => change(east, 'group', queueKeys.attempts, '3')
   assert.deepEqual((await west.run(promote(west.admin(), 'east', { topics, confirm }))).topics.toSorted(), both)
   assert.equal((await west.run(createQueue(west.admin(), { ...queue, attempts: 3 }))).created, false)
 

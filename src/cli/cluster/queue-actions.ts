@@ -102,7 +102,7 @@ export async function retry(context: Context, name: string, { dryRun }: DryRunFl
   if (withoutCopy > 0) {
     context.note(`Warning: cannot retry ${counted(withoutCopy, 'dead letter')} without a copy of the job.`)
     context.note(
-      `Their headers have the jobs' offsets: ${context.commandLine('consume', deadLetterTopic, '--from', 'start', '-o', 'json')}`,
+      `Those whose jobs are still in topic ${name} stay, with the jobs' offsets in their headers: ${context.commandLine('consume', deadLetterTopic, '--from', 'start', '-o', 'json')}`,
     )
   }
   context.print(result, () => [`Retried ${counted(result.retried, 'dead job')} of queue ${name}.`])

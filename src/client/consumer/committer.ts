@@ -15,7 +15,7 @@ import { commitOffsets, type Committed } from './offsets.ts'
 import type { PartitionRunner, Start } from './partition-runner.ts'
 import { quietMsMax, Retries } from './retries.ts'
 import { bytesOf, positionOf, type StagedCall, StagedCalls } from './staged-calls.ts'
-import { TransactionLimits, type TransactionSample } from './transaction-limits.ts'
+import { TransactionLimits, type TransactionSample } from '../../network/client/records/transaction-limits.ts'
 import type { AssignedPartition, Output } from './types.ts'
 import { Wakeup } from './wakeup.ts'
 

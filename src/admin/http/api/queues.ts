@@ -70,7 +70,7 @@ const retryResult = v.object({
   ...names,
   retried: v.number(),
   foreign: described(v.number(), 'Dead letters of other groups or topics, which stay in the dead-letter topic.'),
-  withoutCopy: described(v.number(), 'Dead letters without a copy of their job, which stay too.'),
+  withoutCopy: described(v.number(), "Dead letters without a copy of their job. Each stays while the queue's topic has its job."),
 })
 export type RetryResult = Shape<typeof retryResult>
 
