@@ -11,26 +11,31 @@ import type { Tagged } from '../../../protocol/schema.ts'
 import type { Persister } from '../../coordinators/persister.ts'
 import { hasUncleanChangeSince } from '../../replicas/lost-records.ts'
 
+export interface Summary extends StateSummaryResult {
+  /** The private fields for the partition's result. */
+  readonly progress?: Tagged
+}
+
 /** The finished ranges of one response, at 18 bytes each. */
 const rangesPerResponseMax = 1_000_000
 
 /** Reads summaries with their finished ranges, for one response. */
 export function progressReader(broker: { readonly image: ClusterImage }, persister: Pick<Persister, 'read' | 'readSummary'>) {
   let rangesLeft = rangesPerResponseMax
-  return async (key: SharePartitionKey): Promise<StateSummaryResult & Tagged> => {
+  return async (key: SharePartitionKey): Promise<Summary> => {
     const summary = await persister.readSummary(key)
     if (summary.errorCode !== ErrorCode.NONE || summary.startOffset < 0) return summary
     // A read without a leader epoch fences no leader.
     const stored = summary.deliveryCompleteCount === 0 ? { ...summary, stateBatches: [] } : await persister.read(key, NO_EPOCH)
     if (hasUncleanChangeSince(broker.image, key.topicId, key.partition, summary.leaderEpoch))
-      return { ...summary, ...finishedRangesField.write({ ranges: [], isOutdated: true }) }
+      return { ...summary, progress: finishedRangesField.write({ ranges: [], isOutdated: true }) }
     const { errorCode, errorMessage, startOffset } = stored
     if (errorCode === ErrorCode.COORDINATOR_NOT_AVAILABLE) return { ...summary, errorCode, errorMessage }
     // The state was deleted after the summary.
     if (errorCode !== ErrorCode.NONE) return summary
     const ranges = finishedRangesIn(stored.stateBatches).slice(0, rangesLeft)
     rangesLeft -= ranges.length
-    return { ...summary, startOffset, ...finishedRangesTag(ranges) }
+    return { ...summary, startOffset, progress: finishedRangesTag(ranges) }
   }
 }
 

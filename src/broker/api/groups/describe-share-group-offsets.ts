@@ -1,13 +1,12 @@
 import { NO_OFFSET, NO_UUID, type Uuid } from '../../../base/units.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { Handler, RequestContext, RequestOf, ResponseDraftOf } from '../../../network/server/handlers.ts'
-import type { SharePartitionKey, StateSummaryResult } from '../../../coordinators/share/state/share-state.ts'
+import type { SharePartitionKey } from '../../../coordinators/share/state/share-state.ts'
 import { copiesProgressField } from '../../../protocol/finished-ranges.ts'
-import type { Tagged } from '../../../protocol/schema.ts'
 import type { EndOffsets } from '../../lag/end-offsets.ts'
 import type { Persister } from '../../coordinators/persister.ts'
 import type { GroupHandlersContext } from './context.ts'
-import { deadLetterTopicTag, progressReader } from './copied-progress.ts'
+import { deadLetterTopicTag, progressReader, type Summary } from './copied-progress.ts'
 import { groupCommand } from './group-command.ts'
 import { hasShareGroups } from './share-groups.ts'
 
@@ -15,7 +14,6 @@ type RequestedGroup = RequestOf<'describeShareGroupOffsets'>['groups'][number]
 type GroupResult = ResponseDraftOf<'describeShareGroupOffsets'>['groups'][number]
 type TopicResult = GroupResult['topics'][number]
 type PartitionResult = TopicResult['partitions'][number]
-type Summary = StateSummaryResult & Tagged
 
 export interface ShareOffsetSources {
   readonly persister: Pick<Persister, 'read' | 'readSummary'>
@@ -93,7 +91,7 @@ async function withOffsets(
 }
 
 function resultOf(partitionIndex: number, summary: Summary, endOffset: number | undefined): PartitionResult {
-  const { errorCode, errorMessage, startOffset, leaderEpoch, deliveryCompleteCount, unknownTags } = summary
+  const { errorCode, errorMessage, startOffset, leaderEpoch, deliveryCompleteCount } = summary
   if (errorCode !== ErrorCode.NONE) return { partitionIndex, ...noState, errorCode, errorMessage }
   const isKnown = startOffset !== NO_OFFSET && deliveryCompleteCount >= 0 && endOffset !== undefined
   return {
@@ -102,6 +100,6 @@ function resultOf(partitionIndex: number, summary: Summary, endOffset: number | 
     leaderEpoch,
     lag: isKnown ? endOffset - startOffset - deliveryCompleteCount : unknownLag,
     errorCode,
-    ...(unknownTags && { unknownTags }),
+    ...summary.progress,
   }
 }
