@@ -10,6 +10,7 @@ import { known } from './lists/known.tsx'
 type Queue = QueueList['queues'][number]
 
 const refreshMs = 3_000
+const stallsShownMax = 3
 
 export function QueuesView() {
   const list = useData<QueueList>('/queues', { refreshOn: ['metadata'], everyMs: refreshMs })
@@ -31,6 +32,16 @@ export function QueuesView() {
             {queues.map(({ name, lost }) =>
               lost ? (
                 <Notice tone="bad">{`Retention or a deletion of records has removed up to ${plural(lost, 'unfinished job')} of queue ${name}.`}</Notice>
+              ) : null,
+            )}
+            {queues.map(({ name, stalls }) =>
+              stalls.length > 0 ? (
+                <Notice tone="warn" title={`Queue ${name} is stalled.`}>
+                  {stalls.slice(0, stallsShownMax).map((it) => (
+                    <p>{it.message}</p>
+                  ))}
+                  {stalls.length > stallsShownMax && <Command command={`odradek queue describe ${name}`} />}
+                </Notice>
               ) : null,
             )}
             <Card flush={queues.length > 0}>

@@ -458,6 +458,80 @@ tests:
               summary: g has a lag of 50 on t and its start offsets do not move
               runbook: docs/operations/alerts.md#kafkasharegroupstuck
 
+  - name: KafkaShareGroupStuck ignores a delay and a back-off, unless due jobs do not run
+    interval: 1m
+    input_series:
+      - series: 'kafka_sharegroup_lag_sum{job="odradek",instance="n1",group="delay",topic="t"}'
+        values: 50x50
+      - series: 'kafka_sharegroup_start_offset_sum{job="odradek",instance="n1",group="delay",topic="t"}'
+        values: 0x50
+      - series: 'odradek_queue_jobs_delayed{job="odradek",instance="n1",group="delay",topic="t",partition="0"}'
+        values: 50x50
+      - series: 'odradek_queue_jobs_waiting{job="odradek",instance="n1",group="delay",topic="t",partition="0"}'
+        values: 0x50
+      - series: 'odradek_queue_finished_offsets{job="odradek",instance="n1",group="delay",topic="t",partition="0"}'
+        values: 0x50
+      - series: 'kafka_sharegroup_lag_sum{job="odradek",instance="n1",group="busy",topic="t"}'
+        values: 50x50
+      - series: 'kafka_sharegroup_start_offset_sum{job="odradek",instance="n1",group="busy",topic="t"}'
+        values: 0x50
+      - series: 'odradek_queue_jobs_delayed{job="odradek",instance="n1",group="busy",topic="t",partition="0"}'
+        values: 1x50
+      - series: 'odradek_queue_jobs_waiting{job="odradek",instance="n1",group="busy",topic="t",partition="0"}'
+        values: 49x50
+      - series: 'odradek_queue_finished_offsets{job="odradek",instance="n1",group="busy",topic="t",partition="0"}'
+        values: 0+10x50
+      - series: 'kafka_sharegroup_lag_sum{job="odradek",instance="n1",group="no-workers",topic="t"}'
+        values: 50x50
+      - series: 'kafka_sharegroup_start_offset_sum{job="odradek",instance="n1",group="no-workers",topic="t"}'
+        values: 0x50
+      - series: 'odradek_queue_jobs_delayed{job="odradek",instance="n1",group="no-workers",topic="t",partition="0"}'
+        values: 1x50
+      - series: 'odradek_queue_jobs_waiting{job="odradek",instance="n1",group="no-workers",topic="t",partition="0"}'
+        values: 49x50
+      - series: 'odradek_queue_finished_offsets{job="odradek",instance="n1",group="no-workers",topic="t",partition="0"}'
+        values: 0x50
+    alert_rule_test:
+      - eval_time: 45m
+        alertname: KafkaShareGroupStuck
+        exp_alerts:
+          - exp_labels: { severity: warning, job: odradek, group: no-workers, topic: t }
+            exp_annotations:
+              summary: 'no-workers has a lag of 50 on t and its start offsets do not move'
+              runbook: docs/operations/alerts.md#kafkasharegroupstuck
+
+  - name: KafkaSharePartitionStalled ignores a short stall
+    interval: 1m
+    input_series:
+      - series: 'odradek_share_partition_stalled{job="odradek",instance="n1",group="g",topic="t",partition="0",reason="state-writes"}'
+        values: 1 1 stale _ _ 1x5
+    alert_rule_test:
+      - { eval_time: 1m, alertname: KafkaSharePartitionStalled, exp_alerts: [] }
+      - { eval_time: 3m, alertname: KafkaSharePartitionStalled, exp_alerts: [] }
+      - eval_time: 8m
+        alertname: KafkaSharePartitionStalled
+        exp_alerts:
+          - exp_labels: { severity: warning, job: odradek, group: g, topic: t, reason: state-writes }
+            exp_annotations:
+              summary: 'g is stalled on 1 partitions of t: state-writes'
+              runbook: docs/operations/alerts.md#kafkasharepartitionstalled
+
+  - name: KafkaQueueDeadJobs lasts through a missing sample, and ends with the retry
+    interval: 1m
+    input_series:
+      - series: 'odradek_queue_jobs_dead{job="odradek",instance="n1",group="g",topic="t",partition="0"}'
+        values: 0 0 3 3 stale 3 0 0
+    alert_rule_test:
+      - { eval_time: 1m, alertname: KafkaQueueDeadJobs, exp_alerts: [] }
+      - { eval_time: 6m, alertname: KafkaQueueDeadJobs, exp_alerts: [] }
+      - eval_time: 4m
+        alertname: KafkaQueueDeadJobs
+        exp_alerts:
+          - exp_labels: { severity: warning, job: odradek, group: g }
+            exp_annotations:
+              summary: 'Queue g has 3 dead jobs'
+              runbook: docs/operations/alerts.md#kafkaqueuedeadjobs
+
   - name: KafkaShareLocksExpiring ignores one crashed consumer
     interval: 1m
     input_series:

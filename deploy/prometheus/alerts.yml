@@ -230,14 +230,34 @@ groups:
   - name: kafka-share-and-streams-groups
     rules:
       - alert: KafkaShareGroupStuck
+        # A delayed job holds the start offset. That is healthy if no other job keeps waiting, or if the queue finishes others.
         expr: >-
           max by (job, namespace, kafka_cluster, group, topic) (kafka_sharegroup_lag_sum) > 0
           and max by (job, namespace, kafka_cluster, group, topic) (changes(kafka_sharegroup_start_offset_sum[10m])) == 0
+          unless (max by (job, namespace, kafka_cluster, group, topic) (odradek_queue_jobs_delayed) > 0
+          and (max by (job, namespace, kafka_cluster, group, topic) (min_over_time(odradek_queue_jobs_waiting[10m])) == 0
+          or max by (job, namespace, kafka_cluster, group, topic) (changes(odradek_queue_finished_offsets[10m])) > 0))
         for: 10m
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.group }} has a lag of {{ $value }} on {{ $labels.topic }} and its start offsets do not move'
           runbook: docs/operations/alerts.md#kafkasharegroupstuck
+      - alert: KafkaSharePartitionStalled
+        expr: count by (job, namespace, kafka_cluster, group, topic, reason) (odradek_share_partition_stalled) > 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.group }} is stalled on {{ $value }} partitions of {{ $labels.topic }}: {{ $labels.reason }}'
+          runbook: docs/operations/alerts.md#kafkasharepartitionstalled
+      - alert: KafkaQueueDeadJobs
+        # The range bridges a change of the leader or the coordinator.
+        expr: >-
+          sum by (job, namespace, kafka_cluster, group)
+          (max by (job, namespace, kafka_cluster, group, partition) (last_over_time(odradek_queue_jobs_dead[2m]))) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: 'Queue {{ $labels.group }} has {{ $value }} dead jobs'
+          runbook: docs/operations/alerts.md#kafkaqueuedeadjobs
       - alert: KafkaShareLocksExpiring
         expr: sum by (job, namespace, kafka_cluster, group, topic) (rate(kafka_server_sharepartitionmetrics_acquisitionlocktimeout_total[5m])) > 0
         for: 15m

@@ -312,6 +312,18 @@ export interface QueueSummary {
   /** The age of the oldest unfinished job. Also null without such a job. */
   readonly oldestAgeMs: number | null
   readonly workers: number | null
+  /** The waiting jobs that are behind an open transaction. */
+  readonly blocked: number | null
+  /** The partitions that deliver no new jobs. */
+  readonly stalls: readonly {
+    readonly partition: number
+    readonly reason: 'incomplete-records' | 'record-locks' | 'open-transaction' | 'state-writes'
+    /** The producer of the open transaction. */
+    readonly producerId: number | null
+    readonly transactionalId: string | null
+    /** The cause and the remedy. */
+    readonly message: string
+  }[]
 }
 
 export interface QueueDescription extends QueueSummary {

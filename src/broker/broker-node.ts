@@ -103,6 +103,7 @@ export class BrokerNode {
     parts.fitness.stop()
     parts.isolation.stop()
     parts.shareRetention.stop()
+    parts.queueMonitor.stop()
     await parts.logDirs.stop()
     parts.context.links.stop()
     parts.verifierChannel.close()
@@ -163,6 +164,7 @@ export class BrokerNode {
       lifecycle: parts.metadata.lifecycle.state,
     })
     await parts.exporterMetrics.collect(writer)
+    await parts.queueMonitor.collectMetrics(writer)
   }
 
   /** The bytes and records that clients have written and read, in total and by topic. Much cheaper than a scrape. */

@@ -48,8 +48,11 @@ import { DeadLetterWriter } from './share/dead-letters/dead-letter-writer.ts'
 import { SharePartitionManager } from './share/share-partition-manager.ts'
 import { ShareStateService } from './share/share-state-service.ts'
 import { LostOffsets } from './share/unfinished/lost-offsets.ts'
+import { QueueMonitor } from './share/unfinished/queue-monitor.ts'
+import { ShareCounts } from './share/unfinished/share-counts.ts'
 import { ShareProgress } from './share/unfinished/share-progress.ts'
 import { ShareRetention } from './share/unfinished/share-retention.ts'
+import { ShareStalls } from './share/unfinished/share-stalls.ts'
 import { loadTiering, type TieringModule } from './tiered-storage/load.ts'
 import type { TieringDeps } from './tiered-storage/remote-log-manager.ts'
 import { MarkerWriter } from './transactions/marker-writer.ts'
@@ -149,7 +152,8 @@ export function createParts(nodePorts: Ports, config: ServerConfig, options: Bro
   const { persister } = shareState
   const lost = new LostOffsets(ports)
   const shares = new SharePartitionManager(context, { persister, deadLetters, lost, leaseUntil: readLeaseUntil, confirmLeader })
-  const shareProgress: ShareProgress = new ShareProgress({ ...ports, view, settings, persister, shares, lost })
+  const shareStalls = new ShareStalls(ports.clock, shares)
+  const shareProgress: ShareProgress = new ShareProgress({ ...ports, view, settings, persister, shares, lost, stalls: shareStalls })
   const groups = new GroupCoordinator({
     ...ports,
     clientState,
@@ -200,6 +204,8 @@ export function createParts(nodePorts: Ports, config: ServerConfig, options: Bro
   const createTiering = () => loadTiering(context, { replicas, metadata, onDiskError, timing: options.tiering?.timing }, options.tiering)
   const exporterMetrics = new ExporterMetrics(context, hosted, groups, persister)
   const shareRetention = new ShareRetention(context, { hosted, groups, progress: shareProgress, lost, leaseUntil: readLeaseUntil })
+  const shareCounts = new ShareCounts({ clock: ports.clock, settings, shares, progress: shareProgress })
+  const queueMonitor = new QueueMonitor(context, { hosted, shares, counts: shareCounts, stalls: shareStalls })
   const workarounds = new ClientWorkarounds({ ...context, hosted })
   const redirect = new RedirectStage(context, listeners, hosted)
   const schemasLeader = new SchemasLeader({ ports, settings, hosted, appendQueues, confirmLeader, onDiskError })
@@ -225,6 +231,9 @@ export function createParts(nodePorts: Ports, config: ServerConfig, options: Bro
     lostShareOffsets: lost,
     shareProgress,
     shareRetention,
+    shareCounts,
+    shareStalls,
+    queueMonitor,
     groups,
     transactions,
     logDirs,

@@ -24,6 +24,7 @@ import { groupHandlers } from './api/groups/group-handlers.ts'
 import { describeClusterHandler } from './api/metadata/describe-cluster.ts'
 import { describeTopicPartitionsHandler } from './api/metadata/describe-topic-partitions.ts'
 import { metadataHandler } from './api/metadata/metadata.ts'
+import { trackingMembers } from './api/groups/member-tracking.ts'
 import { deleteRecordsHandler } from './api/partitions/delete-records.ts'
 import { describeProducersHandler } from './api/partitions/describe-producers.ts'
 import { listOffsetsHandler } from './api/partitions/list-offsets.ts'
@@ -104,19 +105,27 @@ export function brokerTable(parts: BrokerParts, tiering: () => RemoteLogManager 
       clientState,
       offsetsBeyondEnd,
       shareRetention,
+      queueMonitor: parts.queueMonitor,
       clock: ports.clock,
       log: ports.log,
+    }),
+    deleteRecords: deleteRecordsHandler(context, (name, index, offset) => {
+      const topic = view.image.topics.byName(name)
+      const partition = topic && hosted.get(topic.id, index)
+      if (partition !== undefined) parts.shareProgress.onDeleteRecords(partition, offset)
     }),
     produce: produceHandler(shared),
     fetch: fetchHandler(shared),
     describeShareGroupOffsets: describeShareGroupOffsetsHandler(context, { persister: shareState.persister, endOffsets }),
     alterShareGroupOffsets: alterShareGroupOffsetsHandler(context, endOffsets),
+    shareGroupHeartbeat: trackingMembers(others.shareGroupHeartbeat, parts.groups.shareConnections),
     shareFetch: shareFetchHandler(shareDeps),
     shareAcknowledge: shareAcknowledgeHandler(shareDeps),
     describeSharePartitions: describeSharePartitionsHandler({
       ...shareDeps,
-      settings,
-      progress: parts.shareProgress,
+      counts: parts.shareCounts,
+      stalls: parts.shareStalls,
+      memberConnections: parts.groups.shareConnections,
       lost: parts.lostShareOffsets,
     }),
     listShareGroupTopics: () => ({ errorCode: ErrorCode.NONE, ...listShareGroupTopics(parts.groups) }),
@@ -230,7 +239,6 @@ export function brokerHandlers(broker: GroupHandlersContext, table: () => Handle
     incrementalAlterConfigs: incrementalAlterConfigsHandler(broker),
     alterReplicaLogDirs: alterReplicaLogDirsHandler(broker),
     describeProducers: describeProducersHandler(broker),
-    deleteRecords: deleteRecordsHandler(broker),
     listOffsets: listOffsetsHandler(broker),
     offsetForLeaderEpoch: offsetForLeaderEpochHandler(broker),
   } satisfies Handlers

@@ -10,13 +10,14 @@ export const clientFindingKinds = [
   'offset-beyond-log-end',
   'share-records-expiring',
   'share-records-lost',
+  'share-partition-stalled',
 ] as const
 
 export interface ClientFinding {
   readonly kind: (typeof clientFindingKinds)[number]
   /**
-   * The limit that was reached, as `key=value`, or the group id. For lost records, their number and a space precede the group id. It names
-   * no topic, because a user may not see all topics.
+   * The limit that was reached, as `key=value`, or the group id. For lost records, their number and a space precede the group id. For a
+   * stall, the reason and the producer id do. It names no topic, because a user may not see all topics.
    */
   readonly subject: string
   /** As `topic-0`. */

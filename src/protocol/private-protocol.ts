@@ -418,6 +418,25 @@ export const privateFields = {
     sender: 'broker',
     meaning: 'The start offset, lowered to the first offset that an unclean election has reused.',
   },
+  ShareStalls: {
+    tag: 22_565,
+    messages: ['DescribeSharePartitionsResponse'],
+    sender: 'broker',
+    meaning: 'The reasons why a share-partition delivers no new records, and the records behind an open transaction.',
+  },
+  DisconnectedMembers: {
+    tag: 22_566,
+    messages: ['DescribeSharePartitionsResponse'],
+    sender: 'broker',
+    meaning: 'The members of the group that have lost their connections to this coordinator.',
+  },
+  CountFrom: {
+    tag: 22_567,
+    messages: ['DescribeSharePartitionsRequest'],
+    sender: 'tool',
+    meaning: 'Counts the committed records from an offset, such as the dead letters that no retry has passed.',
+  },
+  RecordCount: { tag: 22_568, messages: ['DescribeSharePartitionsResponse'], sender: 'broker', meaning: 'The result of CountFrom.' },
   TruncatedTopics: {
     tag: 23_200,
     messages: ['LeaveGroupRequest'],

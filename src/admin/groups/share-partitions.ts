@@ -6,6 +6,7 @@ import { earliestTimestamp, latestTimestamp, listOffsets } from '../../network/c
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode, errorName, type ErrorName } from '../../protocol/errors.ts'
 import type { Message } from '../../protocol/schema.ts'
+import { shareStallsField } from '../../protocol/share-status-fields.ts'
 import { briefWait } from '../brief-wait.ts'
 import { firstTimestamps } from '../records/read-records.ts'
 import { describeTopic, nameOf } from '../topics.ts'
@@ -26,7 +27,11 @@ export interface SharePartitionCounts extends TopicPartition {
   /** If false, `waiting` and `delayed` may include transaction markers, aborted records and compacted offsets. */
   readonly isExact: boolean
   readonly error: ErrorName | null
+  /** Missing if the leader does not respond, or runs Kafka or an earlier release. */
+  readonly status?: LeaderStatus
 }
+
+type LeaderStatus = Message<typeof shareStallsField.schema>
 
 interface LeaderResult extends TopicPartition {
   readonly errorCode: number
@@ -38,13 +43,18 @@ const unknown = { waiting: null, delayed: null, running: null, archiving: null, 
 /** One entry for each partition of the topic, in order. Rejects if the topic does not exist, or if the user may not describe the group. */
 export async function describeSharePartitions(client: AdminClient, groupId: string, topic: string): Promise<SharePartitionCounts[]> {
   const partitions = (await describeTopic(client, topic)).partitions.map(({ partition }) => ({ topic, partition }))
+  // A leader whose coordinator is down reports its status with an error, and the last attempt may time out.
+  const statuses = new Map<number, LeaderStatus>()
   const send = async (leader: NodeId, own: readonly TopicPartition[], attempt: RetryOptions): Promise<LeaderResult[]> => {
     const body = { groupId, topics: [{ name: topic, partitions: own.map((it) => ({ partitionIndex: it.partition })) }] }
     try {
-      const { topics } = await client.toBroker(leader, apis.describeSharePartitions, body, attempt)
-      return topics
-        .flatMap((it) => it.partitions)
-        .map((it) => ({ topic, partition: it.partitionIndex, errorCode: it.errorCode, counts: it }))
+      const response = await client.toBroker(leader, apis.describeSharePartitions, body, attempt)
+      const described = response.topics.flatMap((it) => it.partitions)
+      for (const it of described) {
+        const stalls = shareStallsField.read(it)
+        if (stalls !== null) statuses.set(it.partitionIndex, stalls)
+      }
+      return described.map((it) => ({ topic, partition: it.partitionIndex, errorCode: it.errorCode, counts: it }))
     } catch (error) {
       if (!hasCode(error, 'UNSUPPORTED_VERSION')) throw error
       return own.map((it) => ({ ...it, errorCode: ErrorCode.UNSUPPORTED_VERSION }))
@@ -55,11 +65,13 @@ export async function describeSharePartitions(client: AdminClient, groupId: stri
   const fromLag = unsupported.length === 0 ? [] : await countsFromLag(client, groupId, unsupported)
   return results.map(({ partition, errorCode, counts }) => {
     if (errorCode === ErrorCode.GROUP_AUTHORIZATION_FAILED) check(errorCode, `describe group ${groupId}`)
+    const status = statuses.get(partition)
+    const known = { topic, partition, ...(status && { status }) }
     if (errorCode !== ErrorCode.NONE || counts === undefined)
-      return fromLag.find((it) => it.partition === partition) ?? { topic, partition, ...unknown, error: errorName(errorCode) }
+      return fromLag.find((it) => it.partition === partition) ?? { ...known, ...unknown, error: errorName(errorCode) }
     const { waiting, delayed, running, archiving, lost, isExact } = counts
     const oldestTimestamp = counts.oldestTimestamp < 0 ? null : counts.oldestTimestamp
-    return { topic, partition, waiting, delayed, running, archiving, lost, oldestTimestamp, isExact, error: null }
+    return { ...known, waiting, delayed, running, archiving, lost, oldestTimestamp, isExact, error: null }
   })
 }
 

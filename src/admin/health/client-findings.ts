@@ -3,7 +3,9 @@ import { quoted } from '../../base/log-text.ts'
 import { partitionName } from '../../base/units.ts'
 import { type ClientFinding, clientFindingKinds, clientFindingsField } from '../../protocol/client-findings.ts'
 import type { Tagged } from '../../protocol/schema.ts'
+import { stallReasons } from '../../protocol/share-status-fields.ts'
 import { abbreviated } from '../abbreviated.ts'
+import { stallText } from '../queues/stall-text.ts'
 import type { HealthState } from './cluster-state.ts'
 import type { Problem } from './evaluate.ts'
 
@@ -22,6 +24,12 @@ const wordings: Readonly<Record<ClientFinding['kind'], Wording>> = {
     `Group ${quoted(groupId)} has committed offsets beyond the end of the log${place}, and will skip new records. Stop its consumers, and run "odradek group reset".`,
   'share-records-expiring': (_broker, groupId, place) =>
     `Share group ${quoted(groupId)} has unfinished records${place} that retention will delete: they have used half of it. Add consumers, or raise the topic's retention.ms and retention.bytes.`,
+  'share-partition-stalled': (_broker, subject, place) => {
+    const [name, producerId, ...groupId] = subject.split(' ')
+    const reason = stallReasons.find((it) => it === name)
+    const cause = reason === undefined ? `${quoted(name ?? '')}.` : stallText(reason, Number(producerId), null)
+    return `Share group ${quoted(groupId.join(' '))} is stalled${place}: ${cause}`
+  },
   'share-records-lost': (_broker, subject, place) => {
     const [count, ...groupId] = subject.split(' ')
     return `Share group ${quoted(groupId.join(' '))} has lost up to ${Number(count)} unfinished record(s)${place} to retention or DeleteRecords. Send them again, and raise the topic's retention.`
@@ -33,6 +41,7 @@ const warningKinds: ReadonlySet<string> = new Set([
   'offset-beyond-log-end',
   'share-records-expiring',
   'share-records-lost',
+  'share-partition-stalled',
 ])
 
 export function clientFindingsOf(response: Tagged): readonly ClientFinding[] {

@@ -3,11 +3,14 @@ import type { Millis } from '../../base/units.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { type ResolvedPosition, resolvePosition, selectPartitions } from '../../network/client/records/positions.ts'
 import { apis } from '../../protocol/apis.ts'
-import { check } from '../../network/client/admin-error.ts'
+import { ErrorCode } from '../../protocol/errors.ts'
+import { epochsIn, retryGroupsOf } from '../../network/client/queue-retry.ts'
+import { countFromField, recordCountField } from '../../protocol/share-status-fields.ts'
+import { check, hasCode } from '../../network/client/admin-error.ts'
 import { fetchOffsets } from '../groups/group-lag.ts'
 import { offsetCommitOptions } from '../groups/reset-offsets.ts'
 import type { Queue } from './queue.ts'
-import { epochsIn, metadataOf, type RetryPosition, verifiedOffset } from './retry-position.ts'
+import { metadataOf, type RetryPosition, verifiedOffset } from './retry-position.ts'
 
 export interface DeadRange extends ResolvedPosition {
   /** The committed position from which `offset` derives. Null if `offset` is the log start. */
@@ -17,16 +20,6 @@ export interface DeadRange extends ResolvedPosition {
 /** The last version of OffsetCommit with a retention time. */
 const retentionVersionMax = 4
 const centuryMs: Millis = 100 * 365 * 86_400_000
-
-/** The transactional id of retries, and the group of their offsets. No topic name has a colon, so this is not another queue's group. */
-export function retryIdOf(name: string): string {
-  return `${name}:retry`
-}
-
-/** The second group holds a copy of the offsets that does not expire. A transaction cannot commit such offsets. */
-export function retryGroupsOf(name: string): readonly [string, string] {
-  return [retryIdOf(name), `${name}:retried`]
-}
 
 /** For each partition of the dead-letter topic, the dead jobs are those from `offset` to `endOffset`. */
 export async function deadRanges(client: AdminClient, queue: Queue, { requireStable = false } = {}): Promise<DeadRange[]> {
@@ -48,6 +41,30 @@ export async function deadRanges(client: AdminClient, queue: Queue, { requireSta
 }
 
 /** An upper bound if several groups share the dead-letter topic, or if a dead letter was written twice. */
+export async function countDeadJobs(client: AdminClient, queue: Queue): Promise<number> {
+  const ranges = (await deadRanges(client, queue)).filter((it) => it.offset < it.endOffset)
+  if (ranges.length === 0) return 0
+  const offsets = new Map(ranges.map((it) => [it.partition, it.offset]))
+  // Leaders leave out markers, such as that of a restore. For Kafka and earlier releases, every offset counts.
+  const counts = new Map<number, number | undefined>()
+  await client.toLeaders(ranges, async (leader, own, attempt) => {
+    const partitions = own.map((it) => ({
+      partitionIndex: it.partition,
+      ...countFromField.write({ offset: offsets.get(it.partition) ?? 0 }),
+    }))
+    const body = { groupId: queue.name, topics: [{ name: queue.deadLetterTopic, partitions }] }
+    try {
+      const { topics } = await client.toBroker(leader, apis.describeSharePartitions, body, attempt)
+      for (const it of topics[0]?.partitions ?? []) counts.set(it.partitionIndex, recordCountField.read(it)?.records)
+    } catch (error) {
+      if (!hasCode(error, 'UNSUPPORTED_VERSION')) throw error
+    }
+    return own.map((it) => ({ ...it, errorCode: ErrorCode.NONE }))
+  })
+  return ranges.reduce((sum, it) => sum + (counts.get(it.partition) ?? countOf([it])), 0)
+}
+
+/** The offsets in the ranges, including those of markers. */
 export function countOf(ranges: readonly ResolvedPosition[]): number {
   return ranges.reduce((sum, it) => sum + Math.max(0, it.endOffset - it.offset), 0)
 }

@@ -6,7 +6,7 @@ import { listGroups } from '../groups/list-groups.ts'
 import { changeConfigs } from '../propagation.ts'
 import { deleteTopic } from '../topic-changes.ts'
 import { describeTopics, type TopicDescription } from '../topics.ts'
-import { retryGroupsOf } from './dead-jobs.ts'
+import { retryGroupsOf } from '../../network/client/queue-retry.ts'
 import { findQueue, findTopic, type Queue, withDeadLetterTopics } from './queue.ts'
 
 export interface QueueDeletion extends Queue {

@@ -3,11 +3,24 @@ import type { Millis } from '../../base/units.ts'
 import { groupConfigs, keyOf } from '../../config/topic-configs.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { hasCode } from '../../network/client/admin-error.ts'
+import { apis } from '../../protocol/apis.ts'
+import { disconnectedMembersField, type StallReason, stallReasons } from '../../protocol/share-status-fields.ts'
 import { briefWait, isUnavailable } from '../brief-wait.ts'
 import { findGroup } from '../groups/describe-group.ts'
-import { describeSharePartitions } from '../groups/share-partitions.ts'
-import { countOf, deadRanges } from './dead-jobs.ts'
+import { describeSharePartitions, type SharePartitionCounts } from '../groups/share-partitions.ts'
+import { listTransactions } from '../transactions/coordinators.ts'
+import { countDeadJobs } from './dead-jobs.ts'
 import { findQueue, findQueues, type Queue, queueKeys, Settings } from './queue.ts'
+import { stallText } from './stall-text.ts'
+
+export interface QueueStall {
+  readonly partition: number
+  readonly reason: StallReason
+  readonly producerId: number | null
+  /** Also null if the user may not describe the open transaction, or if no coordinator knows it. */
+  readonly transactionalId: string | null
+  readonly message: string
+}
 
 /** A number is null if a broker does not respond, or if it cannot report that number. */
 export interface QueueSummary extends Queue {
@@ -18,13 +31,16 @@ export interface QueueSummary extends Queue {
   readonly dead: number | null
   /** Failed for good, but not yet in the dead-letter topic. */
   readonly archiving: number | null
-  /** Unfinished jobs that retention or a deletion of records has removed. */
+  /** Unfinished jobs that retention has removed. */
   readonly lost: number | null
   /** If false, `waiting` and `delayed` are upper bounds. */
   readonly isExact: boolean
   /** Of the oldest unfinished job. Also null without such a job. */
   readonly oldestAgeMs: Millis | null
   readonly workers: number | null
+  /** The waiting jobs that are behind an open transaction. */
+  readonly blocked: number | null
+  readonly stalls: readonly QueueStall[]
 }
 
 export interface QueueDescription extends QueueSummary {
@@ -70,11 +86,8 @@ async function summarize(client: AdminClient, queue: Queue): Promise<QueueSummar
   const { name } = queue
   const [partitions, dead, workers] = await Promise.all([
     describeSharePartitions(client, name, name),
-    orUnknown(client, deadRanges(client, queue).then(countOf)),
-    orUnknown(
-      client,
-      findGroup(client, name).then((it) => it?.members.length ?? 0),
-    ),
+    orUnknown(client, countDeadJobs(client, queue)),
+    orUnknown(client, countWorkers(client, name)),
   ])
   const total = (key: 'waiting' | 'delayed' | 'running' | 'archiving' | 'lost'): number | null =>
     partitions.reduce<number | null>((sum, { [key]: count }) => (sum === null || count === null ? null : sum + count), 0)
@@ -91,15 +104,51 @@ async function summarize(client: AdminClient, queue: Queue): Promise<QueueSummar
     isExact: partitions.every((it) => it.isExact),
     oldestAgeMs: oldest === Infinity ? null : Math.max(0, Math.round(client.ports.clock.wall() - oldest)),
     workers,
+    blocked: partitions.reduce<number | null>(
+      (sum, { status, error }) => (sum !== null && status && !error ? sum + status.blocked : null),
+      0,
+    ),
+    stalls: await stallsOf(client, partitions),
   }
 }
 
+/** A killed worker stays in the group for a while. Kafka and earlier releases do not distinguish it from the others. */
+async function countWorkers(client: AdminClient, groupId: string): Promise<number> {
+  const members = (await findGroup(client, groupId))?.members ?? []
+  if (members.length === 0) return 0
+  try {
+    const response = await client.toCoordinator(groupId, apis.describeSharePartitions, { groupId, topics: [] })
+    const disconnected = new Set(disconnectedMembersField.read(response)?.memberIds)
+    return members.filter((it) => !disconnected.has(it.memberId)).length
+  } catch (error) {
+    if (!hasCode(error, 'UNSUPPORTED_VERSION')) throw error
+    return members.length
+  }
+}
+
+async function stallsOf(client: AdminClient, partitions: readonly SharePartitionCounts[]): Promise<QueueStall[]> {
+  const stalls = partitions.flatMap(({ partition, status }) =>
+    (status?.stalls ?? []).flatMap((it) => {
+      const reason = stallReasons.find((known) => known === it.reason)
+      return reason === undefined ? [] : [{ partition, reason, producerId: it.producerId < 0 ? null : it.producerId }]
+    }),
+  )
+  const producerIds = [...new Set(stalls.flatMap((it) => it.producerId ?? []))]
+  const transactions = producerIds.length === 0 ? null : await orUnknown(client, listTransactions(client, { producerIds }))
+  return stalls.map(({ partition, reason, producerId }) => {
+    const transactionalId = transactions?.find((it) => it.producerId === producerId)?.transactionalId ?? null
+    const message = `Partition ${partition} is stalled: ${stallText(reason, producerId, transactionalId)}`
+    return { partition, reason, producerId, transactionalId, message }
+  })
+}
+
 /** An outage, or a missing right on the dead-letter topic, must not hide the other counts. */
-function orUnknown(client: AdminClient, count: Promise<number>): Promise<number | null> {
+function orUnknown<T>(client: AdminClient, count: Promise<T>): Promise<T | null> {
   return new Promise((resolve, reject) => {
     const timer = client.ports.clock.after(briefWait(client).timeoutMs, () => resolve(null))
     const isExpected = (error: unknown): boolean =>
       isUnavailable(error) ||
+      hasCode(error, 'NOT_COORDINATOR') ||
       hasCode(error, 'LEADER_NOT_AVAILABLE', 'UNKNOWN_TOPIC_OR_PARTITION', 'TOPIC_AUTHORIZATION_FAILED', 'GROUP_AUTHORIZATION_FAILED')
     void count.then(resolve, (error: Error) => (isExpected(error) ? resolve(null) : reject(error))).finally(() => timer.cancel())
   })

@@ -4,6 +4,7 @@ import type { AdminClient } from '../../network/client/admin-client.ts'
 import { brokerError, check, onlyResult } from '../../network/client/admin-error.ts'
 import type { ReadEpoch } from '../../network/client/records/read-epochs.ts'
 import { apis } from '../../protocol/apis.ts'
+import { commonEnd } from '../../network/client/queue-retry.ts'
 
 export interface RetryPosition extends TopicPartition {
   readonly offset: Offset
@@ -22,23 +23,9 @@ export function metadataOf({ epochs }: RetryPosition): string {
     .join(', ')
 }
 
-export function epochsIn(metadata: string): ReadEpoch[] {
-  return [...metadata.matchAll(/epoch (\d{1,9}) from (\d+)/g)].map(([, epoch, offset]) => ({
-    epoch: Number(epoch),
-    offset: Number(offset),
-  }))
-}
-
-/** The offset up to which the log still is the one that the retry read (KIP-279). It is 0 if the two have no known epoch in common. */
-export async function verifiedOffset(client: AdminClient, position: RetryPosition): Promise<Offset> {
-  if (position.epochs.length === 0) return position.offset
-  let readEnd = position.offset
-  for (const { epoch, offset } of position.epochs.toReversed()) {
-    const end = await epochEnd(client, position, epoch)
-    if (end !== null) return Math.min(readEnd, end)
-    readEnd = Math.min(readEnd, offset)
-  }
-  return 0
+/** The part of the position that the leader's log still has. */
+export function verifiedOffset(client: AdminClient, position: RetryPosition): Promise<Offset> {
+  return commonEnd(position.offset, position.epochs, (epoch) => epochEnd(client, position, epoch))
 }
 
 /** Null if the leader's log lacks the epoch. An epoch whose records are all deleted ends at the log start. */

@@ -487,7 +487,8 @@ test('the counts leave out markers, aborted records and open transactions, and s
     const marker = { producerId, producerEpoch: 0, transactionResult, coordinatorEpoch: 0 }
     await ask(world, 1, apis.writeTxnMarkers, { markers: [{ ...marker, topics: [{ name: topic, partitionIndexes: [0] }] }] }, 1)
   }
-  assert.deepEqual(await queue.describe(), { ...at, ...nothing, waiting: 2, oldestTimestamp: 1_001, isExact: true, error: null })
+  const status = { blocked: 0, stalls: [] }
+  assert.deepEqual(await queue.describe(), { ...at, ...nothing, waiting: 2, oldestTimestamp: 1_001, isExact: true, error: null, status })
 
   await queue.configure(ResourceType.GROUP, topic, { 'share.isolation.level': 'read_uncommitted' })
   await queue.configure(ResourceType.TOPIC, topic, { 'odradek.share.delivery.delay.ms': '60000' })

@@ -79,6 +79,8 @@ const unavailableErrors: ReadonlySet<ErrorCode> = new Set([
  */
 export class GroupCoordinator implements GroupCoordinatorPort {
   readonly memberConnections: MemberConnections | undefined
+  /** For the count of a queue's workers. It removes no member. */
+  readonly shareConnections: MemberConnections
   private readonly options: GroupCoordinatorOptions
   private readonly eventLog: GroupEventLog
   private readonly context: BrokerGroupsContext
@@ -119,6 +121,7 @@ export class GroupCoordinator implements GroupCoordinatorPort {
       (hosted) => new CoordinatedPartition(hosted, this.kind(hosted), this.partitionOptions(hosted)),
       this.standbys,
     )
+    this.shareConnections = MemberConnections.withoutRemoval(options.clock)
     this.memberConnections = options.config.groupDisconnectTimeoutMs < 0 ? undefined : this.trackMemberConnections()
   }
 
@@ -350,6 +353,7 @@ export class GroupCoordinator implements GroupCoordinatorPort {
   stop(): void {
     this.nextExpiry = NEVER
     this.memberConnections?.stop()
+    this.shareConnections.stop()
     this.partitions.stop()
   }
 }

@@ -35,6 +35,8 @@ interface Disconnection {
 export const reconnectGraceMs: Millis = 10_000
 /** A connection gets a new member id whenever its client leaves and joins again, so the oldest ids are forgotten. */
 export const membersPerConnectionMax = 64
+/** The default of `group.share.max.session.timeout.ms`, after which the group has removed the member. */
+const rememberedMs: Millis = 60_000
 const checkIntervalMs: Millis = 100
 /** A timer that is later than this shows that the broker stalled, and may have unread heartbeats. */
 const stallMsMin: Millis = 500
@@ -56,6 +58,11 @@ export class MemberConnections {
 
   constructor(deps: MemberConnectionsDeps) {
     this.deps = deps
+  }
+
+  /** Only notes the disconnections, for `disconnectedOf`. */
+  static withoutRemoval(clock: MemberConnectionsDeps['clock']): MemberConnections {
+    return new MemberConnections({ clock, timeoutMs: rememberedMs, coordinatorEpoch: () => undefined, remove: () => {} })
   }
 
   /** Takes any request. A connection counts for the client id of its first one. */
@@ -91,6 +98,11 @@ export class MemberConnections {
     const member: Member = { groupId, memberId, clientKey: clientKeyOf(sender), connections: new Set(), coordinatorEpoch: undefined }
     this.members.set(key, member)
     this.attach(member, sender)
+  }
+
+  /** The members that have lost all their connections, and are not removed yet. */
+  disconnectedOf(groupId: string): string[] {
+    return [...this.disconnections.keys()].filter((it) => it.groupId === groupId).map((it) => it.memberId)
   }
 
   stop(): void {

@@ -131,6 +131,8 @@ export class HostedSharePartition implements Sleeper {
   readonly hosted: HostedPartition
   /** The offsets whose acquisition lock has expired. */
   lockTimeouts = 0
+  /** When a member last acquired records, or else the time of the load. */
+  lastDeliveryAt: Millis
   loadError: StateResult | null = null
   isDiscarded = false
   private readonly deps: SharePartitionDeps
@@ -169,6 +171,7 @@ export class HostedSharePartition implements Sleeper {
     this.deps = deps
     this.lastErrors = new LastErrors(deps.deadLetters.errorMemory)
     this.trimmer = new BatchTrimmer(deps.decompressedBatches)
+    this.lastDeliveryAt = deps.clock.mono()
     this.writeFailures = new WriteFailures(deps, groupId, hosted.name)
     this.settings = deps.settingsOf(groupId, hosted)
     this.leaderEpoch = hosted.replica.leaderEpoch
@@ -558,6 +561,7 @@ export class HostedSharePartition implements Sleeper {
     }
     const records = bytesOfRanges(batches, acquired, this.trimmer)
     const recordCount = offsetCount(acquired)
+    this.lastDeliveryAt = this.deps.clock.mono()
     const mustRunAlone = isWorker ? core.mustRunAlone(acquired) : []
     return { acquired, mustRunAlone, recordCount, records, sizeBytes: records.reduce((sum, it) => sum + it.length, 0) }
   }

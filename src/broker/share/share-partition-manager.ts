@@ -127,7 +127,7 @@ export class SharePartitionManager {
     for (const partition of this.byGroup.get(groupId)?.values() ?? []) partition.release(memberId, 'unstarted')
   }
 
-  /** This broker must lead the partition, and the group must have a session. Null after `stop`. */
+  /** This broker must lead the partition. Without a session of the group, it is freed once it is idle. Null after `stop`. */
   load(groupId: string, hosted: HostedPartition, isNewInSession: boolean): HostedSharePartition | null {
     if (this.isStopped) return null
     const ofGroup = this.byGroup.get(groupId) ?? new Map<HostedPartition, HostedSharePartition>()
@@ -195,7 +195,7 @@ export class SharePartitionManager {
     }
   }
 
-  private partitions(): readonly HostedSharePartition[] {
+  partitions(): readonly HostedSharePartition[] {
     return [...this.byGroup.values()].flatMap((ofGroup) => [...ofGroup.values()])
   }
 

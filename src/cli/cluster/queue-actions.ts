@@ -1,6 +1,6 @@
 import { countTopicLoss, recountDeleted } from '../../admin/loss/topic-loss.ts'
 import { createQueue } from '../../admin/queues/create-queue.ts'
-import { countOf, deadRanges } from '../../admin/queues/dead-jobs.ts'
+import { countDeadJobs } from '../../admin/queues/dead-jobs.ts'
 import { deleteQueue, planQueueDeletion } from '../../admin/queues/delete-queue.ts'
 import { describeQueue, listQueues, type QueueSummary } from '../../admin/queues/describe-queue.ts'
 import { findQueue, findQueues } from '../../admin/queues/queue.ts'
@@ -49,6 +49,8 @@ export async function list(context: Context): Promise<void> {
     return context.print(names, () => names)
   }
   const queues = await listQueues(context.client)
+  for (const { name } of queues.filter((it) => it.stalls.length > 0))
+    context.note(`Warning: queue ${name} is stalled. For the cause, run: ${context.commandLine('queue', 'describe', name)}`)
   context.print(queues, () =>
     table(
       ['NAME', 'WAITING', 'DELAYED', 'RUNNING', 'DEAD', 'OLDEST', 'WORKERS'],
@@ -82,6 +84,8 @@ export async function describe(context: Context, name: string): Promise<void> {
         ['Dead-letter topic:', deadLetterTopic],
       ],
     ),
+    ...(queue.blocked ? [`Behind an open transaction: ${queue.isExact ? '' : 'up to '}${counted(queue.blocked, 'waiting job')}.`] : []),
+    ...queue.stalls.map((it) => `Warning: ${it.message}`),
     ...(archiving ? [`Not yet written to ${deadLetterTopic}: ${counted(archiving, 'dead job')}.`] : []),
     ...(lost ? [`Warning: retention or a deletion of records has removed up to ${counted(lost, 'unfinished job')}.`] : []),
   ])
@@ -90,7 +94,7 @@ export async function describe(context: Context, name: string): Promise<void> {
 export async function retry(context: Context, name: string, { dryRun }: DryRunFlags): Promise<void> {
   const { client } = context
   if (dryRun) {
-    const dead = countOf(await deadRanges(client, await findQueue(client, name)))
+    const dead = await countDeadJobs(client, await findQueue(client, name))
     return context.print({ name, dead, retried: 0 }, () => [`Would retry up to ${counted(dead, 'dead job')} of queue ${name}.`])
   }
   const onProgress = (retried: number, total: number): void => {

@@ -1,12 +1,13 @@
 // @tier integration
-// @seconds 4
+// @seconds 7
 // The console's list of queues, and its retry of dead jobs.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { connect } from '../../../dist/client/node/index.js'
 import { startCluster } from '../../../dist/testing/index.js'
 import { assertNoSidewaysScroll, startBrowser, withoutChromium } from '../../rig/browser.mjs'
 
-test('shows the counts of a queue, and retries its dead jobs after a confirmation', { skip: withoutChromium }, async (t) => {
+test('shows the counts of a queue, retries its dead jobs after a confirmation, and names a stall', { skip: withoutChromium }, async (t) => {
   const [browser, cluster] = await Promise.all([startBrowser(), startCluster({ console: true, queues: { jobs: {}, mail: {} } })])
   const context = { topic: 'jobs', partition: '0', offset: '0', group: 'jobs' }
   const headers = Object.fromEntries(Object.entries(context).map(([name, value]) => [`__dlq.errors.${name}`, value]))
@@ -23,7 +24,18 @@ test('shows the counts of a queue, and retries its dead jobs after a confirmatio
     await page.getByRole('button', { name: 'Retry the jobs' }).click()
     await page.getByText('Retried 1 dead job of queue jobs.').waitFor()
     await page.getByRole('row', { name: /^jobs \d 0 0 0 / }).waitFor()
-    await assertNoSidewaysScroll(page)
+    const client = await connect({ bootstrapServers: cluster.bootstrapServers })
+    const stall = async ({ send }) => {
+      await send('mail', { value: 'open' })
+      await cluster.produce('mail', [{ value: 'blocked' }])
+      await page.getByText(/^Partition 0 is stalled: jobs wait behind the open transaction "/).waitFor()
+      await assertNoSidewaysScroll(page)
+    }
+    try {
+      await client.transaction(stall)
+    } finally {
+      await client.close()
+    }
     await page.close()
   } finally {
     t.after(() => Promise.all([browser.stop(), cluster.stop()]))

@@ -193,15 +193,17 @@ describe('Prometheus', { skip: without('prometheus') }, () => {
   })
 
   test('every metric in the rules exists, and every panel of the dashboard has data', async () => {
+    await createTopic(cluster.node(1).port, 'dlq.orders', 1, keepForever)
+    await configure(cluster, 'group', 'orders', { 'errors.deadletterqueue.topic.name': 'dlq.orders' })
     const variables = dashboard.templating.list.map((it) => it.query)
     const text = [...rules.map(({ expr }) => expr), ...panelQueries, ...variables].join(' ')
     const hasData = (expression) => until(`${expression} has data`, async () => (await query(expression)).length > 0, { everyMs: 100 })
     // This cluster has no certificates, links or tiered topics. certificates.test.mjs and the tests in console/ cover their metrics.
     // It has no degraded broker either: see test/system/runbooks/degraded-broker.test.mjs.
-    // No share group loses records: see src/broker/cluster-tests/share-retention.test.ts.
+    // No share group loses records: see src/broker/cluster-tests/share-retention.test.ts. None stalls: see queue-visibility.test.ts there.
     for (const name of new Set(
       text.match(
-        /\b(?!kafka_cluster\b|odradek_tls_|odradek_mirror_|odradek_remote_|odradek_controller_degraded_|odradek_share_records_)(kafka|odradek|nodejs|process)_\w+/g,
+        /\b(?!kafka_cluster\b|odradek_tls_|odradek_mirror_|odradek_remote_|odradek_controller_degraded_|odradek_share_records_|odradek_share_partition_stalled)(kafka|odradek|nodejs|process)_\w+/g,
       ),
     ))
       await hasData(name)

@@ -1,8 +1,10 @@
 import * as v from 'valibot'
+import { retryIdOf } from '../../../network/client/queue-retry.ts'
+import { stallReasons } from '../../../protocol/share-status-fields.ts'
 import { longDurationMsMax, ranges } from '../../arguments/values.ts'
 import { countTopicLoss, recountDeleted } from '../../loss/topic-loss.ts'
 import { createQueue } from '../../queues/create-queue.ts'
-import { countOf, deadRanges, retryIdOf } from '../../queues/dead-jobs.ts'
+import { countDeadJobs } from '../../queues/dead-jobs.ts'
 import { deleteQueue, planQueueDeletion } from '../../queues/delete-queue.ts'
 import { describeQueue, listQueues } from '../../queues/describe-queue.ts'
 import { findQueue } from '../../queues/queue.ts'
@@ -19,6 +21,13 @@ const params = v.object({ queue: topicName })
 const numberOrNull = v.nullable(v.number())
 const names = { name: v.string(), deadLetterTopic: v.string() }
 
+const stall = v.object({
+  partition: v.number(),
+  reason: v.picklist(stallReasons),
+  producerId: described(numberOrNull, 'The producer of the open transaction.'),
+  transactionalId: v.nullable(v.string()),
+  message: described(v.string(), 'The cause and the remedy.'),
+})
 const summary = v.object({
   ...names,
   partitions: v.number(),
@@ -31,6 +40,8 @@ const summary = v.object({
   isExact: described(v.boolean(), 'If false, `waiting` and `delayed` are upper bounds.'),
   oldestAgeMs: described(numberOrNull, 'The age of the oldest unfinished job.'),
   workers: numberOrNull,
+  blocked: described(numberOrNull, 'The waiting jobs that are behind an open transaction.'),
+  stalls: described(v.array(stall), 'The partitions that deliver no new jobs.'),
 })
 const queueList = v.object({ queues: v.array(summary) })
 export type QueueList = Shape<typeof queueList>
@@ -63,7 +74,7 @@ const creation = v.object({
 })
 const deletion = v.object({ name: v.string(), topics: v.array(v.string()), loss: recordLoss })
 
-const queueRetry = v.object({ command: v.string(), ...names, dead: described(v.number(), 'An upper bound, from the offsets.') })
+const queueRetry = v.object({ command: v.string(), ...names, dead: described(v.number(), 'An upper bound.') })
 export type QueueRetry = Shape<typeof queueRetry>
 
 const retryResult = v.object({
@@ -164,7 +175,7 @@ export const queueRoutes = [
     preview: async (context, { params: { queue: name } }) => {
       const queue = await retriableQueue(context, name)
       const command = commandLine(context, ['queue', 'retry', ...withOperand(name)])
-      return { command, ...queue, dead: countOf(await deadRanges(context.admin, queue)) }
+      return { command, ...queue, dead: await countDeadJobs(context.admin, queue) }
     },
     apply: async (context, { params: { queue } }) => retryQueue(context.admin, (await retriableQueue(context, queue)).name),
   }),

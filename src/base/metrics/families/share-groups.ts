@@ -42,6 +42,24 @@ export const shareFamilies = {
     'Incomplete records of the share-partition that do not wait for a back-off or delay. Delivery of new records pauses at share.partition.max.record.locks.',
     sharePartition,
   ),
+  waiting: gauge('odradek_queue_jobs_waiting', 'Jobs of a queue that are due, and that no worker holds.', sharePartition),
+  delayed: gauge('odradek_queue_jobs_delayed', "Jobs in a back-off, or within the queue's delay.", sharePartition),
+  running: gauge('odradek_queue_jobs_running', 'Jobs of a queue that a worker holds.', sharePartition),
+  dead: gauge(
+    'odradek_queue_jobs_dead',
+    'Dead letters that no retry has passed. The group is the queue, and the topic its dead-letter topic.',
+    sharePartition,
+  ),
+  finishedOffsets: gauge(
+    'odradek_queue_finished_offsets',
+    'Offsets that a queue has finished. Unlike the start offset, it grows while an older job is in a back-off.',
+    sharePartition,
+  ),
+  stalled: gauge(
+    'odradek_share_partition_stalled',
+    '1 if new records wait because of incomplete-records, record-locks, open-transaction or state-writes. Absent otherwise.',
+    [...sharePartition, 'reason'],
+  ),
   expiring: gauge(
     'odradek_share_records_expiring',
     "1 if the group's unfinished records have used half of the topic's retention.ms or retention.bytes. Absent otherwise.",
@@ -49,7 +67,7 @@ export const shareFamilies = {
   ),
   lostRecords: counter(
     'odradek_share_records_lost_total',
-    'Offsets that retention or DeleteRecords removed before the group finished them. Absent until the first.',
+    'Offsets that retention or DeleteRecords removed before the group finished them, except in the purge of a queue. Absent until the first.',
     sharePartition,
   ),
   sessions: gauge('kafka_server_sharesessioncache_sharesessionscount', 'Share sessions. The limit is group.share.max.share.sessions.'),

@@ -28,31 +28,32 @@ export function memberTrackingHandlers(handlers: TrackedHandlers, connections: M
     }
   }
 
-  function ofMember<Request extends MemberRequest, Result extends MemberResponse | symbol>(
-    handle: Handle<Request, Result | Promise<Result>>,
-  ): Handle<Request, Promise<Result>> {
-    return async (request, context) => {
-      const { groupId, memberId, memberEpoch } = request
-      connections.onMemberRequest(context, groupId, memberId)
-      if (memberId === '' || memberEpoch === 0) connections.onNewMember(context, groupId)
-      const result = await handle(request, context)
-      const response: MemberResponse | symbol = result
-      if (typeof response === 'object' && acceptedCodes.has(response.errorCode ?? ErrorCode.NONE))
-        connections.onAccepted(context, groupId, response.memberId ?? memberId)
-      return result
-    }
-  }
-
   return {
     apiVersions: ofClient(handlers.apiVersions),
     metadata: ofClient(handlers.metadata),
     fetch: ofClient(handlers.fetch),
     offsetCommit: ofClient(handlers.offsetCommit),
-    joinGroup: ofMember(handlers.joinGroup),
-    syncGroup: ofMember(handlers.syncGroup),
-    heartbeat: ofMember(handlers.heartbeat),
-    consumerGroupHeartbeat: ofMember(handlers.consumerGroupHeartbeat),
-    shareGroupHeartbeat: ofMember(handlers.shareGroupHeartbeat),
-    streamsGroupHeartbeat: ofMember(handlers.streamsGroupHeartbeat),
+    joinGroup: trackingMembers(handlers.joinGroup, connections),
+    syncGroup: trackingMembers(handlers.syncGroup, connections),
+    heartbeat: trackingMembers(handlers.heartbeat, connections),
+    consumerGroupHeartbeat: trackingMembers(handlers.consumerGroupHeartbeat, connections),
+    shareGroupHeartbeat: trackingMembers(handlers.shareGroupHeartbeat, connections),
+    streamsGroupHeartbeat: trackingMembers(handlers.streamsGroupHeartbeat, connections),
   } satisfies Handlers
+}
+
+export function trackingMembers<Request extends MemberRequest, Result extends MemberResponse | symbol>(
+  handle: Handle<Request, Result | Promise<Result>>,
+  connections: MemberConnections,
+): Handle<Request, Promise<Result>> {
+  return async (request, context) => {
+    const { groupId, memberId, memberEpoch } = request
+    connections.onMemberRequest(context, groupId, memberId)
+    if (memberId === '' || memberEpoch === 0) connections.onNewMember(context, groupId)
+    const result = await handle(request, context)
+    const response: MemberResponse | symbol = result
+    if (typeof response === 'object' && acceptedCodes.has(response.errorCode ?? ErrorCode.NONE))
+      connections.onAccepted(context, groupId, response.memberId ?? memberId)
+    return result
+  }
 }

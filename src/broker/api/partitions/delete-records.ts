@@ -9,6 +9,7 @@ import type { HandlerContext, ServedPartition } from '../context.ts'
 import { leaderPartition } from './partition-access.ts'
 
 type PartitionRequest = RequestOf<'deleteRecords'>['topics'][number]['partitions'][number]
+type DeletionListener = (topic: string, partition: number, offset: Offset) => void
 type TopicResult = NonNullable<ResponseDraftOf<'deleteRecords'>['topics']>[number]
 type Result = NonNullable<TopicResult['partitions']>[number]
 
@@ -20,11 +21,14 @@ const noWatermark: Offset = -1
  * DeleteRecords (21), versions 0–2. The leader advances its log start offset immediately, and responds when the live replicas have done the
  * same (the low watermark). REQUEST_TIMED_OUT does not undo the deletion.
  */
-export function deleteRecordsHandler(broker: HandlerContext): Handler<'deleteRecords'> {
+export function deleteRecordsHandler(broker: HandlerContext, beforeDeletion?: DeletionListener): Handler<'deleteRecords'> {
   return async (request) => {
     const deadline = broker.clock.mono() + Math.max(0, request.timeoutMs)
     const topics = request.topics.map(async ({ name, partitions }): Promise<TopicResult> => {
-      return { name, partitions: await Promise.all(partitions.map(async (it) => await deleteFrom(broker, name, it, deadline))) }
+      return {
+        name,
+        partitions: await Promise.all(partitions.map(async (it) => await deleteFrom(broker, name, it, deadline, beforeDeletion))),
+      }
     })
     return { topics: await Promise.all(topics) }
   }
@@ -34,7 +38,13 @@ function failed(request: PartitionRequest, errorCode: ErrorCode): Result {
   return { partitionIndex: request.partitionIndex, lowWatermark: noWatermark, errorCode }
 }
 
-function deleteFrom(broker: HandlerContext, topic: string, request: PartitionRequest, deadline: Millis): Result | Promise<Result> {
+function deleteFrom(
+  broker: HandlerContext,
+  topic: string,
+  request: PartitionRequest,
+  deadline: Millis,
+  beforeDeletion?: DeletionListener,
+): Result | Promise<Result> {
   const access = leaderPartition(broker, topic, request.partitionIndex, -1)
   // Unlike in Kafka, corrupt records can be deleted from any topic. Nothing else gets a consumer or a coordinator past them.
   const corruptUntil = 'error' in access ? null : (access.partition.log.corruption?.endOffset ?? null)
@@ -49,6 +59,7 @@ function deleteFrom(broker: HandlerContext, topic: string, request: PartitionReq
   const target = request.offset === toHighWatermark ? highWatermark : request.offset
   if (target < 0 || target > highWatermark || hasReplacedRecords(partition, request, target))
     return failed(request, ErrorCode.OFFSET_OUT_OF_RANGE)
+  beforeDeletion?.(topic, request.partitionIndex, target)
   try {
     partition.moveLogStart(target)
   } catch (error) {

@@ -8,6 +8,7 @@ import { type ClientFinding, clientFindingsField } from '../../../protocol/clien
 import { healthRequestField } from '../../../protocol/health-fields.ts'
 import type { OffsetsBeyondEnd } from '../../lag/offsets-beyond-end.ts'
 import type { HostedPartitions } from '../../replicas/hosted-partitions.ts'
+import type { QueueMonitor } from '../../share/unfinished/queue-monitor.ts'
 import type { ShareRetention } from '../../share/unfinished/share-retention.ts'
 import { lateTransactionPartitions } from '../../transactions/late-transactions.ts'
 import type { ClientStateLimits } from '../../client-state/client-state-limits.ts'
@@ -23,6 +24,7 @@ export interface ClientReportDeps {
   readonly clientState: ClientStateLimits
   readonly offsetsBeyondEnd: OffsetsBeyondEnd
   readonly shareRetention: Pick<ShareRetention, 'findings'>
+  readonly queueMonitor: Pick<QueueMonitor, 'findings'>
 }
 
 /** Adds the findings about clients to the responses to `health`, whose requests name no single partitions. */
@@ -33,7 +35,8 @@ export function withClientReport(deps: ClientReportDeps, describeLogDirs: Handle
   }
   return (request, context) => {
     if (healthRequestField.read(request) === null || (request.topics ?? []).length > 0) return describeLogDirs(request, context)
-    return Promise.all([deps.offsetsBeyondEnd.findings(), deps.shareRetention.findings()]).then(async ([offsets, shares]) => {
+    const pending = [deps.offsetsBeyondEnd.findings(), deps.shareRetention.findings(), deps.queueMonitor.findings()] as const
+    return Promise.all(pending).then(async ([offsets, shares, stalls]) => {
       const response = await describeLogDirs(request, context)
       const hanging = hangingTransactions(deps)
       for (const { subject, partitions } of hanging)
@@ -46,7 +49,7 @@ export function withClientReport(deps: ClientReportDeps, describeLogDirs: Handle
           'offset-beyond-log-end',
           `Group ${quoted(subject)} has committed offsets beyond the end of ${partitions.join(', ')}. Reset them.`,
         )
-      const findings = [...deps.clientState.findings(), ...hanging, ...offsets, ...shares]
+      const findings = [...deps.clientState.findings(), ...hanging, ...offsets, ...shares, ...stalls]
       if (findings.length === 0 || typeof response !== 'object') return response
       return { ...response, ...clientFindingsField.write({ findings }, response) }
     })

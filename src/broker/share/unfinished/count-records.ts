@@ -61,7 +61,7 @@ export function unfinishedRanges(startOffset: Offset, stateBatches: readonly Sta
   return [...ranges, { firstOffset, lastOffset: Infinity }]
 }
 
-/** Leaves out markers, aborted records and compacted offsets. The ranges are sorted and committed. Rejects as a read of either tier does. */
+/** Leaves out markers, aborted or undecided records and compacted offsets. The ranges are sorted. Rejects as a read of either tier does. */
 export async function countRecords(hosted: HostedPartition, ranges: readonly OffsetRange[], options: CountOptions): Promise<RecordCounts> {
   const { clock } = options
   const { ms: delayMs = 0, from: delayedFrom = 0 } = options.delay ?? {}
@@ -82,6 +82,7 @@ export async function countRecords(hosted: HostedPartition, ranges: readonly Off
       const header = readBatchHeader(batch.piece, batch.from)
       const offsets = offsetCount(clipped(covered, batch.firstOffset, batch.lastOffset + 1))
       if (offsets === 0 || header.isControl || batch.aborted || header.recordCount === 0) continue
+      if (options.readCommitted && isInOpenTransaction(hosted, header)) continue
       const records = Math.min(offsets, header.recordCount)
       counts.records += records
       if (delayMs > 0 && header.maxTimestamp > now - delayMs && batch.firstOffset >= delayedFrom) counts.delayed += records
@@ -95,6 +96,11 @@ export async function countRecords(hosted: HostedPartition, ranges: readonly Off
     delayMs > 0 ? await offsetForTimestamp(hosted, Math.max(0, Math.floor(now - delayMs)), clock.mono() + remoteReadMsMax) : null
   const delayed = counts.delayed + offsetCount(clipped(rest, Math.max(young?.offset ?? end, delayedFrom), end))
   return { ...counts, records: counts.records + offsetCount(rest), delayed, isExact: false }
+}
+
+function isInOpenTransaction({ log }: HostedPartition, { isTransactional, producerId, baseOffset }: BatchHeader): boolean {
+  const firstOffset = isTransactional ? (log.producerEntry(producerId)?.currentTxnFirstOffset ?? -1) : -1
+  return firstOffset >= 0 && baseOffset >= firstOffset
 }
 
 /** The header does not say which of its offsets still have records. */

@@ -27,6 +27,8 @@ export class LostOffsets {
   private readonly ports: { readonly clock: Clock; readonly log: Log }
   /** By partition and group id. */
   private readonly losses = new Map<HostedPartition, Map<string, Loss>>()
+  /** The offsets of the latest consecutive purges of a queue. The end is exclusive. */
+  private readonly purges = new WeakMap<HostedPartition, { readonly start: Offset; readonly end: Offset }>()
 
   constructor(ports: LostOffsets['ports']) {
     this.ports = ports
@@ -44,6 +46,15 @@ export class LostOffsets {
     const { logStartOffset } = hosted.log
     const loss = this.add(groupId, hosted, clipped(unfinished, Math.max(storedUntil, reportedUntil), logStartOffset))
     if (loss !== null) loss.storedUntil = logStartOffset
+  }
+
+  /** The queue's group does not lose the offsets from the log start to before `end`. Other groups of the topic do. */
+  onPurge(hosted: HostedPartition, end: Offset): void {
+    const { logStartOffset } = hosted.log
+    const previous = this.purges.get(hosted)
+    this.purges.set(hosted, { start: previous?.end === logStartOffset ? previous.start : logStartOffset, end })
+    const message = `DeleteRecords purges offsets ${logStartOffset} to ${end - 1} of ${hosted.name}. The unfinished jobs among them will not run.`
+    this.ports.log.write('info', 'queue-purged', message)
   }
 
   countOf(groupId: string, hosted: HostedPartition): number {
@@ -76,7 +87,9 @@ export class LostOffsets {
     return this.losses.get(hosted)?.get(groupId)
   }
 
-  private add(groupId: string, hosted: HostedPartition, ranges: readonly OffsetRange[]): Loss | null {
+  private add(groupId: string, hosted: HostedPartition, removed: readonly OffsetRange[]): Loss | null {
+    const purge = groupId === hosted.topic ? this.purges.get(hosted) : undefined
+    const ranges = purge === undefined ? removed : [...clipped(removed, 0, purge.start), ...clipped(removed, purge.end, Infinity)]
     const [first] = ranges
     if (first === undefined) return null
     const { clock, log } = this.ports

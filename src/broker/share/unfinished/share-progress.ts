@@ -17,6 +17,8 @@ import { firstReusedOffset } from '../reused-offsets.ts'
 import type { SharePartitionManager } from '../share-partition-manager.ts'
 import { clipped, remoteReadMsMax, unfinishedRanges } from './count-records.ts'
 import type { LostOffsets } from './lost-offsets.ts'
+import { deadLetterTopicOfQueue } from './queues.ts'
+import type { ShareStalls } from './share-stalls.ts'
 
 export interface ShareProgressDeps {
   readonly clock: Clock
@@ -24,8 +26,9 @@ export interface ShareProgressDeps {
   readonly view: { readonly image: ClusterImage }
   readonly settings: TopicSettingsCache
   readonly persister: Pick<Persister, 'read' | 'readSummary'>
-  readonly shares: Pick<SharePartitionManager, 'settingsOf' | 'loaded'>
+  readonly shares: Pick<SharePartitionManager, 'settingsOf' | 'loaded' | 'load'>
   readonly lost: LostOffsets
+  readonly stalls: ShareStalls
 }
 
 export interface Progress {
@@ -35,6 +38,9 @@ export interface Progress {
   readonly unfinished: readonly OffsetRange[]
   /** Those of them that wait for their dead letter. */
   readonly archiving: readonly OffsetRange[]
+  /** The unfinished offsets from `readableEnd` to the high watermark, which an open transaction holds back. */
+  readonly unstable: readonly OffsetRange[]
+  readonly readableEnd: Offset
   readonly readCommitted: boolean
 }
 
@@ -69,6 +75,7 @@ export class ShareProgress {
   onPartitionChanged(hosted: HostedPartition): void {
     const isQueue = hosted.isLeader && isWritable(hosted.mirror) && this.deps.settings.of(hosted.topic).topic.shareFinishedRetentionMs >= 0
     if (!isQueue) return void this.queues.delete(hosted)
+    this.deps.stalls.observe(hosted)
     const { logStartOffset } = hosted.log
     const start = this.queues.get(hosted)
     if (start === undefined) return void this.queues.set(hosted, { offset: logStartOffset, checkedUntil: logStartOffset })
@@ -77,6 +84,15 @@ export class ShareProgress {
     // The group's first fetch would start after the loss, and leave no trace of it.
     for (const groupId of this.queueGroupsOf(hosted))
       this.of(groupId, hosted).catch((error: unknown) => this.deps.containedErrors.report('task', `Failed to check ${hosted.name}`, error))
+  }
+
+  /** DeleteRecords is about to move the log start offset. The topic of a queue belongs to its group, so that is a purge and no loss. */
+  onDeleteRecords(hosted: HostedPartition, offset: Offset): void {
+    const { view, lost, shares } = this.deps
+    if (offset <= hosted.log.logStartOffset || deadLetterTopicOfQueue(view.image, hosted.topic) === null) return
+    lost.onPurge(hosted, offset)
+    // The share-partition stores its new start offset and is freed again. A later leader would otherwise find a loss.
+    if (view.image.topics.byName(SHARE_STATE_TOPIC) !== undefined) shares.load(hosted.topic, hosted, false)
   }
 
   /** Also counts the lost offsets. Null if the share coordinator is unavailable. Rejects as a search of either tier does. */
@@ -103,6 +119,8 @@ export class ShareProgress {
       finishedBelow: hasStarted && isInRange ? stored.startOffset : null,
       unfinished: clipped(all, log.logStartOffset, end),
       archiving: clipped(archiving, log.logStartOffset, end),
+      unstable: clipped(all, end, replica.highWatermark),
+      readableEnd: end,
       readCommitted,
     }
   }

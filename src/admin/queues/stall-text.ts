@@ -1,0 +1,18 @@
+import { quoted } from '../../base/log-text.ts'
+import type { StallReason } from '../../protocol/share-status-fields.ts'
+
+/** Completes the sentence "… is stalled: " with the cause, and adds the remedy. */
+export function stallText(reason: StallReason, producerId: number | null, transactionalId: string | null): string {
+  switch (reason) {
+    case 'incomplete-records':
+      return 'it has reached the limit of jobs in a back-off, so new jobs wait. Fix or reject the failing jobs, or lower odradek.share.retry.backoff.max.ms.'
+    case 'record-locks':
+      return 'it has reached share.partition.max.record.locks, so new jobs wait. Look for jobs that do not end and for held dead letters, or raise the limit.'
+    case 'state-writes':
+      return 'its leader cannot store the outcomes of jobs. Restore the replicas of __share_group_state, and search the log for share-state-write-failed.'
+    case 'open-transaction':
+      return transactionalId === null
+        ? `jobs wait behind the open transaction of producer ${producerId}. Find it with "odradek transaction list", and end or abort it.`
+        : `jobs wait behind the open transaction ${quoted(transactionalId)}. End it, or abort it with "odradek transaction abort".`
+  }
+}

@@ -1,0 +1,23 @@
+// The tagged fields of DescribeSharePartitions. Release 0.5.0 has that API without them.
+import { PrivateField } from './private-field.ts'
+import { array, int64, string, structs } from './schema.ts'
+
+/** The reasons why a share-partition delivers no new records. The first two are limits. */
+export const stallReasons = ['incomplete-records', 'record-locks', 'open-transaction', 'state-writes'] as const
+export type StallReason = (typeof stallReasons)[number]
+
+/** In a partition of the response, also beside an error. A reader skips the reasons that it does not know. */
+export const shareStallsField = new PrivateField('ShareStalls', {
+  /** The waiting records that are behind an open transaction. */
+  blocked: int64('0+'),
+  stalls: structs('0+', { reason: string('0+'), producerId: int64('0+', { default: -1 }) }),
+})
+
+/** In the response of the group's coordinator: the members that have lost their connections to it. */
+export const disconnectedMembersField = new PrivateField('DisconnectedMembers', { memberIds: array('0+', 'string') })
+
+/** In a partition of the request: count the committed records from this offset, whatever the group's state. */
+export const countFromField = new PrivateField('CountFrom', { offset: int64('0+') })
+
+/** The response to `CountFrom`. It has its own tag, because release 0.5.0 copies the request's tags to its response. */
+export const recordCountField = new PrivateField('RecordCount', { records: int64('0+') })
