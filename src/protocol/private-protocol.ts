@@ -122,7 +122,7 @@ export const privateFields = {
     meaning: 'The directory rejects appends for lack of space.',
   },
   ShareLogEpochs: {
-    tag: 22_552,
+    tag: 22_553,
     messages: [
       'InitializeShareGroupStateRequest',
       'ReadShareGroupStateRequest',

@@ -114,6 +114,7 @@ const pinnedTags = {
   FinishedRanges: 22_562,
   DeadLetterTopic: 22_563,
   ValidStartOffset: 22_564,
+  ShareLogEpochs: 22_553,
   TransactionNumber: 23_175,
 }
 
