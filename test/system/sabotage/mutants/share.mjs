@@ -23,9 +23,9 @@ const queue = {
 }
 
 /** One edit, which the share simulation must detect. */
-const simulated = (module, find, replace, overrides = {}) => ({
+const simulated = (module, find, replace, overrides = {}, seeds = 20) => ({
   edits: [{ file: `${module}.ts`, find, replace }],
-  detectors: [{ simulation: 'cluster', seeds: 20, overrides: { workload: 'share', share: queue, partitions: 1, ...overrides } }],
+  detectors: [{ simulation: 'cluster', seeds, overrides: { workload: 'share', share: queue, partitions: 1, ...overrides } }],
 })
 
 /** @type {readonly import('../mutants.mjs').Mutant[]} */
@@ -159,7 +159,7 @@ export const shareMutants = [
     name: 'a worker does not signal a lost lock',
     history: 'Two handlers work on one job, and neither knows',
     rule: 'Q-10',
-    ...simulated('client/worker/worker', 'job.abort(error)\n    this.deps.reporter.emit', 'this.deps.reporter.emit'),
+    ...simulated('client/worker/worker', 'job.abort(error)\n    this.deps.reporter.emit', 'this.deps.reporter.emit', {}, 80),
   },
   {
     name: 'a worker reports a failed acknowledgement as confirmed',
