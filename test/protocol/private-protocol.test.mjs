@@ -115,6 +115,10 @@ const pinnedTags = {
   DeadLetterTopic: 22_563,
   ValidStartOffset: 22_564,
   ShareLogEpochs: 22_553,
+  ShareStalls: 22_565,
+  DisconnectedMembers: 22_566,
+  CountFrom: 22_567,
+  RecordCount: 22_568,
   TransactionNumber: 23_175,
 }
 

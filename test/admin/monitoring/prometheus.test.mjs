@@ -217,8 +217,8 @@ describe('Prometheus', { skip: without('prometheus') }, () => {
     const node = await cluster.activeController()
     cluster.signal(node, 'SIGKILL')
     await untilEquals(`count(ALERTS{alertname=~"${expected.join('|')}"})`, [expected.length])
-    // Three partitions each of orders and dlq.slow, and one each of jobs, __consumer_offsets and __share_group_state.
-    await untilEquals(expressionOf('KafkaUnderReplicatedPartitions'), [9])
+    // Three partitions each of orders and dlq.slow, and one each of jobs, dlq.orders, __consumer_offsets and __share_group_state.
+    await untilEquals(expressionOf('KafkaUnderReplicatedPartitions'), [10])
     for (const alert of unaffected) await untilEquals(expressionOf(alert), [])
     await untilEquals('kafka_consumergroup_lag_sum', [6])
     await node.waitDown()
