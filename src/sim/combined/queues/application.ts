@@ -99,7 +99,7 @@ export class WorkerProcess {
     this.name = name
     this.host = host
     this.client = client
-    client.then((it) => it.work({ group: queueName, topics: [queueName], concurrency }, (job) => this.handle(job))).catch(context.fail)
+    client.then((it) => it.work(queueName, { concurrency }, (job) => this.handle(job))).catch(context.fail)
   }
 
   async close(timeoutMs: Millis): Promise<void> {
