@@ -9,6 +9,7 @@ import { describeQueue } from '../../../admin/queues/describe-queue.ts'
 import { Settings } from '../../../admin/queues/queue.ts'
 import { sleep } from '../../../base/time-slices.ts'
 import type { Millis, NodeId } from '../../../base/units.ts'
+import { AdminError } from '../../../network/client/admin-error.ts'
 import type { RunReport } from '../../campaign/campaign-run.ts'
 import { prngFor } from '../../campaign/clients/client.ts'
 import { Digest } from '../../campaign/digest.ts'
@@ -160,7 +161,17 @@ export class QueueRun {
     checker.keepsOutcomes = false
     checker.forgetOutcomes(this.now)
     this.observer = null
-    await target.command('mirror promote', (client) => promote(client, source.name, { redirects }))
+    await eventually(target.world, 'M-10', async () => {
+      try {
+        await target.command('mirror promote', (client) => promote(client, source.name, { redirects }))
+        return null
+      } catch (error) {
+        // After a failback, the mirror lacks the jobs that it had deleted as the primary, until its source has deleted them too.
+        if (!(error instanceof AdminError) || !error.message.includes('(records-missing)')) throw error
+        this.context.count('postponed promotions')
+        return error.message
+      }
+    })
     if (!redirects) await this.closeWorkers()
     await this.becomePrimary(target)
     if (!redirects) this.restartApplication()
