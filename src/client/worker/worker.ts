@@ -403,8 +403,10 @@ export class Worker {
     if (job.alone === 'required' && (this.running.size === 0 || now >= this.alone.startBy)) session.claimAlone(job)
   }
 
+  /** Compares the topic's name, because its id differs at the second site. */
   private isStillRunning({ at, offset }: HeldJob): boolean {
-    return this.lost.size > 0 && [...this.lost].some((it) => it.isAt(at, offset))
+    if (this.lost.size === 0) return false
+    return [...this.lost].some((it) => it.offset === offset && it.at.partition === at.partition && it.at.topic === at.topic)
   }
 
   private readonly mayStart = ({ job }: Entry): boolean =>
