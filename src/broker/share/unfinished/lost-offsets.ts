@@ -29,9 +29,16 @@ export class LostOffsets {
   private readonly losses = new Map<HostedPartition, Map<string, Loss>>()
   /** The offsets of the latest consecutive purges of a queue. The end is exclusive. */
   private readonly purges = new WeakMap<HostedPartition, { readonly start: Offset; readonly end: Offset }>()
+  /** The last log start offset that a queue's partition had as a mirror. */
+  private readonly mirroredStarts = new WeakMap<HostedPartition, Offset>()
 
   constructor(ports: LostOffsets['ports']) {
     this.ports = ports
+  }
+
+  /** A mirror deletes finished jobs with its source, before their progress is copied. After a failover, they would count as lost. */
+  onQueueMirrored(hosted: HostedPartition): void {
+    this.mirroredStarts.set(hosted, hosted.log.logStartOffset)
   }
 
   /** A loaded share-partition has archived these offsets. */
@@ -89,7 +96,8 @@ export class LostOffsets {
 
   private add(groupId: string, hosted: HostedPartition, removed: readonly OffsetRange[]): Loss | null {
     const purge = groupId === hosted.topic ? this.purges.get(hosted) : undefined
-    const ranges = purge === undefined ? removed : [...clipped(removed, 0, purge.start), ...clipped(removed, purge.end, Infinity)]
+    const local = clipped(removed, this.mirroredStarts.get(hosted) ?? 0, Infinity)
+    const ranges = purge === undefined ? local : [...clipped(local, 0, purge.start), ...clipped(local, purge.end, Infinity)]
     const [first] = ranges
     if (first === undefined) return null
     const { clock, log } = this.ports

@@ -5,7 +5,7 @@ import { type OffsetRange, RecordState } from '../../../coordinators/share/parti
 import { coordinatorKeyOf, type ReadStateResult, type SharePartitionKey } from '../../../coordinators/share/state/share-state.ts'
 import { offsetForTimestamp } from '../../../log/both-tiers.ts'
 import type { ClusterImage } from '../../../metadata/image.ts'
-import { isWritable } from '../../../metadata/mirrors.ts'
+import { isFetching, isWritable } from '../../../metadata/mirrors.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { SHARE_STATE_TOPIC } from '../../../protocol/internal-topics.ts'
 import type { Persister } from '../../coordinators/persister.ts'
@@ -73,7 +73,8 @@ export class ShareProgress {
   }
 
   onPartitionChanged(hosted: HostedPartition): void {
-    const isQueue = hosted.isLeader && isWritable(hosted.mirror) && this.deps.settings.of(hosted.topic).topic.shareFinishedRetentionMs >= 0
+    if (isFetching(hosted.mirror) && this.deletesFinished(hosted)) this.deps.lost.onQueueMirrored(hosted)
+    const isQueue = hosted.isLeader && isWritable(hosted.mirror) && this.deletesFinished(hosted)
     if (!isQueue) return void this.queues.delete(hosted)
     this.deps.stalls.observe(hosted)
     const { logStartOffset } = hosted.log
@@ -123,6 +124,10 @@ export class ShareProgress {
       readableEnd: end,
       readCommitted,
     }
+  }
+
+  private deletesFinished({ topic }: HostedPartition): boolean {
+    return this.deps.settings.of(topic).topic.shareFinishedRetentionMs >= 0
   }
 
   private queueStartOf(groupId: string, hosted: HostedPartition): QueueStart | undefined {
