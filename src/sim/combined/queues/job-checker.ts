@@ -37,6 +37,8 @@ export class JobChecker {
   readonly dead = new Set<TrackedJob>()
   /** False while confirmed outcomes may still be lost. */
   keepsOutcomes = true
+  /** Only the leader's memory has a job's error until the dead letter is written. */
+  private readonly failedUnderEarlierLeader = new Set<TrackedJob>()
   private readonly clock: Clock
   private readonly queue: QueueRunOptions['queue']
 
@@ -95,9 +97,14 @@ export class JobChecker {
     )
     const mayDie = (job.kind === 'rejected' && job.failures > 0) || job.failures + job.interruptions >= this.queue.attempts
     checkRule(mayDie, 'J-5', () => `${job.name} is dead ${causesOf(job)}: ${reason}`)
-    const hasReason = job.interruptions > 0 ? reason !== '' : reason.includes(errorTextOf(job))
+    const mayLackError = job.interruptions > 0 || (this.failedUnderEarlierLeader.has(job) && reason.includes('the leader changed'))
+    const hasReason = mayLackError ? reason !== '' : reason.includes(errorTextOf(job))
     checkRule(hasReason, 'J-1', () => `the dead letter of ${job.name} lacks its error: "${reason}"`)
     this.dead.add(job)
+  }
+
+  onNewLeader(): void {
+    for (const job of this.jobs.values()) if (job.failures > 0) this.failedUnderEarlierLeader.add(job)
   }
 
   /** Any job may have been on its way to a worker. */

@@ -31,16 +31,14 @@ export class LogObserver {
   /** @throws Violation */
   observe(): void {
     const { checker } = this
+    const reads = Array.from({ length: this.partitions }, (_, partition) => this.readNew(queueName, partition))
     for (const { header, bytes } of this.readNew(deadLetterTopic, 0)?.batches ?? []) {
       for (const { value, headers } of header.isControl ? [] : decodeRecords(bytes, 0)) {
         const textOf = (name: string) => headers.find((it) => it.key === deadLetterHeaderPrefix + name)?.value?.toString()
         checker.onDeadLetter(String(value), textOf('exception.message') ?? textOf('message') ?? '')
       }
     }
-    for (let partition = 0; partition < this.partitions; partition += 1) {
-      const read = this.readNew(queueName, partition)
-      if (read === null) continue
-      const { view, leader, batches } = read
+    for (const { view, leader, batches } of reads.filter((it) => it !== null)) {
       const { logStartOffset } = leader.log
       const added = visibleRecordsOf(batches).filter((it) => it.offset >= logStartOffset && it.offset < view.end)
       for (const { value } of added) checker.onStored(checker.named(value))
@@ -56,6 +54,7 @@ export class LogObserver {
     const leader = id < 0 ? undefined : replicaOn(world, id, topic, partition)
     if (leader?.replica.role !== 'leader') return null
     const key = `${leader.name} ${leader.replica.leaderEpoch}`
+    if (!this.views.has(key)) this.checker.onNewLeader()
     const view = this.views.get(key) ?? { end: 0, undeleted: [] }
     const end = leader.log.lastStableOffset(leader.replica.highWatermark)
     const batches: LoggedBatch[] = []

@@ -156,7 +156,7 @@ export class QueueRun {
   private async promote(redirects: boolean): Promise<void> {
     const { checker } = this.context
     const [source, target] = [this.primary, await this.mirror()]
-    await this.startJobs(jobsWithBackoff)
+    await this.startJobs([...jobsWithBackoff, 'long'])
     // The workers go on, so the outcomes during the command can miss the last copy.
     checker.keepsOutcomes = false
     checker.forgetOutcomes(this.now)

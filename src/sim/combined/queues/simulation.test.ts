@@ -7,22 +7,31 @@ import { describeFailure } from '../../campaign/run-seed.ts'
 import type { QueueRunOptions } from './options.ts'
 import { runSeed } from './run-seed.ts'
 
-async function digestOf(seed: number, overrides: Partial<QueueRunOptions>): Promise<string | undefined> {
+async function reportOf(seed: number, overrides: Partial<QueueRunOptions>) {
   const { report, failure } = await runSeed(seed, { overrides })
   if (failure !== null) assert.fail(describeFailure(failure))
   assert.ok((report?.outcomes?.get('attempts') ?? 0) > 0)
-  return report?.digest
+  return report
 }
 
-test('a queue stays whole through switches of sites and a restore', async () => {
-  await digestOf(1, { steps: ['promotion', 'failover', 'redirect', 'restore'] })
+test('a queue stays whole through a switch of sites and a restore', async () => {
+  await reportOf(1, { steps: ['promotion', 'restore'] })
+})
+
+test('a redirected worker starts no second copy of a running job', async () => {
+  await reportOf(4, { steps: ['redirect'], workers: 1 })
+})
+
+test('the finished jobs that a mirror has deleted do not count as lost after a failover', async () => {
+  for (const seed of [6, 14]) await reportOf(seed, { steps: ['failover', 'failover'] })
 })
 
 test('deploys, leader moves, resets and busy handlers cost no attempt', async () => {
-  await digestOf(2, { steps: ['brokerRestart', 'deploy', 'reset', 'busyHandlers'], workers: 1, concurrency: 12 })
+  const report = await reportOf(2, { steps: ['brokerRestart', 'deploy', 'reset', 'busyHandlers'], workers: 1, concurrency: 12 })
+  assert.ok((report?.commits ?? 0) > 0)
 })
 
 test('unclean elections from A to B and back delete no unfinished job, and a seed determines every byte', async () => {
-  const run = () => digestOf(3, { steps: ['uncleanReturn'] })
-  assert.equal(await run(), await run())
+  const run = () => reportOf(3, { steps: ['uncleanReturn'] })
+  assert.equal((await run())?.digest, (await run())?.digest)
 })

@@ -5,6 +5,7 @@ import type { AdminClient } from '../../../network/client/admin-client.ts'
 import { CorruptionTracker } from '../../campaign/corruption-tracker.ts'
 import { Nodes } from '../../campaign/nodes.ts'
 import type { ClusterWorld } from '../../cluster-world.ts'
+import { Violation } from '../../violation.ts'
 import { eventually } from '../context.ts'
 import type { QueueContext } from './context.ts'
 import { queueName, siteProperties } from './options.ts'
@@ -26,7 +27,10 @@ export class Site {
       ...(options.quorum === 'kraft' ? { controllers: 1 } : {}),
       quorum: options.quorum,
       properties: siteProperties,
-      onLine: (line) => eventLog.onLine({ ...line, message: `(${name}) ${line.message}` }),
+      onLine: (line) => {
+        eventLog.onLine({ ...line, message: `(${name}) ${line.message}` })
+        if (line.event === 'share-records-lost') context.fail(new Violation('J-2', `${name} reports a loss: ${line.message}`))
+      },
     })
     this.nodes = new Nodes(this.world, networkFaults, eventLog, [], new CorruptionTracker(this.world))
   }
@@ -85,7 +89,12 @@ export class Site {
   }
 
   private get partitions() {
-    return this.world.image().topics.byName(queueName)?.partitions.filter((it) => it !== undefined) ?? []
+    return (
+      this.world
+        .image()
+        .topics.byName(queueName)
+        ?.partitions.filter((it) => it !== undefined) ?? []
+    )
   }
 
   private until(goal: string, isDone: () => boolean): Promise<void> {
