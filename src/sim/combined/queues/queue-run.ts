@@ -226,8 +226,9 @@ export class QueueRun {
     this.dropStandby()
     const site = this.addSite()
     await site.start()
+    // The queue brings its dead-letter topic. A topic that a failback has set aside would need a new name.
     const { failed } = await site.command('backup restore', async (client) =>
-      runBackupRestore(client, store, await planBackupRestore(client, store, {}), {}),
+      runBackupRestore(client, store, await planBackupRestore(client, store, { topics: [queueName] }), {}),
     )
     checkRule(failed.length === 0, 'B-7', () => `the restore fails: ${JSON.stringify(failed)}`)
     await this.becomePrimary(site)
