@@ -179,7 +179,8 @@ test('a queue keeps unfinished jobs for any time, and deletes finished ones of t
   const queue = await Queue.start({ topic: { ...keepsJobs, 'odradek.share.finished.retention.ms': '3600000' } })
   const oldestTimestamp = await queue.produce(4, { ageMs: 30 * dayMs })
   assert.equal(await queue.logStart(), 0)
-  assert.deepEqual(await queue.describe(), { ...at, ...nothing, waiting: 4, oldestTimestamp, isExact: true, error: null })
+  const status = { blocked: 0, stalls: [] }
+  assert.deepEqual(await queue.describe(), { ...at, ...nothing, waiting: 4, oldestTimestamp, isExact: true, error: null, status })
   await queue.reset(topic, -1)
   await queue.produce(2)
   const member = await queue.member(topic, 6)
