@@ -84,6 +84,8 @@ export class SenderProcess {
 
 /** Its handlers ignore `job.signal`, as many real ones do. */
 export class WorkerProcess {
+  /** The redirects that it has followed. */
+  moves = 0
   readonly host: SimulatedProcess
   private readonly context: QueueContext
   private readonly name: string
@@ -135,6 +137,7 @@ export class WorkerProcess {
   }
 
   private onEvent(event: ClientEvent): void {
+    if (event.type === 'cluster-changed') this.moves += 1
     if (event.type !== 'job-settled' || !event.confirmed) return
     const run = this.runs.get(`${event.partition}:${event.offset}`)
     if (run === undefined) return

@@ -157,6 +157,7 @@ export class QueueRun {
     const { checker } = this.context
     const [source, target] = [this.primary, await this.mirror()]
     await this.startJobs([...jobsWithBackoff, 'long'])
+    const moves = this.workers.map((it) => it.moves)
     // The workers go on, so the outcomes during the command can miss the last copy.
     checker.keepsOutcomes = false
     checker.forgetOutcomes(this.now)
@@ -176,6 +177,9 @@ export class QueueRun {
     await this.becomePrimary(target)
     if (!redirects) this.restartApplication()
     await this.failBack(source)
+    // The next step may kill the old site, and only that site can redirect a client.
+    const haveMoved = () => this.workers.every((it, at) => it.moves !== moves[at])
+    if (redirects) await eventually(target.world, 'J-1', () => (haveMoved() ? null : 'a worker has not followed the redirect'))
     checker.keepsOutcomes = true
   }
 
