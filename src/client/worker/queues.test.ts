@@ -3,10 +3,13 @@ import { test } from 'node:test'
 import { createAcls } from '../../admin/acls.ts'
 import { createQueue } from '../../admin/queues/create-queue.ts'
 import { retryQueue } from '../../admin/queues/retry-queue.ts'
+import { createTopic } from '../../admin/topic-changes.ts'
 import type { OdradekError } from '../../base/odradek-error.ts'
+import type { Network } from '../../base/ports.ts'
 import { alterConfigs } from '../../network/client/configs.ts'
 import { queueQueryField } from '../../protocol/queue-fields.ts'
 import { ClusterWorld } from '../../sim/cluster-world.ts'
+import { Sites } from '../../sim/mirroring/sites.ts'
 import { openClient } from '../client.ts'
 import { createReporter } from '../node/reporter.ts'
 import { jobErrorOf } from './job-errors.ts'
@@ -14,17 +17,19 @@ import { RejectJob } from './reject-job.ts'
 
 const deadLetterKey = 'errors.deadletterqueue.topic.name'
 
+const internal = ['offsets.topic', 'transaction.state.log', 'share.coordinator.state.topic']
+const ones = [
+  ...internal.flatMap((it) => [`${it}.num.partitions`, `${it}.replication.factor`]),
+  ...internal.slice(1).map((it) => `${it}.min.isr`),
+]
+const properties = {
+  ...Object.fromEntries([...ones, 'num.partitions', 'default.replication.factor'].map((it) => [it, '1'])),
+  'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+  'allow.everyone.if.no.acl.found': 'true',
+}
+
 async function start() {
-  const internal = ['offsets.topic', 'transaction.state.log', 'share.coordinator.state.topic']
-  const ones = [
-    ...internal.flatMap((it) => [`${it}.num.partitions`, `${it}.replication.factor`]),
-    ...internal.slice(1).map((it) => `${it}.min.isr`),
-  ]
-  const world = new ClusterWorld(1, 1, {
-    ...Object.fromEntries([...ones, 'num.partitions', 'default.replication.factor'].map((it) => [it, '1'])),
-    'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
-    'allow.everyone.if.no.acl.found': 'true',
-  })
+  const world = new ClusterWorld(1, 1, properties)
   await world.startAll()
   const admin = world.admin()
   const run = <T>(promise: Promise<T>): Promise<T> => world.run(promise, 60_000)
@@ -112,6 +117,33 @@ for (const isEarlier of [false, true]) {
     assert.match(String(errors.at(-1)), /after attempt 5: SMTP is down\. The job is dropped/)
   })
 }
+
+test('a worker that moves to a site without its queue waits there', async () => {
+  const sites = new Sites()
+  const [east, west] = [sites.add('east', { nodes: 1, properties }), sites.add('west', { nodes: 1, properties })]
+  for (const it of [east, west]) await it.startAll()
+  await east.run(createQueue(east.admin(), { name: 'jobs' }))
+  const configs = ['retention.ms', 'odradek.share.finished.retention.ms'].map((name) => ({ name, value: '-1' }))
+  await west.run(createTopic(west.admin(), { name: 'jobs', configs }))
+  const ports = east.clientPorts('app')
+  let target = east.endpoint(1)
+  const dial: Network['dial'] = (_host, _port, options) => ports.network.dial(target.host, target.port, options)
+  const [codes, values]: [string[], string[]] = [[], []]
+  const reporter = { emit() {}, onError: (it: OdradekError) => codes.push(it.code) }
+  const client = await east.run(
+    openClient({ ...ports, network: { ...ports.network, dial } }, { bootstrap: [{ host: 'gateway', port: 1 }], reporter }),
+  )
+  await east.run(client.work('jobs', (job) => values.push(String(job.value))).ready)
+  await east.clock.advance(1_000)
+  target = west.endpoint(1)
+  east.kill(1)
+  await west.run(client.send('jobs', { value: 'a' }))
+  await west.clock.advance(8_000)
+  assert.deepEqual([codes, values], [['CLUSTER_CHANGED', 'QUEUE_NOT_FOUND'], []])
+  await west.run(createQueue(west.admin(), { name: 'jobs' }))
+  await west.clock.advance(1_000)
+  assert.deepEqual(values, ['a'])
+})
 
 test('each dead job is printed and has its own last error, which a retry removes', async (t) => {
   const { admin, client, run, errors, until, create } = await start()
