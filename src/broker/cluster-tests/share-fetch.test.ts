@@ -8,6 +8,8 @@ import { errorName } from '../../protocol/errors.ts'
 import { buildBatch } from '../../protocol/records/batch-builder.ts'
 import { batchHeaders } from '../../protocol/records/batch-header.ts'
 import { decodeRecords } from '../../protocol/records/records.ts'
+import { queueQueryField } from '../../protocol/queue-fields.ts'
+import { workerClaimsField } from '../../protocol/share-claims.ts'
 import { unstartedField } from '../../protocol/share-returns.ts'
 import { deny } from '../../network/security/acls/fixture.test.ts'
 import type { RequestOf } from '../../network/server/handlers.ts'
@@ -778,4 +780,30 @@ test('a response has only the acquired records of a large batch', async () => {
     ],
   )
   assert.ok(sizeBytes < 200)
+})
+
+test('a fetch of retries from many compressed batches decompresses only a few of them', async () => {
+  const queue = await Queue.start()
+  const records = Array.from({ length: 10 }, () => ({ value: Buffer.alloc(150_000) }))
+  const firstOffsets = [0, 10, 20, 30, 40, 50]
+  await queue.produce(
+    ...firstOffsets.map(() => buildBatch({ timestamp: written, codec: 'lz4' }, records.with(0, { value: Buffer.from('a') }))),
+  )
+  const member = queue.member('1')
+  assert.equal(await member.acquire(), '0-59:1')
+  // The batches in the cache cost nothing, so the second fetch trims more.
+  for (const trimmedCount of [2, 4]) {
+    assert.equal(await member.acknowledge(firstOffsets.map((it) => range(it, it, RELEASE))), 'NONE')
+    const { response, values } = await member.fetch()
+    const batches = [...batchHeaders(response.responses[0]?.partitions[0]?.records ?? Buffer.alloc(0))]
+    assert.deepEqual([values.join(''), batches.filter((it) => it.header.recordCount === 1).length], ['aaaaaa', trimmedCount])
+  }
+})
+
+test('a claim stores no start offset while its worker waits for the queue', async () => {
+  const queue = await Queue.start({ group: { 'share.auto.offset.reset': 'latest' } })
+  await queue.produce(batchOf('a', 'b'))
+  const claims = [{ topicId: queue.topicId, partition: 0, offset: 0, deliveryCount: 1, leaderEpoch: 0, runsAlone: false }]
+  await queue.member('1').acquire(workerClaimsField.write({ formerMemberIds: [], claims }, queueQueryField.write({ needsQueue: true })))
+  assert.equal(await queue.storedStartOffset(), -1)
 })

@@ -12,6 +12,7 @@ import {
   transactionalBit,
 } from '../../protocol/records/batch-header.ts'
 import type { BatchTrimmer } from '../../protocol/records/batch-trimmer.ts'
+import type { DecompressionBudget } from '../../protocol/records/decompressed-batches.ts'
 import type { FetchedBatch, OffsetRange } from '../../coordinators/share/partition/types.ts'
 import type { CommittedRead } from '../replicas/committed-read.ts'
 
@@ -67,7 +68,12 @@ export function maxTimestampOf(batch: LocatedBatch): number | null {
  * The bytes of the batches that overlap the sorted ranges. A buffer of a read is reused as soon as one slice of it is sent, so a piece
  * whose selected batches are not adjacent is copied.
  */
-export function bytesOfRanges(batches: readonly LocatedBatch[], ranges: readonly OffsetRange[], trimmer: BatchTrimmer): readonly Buffer[] {
+export function bytesOfRanges(
+  batches: readonly LocatedBatch[],
+  ranges: readonly OffsetRange[],
+  trimmer: BatchTrimmer,
+  budget: DecompressionBudget,
+): readonly Buffer[] {
   const runs: { readonly piece: Buffer; readonly from: number; to: number }[] = []
   let next = 0
   for (const batch of batches) {
@@ -78,6 +84,7 @@ export function bytesOfRanges(batches: readonly LocatedBatch[], ranges: readonly
     while ((ranges[next + 1]?.firstOffset ?? Infinity) <= lastOffset) next += 1
     const trimmed = maybeTrim(
       trimmer,
+      budget,
       batch,
       Math.max(firstOffset, firstAcquired),
       Math.min(lastOffset, ranges[next]?.lastOffset ?? lastOffset),
@@ -92,8 +99,14 @@ export function bytesOfRanges(batches: readonly LocatedBatch[], ranges: readonly
 }
 
 /** Members that take a few records at a time would otherwise each receive and parse the whole of a large batch. */
-function maybeTrim(trimmer: BatchTrimmer, batch: LocatedBatch, firstOffset: number, lastOffset: number): Buffer | null {
+function maybeTrim(
+  trimmer: BatchTrimmer,
+  budget: DecompressionBudget,
+  batch: LocatedBatch,
+  firstOffset: number,
+  lastOffset: number,
+): Buffer | null {
   const { piece, from, to } = batch
   const unused = 1 - (lastOffset - firstOffset + 1) / (batch.lastOffset - batch.firstOffset + 1)
-  return unused * (to - from) < trimmedBytesMin ? null : trimmer.trim(piece.subarray(from, to), firstOffset, lastOffset)
+  return unused * (to - from) < trimmedBytesMin ? null : trimmer.trim(piece.subarray(from, to), firstOffset, lastOffset, budget)
 }

@@ -10,7 +10,7 @@ import type { Reader } from '../../log/remote/download-cache.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { BatchTrimmer } from '../../protocol/records/batch-trimmer.ts'
-import type { DecompressedBatches } from '../../protocol/records/decompressed-batches.ts'
+import type { DecompressedBatches, DecompressionBudget } from '../../protocol/records/decompressed-batches.ts'
 import { CLAIM_WINDOW_MS } from '../../coordinators/share/partition/lost-workers.ts'
 import { clientErrorOf, SharePartition } from '../../coordinators/share/partition/share-partition.ts'
 import type {
@@ -79,6 +79,7 @@ export interface DeliveryRequest {
   readonly memberId: string
   readonly isWorker: boolean
   readonly reader: Reader
+  readonly decompression: DecompressionBudget
   readonly maxRecords: number
   readonly batchSize: number
   readonly recordLimit: boolean
@@ -559,7 +560,7 @@ export class HostedSharePartition implements Sleeper {
       if (core.nextFetchOffset() !== fetchOffset) this.notify()
       return null
     }
-    const records = bytesOfRanges(batches, acquired, this.trimmer)
+    const records = bytesOfRanges(batches, acquired, this.trimmer, request.decompression)
     const recordCount = offsetCount(acquired)
     this.lastDeliveryAt = this.deps.clock.mono()
     const mustRunAlone = isWorker ? core.mustRunAlone(acquired) : []

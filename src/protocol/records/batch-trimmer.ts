@@ -14,7 +14,7 @@ import {
   recordsLogOverhead,
   stampCrc,
 } from './batch-header.ts'
-import type { DecompressedBatches } from './decompressed-batches.ts'
+import type { DecompressedBatches, DecompressionBudget } from './decompressed-batches.ts'
 import { RecordCursor } from './record-cursor.ts'
 
 /** A larger part of a compressed batch is rarely much smaller than the whole batch, and is not worth a decompression. */
@@ -39,14 +39,14 @@ export class BatchTrimmer {
    * compacted batch does. The copy is not compressed. Null if it would be larger or have no record, and if the batch is corrupt,
    * which a new checksum would hide.
    */
-  trim(batch: Buffer, firstOffset: Offset, lastOffset: Offset): Buffer | null {
+  trim(batch: Buffer, firstOffset: Offset, lastOffset: Offset, budget?: DecompressionBudget): Buffer | null {
     const { previous } = this
     const [baseOffset, crc] = [baseOffsetAt(batch, 0), int32At(batch, crcAtByte)]
     const attributes = batch.readInt16BE(attributesAtByte)
     const isCompressed = (attributes & codecMask) !== 0
     const fraction = (lastOffset - firstOffset + 1) / (lastOffsetAt(batch, 0) - baseOffset + 1)
     if ((isCompressed && fraction > compressedFractionMax) || !batchCrcIsValid(batch, 0, batch.length)) return null
-    const records = isCompressed ? this.decompressed.recordsOf(this, batch) : batch.subarray(batchHeaderBytes)
+    const records = isCompressed ? this.decompressed.recordsOf(this, batch, budget) : batch.subarray(batchHeaderBytes)
     if (records === null) return null
     const continues = baseOffset === previous.baseOffset && crc === previous.crc && firstOffset > previous.lastOffset
     const cursor = new RecordCursor(records, continues ? previous.position : 0)

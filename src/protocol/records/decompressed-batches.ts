@@ -9,6 +9,11 @@ const cachedBytesMaxDefault = 32 * 1024 * 1024
 /** Each entry counts at least this much, which bounds the length of a search. */
 const entryBytesMin = 64 * 1024
 
+/** Retries can come from hundreds of batches, so a fetch starts no decompression once it has used this up. */
+export class DecompressionBudget {
+  bytesLeft = decompressedBatchBytesMax
+}
+
 interface Entry {
   readonly owner: object
   readonly baseOffset: number
@@ -28,9 +33,10 @@ export class DecompressedBatches {
     this.bytesMax = bytesMax
   }
 
-  /** Null if the records are too large or cannot be decompressed. The caller verifies the checksum. */
-  recordsOf(owner: object, batch: Buffer): Buffer | null {
-    const entry = this.take(owner, batch)
+  /** Null if the records are too large or cannot be decompressed, or if the budget is used up. The caller verifies the checksum. */
+  recordsOf(owner: object, batch: Buffer, budget = new DecompressionBudget()): Buffer | null {
+    const entry = this.take(owner, batch, budget)
+    if (entry === null) return null
     this.entries.add(entry)
     this.sizeBytes += entry.sizeBytes
     for (const oldest of this.entries) {
@@ -44,7 +50,7 @@ export class DecompressedBatches {
     for (const entry of this.entries) if (entry.owner === owner) this.remove(entry)
   }
 
-  private take(owner: object, batch: Buffer): Entry {
+  private take(owner: object, batch: Buffer, budget: DecompressionBudget): Entry | null {
     const header = readBatchHeader(batch, 0)
     const { baseOffset, crc } = header
     for (const entry of this.entries) {
@@ -52,6 +58,7 @@ export class DecompressedBatches {
       this.remove(entry)
       return entry
     }
+    if (budget.bytesLeft <= 0) return null
     let records: Buffer | null = null
     try {
       records = recordBytes(batch, 0, header, decompressedBatchBytesMax)
@@ -59,6 +66,7 @@ export class DecompressedBatches {
       if (!(error instanceof MalformedError || error instanceof DecompressedTooLargeError || error instanceof CodecUnavailableError))
         throw error
     }
+    budget.bytesLeft -= records?.length ?? decompressedBatchBytesMax
     return { owner, baseOffset, crc, records, sizeBytes: Math.max(entryBytesMin, records?.buffer.byteLength ?? 0) }
   }
 

@@ -11,6 +11,7 @@ export function applyClaims(
   context: RequestContext,
   session: ShareSession,
   { formerMemberIds, claims }: Message<typeof workerClaimsField.schema>,
+  awaitsQueue: boolean,
 ): number[] {
   const { groupId, memberId } = session
   for (const it of formerMemberIds.slice(-formerMembersMax)) if (it !== memberId) deps.shares.supersede(groupId, it)
@@ -18,7 +19,10 @@ export function applyClaims(
   for (const [key, own] of grouped(claims, partitionKeyOf)) {
     const entry = session.partitions.get(key)
     const hosted = entry && readablePartition(deps, context, entry)
-    const granted = typeof hosted === 'object' ? (deps.shares.load(groupId, hosted, false)?.claim(memberId, own) ?? null) : null
+    if (typeof hosted !== 'object') continue
+    // Without the queue's settings, a first load would store a start offset after the existing jobs.
+    const share = awaitsQueue ? deps.shares.loaded(groupId, hosted) : deps.shares.load(groupId, hosted, false)
+    const granted = share?.claim(memberId, own) ?? null
     if (granted !== null) for (const it of own) results.set(it, granted.has(it) ? ClaimResult.GRANTED : ClaimResult.REFUSED)
   }
   return claims.map((it) => results.get(it) ?? ClaimResult.UNDECIDED)

@@ -2,6 +2,7 @@ import { DiskError } from '../../../base/ports.ts'
 import { type Millis, NEVER } from '../../../base/units.ts'
 import { CorruptLogError, RemoteUnreadableError } from '../../../log/outcomes.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
+import { DecompressionBudget } from '../../../protocol/records/decompressed-batches.ts'
 import type { RequestContext, RequestOf } from '../../../network/server/handlers.ts'
 import {
   moveToEnd,
@@ -173,6 +174,7 @@ export class ShareFetchOperation implements Sleeper {
   private async acquire(): Promise<void> {
     const { request, session, isWanted } = this
     const reader = this.context.connection
+    const decompression = new DecompressionBudget()
     const bytesMax = Math.min(this.bytesMax, consumerBytesMax(this.context.connection.responseMemory))
     for (const target of this.targets) {
       const { share } = target
@@ -183,6 +185,7 @@ export class ShareFetchOperation implements Sleeper {
       const limits = {
         maxRecords,
         maxBytes,
+        decompression,
         batchSize: request.batchSize,
         isWorker: session.isWorker,
         recordLimit: request.shareAcquireMode === AcquireMode.RECORD_LIMIT,

@@ -48,16 +48,12 @@ export function shareFetchHandler(deps: ShareRequestDeps): Handler<'shareFetch'>
       }
       return { ...session, acquisitionLockTimeoutMs: 0, responses: [], nodeEndpoints: [] }
     }
-    const results = claims && applyClaims(deps, context, session, claims)
+    const awaitsQueue = lacksQueue(deps, session, request)
+    const results = claims && applyClaims(deps, context, session, claims, awaitsQueue)
     const acknowledging = hasAcknowledgements ? acknowledgeAll(deps, context, session, request) : []
     const isClosing = request.shareSessionEpoch === closingEpoch
     if (isClosing) deps.shares.closeSession(session)
-    const operation = new ShareFetchOperation(
-      deps,
-      context,
-      session,
-      lacksQueue(deps, session, request) ? { ...request, maxRecords: 0 } : request,
-    )
+    const operation = new ShareFetchOperation(deps, context, session, awaitsQueue ? { ...request, maxRecords: 0 } : request)
     // Both settle before the response memory is released.
     const [acknowledged, fetched] = await Promise.allSettled([acknowledging, isClosing || request.isRenewAck ? [] : operation.run()])
     operation.releaseMemory()

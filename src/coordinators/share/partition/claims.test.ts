@@ -1,9 +1,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { Prng } from '../../../base/prng.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { LOSSES_KEPT_MS, RECONNECT_MS, UNCOUNTED_LOSSES_MAX } from './lost-workers.ts'
 import { SharePartition } from './share-partition.ts'
-import { type LoadedState, RecordState } from './types.ts'
+import { AcknowledgeType, type LoadedState, RecordState } from './types.ts'
 
 function load(stateBatches: LoadedState['stateBatches'] = [], renewEnabled = true) {
   const limits = { recordLockDurationMs: 15_000, deliveryCountLimit: 3, maxRecordLocks: 100 }
@@ -51,4 +52,43 @@ test('a loss keeps the share-partition loaded for a limited time', () => {
   assert.deepEqual([core.onTime(RECONNECT_MS), core.awaitsWorkers, core.deadline], [1, true, LOSSES_KEPT_MS])
   core.onTime(LOSSES_KEPT_MS)
   assert.equal(core.awaitsWorkers, false)
+})
+
+test('arbitrary claims between fetches, disconnections and changes of settings skip no record', () => {
+  let completed = 0
+  for (let seed = 1; seed <= 100; seed++) {
+    const prng = new Prng(seed)
+    const { core } = load()
+    const finished = new Set<number>()
+    let logStartOffset = 0
+    for (let now = 0; now < 100_000; now += prng.below(1_000)) {
+      const memberId = prng.pick(['a', 'b'])
+      const offset = core.startOffset - 2 + prng.below(prng.pick([6, 150]))
+      const fetchOffset = core.nextFetchOffset()
+      if (fetchOffset !== null && prng.chance(0.3)) {
+        const batches = [{ firstOffset: fetchOffset, lastOffset: fetchOffset + prng.below(20), aborted: false, delayedSince: now - 500 }]
+        const modes = { recordLimit: prng.chance(0.5), isWorker: prng.chance(0.5) }
+        core.acquire({ memberId, fetchOffset, batches, maxRecords: 5, batchSize: 5, ...modes }, now)
+      }
+      const granted = core.claim(memberId, [{ offset, deliveryCount: prng.below(5) - 1, runsAlone: prng.chance(0.3) }], now)
+      assert.ok(granted.length === 0 || !finished.has(offset), `seed ${seed}`)
+      const type = prng.pick([AcknowledgeType.ACCEPT, AcknowledgeType.RELEASE, AcknowledgeType.RENEW])
+      const result = core.acknowledge(memberId, [{ firstOffset: offset, lastOffset: offset, acknowledgeTypes: [type] }], now)
+      if (result.kind === 'pending' && type === AcknowledgeType.ACCEPT) finished.add(offset)
+      if (prng.chance(0.1)) core.onDisconnected(memberId, now)
+      if (prng.chance(0.1)) core.releaseMember(memberId, prng.pick(['unstarted', 'failed'] as const), now)
+      if (prng.chance(0.01)) core.onLogStartOffset((logStartOffset = Math.max(logStartOffset, offset)))
+      const waits = { retryBackoffMs: prng.pick([0, 3_000]), deliveryDelayMs: prng.pick([0, 2_000]) }
+      if (prng.chance(0.05)) core.reconfigure({ ...core.settings, ...waits, maxRecordLocks: prng.pick([5, 100]) }, now)
+      core.onTime(now)
+      if (core.takeWrite() !== null) core.onWritten(prng.chance(0.8) ? ErrorCode.NONE : ErrorCode.NOT_COORDINATOR, now)
+      for (const letter of core.takeDeadLetters()) {
+        for (let at = letter.firstOffset; at <= letter.lastOffset; at++) finished.add(at)
+        core.onDeadLetterWritten(letter)
+      }
+      for (let at = logStartOffset; at < core.startOffset; at++) assert.ok(finished.has(at), `seed ${seed}, offset ${at}`)
+    }
+    completed += finished.size
+  }
+  assert.ok(completed > 500)
 })
