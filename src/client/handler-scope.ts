@@ -84,8 +84,8 @@ export class HandlerScope {
 export interface SlotHooks {
   /** Names the record of the running call. */
   readonly place: () => string
-  /** Aborts the signal of the running call. */
-  readonly onTimeout: (error: OdradekError) => void
+  /** Aborts the signal of the running call. `result` settles when that call ends. */
+  readonly onTimeout: (error: OdradekError, result: Promise<unknown>) => void
   readonly onError: Reporter['onError']
 }
 
@@ -169,11 +169,10 @@ export class HandlerSlot {
       const timer = clock.after(Math.max(0, this.startedAt + timeoutMs - clock.mono()), () => {
         const error = new OdradekError('HANDLER_TIMED_OUT', `The call exceeded the handlerTimeout of ${timeoutMs} ms.`)
         reject(error)
-        this.hooks.onTimeout(error)
+        this.hooks.onTimeout(error, settled)
       })
-      Promise.resolve(result)
-        .finally(() => timer.cancel())
-        .then(resolve, reject)
+      const settled = Promise.resolve(result).finally(() => timer.cancel())
+      settled.then(resolve, reject)
     })
   }
 }

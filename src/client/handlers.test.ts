@@ -175,7 +175,7 @@ for (const kind of ['consume', 'work'] as const) {
     const codec = { encode: () => Buffer.alloc(0), decode: () => sleep(host, 1_000) }
     const calls: Call[] = []
     subscribe(kind, { topics: [{ name: 'in', key: codec, value: codec, tombstones: false }], handlerTimeout: 500 }, (call) =>
-      calls.push(call) === 1 ? never() : sleep(host, 400),
+      calls.push(call) > 1 ? sleep(host, 400) : kind === 'work' ? sleep(host, 700) : never(),
     )
     await until(() => finished() === 1)
     assert.deepEqual(

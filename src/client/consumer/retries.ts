@@ -14,7 +14,7 @@ const finalCodes = ['UNSUPPORTED_VERSION', 'UNSUPPORTED_ASSIGNOR', 'INVALID_GROU
 
 export function messageOf(error: unknown): string {
   try {
-    return error instanceof Error ? error.message : String(error)
+    return String(error instanceof Error ? error.message : error)
   } catch {
     return 'a value without a text'
   }

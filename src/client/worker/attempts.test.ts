@@ -16,7 +16,7 @@ import type { ClientEvent, Job } from '../types.ts'
 const never = new Promise<void>(() => {})
 
 /** One partition with `jobs` jobs. Runs and outcomes are recorded as "offset/attempt". */
-async function start({ brokers = 1, jobs = 1, attempts = 2 } = {}) {
+async function start({ brokers = 1, jobs = 1, attempts = 2, handlerTimeout = undefined as number | undefined } = {}) {
   const properties = ['offsets.topic', 'share.coordinator.state.topic'].flatMap((it) => [
     [`${it}.num.partitions`, '1'] as const,
     [`${it}.replication.factor`, String(brokers)] as const,
@@ -44,21 +44,24 @@ async function start({ brokers = 1, jobs = 1, attempts = 2 } = {}) {
       client: await world.run(openClient({ clock: host, network: host, entropy }, { bootstrap: world.endpoints, reporter, tracker })),
     }
   }
-  await world.run(
-    (await open()).client.send(
-      'jobs',
-      Array.from({ length: jobs }, () => ({ value: 'job' })),
-    ),
-  )
+  const send = async (count: number): Promise<void> => {
+    const records = Array.from({ length: count }, () => ({ value: 'job' }))
+    await world.run((await open()).client.send('jobs', records))
+  }
+  const recreate = async (): Promise<void> => {
+    await world.run(admin.toController(apis.deleteTopics, { topics: [{ name: 'jobs' }], timeoutMs: 5_000 }))
+    await world.run(admin.toController(apis.createTopics, { topics, timeoutMs: 5_000 }))
+  }
+  await send(jobs)
   const work = async (concurrency: number, handle: (job: Job, host: SimulatedProcess) => unknown, tracker?: CallTracker) => {
     const { host, client } = await open(tracker)
-    return client.work({ group: 'g', topics: ['jobs'], concurrency }, (job) => {
+    return client.work({ group: 'g', topics: ['jobs'], concurrency, handlerTimeout }, (job) => {
       runs.push(`${job.offset}/${job.attempt}`)
       return handle(job, host)
     })
   }
   const reset = (): void => assert.ok(world.network.reset('app', world.placeOf(world.leaderOf('jobs', 0)), () => true) > 0)
-  return { world, work, reset, runs, completed, errors }
+  return { world, work, send, recreate, reset, runs, completed, errors }
 }
 
 test('a job that crashes its workers dies at its limit, and its neighbours use no attempt', async () => {
@@ -204,4 +207,63 @@ test('handlers that together compute for longer than the lock run once each', as
   await work(20, (_, host) => host.compute(1_000))
   await world.until(() => completed.length === 20, 25_000)
   assert.deepEqual([runs.length, errors], [20, []])
+})
+
+test('a retry waits for the call that has timed out, and then gets the whole timeout', async () => {
+  const { world, work, runs, completed } = await start({ handlerTimeout: 500 })
+  await work(2, async ({ attempt }, host) => {
+    await sleep(host, attempt === 1 ? 900 : 400)
+    runs.push('end')
+    if (attempt === 1) throw new Error('late')
+  })
+  await world.until(() => completed.length === 1, 3_000)
+  assert.deepEqual([runs, completed], [['0/1', 'end', '0/2', 'end'], ['0/2']])
+})
+
+test('a job whose call never ends dies without a second call, and later jobs run', async () => {
+  const { world, work, runs, completed, errors } = await start({ jobs: 2, attempts: 3, handlerTimeout: 500 })
+  await work(1, ({ offset }) => (offset === 0 ? never : undefined))
+  await world.until(() => errors.includes('JOB_DEAD') && completed.length === 1, 3_000)
+  assert.deepEqual(runs, ['0/1', '1/1'])
+})
+
+test('close at once returns a retry that waits for an earlier call', async () => {
+  const { world, work, completed, errors } = await start({ handlerTimeout: 3_000 })
+  const worker = await work(1, () => never)
+  await world.until(() => errors.length > 0, 4_000)
+  await world.clock.advance(600)
+  void worker.close()
+  await work(1, () => {})
+  await world.until(() => completed.includes('0/2'), 1_000)
+})
+
+for (const handlerTimeout of [undefined, 100]) {
+  test(`a hung call does not block its offset in a recreated topic (handlerTimeout ${handlerTimeout})`, async () => {
+    const { world, work, send, recreate, runs, completed } = await start({ handlerTimeout })
+    await work(2, () => (runs.length === 1 ? never : undefined))
+    await world.clock.advance(1_000)
+    await recreate()
+    await send(1)
+    await world.until(() => completed.includes('0/1'), 10_000)
+  })
+}
+
+test('a job that waits for its call with a lost lock leaves the free slot to other jobs', async (t) => {
+  for (const field of [workerClaimsField, claimResultsField]) t.mock.method(field, 'read', () => null)
+  const { world, work, send, reset, runs, completed } = await start({ attempts: 5 })
+  await work(2, ({ offset }, host) => (offset === 0 ? never : sleep(host, 30)))
+  await world.until(() => runs.length === 1, 1_000)
+  reset()
+  await world.clock.advance(500)
+  await send(20)
+  await world.until(() => completed.length === 20, 1_500)
+})
+
+test('a job dies also if its error has no string as its message', async () => {
+  const values: unknown[] = [null, Object.create(null), Object.assign(new Error(), { message: { status: 500 } })]
+  const { world, work, errors } = await start({ jobs: values.length })
+  await work(1, ({ offset }) => {
+    throw values[offset]
+  })
+  await world.until(() => errors.filter((it) => it === 'JOB_DEAD').length === values.length, 3_000)
 })

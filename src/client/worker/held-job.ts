@@ -127,6 +127,14 @@ export function placeOf({ at, offset }: HeldJob): string {
   return `the job of ${partitionName(at.topic, at.partition)} at offset ${offset}`
 }
 
+/**
+ * Equal for all deliveries of a job. It has the topic's name, because the id differs at the second site.
+ * The timestamp distinguishes another job at the same offset, after a truncation or in a recreated topic.
+ */
+export function identityOf({ at, offset, record }: HeldJob): string {
+  return `${partitionName(at.topic, at.partition)} ${offset} ${record?.timestamp}`
+}
+
 export function lockLost(job: HeldJob, reason: string): OdradekError {
   return new OdradekError('LOCK_LOST', `The lock of ${placeOf(job)} was lost: ${reason}.`)
 }

@@ -15,7 +15,7 @@ import { type HandlerScope, HandlerSlot } from '../handler-scope.ts'
 import { type AnyRecord, isPromise, type MaybePromise } from '../values.ts'
 import { DetachedJobs } from './detached-jobs.ts'
 import { GroupStart } from './group-start.ts'
-import { type HeldJob, placeOf, RunningJob } from './held-job.ts'
+import { type HeldJob, identityOf, placeOf, RunningJob } from './held-job.ts'
 import { InitializedPartitions } from './initialized-partitions.ts'
 import { missingQueuePauseMs, QueueCheck, QueueWarnings, type Subscription } from './queue-check.ts'
 import { RejectJob } from './reject-job.ts'
@@ -65,7 +65,7 @@ const closeStepMsMin: Millis = 1_000
  * 2. A handler starts only under a valid lock, and its signal aborts when the lock is lost.
  * 3. A fetch is sent only while the worker has fewer jobs than it can run.
  * 4. A fetch names only partitions that the group coordinator has recorded as initialized.
- * 5. A job does not start while a handler that counts under 1 still runs it.
+ * 5. A job does not start while an earlier call for it still runs.
  * 6. While a job waits to run alone or runs alone, no other job starts, and no fetch is sent.
  *
  * Every input ends in `schedule`, and `step` then sends whatever is due.
@@ -89,8 +89,10 @@ export class Worker {
   private readonly cleanups: (() => void)[] = []
   private waiting: Entry[] = []
   private readonly running = new Set<Entry>()
-  /** The jobs in `running` whose lock is lost. */
-  private readonly lost = new Set<HeldJob>()
+  /** The jobs in `running` whose lock is lost, by `identityOf`. */
+  private readonly lost = new Map<string, HeldJob>()
+  /** The identities of the jobs whose call has exceeded `handlerTimeout` and still runs. */
+  private readonly overdue = new Set<string>()
   private readonly detached = new DetachedJobs({
     onSettled: (job, error) => this.onSettled(job, error),
     onLost: (job, error) => this.onLost(job, error),
@@ -307,7 +309,7 @@ export class Worker {
     const aloneAt = this.alone?.entry.job.alone === 'required' ? this.alone.startBy : NEVER
     const jobsAt = Math.min(returnAt, aloneAt, this.detached.deadline)
     this.stepAt(Math.min(this.reconcileAt, jobsAt, ...this.retiring.values(), ...sessions.map((it) => it.deadline(now))), now)
-    if (this.isClosed()) this.wakeup.notify()
+    if (this.isClosed() || this.overdue.size > 0) this.wakeup.notify()
     this.startJobs()
   }
 
@@ -338,7 +340,9 @@ export class Worker {
     if (this.isClosed() || this.alone !== null) return
     const { concurrency } = this.options
     const sessions = [...this.sessions.values()]
-    let free = concurrency + this.jobsAhead(now) - this.running.size - this.waiting.length
+    // A job that waits for its earlier call will take that call's slot.
+    const waiting = this.waiting.filter((it) => !this.isStillRunning(it.job))
+    let free = concurrency + this.jobsAhead(now) - this.running.size - waiting.length
     if (free <= 0) return
     const candidates = sessions.filter((it) => it.mayFetch(now))
     const backlogged = candidates.filter((it) => !it.isDrained).sort((a, b) => (a.fetchedAt < b.fetchedAt ? -1 : 1))
@@ -403,10 +407,33 @@ export class Worker {
     if (job.alone === 'required' && (this.running.size === 0 || now >= this.alone.startBy)) session.claimAlone(job)
   }
 
-  /** Compares the topic's name, because its id differs at the second site. */
-  private isStillRunning({ at, offset }: HeldJob): boolean {
-    if (this.lost.size === 0) return false
-    return [...this.lost].some((it) => it.offset === offset && it.at.partition === at.partition && it.at.topic === at.topic)
+  private isStillRunning(job: HeldJob): boolean {
+    return this.lost.size > 0 && this.lost.has(identityOf(job))
+  }
+
+  private isOverdue(job: HeldJob): boolean {
+    return this.overdue.size > 0 && this.overdue.has(identityOf(job))
+  }
+
+  private onTimeout(job: HeldJob, error: OdradekError, result: Promise<unknown>): void {
+    const identity = identityOf(job)
+    const onEnd = (): void => {
+      this.overdue.delete(identity)
+      this.wakeup.notify()
+    }
+    this.overdue.add(identity)
+    result.then(onEnd, onEnd)
+    job.abort(error)
+  }
+
+  /** Fails the attempt after another `handlerTimeout`, so that a job whose call never ends still dies. */
+  private async awaitOverdueCall(entry: Entry): Promise<void> {
+    const { job } = entry
+    const { timeoutMs } = this.deps.scope.options
+    await this.wakeup.until(() => !job.isOpen || !this.isOverdue(job), timeoutMs)
+    if (!this.isOverdue(job)) return
+    const text = `An earlier call for this job exceeded the handlerTimeout of ${timeoutMs} ms and still runs. End the call when job.signal aborts.`
+    this.onFailure(entry, new OdradekError('HANDLER_TIMED_OUT', text))
   }
 
   private readonly mayStart = ({ job }: Entry): boolean =>
@@ -420,7 +447,11 @@ export class Worker {
   private async runSlot(): Promise<void> {
     const { decode, handler, scope, reporter } = this.deps
     let job: HeldJob
-    const slot = new HandlerSlot(scope, { place: () => placeOf(job), onTimeout: (error) => job.abort(error), onError: reporter.onError })
+    const slot = new HandlerSlot(scope, {
+      place: () => placeOf(job),
+      onTimeout: (error, result) => this.onTimeout(job, error, result),
+      onError: reporter.onError,
+    })
     scope.add(slot)
     this.slots += 1
     for (let entry = this.takeWaiting(); entry !== undefined; entry = this.takeWaiting()) {
@@ -432,6 +463,7 @@ export class Worker {
         this.begin(taken, scope.budget.checkedAt) ? handler(new RunningJob(decoded, taken.job)) : undefined
       job.state = 'decoding'
       this.running.add(entry)
+      if (this.isOverdue(job)) await this.awaitOverdueCall(entry)
       const mayStart = slot.mayStart()
       const takenAt = scope.budget.checkedAt
       if (!mayStart) await slot.untilStart()
@@ -448,7 +480,7 @@ export class Worker {
       }
       slot.end()
       this.running.delete(entry)
-      this.lost.delete(job)
+      if (this.lost.size > 0 && this.lost.get(identityOf(job)) === job) this.lost.delete(identityOf(job))
       const now = this.clock.mono()
       if (now - takenAt < aheadMs) this.countQuickJobs(now, 1)
       this.schedule()
@@ -500,7 +532,7 @@ export class Worker {
 
   private onLost(job: HeldJob, error: OdradekError): void {
     const { at, offset, attempt } = job
-    this.lost.add(job)
+    this.lost.set(identityOf(job), job)
     this.deps.reporter.onError(error)
     job.abort(error)
     this.deps.reporter.emit({
