@@ -8,7 +8,11 @@ import { createLink } from '../../admin/mirrors/links.ts'
 import { alterMirror } from '../../admin/mirrors/requests.ts'
 import { failover, promote } from '../../admin/mirrors/switch-over.ts'
 import { createQueue } from '../../admin/queues/create-queue.ts'
+import { countDeadJobs } from '../../admin/queues/dead-jobs.ts'
+import { retryQueue } from '../../admin/queues/retry-queue.ts'
+import { deleteRecords } from '../../admin/records/delete-records.ts'
 import { AcknowledgeType } from '../../coordinators/share/partition/types.ts'
+import { earliestTimestamp, listOffsets } from '../../network/client/offsets.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { buildBatch } from '../../protocol/records/batch-builder.ts'
@@ -20,6 +24,9 @@ import { start } from './backup-restore-fixture.test.ts'
 const { ACCEPT, RELEASE, REJECT } = AcknowledgeType
 const syncMs = 5_000
 const properties = {
+  'transaction.state.log.num.partitions': '1',
+  'transaction.state.log.replication.factor': '1',
+  'transaction.state.log.min.isr': '1',
   'share.coordinator.state.topic.num.partitions': '1',
   'share.coordinator.state.topic.replication.factor': '1',
   'share.coordinator.state.topic.min.isr': '1',
@@ -74,16 +81,26 @@ async function addQueue(world: ClusterWorld): Promise<void> {
   await startGroup(world)
 }
 
-async function mirrored() {
+async function mirrored({ keepsDeletedRecords = false } = {}) {
   const { east, west } = await startSites({ east: { properties }, west: { properties } })
   await addQueue(east)
-  await west.run(createLink(west.admin(), 'east', { bootstrapServers: bootstrapServersOf(east), topics: ['.*'] }))
+  await west.run(createLink(west.admin(), 'east', { bootstrapServers: bootstrapServersOf(east), topics: ['.*'], keepsDeletedRecords }))
   await west.clock.advance(syncMs)
-  const pause = async (name: string): Promise<void> => {
-    await west.run(alterMirror(west.admin(), { operation: 'pause', link: 'east', topics: [{ name }] }))
-    await west.clock.advance(1_000)
-  }
-  return { east, west, pause }
+  const alter =
+    (operation: 'pause' | 'resume') =>
+    async (name: string): Promise<void> => {
+      await west.run(alterMirror(west.admin(), { operation, link: 'east', topics: [{ name }] }))
+      await west.clock.advance(1_000)
+    }
+  return { east, west, pause: alter('pause'), resume: alter('resume') }
+}
+
+async function logStart(world: ClusterWorld, topic: string) {
+  return (await world.run(listOffsets(world.admin(), [{ topic, partition: 0 }], earliestTimestamp)))[0]?.offset
+}
+
+function deadJobs(world: ClusterWorld): Promise<number> {
+  return world.run(countDeadJobs(world.admin(), { name: 'jobs', deadLetterTopic: 'dlq.jobs' }))
 }
 
 test('finished jobs stay finished through a promotion and a failback', async () => {
@@ -111,6 +128,43 @@ test('a job runs again after a failover if its dead letter has not arrived, and 
   assert.match(JSON.stringify(links[0]?.coordinator?.problems), /wait for the mirror of its dead-letter topic dlq\.jobs/)
   await west.run(failover(west.admin(), 'east'))
   assert.deepEqual(await work(west), ['dies'])
+})
+
+test('a retried job stays dead in a mirror until the resent job has arrived', async () => {
+  const { east, west, pause, resume } = await mirrored()
+  await run(east, 'dies')
+  await pause('jobs')
+  await east.run(retryQueue(east.admin(), 'jobs'))
+  await west.clock.advance(syncMs)
+  assert.equal(await deadJobs(west), 1)
+  await resume('jobs')
+  await west.clock.advance(syncMs)
+  assert.equal(await logStart(west, 'dlq.jobs'), 1)
+  await west.run(promote(west.admin(), 'east'))
+  assert.deepEqual(await work(west), ['dies'])
+})
+
+test('a mirror keeps a deleted job while its dead letter is missing', async () => {
+  const { east, west, pause } = await mirrored()
+  await pause('dlq.jobs')
+  await run(east, 'dies')
+  await east.run(deleteRecords(east.admin(), [{ topic: 'jobs', partition: 0, offset: 1, logStartOffset: 0, endOffset: 1 }]))
+  assert.equal(await logStart(east, 'jobs'), 1)
+  await west.clock.advance(syncMs)
+  await west.run(failover(west.admin(), 'east'))
+  assert.deepEqual(await work(west), ['dies'])
+})
+
+test('a promotion does not wait for dead letters that a retry deleted before their copy', async () => {
+  const { east, west, pause, resume } = await mirrored({ keepsDeletedRecords: true })
+  await run(east, 'dies')
+  await pause('dlq.jobs')
+  await run(east, 'dies')
+  await east.run(retryQueue(east.admin(), 'jobs'))
+  await resume('dlq.jobs')
+  await west.clock.advance(syncMs)
+  await west.run(promote(west.admin(), 'east', { allowsDataLoss: true }))
+  assert.deepEqual(await work(west), ['dies', 'dies'])
 })
 
 test('a restore keeps thousands of finished jobs behind one back-off', async () => {

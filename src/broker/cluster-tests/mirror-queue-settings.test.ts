@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createAcls } from '../../admin/acls.ts'
+import { alterShareOffsets } from '../../admin/groups/share-offsets.ts'
 import { describeMirrors } from '../../admin/mirrors/describe-mirrors.ts'
 import { failback, planFailback } from '../../admin/mirrors/failback.ts'
 import { createLink, type LinkChanges } from '../../admin/mirrors/links.ts'
@@ -83,6 +84,7 @@ test('hidden group settings stop a promotion, but only that of a queue', async (
   const authorizer = 'org.apache.kafka.metadata.authorizer.StandardAuthorizer'
   const { east, west, link } = await sites({ east: { 'authorizer.class.name': authorizer, 'allow.everyone.if.no.acl.found': 'true' } })
   await east.run(createTopic(east.admin(), { name: 'plain' }))
+  await east.run(alterShareOffsets(east.admin(), 'plain', [{ topic: 'plain', partition: 0, newOffset: 0 }]))
   const entry = { principal: 'User:ANONYMOUS', host: '*', permission: 'ALLOW', patternType: 'LITERAL' } as const
   await east.run(createAcls(east.admin(), [{ ...entry, operation: 'DESCRIBE', resourceType: 'GROUP', resourceName: '*' }]))
   assert.match(await link({ topics: ['.*'] }), /^jobs queue-incomplete: .*DescribeConfigs on the source group jobs\.$/)

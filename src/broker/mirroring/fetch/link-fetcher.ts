@@ -10,6 +10,7 @@ import { isExpected, problemOf, SourceError } from '../source-error.ts'
 import { ControllerReporter } from './controller-reporter.ts'
 import { LinkThrottle } from './link-throttle.ts'
 import type { MirrorPartition } from './mirror-partition.ts'
+import { QueueDeletions } from './queue-deletions.ts'
 import { RepeatingTask } from '../../scheduling/repeating-task.ts'
 import { SourceConnection } from './source-connection.ts'
 import { SourceFetcher } from './source-fetcher.ts'
@@ -39,6 +40,7 @@ export class LinkFetcher {
   partitions: readonly MirrorPartition[] = []
   private readonly context: MirrorContext
   private readonly task: RepeatingTask
+  private readonly deletions: QueueDeletions
   private readonly byAddress = new Map<string, SourceFetcher>()
   private readonly fetcherOf = new Map<MirrorPartition, SourceFetcher>()
   private readonly limiter = new LogRateLimiter(logIntervalMs, logLinesMax)
@@ -53,6 +55,7 @@ export class LinkFetcher {
     this.link = link
     this.throttle = new LinkThrottle(link.bytesPerSecond, context.view.config.memory.mirrorLinkBytes)
     this.reporter = new ControllerReporter(context, link.name)
+    this.deletions = new QueueDeletions(context, link, () => this.client)
     this.task = new RepeatingTask(context.ports, `The leader lookup of mirror link ${link.name}`, () => this.step())
   }
 
@@ -74,6 +77,7 @@ export class LinkFetcher {
   stop(): void {
     this.task.stop()
     this.reporter.stop()
+    this.deletions.stop()
     for (const partition of this.fetcherOf.keys()) this.detach(partition)
     this.partitions = []
     this.client?.close()
@@ -155,6 +159,7 @@ export class LinkFetcher {
     this.byAddress.set(address, fetcher)
     this.fetcherOf.set(partition, fetcher)
     partition.sourceEpoch = route.leaderEpoch
+    partition.allowedStart = (sourceStart) => this.deletions.allowedStart(partition, sourceStart)
     fetcher.add(partition, route)
   }
 

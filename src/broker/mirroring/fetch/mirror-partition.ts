@@ -50,6 +50,8 @@ export class MirrorPartition {
   unrecordedGap: Gap | null = null
   /** Whether the log starts where the source's does. */
   followsStart = false
+  /** Set by the link's fetcher, because the topics of a queue follow a deletion later. */
+  allowedStart = (sourceStart: Offset): Offset => sourceStart
   /** Shared by all partitions of a fetcher. */
   pendingFetch: Readonly<PendingFetch> = noPendingFetch()
   private readonly clock: Clock
@@ -301,9 +303,11 @@ export class MirrorPartition {
   private maybeFollowStart(sourceStart: Offset): void {
     const { hosted } = this
     if (this.failure !== null || this.mayBeDataLoss(sourceStart)) return
+    const start = this.allowedStart(sourceStart)
+    if (start <= hosted.log.logStartOffset) return
     try {
-      hosted.moveLogStart(Math.min(sourceStart, hosted.log.lastStableOffset(hosted.replica.highWatermark)))
-      if (this.isEmpty) hosted.startMirrorAt(Math.min(sourceStart, this.fetchOffset))
+      hosted.moveLogStart(Math.min(start, hosted.log.lastStableOffset(hosted.replica.highWatermark)))
+      if (this.isEmpty) hosted.startMirrorAt(Math.min(start, this.fetchOffset))
     } catch (error) {
       this.rethrow(error)
     }

@@ -24,6 +24,8 @@ const attempt = { ...oneAttempt, connection: 'offsets' }
 const byName = { ...attempt, versionMax: 9 }
 
 export interface GroupOffset extends CommittedOffset {
+  /** For a position of `queue retry`: the topics that the retry writes to. */
+  readonly resentTo?: readonly Pick<LinkTopic, 'name' | 'partitionCount'>[]
   /** The offset is the start offset of a share group. */
   readonly isShare?: boolean
 }

@@ -8,8 +8,9 @@ import { isSourceOf, oneAttempt, readEndOffsets } from './cluster-state.ts'
 import { commitGroupOffsets, type GroupOffset, offsetKeyOf, readGroupOffsets } from './group-offsets.ts'
 import { partitionsOf } from './link-topics.ts'
 import { SourceError } from '../source-error.ts'
-import { type DeadLetterEnds, DeadLetterWait, readDeadLetterEnds } from './dead-letter-wait.ts'
+import { awaitedTopics, DeadLetterWait, withRetryTopics } from './dead-letter-wait.ts'
 import { type LinkProblem, locally } from './problems.ts'
+import { type QueueEnds, readQueueEnds } from './queue-ends.ts'
 import type { SourceRound } from './round.ts'
 
 /** Unchanged offsets are committed again this often within `offsets.retention.minutes`, so that they do not expire. */
@@ -71,7 +72,7 @@ export function offsetsToCommit(
 export class OffsetSync {
   /** When the latest complete copy began. */
   copiedAt: Millis | null = null
-  shareGroups: ReadonlySet<string> = new Set()
+  shareGroups: SourceRound['shareGroups'] = new Map()
   private refreshedAt: Millis = -Infinity
   private previous: Promise<unknown> = Promise.resolve()
   private readonly deadLetters = new DeadLetterWait()
@@ -95,7 +96,7 @@ export class OffsetSync {
     const isRefresh = !isFinal && startedAt - this.refreshedAt >= context.view.config.offsetsRetentionMs / refreshesPerRetention
     const topics = round.topics.filter((it) => isSourceOf(it, source.topics.get(it.name)))
     const selects = (group: string): boolean => matchesGroup(link, group)
-    const [{ offsets, error }, unselected] = await Promise.all([
+    const [{ offsets: read, error }, unselected] = await Promise.all([
       readGroupOffsets(client, topics, {
         selects,
         requireStable: isFinal,
@@ -105,16 +106,17 @@ export class OffsetSync {
       }),
       unselectedGroups(round),
     ])
-    this.shareGroups = new Set(offsets.filter((it) => it.isShare === true).map((it) => it.group))
-    const deadLetterEnds = await readDeadLetterEnds(round, offsets)
+    const offsets = read.map((it) => withRetryTopics(round, it))
+    this.shareGroups = new Map(offsets.filter((it) => it.isShare === true).map((it) => [it.group, it.deadLetterTopic !== undefined]))
+    const queueEnds = await readQueueEnds(round, offsets.flatMap(awaitedTopics), { isDrained: isFinal })
     if (isRefresh) this.refreshedAt = startedAt
-    const skipped = offsets.length === 0 ? [] : await locally(this.commit(round, offsets, deadLetterEnds, isRefresh))
+    const skipped = offsets.length === 0 ? [] : await locally(this.commit(round, offsets, queueEnds, isRefresh))
     if (error !== null) throw error
     const late = offsets.length === 0 ? undefined : this.deadLetters.waitingSince(isFinal ? Infinity : startedAt - deadLetterWaitMsMax)
     if (late !== undefined)
       throw new SourceError(
         'waiting',
-        `The offsets of group ${JSON.stringify(late.group)} wait for the mirror of its dead-letter topic ${late.deadLetterTopic?.name}.`,
+        `The offsets of group ${JSON.stringify(late.group)} wait for the mirror of its ${late.resentTo === undefined ? 'dead-letter topic' : 'queue'} ${awaitedTopics(late)[0]?.name}.`,
       )
     this.copiedAt = startedAt
     return [...skipped, ...unselected]
@@ -123,7 +125,7 @@ export class OffsetSync {
   private async commit(
     round: SourceRound,
     offsets: readonly GroupOffset[],
-    deadLetterEnds: DeadLetterEnds,
+    queueEnds: QueueEnds,
     isRefresh: boolean,
   ): Promise<LinkProblem[]> {
     const { context, topics } = round
@@ -139,7 +141,7 @@ export class OffsetSync {
       readEndOffsets(local, partitions),
     ])
     const versions = new Map(topics.map((it) => [it.name, it.mirror.version]))
-    const admitted = this.deadLetters.admit(offsets, deadLetterEnds, { ...known, highWatermarks, versions }, context.ports.clock.mono())
+    const admitted = this.deadLetters.admit(offsets, queueEnds, { ...known, highWatermarks, versions }, context.ports.clock.mono())
     const starts = await listOffsets(local, partitionsIn(admitted.filter((it) => it.offset < 0)), earliestTimestamp, oneAttempt)
     const startOffsets = new Map(starts.map((it) => [partitionName(it.topic, it.partition), it.offset]))
     const wanted = withStartOffsets(admitted, startOffsets)

@@ -24,8 +24,11 @@ export interface CopiedQueues {
 export function queueSign({ context, source, shareGroups }: SourceRound, name: string, topic: ConfigLayer): 'strong' | 'weak' | null {
   const keepsJobs = topic.get('retention.ms') === '-1'
   const hasQueueSettings = keepsJobs && topic.has(finishedRetentionKey)
-  if (hasQueueSettings || shareGroups.has(name) || localDeadLetterTopic(context, name) !== null) return 'strong'
-  return keepsJobs && source.topics.has(deadLetterPrefixOf(new Map()) + name) ? 'weak' : null
+  if (hasQueueSettings || shareGroups.get(name) === true || localDeadLetterTopic(context, name) !== null) return 'strong'
+  const hasDeadLetterName = source.topics.has(deadLetterPrefixOf(new Map()) + name)
+  // Kafka and earlier releases do not report a group's dead-letter topic with its offsets.
+  if (shareGroups.has(name)) return hasDeadLetterName ? 'strong' : 'weak'
+  return keepsJobs && hasDeadLetterName ? 'weak' : null
 }
 
 export function localDeadLetterTopic(context: MirrorContext, group: string): string | null {

@@ -16,6 +16,6 @@ export interface SourceRound extends Round {
   readonly client: AdminClient
   /** Read after `topics`. Its cluster id is the link's. */
   readonly source: SourceState
-  /** The source's share groups that had offsets in the latest copy. */
-  readonly shareGroups: ReadonlySet<string>
+  /** The source's share groups that had offsets in the latest copy, and whether each reported a dead-letter topic. */
+  readonly shareGroups: ReadonlyMap<string, boolean>
 }

@@ -1,0 +1,84 @@
+import { type Millis, NEVER, type Offset } from '../../../base/units.ts'
+import { acceptsDeadLetters } from '../../../config/dead-letter-configs.ts'
+import type { MirrorLink } from '../../../metadata/mirrors.ts'
+import type { AdminClient } from '../../../network/client/admin-client.ts'
+import { RepeatingTask } from '../../scheduling/repeating-task.ts'
+import { deadLetterTopicOfQueue, queuesOf } from '../../share/unfinished/queues.ts'
+import type { MirrorContext } from '../context.ts'
+import { isExpected } from '../source-error.ts'
+import { checkClusterId, oneAttempt } from '../sync/cluster-state.ts'
+import { type EndOffsets, hasReached, mirroredPartitions, readQueueEnds } from '../sync/queue-ends.ts'
+
+interface Partition {
+  readonly hosted: { readonly topic: string }
+}
+
+const checkDelayMs: Millis = 500
+
+/** Delays the deletion of jobs until the mirror has their dead letters, and that of dead letters until it has the resent jobs. */
+export class QueueDeletions {
+  private readonly context: MirrorContext
+  private readonly link: MirrorLink
+  private readonly task: RepeatingTask
+  private readonly requested = new Map<Partition, Offset>()
+  /** The oldest deletion is kept, so a log start also advances behind a topic that always lags. */
+  private readonly waiting = new WeakMap<Partition, { readonly start: Offset; readonly sourceEnds: EndOffsets }>()
+  private readonly allowed = new WeakMap<Partition, Offset>()
+
+  constructor(context: MirrorContext, link: MirrorLink, sourceClient: () => AdminClient | null) {
+    this.context = context
+    this.link = link
+    this.task = new RepeatingTask(context.ports, `The check of deleted jobs of mirror link ${link.name}`, async () => {
+      await this.check(sourceClient()).catch((error: unknown) => {
+        // The next fetch repeats the request, and the link reports an unavailable source.
+        if (!isExpected(error)) throw error
+      })
+      return NEVER
+    })
+  }
+
+  /** Returns the offset below which the partition may delete now, and schedules a check for the rest. */
+  allowedStart(partition: Partition, sourceStart: Offset): Offset {
+    const { image } = this.context.view
+    const { topic } = partition.hosted
+    const isOfQueue = deadLetterTopicOfQueue(image, topic) !== null || acceptsDeadLetters(image.configs.ofTopic(topic))
+    const allowed = this.allowed.get(partition) ?? 0
+    if (!isOfQueue || sourceStart <= allowed) return sourceStart
+    if (this.requested.size === 0) this.task.wake(checkDelayMs)
+    this.requested.set(partition, sourceStart)
+    return allowed
+  }
+
+  stop(): void {
+    this.task.stop()
+  }
+
+  private async check(client: AdminClient | null): Promise<void> {
+    const { context, link } = this
+    const queues = [...queuesOf(context.view.image)]
+    const requests = [...this.requested].map(([partition, start]) => {
+      const { topic } = partition.hosted
+      // A retry moves an oversized job to the end of the dead-letter topic.
+      const awaited = queues.flatMap((it) =>
+        it.deadLetterTopic === topic ? [it.name, topic] : it.name === topic ? [it.deadLetterTopic] : [],
+      )
+      return { partition, start, awaited }
+    })
+    this.requested.clear()
+    if (client === null) return
+    const metadata = await client.metadata([...new Set(requests.flatMap((it) => it.awaited))], oneAttempt)
+    checkClusterId(link, metadata)
+    // A topic that the source omits has an unknown end.
+    const counts = new Map(metadata.topics.map((it) => [it.name, it.partitions.length]))
+    const topicOf = (name: string) => ({ name, partitionCount: Math.max(1, counts.get(name) ?? 0) })
+    const ends = await readQueueEnds({ context, client, link }, requests.flatMap((it) => it.awaited).map(topicOf))
+    for (const { partition, start, awaited } of requests) {
+      const names = mirroredPartitions(ends, awaited.map(topicOf))
+      const latest = { start, sourceEnds: ends.source }
+      const oldest = this.waiting.get(partition) ?? latest
+      const arrived = [latest, oldest].find((it) => hasReached(ends.local, it.sourceEnds, names))
+      if (arrived !== undefined) this.allowed.set(partition, arrived.start)
+      this.waiting.set(partition, arrived === undefined && names.every((it) => oldest.sourceEnds.has(it)) ? oldest : latest)
+    }
+  }
+}

@@ -1,0 +1,61 @@
+// A job moves between the two topics of its queue, and a mirror copies those independently. The mirror may drop the job from one topic
+// only when the other has reached an end offset that the source reported after the move.
+import { type Offset, partitionName } from '../../../base/units.ts'
+import { isFetching, mirrorOf } from '../../../metadata/mirrors.ts'
+import { AdminError } from '../../../network/client/admin-error.ts'
+import { copiedOffset } from '../promotion/drain.ts'
+import { leadersAmong, readEndOffsets, readReplicas } from './cluster-state.ts'
+import { type LinkTopic, partitionsOf } from './link-topics.ts'
+import { locally } from './problems.ts'
+import type { SourceRound } from './round.ts'
+
+export type EndOffsets = ReadonlyMap<string, Offset>
+/** Has the source's partition count. */
+export type AwaitedTopic = Pick<LinkTopic, 'name' | 'partitionCount'>
+
+export interface QueueEnds {
+  /** The topics that follow the source, or will after a repair. */
+  readonly mirrored: ReadonlySet<string>
+  readonly source: EndOffsets
+  readonly local: EndOffsets
+}
+
+/** A failover aborts open transactions, so a resent job has arrived only with its marker. `isDrained` means that no marker is under way. */
+export async function readQueueEnds(
+  { context, client, link }: Pick<SourceRound, 'context' | 'client' | 'link'>,
+  awaited: readonly AwaitedTopic[],
+  { isDrained = false } = {},
+): Promise<QueueEnds> {
+  const topics = [...new Map(awaited.map((it) => [it.name, it])).values()].flatMap((it) => {
+    const mirror = mirrorOf(context.view.image, it.name)
+    const follows = mirror?.sourceClusterId === link.sourceClusterId && mirror.state !== 'stopped' && mirror.state !== 'fenced'
+    return follows ? [{ ...it, mirror }] : []
+  })
+  // The log of a failed or truncating topic may hold other records than the source's.
+  const partitions = topics.filter((it) => isFetching(it.mirror) || it.mirror.state === 'paused').flatMap(partitionsOf)
+  const mirrored = new Set(topics.map((it) => it.name))
+  if (partitions.length === 0) return { mirrored, source: new Map(), local: new Map() }
+  // Unknown ends delay only the queues.
+  const source = await readEndOffsets(client, partitions).catch((error: unknown): EndOffsets => {
+    if (!(error instanceof AdminError)) throw error
+    return new Map()
+  })
+  const local = new Map(await locally(readEndOffsets(context.local, partitions, { readCommitted: !isDrained })))
+  if (!hasReached(local, source, [...source.keys()])) {
+    // Records that the source deleted before their copy never arrive.
+    for (const [name, leader] of leadersAmong(await locally(readReplicas(context.local, [...mirrored]))))
+      if (local.get(name) === leader.logEndOffset) local.set(name, copiedOffset(leader))
+  }
+  return { mirrored, source, local }
+}
+
+export function mirroredPartitions({ mirrored }: QueueEnds, topics: readonly AwaitedTopic[]): string[] {
+  return topics
+    .filter((it) => mirrored.has(it.name))
+    .flatMap(partitionsOf)
+    .map((it) => partitionName(it.topic, it.partition))
+}
+
+export function hasReached(local: EndOffsets, wanted: EndOffsets, partitions: readonly string[]): boolean {
+  return partitions.every((name) => (local.get(name) ?? 0) >= (wanted.get(name) ?? Infinity))
+}
