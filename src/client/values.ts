@@ -1,8 +1,8 @@
 // Converts between an application's records and the bytes of the producer and the fetcher.
-import { messageOf } from '../base/log-text.ts'
 import { OdradekError } from '../base/odradek-error.ts'
 import type { ConsumedRecord, RawHeader, RecordToProduce } from '../network/client/records/topic-record.ts'
 import { isBytes, isDate } from '../schemas/plain-values.ts'
+import { messageOf } from './thrown-values.ts'
 import type { Codec, CodecContext, IncomingRecord, OutgoingRecord, Topic, TopicRef } from './types.ts'
 
 export type MaybePromise<T> = T | Promise<T>

@@ -5,7 +5,7 @@ import type { Clock } from '../../base/ports.ts'
 import { type Millis, type Offset, partitionName, type TopicPartition } from '../../base/units.ts'
 import type { ConsumedRecord, RecordToProduce } from '../../network/client/records/topic-record.ts'
 import type { Reporter } from '../events.ts'
-import { messageOf } from './retries.ts'
+import { messageOf } from '../thrown-values.ts'
 import type { ConsumerOptions, OffsetSpan } from './types.ts'
 
 export interface Failure {

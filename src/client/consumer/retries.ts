@@ -4,6 +4,7 @@ import type { Clock } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
 import { AdminError, isRetriableError } from '../../network/client/admin-error.ts'
 import type { Reporter } from '../events.ts'
+import { messageOf } from '../thrown-values.ts'
 
 const transientBackoff = { firstMs: 20, maxMs: 500 }
 const lastingBackoff = { firstMs: 100, maxMs: 5_000 }
@@ -11,14 +12,6 @@ const lastingBackoff = { firstMs: 100, maxMs: 5_000 }
 export const quietMsMax: Millis = 30_000
 /** Only a change of the program or the cluster ends these. */
 const finalCodes = ['UNSUPPORTED_VERSION', 'UNSUPPORTED_ASSIGNOR', 'INVALID_GROUP_ID', 'INVALID_REQUEST']
-
-export function messageOf(error: unknown): string {
-  try {
-    return String(error instanceof Error ? error.message : error)
-  } catch {
-    return 'a value without a text'
-  }
-}
 
 /** Reports the consecutive failures of work that is repeated without end. */
 export class Retries {

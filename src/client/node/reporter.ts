@@ -1,7 +1,7 @@
 import { channel } from 'node:diagnostics_channel'
-import { messageOf } from '../../base/log-text.ts'
 import type { Millis } from '../../base/units.ts'
 import type { Reporter } from '../events.ts'
+import { messageOf } from '../thrown-values.ts'
 import type { ClientError } from '../types.ts'
 
 const events = channel('odradek:client')

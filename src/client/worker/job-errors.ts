@@ -2,7 +2,7 @@
 import { OdradekError } from '../../base/odradek-error.ts'
 import { boundedJobError, type JobError, jobErrorsField } from '../../protocol/queue-fields.ts'
 import type { Tagged } from '../../protocol/schema.ts'
-import { messageOf } from '../consumer/retries.ts'
+import { fieldOf, messageOf } from '../thrown-values.ts'
 import type { HeldJob } from './held-job.ts'
 import type { QueueStatus } from './queue-check.ts'
 
@@ -16,21 +16,18 @@ export function jobErrorOf(thrown: unknown): JobError {
   let message = 'undefined'
   try {
     for (let error = thrown; error !== undefined && stacks.length <= causesMax; error = fieldOf(error, 'cause')) {
-      const own = messageOf(fieldOf(error, 'message') ?? error)
+      const own = messageOf(error)
       const short = boundedJobError({ message: own, stack: '' }).message
       const stack = fieldOf(error, 'stack')
-      if (stacks.length === 0) message = own || messageOf(fieldOf(error, 'code') ?? fieldOf(error, 'name') ?? '')
+      if (stacks.length === 0) message = own
+      if (typeof stack !== 'string') stacks.push(stacks.length === 0 ? '' : short)
       // A stack repeats the message, and a long one would leave no space for the frames.
-      stacks.push(typeof stack === 'string' ? stack.replace(own, () => short) : stacks.length === 0 ? '' : short)
+      else stacks.push(stack.includes(own) ? stack.replace(own, () => short) : `${short}\n${stack}`)
     }
     return boundedJobError({ message, stack: stacks.join('\nCaused by: ') })
   } catch {
     return { message: 'The handler threw a value that cannot be read.', stack: '' }
   }
-}
-
-function fieldOf(value: unknown, name: string): unknown {
-  return typeof value === 'object' && value !== null ? Reflect.get(value, name) : undefined
 }
 
 /** No attempt follows the job's outcome. Without a status, the limit of attempts is unknown. */

@@ -186,6 +186,7 @@ test('any thrown value gives a bounded error, with its frames and causes', () =>
   assert.equal(long.message, `${'😀'.repeat(255)}…`)
   assert.match(long.stack, /…\n +at /)
   assert.match(jobErrorOf(new Error('fetch failed', { cause: new Error('refused') })).stack, /\nCaused by: Error: refused/)
+  assert.match(jobErrorOf(new Error('fetch failed', { cause: new AggregateError([new Error('refused')]) })).stack, /Caused by: refused/)
   const cyclic = new Error('x'.repeat(2_000))
   cyclic.cause = cyclic
   assert.equal(Buffer.byteLength(jobErrorOf(cyclic).stack), 3_072)
@@ -194,4 +195,14 @@ test('any thrown value gives a bounded error, with its frames and causes', () =>
     ['text', undefined, null, { message: 'plain' }, new TypeError(), unreadable].map((it) => jobErrorOf(it).message),
     ['text', 'undefined', 'null', 'plain', 'TypeError', 'The handler threw a value that cannot be read.'],
   )
+})
+
+test('a worker reports an error whose message is not a string', async () => {
+  const { client, run, errors, codes, until, create } = await start()
+  await create()
+  await run(client.send('jobs', { value: 'a' }))
+  client.work('jobs', () => Promise.reject(Object.assign(new Error(), { message: ['no name', 'no address'] })))
+  await until(() => codes().includes('JOB_DEAD'))
+  assert.deepEqual(codes(), ['HANDLER_FAILED', 'HANDLER_FAILED', 'JOB_DEAD'])
+  for (const { message } of errors) assert.match(message, /: no name; no address\.$/)
 })
