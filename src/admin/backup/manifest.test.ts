@@ -48,7 +48,8 @@ test('every changed byte and every truncation is detected', () => {
   const bytes = encodeManifest(manifest)
   for (let at = 0; at < bytes.length; at += 1) {
     const changed = Buffer.from(bytes)
-    changed.writeUInt8(bytes.readUInt8(at) ^ 1, at)
+    // A higher format version has another error, so the change must lower it.
+    changed.writeUInt8(bytes.readUInt8(at) ^ 2, at)
     for (const it of [changed, bytes.subarray(0, at)])
       assert.throws(() => decodeManifest(it, id, 'm'), { code: 'CORRUPT_MESSAGE', message: /^m is damaged: / }, `byte ${at}`)
   }
@@ -69,7 +70,7 @@ test('an edited manifest with valid checksums is refused with the field that is 
     ['"baseOffset":5', '"baseOffset":4', /offsets of orders-0 are out of order/],
     ['"endOffset":10', '"endOffset":9', /offsets of orders-0 are out of order/],
     ['"continuation":null', '"continuation":{"nextOffset":10,"leaderEpoch":1e10}', /continuation\.leaderEpoch is invalid/],
-    ['"acls":[]', '"acls":[{}]', /the field settings\.acls is invalid\.$/],
+    ['"acls":[]', '"acls":[{}]', /the field manifest\.settings\.acls\[0]\.principal is invalid\.$/],
     ['"cutAt":2', '"cutAt":3', /header and its content differ in cutAt/],
     ['{', '', /not gzip-compressed JSON/],
   ]
@@ -78,7 +79,7 @@ test('an edited manifest with valid checksums is refused with the field that is 
 })
 
 test('a newer format and a renamed manifest are refused', () => {
-  assert.throws(() => decodeManifest(Buffer.from('odradek-backup 2'), id, 'm'), { code: 'UNSUPPORTED_VERSION', message: /newer release/ })
+  assert.throws(() => decodeManifest(Buffer.from('odradek-backup 3'), id, 'm'), { code: 'UNSUPPORTED_VERSION', message: /newer release/ })
   assert.throws(() => decodeManifest(encodeManifest(manifest), id.replace('abcd', 'ffff'), 'm'), /renamed/)
 })
 

@@ -1,9 +1,9 @@
 // The files that describe backups and runs: types, encoding and validation. See docs/reference/backup-format.md.
 import { createHash } from 'node:crypto'
 import { gunzipSync, gzipSync } from 'node:zlib'
+import * as v from 'valibot'
 import { jsonObjectOf } from '../../base/json.ts'
 import { sum } from '../../base/lists.ts'
-import { messageOf } from '../../base/log-text.ts'
 import type { Offset, Timestamp, Uuid } from '../../base/units.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
 import type { GroupOffset } from '../../network/client/copied-offsets.ts'
@@ -11,9 +11,10 @@ import type { DeadLetterTopic } from '../../network/client/share-progress.ts'
 import type { FinishedRange } from '../../protocol/finished-ranges.ts'
 import { isValidTopicName } from '../../protocol/topic-names.ts'
 import { isBackupId, runOfObject } from './keys.ts'
-import { type ClusterSettings, type Configs, parseSettings } from './settings-format.ts'
+import { type ClusterSettings, type Configs, configsSchema, objectOf, settingsSchema } from './settings-format.ts'
 
-export const formatVersion = 1
+/** The format of new files. All earlier ones are read. */
+export const formatVersion = 2
 /** Below the longest string that Node supports. It holds about two million objects. */
 const contentBytesMax = 480 * 1024 ** 2
 
@@ -24,6 +25,15 @@ export interface BackupObject {
   readonly sha256: string
   readonly baseOffset: Offset
   readonly nextOffset: Offset
+  /** Present if the batches are a byte range of `key`. `sizeBytes` and `sha256` then describe that range. */
+  readonly pack?: PackPlace | undefined
+}
+
+/** A pack is a stored object that holds batches of several partitions. */
+export interface PackPlace {
+  readonly start: number
+  /** Of the whole pack. */
+  readonly sizeBytes: number
 }
 
 /** The next run uses it to check that the log still continues the objects. A restore takes the last leader epoch from it. */
@@ -76,7 +86,7 @@ export interface BackupGroupOffset extends GroupOffset {
 }
 
 export interface Manifest {
-  readonly version: typeof formatVersion
+  readonly version: number
   readonly id: string
   readonly clusterId: string
   readonly startedAt: Timestamp
@@ -146,7 +156,7 @@ export function decodeManifest(bytes: Buffer, id: string, name: string): Manifes
 /** `bytes` may end after the header. */
 export function decodeSummary(bytes: Buffer, id: string, name: string): BackupSummary {
   const { header } = split(bytes, id, name)
-  const path = summaryRule(header)
+  const path = invalidPath(summarySchema, header)
   if (path !== null) throw damaged(name, `the field header${path} is invalid`)
   const { contentSha256: _, ...summary } = header
   return summary as unknown as BackupSummary
@@ -159,8 +169,8 @@ export function encodeReusedKeys(id: string, keys: readonly string[]): Buffer {
 
 export function decodeReusedKeys(bytes: Buffer, id: string, name: string): readonly string[] {
   const keys = contentOf(bytes, id, name)
-  if (listOf(objectKeyRule)(keys) !== null) throw damaged(name, 'it is not a list of object keys')
-  return keys as string[]
+  if (!v.is(v.array(objectKeySchema), keys)) throw damaged(name, 'it is not a list of object keys')
+  return keys
 }
 
 /** The position after the two lines of the header, or -1. */
@@ -194,7 +204,7 @@ function split(bytes: Buffer, id: string, name: string) {
   if (Number(version) > formatVersion)
     throw new AdminError(
       'UNSUPPORTED_VERSION',
-      `${name} has backup format ${version}, and this release reads format ${formatVersion}. Use a newer release of Odradek.`,
+      `${name} has backup format ${version}, and this release reads formats up to ${formatVersion}. Use a newer release of Odradek.`,
     )
   const end = headerEnd(bytes)
   const [checksum, line = ''] = bytes.toString('utf8', start.length, end).split('\n')
@@ -218,65 +228,33 @@ function damaged(name: string, problem: string): AdminError {
   return new AdminError('CORRUPT_MESSAGE', `${name} is damaged: ${problem}.`)
 }
 
-/** Returns the path from `value` to its first invalid part, or null. Unknown fields are allowed. */
-type Rule = (value: unknown) => string | null
-
-function rule(isValid: (value: unknown) => boolean): Rule {
-  return (value) => (isValid(value) ? null : '')
+/** The path from `value` to its first invalid part, or null. */
+function invalidPath(schema: v.GenericSchema, value: unknown): string | null {
+  const [issue] = v.safeParse(schema, value, { abortEarly: true }).issues ?? []
+  if (issue === undefined) return null
+  return (issue.path ?? []).map(({ key }) => (typeof key === 'number' ? `[${key}]` : `.${String(key)}`)).join('')
 }
 
-function textThat(isValid: (text: string) => boolean): Rule {
-  return rule((it) => typeof it === 'string' && isValid(it))
-}
-
-function integer(min: number, max = Number.MAX_SAFE_INTEGER): Rule {
-  return rule((it) => typeof it === 'number' && Number.isInteger(it) && it >= min && it <= max)
-}
-
-function listOf(itemRule: Rule): Rule {
-  return (value) => {
-    if (!Array.isArray(value)) return ''
-    const at = value.findIndex((it) => itemRule(it) !== null)
-    return at < 0 ? null : `[${at}]${itemRule(value[at])}`
-  }
-}
-
-function optional(valueRule: Rule): Rule {
-  return (value) => (value === undefined ? null : valueRule(value))
-}
-
-function isRecord(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value)
-}
-
-function objectOf<T>(fields: Record<keyof T, Rule>): Rule {
-  const rules = Object.entries<Rule>(fields)
-  return (value) => {
-    if (!isRecord(value)) return ''
-    for (const [name, fieldRule] of rules) {
-      const path = fieldRule(value[name])
-      if (path !== null) return `.${name}${path}`
-    }
-    return null
-  }
-}
-
-const text = textThat(() => true)
+const integer = (min: number, max = Number.MAX_SAFE_INTEGER) => v.pipe(v.number(), v.integer(), v.minValue(min), v.maxValue(max))
+const text = v.string()
+const flag = v.boolean()
 const count = integer(0)
 /** The range of `Date`. */
 const time = integer(0, 8.64e15)
-const topicName = textThat(isValidTopicName)
-const objectKeyRule = textThat((it) => runOfObject(it) !== null)
-const configs = rule((it) => isRecord(it) && Object.values(it).every((value) => typeof value === 'string'))
+const topicName = v.pipe(text, v.check(isValidTopicName))
+const objectKeySchema = v.pipe(
+  text,
+  v.check((it) => runOfObject(it) !== null),
+)
 const commonFields = {
-  id: textThat(isBackupId),
+  id: v.pipe(text, v.check(isBackupId)),
   clusterId: text,
   startedAt: time,
   cutAt: time,
-  selection: (it: unknown) => (it === null ? null : listOf(text)(it)),
+  selection: v.nullable(v.array(text)),
   copiedBytes: count,
 }
-const summaryRule = objectOf<BackupSummary>({
+const summarySchema = objectOf<BackupSummary>({
   ...commonFields,
   topicCount: count,
   partitionCount: count,
@@ -284,61 +262,62 @@ const summaryRule = objectOf<BackupSummary>({
   sizeBytes: count,
   omissionCount: count,
 })
-const objectRule = objectOf<BackupObject>({
-  key: objectKeyRule,
+const objectSchema = objectOf<BackupObject>({
+  key: objectKeySchema,
   sizeBytes: integer(1),
-  sha256: textThat((it) => /^[0-9a-f]{64}$/.test(it)),
+  sha256: v.pipe(text, v.regex(/^[0-9a-f]{64}$/)),
   baseOffset: count,
   nextOffset: count,
+  pack: v.optional(objectOf<PackPlace>({ start: count, sizeBytes: integer(1) })),
 })
-const number = rule(Number.isFinite)
-const replacementsRule = objectOf<Replacements>({ endOffset: number, leaderEpoch: number })
-const continuationRule = objectOf<Continuation>({
+const number = v.pipe(v.number(), v.finite())
+const replacementsSchema = objectOf<Replacements>({ endOffset: number, leaderEpoch: number })
+const continuationSchema = objectOf<Continuation>({
   nextOffset: number,
   leaderEpoch: integer(-1, 2 ** 31 - 1),
   crc: number,
   batchBytes: number,
   compactionId: number,
-  replacements: optional(replacementsRule),
+  replacements: v.optional(replacementsSchema),
 })
-const partitionRule = objectOf<BackupPartition>({
+const partitionSchema = objectOf<BackupPartition>({
   logStartOffset: count,
   endOffset: count,
-  objects: listOf(objectRule),
-  abortedMarkers: listOf(count),
-  continuation: (it) => (it === null ? null : continuationRule(it)),
+  objects: v.array(objectSchema),
+  abortedMarkers: v.array(count),
+  continuation: v.nullable(continuationSchema),
 })
-const topicRule = objectOf<BackupTopic>({
+const topicSchema = objectOf<BackupTopic>({
   name: topicName,
-  topicId: textThat((it) => /^[\w-]{22}$/.test(it)),
+  topicId: v.pipe(text, v.regex(/^[\w-]{22}$/)),
   replicationFactor: integer(1, 2 ** 15 - 1),
-  configs,
-  inherited: configs,
-  partitions: listOf(partitionRule),
+  configs: configsSchema,
+  inherited: configsSchema,
+  partitions: v.array(partitionSchema),
 })
-const flag = rule((it) => typeof it === 'boolean')
-const groupOffsetRule = objectOf<BackupGroupOffset>({
+const groupOffsetSchema = objectOf<BackupGroupOffset>({
   group: text,
   topic: topicName,
   partition: integer(0, 2 ** 31 - 1),
   offset: count,
   metadata: text,
   isShare: flag,
-  finished: optional(listOf(objectOf<FinishedRange>({ firstOffset: count, lastOffset: count, isAccepted: flag }))),
-  deadLetterTopic: optional(objectOf<DeadLetterTopic>({ name: topicName, partitionCount: count })),
+  finished: v.optional(v.array(objectOf<FinishedRange>({ firstOffset: count, lastOffset: count, isAccepted: flag }))),
+  deadLetterTopic: v.optional(objectOf<DeadLetterTopic>({ name: topicName, partitionCount: count })),
 })
-const manifestRule = objectOf<Omit<Manifest, 'settings'>>({
+const manifestSchema = objectOf<Manifest>({
   ...commonFields,
-  version: integer(formatVersion, formatVersion),
-  topics: listOf(topicRule),
-  groupOffsets: listOf(groupOffsetRule),
-  omissions: listOf(text),
+  version: integer(1, formatVersion),
+  settings: settingsSchema,
+  topics: v.array(topicSchema),
+  groupOffsets: v.array(groupOffsetSchema),
+  omissions: v.array(text),
 })
 
 function manifestProblem(value: unknown): string | null {
-  const path = manifestRule(value)
+  const path = invalidPath(manifestSchema, value)
   if (path !== null) return `the field manifest${path} is invalid`
-  const { topics, settings } = value as Manifest
+  const { topics } = value as Manifest
   const names = new Set<string>()
   for (const { name, partitions } of topics) {
     if (names.has(name)) return `topic ${name} appears twice`
@@ -347,12 +326,7 @@ function manifestProblem(value: unknown): string | null {
     const at = partitions.findIndex((it) => !isInOrder(it))
     if (at >= 0) return `the offsets of ${name}-${at} are out of order`
   }
-  try {
-    parseSettings(settings)
-    return null
-  } catch (error) {
-    return messageOf(error).replace(/^The (.*)\.$/, 'the $1')
-  }
+  return null
 }
 
 function isInOrder({ logStartOffset, endOffset, objects, abortedMarkers }: BackupPartition): boolean {

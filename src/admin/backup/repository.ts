@@ -55,8 +55,8 @@ export function isUnreadable(error: unknown): error is AdminError {
 }
 
 /** Judges by the listing, without reading the object. */
-export function isUsable({ sizes, marked }: StoredObjects, { key, sizeBytes }: BackupObject): boolean {
-  return sizes.get(key) === sizeBytes && !marked.has(key)
+export function isUsable({ sizes, marked }: StoredObjects, { key, sizeBytes, pack }: BackupObject): boolean {
+  return sizes.get(key) === (pack?.sizeBytes ?? sizeBytes) && !marked.has(key)
 }
 
 /**

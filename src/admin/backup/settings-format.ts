@@ -1,5 +1,5 @@
 // The part of a manifest that holds the cluster's settings, and its validation.
-import { AdminError } from '../../network/client/admin-error.ts'
+import * as v from 'valibot'
 import type { Encrypted } from '../../network/security/passphrase-encryption.ts'
 import { type AclBinding, aclNames } from '../acl-bindings.ts'
 import type { EntityQuotas } from '../quotas.ts'
@@ -27,39 +27,39 @@ export interface ClusterSettings {
 
 export const noSettings: ClusterSettings = { acls: [], quotas: [], groups: [], clusterConfigs: {}, users: null }
 
-type Check = (value: unknown) => boolean
+const text = v.string()
 
-const isText: Check = (it) => typeof it === 'string'
-const isObject = (it: unknown): it is Record<string, unknown> => typeof it === 'object' && it !== null && !Array.isArray(it)
-const listOf = (check: Check) => (it: unknown) => Array.isArray(it) && it.every(check)
-const mapOf = (check: Check) => (it: unknown) => isObject(it) && Object.values(it).every(check)
-const oneOf = (names: readonly unknown[]) => (it: unknown) => names.includes(it)
-const orNull = (check: Check) => (it: unknown) => it === null || check(it)
-const objectOf = (fields: Record<string, Check>) => (it: unknown) =>
-  isObject(it) && Object.entries(fields).every(([name, check]) => check(it[name]))
+/** `v.record` alone accepts an array. */
+function mapOf(value: v.GenericSchema) {
+  return v.pipe(
+    v.unknown(),
+    v.check((it) => !Array.isArray(it)),
+    v.record(text, value),
+  )
+}
 
-const checks: Record<keyof ClusterSettings, Check> = {
-  acls: listOf(
-    objectOf({
-      principal: isText,
-      host: isText,
-      permission: oneOf(aclNames.permission),
-      operation: oneOf(aclNames.operation),
-      resourceType: oneOf(aclNames.resourceType),
-      patternType: oneOf(['LITERAL', 'PREFIXED']),
-      resourceName: isText,
+/** The compiler requires a schema for each field of `T`. Unknown fields are allowed. */
+export function objectOf<T>(fields: Record<keyof T, v.GenericSchema>): v.GenericSchema {
+  return v.object<v.ObjectEntries>(fields)
+}
+
+export const configsSchema = mapOf(text)
+export const encryptedSchema = objectOf<Encrypted>({ salt: text, nonce: text, tag: text, data: text })
+export const settingsSchema = objectOf<ClusterSettings>({
+  acls: v.array(
+    objectOf<AclBinding>({
+      principal: text,
+      host: text,
+      permission: v.picklist(aclNames.permission),
+      operation: v.picklist(aclNames.operation),
+      resourceType: v.picklist(aclNames.resourceType),
+      patternType: v.picklist(['LITERAL', 'PREFIXED']),
+      resourceName: text,
     }),
   ),
-  hasNoAuthorizer: oneOf([true, undefined]),
-  quotas: listOf(objectOf({ entity: mapOf(orNull(isText)), quotas: mapOf(Number.isFinite) })),
-  groups: listOf(objectOf({ groupId: isText, configs: mapOf(isText) })),
-  clusterConfigs: mapOf(isText),
-  users: orNull(objectOf({ salt: isText, nonce: isText, tag: isText, data: isText })),
-}
-
-/** Throws INVALID_ARGUMENT, with the name of the invalid field. */
-export function parseSettings(value: unknown): ClusterSettings {
-  const invalid = Object.entries(checks).find(([name, check]) => !isObject(value) || !check(value[name]))
-  if (invalid !== undefined) throw new AdminError('INVALID_ARGUMENT', `The field settings.${invalid[0]} is invalid.`)
-  return value as ClusterSettings
-}
+  hasNoAuthorizer: v.optional(v.literal(true)),
+  quotas: v.array(objectOf<EntityQuotas>({ entity: mapOf(v.nullable(text)), quotas: mapOf(v.pipe(v.number(), v.finite())) })),
+  groups: v.array(objectOf<GroupSettings>({ groupId: text, configs: configsSchema })),
+  clusterConfigs: configsSchema,
+  users: v.nullable(encryptedSchema),
+})

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { before, describe, test } from 'node:test'
+import * as v from 'valibot'
 import { ResourceType } from '../../config/alter.ts'
 import { interBrokerSecurity } from '../../config/client-security.ts'
 import { AdminClient } from '../../network/client/admin-client.ts'
@@ -18,7 +19,7 @@ import { listUsers, setPassword } from '../users.ts'
 import { captureSettings, clusterDefaults, unlessRefused } from './cluster-settings.ts'
 import { applyGroupSettings, applySettings, planSettings, type SettingsOptions } from './restore-settings.ts'
 import { decryptUsers } from './secrets.ts'
-import { type ClusterSettings, type Configs, noSettings, parseSettings } from './settings-format.ts'
+import { type ClusterSettings, type Configs, noSettings, settingsSchema } from './settings-format.ts'
 
 const plain =
   'org.apache.kafka.common.security.plain.PlainLoginModule required username="node" password="secret" user_node="secret" user_ops="secret";'
@@ -95,7 +96,7 @@ describe('the settings of a secured cluster', () => {
       'The settings of broker 1 alone are not in the backup: log.retention.bytes.',
     ])
     assert.equal(backup.settings.clusterConfigs['leader.replication.throttled.rate'], undefined)
-    assert.deepEqual(parseSettings(JSON.parse(JSON.stringify(backup.settings))), backup.settings)
+    assert.deepEqual(v.parse(settingsSchema, JSON.parse(JSON.stringify(backup.settings))), backup.settings)
     const data = Buffer.from(backup.settings.users?.data ?? '', 'base64')
     const credentials = [...source.world.image().security.scramCredentials()]
     assert.deepEqual(
@@ -324,8 +325,8 @@ test('invalid settings are refused by the name of their field', () => {
     users: {},
   }
   for (const [name, value] of Object.entries(invalid))
-    assert.throws(() => parseSettings({ ...noSettings, [name]: value }), { message: `The field settings.${name} is invalid.` })
-  assert.throws(() => parseSettings(null), { code: 'INVALID_ARGUMENT' })
+    assert.equal(v.safeParse(settingsSchema, { ...noSettings, [name]: value }).issues?.[0].path?.[0].key, name)
+  assert.ok(!v.is(settingsSchema, null))
 })
 
 test('users that were encrypted in backup format 1 can be decrypted', () => {
