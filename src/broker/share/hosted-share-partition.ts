@@ -130,6 +130,8 @@ const readHeadroom = 1.1
 export class HostedSharePartition implements Sleeper {
   readonly key: SharePartitionKey
   readonly hosted: HostedPartition
+  /** The leader epoch of its creation. No offset has changed its record since then. */
+  readonly firstEpoch: Epoch
   /** The offsets whose acquisition lock has expired. */
   lockTimeouts = 0
   /** When a member last acquired records, or else the time of the load. */
@@ -176,6 +178,7 @@ export class HostedSharePartition implements Sleeper {
     this.writeFailures = new WriteFailures(deps, groupId, hosted.name)
     this.settings = deps.settingsOf(groupId, hosted)
     this.leaderEpoch = hosted.replica.leaderEpoch
+    this.firstEpoch = this.leaderEpoch
     this.storedLeaderEpoch = this.leaderEpoch
     this.inBackground(this.load())
   }

@@ -30,8 +30,10 @@ async function start({ brokers = 1, jobs = 1, attempts = 2, handlerTimeout = und
   const topics = [{ name: 'jobs', numPartitions: 1, replicationFactor: brokers, assignments: [], configs: [] }]
   await world.run(admin.toController(apis.createTopics, { topics, timeoutMs: 5_000 }))
   const [runs, completed, errors]: [string[], string[], string[]] = [[], [], []]
+  const retries: string[] = []
   const reporter = {
     emit: (it: ClientEvent) => {
+      if (it.type === 'retry') retries.push(it.error.code)
       if (it.type === 'job-settled' && it.confirmed && it.outcome === 'completed') completed.push(`${it.offset}/${it.attempt}`)
     },
     onError: ({ code }: { code: string }) => void (code === 'NO_DEAD_LETTER_TOPIC' || errors.push(code)),
@@ -61,7 +63,7 @@ async function start({ brokers = 1, jobs = 1, attempts = 2, handlerTimeout = und
     })
   }
   const reset = (): void => assert.ok(world.network.reset('app', world.placeOf(world.leaderOf('jobs', 0)), () => true) > 0)
-  return { world, work, send, recreate, reset, runs, completed, errors }
+  return { world, admin, work, send, recreate, reset, runs, completed, errors, retries }
 }
 
 test('a job that crashes its workers dies at its limit, and its neighbours use no attempt', async () => {
@@ -116,6 +118,31 @@ test('a busy worker keeps its job through a reset and a planned leader move, bes
   finish()
   await world.until(() => completed.length === 1, 5_000)
   assert.deepEqual([runs, completed, errors], [['0/1'], ['0/1'], []])
+})
+
+test('a worker that has missed two leader changes claims its running job before it gets further jobs', async () => {
+  const { world, admin, work, send, runs, completed, errors, retries } = await start({ brokers: 3 })
+  const hosts: SimulatedProcess[] = []
+  await work(2, ({ offset }, host) => {
+    hosts.push(host)
+    return sleep(host, offset === 0 ? 4_000 : 0)
+  })
+  await world.until(() => runs.length === 1, 5_000)
+  hosts[0]?.freeze()
+  await world.clock.advance(600)
+  const original = world.partition('jobs', 0)?.replicas ?? []
+  for (const replicas of [original.toReversed(), original]) {
+    const topics = [{ name: 'jobs', partitions: [{ partitionIndex: 0, replicas }] }]
+    await world.run(admin.toController(apis.alterPartitionReassignments, { topics, timeoutMs: 5_000 }))
+    await world.run(admin.toController(apis.electLeaders, { electionType: 0, topicPartitions: null, timeoutMs: 5_000 }))
+    await world.clock.advance(200)
+  }
+  await send(1)
+  hosts[0]?.thaw()
+  await world.until(() => runs.length === 2, 1_000)
+  assert.equal(retries.filter((it) => it === 'FENCED_LEADER_EPOCH').length, 1)
+  await world.until(() => completed.length === 2, 5_000)
+  assert.deepEqual([runs, completed, errors], [['0/1', '1/1'], ['1/1', '0/1'], []])
 })
 
 test('resets under load repeat no job and use no attempt', async () => {

@@ -391,6 +391,10 @@ export class ShareSession {
           errorCode,
         })
         this.onPartitionError(partition, fetched, response.nodeEndpoints)
+        if (errorCode !== ErrorCode.FENCED_LEADER_EPOCH || !this.knowsClaims) continue
+        this.detachAll(partition, 'the partition has a new leader epoch')
+        // An outcome in flight also needs a claim before it is sent again.
+        partition.jobs.clear()
       }
     }
     for (const { topicId, partition, firstOffset, lastOffset } of claimed?.mustRunAlone ?? []) {

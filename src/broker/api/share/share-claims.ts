@@ -19,7 +19,8 @@ export function applyClaims(
   for (const [key, own] of grouped(claims, partitionKeyOf)) {
     const entry = session.partitions.get(key)
     const hosted = entry && readablePartition(deps, context, entry)
-    if (typeof hosted !== 'object') continue
+    if (entry === undefined || typeof hosted !== 'object') continue
+    entry.lockEpoch ??= hosted.replica.leaderEpoch
     // Without the queue's settings, a first load would store a start offset after the existing jobs.
     const share = awaitsQueue ? deps.shares.loaded(groupId, hosted) : deps.shares.load(groupId, hosted, false)
     const granted = share?.claim(memberId, own) ?? null

@@ -35,6 +35,7 @@ export const AcquireMode = { BATCH_OPTIMIZED: 0, RECORD_LIMIT: 1 } as const
 
 /** A fetch with a shorter `maxWaitMs` still waits this long for a share-partition's state, which normally takes a few milliseconds. */
 const preparationWaitMs: Millis = 200
+const movedCodes: ReadonlySet<unknown> = new Set([ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.FENCED_LEADER_EPOCH])
 
 /**
  * The acquiring part of one ShareFetch request, including the wait of Kafka's DelayedShareFetch. Every acquisition counts as a delivery,
@@ -162,7 +163,19 @@ export class ShareFetchOperation implements Sleeper {
       typeof hosted === 'number' || target.error !== null ? null : this.deps.shares.load(this.session.groupId, hosted, entry.isNew)
     if (target.share === null) return void (target.error ??= failure(ErrorCode.NOT_LEADER_OR_FOLLOWER))
     entry.isNew = false
-    target.share.watch(this.onTouched)
+    target.error = this.enterEpoch(entry, target.share.firstEpoch)
+    if (target.error === null) target.share.watch(this.onTouched)
+    else target.share = null
+  }
+
+  /**
+   * An outcome names only an offset, which may have another record after an unclean election. A worker therefore learns of a new leader
+   * epoch before it gets records in it, and claims its jobs again.
+   */
+  private enterEpoch(entry: SessionPartition, leaderEpoch: number): StateResult | null {
+    const hasChanged = this.session.isWorker && (entry.lockEpoch ?? leaderEpoch) < leaderEpoch
+    entry.lockEpoch = leaderEpoch
+    return hasChanged ? failure(ErrorCode.FENCED_LEADER_EPOCH) : null
   }
 
   private hasMinBytes(): boolean {
@@ -207,9 +220,7 @@ export class ShareFetchOperation implements Sleeper {
   /** A moved leader is reported at once. Other errors wait with the healthy partitions, or the client would fetch in a busy loop. */
   private mustReportErrors(): boolean {
     const { targets } = this
-    return (
-      targets.every(({ error }) => error !== null) || targets.some(({ error }) => error?.errorCode === ErrorCode.NOT_LEADER_OR_FOLLOWER)
-    )
+    return targets.every(({ error }) => error !== null) || targets.some(({ error }) => movedCodes.has(error?.errorCode))
   }
 
   private unreadablePartitions(): readonly FetchedShare[] {

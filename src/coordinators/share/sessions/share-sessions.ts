@@ -19,6 +19,8 @@ export interface SessionPartition extends TopicPartitionId {
   mustRespond: boolean
   /** The session has not fetched from the partition yet. */
   isNew: boolean
+  /** The oldest leader epoch from which a worker may still have locks. Null before its first fetch or claim. */
+  lockEpoch: number | null
 }
 
 export function partitionKeyOf({ topicId, partition }: TopicPartitionId): string {
@@ -145,7 +147,7 @@ export function moveToEnd({ partitions }: ShareSession, partition: SessionPartit
 }
 
 function sessionPartition({ topicId, partition }: TopicPartitionId): SessionPartition {
-  return { topicId, partition, mustRespond: true, isNew: true }
+  return { topicId, partition, mustRespond: true, isNew: true, lockEpoch: null }
 }
 
 function nextEpoch(epoch: number): number {
