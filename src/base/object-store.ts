@@ -91,13 +91,22 @@ export interface ObjectPage {
 export type StoreProblem =
   'no-object' | 'archived' | 'no-bucket' | 'access-denied' | 'bad-credentials' | 'throttled' | 'unavailable' | 'corrupt'
 
+/**
+ * - `stalled`: a file system call is overdue.
+ * - `server-error`: the server has responded with a temporary error.
+ * - `exists`: the bucket's policy allows new objects, but forbids replacing this one.
+ */
+export type StoreErrorDetail = 'stalled' | 'server-error' | 'exists'
+
 export class StoreError extends Error {
   override readonly name = 'StoreError'
   readonly problem: StoreProblem
+  readonly detail: StoreErrorDetail | undefined
 
-  constructor(problem: StoreProblem, message: string) {
+  constructor(problem: StoreProblem, message: string, detail?: StoreErrorDetail) {
     super(message)
     this.problem = problem
+    this.detail = detail
   }
 }
 

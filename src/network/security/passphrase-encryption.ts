@@ -1,4 +1,4 @@
-// AES-256-GCM with a key from scrypt. The parameters are part of backup format 1.
+// AES-256-GCM with a key from scrypt. The parameters are part of the backup format.
 import { createCipheriv, createDecipheriv, scryptSync } from 'node:crypto'
 
 /** A derivation needs 32 MiB. */
@@ -14,16 +14,20 @@ export interface Encrypted {
   readonly data: string
 }
 
+export function deriveKey(passphrase: string, salt: Buffer): Buffer {
+  return scryptSync(passphrase, salt, keyBytes, scryptOptions)
+}
+
 /** `salt` and `nonce` must be random. */
 export function encrypt(plain: Buffer, passphrase: string, salt: Buffer, nonce: Buffer): Encrypted {
-  const cipher = createCipheriv('aes-256-gcm', scryptSync(passphrase, salt, keyBytes, scryptOptions), nonce, cipherOptions)
+  const cipher = createCipheriv('aes-256-gcm', deriveKey(passphrase, salt), nonce, cipherOptions)
   const data = Buffer.concat([cipher.update(plain), cipher.final()]).toString('base64')
   return { salt: salt.toString('base64'), nonce: nonce.toString('base64'), tag: cipher.getAuthTag().toString('base64'), data }
 }
 
 /** Null if the passphrase is wrong or a field was changed. */
 export function decrypt({ salt, nonce, tag, data }: Encrypted, passphrase: string): Buffer | null {
-  const key = scryptSync(passphrase, Buffer.from(salt, 'base64'), keyBytes, scryptOptions)
+  const key = deriveKey(passphrase, Buffer.from(salt, 'base64'))
   try {
     const decipher = createDecipheriv('aes-256-gcm', key, Buffer.from(nonce, 'base64'), cipherOptions)
     decipher.setAuthTag(Buffer.from(tag, 'base64'))

@@ -24,6 +24,7 @@ const pageObjectsMax = 10_000
 /** Keeps each fsync of a large upload within the stall timeout. */
 const unsyncedBytesMax = 16 * 1024 ** 2
 const renameAttemptsMax = 3
+const setgidBit = 0o2000
 
 type Entry = ObjectPage['objects'][number]
 
@@ -36,10 +37,14 @@ export class DirectoryStore implements ObjectStore {
   private readonly writes: FileCalls
   /** A read that has timed out may still fill its buffer, so it never gets the caller's. Reads run one at a time. */
   private scratch = Buffer.alloc(0)
+  private readonly isForBackups: boolean
+  /** The mode of new directories, before the umask. Files get it without the execute bits. */
+  private mode: number | undefined
   private hasSeenMarker = false
   private nextSweepAt: Millis = 0
 
-  constructor(url: string, stallTimeoutMs: Millis) {
+  constructor(url: string, stallTimeoutMs: Millis, { isForBackups = false } = {}) {
+    this.isForBackups = isForBackups
     this.url = url
     this.root = resolve(fileURLToPath(url))
     this.marker = join(this.root, markerName)
@@ -50,14 +55,15 @@ export class DirectoryStore implements ObjectStore {
   async put(key: string, body: Buffer | StreamedBody): Promise<{ etag: Etag }> {
     const path = this.pathOf(key)
     await this.checkMounted()
+    const mode = (this.mode ??= await this.readMode())
     if (!this.hasSeenMarker) await this.writes.run(() => mkdir(this.marker, { recursive: true }))
     this.hasSeenMarker = true
     await this.maybeSweepDrafts()
     const draft = join(this.marker, randomUUID())
     try {
-      await this.writeDraft(draft, body)
+      await this.writeDraft(draft, body, mode & 0o666)
       const etag = etagOf(await this.writes.run(() => stat(draft)))
-      await this.publish(draft, path)
+      await this.publish(draft, path, mode)
       return { etag }
     } catch (error) {
       this.writes.enqueue(() => unlink(draft))
@@ -120,6 +126,13 @@ export class DirectoryStore implements ObjectStore {
     return directory.length <= this.root.length ? [] : [directory, ...this.belowRoot(dirname(directory))]
   }
 
+  /** Brokers that share a store may run as different users. A backup is private, unless the setgid bit marks its root as a group's. */
+  private async readMode(): Promise<number> {
+    if (!this.isForBackups) return 0o777
+    const { mode } = await this.reads.run(() => stat(this.root))
+    return (mode & setgidBit) === 0 ? 0o700 : 0o770
+  }
+
   private async checkMounted(): Promise<void> {
     const exists = async (path: string): Promise<boolean> => (await unlessMissing(this.reads.run(() => stat(path))))?.isDirectory() === true
     const expectsMarker = this.hasSeenMarker
@@ -129,12 +142,12 @@ export class DirectoryStore implements ObjectStore {
     else if (!(await exists(this.root))) throw new StoreError('no-bucket', `The directory ${this.root} does not exist. Create or mount it.`)
   }
 
-  private async writeDraft(draft: string, body: Buffer | StreamedBody): Promise<void> {
+  private async writeDraft(draft: string, body: Buffer | StreamedBody, mode: number): Promise<void> {
     const deadline = performance.now() + uploadMaxMs
     // An open that has timed out may still succeed.
     let opened: FileHandle | undefined
     try {
-      const file = await this.writes.run(async () => (opened = await open(draft, 'wx')))
+      const file = await this.writes.run(async () => (opened = await open(draft, 'wx', mode)))
       let unsyncedBytes = 0
       for await (const slice of slicesOf(body)) {
         if (performance.now() > deadline) throw new StoreError('unavailable', `An upload to ${this.url} took over ${uploadMaxMs} ms.`)
@@ -150,8 +163,8 @@ export class DirectoryStore implements ObjectStore {
     }
   }
 
-  private async publish(draft: string, path: string): Promise<void> {
-    const move = (): Promise<void> => this.writes.run(() => mkdir(dirname(path), { recursive: true }).then(() => rename(draft, path)))
+  private async publish(draft: string, path: string, mode: number): Promise<void> {
+    const move = (): Promise<void> => this.writes.run(() => mkdir(dirname(path), { recursive: true, mode }).then(() => rename(draft, path)))
     await this.checkMounted()
     // Another broker's deletion may remove the directory while it is empty.
     for (let attempt = 1; (await unlessMissing(move())) === null; attempt += 1)

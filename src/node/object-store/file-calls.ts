@@ -78,7 +78,7 @@ export class FileCalls {
     for (const [reject, { isClosed }] of this.queue.waiting) {
       if (!isClosed && !this.queue.isStalled) continue
       const reason = isClosed ? 'the store is closed' : `the file system has not responded for ${this.stallTimeoutMs} ms`
-      reject(new StoreError('unavailable', `Cannot use ${this.url}: ${reason}.`))
+      reject(new StoreError('unavailable', `Cannot use ${this.url}: ${reason}.`, isClosed ? undefined : 'stalled'))
       this.queue.waiting.delete(reject)
     }
   }

@@ -8,7 +8,7 @@ import type * as Aws4 from 'aws4'
 import { backoffMs } from '../../base/backoff.ts'
 import { lazyPackage } from '../../base/lazy-package.ts'
 import { limiterPerKind } from '../../base/log-rate-limiter.ts'
-import { type ObjectStoreSettings, StoreError, type StoreProblem, type StreamedBody, uploadMaxMs } from '../../base/object-store.ts'
+import { type ObjectStoreSettings, StoreError, type StoreErrorDetail, type StoreProblem, type StreamedBody, uploadMaxMs } from '../../base/object-store.ts'
 import { type Clock, type ConnectionBudget, type Log, NetworkError } from '../../base/ports.ts'
 import type { RefreshedValue } from '../../base/refreshed-value.ts'
 import type { Millis, Timestamp } from '../../base/units.ts'
@@ -58,6 +58,8 @@ export interface S3Request {
   readonly signal?: AbortSignal | undefined
   /** The start of the time limit, if it is shared with earlier requests. */
   readonly startedAt?: Millis
+  /** The request may take as long as a streamed upload, while it makes progress. */
+  readonly mayBeSlow?: boolean
   /** An error status that the caller handles. */
   readonly acceptedStatuses?: readonly number[]
 }
@@ -99,7 +101,7 @@ export class S3Client {
 
   /** Rejects with StoreError, or with the error of the request's body. */
   async send(request: S3Request): Promise<Reply> {
-    const limitMs = kindOf(request) === 'uploads' ? uploadMaxMs : stallTimeoutsPerRequest * this.settings.stallTimeoutMs
+    const limitMs = kindOf(request) === 'uploads' || request.mayBeSlow === true ? uploadMaxMs : stallTimeoutsPerRequest * this.settings.stallTimeoutMs
     const deadline = (request.startedAt ?? this.clock.mono()) + limitMs
     let hasRefreshed = false
     for (let attempt = 1; !this.isClosed; attempt += 1) {
@@ -108,7 +110,7 @@ export class S3Client {
       if (request.signal?.aborted === true) throw this.errorOf(request, 'unavailable', 'the request was cancelled')
       const delayMs = backoffMs(backoff, attempt - 1) * Math.random()
       if (!outcome.isRetriable || attempt === attemptsMax || this.clock.mono() + delayMs >= deadline)
-        throw this.errorOf(request, outcome.problem, this.reasonOf(outcome))
+        throw this.errorOf(request, outcome.problem, this.reasonOf(outcome), outcome.detail)
       if (outcome.isTimeout === true) this.warn('timeout', `${this.errorOf(request, outcome.problem, outcome.reason).message} Retrying.`)
       if (outcome.needsNewCredentials === true && !hasRefreshed) {
         hasRefreshed = true
@@ -123,8 +125,8 @@ export class S3Client {
     return this.closing.signal.aborted
   }
 
-  errorOf({ action, key = '' }: S3Request, problem: StoreProblem, reason: string): StoreError {
-    return new StoreError(problem, `${action} on s3://${this.address.bucket}/${this.address.prefix}${key} failed: ${reason}.`)
+  errorOf({ action, key = '' }: S3Request, problem: StoreProblem, reason: string, detail?: StoreErrorDetail): StoreError {
+    return new StoreError(problem, `${action} on s3://${this.address.bucket}/${this.address.prefix}${key} failed: ${reason}.`, detail)
   }
 
   close(): void {

@@ -1,4 +1,4 @@
-import type { StoreProblem } from '../../base/object-store.ts'
+import type { StoreErrorDetail, StoreProblem } from '../../base/object-store.ts'
 import type { NetworkError } from '../../base/ports.ts'
 import { objectStoreKeys as keys } from '../../config/tables/object-store.ts'
 import type { Reply } from './http-exchange.ts'
@@ -13,6 +13,7 @@ export interface Failure {
   readonly reason: string
   readonly isRetriable: boolean
   readonly needsNewCredentials?: boolean
+  readonly detail?: StoreErrorDetail
   readonly isTimeout?: boolean
 }
 
@@ -24,6 +25,7 @@ const transientCodes = new Set([
   'IncompleteBody',
   'XAmzContentSHA256Mismatch',
   'OperationAborted',
+  'ConditionalRequestConflict',
 ])
 
 /** Explains an error response. A bare 404 may come from a proxy, so only `NoSuchKey` proves that an object is missing. */
@@ -58,7 +60,9 @@ export function failureOf({ status, headers, body }: Reply, action: S3Action, ad
   if (code === 'InvalidStorageClass')
     return failure('unavailable', `the server lacks this storage class. Correct ${keys.storageClass.name}`)
   if (status === 416) return failure('corrupt', 'the object is shorter than expected')
-  return failure('unavailable', message, (status >= 500 && status !== 501) || status === 408 || transientCodes.has(code))
+  const isRetriable = (status >= 500 && status !== 501) || status === 408 || transientCodes.has(code)
+  // A proxy responds to a wrong address with a bare 502 or 503.
+  return { ...failure('unavailable', message, isRetriable), ...(isRetriable && code !== '' && { detail: 'server-error' }) }
 }
 
 function denialOf(action: S3Action, code: string, message: string): string {

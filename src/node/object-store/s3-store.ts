@@ -7,11 +7,13 @@ import {
   type ObjectStoreSettings,
   type S3Settings,
   storageClassBytesMin,
+  StoreError,
   type StreamedBody,
 } from '../../base/object-store.ts'
 import type { Clock } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
 import { slicesOf, wholeObjectBytesMax } from './body.ts'
+import type { Reply } from './http-exchange.ts'
 import { S3Client, type S3Deps, type S3Request } from './s3-client.ts'
 import { failureOf } from './s3-errors.ts'
 import { elementsOf, escapeXml, textOf } from './xml.ts'
@@ -28,8 +30,12 @@ export class S3Store implements ObjectStore {
   private readonly settings: S3Settings
   /** Whether the ETag of the latest streamed upload was its MD5. */
   private isEtagMd5 = true
+  private readonly isForBackups: boolean
+  /** The bucket's policy has demanded `If-None-Match`. */
+  private needsCondition = false
 
-  constructor(settings: Required<ObjectStoreSettings>, deps: S3Deps) {
+  constructor(settings: Required<ObjectStoreSettings>, deps: S3Deps, { isForBackups = false } = {}) {
+    this.isForBackups = isForBackups
     this.url = settings.url
     this.client = new S3Client(settings, deps)
     this.settings = settings.s3
@@ -38,12 +44,12 @@ export class S3Store implements ObjectStore {
 
   /** Reads the body twice, because the checksum is a header. Object Lock requires it, and it keeps a damaged upload from being stored. */
   async put(key: string, body: Buffer | StreamedBody): Promise<{ etag: Etag }> {
-    const request: S3Request = { action: 'PutObject', method: 'PUT', key, body, startedAt: this.clock.mono() }
+    const request: S3Request = { action: 'PutObject', method: 'PUT', key, body, startedAt: this.clock.mono(), mayBeSlow: this.isForBackups }
     const md5 = await this.md5Of(request, body)
     const headers = { 'content-md5': md5.toString('base64'), ...uploadHeadersOf(this.settings, body) }
     // A server may ignore the checksum, so an unexpected ETag repeats a segment's upload once.
     for (let mayRepeat = this.isEtagMd5 && !Buffer.isBuffer(body); ; mayRepeat = false) {
-      const reply = await this.client.send({ ...request, headers })
+      const reply = await (this.isForBackups ? this.putUnderPolicy(key, { ...request, headers }, md5) : this.client.send({ ...request, headers }))
       if (reply.headers.etag === undefined)
         throw this.client.errorOf(request, 'unavailable', 'the response has no ETag, so it is not from S3')
       const etag = etagOf(reply.headers.etag)
@@ -56,7 +62,7 @@ export class S3Store implements ObjectStore {
   }
 
   async get(key: string, range?: ObjectRange): Promise<Buffer> {
-    const request: S3Request = { action: 'GetObject', method: 'GET', key, responseBytesMax: range?.length ?? wholeObjectBytesMax }
+    const request = this.getRequest(key, range?.length)
     if (range === undefined) return (await this.client.send(request)).body
     const { start, length, into, signal } = range
     if (length === 0) return Buffer.alloc(0)
@@ -111,6 +117,33 @@ export class S3Store implements ObjectStore {
 
   close(): void {
     this.client.close()
+  }
+
+  private getRequest(key: string, responseBytesMax = wholeObjectBytesMax): S3Request {
+    return { action: 'GetObject', method: 'GET', key, responseBytesMax, mayBeSlow: this.isForBackups }
+  }
+
+  /** Some servers refuse `If-None-Match`, so it is sent only after a write without it was denied. */
+  private async putUnderPolicy(key: string, request: S3Request, md5: Buffer): Promise<Reply> {
+    const sendPlain = (): Promise<Reply | StoreError> =>
+      this.client.send(request).catch((error: unknown) => {
+        if (error instanceof StoreError && error.problem === 'access-denied') return error
+        throw error
+      })
+    const first = this.needsCondition ? null : await sendPlain()
+    if (first !== null && !(first instanceof StoreError)) return first
+    const acceptedStatuses = first === null ? [412] : [412, 400, 501]
+    const reply = await this.client.send({ ...request, headers: { ...request.headers, 'if-none-match': '*' }, acceptedStatuses })
+    if (first !== null && reply.status >= 300 && reply.status !== 412) throw first
+    this.needsCondition = true
+    if (reply.status !== 412) return reply
+    // An attempt whose response was lost may have stored the object.
+    const existing = await this.client.send(this.getRequest(key))
+    if (md5.equals(await this.md5Of(request, existing.body))) return existing
+    // The policy may exempt this key.
+    const last = first ?? (await sendPlain())
+    if (!(last instanceof StoreError)) return last
+    throw this.client.errorOf(request, 'access-denied', "the object exists, and the bucket's policy forbids replacing it", 'exists')
   }
 
   private async md5Of(request: S3Request, body: Buffer | StreamedBody): Promise<Buffer> {
