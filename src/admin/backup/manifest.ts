@@ -11,6 +11,7 @@ import type { DeadLetterTopic } from '../../network/client/share-progress.ts'
 import type { FinishedRange } from '../../protocol/finished-ranges.ts'
 import { isValidTopicName } from '../../protocol/topic-names.ts'
 import { isBackupId, runOfObject } from './keys.ts'
+import type { Encryption } from './record-cipher.ts'
 import { type ClusterSettings, type Configs, configsSchema, objectOf, settingsSchema } from './settings-format.ts'
 
 /** The format of new files. All earlier ones are read. */
@@ -96,12 +97,16 @@ export interface Manifest {
   readonly copiedBytes: number
   readonly topics: readonly BackupTopic[]
   readonly groupOffsets: readonly BackupGroupOffset[]
+  /** Present if all objects are encrypted. */
+  readonly encryption?: Encryption | undefined
   readonly settings: ClusterSettings
   readonly omissions: readonly string[]
 }
 
 /** The header of a manifest, which can be read without its content. A checkpoint's `cutAt` is the time at which it was written. */
 export interface BackupSummary extends Pick<Manifest, 'id' | 'clusterId' | 'startedAt' | 'cutAt' | 'selection' | 'copiedBytes'> {
+  /** Present if the records are encrypted. Only backups with the same value share objects. */
+  readonly keyId?: string | undefined
   readonly topicCount: number
   readonly partitionCount: number
   readonly objectCount: number
@@ -114,7 +119,17 @@ export function* objectsOf(topics: readonly BackupTopic[]): Generator<BackupObje
   for (const { partitions } of topics) for (const { objects } of partitions) yield* objects
 }
 
-export function summaryOf({ id, clusterId, startedAt, cutAt, selection, copiedBytes, topics, omissions }: Manifest): BackupSummary {
+export function summaryOf({
+  id,
+  clusterId,
+  startedAt,
+  cutAt,
+  selection,
+  copiedBytes,
+  encryption,
+  topics,
+  omissions,
+}: Manifest): BackupSummary {
   return {
     id,
     clusterId,
@@ -122,6 +137,7 @@ export function summaryOf({ id, clusterId, startedAt, cutAt, selection, copiedBy
     cutAt,
     selection,
     copiedBytes,
+    ...(encryption && { keyId: encryption.salt }),
     topicCount: topics.length,
     partitionCount: sum(topics, (it) => it.partitions.length),
     objectCount: sum(objectsOf(topics), () => 1),
@@ -256,6 +272,7 @@ const commonFields = {
 }
 const summarySchema = objectOf<BackupSummary>({
   ...commonFields,
+  keyId: v.optional(text),
   topicCount: count,
   partitionCount: count,
   objectCount: count,
@@ -308,6 +325,7 @@ const groupOffsetSchema = objectOf<BackupGroupOffset>({
 const manifestSchema = objectOf<Manifest>({
   ...commonFields,
   version: integer(1, formatVersion),
+  encryption: v.optional(objectOf<Encryption>({ salt: text, check: text })),
   settings: settingsSchema,
   topics: v.array(topicSchema),
   groupOffsets: v.array(groupOffsetSchema),

@@ -49,7 +49,8 @@ export async function chooseKeys(
   const usersSalt = opened?.settings.users?.salt
   if (encrypts !== true) return { cipher: null, usersSalt }
   const interrupted = checkpoints.filter((it) => it.keyId !== undefined)
-  const encryption = opened?.encryption ?? (await findNewest(repository, interrupted, 'checkpoint', (it) => opens(passphrase, it)))?.encryption
+  const encryption =
+    opened?.encryption ?? (await findNewest(repository, interrupted, 'checkpoint', (it) => opens(passphrase, it)))?.encryption
   const kept = encryption && RecordCipher.open(passphrase, encryption)
   return { cipher: kept ?? RecordCipher.create(passphrase, repository.deps.ports.entropy), usersSalt }
 }
@@ -70,7 +71,12 @@ export interface PassphraseCheck {
 }
 
 /** Tries the passphrase on the backups of `ids`, or else on the newest. Skips those that are damaged or have nothing encrypted. */
-export async function checkPassphrase(store: ObjectStore, deps: BackupDeps, passphrase: string, ids: readonly string[]): Promise<PassphraseCheck[]> {
+export async function checkPassphrase(
+  store: ObjectStore,
+  deps: BackupDeps,
+  passphrase: string,
+  ids: readonly string[],
+): Promise<PassphraseCheck[]> {
   const repository = new Repository(store, deps)
   const { summaries } = await readSummaries(repository, (await repository.catalog()).manifest, 'manifest')
   const checks: PassphraseCheck[] = []

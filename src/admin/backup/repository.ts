@@ -3,7 +3,6 @@ import { type ObjectPage, type ObjectStore, StoreError } from '../../base/object
 import type { Millis } from '../../base/units.ts'
 import { AdminError, hasCode } from '../../network/client/admin-error.ts'
 import type { PeerPorts } from '../../network/client/peer.ts'
-import { withStoreRetries } from '../store-retries.ts'
 import {
   catalogFolder,
   catalogKey,
@@ -24,6 +23,8 @@ import {
   type Manifest,
   sha256Of,
 } from './manifest.ts'
+import { type RecordCipher, saltBytes } from './record-cipher.ts'
+import { StoreRequests } from './store-requests.ts'
 
 /** An AdminClient fits. `sleep` rejects after an interrupt. */
 export interface BackupDeps {
@@ -66,13 +67,17 @@ export function isUsable({ sizes, marked }: StoredObjects, { key, sizeBytes, pac
 export class Repository {
   readonly url: string
   readonly deps: BackupDeps
+  readonly requests: StoreRequests
+  /** The key of the backup in use. Without it, reads return an encrypted object as it is stored. */
+  cipher: RecordCipher | null
   private readonly store: ObjectStore
-  private hasResponded = false
 
-  constructor(store: ObjectStore, deps: BackupDeps) {
+  constructor(store: ObjectStore, deps: BackupDeps, cipher: RecordCipher | null = null) {
     this.url = store.url
     this.store = store
     this.deps = deps
+    this.cipher = cipher
+    this.requests = new StoreRequests(store, deps)
   }
 
   async catalog(): Promise<Catalog> {
@@ -123,9 +128,10 @@ export class Repository {
     return this.read(catalogKey(id, 'reused'), (bytes, name) => decodeReusedKeys(bytes, id, name))
   }
 
-  readObject({ key, sizeBytes, sha256 }: BackupObject): Promise<Buffer> {
+  readObject(object: BackupObject): Promise<Buffer> {
+    const { key, sizeBytes, sha256 } = object
     return this.read(key, async (bytes, name) => {
-      if (bytes.length === sizeBytes && (await this.checksumOf(bytes)) === sha256) return bytes
+      if (bytes.length === sizeBytes && (await this.checksumOf(bytes)) === sha256) return this.decrypted(bytes, object, name)
       const problem = bytes.length === sizeBytes ? 'it does not match its checksum' : `it has ${bytes.length} bytes instead of ${sizeBytes}`
       throw new AdminError('CORRUPT_MESSAGE', `${name} is damaged: ${problem}.`)
     })
@@ -133,8 +139,8 @@ export class Repository {
 
   /** The first bytes of an object, for estimates only. */
   readUnchecked({ key, sizeBytes }: BackupObject, length: number): Promise<Buffer> {
-    const download = () => this.store.get(key, { start: 0, length: Math.min(length, sizeBytes) })
-    return this.read(key, (bytes) => bytes, download)
+    const download = () => this.store.get(key, { start: 0, length: Math.min(length + (this.cipher === null ? 0 : saltBytes), sizeBytes) })
+    return this.read(key, (bytes) => this.cipher?.decryptUnchecked(bytes) ?? bytes, download)
   }
 
   /** Without the CPU's SHA instructions, hashing an object takes longer than fetching and writing it, so it runs on another thread. */
@@ -143,11 +149,23 @@ export class Repository {
   }
 
   async put(key: string, body: Parameters<ObjectStore['put']>[1]): Promise<void> {
-    await this.request(() => this.store.put(key, body))
+    const put = () => this.request(() => this.store.put(key, body))
+    await put().catch(async (error: unknown) => {
+      // A bucket may allow deletions, but no replacements. Losing a checkpoint in between costs only progress.
+      if (!(error instanceof StoreError) || error.detail !== 'exists' || parseCatalogKey(key)?.kind !== 'checkpoint') throw error
+      await this.delete([key])
+      await put()
+    })
   }
 
   async delete(keys: readonly string[]): Promise<void> {
     if (keys.length > 0) await this.request(() => this.store.delete(keys))
+  }
+
+  private decrypted(stored: Buffer, object: BackupObject, name: string): Buffer {
+    const plain = this.cipher === null ? stored : this.cipher.decrypt(stored, object)
+    if (plain === null) throw new AdminError('CORRUPT_MESSAGE', `${name} is damaged: it fails authentication with the backup's key.`)
+    return plain
   }
 
   private async read<T>(
@@ -177,9 +195,7 @@ export class Repository {
     }
   }
 
-  private async request<T>(send: () => Promise<T>): Promise<T> {
-    const result = await withStoreRetries(this.deps, this.hasResponded, send)
-    this.hasResponded = true
-    return result
+  private request<T>(send: () => Promise<T>): Promise<T> {
+    return this.requests.send(send)
   }
 }

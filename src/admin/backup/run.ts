@@ -72,8 +72,10 @@ export class BackupRun {
     return this.earlier.get(partitionKey(topic, partition))
   }
 
-  /** The caller may reuse `bytes` after the call has ended. */
-  async putObject(bytes: Buffer, baseOffset: Offset, nextOffset: Offset): Promise<BackupObject> {
+  /** The caller may reuse `batches` after the call has ended. */
+  async putObject(batches: Buffer, baseOffset: Offset, nextOffset: Offset): Promise<BackupObject> {
+    const { cipher, deps } = this.repository
+    const bytes = cipher?.encrypt(batches, { baseOffset, nextOffset }, deps.ports.entropy) ?? batches
     const key = objectKey(this.id, this.objectCount++)
     const sizeBytes = bytes.length
     // Only a streamed body gets the configured storage class.
@@ -120,6 +122,7 @@ export class BackupRun {
     const { clusterId, selection } = this.options
     return {
       ...content,
+      ...(this.repository.cipher && { encryption: this.repository.cipher.encryption }),
       version: formatVersion,
       id: this.id,
       clusterId,

@@ -13,7 +13,7 @@ const nonceBytes = 12
 const usersPerRequestMax = 1_000
 
 /** The plain text is the body of an ImportScramUsers request of version 0. */
-export async function exportUsers(client: AdminClient, passphrase: string): Promise<Encrypted> {
+export async function exportUsers(client: AdminClient, passphrase: string, previousSalt?: string): Promise<Encrypted> {
   const { errorCode, users } = await client.toAny(apis.exportScramUsers, {})
   if (errorCode === ErrorCode.CLUSTER_AUTHORIZATION_FAILED)
     throw new AdminError(
@@ -22,7 +22,8 @@ export async function exportUsers(client: AdminClient, passphrase: string): Prom
     )
   check(errorCode, 'export the users')
   const random = (): Buffer => Buffer.from(client.randomUuid(), 'base64url')
-  return encrypt(encode(importScramUsersRequest, 0, { users }), passphrase, random(), random().subarray(0, nonceBytes))
+  const salt = previousSalt === undefined ? random() : Buffer.from(previousSalt, 'base64')
+  return encrypt(encode(importScramUsersRequest, 0, { users }), passphrase, salt, random().subarray(0, nonceBytes))
 }
 
 export function decryptUsers(users: Encrypted, passphrase: string | undefined): readonly ScramUser[] {

@@ -27,9 +27,7 @@ export class StoreRequests {
     const { clock } = this.deps.ports
     for (let failingSince: Millis | undefined; ;) {
       try {
-        const result = await withStoreRetries(this.deps, this.hasResponded, () =>
-          request().finally(() => (failingSince ??= clock.mono())),
-        )
+        const result = await withStoreRetries(this.deps, this.hasResponded, () => request().finally(() => (failingSince ??= clock.mono())))
         this.hasResponded = true
         return result
       } catch (error) {

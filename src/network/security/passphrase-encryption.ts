@@ -1,10 +1,13 @@
 // AES-256-GCM with a key from scrypt. The parameters are part of the backup format.
-import { createCipheriv, createDecipheriv, scryptSync } from 'node:crypto'
+import { createCipheriv, createDecipheriv, createHmac, scryptSync } from 'node:crypto'
 
 /** A derivation needs 32 MiB. */
 const scryptOptions = { N: 2 ** 15, r: 8, p: 3, maxmem: 64 * 2 ** 20 }
 const keyBytes = 32
 const cipherOptions = { authTagLength: 16 }
+/** A command checks a key before it uses it, and has one for the records and one for the users. */
+const recentKeys = new Map<string, Buffer>()
+const recentKeysMax = 8
 
 /** All fields are Base64. */
 export interface Encrypted {
@@ -15,7 +18,11 @@ export interface Encrypted {
 }
 
 export function deriveKey(passphrase: string, salt: Buffer): Buffer {
-  return scryptSync(passphrase, salt, keyBytes, scryptOptions)
+  const name = `${salt.toString('hex')} ${createHmac('sha256', salt).update(passphrase).digest('hex')}`
+  const key = recentKeys.get(name) ?? scryptSync(passphrase, salt, keyBytes, scryptOptions)
+  if (recentKeys.size === recentKeysMax) recentKeys.clear()
+  recentKeys.set(name, key)
+  return key
 }
 
 /** `salt` and `nonce` must be random. */

@@ -8,7 +8,14 @@ import type * as Aws4 from 'aws4'
 import { backoffMs } from '../../base/backoff.ts'
 import { lazyPackage } from '../../base/lazy-package.ts'
 import { limiterPerKind } from '../../base/log-rate-limiter.ts'
-import { type ObjectStoreSettings, StoreError, type StoreErrorDetail, type StoreProblem, type StreamedBody, uploadMaxMs } from '../../base/object-store.ts'
+import {
+  type ObjectStoreSettings,
+  StoreError,
+  type StoreErrorDetail,
+  type StoreProblem,
+  type StreamedBody,
+  uploadMaxMs,
+} from '../../base/object-store.ts'
 import { type Clock, type ConnectionBudget, type Log, NetworkError } from '../../base/ports.ts'
 import type { RefreshedValue } from '../../base/refreshed-value.ts'
 import type { Millis, Timestamp } from '../../base/units.ts'
@@ -101,7 +108,8 @@ export class S3Client {
 
   /** Rejects with StoreError, or with the error of the request's body. */
   async send(request: S3Request): Promise<Reply> {
-    const limitMs = kindOf(request) === 'uploads' || request.mayBeSlow === true ? uploadMaxMs : stallTimeoutsPerRequest * this.settings.stallTimeoutMs
+    const limitMs =
+      kindOf(request) === 'uploads' || request.mayBeSlow === true ? uploadMaxMs : stallTimeoutsPerRequest * this.settings.stallTimeoutMs
     const deadline = (request.startedAt ?? this.clock.mono()) + limitMs
     let hasRefreshed = false
     for (let attempt = 1; !this.isClosed; attempt += 1) {

@@ -49,7 +49,9 @@ export class S3Store implements ObjectStore {
     const headers = { 'content-md5': md5.toString('base64'), ...uploadHeadersOf(this.settings, body) }
     // A server may ignore the checksum, so an unexpected ETag repeats a segment's upload once.
     for (let mayRepeat = this.isEtagMd5 && !Buffer.isBuffer(body); ; mayRepeat = false) {
-      const reply = await (this.isForBackups ? this.putUnderPolicy(key, { ...request, headers }, md5) : this.client.send({ ...request, headers }))
+      const reply = await (this.isForBackups
+        ? this.putUnderPolicy(key, { ...request, headers }, md5)
+        : this.client.send({ ...request, headers }))
       if (reply.headers.etag === undefined)
         throw this.client.errorOf(request, 'unavailable', 'the response has no ETag, so it is not from S3')
       const etag = etagOf(reply.headers.etag)
