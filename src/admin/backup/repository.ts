@@ -151,8 +151,9 @@ export class Repository {
   async put(key: string, body: Parameters<ObjectStore['put']>[1]): Promise<void> {
     const put = () => this.request(() => this.store.put(key, body))
     await put().catch(async (error: unknown) => {
-      // A bucket may allow deletions, but no replacements. Losing a checkpoint in between costs only progress.
-      if (!(error instanceof StoreError) || error.detail !== 'exists' || parseCatalogKey(key)?.kind !== 'checkpoint') throw error
+      // A bucket may allow deletions, but no replacements. Losing a run's file in between costs only progress.
+      const isImmutable = runOfObject(key) !== null || parseCatalogKey(key)?.kind === 'manifest'
+      if (!(error instanceof StoreError) || error.detail !== 'exists' || isImmutable) throw error
       await this.delete([key])
       await put()
     })

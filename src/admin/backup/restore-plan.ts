@@ -24,6 +24,8 @@ import { counted } from '../counted.ts'
 import { startOf } from './keys.ts'
 import { forEachAtOnce, readSummaries } from './list.ts'
 import { type BackupGroupOffset, type BackupPartition, type BackupTopic, type Manifest, objectsOf, sha256Of } from './manifest.ts'
+import { cipherOf } from './passphrase.ts'
+import type { RecordCipher } from './record-cipher.ts'
 import { isUsable, Repository } from './repository.ts'
 import { planTopicSettings, type TopicOverrides } from './restore-configs.ts'
 import { planSettings, type SettingsPlan } from './restore-settings.ts'
@@ -56,6 +58,8 @@ export interface PlannedBackupTopic extends Omit<RestoredTopic, 'leaderEpoch'> {
 }
 
 export interface BackupRestorePlan {
+  /** Null for plain records. */
+  readonly cipher: RecordCipher | null
   readonly backupId: string
   readonly clusterId: string
   readonly cutAt: Timestamp
@@ -99,6 +103,7 @@ async function planOnce(client: AdminClient, store: ObjectStore, options: Backup
   const repository = new Repository(store, client)
   const { manifest, warnings } = await selectBackup(repository, cluster, options)
   const { topics: patterns = [], renames = new Map<string, string>(), passphrase, skipUsers } = options
+  repository.cipher = cipherOf(manifest, passphrase)
   const selected = targetsOf(manifest, cluster, options)
   const registry = selected.find((it) => isRegistry(it) && it.state === 'exists')
   const targets = selected.filter((it) => it !== registry)
@@ -163,7 +168,7 @@ async function planOnce(client: AdminClient, store: ObjectStore, options: Backup
       'Records of idempotent producers can move this cluster to a new range of producer ids. ' +
         'If other clusters mirror it, run "odradek mirror update LINK" on each of them afterwards.',
     )
-  return { backupId, clusterId, cutAt, topics, schemas, settings, producerIdFloor, warnings, omissions }
+  return { cipher: repository.cipher, backupId, clusterId, cutAt, topics, schemas, settings, producerIdFloor, warnings, omissions }
 }
 
 /** A damaged manifest is an error, because an older backup is the user's choice. */

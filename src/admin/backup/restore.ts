@@ -52,7 +52,7 @@ export function runBackupRestore(
   plan: BackupRestorePlan,
   options: BackupRunOptions = {},
 ): Promise<BackupRestoreReport> {
-  return new BackupRestore(client, new Repository(store, client), options, plan.producerIdFloor).run(plan)
+  return new BackupRestore(client, new Repository(store, client, plan.cipher), options, plan.producerIdFloor).run(plan)
 }
 
 class BackupRestore {

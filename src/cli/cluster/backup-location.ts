@@ -3,11 +3,12 @@ import { mkdirSync, statSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { catalogFolder } from '../../admin/backup/keys.ts'
+import { StoreRequests } from '../../admin/backup/store-requests.ts'
 import { messageOf } from '../../base/log-text.ts'
 import type { ObjectStore } from '../../base/object-store.ts'
 import type { Millis } from '../../base/units.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
-import { openObjectStore } from '../../node/object-store/open.ts'
+import { openBackupStore } from '../../node/object-store/open.ts'
 import { CommandError, type Context } from './context.ts'
 import { readStoreConfig, type StoreFlags } from './store-config.ts'
 
@@ -28,7 +29,7 @@ interface StoreUse extends StoreFlags {
 }
 
 export async function withStore<T>(context: Context, use: StoreUse, work: (store: ObjectStore) => Promise<T>): Promise<T> {
-  const store = await openObjectStore(readStoreConfig(use, context.terminal.env, (it) => context.note(it), use.urlFlag))
+  const store = await openBackupStore(readStoreConfig(use, context.terminal.env, (it) => context.note(it), use.urlFlag))
   context.signal.addEventListener('abort', () => setTimeout(() => store.close(), use.graceMs ?? 0).unref())
   try {
     return await work(store)
@@ -48,7 +49,7 @@ export function withBackups<T>(
   work: (store: ObjectStore) => Promise<T>,
 ): Promise<T> {
   return withStore(context, use, async (store) => {
-    if (await hasBackups(store)) return work(store)
+    if (await new StoreRequests(store, context.client).send(() => hasBackups(store))) return work(store)
     throw new CommandError(await noBackupsText(store, use.from))
   })
 }
