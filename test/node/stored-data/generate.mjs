@@ -13,12 +13,13 @@ import { clusterSetting, committedOffsets, groupId, ordersStartOffset, topicsOf,
 import { startDev } from './dev-cluster.mjs'
 import { FeatureClient, featureSettings, writeFeatures } from './features.mjs'
 import { historySettings, writeSetAside, writeTiered } from './histories.mjs'
+import { queueSettings, writeBackups, writeQueue } from './queues.mjs'
 import { writeSchemas } from './schemas.mjs'
 import { capture } from './simulated-storage.mjs'
 import { newSites, writeSites } from './sites.mjs'
 
 const [distArgument, formatArgument] = process.argv.slice(2)
-if (distArgument === undefined || !/^[1-4]$/.test(formatArgument ?? '')) {
+if (distArgument === undefined || !/^[1-5]$/.test(formatArgument ?? '')) {
   process.stderr.write('Usage: node test/node/stored-data/generate.mjs DIST_OF_THE_RELEASE FORMAT_VERSION\n')
   process.exit(2)
 }
@@ -170,8 +171,20 @@ async function historiesFixture(quorum) {
   return { ...stored, backup, versions, timeline, clusterId, claim: claims.at(-1), stoppedAt: world.clock.wall() }
 }
 
+/** Node 3 is killed. @param {'kraft' | 'zookeeper'} quorum */
+async function queuesFixture(quorum) {
+  const world = new ClusterWorld(3, 1, queueSettings, { quorum })
+  await world.startAll()
+  const failedAt = await writeQueue(load, world)
+  const backupIds = await writeBackups(load, world)
+  world.kill(3)
+  for (const id of [1, 2]) await world.stop(id, 60_000)
+  await world.clock.advance(5000)
+  return { failedAt, backupIds, stoppedAt: world.clock.wall(), ...(await capture(world, ZooKeeperClient)) }
+}
+
 const format = Number(formatArgument)
 const firstFixture = (/** @type {string} */ quorum) => (quorum === 'kraft' ? kraftFixture() : zookeeperFixture())
-const fixture = [firstFixture, featuresFixture, sitesFixture, historiesFixture][format - 1]
+const fixture = [firstFixture, featuresFixture, sitesFixture, historiesFixture, queuesFixture][format - 1]
 writeArchive(format, 'zookeeper', await fixture('zookeeper'))
 writeArchive(format, 'kraft', await fixture('kraft'))
