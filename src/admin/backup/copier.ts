@@ -12,8 +12,9 @@ import { apis } from '../../protocol/apis.ts'
 import { compactionStateField } from '../../protocol/compaction-state.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { FetchResponse } from '../../protocol/messages/fetch.ts'
-import type { BackupObject } from './manifest.ts'
-import type { PartitionCopy, Piece, Target } from './partition-copy.ts'
+import { packed } from './packs.ts'
+import type { PartitionCopy, Target } from './partition-copy.ts'
+import type { BackupRun } from './run.ts'
 
 export interface Job {
   readonly copy: PartitionCopy
@@ -25,7 +26,7 @@ export interface CopierOptions {
   /** 0 means no limit. */
   readonly bytesPerSecond: number
   readonly waitMsMax: Millis
-  upload(bytes: Buffer, piece: Piece): Promise<BackupObject>
+  readonly upload: BackupRun['putPieces']
   onProgress(): void
   onWaiting(reason: string): void
 }
@@ -109,9 +110,15 @@ export class Copier {
 
   /** Stores the batches that are still in memory. */
   async flush(copies: Iterable<PartitionCopy>): Promise<void> {
-    for (const copy of copies) await this.upload(copy)
+    await this.upload(copies)
     await this.settle()
     if (this.failure !== null) throw this.failure.error
+  }
+
+  /** Counts other transfers against the throttle. */
+  async pace(bytes: number): Promise<void> {
+    this.charge(bytes)
+    await this.client.sleep(Math.max(0, this.paidAt - this.now))
   }
 
   async settle(): Promise<void> {
@@ -152,7 +159,7 @@ export class Copier {
       const problem = await this.fetchOnce(open, connection, this.now - advancedAt)
       for (const job of open.keys()) if (job.copy.maybeComplete(job.target)) await this.park(job, open)
       const isFull = sum(open.keys(), (it) => it.copy.pendingBytes) >= objectBytesMin
-      if (isFull) for (const { copy } of open.keys()) await this.upload(copy)
+      if (isFull) await this.upload(Array.from(open.keys(), (it) => it.copy))
       if (this.paidAt > this.now) await this.client.sleep(this.paidAt - this.now)
       if (problem === null) {
         ;[advancedAt, failures] = [this.now, 0]
@@ -212,7 +219,7 @@ export class Copier {
         if (!isTemporary(problem)) throw problem
       } else {
         const records = result.records ?? Buffer.alloc(0)
-        if (copy.pendingBytes + records.length > objectBytesMax) await this.upload(copy)
+        if (copy.pendingBytes + records.length > objectBytesMax) await this.upload([copy])
         const before = copy.pendingBytes
         const compaction = compactionStateField.read(result)
         const fetched = { records, highWatermark: result.highWatermark, compaction, leader, sentAt, receivedAt }
@@ -312,28 +319,35 @@ export class Copier {
     open.delete(job)
     this.parkedBytes += copy.pendingBytes - (this.parked.get(copy) ?? 0)
     this.parked.set(copy, copy.pendingBytes)
-    if (copy.pendingBytes >= objectBytesMin || this.parkedBytes > parkedBytesMax) await this.upload(copy)
+    if (copy.pendingBytes >= objectBytesMin) await this.upload([copy])
+    if (this.parkedBytes > parkedBytesMax) await this.upload(this.parked.keys())
   }
 
-  /** Resolves when the upload has begun, so that the next fetch overlaps with it. */
-  private async upload(copy: PartitionCopy): Promise<void> {
-    if (copy.pendingBytes === 0) return
+  /** Resolves when the uploads have begun, so that the next fetch overlaps with them. */
+  private async upload(copies: Iterable<PartitionCopy>): Promise<void> {
+    const pending = [...copies].filter((it) => it.pendingBytes > 0)
+    for (const group of packed(pending, (it) => it.pendingBytes)) await this.uploadObject(group)
+  }
+
+  private async uploadObject(copies: readonly PartitionCopy[]): Promise<void> {
     while (this.uploads.size >= uploadsMax || this.uploadingBytes >= uploadingBytesMax) await Promise.race(this.uploads)
     if (this.failure !== null) throw this.failure.error
-    this.parkedBytes -= this.parked.get(copy) ?? 0
-    this.parked.delete(copy)
-    const taken = copy.takePending()
-    if (taken === null) return
-    const { piece, bytes } = taken
-    this.uploadingBytes += bytes.length
+    for (const copy of copies) {
+      this.parkedBytes -= this.parked.get(copy) ?? 0
+      this.parked.delete(copy)
+    }
+    const taken = copies.flatMap((it) => it.takePending() ?? [])
+    if (taken.length === 0) return
+    const sizeBytes = sum(taken, (it) => it.bytes.length)
+    this.uploadingBytes += sizeBytes
     const upload = this.options
-      .upload(bytes, piece)
-      .then((object) => {
-        piece.object = object
+      .upload(taken.map(({ piece, bytes }) => ({ piece, bytes, baseOffset: piece.baseOffset, nextOffset: piece.nextOffset })))
+      .then((stored) => {
+        for (const [{ piece }, object] of stored) piece.object = object
         this.storedObjects += 1
       }, this.fail)
       .finally(() => {
-        this.uploadingBytes -= bytes.length
+        this.uploadingBytes -= sizeBytes
         this.uploads.delete(upload)
       })
     this.uploads.add(upload)

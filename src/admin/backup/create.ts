@@ -18,6 +18,7 @@ import { captureSettings } from './cluster-settings.ts'
 import { Copier, type Job } from './copier.ts'
 import { takeCut, takeCutWithoutNewTopics } from './cut.ts'
 import { type BackupPartition, type BackupSummary, type BackupTopic, type Manifest, summaryOf } from './manifest.ts'
+import { mergePieces } from './merge.ts'
 import { PartitionCopy } from './partition-copy.ts'
 import { Repository } from './repository.ts'
 import { BackupRun } from './run.ts'
@@ -143,7 +144,7 @@ class Capture {
       clusterId,
       bytesPerSecond: options.throttleBytesPerSecond ?? 0,
       waitMsMax: options.waitMsMax ?? waitMsDefault,
-      upload: (bytes, { baseOffset, nextOffset }) => run.putObject(bytes, baseOffset, nextOffset),
+      upload: (pieces) => run.putPieces(pieces),
       onProgress: () => this.maybeReport(),
       onWaiting: (reason) => options.onWaiting?.(reason),
     })
@@ -210,6 +211,11 @@ class Capture {
       if (voidReason !== null) return voidReason
     }
     await copier.flush(copiesOf(this.topics))
+    const [damaged] = await mergePieces(this.run, copiesOf(this.topics), {
+      pace: (bytes) => copier.pace(bytes),
+      warn: (message) => this.options.onWaiting?.(message),
+    })
+    if (damaged !== undefined) return `the earlier copy of ${damaged.name} is damaged`
     // Rejects after an interrupt, which the uploads do not notice.
     await client.sleep(0)
     this.enter('finish')

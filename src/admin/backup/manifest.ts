@@ -28,6 +28,8 @@ export interface BackupObject {
   readonly nextOffset: Offset
   /** Present if the batches are a byte range of `key`. `sizeBytes` and `sha256` then describe that range. */
   readonly pack?: PackPlace | undefined
+  /** The start of the run that wrote it. Absent in format 1. */
+  readonly storedAt?: Timestamp | undefined
 }
 
 /** A pack is a stored object that holds batches of several partitions. */
@@ -180,7 +182,7 @@ export function decodeSummary(bytes: Buffer, id: string, name: string): BackupSu
 
 /** The keys of the earlier objects that a run may use. */
 export function encodeReusedKeys(id: string, keys: readonly string[]): Buffer {
-  return encodeFile({ id }, keys)
+  return encodeFile({ id }, [...new Set(keys)])
 }
 
 export function decodeReusedKeys(bytes: Buffer, id: string, name: string): readonly string[] {
@@ -208,10 +210,7 @@ function jsonWithinLimit(id: string, content: unknown): Buffer {
   } catch (error) {
     if (!(error instanceof RangeError)) throw error
   }
-  throw new AdminError(
-    'INVALID_ARGUMENT',
-    `The manifest of backup ${id} exceeds ${contentBytesMax} bytes. Use --full to merge small objects, or back up fewer topics at once.`,
-  )
+  throw new AdminError('INVALID_ARGUMENT', `The manifest of backup ${id} exceeds ${contentBytesMax} bytes. Back up fewer topics at once.`)
 }
 
 function split(bytes: Buffer, id: string, name: string) {
@@ -285,6 +284,7 @@ const objectSchema = objectOf<BackupObject>({
   sha256: v.pipe(text, v.regex(/^[0-9a-f]{64}$/)),
   baseOffset: count,
   nextOffset: count,
+  storedAt: v.optional(time),
   pack: v.optional(objectOf<PackPlace>({ start: count, sizeBytes: integer(1) })),
 })
 const number = v.pipe(v.number(), v.finite())

@@ -1,4 +1,5 @@
 // The copy of one partition, and the rules for the batches that may continue it. Pure.
+import { assert } from '../../base/assert.ts'
 import { type Epoch, type Millis, NO_NODE, type NodeId, type Offset, partitionName, type Timestamp, type Uuid } from '../../base/units.ts'
 import { hasMissingOffsets, mayMissRemovals } from '../../log/compaction/compaction-state.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
@@ -265,6 +266,14 @@ export class PartitionCopy {
     this.pending = []
     this.pendingBytes = 0
     return { piece, bytes: pending.length === 1 ? pending[0] : Buffer.concat(pending) }
+  }
+
+  /** Replaces consecutive objects by one that has their batches. */
+  replace(sources: readonly BackupObject[], object: BackupObject): void {
+    const at = this.pieces.findIndex((it) => it.object === sources[0])
+    const last = this.pieces[at + sources.length - 1]
+    assert(at >= 0 && last?.nextOffset === object.nextOffset, 'the copy has the replaced objects')
+    this.pieces.splice(at, sources.length, { ...last, object, baseOffset: object.baseOffset })
   }
 
   /** The broker has compared the leader epochs. That is not enough, because a cluster that was restored from snapshots repeats epochs. */

@@ -1,3 +1,4 @@
+import { chunked } from '../../base/grouped.ts'
 import { messageOf } from '../../base/log-text.ts'
 import { type ObjectPage, type ObjectStore, StoreError } from '../../base/object-store.ts'
 import type { Millis } from '../../base/units.ts'
@@ -23,6 +24,7 @@ import {
   type Manifest,
   sha256Of,
 } from './manifest.ts'
+import { PackCache } from './packs.ts'
 import { type RecordCipher, saltBytes } from './record-cipher.ts'
 import { StoreRequests } from './store-requests.ts'
 
@@ -46,6 +48,9 @@ export interface StoredObjects {
 const headerBytes = 4096
 /** A download can be corrupt although the object is not. */
 const downloadsMax = 3
+const listingsAtOnce = 16
+/** Hashing fewer bytes is quicker than passing them to another thread. */
+const threadedHashBytesMin = 64_000
 
 export function isMissing(error: unknown): error is AdminError {
   return hasCode(error, 'RESOURCE_NOT_FOUND')
@@ -71,6 +76,7 @@ export class Repository {
   /** The key of the backup in use. Without it, reads return an encrypted object as it is stored. */
   cipher: RecordCipher | null
   private readonly store: ObjectStore
+  private readonly packs = new PackCache((key) => this.store.get(key))
 
   constructor(store: ObjectStore, deps: BackupDeps, cipher: RecordCipher | null = null) {
     this.url = store.url
@@ -80,14 +86,15 @@ export class Repository {
     this.requests = new StoreRequests(store, deps)
   }
 
-  async catalog(): Promise<Catalog> {
+  /** With an id, only the files of that run. */
+  async catalog(id = ''): Promise<Catalog> {
     const catalog: Record<CatalogKind, Map<string, number>> = {
       manifest: new Map(),
       run: new Map(),
       reused: new Map(),
       checkpoint: new Map(),
     }
-    for await (const { key, sizeBytes } of this.list(catalogFolder)) {
+    for await (const { key, sizeBytes } of this.list(catalogFolder + id)) {
       const file = parseCatalogKey(key)
       if (file !== null) catalog[file.kind].set(file.id, sizeBytes)
     }
@@ -99,13 +106,18 @@ export class Repository {
     return [...(await this.catalog()).manifest.keys()]
   }
 
-  async storedObjects(): Promise<StoredObjects> {
+  /** With `wanted`, it lists only the runs that wrote these objects, so the cost does not depend on the other backups. */
+  async storedObjects(wanted?: Iterable<BackupObject>): Promise<StoredObjects> {
     const stored = { sizes: new Map<string, number>(), marked: new Set<string>() }
-    for await (const { key, sizeBytes } of this.list(objectsFolder)) {
-      const stem = key.slice(0, key.lastIndexOf('.'))
-      if (runOfObject(key) !== null) stored.sizes.set(key, sizeBytes)
-      else if (runOfObject(stem) !== null && key === damageMarkKey(stem)) stored.marked.add(stem)
+    const folders = wanted === undefined ? [objectsFolder] : Array.from(wanted, ({ key }) => key.slice(0, key.lastIndexOf('/') + 1))
+    const add = async (folder: string): Promise<void> => {
+      for await (const { key, sizeBytes } of this.list(folder)) {
+        const stem = key.slice(0, key.lastIndexOf('.'))
+        if (runOfObject(key) !== null) stored.sizes.set(key, sizeBytes)
+        else if (runOfObject(stem) !== null && key === damageMarkKey(stem)) stored.marked.add(stem)
+      }
     }
+    for (const some of chunked([...new Set(folders)], listingsAtOnce)) await Promise.all(some.map(add))
     return stored
   }
 
@@ -129,22 +141,31 @@ export class Repository {
   }
 
   readObject(object: BackupObject): Promise<Buffer> {
-    const { key, sizeBytes, sha256 } = object
-    return this.read(key, async (bytes, name) => {
+    const { key, sizeBytes, sha256, pack } = object
+    let downloads = 0
+    const download = async (): Promise<Buffer> => {
+      if (pack === undefined) return this.store.get(key)
+      const cached = downloads++ === 0 ? await this.packs.read(object) : null
+      return cached ?? this.store.get(key, { start: pack.start, length: sizeBytes })
+    }
+    const decode = async (bytes: Buffer, name: string): Promise<Buffer> => {
       if (bytes.length === sizeBytes && (await this.checksumOf(bytes)) === sha256) return this.decrypted(bytes, object, name)
       const problem = bytes.length === sizeBytes ? 'it does not match its checksum' : `it has ${bytes.length} bytes instead of ${sizeBytes}`
       throw new AdminError('CORRUPT_MESSAGE', `${name} is damaged: ${problem}.`)
-    })
+    }
+    return this.read(key, decode, download)
   }
 
   /** The first bytes of an object, for estimates only. */
-  readUnchecked({ key, sizeBytes }: BackupObject, length: number): Promise<Buffer> {
-    const download = () => this.store.get(key, { start: 0, length: Math.min(length + (this.cipher === null ? 0 : saltBytes), sizeBytes) })
+  readUnchecked({ key, sizeBytes, pack }: BackupObject, length: number): Promise<Buffer> {
+    const range = { start: pack?.start ?? 0, length: Math.min(length + (this.cipher === null ? 0 : saltBytes), sizeBytes) }
+    const download = () => this.store.get(key, range)
     return this.read(key, (bytes) => this.cipher?.decryptUnchecked(bytes) ?? bytes, download)
   }
 
   /** Without the CPU's SHA instructions, hashing an object takes longer than fetching and writing it, so it runs on another thread. */
   async checksumOf(bytes: Buffer): Promise<string> {
+    if (bytes.length < threadedHashBytesMin) return sha256Of(bytes)
     return (await this.deps.ports.sha256?.(bytes)) ?? sha256Of(bytes)
   }
 

@@ -6,6 +6,7 @@
 //   .manifest    The backup. Afterwards the run checks that .run still exists, and then deletes its three other files.
 //
 // `prune` deletes .run before it lists the manifests. So either it sees the manifest, or the run sees that it was fenced.
+import { assert } from '../../base/assert.ts'
 import { StoreError } from '../../base/object-store.ts'
 import type { Offset, Timestamp } from '../../base/units.ts'
 import { AdminError, hasCode } from '../../network/client/admin-error.ts'
@@ -22,6 +23,7 @@ import {
   type Manifest,
   objectsOf,
 } from './manifest.ts'
+import type { PieceContent } from './packs.ts'
 import { isMissing, isUsable, type Repository } from './repository.ts'
 import { noSettings } from './settings-format.ts'
 
@@ -38,7 +40,7 @@ type TopicIdentity = Pick<BackupTopic, 'name' | 'topicId'>
 export class BackupRun {
   readonly id: string
   readonly startedAt: Timestamp
-  private readonly repository: Repository
+  readonly repository: Repository
   private readonly options: RunOptions
   private readonly earlier = new Map<string, BackupPartition>()
   private objectCount = 0
@@ -74,19 +76,37 @@ export class BackupRun {
 
   /** The caller may reuse `batches` after the call has ended. */
   async putObject(batches: Buffer, baseOffset: Offset, nextOffset: Offset): Promise<BackupObject> {
-    const { cipher, deps } = this.repository
-    const bytes = cipher?.encrypt(batches, { baseOffset, nextOffset }, deps.ports.entropy) ?? batches
+    const [stored] = await this.putPieces([{ bytes: batches, baseOffset, nextOffset }])
+    assert(stored !== undefined, 'each piece is stored')
+    return stored[1]
+  }
+
+  /** Writes one object, which is a pack if there are several pieces. */
+  async putPieces<P extends PieceContent>(pieces: readonly P[]): Promise<(readonly [P, BackupObject])[]> {
+    const { repository, startedAt: storedAt } = this
     const key = objectKey(this.id, this.objectCount++)
-    const sizeBytes = bytes.length
+    let sizeBytes = 0
+    const parts = pieces.map((piece) => {
+      const bytes = repository.cipher?.encrypt(piece.bytes, piece, repository.deps.ports.entropy) ?? piece.bytes
+      sizeBytes += bytes.length
+      return { piece, bytes, start: sizeBytes - bytes.length }
+    })
+    const isPack = parts.length > 1
+    const buffers = parts.map((it) => it.bytes)
     // Only a streamed body gets the configured storage class.
-    const upload = this.repository.put(key, {
+    const upload = repository.put(key, {
       sizeBytes,
       async *chunks() {
-        yield bytes
+        yield* isPack ? [Buffer.concat(buffers)] : buffers
       },
     })
-    const [sha256] = await Promise.all([this.repository.checksumOf(bytes), upload])
-    return { key, sizeBytes, sha256, baseOffset, nextOffset }
+    const described = parts.map(async ({ piece, bytes, start }) => {
+      const { baseOffset, nextOffset } = piece
+      const object = { key, sizeBytes: bytes.length, sha256: await repository.checksumOf(bytes), baseOffset, nextOffset, storedAt }
+      return [piece, isPack ? { ...object, pack: { start, sizeBytes } } : object] as const
+    })
+    const [objects] = await Promise.all([Promise.all(described), upload])
+    return objects
   }
 
   /** Call it about once a minute. For a partition without objects, a later run uses an earlier copy. */
@@ -102,7 +122,7 @@ export class BackupRun {
   async finish(content: Content): Promise<Manifest> {
     const manifest = this.manifestOf(content)
     const bytes = encodeManifest(manifest)
-    const stored = await this.repository.storedObjects()
+    const stored = await this.repository.storedObjects(objectsOf(manifest.topics))
     await this.checkNotFenced()
     const lost = [...objectsOf(manifest.topics)].filter((it) => !isUsable(stored, it)).map((it) => it.key)
     if (lost.length > 0) throw this.failure(`these objects are missing or damaged: ${abbreviated(lost)}`)
@@ -150,12 +170,12 @@ export class BackupRun {
     const isOwnSeries = (it: RunOptions & { kind: string }): number => Number(it.kind === 'manifest' && seriesOf(it) === seriesOf(options))
     const chosen = sources.sort((a, b) => isOwnSeries(b) - isOwnSeries(a) || b.cutAt - a.cutAt).slice(0, sourcesMax)
     if (chosen.length === 0) return
-    const stored = await repository.storedObjects()
     for (const { id, kind } of chosen.sort((a, b) => a.cutAt - b.cutAt)) {
       const source = await repository.readManifest(id, kind).catch((error: unknown) => {
         if (isMissing(error) || hasCode(error, 'CORRUPT_MESSAGE')) return null
         throw error
       })
+      const stored = await repository.storedObjects(objectsOf(source?.topics ?? []))
       for (const topic of source?.topics ?? [])
         for (const [index, partition] of topic.partitions.entries())
           if (partition.objects.length > 0 && partition.objects.every((it) => isUsable(stored, it)))
@@ -164,7 +184,7 @@ export class BackupRun {
   }
 
   private async checkNotFenced(): Promise<void> {
-    const catalog = await this.repository.catalog()
+    const catalog = await this.repository.catalog(this.id)
     if (catalog.run.has(this.id)) return
     if (catalog.manifest.has(this.id)) await this.repository.delete([catalogKey(this.id, 'manifest')])
     this.hasProgress = false
