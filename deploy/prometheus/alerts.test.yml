@@ -821,6 +821,30 @@ tests:
               runbook: docs/operations/alerts.md#kafkacertificaterefused
       - { eval_time: 18m, alertname: KafkaCertificateRefused, exp_alerts: [] }
 
+  - name: KafkaBackupOverdue uses each location's limit, and ends when any broker knows a new backup
+    interval: 1m
+    input_series:
+      - series: 'odradek_backup_age_seconds{job="odradek",instance="n1",backup_location="s3://hourly"}'
+        values: 6900+60x15 0+60x9
+      - series: 'odradek_backup_age_seconds{job="odradek",instance="n2",backup_location="s3://hourly"}'
+        values: 6900+60x25
+      - series: 'odradek_backup_max_age_seconds{job="odradek",instance="n1",backup_location="s3://hourly"}'
+        values: 7200x25
+      - series: 'odradek_backup_age_seconds{job="odradek",instance="n1",backup_location="s3://daily"}'
+        values: 50000+60x25
+      - series: 'odradek_backup_max_age_seconds{job="odradek",instance="n1",backup_location="s3://daily"}'
+        values: 93600x25
+    alert_rule_test:
+      - { eval_time: 8m, alertname: KafkaBackupOverdue, exp_alerts: [] }
+      - eval_time: 15m
+        alertname: KafkaBackupOverdue
+        exp_alerts:
+          - exp_labels: { severity: warning, job: odradek, backup_location: 's3://hourly' }
+            exp_annotations:
+              summary: The last good backup in s3://hourly is 2h 10m 0s old
+              runbook: docs/operations/alerts.md#kafkabackupoverdue
+      - { eval_time: 18m, alertname: KafkaBackupOverdue, exp_alerts: [] }
+
   - name: KafkaMirrorLag reports the slowest topic
     interval: 1m
     input_series:

@@ -366,6 +366,19 @@ groups:
           summary: '{{ $labels.instance }} refuses the changed TLS stores of {{ $labels.owner }}; do not restart it'
           runbook: docs/operations/alerts.md#kafkacertificaterefused
 
+  - name: kafka-backups
+    rules:
+      - alert: KafkaBackupOverdue
+        # Every broker reports the age. The minimum ignores a broker with outdated metadata.
+        expr: >-
+          min by (job, namespace, kafka_cluster, backup_location, selection) (odradek_backup_age_seconds)
+          > max by (job, namespace, kafka_cluster, backup_location, selection) (odradek_backup_max_age_seconds)
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'The last good backup in {{ $labels.backup_location }} is {{ $value | humanizeDuration }} old'
+          runbook: docs/operations/alerts.md#kafkabackupoverdue
+
   - name: kafka-mirroring
     rules:
       - alert: KafkaMirrorLag

@@ -94,6 +94,12 @@ export function controllerHandlers(deps: ControllerHandlerDeps, node: Authorizin
     describeRelease: () => ({ errorCode: ErrorCode.NONE, release: version, controllers: [] }),
     ...delegationTokenHandlers,
     listPartitionReassignments: listReassignmentsHandler(deps),
+    recordBackup: (request, { apiVersion }) =>
+      submitCommand<'recordBackup'>(deps, {
+        api: 'recordBackup',
+        request,
+        context: { version: apiVersion, receivedAt: node.ports.clock.wall() },
+      }),
     brokerHeartbeat: heartbeatHandler(deps),
     envelope: envelopeHandler(deps, () => table),
     apiVersions: apiVersionsHandler(

@@ -1,5 +1,6 @@
 import type { ConfigLayer } from '../config/primitives.ts'
 import { isDeletedEpochsKey } from './deleted-epochs.ts'
+import { lastBackupsKey } from './last-backups.ts'
 import { isMirrorKey } from './mirrors.ts'
 import { schemaIdsKey } from './schema-ids.ts'
 import { isTieringKey } from './tiered-topics.ts'
@@ -7,7 +8,14 @@ import { isTimelineKey } from './timeline.ts'
 
 /** Only the controller writes these config keys, and the config APIs do not show them. */
 export function isControllerKey(name: string): boolean {
-  return isMirrorKey(name) || isTieringKey(name) || isTimelineKey(name) || isDeletedEpochsKey(name) || name === schemaIdsKey
+  return (
+    isMirrorKey(name) ||
+    isTieringKey(name) ||
+    isTimelineKey(name) ||
+    isDeletedEpochsKey(name) ||
+    name === schemaIdsKey ||
+    name === lastBackupsKey
+  )
 }
 
 export function withoutControllerKeys(configs: ConfigLayer): ConfigLayer {

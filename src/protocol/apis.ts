@@ -105,6 +105,7 @@ import { describeAuditTrailRequest, describeAuditTrailResponse } from './message
 import { describeTlsRequest, describeTlsResponse } from './messages/describe-tls.ts'
 import { describeReleaseRequest, describeReleaseResponse } from './messages/describe-release.ts'
 import { listConnectionsRequest, listConnectionsResponse } from './messages/list-connections.ts'
+import { recordBackupRequest, recordBackupResponse } from './messages/record-backup.ts'
 import { checkRemoteStorageRequest, checkRemoteStorageResponse } from './messages/check-remote-storage.ts'
 import { offsetCommitRequest, offsetCommitResponse } from './messages/offset-commit.ts'
 import { offsetDeleteRequest, offsetDeleteResponse } from './messages/offset-delete.ts'
@@ -494,6 +495,7 @@ export const apis = {
     cluster: conditional('ALTER', 'Cluster', 'Not sufficient: the sender must be in `super.users`.'),
   }),
   importScramUsers: api(importScramUsersRequest, importScramUsersResponse, 'forwarded', altersCluster),
+  recordBackup: api(recordBackupRequest, recordBackupResponse, 'forwarded', { cluster: onCluster('ALTER_CONFIGS') }),
   reserveSchemaId: api(reserveSchemaIdRequest, reserveSchemaIdResponse, 'controller', betweenNodes),
 } as const
 

@@ -1,4 +1,5 @@
 // The tagged fields in which nodes report maintenance, certificates, full disks and tiering to `health` (decision 0082).
+import { backupFields } from './messages/record-backup.ts'
 import { PrivateField } from './private-field.ts'
 import { array, bool, int64, type Message, string, structs, type Tagged } from './schema.ts'
 
@@ -39,11 +40,18 @@ export const pausedCleanupField = new PrivateField('PausedCleanup', {
   partitions: structs('0+', { name: string('0+'), records: int64('0+') }),
 })
 
-export type HealthReport = Message<typeof healthReportField.schema> & { readonly findings?: readonly NodeFinding[] }
+/** Beside a broker's report, once there has been a backup. Oldest first. */
+export const lastBackupsField = new PrivateField('LastBackups', { backups: structs('0+', { ...backupFields, ageMs: int64('0+') }) })
+export type BackupAge = Message<typeof lastBackupsField.schema>['backups'][number]
+
+export type HealthReport = Message<typeof healthReportField.schema> & {
+  readonly findings?: readonly NodeFinding[]
+  readonly backups?: readonly BackupAge[]
+}
 
 export function healthReportOf(response: Tagged): HealthReport | null {
   const report = healthReportField.read(response)
-  return report && { ...report, ...findingsField.read(response) }
+  return report && { ...report, ...findingsField.read(response), ...lastBackupsField.read(response) }
 }
 
 /** In a directory's result of DescribeLogDirs, if the request asks for the report: the directory rejects appends for lack of space. */

@@ -172,6 +172,12 @@ export const privateFields = {
     sender: 'broker',
     meaning: 'The tiered topics with a replica on the broker.',
   },
+  LastBackups: {
+    tag: 23_800,
+    messages: ['DescribeLogDirsResponse'],
+    sender: 'broker',
+    meaning: 'The last good backup at each location, and its age.',
+  },
   BusyPartitions: {
     tag: 20_520,
     messages: ['BrokerHeartbeatRequest'],
@@ -537,4 +543,5 @@ export const privateApis: Readonly<Record<string, Description>> = {
   },
   ExportScramUsers: { sender: 'tool', meaning: 'Returns the stored keys of all SCRAM users to a super user, for a backup.' },
   ImportScramUsers: { sender: 'tool', meaning: 'Creates SCRAM users from stored keys. It changes no user that exists.' },
+  RecordBackup: { sender: 'tool', meaning: 'Records the last good backup at a location, or forgets the location.' },
 }

@@ -454,6 +454,7 @@ export type KafkaApiName =
   | 'DescribeAuditTrail'
   | 'ExportScramUsers'
   | 'ImportScramUsers'
+  | 'RecordBackup'
 
 /** The errors of Kafka's protocol. */
 export type KafkaErrorName =

@@ -32,6 +32,7 @@ const pinnedKeys = {
   DescribeAuditTrail: 20_192,
   ExportScramUsers: 20_200,
   ImportScramUsers: 20_201,
+  RecordBackup: 20_202,
 }
 const pinnedTags = {
   CommittedOffset: 20_292,
@@ -53,6 +54,7 @@ const pinnedTags = {
   RepairStatus: 20_432,
   FullDirectory: 20_440,
   BrowserAddress: 23_721,
+  LastBackups: 23_800,
   HealthRequest: 20_450,
   HealthReport: 20_451,
   LogEndsRequest: 20_460,

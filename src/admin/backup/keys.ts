@@ -8,7 +8,7 @@ export const objectsFolder = 'odradek-backup/objects/'
 const idPattern = String.raw`\d{8}T\d{6}Z-[0-9a-f]{8}`
 const backupId = new RegExp(`^${idPattern}$`)
 const objectKeyPattern = new RegExp(String.raw`^${objectsFolder}(${idPattern})/\d{10}\.batches$`)
-const catalogKinds = ['manifest', 'run', 'reused', 'checkpoint'] as const
+const catalogKinds = ['manifest', 'run', 'reused', 'checkpoint', 'pruned'] as const
 
 export type CatalogKind = (typeof catalogKinds)[number]
 

@@ -93,6 +93,7 @@ export class Repository {
       run: new Map(),
       reused: new Map(),
       checkpoint: new Map(),
+      pruned: new Map(),
     }
     for await (const { key, sizeBytes } of this.list(catalogFolder + id)) {
       const file = parseCatalogKey(key)

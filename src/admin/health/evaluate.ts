@@ -4,6 +4,7 @@ import { type NodeId, partitionName } from '../../base/units.ts'
 import { clientFindingKinds } from '../../protocol/client-findings.ts'
 import { abbreviated } from '../abbreviated.ts'
 import { brokersText, capitalized } from '../incidents/wording.ts'
+import { backupWarnings } from './backup-findings.ts'
 import { clientFindings } from './client-findings.ts'
 import { type BrokerState, type HealthState, isReassigning, isUp, type PartitionState, type VoterState } from './cluster-state.ts'
 import { diskFindings } from './disk-findings.ts'
@@ -52,6 +53,7 @@ export const problemKinds = [
   'remote-storage-unsafe',
   'remote-storage-failing',
   'remote-upload-lag',
+  'backup-overdue',
   'recovery-in-progress',
   'other',
 ] as const
@@ -142,6 +144,7 @@ export function evaluateHealth(state: HealthState): Health {
       ...clients.warnings,
       ...(state.mirrors === undefined ? [] : mirrorWarnings(state.mirrors)),
       ...tieringWarnings(state),
+      ...backupWarnings(state),
     ],
   }
 }

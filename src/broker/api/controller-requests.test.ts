@@ -81,6 +81,7 @@ describe('requests forwarded to the controller', () => {
       unregisterController: { controllerId: 1 },
       alterMirror: { operation: 'pause', link: 'east', topics: [] },
       importScramUsers: { users: [{ name: 'u', credentials: [] }] },
+      recordBackup: { location: 's3://backups', selection: '', id: '', maxAgeMs: 0 },
       recoverMetadata: { validateOnly: false, brokers: [1], excludedBrokers: [], topics: [] },
       addRaftVoter: { clusterId: null, timeoutMs: 1, voterId: 4, voterDirectoryId: NO_UUID, listeners: [], ackWhenCommitted: true },
       removeRaftVoter: { clusterId: null, voterId: 4, voterDirectoryId: NO_UUID },

@@ -5,6 +5,7 @@ import { type Clock, DiskError } from '../../base/ports.ts'
 import { TimeSlices } from '../../base/time-slices.ts'
 import { brokerFamilies } from '../../base/metrics/families/broker.ts'
 import { labels, type MetricWriter } from '../../base/metrics/writer.ts'
+import { backupAgesOf } from '../../metadata/last-backups.ts'
 import type { BrokerContext } from '../context/broker-context.ts'
 import type { LogDirManager } from '../log-tasks/log-dir-manager.ts'
 import type { LifecycleState } from '../lifecycle/lifecycle.ts'
@@ -40,6 +41,11 @@ export async function collectBroker(writer: MetricWriter, broker: MeasuredBroker
   writer.add(brokerFamilies.lateTransactions, lateTransactionPartitions(clock, context.view.config, replicas.hosted).length)
   for (const scope of ['request', 'task', 'coordinator'] as const)
     writer.add(brokerFamilies.containedErrors, containedErrors.count(scope), labels({ scope }))
+  for (const { location, selection, ageMs, maxAgeMs } of backupAgesOf(context.view.image, clock.wall())) {
+    const pairs = labels({ backup_location: location, selection })
+    writer.add(brokerFamilies.backupAge, ageMs / 1000, pairs)
+    writer.add(brokerFamilies.backupMaxAge, maxAgeMs / 1000, pairs)
+  }
   collectDirectories(writer, context, broker.logDirs, broker.fitness)
   await collectReplicas(writer, context, replicas, slices)
   if (state === brokerStates.running) await collectOfflineReplicas(writer, context, replicas, slices)

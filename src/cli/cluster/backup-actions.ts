@@ -1,11 +1,13 @@
+import { pathToFileURL } from 'node:url'
 import { abbreviated } from '../../admin/abbreviated.ts'
 import { createBackup, planBackup } from '../../admin/backup/create.ts'
+import { forgetLocation, locationName, maybeMarkPruned, recordBackup } from '../../admin/backup/last-backup.ts'
 import { listBackups } from '../../admin/backup/list.ts'
 import { planPrune, pruneBackups, type PrunePlan } from '../../admin/backup/prune.ts'
 import { verifyBackups } from '../../admin/backup/verify.ts'
 import type { Millis } from '../../base/units.ts'
 import { exitCodes } from '../../node/exit-codes.ts'
-import { type LocationFlags, maybeCreateDirectory, noBackupsText, withBackups, withStore } from './backup-location.ts'
+import { type LocationFlags, noBackupsText, prepareLocation, withBackups, withStore } from './backup-location.ts'
 import type { Context } from './context.ts'
 import { counted, formatBytes, table } from './output.ts'
 import { readPassphrase } from './password.ts'
@@ -13,6 +15,9 @@ import { ageText } from './restore-output.ts'
 
 export interface CreateFlags {
   readonly to: string
+  readonly maxAge?: Millis
+  readonly locationName?: string
+  readonly newLocation?: boolean
   readonly storeConfig?: string
   readonly throttle?: number
   readonly full?: boolean
@@ -36,13 +41,14 @@ export async function create(context: Context, patterns: readonly string[], flag
   const ifInterrupted = 'Earlier backups are unchanged. Repeat the command to continue; it reuses the objects that were stored.'
   const use = { from: flags.to, storeConfig: flags.storeConfig, urlFlag: '--to', ifInterrupted, graceMs: checkpointGraceMs }
   const omissions = await withStore(context, use, async (store) => {
+    const location = locationName(flags.locationName ?? store.url)
+    await prepareLocation(context, store, location, flags)
     if (flags.dryRun) {
       const plan = await planBackup(client, { topics, passphrase })
       const rows = plan.topics.map((it) => [it.name, it.partitions])
       context.print(plan, () => table(['TOPIC', 'PARTITIONS'], rows))
       return plan.omissions
     }
-    maybeCreateDirectory(context, store)
     const backup = await createBackup(client, store, {
       topics,
       passphrase,
@@ -53,7 +59,9 @@ export async function create(context: Context, patterns: readonly string[], flag
       },
       onWaiting: (reason) => context.progress(`Waiting: ${reason}`),
     })
-    context.print({ ...backup, location: store.url }, () => [
+    const unrecorded = await recordBackup(client, location, backup, flags.maxAge)
+    if (unrecorded !== null) context.note(`Warning: ${unrecorded}`)
+    context.print({ ...backup, location: store.url, isRecorded: unrecorded === null }, () => [
       `Created backup ${backup.id} of ${counted(backup.topicCount, 'topic')}, as of ${new Date(backup.cutAt).toJSON()}.`,
       `It holds ${formatBytes(backup.sizeBytes)}, and this run copied ${formatBytes(backup.copiedBytes)}.`,
     ])
@@ -121,7 +129,7 @@ export function prune(context: Context, ids: readonly string[], flags: PruneFlag
     if (hasWork && !flags.dryRun) {
       const question = `Delete ${deletionText(result)}, and keep ${counted(result.kept.length, 'backup')}?`
       await context.confirm(question, { preview: pruneLines(result) })
-      result = await pruneBackups(store, context.client, result)
+      result = await maybeMarkPruned(store, context.client, await pruneBackups(store, context.client, result))
     }
     const summary = hasWork ? `${flags.dryRun ? 'Would delete' : 'Deleted'} ${deletionText(result)}` : 'Nothing to delete'
     context.print(result, () => [...pruneLines(result), `${summary}.`])
@@ -129,6 +137,12 @@ export function prune(context: Context, ids: readonly string[], flags: PruneFlag
     if (ids.length === 0 && keepLast === undefined && keepWithinMs === undefined)
       context.note('To delete backups, pass --keep-last, --keep-within or their ids.')
   })
+}
+
+export async function forget(context: Context, name: string, selection: string | undefined): Promise<void> {
+  const location = await forgetLocation(context.client, [name, pathToFileURL(name).href].map(locationName), selection)
+  const backups = `the backups${selection === undefined ? '' : ` of ${selection}`} in ${location}`
+  context.print({ location }, () => [`The cluster no longer watches ${backups}. Their files are unchanged.`])
 }
 
 function deletionText({ removed, objectCount, sizeBytes }: PrunePlan): string {

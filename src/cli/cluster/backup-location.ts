@@ -1,9 +1,10 @@
 // Opens the directory or bucket of a backup command, and recognizes a location that is meant for another command.
-import { mkdirSync, statSync } from 'node:fs'
+import { existsSync, mkdirSync, statSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { catalogFolder } from '../../admin/backup/keys.ts'
 import { StoreRequests } from '../../admin/backup/store-requests.ts'
+import { checkLocation, lastBackupAt, missingBackupError } from '../../admin/backup/last-backup.ts'
 import { messageOf } from '../../base/log-text.ts'
 import type { ObjectStore } from '../../base/object-store.ts'
 import type { Millis } from '../../base/units.ts'
@@ -54,8 +55,22 @@ export function withBackups<T>(
   })
 }
 
+/** Fails if the location has lost the last backup that the cluster knows under `name`. A new location's directory is created. */
+export async function prepareLocation(
+  context: Context,
+  store: ObjectStore,
+  name: string,
+  flags: { readonly newLocation?: boolean; readonly dryRun: boolean },
+): Promise<void> {
+  const last = flags.newLocation === true ? undefined : await lastBackupAt(context.client, name)
+  if (last !== undefined) {
+    if (store.url.startsWith('file:') && !existsSync(fileURLToPath(store.url))) throw missingBackupError(store, last)
+    await checkLocation(context.client, store, last)
+  } else if (!flags.dryRun) maybeCreateDirectory(context, store)
+}
+
 /** Creates only the last directory of the path, so that a missing mount is more often an error than a backup on the wrong disk. */
-export function maybeCreateDirectory(context: Context, { url }: ObjectStore): void {
+function maybeCreateDirectory(context: Context, { url }: ObjectStore): void {
   if (!url.startsWith('file:')) return
   const path = fileURLToPath(url)
   try {

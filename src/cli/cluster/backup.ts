@@ -15,6 +15,13 @@ export function addBackupCommands(program: Command, run: Run): void {
 
   withLocation(clusterCommand(backup, 'create', 'back up the cluster; a later run copies only what is new'), '--to')
     .argument('[topic...]', 'names or patterns of the topics (default: all, with users, ACLs and quotas)')
+    .option(
+      '--max-age <duration>',
+      'health and the alert warn if no backup follows within this time (default: as before, or 26h)',
+      parseMaxAge,
+    )
+    .option('--location-name <name>', "the cluster's name for the location (default: its URL)", parseLocationName)
+    .option('--new-location', "go on although the location lacks the cluster's last backup")
     .option('--throttle <rate>', 'limit of the bytes read per second, such as 50MB', parseRate)
     .option('--full', 'copy all records again, and reuse no object of an earlier backup')
     .addOption(passphraseOption('encrypts'))
@@ -67,6 +74,24 @@ export function addBackupCommands(program: Command, run: Run): void {
     .addOption(dryRunOption())
     .addOption(yesOption())
     .action((ids: string[], flags: PruneFlags, command: Command) => run(command, async (it) => (await actions()).prune(it, ids, flags)))
+
+  clusterCommand(backup, 'forget', 'stop watching the age of the backups at a location; deletes no backup')
+    .argument('<location>', 'its path, URL or name')
+    .option('--selection <topics>', 'only the backups of these topics, as health names them')
+    .action((location: string, flags: { selection?: string }, command: Command) =>
+      run(command, async (it) => (await actions()).forget(it, location, flags.selection)),
+    )
+}
+
+function parseMaxAge(text: string): number {
+  const ageMs = parseDurationOrZero(text)
+  if (/\d$/.test(text) || ageMs === 0) throw new InvalidArgumentError('Expected a duration with a unit, such as 90m, 3h or 8d.')
+  return ageMs
+}
+
+function parseLocationName(text: string): string {
+  if (!/^[\w.-]+$/.test(text)) throw new InvalidArgumentError('Expected letters, digits and . _ -, as in offsite.')
+  return text
 }
 
 function withLocation(command: Command, flag: '--from' | '--to'): Command {

@@ -1,3 +1,4 @@
+import { backupAges, backupAgeText } from '../../admin/health/backup-findings.ts'
 import type { QuorumState } from '../../admin/health/cluster-state.ts'
 import { evaluateHealth, type Health } from '../../admin/health/evaluate.ts'
 import { readHealthState, readMirrors } from '../../admin/health/read-state.ts'
@@ -5,6 +6,7 @@ import { summarizeTiering, type TieringSummary } from '../../admin/health/tierin
 import type { LinkDescription } from '../../admin/mirrors/describe-mirrors.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { exitCodes } from '../../node/exit-codes.ts'
+import type { BackupAge } from '../../protocol/health-fields.ts'
 import type { Context } from './context.ts'
 import { counted, formatBytes } from './output.ts'
 import { waitFor, type WaitFlags } from './wait.ts'
@@ -23,17 +25,20 @@ export async function health(context: Context, flags: WaitFlags): Promise<number
       `${counts.underReplicated} under-replicated, ${counts.reassigning} reassigning, ${counts.nonPreferredLeader} without the preferred leader`,
     ...result.mirrorLinks.map((it) => `Mirroring   ${linkText(it)}`),
     ...(result.tieredStorage === null ? [] : [`Tiering     ${tieringText(result.tieredStorage)}`]),
+    ...result.backups.map((it) => `Backup      ${backupAgeText(it)}`),
     ...(healthy ? [] : ['', ...problems.map((it) => `- ${it.message}`)]),
     ...(warnings.length === 0 ? [] : ['', ...warnings.map((it) => `Warning: ${it.message}`)]),
   ])
   return healthy ? exitCodes.ok : exitCodes.unhealthy
 }
 
-async function readHealth(client: AdminClient): Promise<Health & { mirrorLinks: LinkSummary[]; tieredStorage: TieringSummary | null }> {
+async function readHealth(
+  client: AdminClient,
+): Promise<Health & { mirrorLinks: LinkSummary[]; tieredStorage: TieringSummary | null; backups: readonly BackupAge[] }> {
   const cluster = await readHealthState(client)
   const mirrors = await readMirrors(client)
   const mirrorLinks = mirrors.links.map(({ name, state, lagRecords, lagMs }) => ({ name, state, lagRecords, lagMs }))
-  return { ...evaluateHealth({ ...cluster, mirrors }), mirrorLinks, tieredStorage: summarizeTiering(cluster) }
+  return { ...evaluateHealth({ ...cluster, mirrors }), mirrorLinks, tieredStorage: summarizeTiering(cluster), backups: backupAges(cluster) }
 }
 
 function tieringText({ topics, uploadLagBytes, uploadLagMs }: TieringSummary): string {

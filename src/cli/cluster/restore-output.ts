@@ -1,8 +1,9 @@
+import { ageText } from '../../admin/age-text.ts'
 import { abbreviated } from '../../admin/abbreviated.ts'
 import { holesText } from '../../admin/bucket-restore/history.ts'
 import type { PlannedTopic, RestorePlan } from '../../admin/bucket-restore/plan.ts'
 import type { CompletedTopic } from '../../admin/bucket-restore/restore.ts'
-import type { Millis, Timestamp } from '../../base/units.ts'
+import type { Timestamp } from '../../base/units.ts'
 import { type Cell, counted, formatBytes, table } from './output.ts'
 
 export const restoreActions = { new: 'restore', interrupted: 'continue', restored: 'none (restored)', exists: 'none (exists)' }
@@ -51,10 +52,7 @@ function rowOf(topic: PlannedTopic, now: Timestamp): Cell[] {
   ]
 }
 
-export function ageText(ageMs: Millis): string {
-  const [unit, unitMs] = Object.entries({ d: 86_400_000, h: 3_600_000, min: 60_000 }).find(([, ms]) => ageMs >= 2 * ms) ?? ['s', 1000]
-  return `${Math.max(0, Math.round(ageMs / unitMs))} ${unit}`
-}
+export { ageText }
 
 export function reportLines({ name, partitions, abortedTransactions, activeGroups }: CompletedTopic): string[] {
   const lines = [`Restored topic ${name} with ${counted(partitions.length, 'partition')}.`]

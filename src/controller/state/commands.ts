@@ -1,4 +1,4 @@
-import type { Millis, NodeId, Offset } from '../../base/units.ts'
+import type { Millis, NodeId, Offset, Timestamp } from '../../base/units.ts'
 import type { MetadataRecord } from '../../metadata/record-types.ts'
 import type { SilentNode } from './brokers/fencing-deadline.ts'
 import { type ApiName, apis, type ApiServedBy } from '../../protocol/apis.ts'
@@ -50,6 +50,8 @@ export interface RequestContext {
   readonly scramKeys?: { readonly storedKey: Buffer; readonly serverKey: Buffer }
   /** For UpdateFeatures: the voters, and the other controllers that follow the log. */
   readonly controllerIds?: readonly NodeId[]
+  /** For RecordBackup: the controller's wall clock. */
+  readonly receivedAt?: Timestamp
 }
 
 export type ControllerRequest<K extends ControllerApi> = Message<(typeof apis)[K]['request']>

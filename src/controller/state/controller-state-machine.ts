@@ -47,6 +47,7 @@ import { ReportedLogs } from './unclean-recovery/reported-logs.ts'
 import { UncleanRecovery } from './unclean-recovery/unclean-recovery.ts'
 import { restoreSettings } from './recovery/restore-settings.ts'
 import { updateRemoteDeletion } from './tiering/remote-folders.ts'
+import { recordBackup } from './record-backup.ts'
 import { reserveSchemaId } from './reserve-schema-id.ts'
 import { updateBucketOwnership } from './tiering/update-ownership.ts'
 import { Fitness, type FitnessObserver } from './fitness/fitness.ts'
@@ -426,6 +427,8 @@ function handleAdmin(state: ControllerState, command: Exclude<ApiCommand, { read
       return { api, response: alterUserScramCredentials(state, command.request, out, command.context.scramKeys) }
     case 'importScramUsers':
       return { api, response: importScramUsers(state, command.request, out) }
+    case 'recordBackup':
+      return { api, response: recordBackup(state, command.request, command.context, out) }
     case 'alterMirror':
       return { api, response: alterMirror(state, command.request, out) }
     case 'recoverMetadata':

@@ -71,6 +71,7 @@ export function failedReply(command: ApiCommand, error: ErrorName, message: stri
     case 'unregisterBroker':
     case 'unregisterController':
     case 'controllerRegistration':
+    case 'recordBackup':
     case 'restoreSettings':
     case 'updateRemoteDeletion':
       return { api: command.api, response: outcome }

@@ -16,6 +16,15 @@ export const brokerFamilies = {
     'Leader partitions with a transaction that has outlived `transaction.max.timeout.ms` by 5 minutes.',
   ),
   unreachableBrokers: gauge('odradek_unreachable_brokers', 'Unfenced brokers whose inter-broker listener this broker cannot reach.'),
+  backupAge: gauge(
+    'odradek_backup_age_seconds',
+    'Time since the last good backup at a location. `selection` is empty for the whole cluster.',
+    ['backup_location', 'selection'],
+  ),
+  backupMaxAge: gauge('odradek_backup_max_age_seconds', 'The age above which that backup is overdue, from `backup create --max-age`.', [
+    'backup_location',
+    'selection',
+  ]),
   hangs: counter('odradek_broker_hangs_total', "Hangs of the event loop during which the watchdog ended the broker's connections."),
   librdkafkaReconnects: counter(
     'odradek_librdkafka_reconnects_total',

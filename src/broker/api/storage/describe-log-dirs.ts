@@ -1,10 +1,12 @@
 import { addTo } from '../../../base/grouped.ts'
+import type { Clock } from '../../../base/ports.ts'
 import { cordonedLogDirsOf } from '../../../config/cordoned-log-dirs.ts'
 import { mergeLayers } from '../../../config/layers.ts'
+import { backupAgesOf } from '../../../metadata/last-backups.ts'
 import { hasCordonedDirectories } from '../../../metadata/metadata-version.ts'
 import { withHealthReport } from '../../../network/server/health-report.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { fullDirectoryField, healthRequestField } from '../../../protocol/health-fields.ts'
+import { fullDirectoryField, healthRequestField, lastBackupsField } from '../../../protocol/health-fields.ts'
 import { type RemoteStatus, remoteStatusField } from '../../../protocol/remote-status.ts'
 import { unreachableBrokersField } from '../../../protocol/unreachable-brokers.ts'
 import type { Handler, RequestOf, ResponseDraftOf } from '../../../network/server/handlers.ts'
@@ -26,11 +28,11 @@ const unknownBytes = -1
  * DescribeLogDirs (35), versions 1–5: the replicas, their sizes and the free space of each log directory (ReplicaManager.describeLogDirs).
  */
 export function describeLogDirsHandler(broker: HandlerContext, clients?: ClientReportDeps): Handler<'describeLogDirs'> {
-  const describe = directoriesHandler(broker)
+  const describe = directoriesHandler(broker, clients?.clock)
   return clients === undefined ? describe : withClientReport(clients, describe)
 }
 
-function directoriesHandler(broker: HandlerContext): Handler<'describeLogDirs'> {
+function directoriesHandler(broker: HandlerContext, clock: Clock | undefined): Handler<'describeLogDirs'> {
   return (request, context) => {
     const wanted = wantedOf(request)
     const hasTaggedFields = context.apiVersion >= 2
@@ -50,7 +52,9 @@ function directoriesHandler(broker: HandlerContext): Handler<'describeLogDirs'> 
     const unreachable = hasTaggedFields ? (broker.unreachableBrokers?.() ?? []) : []
     const response = { errorCode: ErrorCode.NONE, results, ...unreachableBrokersField(unreachable) }
     if (!wantsHealth) return response
-    return withHealthReport(request, withTieredTopics(response, broker.directories, broker.tieredTopicProblems?.()), broker)
+    const backups = clock === undefined ? [] : backupAgesOf(broker.image, clock.wall())
+    const withBackups = { ...response, ...(backups.length > 0 && lastBackupsField.write({ backups }, response)) }
+    return withHealthReport(request, withTieredTopics(withBackups, broker.directories, broker.tieredTopicProblems?.()), broker)
   }
 }
 

@@ -300,6 +300,7 @@ export const apiChanges: { readonly [Name in AuditedApi]: ItemsOf<Name> } = {
     )
   },
   unregisterBroker: ({ brokerId }) => [item(`broker ${brokerId}`, [], whole)],
+  recordBackup: ({ location, id }) => [item(`backup location ${quoted(location)}`, [id === '' ? 'forget' : `record ${quoted(id)}`], whole)],
   unregisterController: ({ controllerId }) => [item(`controller ${controllerId}`, [], whole)],
   addRaftVoter: ({ voterId, listeners }) => [
     item(
