@@ -170,7 +170,9 @@ function changeTopics<Topic extends { readonly name: string } & Partial<Request[
     writer.change(it.name, (batch) => {
       const topic = state.image.topics.byName(it.name)
       if (topic === undefined) return refused('UNKNOWN_TOPIC_OR_PARTITION', 'The topic does not exist.')
-      if (!isMirrorable(it.name)) return refused('INVALID_TOPIC_EXCEPTION', 'Internal topics cannot be mirrored or fenced.')
+      // A restore also takes the names that no link selects.
+      if (transition !== afterRestore && !isMirrorable(it.name))
+        return refused('INVALID_TOPIC_EXCEPTION', 'Internal topics cannot be mirrored or fenced.')
       const next = transition(mirrorOf(state.image, it.name), it, topic.partitions.length)
       if (isFailback(next) && remoteFolderOf(state.image, it.name) !== null)
         return refused('INVALID_REQUEST', 'A tiered topic cannot become a mirror. Turn its tiering off, or exclude it from the failback.')

@@ -1,6 +1,6 @@
 // The controller's part of `odradek restore`: mirror topics without a source cluster (decision 0093).
-import { isMirrorable } from '../../../metadata/mirror-patterns.ts'
 import { blankMirror, isRestoring, mirrorOf, restoreLink, type TopicMirror } from '../../../metadata/mirrors.ts'
+import { isInternalTopic } from '../../../protocol/internal-topics.ts'
 import type { RestoredTopic } from '../../../protocol/messages/mirrors.ts'
 import { leaveProducerIdRange } from '../cluster/producer-ids.ts'
 import type { ControllerRequest } from '../commands.ts'
@@ -22,7 +22,7 @@ export function prepareRestore(state: ControllerState, request: ControllerReques
 /** Creates the missing partitions, and raises the leader epochs of the existing ones. A new topic therefore takes two requests. */
 function prepareTopic(state: ControllerState, restored: RestoredTopic, out: RecordBatch): Outcome {
   const { name, sourceClusterId, sourceTopicId, leaderEpoch } = restored
-  if (!isMirrorable(name)) return refused('INVALID_TOPIC_EXCEPTION', 'Internal topics cannot be restored.')
+  if (isInternalTopic(name)) return refused('INVALID_TOPIC_EXCEPTION', 'Internal topics cannot be restored.')
   if (!/^[ -~]{1,255}$/.test(sourceClusterId)) return refused('INVALID_REQUEST', "A restore needs the old cluster's id.")
   if (leaderEpoch > sourceEpochMax) return sourceEpochRefusal(leaderEpoch)
   const topic = state.image.topics.byName(name)

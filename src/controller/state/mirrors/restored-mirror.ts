@@ -10,9 +10,11 @@ import {
   mirrorConfigs,
   parseMirror,
   promotionEpochGap,
+  restoreLink,
   type TopicMirror,
   topicMirrorKey,
 } from '../../../metadata/mirrors.ts'
+import { isInternalTopic } from '../../../protocol/internal-topics.ts'
 import { type Outcome, refused } from '../outcome.ts'
 import type { ControllerRequest } from '../commands.ts'
 import type { ControllerState } from '../state.ts'
@@ -35,8 +37,8 @@ export function restoredMirror(
   const text = topic.configs.find((it) => it.name === topicMirrorKey)?.value ?? null
   if (text === null) return { configs: [], firstEpoch: 0 }
   const stored = parseMirror(text)
-  if (!isMirrorable(topic.name) || !isWithinLimits(stored))
-    return refused('INVALID_CONFIG', 'The mirror state of the restored topic is invalid.')
+  const mayHaveState = stored.link === restoreLink ? !isInternalTopic(topic.name) : isMirrorable(topic.name)
+  if (!mayHaveState || !isWithinLimits(stored)) return refused('INVALID_CONFIG', 'The mirror state of the restored topic is invalid.')
   const highestEpoch = partitions.reduce((max, it) => Math.max(max, it.leaderEpoch ?? 0), 0)
   const mirror = restoredState(state.image, topic, stored, highestEpoch)
   const problem = isTiered ? tieredMirrorProblem(mirror) : null
