@@ -21,16 +21,38 @@ import type { Repository } from './repository.ts'
 export interface Batches {
   readonly batches: Buffer
   readonly to: Offset
+  /** The leader must first abort the open transactions, because the hole may have held their markers. */
+  readonly followsHole?: boolean
+}
+
+/** Offsets that a restore leaves out. `to` follows the last one. */
+export interface BackupHole {
+  readonly from: Offset
+  readonly to: Offset
+  /** The first offset of the transactions that are open at the hole, or null. */
+  readonly abortedFrom: Offset | null
+  /** The error of its first object. */
+  readonly cause: string
+}
+
+export interface RestoredPartition extends BackupPartition {
+  /** In offset order. A hole can include the first batches of an object. */
+  readonly holes?: readonly BackupHole[]
 }
 
 /** Yields the batches that end after `from`. The last one ends at the partition's end offset. */
-export async function* readBatches(repository: Repository, partition: BackupPartition, from: Offset): AsyncGenerator<Batches, void> {
-  const { objects, endOffset } = partition
+export async function* readBatches(repository: Repository, partition: RestoredPartition, from: Offset): AsyncGenerator<Batches, void> {
+  const { objects, endOffset, holes = [] } = partition
   const aborted = new Set(partition.abortedMarkers)
-  for (const object of objects)
-    if (object.nextOffset > from) yield* await parse(repository, object, (bytes) => batchesOf(bytes, from, aborted))
-  if (Math.max(from, objects.at(-1)?.nextOffset ?? 0) < endOffset)
-    yield { batches: emptyBatch(endOffset - 1, Math.max(0, await lastEpochOf(repository, partition))), to: endOffset }
+  let next = from
+  for (const object of objects) {
+    if (object.nextOffset <= next) continue
+    const hole = holes.findLast((it) => next < it.to && it.to < object.nextOffset)
+    const pieces = await parseObject(repository, object, (bytes) => batchesOf(bytes, hole?.to ?? from, aborted))
+    yield* pieces.map((it, at) => ({ ...it, followsHole: hole !== undefined && at === 0 }))
+    next = object.nextOffset
+  }
+  if (next < endOffset) yield { batches: emptyBatch(endOffset - 1, Math.max(0, await lastEpochOf(repository, partition))), to: endOffset }
 }
 
 /** The epochs of a log never fall, so this is its highest. */
@@ -38,11 +60,11 @@ export async function lastEpochOf(repository: Repository, { objects, continuatio
   const last = objects.at(-1)
   if (last === undefined) return NO_EPOCH
   if (continuation?.nextOffset === last.nextOffset) return continuation.leaderEpoch
-  return parse(repository, last, (bytes) => [...batchHeaders(bytes)].at(-1)?.header.leaderEpoch ?? NO_EPOCH)
+  return parseObject(repository, last, (bytes) => [...batchHeaders(bytes)].at(-1)?.header.leaderEpoch ?? NO_EPOCH)
 }
 
 /** Also checks that the object holds the offsets that the manifest states, so that no record is skipped. */
-async function parse<T>(repository: Repository, object: BackupObject, read: (bytes: Buffer) => T): Promise<T> {
+export async function parseObject<T>(repository: Repository, object: BackupObject, read: (bytes: Buffer) => T): Promise<T> {
   const bytes = await repository.readObject(object)
   try {
     let [end, nextOffset] = [0, 0]

@@ -2,11 +2,10 @@
 import { grouped } from '../../base/grouped.ts'
 import { sum } from '../../base/lists.ts'
 import type { ObjectStore } from '../../base/object-store.ts'
-import type { Millis, Timestamp, Uuid } from '../../base/units.ts'
+import type { Millis, Timestamp, TopicPartition, Uuid } from '../../base/units.ts'
 import { deadLetterKeys } from '../../config/dead-letter-configs.ts'
 import { Slots } from '../../log/descriptors/slots.ts'
 import { headerOrProblem } from '../../log/segments/batch.ts'
-import { isMirrorable } from '../../metadata/mirror-patterns.ts'
 import { isRestoring } from '../../metadata/mirrors.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError, hasCode } from '../../network/client/admin-error.ts'
@@ -21,16 +20,19 @@ import { abbreviated } from '../abbreviated.ts'
 import { liveBrokers } from '../broker-settings.ts'
 import { isPending, type NewCluster, readCluster } from '../bucket-restore/plan.ts'
 import { counted } from '../counted.ts'
+import { detectingUnreadable } from './damage.ts'
+import { findHoles, holesOf, holeWarnings } from './holes.ts'
 import { startOf } from './keys.ts'
 import { forEachAtOnce, readSummaries } from './list.ts'
-import { type BackupGroupOffset, type BackupPartition, type BackupTopic, type Manifest, objectsOf, sha256Of } from './manifest.ts'
+import { type BackupGroupOffset, type BackupTopic, type Manifest, objectsOf, sha256Of } from './manifest.ts'
 import { cipherOf } from './passphrase.ts'
 import type { RecordCipher } from './record-cipher.ts'
+import type { BackupHole, RestoredPartition } from './read-batches.ts'
 import { isUsable, Repository } from './repository.ts'
 import { planTopicSettings, type TopicOverrides } from './restore-configs.ts'
 import { planSettings, type SettingsPlan } from './restore-settings.ts'
 import { noSchemas, planSchemas, type SchemasPlan } from './schemas.ts'
-import { topicMatcher } from './topics.ts'
+import { topicSelector } from './selection.ts'
 
 export interface BackupRestoreOptions extends TopicOverrides {
   /** Default: the backup of an interrupted restore, or else the newest one. */
@@ -39,6 +41,10 @@ export interface BackupRestoreOptions extends TopicOverrides {
   readonly at?: Timestamp | undefined
   /** Patterns for the names in the backup. Default: all topics, and the cluster's settings. */
   readonly topics?: readonly string[] | undefined
+  /** Patterns for the topics to leave out. The cluster's settings are still restored. */
+  readonly exclude?: readonly string[] | undefined
+  /** Reads all objects during the plan, and leaves out the damaged ones. */
+  readonly skipDamaged?: boolean | undefined
   /** The new names, by the names in the backup. */
   readonly renames?: ReadonlyMap<string, string> | undefined
   readonly skipSchemas?: boolean | undefined
@@ -51,7 +57,7 @@ export interface PlannedBackupTopic extends Omit<RestoredTopic, 'leaderEpoch'> {
   readonly sourceName: string
   readonly state: 'new' | 'interrupted' | 'restored'
   readonly sizeBytes: number
-  readonly partitions: readonly BackupPartition[]
+  readonly partitions: readonly RestoredPartition[]
   /** With the new names of the topic and of a queue's group. */
   readonly groupOffsets: readonly BackupGroupOffset[]
   readonly warnings: readonly string[]
@@ -70,6 +76,8 @@ export interface BackupRestorePlan {
   /** Records with lower producer ids do not move the cluster to another range of ids. */
   readonly producerIdFloor: number
   readonly warnings: readonly string[]
+  /** The offsets that `skipDamaged` leaves out. */
+  readonly holes: readonly (BackupHole & TopicPartition)[]
   /** The parts of the old cluster that the backup lacks. */
   readonly omissions: readonly string[]
 }
@@ -100,16 +108,23 @@ export function planBackupRestore(client: AdminClient, store: ObjectStore, optio
 
 async function planOnce(client: AdminClient, store: ObjectStore, options: BackupRestoreOptions): Promise<BackupRestorePlan> {
   const cluster = await readCluster(client, 'a backup')
-  const repository = new Repository(store, client)
+  const repository = new Repository(options.skipDamaged === true ? detectingUnreadable(store, client) : store, client)
   const { manifest, warnings } = await selectBackup(repository, cluster, options)
   const { topics: patterns = [], renames = new Map<string, string>(), passphrase, skipUsers } = options
   repository.cipher = cipherOf(manifest, passphrase)
-  const selected = targetsOf(manifest, cluster, options)
-  const registry = selected.find((it) => isRegistry(it) && it.state === 'exists')
+  let selected = targetsOf(manifest, cluster, options)
+  checkNames(
+    selected.filter((it) => !isRunningRegistry(it)),
+    cluster,
+  )
+  if (options.skipDamaged === true) {
+    selected = await withoutDamage(repository, selected)
+    warnings.push(...selected.flatMap((it) => holeWarnings({ ...it.source, name: it.name })))
+  }
+  const registry = selected.find(isRunningRegistry)
   const targets = selected.filter((it) => it !== registry)
-  checkNames(targets, cluster)
   await checkObjects(repository, manifest.id, targets)
-  const schemas = registry === undefined ? noSchemas : await planSchemas(client, repository, registry.source)
+  const schemas = registry === undefined ? noSchemas : await planSchemas(client, repository, registry.source, patterns.length === 0)
   const offsets = grouped(manifest.groupOffsets, (it) => it.topic)
   const settings = await planSettings(client, manifest.settings, {
     isWhole: patterns.length === 0,
@@ -168,7 +183,8 @@ async function planOnce(client: AdminClient, store: ObjectStore, options: Backup
       'Records of idempotent producers can move this cluster to a new range of producer ids. ' +
         'If other clusters mirror it, run "odradek mirror update LINK" on each of them afterwards.',
     )
-  return { cipher: repository.cipher, backupId, clusterId, cutAt, topics, schemas, settings, producerIdFloor, warnings, omissions }
+  const holes = selected.flatMap(({ name, source }) => holesOf(source.partitions).map((it) => ({ topic: name, ...it })))
+  return { cipher: repository.cipher, backupId, clusterId, cutAt, topics, holes, schemas, settings, producerIdFloor, warnings, omissions }
 }
 
 /** A damaged manifest is an error, because an older backup is the user's choice. */
@@ -232,9 +248,25 @@ function isRegistry({ name, source }: Target): boolean {
   return name === SCHEMAS_TOPIC && source.name === SCHEMAS_TOPIC
 }
 
+function isRunningRegistry(target: Target): boolean {
+  return isRegistry(target) && target.state === 'exists'
+}
+
+async function withoutDamage(repository: Repository, targets: readonly Target[]): Promise<Target[]> {
+  const found = await findHoles(
+    repository,
+    targets.filter((it) => it.state !== 'restored').map((it) => it.source),
+  )
+  return targets.map(({ source, ...rest }) => ({
+    ...rest,
+    source: { ...source, partitions: source.partitions.map((it) => found.get(it) ?? it) },
+  }))
+}
+
 function targetsOf(manifest: Manifest, cluster: NewCluster, options: BackupRestoreOptions): Target[] {
   const names = manifest.topics.map((it) => it.name)
-  const unmatched = options.topics?.find((it) => !names.some(topicMatcher([it])))
+  const patterns = topicSelector(options, names).unmatched
+  const [unmatched] = [...patterns.topics, ...patterns.exclude]
   if (unmatched !== undefined)
     throw new AdminError(
       'UNKNOWN_TOPIC_OR_PARTITION',
@@ -248,13 +280,14 @@ function targetsOf(manifest: Manifest, cluster: NewCluster, options: BackupResto
 
 /** A queue brings its dead-letter topic, unless the cluster has that topic already. */
 function matchingTargets({ id, topics, settings }: Manifest, { restores, topicIds }: NewCluster, options: BackupRestoreOptions): Target[] {
-  const { topics: patterns, renames, skipSchemas = false } = options
-  const matches = topicMatcher(patterns)
-  const matched = new Set(topics.map((it) => it.name).filter(matches))
+  const { renames, skipSchemas = false } = options
+  const names = topics.map((it) => it.name)
+  const { selects, excludes } = topicSelector(options, names)
+  const matched = new Set(names.filter(selects))
   const dead = new Set(settings.groups.filter((it) => matched.has(it.groupId)).map((it) => it.configs[deadLetterKeys.topicName]))
   const isImplied = (name: string): boolean => dead.has(name) && !matched.has(name)
   return topics
-    .filter(({ name }) => (name === SCHEMAS_TOPIC ? !skipSchemas : matched.has(name) || isImplied(name)))
+    .filter(({ name }) => !excludes(name) && (name === SCHEMAS_TOPIC ? !skipSchemas : matched.has(name) || isImplied(name)))
     .flatMap((source): Target[] => {
       const name = renames?.get(source.name) ?? source.name
       // Two backups of a topic can differ at the same offsets, so the controller must not let one continue the other.
@@ -271,7 +304,7 @@ function checkNames(targets: readonly Target[], { restores }: NewCluster): void 
     const sources = same.map((it) => it.source.name)
     const remedy = `Pass --rename ${sources[0]}=NAME with another name.`
     if (same.length > 1) throw new AdminError('INVALID_ARGUMENT', `Topics ${sources.join(' and ')} would both be named ${name}. ${remedy}`)
-    if (!isValidTopicName(name) || !isMirrorable(name) || (name === SCHEMAS_TOPIC && sources[0] !== name))
+    if (!isValidTopicName(name) || isInternalTopic(name) || (name === SCHEMAS_TOPIC && sources[0] !== name))
       throw new AdminError('INVALID_TOPIC_EXCEPTION', `The topic name ${name} is invalid or reserved. ${remedy}`)
   }
   const existing = targets.filter((it) => it.state === 'exists')
@@ -281,7 +314,7 @@ function checkNames(targets: readonly Target[], { restores }: NewCluster): void 
   throw new AdminError(
     'TOPIC_ALREADY_EXISTS',
     `These topics exist, and a restore never overwrites a topic: ${abbreviated(existing.map((it) => it.name))}. ` +
-      `Restore them under other names with --rename ${first.source.name}=NAME, select other topics, or delete them first.` +
+      `Restore them under other names with --rename ${first.source.name}=NAME, leave them out with --exclude, or delete them first.` +
       (earlier === undefined ? '' : ` To continue the earlier restore of backup ${earlier}, pass --id ${earlier}.`),
   )
 }
@@ -296,7 +329,8 @@ async function checkObjects(repository: Repository, id: string, targets: readonl
       if (!isUsable(listing, object))
         throw new AdminError(
           'CORRUPT_MESSAGE',
-          `Object ${object.key} of topic ${source.name} is missing or damaged in backup ${id}. "odradek backup verify" shows which backups are whole.`,
+          `Object ${object.key} of topic ${source.name} is missing or damaged in backup ${id}. "odradek backup verify" shows which backups are whole. ` +
+            `To restore everything else, pass --skip-damaged or --exclude ${source.name}.`,
         )
 }
 

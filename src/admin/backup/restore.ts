@@ -3,7 +3,7 @@
 //  1. The group settings are added, and all topics are created read-only. They name the backup, so that a later attempt finds it.
 //  2. The schemas are restored, before any record that needs them.
 //  3. Each topic gets its records, then its group offsets, and then becomes writable.
-//  4. Users, ACLs and quotas come last, because they can take away the rights of this client.
+//  4. Users, ACLs and quotas come last, because they can take away the rights of this client. They do not depend on steps 1 to 3.
 import { grouped } from '../../base/grouped.ts'
 import type { ObjectStore } from '../../base/object-store.ts'
 import { NO_OFFSET } from '../../base/units.ts'
@@ -16,8 +16,7 @@ import { type PartitionWriter, type RestoreListeners, RestoreWriter } from '../b
 import { isPending } from '../bucket-restore/plan.ts'
 import { commitOffsets, isTopicFailure, makeWritable, prepareTopic } from '../bucket-restore/topic-steps.ts'
 import { describeMirrors, type MirrorTopic } from '../mirrors/describe-mirrors.ts'
-import type { BackupPartition } from './manifest.ts'
-import { lastEpochOf, readBatches } from './read-batches.ts'
+import { lastEpochOf, readBatches, type RestoredPartition } from './read-batches.ts'
 import { Repository } from './repository.ts'
 import type { BackupRestorePlan, PlannedBackupTopic } from './restore-plan.ts'
 import { applyGroupSettings, applySettings } from './restore-settings.ts'
@@ -45,7 +44,7 @@ export interface BackupRestoreReport {
 
 const topicsAtOnce = 8
 
-/** Topics succeed or fail independently, except that all wait for the schemas. Rejects with AdminError if another step fails. */
+/** Topics succeed or fail independently, except that all wait for the schemas. Rejects with AdminError if only another step fails. */
 export function runBackupRestore(
   client: AdminClient,
   store: ObjectStore,
@@ -70,10 +69,34 @@ class BackupRestore {
     this.writer = new RestoreWriter(client, options, producerIdFloor)
   }
 
-  async run({ topics, schemas, settings }: BackupRestorePlan): Promise<BackupRestoreReport> {
+  async run(plan: BackupRestorePlan): Promise<BackupRestoreReport> {
+    const { client, report } = this
+    try {
+      await this.restoreTopics(plan)
+    } catch (error) {
+      if (!isTopicFailure(error)) throw error
+      const names = plan.topics.filter(isPending).map((it) => it.name)
+      if (names.length === 0) {
+        await applySettings(client, plan.settings)
+        throw error
+      }
+      report.failed.push(...names.map((name) => ({ name, message: error.message })))
+    }
+    try {
+      report.warnings.push(...(await applySettings(client, plan.settings)).warnings)
+    } catch (error) {
+      // This error must not hide those of the topics.
+      if (report.failed.length === 0 || !isTopicFailure(error)) throw error
+      report.warnings.push(`Users, ACLs, quotas and cluster-wide settings are not complete. ${error.message}`)
+    }
+    return report
+  }
+
+  /** Rejects if a step fails that all topics need. */
+  private async restoreTopics({ topics, schemas, settings }: BackupRestorePlan): Promise<void> {
     const { client, report } = this
     await applyGroupSettings(client, settings)
-    await addSchemas(client, schemas)
+    report.warnings.push(...(await addSchemas(client, schemas)))
     const created = new Map<PlannedBackupTopic, MirrorTopic>()
     const create = (planned: PlannedBackupTopic) => this.attempt(planned, async () => void created.set(planned, await this.create(planned)))
     await Promise.all(topics.filter(isPending).map((it) => this.slots.run(() => create(it))))
@@ -88,10 +111,6 @@ class BackupRestore {
       const message = 'Its schemas were not restored. Repeat the command, or pass --skip-schemas.'
       for (const { name } of created.keys()) if (name !== SCHEMAS_TOPIC) report.failed.push({ name, message })
     } else await fill(false)
-    if (report.failed.length === 0) report.warnings.push(...(await applySettings(client, settings)).warnings)
-    else if (settings.acls.length + settings.quotas.length + settings.users.length + Object.keys(settings.clusterConfigs).length > 0)
-      report.warnings.push('Users, ACLs, quotas and cluster-wide settings are restored only when all topics are complete.')
-    return report
   }
 
   private async attempt(planned: PlannedBackupTopic, step: () => Promise<void>): Promise<void> {
@@ -140,12 +159,12 @@ class BackupRestore {
   }
 
   /** Stops early if the log ends at an unexpected offset, for example because a new leader has only a part of an append. */
-  private async copyRest(source: BackupPartition, writer: PartitionWriter): Promise<void> {
+  private async copyRest(source: RestoredPartition, writer: PartitionWriter): Promise<void> {
     const pieces = readBatches(this.repository, source, writer.logEndOffset)
     for (let next = await pieces.next(); next.done !== true;) {
-      const { batches, to } = next.value
+      const { batches, to, followsHole } = next.value
       // The next download overlaps with this append.
-      ;[next] = await Promise.all([pieces.next(), this.writer.append(writer, batches)])
+      ;[next] = await Promise.all([pieces.next(), this.writer.append(writer, batches, followsHole)])
       if (writer.logEndOffset !== to) return
     }
   }

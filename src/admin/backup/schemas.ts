@@ -16,21 +16,23 @@ import { clusterTransport } from '../schema-registry/transports.ts'
 import type { BackupTopic } from './manifest.ts'
 import { readBatches } from './read-batches.ts'
 import type { Repository } from './repository.ts'
+import { addSettings, compareSettings, type SchemaSetting } from './schema-settings.ts'
 
 export interface SchemasPlan {
   /** Each version follows its references. */
   readonly missing: readonly SchemaVersion[]
   /** An interrupted restore has left these subjects in the mode IMPORT. */
   readonly importingSubjects: readonly string[]
+  readonly settings: readonly SchemaSetting[]
   readonly warnings: readonly string[]
 }
 
-export const noSchemas: SchemasPlan = { missing: [], importingSubjects: [], warnings: [] }
+export const noSchemas: SchemasPlan = { missing: [], importingSubjects: [], settings: [], warnings: [] }
 
 const remedy = 'Restore into another cluster, or pass --skip-schemas if the topics do not need the schemas of the backup.'
 
 /** For a cluster that has `_schemas`. It reads that topic, so a registry that lacks nothing need not be running. */
-export async function planSchemas(client: AdminClient, repository: Repository, topic: BackupTopic): Promise<SchemasPlan> {
+export async function planSchemas(client: AdminClient, repository: Repository, topic: BackupTopic, isWhole: boolean): Promise<SchemasPlan> {
   const [backup, current] = [new RegistryState(), new RegistryState()]
   for (const partition of topic.partitions)
     for await (const { batches } of readBatches(repository, partition, partition.logStartOffset))
@@ -38,15 +40,16 @@ export async function planSchemas(client: AdminClient, repository: Repository, t
   for await (const { records } of readRecords(client, { topic: SCHEMAS_TOPIC, from: { type: 'start' }, toEnd: true }))
     replay(current, records)
   const plan = compareSchemas(backup, current)
-  if (plan.missing.length > 0) await withRegistry(client, (registry) => registry.setting('mode', null))
-  return plan
+  const { settings, warnings } = compareSettings(backup, current, isWhole)
+  if (plan.missing.length + settings.length > 0) await withRegistry(client, (registry) => registry.setting('mode', null))
+  return { ...plan, settings, warnings: [...plan.warnings, ...warnings] }
 }
 
 function replay(state: RegistryState, records: readonly Pick<DecodedRecord, 'key' | 'value'>[]): void {
   for (const { key, value } of records) if (key !== null) state.replay({ key: key.toString(), value: value?.toString() ?? null })
 }
 
-function compareSchemas(backup: RegistryState, current: RegistryState): SchemasPlan {
+function compareSchemas(backup: RegistryState, current: RegistryState): Omit<SchemasPlan, 'settings'> {
   const versions = backup.subjects().flatMap((it) => backup.versionsOf(it))
   // A subject that was deleted and registered again has other schemas under the same version numbers.
   const isMoved = (it: SchemaVersion): boolean =>
@@ -95,8 +98,9 @@ function meaningOf({ schemaType, references, metadata, ruleSet, schema }: Schema
   return JSON.stringify([schemaType, references, metadata, ruleSet, jsonObjectOf(schema) ?? schema])
 }
 
-export async function addSchemas(client: AdminClient, { missing, importingSubjects }: SchemasPlan): Promise<void> {
-  await withRegistry(client, async (registry) => {
+/** Returns warnings. */
+export function addSchemas(client: AdminClient, { missing, importingSubjects, settings }: SchemasPlan): Promise<string[]> {
+  return withRegistry(client, async (registry) => {
     const endImport = async (subject: string): Promise<void> => {
       if ((await registry.ownSetting('mode', subject)) === 'IMPORT') await registry.changeSetting('mode', subject, null)
     }
@@ -114,12 +118,13 @@ export async function addSchemas(client: AdminClient, { missing, importingSubjec
       const isReferenced = missing.some((it) => it.references.some((name) => name.subject === subject && name.version === version.version))
       if (deleted && !isReferenced) await unlessMissing(registry.remove(subject, version))
     }
+    return addSettings(registry, settings)
   })
 }
 
-async function withRegistry(client: AdminClient, call: (registry: RegistryClient) => Promise<unknown>): Promise<void> {
+async function withRegistry<T>(client: AdminClient, call: (registry: RegistryClient) => Promise<T>): Promise<T> {
   try {
-    await call(new RegistryClient(client.ports.clock, clusterTransport(client)))
+    return await call(new RegistryClient(client.ports.clock, clusterTransport(client)))
   } catch (error) {
     if (!(error instanceof RegistryError)) throw error
     const advice = error.kind === 'unavailable' ? 'Repeat the command.' : remedy

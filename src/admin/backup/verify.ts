@@ -1,26 +1,27 @@
+import { grouped } from '../../base/grouped.ts'
 import { sum } from '../../base/lists.ts'
 import { messageOf } from '../../base/log-text.ts'
 import { type ObjectStore, StoreError } from '../../base/object-store.ts'
 import type { Offset, TopicPartition } from '../../base/units.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
+import { type Damage, damageOf, detectingUnreadable } from './damage.ts'
 import { damageMarkKey } from './keys.ts'
-import { checkListed, forEachAtOnce, type UnreadableBackup } from './list.ts'
+import { checkListed, forEachAtOnce, seriesOf, type UnreadableBackup } from './list.ts'
 import type { BackupObject } from './manifest.ts'
-import { type BackupDeps, isMissing, isUnreadable, Repository } from './repository.ts'
+import { type BackupDeps, isMissing, isUnreadable, isUsable, Repository, type StoredObjects } from './repository.ts'
 
 const objectsAtOnce = 4
 
 export interface VerifyOptions {
   /** All backups if absent or empty. */
   readonly ids?: readonly string[] | undefined
+  /** Reads this share of the stored objects, chosen at random. The others are only compared with the listing. Default: 100. */
+  readonly samplePercent?: number | undefined
   readonly onProgress?: ((progress: { readonly checkedBytes: number; readonly totalBytes: number }) => void) | undefined
 }
 
-export interface DamagedObject extends TopicPartition {
+export interface DamagedObject extends TopicPartition, Damage {
   readonly key: string
-  /** An `archived` object cannot be read until it is restored from its archive tier. */
-  readonly problem: 'missing' | 'corrupt' | 'archived'
-  readonly message: string
   readonly baseOffset: Offset
   readonly nextOffset: Offset
   /** The verified backups that need it. */
@@ -32,96 +33,162 @@ export interface VerifyReport {
   readonly backups: readonly { readonly id: string; readonly isIntact: boolean }[]
   readonly unreadable: readonly UnreadableBackup[]
   readonly damaged: readonly DamagedObject[]
+  /** These two describe the objects that were read. */
   readonly objectCount: number
   readonly sizeBytes: number
+  /** The objects outside the sample. */
+  readonly skippedObjectCount: number
   readonly warnings: readonly string[]
 }
 
 interface NeededObject extends TopicPartition {
   readonly object: BackupObject
-  readonly backupIds: string[]
+  /** The backups that need it. A list of their ids would need memory for backups times objects. */
+  readonly ranges: BackupRange[]
 }
 
-/** Reads each object once. It marks the corrupt ones, so that the next backup copies their partitions again. */
+/** Consecutive backups of one series, by their indexes. */
+interface BackupRange {
+  readonly series: number
+  readonly from: number
+  to: number
+}
+
+type Sample = ReadonlyMap<string, readonly NeededObject[]>
+
+/** Reads each object once. It marks the damaged ones, so that the next backup copies their partitions again. */
 export async function verifyBackups(
   store: ObjectStore,
   deps: BackupDeps,
-  { ids = [], onProgress }: VerifyOptions = {},
+  { ids = [], samplePercent = 100, onProgress }: VerifyOptions = {},
 ): Promise<VerifyReport> {
-  const repository = new Repository(store, deps)
+  const repository = new Repository(detectingUnreadable(store, deps), deps)
   const listed = await repository.backupIds()
   checkListed(repository, listed, ids)
   if (listed.length === 0) throw new AdminError('RESOURCE_NOT_FOUND', `${repository.url} has no backups.`)
   const chosen = listed.filter((it) => ids.length === 0 || ids.includes(it))
-  const { needed, unreadable } = await readNeeds(repository, chosen)
-  const totalBytes = sum(needed, (it) => it.object.sizeBytes)
-  const found: DamagedObject[] = []
+  const { needed, unreadable, idsOf } = await readNeeds(repository, chosen)
+  const stored = await repository.storedObjects()
+  const sample = sampleOf(needed, stored, samplePercent, deps)
+  const read = [...sample.values()].flat()
+  const totalBytes = sum(read, (it) => it.object.sizeBytes)
+  const found = new Map<NeededObject, Damage>()
   let checkedBytes = 0
-  await forEachAtOnce(needed, objectsAtOnce, async ({ object, ...place }) => {
-    const damage = await damageOf(repository, object)
-    if (damage !== null) found.push({ key: object.key, ...damage, ...place, baseOffset: object.baseOffset, nextOffset: object.nextOffset })
-    checkedBytes += object.sizeBytes
+  await forEachAtOnce(read, objectsAtOnce, async (it) => {
+    await repository.readObject(it.object).catch((error: unknown) => found.set(it, damageOf(error)))
+    checkedBytes += it.object.sizeBytes
     onProgress?.({ checkedBytes, totalBytes })
   })
   // A prune may have removed backups, and then their objects.
   const remaining = new Set(await repository.backupIds())
-  const damaged = found
-    .map((it) => ({ ...it, backupIds: it.backupIds.filter((id) => remaining.has(id)) }))
+  const damaged = [...grouped([...found], ([it]) => JSON.stringify(it.ranges)).values()]
+    .flatMap((same) => {
+      // Objects of the same backups share one list, because all objects can be damaged.
+      let backupIds: readonly string[] | undefined
+      return same.map(
+        ([
+          {
+            object: { key, baseOffset, nextOffset },
+            ranges,
+            ...place
+          },
+          damage,
+        ]): DamagedObject => {
+          backupIds ??= ranges
+            .flatMap(idsOf)
+            .filter((id) => remaining.has(id))
+            .sort()
+          return { key, ...damage, ...place, baseOffset, nextOffset, backupIds }
+        },
+      )
+    })
     .filter((it) => it.backupIds.length > 0)
     .sort((a, b) => (a.key < b.key ? -1 : 1))
-  const broken = new Set([...unreadable.map((it) => it.id), ...damaged.flatMap((it) => it.backupIds)])
+  const broken = new Set(unreadable.map((it) => it.id))
+  for (const list of new Set(damaged.map((it) => it.backupIds))) for (const id of list) broken.add(id)
+  const knowsAllNeeds = chosen.length === listed.length && unreadable.length === 0
   const pruned = chosen.filter((it) => !remaining.has(it))
   return {
     backups: chosen.filter((it) => remaining.has(it)).map((id) => ({ id, isIntact: !broken.has(id) })),
     unreadable,
     damaged,
-    objectCount: needed.length,
+    objectCount: read.length,
+    skippedObjectCount: needed.length - read.length,
     sizeBytes: totalBytes,
-    warnings: [...pruned.map((id) => `Backup ${id} was removed during the check.`), ...(await updateMarks(repository, needed, found))],
+    warnings: [
+      ...pruned.map((id) => `Backup ${id} was removed during the check.`),
+      ...(await updateMarks(repository, stored, sample, found, knowsAllNeeds)),
+    ],
   }
 }
 
 async function readNeeds(repository: Repository, ids: readonly string[]) {
   const needed = new Map<string, NeededObject>()
   const unreadable: UnreadableBackup[] = []
+  const idsBySeries = new Map<string, { readonly index: number; readonly ids: string[] }>()
   for (const id of ids) {
     const manifest = await repository.readManifest(id).catch((error: unknown) => {
       if (isUnreadable(error)) unreadable.push({ id, code: error.code, message: error.message })
-      else if (!isMissing(error)) throw error
+      else if (!isMissing(error)) unreadable.push({ id, code: 'KAFKA_STORAGE_ERROR', message: damageOf(error).message })
     })
-    for (const { name: topic, partitions } of manifest?.topics ?? [])
+    if (manifest === undefined) continue
+    const series = idsBySeries.get(seriesOf(manifest)) ?? { index: idsBySeries.size, ids: [] }
+    idsBySeries.set(seriesOf(manifest), series)
+    const at = series.ids.push(id) - 1
+    for (const { name: topic, partitions } of manifest.topics)
       for (const [partition, { objects }] of partitions.entries())
         for (const object of objects) {
           // Manifests that disagree about an object are checked separately.
-          const identity = `${object.key} ${object.sizeBytes} ${object.sha256}`
-          const known = needed.get(identity)
-          if (known === undefined) needed.set(identity, { topic, partition, object, backupIds: [id] })
-          else known.backupIds.push(id)
+          const identity = `${object.key} ${object.pack?.start} ${object.sizeBytes} ${object.sha256}`
+          const known = needed.get(identity) ?? { topic, partition, object, ranges: [] }
+          needed.set(identity, known)
+          const last = known.ranges.findLast((it) => it.series === series.index)
+          if (last !== undefined && last.to >= at) last.to = at + 1
+          else known.ranges.push({ series: series.index, from: at, to: at + 1 })
         }
   }
-  return { needed: [...needed.values()], unreadable }
+  const lists = [...idsBySeries.values()]
+  const idsOf = ({ series, from, to }: BackupRange): string[] => lists[series]?.ids.slice(from, to) ?? []
+  return { needed: [...needed.values()], unreadable, idsOf }
 }
 
-async function damageOf(repository: Repository, object: BackupObject): Promise<Pick<DamagedObject, 'problem' | 'message'> | null> {
-  try {
-    await repository.readObject(object)
-    return null
-  } catch (error) {
-    if (isMissing(error)) return { problem: 'missing', message: error.message }
-    if (isUnreadable(error)) return { problem: 'corrupt', message: error.message }
-    if (error instanceof StoreError && error.problem === 'archived') return { problem: 'archived', message: error.message }
-    throw error
-  }
+/** By key. It also has each object that is marked, or that the listing shows as missing or truncated. */
+function sampleOf(needed: readonly NeededObject[], stored: StoredObjects, percent: number, { ports }: BackupDeps): Sample {
+  const all = grouped(needed, (it) => it.object.key)
+  if (percent >= 100) return all
+  let wanted = Math.ceil((all.size * percent) / 100)
+  return new Map(
+    [...all].filter(([, parts], at) => {
+      const isDrawn = ports.entropy.uint32() % (all.size - at) < wanted
+      if (isDrawn) wanted -= 1
+      return isDrawn || parts.some((it) => !isUsable(stored, it.object))
+    }),
+  )
 }
 
-/** Also removes the marks of repaired objects. Returns a warning if the location is read-only. */
-async function updateMarks(repository: Repository, needed: readonly NeededObject[], found: readonly DamagedObject[]): Promise<string[]> {
-  const { marked } = await repository.storedObjects()
-  const failed = new Set(found.map((it) => it.key))
+/** Also removes the marks of repaired objects. Returns a warning if damage stays unmarked. */
+async function updateMarks(
+  repository: Repository,
+  { sizes, marked }: StoredObjects,
+  sample: Sample,
+  found: ReadonlyMap<NeededObject, Damage>,
+  knowsAllNeeds: boolean,
+): Promise<string[]> {
+  const isUnread = (it: NeededObject): boolean => found.get(it)?.problem === 'unreadable'
+  if (sample.size > 1 && [...sample.values()].every((parts) => parts.every(isUnread)))
+    return [
+      'No object is readable, so none is marked. Check the store and your rights. If the objects are lost, take the next backup with --full.',
+    ]
+  const repaired: string[] = []
   try {
-    for (const { key, problem } of found)
-      if (problem === 'corrupt' && !marked.has(key)) await repository.put(damageMarkKey(key), Buffer.from('damaged\n'))
-    const repaired = needed.map((it) => it.object.key).filter((it) => marked.has(it) && !failed.has(it))
+    for (const [key, parts] of sample) {
+      const problems = parts.flatMap((it) => found.get(it)?.problem ?? [])
+      if (problems.length === 0) {
+        // The damage of a pack may be in a range that only other backups need.
+        if (marked.has(key) && (knowsAllNeeds || sum(parts, (it) => it.object.sizeBytes) === sizes.get(key))) repaired.push(key)
+      } else if (!marked.has(key) && problems.some((it) => it !== 'missing'))
+        await repository.put(damageMarkKey(key), Buffer.from('damaged\n'))
+    }
     await repository.delete(repaired.map(damageMarkKey))
     return []
   } catch (error) {

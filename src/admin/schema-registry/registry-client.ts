@@ -130,6 +130,14 @@ export class RegistryClient {
     return unlessMissing(this.call('GET', settingPath('compatibility', subject), 'configuration', v.record(v.string(), v.unknown())))
   }
 
+  /** Takes the fields that `config` returns. */
+  async changeConfig(
+    subject: string | null,
+    { compatibilityLevel: compatibility, ...rest }: Readonly<Record<string, unknown>>,
+  ): Promise<void> {
+    await this.call('PUT', settingPath('compatibility', subject), 'configuration', v.unknown(), { compatibility, ...rest })
+  }
+
   /** The value null restores the default. `force` allows the mode IMPORT although schemas exist. */
   async changeSetting(name: SettingName, subject: string | null, value: string | null, { force = false } = {}): Promise<void> {
     const path = settingPath(name, subject) + query({ force })

@@ -70,7 +70,7 @@ test('a topic gets settings that suit the cluster, and an existing topic is refu
   await createTopic(world, 't', 1)
   await assert.rejects(restore(), /These topics exist.*: t\. .*--rename t=NAME/)
   await assert.rejects(restore({ topics: ['other'] }), /has no topic other/)
-  await assert.rejects(restore({ renames: new Map([['t', '__t']]) }), /invalid or reserved/)
+  await assert.rejects(restore({ renames: new Map([['t', '__share_group_state']]) }), /invalid or reserved/)
   await assert.rejects(
     restore({ renames: new Map([['t', 'u']]), configs: [{ name: 'typo', value: '1' }] }),
     /Unknown topic config name: typo/,

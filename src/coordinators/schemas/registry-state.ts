@@ -100,6 +100,11 @@ export class RegistryState {
     return [...this.indexes.subject.entries.keys()].sort()
   }
 
+  /** A subject can have settings before its first version. */
+  subjectsWithSettings(): string[] {
+    return [...new Set([...this.configs.keys(), ...this.modes.keys()])].filter((it) => it !== null).sort()
+  }
+
   /** Oldest first. */
   versionsOf(subject: string): SchemaVersion[] {
     return this.indexes.subject.get(subject).sort((a, b) => a.version - b.version)

@@ -1,0 +1,85 @@
+// Distinguishes a damaged object from an outage of the store. A bad sector or a disabled KMS key gives the same errors as an outage.
+import { type Backoff, backoffMs } from '../../base/backoff.ts'
+import { type ObjectStore, StoreError } from '../../base/object-store.ts'
+import { AdminError, hasCode } from '../../network/client/admin-error.ts'
+import { parseCatalogKey } from './keys.ts'
+import { type BackupDeps, isMissing } from './repository.ts'
+
+export interface Damage {
+  /** An `archived` object cannot be read until it is restored from its archive tier. */
+  readonly problem: 'missing' | 'corrupt' | 'archived' | 'unreadable'
+  readonly message: string
+}
+
+/** Each failure is followed by a successful read of another file, so random errors rarely reach this count. */
+const failuresMax = 10
+/** After a refusal, and for further ranges of an unreadable object. */
+const expectedFailuresMax = 2
+const probesMax = 4
+const retryBackoff: Backoff = { firstMs: 50, maxMs: 500 }
+
+/** Rethrows an error that is not specific to the object that was read. */
+export function damageOf(error: unknown): Damage {
+  if (isMissing(error)) return { problem: 'missing', message: error.message }
+  if (hasCode(error, 'CORRUPT_MESSAGE')) return { problem: 'corrupt', message: error.message }
+  if (hasCode(error, 'KAFKA_STORAGE_ERROR')) return { problem: 'unreadable', message: error.message }
+  if (error instanceof StoreError && error.problem === 'archived') return { problem: 'archived', message: error.message }
+  throw error
+}
+
+/**
+ * After each failed read, the returned store reads another file: one that it has read, or a listed manifest. If only the first
+ * read keeps failing, it rejects with KAFKA_STORAGE_ERROR. Otherwise it passes the StoreError on, which the caller retries as an outage.
+ */
+export function detectingUnreadable(store: ObjectStore, deps: Pick<BackupDeps, 'sleep'>): ObjectStore {
+  const unreadable = new Set<string>()
+  /** Files that are likely to be readable, the likeliest first. */
+  let probes: readonly string[] = []
+  const addProbes = (keys: readonly string[]): void => void (probes = [...new Set([...keys, ...probes])].slice(0, probesMax))
+
+  async function canReadOther(failed: string): Promise<boolean> {
+    for (const key of probes.filter((it) => it !== failed)) {
+      try {
+        await store.get(key, { start: 0, length: 1 })
+        return true
+      } catch (error) {
+        if (!(error instanceof StoreError)) throw error
+        probes = [...probes.filter((it) => it !== key), key]
+        // A store that fails most requests would pass one of several probes.
+        if (error.problem === 'unavailable') break
+      }
+    }
+    return false
+  }
+
+  const get: ObjectStore['get'] = async (key, range) => {
+    for (let failures = 1; ; failures += 1) {
+      try {
+        const bytes = await store.get(key, range)
+        addProbes([key])
+        return bytes
+      } catch (error) {
+        if (!(error instanceof StoreError) || (error.problem !== 'unavailable' && error.problem !== 'access-denied')) throw error
+        if (!(await canReadOther(key))) throw error
+        if (failures >= (error.problem === 'access-denied' || unreadable.has(key) ? expectedFailuresMax : failuresMax)) {
+          unreadable.add(key)
+          throw new AdminError('KAFKA_STORAGE_ERROR', `${store.url.replace(/\/$/, '')}/${key} is unreadable. ${error.message}`)
+        }
+        await deps.sleep(backoffMs(retryBackoff, failures - 1))
+      }
+    }
+  }
+  return {
+    url: store.url,
+    get,
+    put: (...args) => store.put(...args),
+    list: async (...args) => {
+      const page = await store.list(...args)
+      const listed = page.objects.map((it) => it.key).filter((it) => parseCatalogKey(it)?.kind === 'manifest')
+      addProbes(listed.slice(-probesMax))
+      return page
+    },
+    delete: (keys) => store.delete(keys),
+    close: () => store.close(),
+  }
+}
