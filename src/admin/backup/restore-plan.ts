@@ -123,7 +123,7 @@ async function planOnce(client: AdminClient, store: ObjectStore, options: Backup
   }
   const registry = selected.find(isRunningRegistry)
   const targets = selected.filter((it) => it !== registry)
-  await checkObjects(repository, manifest.id, targets)
+  if (options.skipDamaged !== true) await checkObjects(repository, manifest.id, targets)
   const schemas = registry === undefined ? noSchemas : await planSchemas(client, repository, registry.source, patterns.length === 0)
   const offsets = grouped(manifest.groupOffsets, (it) => it.topic)
   const settings = await planSettings(client, manifest.settings, {
@@ -321,7 +321,7 @@ function checkNames(targets: readonly Target[], { restores }: NewCluster): void 
 
 /** Finds a missing or truncated object before any topic is created. The checksums are verified during the copy. */
 async function checkObjects(repository: Repository, id: string, targets: readonly Target[]): Promise<void> {
-  const stored = await repository.storedObjects()
+  const stored = await repository.storedObjects(objectsOf(targets.map((it) => it.source)))
   // An object that `verify` has marked may have been repaired since.
   const listing = { ...stored, marked: new Set<string>() }
   for (const { source } of targets.filter((it) => it.state !== 'restored'))

@@ -78,3 +78,21 @@ test('a sample reads other objects each time, and always finds a missing one', a
     keys.slice(2),
   )
 })
+
+test('a pack keeps its mark while any backup needs a damaged range of it', async () => {
+  const { at, verify, marks } = await withBackups(0)
+  const run = await at.run(at.start())
+  const pieces = await at.run(run.putPieces(['first', 'second'].map((it) => ({ bytes: Buffer.from(it), baseOffset: 0, nextOffset: 1 }))))
+  const partitions = pieces.map(([, it]) => ({ logStartOffset: 0, endOffset: 1, objects: [it], abortedMarkers: [], continuation: null }))
+  await at.run(at.finish(run, [{ ...orders, partitions }]))
+  const { id } = await at.run(at.finish(await at.run(at.start()), [{ ...orders, partitions: partitions.slice(0, 1) }]))
+  const [key = ''] = at.bucket.keys(objectsFolder)
+  at.bucket.damage(key, 'corrupted')
+  assert.deepEqual(
+    (await verify()).damaged.map((it) => it.partition),
+    [1],
+  )
+  assert.deepEqual([(await verify({ ids: [id] })).damaged, marks()], [[], [damageMarkKey(key)]])
+  await at.run(at.store.put(key, Buffer.from('first')))
+  assert.match((await verify({ ids: [id] })).damaged[0]?.message ?? '', /5 bytes instead of 11/)
+})

@@ -68,14 +68,15 @@ export async function verifyBackups(
   if (listed.length === 0) throw new AdminError('RESOURCE_NOT_FOUND', `${repository.url} has no backups.`)
   const chosen = listed.filter((it) => ids.length === 0 || ids.includes(it))
   const { needed, unreadable, idsOf } = await readNeeds(repository, chosen)
-  const stored = await repository.storedObjects()
+  const stored = await repository.storedObjects(ids.length === 0 ? undefined : needed.map((it) => it.object))
   const sample = sampleOf(needed, stored, samplePercent, deps)
   const read = [...sample.values()].flat()
   const totalBytes = sum(read, (it) => it.object.sizeBytes)
   const found = new Map<NeededObject, Damage>()
   let checkedBytes = 0
   await forEachAtOnce(read, objectsAtOnce, async (it) => {
-    await repository.readObject(it.object).catch((error: unknown) => found.set(it, damageOf(error)))
+    const damage = await repository.readObject(it.object).then(() => wrongPackSize(stored, it.object), damageOf)
+    if (damage !== null) found.set(it, damage)
     checkedBytes += it.object.sizeBytes
     onProgress?.({ checkedBytes, totalBytes })
   })
@@ -150,6 +151,16 @@ async function readNeeds(repository: Repository, ids: readonly string[]) {
   const lists = [...idsBySeries.values()]
   const idsOf = ({ series, from, to }: BackupRange): string[] => lists[series]?.ids.slice(from, to) ?? []
   return { needed: [...needed.values()], unreadable, idsOf }
+}
+
+/** The plan of a restore refuses a truncated pack, also if the needed ranges are intact. */
+function wrongPackSize({ sizes }: StoredObjects, { key, pack }: BackupObject): Damage | null {
+  const listed = sizes.get(key)
+  if (pack === undefined || listed === undefined || listed === pack.sizeBytes) return null
+  return {
+    problem: 'corrupt',
+    message: `${key} is damaged: it has ${listed} bytes instead of ${pack.sizeBytes}, but this range is intact.`,
+  }
 }
 
 /** By key. It also has each object that is marked, or that the listing shows as missing or truncated. */

@@ -26,6 +26,10 @@ export interface CreateFlags {
   readonly dryRun: boolean
 }
 
+export interface VerifyFlags extends LocationFlags {
+  readonly sample?: number
+}
+
 export interface PruneFlags extends LocationFlags {
   readonly keepLast?: number
   readonly keepWithin?: Millis
@@ -95,10 +99,11 @@ export function list(context: Context, flags: LocationFlags): Promise<number> {
   })
 }
 
-export function verify(context: Context, ids: readonly string[], flags: LocationFlags): Promise<number> {
+export function verify(context: Context, ids: readonly string[], flags: VerifyFlags): Promise<number> {
   return withBackups(context, flags, async (store) => {
     const report = await verifyBackups(store, context.client, {
       ids,
+      samplePercent: flags.sample,
       onProgress: ({ checkedBytes, totalBytes }) => context.progress(`Checked ${formatBytes(checkedBytes)} of ${formatBytes(totalBytes)}.`),
     })
     const { backups, unreadable, damaged } = report
@@ -111,11 +116,14 @@ export function verify(context: Context, ids: readonly string[], flags: Location
         `  It holds offsets ${it.baseOffset} to ${it.nextOffset - 1} of ${it.topic}-${it.partition}, for ${abbreviated(it.backupIds)}.`,
       ]),
       broken.length === 0 ? `${checked} Nothing is damaged.` : `${checked} Damaged: ${abbreviated(broken)}.`,
+      ...(report.skippedObjectCount > 0 ? [`Checked only the size of ${counted(report.skippedObjectCount, 'other object')}.`] : []),
     ])
     for (const warning of report.warnings) context.note(`Warning: ${warning}`)
     if (broken.length === 0) return exitCodes.ok
-    if (damaged.some((it) => it.problem !== 'archived'))
-      context.note('Take a new backup now: it copies the affected partitions again. Other topics can still be restored by name.')
+    if (damaged.length > 0)
+      context.note(
+        'Take a new backup now: it copies the affected partitions again. To restore a damaged backup, pass --skip-damaged or --exclude.',
+      )
     return exitCodes.failed
   })
 }

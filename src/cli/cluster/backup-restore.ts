@@ -19,6 +19,8 @@ export interface BackupRestoreFlags extends LocationFlags {
   readonly replicationFactor?: number
   readonly config?: readonly string[]
   readonly passphraseFile?: string
+  readonly exclude?: readonly string[]
+  readonly skipDamaged?: boolean
   readonly skipUsers?: boolean
   readonly skipSchemas?: boolean
   readonly skipActiveGroups?: boolean
@@ -57,15 +59,18 @@ export async function restore(context: Context, patterns: readonly string[], fla
       onWaiting: (reason) => context.progress(`Waiting: ${reason}`),
     })
     const isComplete = report.failed.length === 0
+    const outcome = plan.holes.length === 0 ? 'is complete' : 'has ended without the missing offsets'
     const restored = report.restored.toSorted((a, b) => (a.name < b.name ? -1 : 1))
     context.print({ ...planData(plan), ...report, warnings: [...warningsOf(plan), ...report.warnings] }, () => [
       ...restored.flatMap(reportLines),
-      ...(isComplete ? [`The restore of backup ${plan.backupId} is complete.`] : []),
+      ...plan.holes.map((it) => `Missing: offsets ${it.from} to ${it.to - 1} of ${it.topic}-${it.partition}.`),
+      ...(isComplete ? [`The restore of backup ${plan.backupId} ${outcome}.`] : []),
     ])
     for (const warning of report.warnings) context.note(`Warning: ${warning}`)
     for (const { name, message } of report.failed) context.note(`Topic ${name} is not restored. ${message}`)
     if (!isComplete) context.note(`The restore is not complete. Fix the cause, and ${repeat}.`)
-    return isComplete ? exitCodes.ok : exitCodes.failed
+    if (!isComplete) return exitCodes.failed
+    return plan.holes.length === 0 ? exitCodes.ok : exitCodes.incomplete
   })
 }
 
@@ -78,8 +83,12 @@ function planData(plan: BackupRestorePlan) {
     clusterId,
     cutAt,
     omissions,
+    holes: plan.holes,
     topics: plan.topics.map(({ partitions: _partitions, ...rest }) => rest),
-    schemas: { missing: plan.schemas.missing.map(({ subject, version, id }) => ({ subject, version, id })) },
+    schemas: {
+      missing: plan.schemas.missing.map(({ subject, version, id }) => ({ subject, version, id })),
+      settings: plan.schemas.settings,
+    },
     settings: { acls, quotas, groups, clusterConfigs, users },
     warnings: warningsOf(plan),
   }
@@ -92,6 +101,7 @@ function warningsOf({ warnings, settings }: BackupRestorePlan): string[] {
 function additionsOf({ schemas, settings }: BackupRestorePlan): string[] {
   const counts = {
     schema: schemas.missing.length,
+    'registry setting': schemas.settings.length,
     user: settings.users.length,
     ACL: settings.acls.length,
     quota: settings.quotas.length,

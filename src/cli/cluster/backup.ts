@@ -1,7 +1,7 @@
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import { int32Max, ranges } from '../../admin/arguments/values.ts'
 import { integerParser, listOption, parseDurationOrZero, parseRate, parseTime } from '../option-parsers.ts'
-import type { CreateFlags, PruneFlags } from './backup-actions.ts'
+import type { CreateFlags, PruneFlags, VerifyFlags } from './backup-actions.ts'
 import type { LocationFlags } from './backup-location.ts'
 import type { BackupRestoreFlags } from './backup-restore.ts'
 import { clusterCommand, dryRunOption, outputOption, type Run, yesOption } from './command.ts'
@@ -50,6 +50,8 @@ export function addBackupCommands(program: Command, run: Run): void {
     )
     .addOption(listOption('-c, --config <name=value>', 'override a topic property (repeatable)'))
     .addOption(passphraseOption('decrypts'))
+    .addOption(listOption('--exclude <topic>', 'leave out the topics with this name or pattern (repeatable)'))
+    .option('--skip-damaged', 'leave out the offsets of damaged objects, name them, and exit with 3; reads the backup twice')
     .option('--skip-users', 'restore no users, and need no passphrase')
     .option('--skip-schemas', 'restore no schemas')
     .option('--skip-active-groups', 'leave the offsets of groups that have members, instead of keeping their topics read-only')
@@ -65,7 +67,12 @@ export function addBackupCommands(program: Command, run: Run): void {
 
   withoutCluster('verify', 'read the backups, and name each missing or damaged object')
     .argument('[id...]', 'ids of the backups (default: all)')
-    .action((ids: string[], flags: LocationFlags, command: Command) => run(command, async (it) => (await actions()).verify(it, ids, flags)))
+    .option(
+      '--sample <percent>',
+      'read only this share of the objects, chosen at random, and check that the others exist',
+      integerParser(1, 100),
+    )
+    .action((ids: string[], flags: VerifyFlags, command: Command) => run(command, async (it) => (await actions()).verify(it, ids, flags)))
 
   withoutCluster('prune', 'delete old backups, and the objects that no remaining backup needs')
     .argument('[id...]', 'ids of the backups to delete')

@@ -230,7 +230,7 @@ export class QueueRun {
     this.dropStandby()
     const site = this.addSite()
     await site.start()
-    // The queue brings its dead-letter topic. A topic that a failback has set aside would need a new name.
+    // The queue brings its dead-letter topic.
     const { failed } = await site.command('backup restore', async (client) =>
       runBackupRestore(client, store, await planBackupRestore(client, store, { topics: [queueName] }), {}),
     )
