@@ -17,11 +17,13 @@ import { nameOf } from '../topics.ts'
 import { captureSettings } from './cluster-settings.ts'
 import { Copier, type Job } from './copier.ts'
 import { takeCut, takeCutWithoutNewTopics } from './cut.ts'
+import { readEvidence, readMirrors, restoringOmissions, restoringTopics, withoutRestoring } from './evidence.ts'
+import { asOnlyRun, type RunWaitOptions } from './heartbeat.ts'
 import { type BackupPartition, type BackupSummary, type BackupTopic, type Manifest, summaryOf } from './manifest.ts'
 import { mergePieces } from './merge.ts'
 import { PartitionCopy } from './partition-copy.ts'
 import { Repository } from './repository.ts'
-import { BackupRun } from './run.ts'
+import { BackupRun, type RunOptions } from './run.ts'
 import {
   backupSelector,
   checkSelection,
@@ -39,18 +41,15 @@ export interface BackupProgress {
   readonly totalBytes: number
 }
 
-export interface CreateOptions {
+export interface CreateOptions extends RunWaitOptions, Pick<RunOptions, 'isFull' | 'acceptsLosses'> {
   /** Patterns that match whole names. Default: the whole cluster. */
   readonly topics?: readonly string[] | undefined
   readonly throttleBytesPerSecond?: number | undefined
   /** Encrypts the users' credentials, which are left out without it. */
   readonly passphrase?: string | undefined
-  /** Uses no objects of earlier backups. */
-  readonly isFull?: boolean | undefined
   /** The longest wait for a partition or a broker that is unavailable. */
   readonly waitMsMax?: Millis | undefined
   readonly onProgress?: ((progress: BackupProgress) => void) | undefined
-  readonly onWaiting?: ((reason: string) => void) | undefined
 }
 
 export interface CreatedBackup extends BackupSummary {
@@ -83,28 +82,37 @@ export async function planBackup(client: AdminClient, options: Pick<CreateOption
   const topics = await describeSourceTopics(client, await backupSelector(client, options.topics))
   const unseen = await checkSelection(client, topics, options.topics)
   const { omissions } = await settingsOf(client, topics, options)
+  const restoring = restoringTopics(await readMirrors(client)).filter((name) => topics.some((it) => it.name === name))
   return {
     clusterId: await clusterIdOf(client),
-    topics: topics.map(({ name, partitions }) => ({ name, partitions: partitions.length })),
-    omissions: [...unseen, ...omissions],
+    topics: topics.filter((it) => !restoring.includes(it.name)).map(({ name, partitions }) => ({ name, partitions: partitions.length })),
+    omissions: [...unseen, ...omissions, ...restoringOmissions(restoring)],
   }
 }
 
 /** Rejects with AdminError or StoreError. A later run continues with the objects of a run that has failed. */
 export async function createBackup(client: AdminClient, store: ObjectStore, options: CreateOptions = {}): Promise<CreatedBackup> {
-  const { topics: patterns = [], isFull } = options
+  const { topics: patterns = [], isFull, acceptsLosses } = options
   const selects = await backupSelector(client, patterns)
   const clusterId = await clusterIdOf(client)
   const omissions = await checkSelection(client, await describeSourceTopics(client, selects), patterns)
-  const run = await BackupRun.start(new Repository(store, client), { clusterId, selection: patterns.length > 0 ? patterns : null, isFull })
-  try {
-    const content = await new Capture(client, run, clusterId, selects, options).take()
-    const manifest = await run.finish({ ...content, omissions: [...omissions, ...content.omissions] })
-    return { ...summaryOf(manifest), omissions: manifest.omissions }
-  } catch (error) {
-    await run.abandon()
-    throw error
-  }
+  const repository = new Repository(store, client)
+  const series = { clusterId, selection: patterns.length > 0 ? patterns : null }
+  return asOnlyRun(repository, series, options, async () => {
+    const mirrors = await readMirrors(client)
+    const skipped = new Set(restoringTopics(mirrors))
+    const run = await BackupRun.start(repository, { ...series, isFull, acceptsLosses })
+    try {
+      const captured = await new Capture(client, run, clusterId, (it) => selects(it) && !skipped.has(it), options).take()
+      const evidence = await readEvidence(client, mirrors, run.standards, captured)
+      const content = withoutRestoring(captured, evidence.restoring.filter(selects))
+      const manifest = await run.finish({ ...content, omissions: [...omissions, ...content.omissions] }, evidence)
+      return { ...summaryOf(manifest), omissions: manifest.omissions }
+    } catch (error) {
+      await run.abandon()
+      throw error
+    }
+  })
 }
 
 async function clusterIdOf(client: AdminClient): Promise<string> {

@@ -21,7 +21,7 @@ export function isBackupId(text: string): boolean {
   return backupId.test(text) && !Number.isNaN(startOf(text))
 }
 
-/** Rounded down to a second. */
+/** Rounded down to a second. It is later than the run's start if an earlier backup has a later time. */
 export function startOf(id: string): Timestamp {
   return Date.parse(id.replace(/^(....)(..)(..T..)(..)(..Z).*/, '$1-$2-$3:$4:$5'))
 }
@@ -48,4 +48,12 @@ export function runOfObject(key: string): string | null {
 
 export function damageMarkKey(key: string): string {
   return `${key}.damaged`
+}
+
+/** A restored topic has this prefix and the backup's id in place of the id of a source cluster. */
+export const originPrefix = 'backup:'
+
+export function backupIdOfOrigin(sourceClusterId = ''): string | null {
+  const id = sourceClusterId.slice(originPrefix.length)
+  return sourceClusterId.startsWith(originPrefix) && isBackupId(id) ? id : null
 }

@@ -1,18 +1,14 @@
 import type { ObjectStore } from '../../base/object-store.ts'
 import type { Timestamp } from '../../base/units.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
-import { startOf } from './keys.ts'
+import { catalogKey, startOf } from './keys.ts'
 import type { BackupSummary } from './manifest.ts'
 import { type BackupDeps, type Catalog, isMissing, isUnreadable, Repository } from './repository.ts'
+import { readBackups } from './series.ts'
+import { readSummaries, type UnreadableBackup } from './summaries.ts'
 
-const headersAtOnce = 16
-
-export interface UnreadableBackup {
-  readonly id: string
-  /** CORRUPT_MESSAGE, or UNSUPPORTED_VERSION for a newer format. */
-  readonly code: AdminError['code']
-  readonly message: string
-}
+export { seriesOf } from './series.ts'
+export { forEachAtOnce, readSummaries, type UnreadableBackup } from './summaries.ts'
 
 /** In progress, or interrupted. */
 export interface UnfinishedRun {
@@ -21,17 +17,17 @@ export interface UnfinishedRun {
 }
 
 export interface BackupList {
-  /** Oldest cut first. */
+  /** Oldest first. */
   readonly backups: readonly BackupSummary[]
   readonly unreadable: readonly UnreadableBackup[]
   readonly unfinished: readonly UnfinishedRun[]
 }
 
-/** Reads only the headers of the manifests. */
+/** Reads only the headers of the manifests, unless one of format 1 looks worse than its predecessor. */
 export async function listBackups(store: ObjectStore, deps: BackupDeps): Promise<BackupList> {
   const repository = new Repository(store, deps)
   const catalog = await repository.catalog()
-  const { summaries: backups, unreadable } = await readSummaries(repository, catalog.manifest, 'manifest')
+  const { backups, unreadable } = await readBackups(repository, catalog)
   return { backups, unreadable, unfinished: (await readRuns(repository, catalog)).filter((it) => !catalog.manifest.has(it.id)) }
 }
 
@@ -41,42 +37,20 @@ export function checkListed({ url }: Repository, listed: readonly string[], ids:
     throw new AdminError('RESOURCE_NOT_FOUND', `${url} has no backup ${unknown}. "odradek backup list" shows the ids.`)
 }
 
-/** Equal for the backups of the same cluster with the same topic patterns. */
-export function seriesOf({ clusterId, selection }: Pick<BackupSummary, 'clusterId' | 'selection'>): string {
-  return JSON.stringify([clusterId, selection?.toSorted()])
-}
-
-/** Oldest cut first. Skips a file that was deleted after the listing. */
-export async function readSummaries(repository: Repository, sizes: ReadonlyMap<string, number>, kind: 'manifest' | 'checkpoint') {
-  const summaries: BackupSummary[] = []
-  const unreadable: UnreadableBackup[] = []
-  await forEachAtOnce(sizes, headersAtOnce, async ([id, sizeBytes]) => {
-    try {
-      summaries.push(await repository.readSummary(id, sizeBytes, kind))
-    } catch (error) {
-      if (isUnreadable(error)) unreadable.push({ id, code: error.code, message: error.message })
-      else if (!isMissing(error)) throw error
-    }
-  })
-  const byId = (a: { id: string }, b: { id: string }): number => (a.id < b.id ? -1 : 1)
-  return { summaries: summaries.sort((a, b) => a.cutAt - b.cutAt || byId(a, b)), unreadable: unreadable.sort(byId) }
-}
-
 /** A run of a newer format counts as active. */
 export async function readRuns(repository: Repository, catalog: Catalog): Promise<UnfinishedRun[]> {
   const { summaries, unreadable } = await readSummaries(repository, catalog.checkpoint, 'checkpoint')
   const times = new Map(summaries.map((it) => [it.id, it.cutAt]))
   for (const { id, code } of unreadable) if (code === 'UNSUPPORTED_VERSION') times.set(id, repository.deps.ports.clock.wall())
-  return [...catalog.run.keys()].map((id) => ({ id, activeAt: times.get(id) ?? startOf(id) }))
+  return Promise.all([...catalog.run.keys()].map(async (id) => ({ id, activeAt: times.get(id) ?? (await readStart(repository, id)) })))
 }
 
-/** Starts no further work after a failure. */
-export async function forEachAtOnce<T>(items: Iterable<T>, count: number, work: (item: T) => Promise<void>): Promise<void> {
-  const queue = (function* () {
-    yield* items
-  })()
-  const worker = async (): Promise<void> => {
-    for (const item of queue) await work(item)
-  }
-  await Promise.all(Array.from({ length: count }, worker))
+/** The time in an id can be later than the start. A marker of format 1 has no time. */
+async function readStart(repository: Repository, id: string): Promise<Timestamp> {
+  const marker = await repository.readText(catalogKey(id, 'run')).catch((error: unknown) => {
+    if (isMissing(error) || isUnreadable(error)) return ''
+    throw error
+  })
+  const startedAt = Number(/\n(\d+)\n$/.exec(marker)?.[1] ?? Infinity)
+  return Math.min(startedAt, startOf(id))
 }

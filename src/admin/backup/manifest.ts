@@ -88,7 +88,25 @@ export interface BackupGroupOffset extends GroupOffset {
   readonly isShare: boolean
 }
 
-export interface Manifest {
+/** An earlier backup that a later one cannot replace. */
+export interface Loss {
+  readonly id: string
+  readonly reason: string
+  /** The two have different cluster ids and topic names, so their clusters may only share the location. */
+  readonly isUnrelated?: boolean | undefined
+}
+
+/** The place of a backup among the others; see series.ts. Format 1 has none of it. */
+interface Lineage {
+  /** The highest id of a backup at the start of the run; empty if there was none. */
+  readonly followsId?: string | undefined
+  /** Starts with the last good backup. Empty for a good one. */
+  readonly worseThan?: readonly Loss[] | undefined
+  /** The run uses no objects of earlier backups. */
+  readonly isFull?: boolean | undefined
+}
+
+export interface Manifest extends Lineage {
   readonly version: number
   readonly id: string
   readonly clusterId: string
@@ -106,7 +124,7 @@ export interface Manifest {
 }
 
 /** The header of a manifest, which can be read without its content. A checkpoint's `cutAt` is the time at which it was written. */
-export interface BackupSummary extends Pick<Manifest, 'id' | 'clusterId' | 'startedAt' | 'cutAt' | 'selection' | 'copiedBytes'> {
+export interface BackupSummary extends Lineage, Pick<Manifest, 'id' | 'clusterId' | 'startedAt' | 'cutAt' | 'selection' | 'copiedBytes'> {
   /** Present if the records are encrypted. Only backups with the same value share objects. */
   readonly keyId?: string | undefined
   readonly topicCount: number
@@ -131,6 +149,9 @@ export function summaryOf({
   encryption,
   topics,
   omissions,
+  followsId,
+  worseThan,
+  isFull,
 }: Manifest): BackupSummary {
   return {
     id,
@@ -145,6 +166,9 @@ export function summaryOf({
     objectCount: sum(objectsOf(topics), () => 1),
     sizeBytes: sum(objectsOf(topics), (it) => it.sizeBytes),
     omissionCount: omissions.length,
+    ...(followsId !== undefined && { followsId }),
+    ...(worseThan && { worseThan }),
+    ...(isFull && { isFull }),
   }
 }
 
@@ -268,6 +292,9 @@ const commonFields = {
   cutAt: time,
   selection: v.nullable(v.array(text)),
   copiedBytes: count,
+  followsId: v.optional(text),
+  worseThan: v.optional(v.array(objectOf<Loss>({ id: text, reason: text, isUnrelated: v.optional(v.boolean()) }))),
+  isFull: v.optional(v.boolean()),
 }
 const summarySchema = objectOf<BackupSummary>({
   ...commonFields,

@@ -2,32 +2,27 @@
 //
 // An object is deleted only if it was listed before a stable reading of the catalog, in which no manifest and no run needs it. A run that
 // starts later can find earlier objects only through the manifests and runs of that reading.
-import { chunked, grouped } from '../../base/grouped.ts'
 import { sameList, sum } from '../../base/lists.ts'
 import type { ObjectStore } from '../../base/object-store.ts'
 import type { Millis, Timestamp } from '../../base/units.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
 import { catalogFolder, catalogKey, damageMarkKey, runOfObject, startOf } from './keys.ts'
-import { checkListed, readRuns, readSummaries, seriesOf } from './list.ts'
+import { checkListed, readRuns } from './list.ts'
 import { type BackupSummary, objectsOf } from './manifest.ts'
 import { type BackupDeps, type Catalog, isMissing, isUnreadable, isUsable, Repository, type StoredObjects } from './repository.ts'
+import { applyRetention, hasRetention, type Retention } from './retention.ts'
+import { readBackups } from './series.ts'
 
 const dayMs: Millis = 24 * 3_600_000
 /** An inactive run is abandoned after a day, or after this time if a later run can continue it. Fencing a live run only fails that run. */
 const resumableRunKeptMs: Millis = 7 * dayMs
 const fencedRunKeptMs: Millis = 30 * dayMs
-/** The same tolerance as S3 has for the time of a request. */
-const clockSkewMaxMs: Millis = 15 * 60_000
 const readingsMax = 5
 const readingPauseMs: Millis = 1_000
-const keysPerDeletion = 1_000
 
-/** With none of them, no backup is removed. A backup stays if either `keep` option keeps it, unless it is in `ids`. */
-export interface PruneOptions {
-  /** For each cluster and selection of topics. */
-  readonly keepLast?: number | undefined
-  /** Counts back from the newest whole backup of these, so that a wrong clock or a pause in the backups does not remove the history. */
-  readonly keepWithinMs?: Millis | undefined
+/** With no option, no backup is removed. */
+export interface PruneOptions extends Retention {
+  /** Backups and unfinished runs to remove, whatever the other options say. */
   readonly ids?: readonly string[] | undefined
 }
 
@@ -48,12 +43,12 @@ type Choice = Pick<PrunePlan, 'removed' | 'kept' | 'abandonedRuns' | 'warnings'>
 /** Changes nothing. */
 export async function planPrune(store: ObjectStore, deps: BackupDeps, options: PruneOptions = {}): Promise<PrunePlan> {
   const repository = new Repository(store, deps)
-  const { keepLast = 1, keepWithinMs = 0, ids = [] } = options
-  if (!Number.isInteger(keepLast) || keepLast < 1)
+  const { keepLast = 1, keepDaily = 1, keepMonthly = 1, keepWithinMs = 0, ids = [] } = options
+  if ([keepLast, keepDaily, keepMonthly].some((it) => !Number.isInteger(it) || it < 1))
     throw new AdminError('INVALID_ARGUMENT', 'The number of backups to keep must be at least 1.')
   if (!(keepWithinMs >= 0)) throw new AdminError('INVALID_ARGUMENT', 'The time for which backups are kept must not be negative.')
   const catalog = await repository.catalog()
-  checkListed(repository, [...catalog.manifest.keys()], ids)
+  checkListed(repository, [...catalog.manifest.keys(), ...catalog.run.keys()], ids)
   const choice = await choose(repository, catalog, options)
   const garbage = await findGarbage(repository, catalog, new Set(choice.removed), new Set(choice.abandonedRuns))
   return { options, ...choice, ...garbage.totals, warnings: [...choice.warnings, ...garbage.warnings] }
@@ -68,38 +63,31 @@ export async function pruneBackups(store: ObjectStore, deps: BackupDeps, plan: P
   const kept = [...choice.kept, ...choice.removed.filter((it) => !removed.includes(it))].sort()
   await repository.delete([...removed.map((id) => catalogKey(id, 'manifest')), ...choice.abandonedRuns.map((id) => catalogKey(id, 'run'))])
   const garbage = await findGarbage(repository, catalog, new Set(), new Set())
-  for (const keys of chunked(garbage.keys, keysPerDeletion)) await repository.delete(keys)
+  await repository.delete(garbage.keys)
   return { ...choice, options: plan.options, removed, kept, ...garbage.totals, warnings: [...choice.warnings, ...garbage.warnings] }
 }
 
-async function choose(repository: Repository, catalog: Catalog, { keepLast, keepWithinMs, ids = [] }: PruneOptions): Promise<Choice> {
+async function choose(repository: Repository, catalog: Catalog, { ids = [], ...retention }: PruneOptions): Promise<Choice> {
   const now = repository.deps.ports.clock.wall()
   const removed = new Set(ids)
   const warnings: string[] = []
-  if (keepLast !== undefined || keepWithinMs !== undefined) {
+  if (hasRetention(retention)) {
     const stored = await repository.storedObjects()
-    const { summaries } = await readSummaries(repository, catalog.manifest, 'manifest')
-    const candidates = summaries.filter((it) => !removed.has(it.id))
-    for (const series of grouped(candidates, seriesOf).values()) {
-      const counted: BackupSummary[] = []
-      for (const backup of series.toReversed()) {
-        if (counted.length < (keepLast ?? 1)) {
-          const doubt = timingDoubt(backup, catalog, now) ?? (await contentDoubt(repository, backup.id, stored))
-          if (doubt === null) counted.push(backup)
-          else warnings.push(`Backup ${backup.id} does not count as a kept backup, because ${doubt}.`)
-        } else if (keepWithinMs === undefined || backup.cutAt <= Math.min(now, counted[0]?.cutAt ?? now) - keepWithinMs)
-          removed.add(backup.id)
-      }
-    }
+    const candidates = (await readBackups(repository, catalog)).backups.filter((it) => !removed.has(it.id))
+    const doubtAbout = async (it: BackupSummary) => runDoubt(it, catalog, now) ?? (await contentDoubt(repository, it.id, stored))
+    const result = await applyRetention(candidates, retention, now, doubtAbout)
+    for (const { id } of candidates) if (!result.kept.has(id)) removed.add(id)
+    warnings.push(...result.warnings)
   }
   const listed = [...catalog.manifest.keys()]
   const keptMs = (id: string): Millis => (catalog.checkpoint.has(id) && !catalog.manifest.has(id) ? resumableRunKeptMs : dayMs)
-  const abandonedRuns = (await readRuns(repository, catalog)).filter((it) => it.activeAt < now - keptMs(it.id)).map((it) => it.id)
+  const abandonedRuns = (await readRuns(repository, catalog))
+    .filter((it) => ids.includes(it.id) || it.activeAt < now - keptMs(it.id))
+    .map((it) => it.id)
   return { removed: listed.filter((it) => removed.has(it)), kept: listed.filter((it) => !removed.has(it)), abandonedRuns, warnings }
 }
 
-function timingDoubt({ id, cutAt }: BackupSummary, catalog: Catalog, now: Timestamp): string | null {
-  if (cutAt > now + clockSkewMaxMs) return 'its time is in the future. Check the clocks of this machine and of the one that wrote it'
+function runDoubt({ id, cutAt }: BackupSummary, catalog: Catalog, now: Timestamp): string | null {
   // Until a run has deleted its last file, it may find that it was fenced, and withdraw its manifest.
   if (catalog.reused.has(id) && cutAt >= now - fencedRunKeptMs)
     return `its run has not deleted ${catalogKey(id, 'reused')}. If the run has ended, delete it and the .run file`

@@ -38,7 +38,7 @@ test('failed requests and corrupt downloads are repeated, but a wrong address fa
   const at = new Location()
   at.bucket.fault = () => ({ problem: 'unavailable' })
   await assert.rejects(at.backUp(), { problem: 'unavailable' })
-  assert.equal(at.bucket.requests.put, 1)
+  assert.deepEqual([at.bucket.requests.list, at.bucket.requests.put], [1, 0])
   let requests = 0
   at.bucket.fault = () => [null, { problem: 'throttled' as const }, { wrongByteAt: 0.5 }][requests++ % 3] ?? null
   await at.backUp()

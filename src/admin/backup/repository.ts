@@ -48,6 +48,7 @@ export interface StoredObjects {
 const headerBytes = 4096
 /** A download can be corrupt although the object is not. */
 const downloadsMax = 3
+const keysPerDeletion = 1_000
 const listingsAtOnce = 16
 /** Hashing fewer bytes is quicker than passing them to another thread. */
 const threadedHashBytesMin = 64_000
@@ -102,6 +103,16 @@ export class Repository {
     return catalog
   }
 
+  /** The highest id of a backup, unless it is below `id`. */
+  async lastBackupIdFrom(id: string): Promise<string | undefined> {
+    let last: string | undefined
+    for await (const { key } of this.list(catalogFolder, catalogFolder + id)) {
+      const file = parseCatalogKey(key)
+      if (file?.kind === 'manifest') last = file.id
+    }
+    return last
+  }
+
   /** In the order in which their runs started. */
   async backupIds(): Promise<string[]> {
     return [...(await this.catalog()).manifest.keys()]
@@ -135,6 +146,10 @@ export class Repository {
       return start !== null && headerEnd(start) >= 0 ? start : this.store.get(key)
     }
     return this.read(key, (bytes, name) => decodeSummary(bytes, id, name), download)
+  }
+
+  readText(key: string): Promise<string> {
+    return this.read(key, (bytes) => bytes.toString())
   }
 
   readReusedKeys(id: string): Promise<readonly string[]> {
@@ -182,7 +197,7 @@ export class Repository {
   }
 
   async delete(keys: readonly string[]): Promise<void> {
-    if (keys.length > 0) await this.request(() => this.store.delete(keys))
+    for (const some of chunked(keys, keysPerDeletion)) await this.request(() => this.store.delete(some))
   }
 
   private decrypted(stored: Buffer, object: BackupObject, name: string): Buffer {
@@ -209,8 +224,8 @@ export class Repository {
     }
   }
 
-  private async *list(prefix: string): AsyncGenerator<ObjectPage['objects'][number]> {
-    for (let after: string | null | undefined; after !== null;) {
+  private async *list(prefix: string, from?: string): AsyncGenerator<ObjectPage['objects'][number]> {
+    for (let after: string | null | undefined = from; after !== null;) {
       const options = { after }
       const page: ObjectPage = await this.request(() => this.store.list(prefix, options))
       yield* page.objects

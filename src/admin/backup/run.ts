@@ -1,6 +1,6 @@
 // The files of a backup in progress. They keep `prune` from deleting the objects that it needs, in this order:
 //
-//   .run         Written once, before the run reads or writes anything else. `prune` deletes it to fence an abandoned run.
+//   .run         Written once, before the run reads a manifest or writes an object. `prune` deletes it to fence an abandoned run.
 //   .reused      The earlier objects that the run may use. Until it exists, `prune` deletes no object at all.
 //   .checkpoint  The progress, which a later run may continue. Its time shows that the run is alive.
 //   .manifest    The backup. Afterwards the run checks that .run still exists, and then deletes its three other files.
@@ -11,11 +11,12 @@ import { StoreError } from '../../base/object-store.ts'
 import type { Offset, Timestamp } from '../../base/units.ts'
 import { AdminError, hasCode } from '../../network/client/admin-error.ts'
 import { abbreviated } from '../abbreviated.ts'
-import { catalogKey, newBackupId, objectKey } from './keys.ts'
-import { readSummaries, seriesOf } from './list.ts'
+import { catalogKey, newBackupId, objectKey, startOf } from './keys.ts'
+import type { Evidence } from './losses.ts'
 import {
   type BackupObject,
   type BackupPartition,
+  type BackupSummary,
   type BackupTopic,
   encodeManifest,
   encodeReusedKeys,
@@ -24,15 +25,19 @@ import {
   objectsOf,
 } from './manifest.ts'
 import type { PieceContent } from './packs.ts'
-import { isMissing, isUsable, type Repository } from './repository.ts'
+import { isUsable, type Repository } from './repository.ts'
+import { judge, readBackups, readIfIntact, seriesOf, standardsFor } from './series.ts'
 import { noSettings } from './settings-format.ts'
+import { readSummaries } from './summaries.ts'
 
 /** Limits the manifests and checkpoints that a run reads whole. */
 const sourcesMax = 8
 
 export interface RunOptions extends Pick<Manifest, 'clusterId' | 'selection'> {
-  /** Uses no earlier objects. */
+  /** Uses no earlier objects, except those of an interrupted full run. */
   readonly isFull?: boolean | undefined
+  /** Makes the backup a good one, whatever it lacks. */
+  readonly acceptsLosses?: boolean | undefined
 }
 
 type TopicIdentity = Pick<BackupTopic, 'name' | 'topicId'>
@@ -40,26 +45,32 @@ type TopicIdentity = Pick<BackupTopic, 'name' | 'topicId'>
 export class BackupRun {
   readonly id: string
   readonly startedAt: Timestamp
+  /** The backups that this one is compared with, the last good one first. */
+  standards: readonly Manifest[] = []
+  private followsId = ''
   readonly repository: Repository
   private readonly options: RunOptions
   private readonly earlier = new Map<string, BackupPartition>()
   private objectCount = 0
-  /** A checkpoint or a manifest may exist, even if its upload has failed. */
+  /** A checkpoint exists, or a manifest may exist although its upload has failed. */
   private hasProgress = false
 
-  private constructor(repository: Repository, options: RunOptions) {
-    const { clock, entropy } = repository.deps.ports
-    this.startedAt = Math.floor(clock.wall())
-    this.id = newBackupId(this.startedAt, entropy.uint32())
+  private constructor(repository: Repository, options: RunOptions, id: string, startedAt: Timestamp) {
+    this.id = id
+    this.startedAt = startedAt
     this.repository = repository
     this.options = options
   }
 
   static async start(repository: Repository, options: RunOptions): Promise<BackupRun> {
-    const run = new BackupRun(repository, options)
-    await repository.put(catalogKey(run.id, 'run'), Buffer.from(`odradek-backup ${formatVersion}\n`))
+    const { clock, entropy } = repository.deps.ports
+    const startedAt = Math.floor(clock.wall())
+    const later = await repository.lastBackupIdFrom(newBackupId(startedAt, 0))
+    const id = newBackupId(later === undefined ? startedAt : startOf(later) + 1_000, entropy.uint32())
+    const run = new BackupRun(repository, options, id, startedAt)
+    await repository.put(catalogKey(run.id, 'run'), Buffer.from(`odradek-backup ${formatVersion}\n${startedAt}\n`))
     try {
-      if (options.isFull !== true) await run.readEarlier()
+      await run.readEarlier()
       const keys = [...run.earlier.values()].flatMap(({ objects }) => objects.map((it) => it.key))
       await repository.put(catalogKey(run.id, 'reused'), encodeReusedKeys(run.id, keys))
       return run
@@ -114,13 +125,15 @@ export class BackupRun {
     const cutAt = this.repository.deps.ports.clock.wall()
     const bytes = encodeManifest(this.manifestOf({ cutAt, copiedBytes: 0, topics, groupOffsets: [], settings: noSettings, omissions: [] }))
     await this.checkNotFenced()
-    this.hasProgress = true
     await this.repository.put(catalogKey(this.id, 'checkpoint'), bytes)
+    this.hasProgress = true
   }
 
   /** Publishes the backup, if all its objects exist. */
-  async finish(content: Content): Promise<Manifest> {
-    const manifest = this.manifestOf(content)
+  async finish(content: Content, evidence?: Evidence): Promise<Manifest> {
+    const unjudged = this.manifestOf(content)
+    const worseThan = this.options.acceptsLosses === true ? [] : await judge(this.repository, this.standards, unjudged, evidence)
+    const manifest = { ...unjudged, worseThan }
     const bytes = encodeManifest(manifest)
     const stored = await this.repository.storedObjects(objectsOf(manifest.topics))
     await this.checkNotFenced()
@@ -135,7 +148,18 @@ export class BackupRun {
 
   /** Call it after a failure. A run with a checkpoint keeps its files, so that the next run can continue it. */
   async abandon(): Promise<void> {
-    if (!this.hasProgress) await this.removeFiles()
+    if (this.hasProgress) return
+    try {
+      const { run, checkpoint } = await this.repository.catalog(this.id)
+      // An upload that has failed may still have stored the checkpoint.
+      if (run.has(this.id) && checkpoint.has(this.id)) return
+      // Without a checkpoint no other run knows the objects, and they may have filled the target. A fenced run may have had one.
+      const keys = Array.from({ length: run.has(this.id) ? this.objectCount : 0 }, (_, index) => objectKey(this.id, index))
+      await this.repository.delete(keys)
+    } catch (error) {
+      if (!(error instanceof StoreError) && !hasCode(error, 'CANCELLED')) throw error
+    }
+    await this.removeFiles()
   }
 
   private manifestOf(content: Content): Manifest {
@@ -148,39 +172,48 @@ export class BackupRun {
       clusterId,
       selection,
       startedAt: this.startedAt,
+      followsId: this.followsId,
+      ...(this.options.isFull && { isFull: true }),
       cutAt: Math.floor(content.cutAt),
     }
   }
 
-  /** Reads the checkpoints and the newest backup of each selection, so that backups of different topics can share a location. */
   private async readEarlier(): Promise<void> {
     const { repository, options } = this
     const catalog = await repository.catalog()
-    const checkpoints = new Map([...catalog.checkpoint].filter(([id]) => catalog.run.has(id)))
-    const sources = []
-    for (const [kind, sizes] of [
-      ['checkpoint', checkpoints],
-      ['manifest', catalog.manifest],
-    ] as const) {
-      const { summaries } = await readSummaries(repository, sizes, kind)
-      const own = summaries.filter((it) => it.clusterId === options.clusterId)
-      const newest = kind === 'checkpoint' ? own : new Map(own.map((it) => [seriesOf(it), it])).values()
-      for (const it of newest) sources.push({ ...it, kind })
-    }
-    const isOwnSeries = (it: RunOptions & { kind: string }): number => Number(it.kind === 'manifest' && seriesOf(it) === seriesOf(options))
-    const chosen = sources.sort((a, b) => isOwnSeries(b) - isOwnSeries(a) || b.cutAt - a.cutAt).slice(0, sourcesMax)
-    if (chosen.length === 0) return
-    for (const { id, kind } of chosen.sort((a, b) => a.cutAt - b.cutAt)) {
-      const source = await repository.readManifest(id, kind).catch((error: unknown) => {
-        if (isMissing(error) || hasCode(error, 'CORRUPT_MESSAGE')) return null
-        throw error
-      })
-      const stored = await repository.storedObjects(objectsOf(source?.topics ?? []))
-      for (const topic of source?.topics ?? [])
+    this.followsId = [...catalog.manifest.keys()].at(-1) ?? ''
+    const { backups } = await readBackups(repository, catalog, (it) => seriesOf(it) === seriesOf(options))
+    const unfinished = new Map([...catalog.checkpoint].filter(([id]) => catalog.run.has(id)))
+    const { summaries: checkpoints } = await readSummaries(repository, unfinished, 'checkpoint')
+    this.standards = await standardsFor(repository, backups, options)
+    for (const { id, kind } of this.chooseSources(backups, checkpoints)) {
+      const source = this.standards.find((it) => it.id === id) ?? (await readIfIntact(repository, id, kind))
+      if (source === null) continue
+      const stored = await repository.storedObjects(objectsOf(source.topics))
+      for (const topic of source.topics)
         for (const [index, partition] of topic.partitions.entries())
           if (partition.objects.length > 0 && partition.objects.every((it) => isUsable(stored, it)))
             this.earlier.set(partitionKey(topic, index), partition)
     }
+  }
+
+  /** Oldest first. Includes recent backups of other selections, so that backups of different topics can share objects. */
+  private chooseSources(backups: readonly BackupSummary[], checkpoints: readonly BackupSummary[]) {
+    const { options, standards } = this
+    const newest = new Map(backups.map((it) => [seriesOf(it), it]))
+    const previousId = newest.get(seriesOf(options))?.id ?? ''
+    const isStandard = ({ id }: BackupSummary): boolean => standards.some((it) => it.id === id)
+    // A checkpoint is newer than the backup that it follows, and older than the next.
+    const progress = checkpoints.map((it) => ({ ...it, kind: 'checkpoint' as const, place: `${it.followsId ?? it.id}+${it.id}` }))
+    const finished = backups
+      .filter((it) => newest.get(seriesOf(it)) === it || isStandard(it))
+      .map((it) => ({ ...it, kind: 'manifest' as const, place: it.id }))
+    const sources =
+      options.isFull === true ? progress.filter((it) => it.isFull === true && it.place > previousId) : [...finished, ...progress]
+    return sources
+      .filter((it) => it.clusterId === options.clusterId && it.keyId === this.repository.cipher?.encryption.salt)
+      .sort((a, b) => (a.place < b.place ? -1 : 1))
+      .filter((it, index, all) => isStandard(it) || index >= all.length - sourcesMax)
   }
 
   private async checkNotFenced(): Promise<void> {

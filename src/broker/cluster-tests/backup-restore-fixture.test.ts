@@ -30,7 +30,12 @@ export async function start(nodes = 1, properties: Readonly<Record<string, strin
 
   /** Each batch becomes one object. */
   async function write(topics: readonly Topic[], groupOffsets: readonly BackupGroupOffset[]) {
-    const run = await BackupRun.start(new Repository(store, world.admin()), { clusterId: 'old', selection: null, isFull: true })
+    const run = await BackupRun.start(new Repository(store, world.admin()), {
+      clusterId: 'old',
+      selection: null,
+      isFull: true,
+      acceptsLosses: true,
+    })
     const partitionOf = async ({ batches, ...fields }: Log): Promise<BackupPartition> => {
       const objects = await Promise.all(
         batches.map((it) => run.putObject(it, readBatchHeader(it, 0).baseOffset, readBatchHeader(it, 0).lastOffset + 1)),

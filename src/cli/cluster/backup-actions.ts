@@ -4,6 +4,8 @@ import { createBackup, planBackup } from '../../admin/backup/create.ts'
 import { forgetLocation, locationName, maybeMarkPruned, recordBackup } from '../../admin/backup/last-backup.ts'
 import { listBackups } from '../../admin/backup/list.ts'
 import { planPrune, pruneBackups, type PrunePlan } from '../../admin/backup/prune.ts'
+import { hasRetention } from '../../admin/backup/retention.ts'
+import { isWorse, lossText } from '../../admin/backup/series.ts'
 import { verifyBackups } from '../../admin/backup/verify.ts'
 import type { Millis } from '../../base/units.ts'
 import { exitCodes } from '../../node/exit-codes.ts'
@@ -21,6 +23,8 @@ export interface CreateFlags {
   readonly storeConfig?: string
   readonly throttle?: number
   readonly full?: boolean
+  readonly acceptLosses?: boolean
+  readonly waitForRun?: Millis
   readonly passphraseFile?: string
   readonly allowOmissions?: boolean
   readonly dryRun: boolean
@@ -33,10 +37,14 @@ export interface VerifyFlags extends LocationFlags {
 export interface PruneFlags extends LocationFlags {
   readonly keepLast?: number
   readonly keepWithin?: Millis
+  readonly keepDaily?: number
+  readonly keepMonthly?: number
   readonly dryRun: boolean
 }
 
 const checkpointGraceMs: Millis = 5_000
+const lossRemedy =
+  '"restore" and "prune" prefer the earlier backup until the loss is repaired. If it is intended, pass --accept-losses once.'
 
 export async function create(context: Context, patterns: readonly string[], flags: CreateFlags): Promise<number> {
   const { client } = context
@@ -44,34 +52,37 @@ export async function create(context: Context, patterns: readonly string[], flag
   const passphrase = await readPassphrase(context, flags.passphraseFile)
   const ifInterrupted = 'Earlier backups are unchanged. Repeat the command to continue; it reuses the objects that were stored.'
   const use = { from: flags.to, storeConfig: flags.storeConfig, urlFlag: '--to', ifInterrupted, graceMs: checkpointGraceMs }
-  const omissions = await withStore(context, use, async (store) => {
+  const { omissions, worseThan = [] } = await withStore(context, use, async (store) => {
     const location = locationName(flags.locationName ?? store.url)
     await prepareLocation(context, store, location, flags)
     if (flags.dryRun) {
       const plan = await planBackup(client, { topics, passphrase })
       const rows = plan.topics.map((it) => [it.name, it.partitions])
       context.print(plan, () => table(['TOPIC', 'PARTITIONS'], rows))
-      return plan.omissions
+      return { omissions: plan.omissions, worseThan: [] }
     }
     const backup = await createBackup(client, store, {
       topics,
       passphrase,
       throttleBytesPerSecond: flags.throttle,
       isFull: flags.full,
+      acceptsLosses: flags.acceptLosses,
+      runWaitMsMax: flags.waitForRun,
       onProgress: ({ copiedBytes, totalBytes }) => {
         if (copiedBytes > 0) context.progress(`Copied ${formatBytes(copiedBytes)} of about ${formatBytes(totalBytes)}.`)
       },
       onWaiting: (reason) => context.progress(`Waiting: ${reason}`),
     })
-    const unrecorded = await recordBackup(client, location, backup, flags.maxAge)
+    const unrecorded = isWorse(backup) ? `${lossText(backup)} ${lossRemedy}` : await recordBackup(client, location, backup, flags.maxAge)
     if (unrecorded !== null) context.note(`Warning: ${unrecorded}`)
     context.print({ ...backup, location: store.url, isRecorded: unrecorded === null }, () => [
       `Created backup ${backup.id} of ${counted(backup.topicCount, 'topic')}, as of ${new Date(backup.cutAt).toJSON()}.`,
       `It holds ${formatBytes(backup.sizeBytes)}, and this run copied ${formatBytes(backup.copiedBytes)}.`,
     ])
-    return backup.omissions
+    return backup
   })
   for (const omission of omissions) context.note(`Omitted: ${omission}`)
+  if (worseThan.some((it) => it.isUnrelated !== true)) return exitCodes.incomplete
   return omissions.length > 0 && flags.allowOmissions !== true ? exitCodes.incomplete : exitCodes.ok
 }
 
@@ -79,6 +90,7 @@ export function list(context: Context, flags: LocationFlags): Promise<number> {
   return withStore(context, flags, async (store) => {
     const { backups, unreadable, unfinished } = await listBackups(store, context.client)
     const now = context.client.ports.clock.wall()
+    const lastWorse = backups.findLast(isWorse)
     const rows = backups.map((it) => [
       it.id,
       new Date(it.cutAt).toJSON(),
@@ -88,12 +100,16 @@ export function list(context: Context, flags: LocationFlags): Promise<number> {
       formatBytes(it.sizeBytes),
       formatBytes(it.copiedBytes),
       it.omissionCount,
+      ...(lastWorse ? [it.worseThan?.[0]?.id ?? '-'] : []),
     ])
-    const header = ['ID', 'AS-OF', 'AGE', 'CLUSTER', 'TOPICS', 'SIZE', 'COPIED', 'OMISSIONS']
+    const header = ['ID', 'AS-OF', 'AGE', 'CLUSTER', 'TOPICS', 'SIZE', 'COPIED', 'OMISSIONS', ...(lastWorse ? ['WORSE-THAN'] : [])]
     context.print({ backups, unreadable, unfinished }, () => (rows.length > 0 ? table(header, rows) : []))
     if (backups.length + unreadable.length === 0) context.note(await noBackupsText(store, flags.from))
+    if (lastWorse !== undefined) context.note(lossText(lastWorse))
     for (const { id, activeAt } of unfinished)
-      context.note(`Run ${id} is in progress or was interrupted. It was last active ${ageText(now - activeAt)} ago.`)
+      context.note(
+        `Run ${id} is in progress or was interrupted. It was last active ${ageText(now - activeAt)} ago. To free its space, pass its id to "prune".`,
+      )
     for (const { message } of unreadable) context.note(message)
     return unreadable.length > 0 ? exitCodes.failed : exitCodes.ok
   })
@@ -131,8 +147,8 @@ export function verify(context: Context, ids: readonly string[], flags: VerifyFl
 export function prune(context: Context, ids: readonly string[], flags: PruneFlags): Promise<void> {
   const ifInterrupted = 'The remaining backups are whole. Repeat the command to continue.'
   return withBackups(context, { ...flags, ifInterrupted }, async (store) => {
-    const { keepLast, keepWithin: keepWithinMs } = flags
-    let result = await planPrune(store, context.client, { ids, keepLast, keepWithinMs })
+    const { keepLast, keepWithin: keepWithinMs, keepDaily, keepMonthly } = flags
+    let result = await planPrune(store, context.client, { ids, keepLast, keepWithinMs, keepDaily, keepMonthly })
     const hasWork = result.removed.length + result.abandonedRuns.length + result.objectCount > 0
     if (hasWork && !flags.dryRun) {
       const question = `Delete ${deletionText(result)}, and keep ${counted(result.kept.length, 'backup')}?`
@@ -142,8 +158,8 @@ export function prune(context: Context, ids: readonly string[], flags: PruneFlag
     const summary = hasWork ? `${flags.dryRun ? 'Would delete' : 'Deleted'} ${deletionText(result)}` : 'Nothing to delete'
     context.print(result, () => [...pruneLines(result), `${summary}.`])
     for (const warning of result.warnings) context.note(`Warning: ${warning}`)
-    if (ids.length === 0 && keepLast === undefined && keepWithinMs === undefined)
-      context.note('To delete backups, pass --keep-last, --keep-within or their ids.')
+    if (ids.length === 0 && !hasRetention(result.options))
+      context.note('To delete backups, pass --keep-last, --keep-within, --keep-daily, --keep-monthly or their ids.')
   })
 }
 

@@ -25,6 +25,8 @@ export function addBackupCommands(program: Command, run: Run): void {
     .option('--throttle <rate>', 'limit of the bytes read per second, such as 50MB', parseRate)
     .option('--full', 'copy all records again, and reuse no object of an earlier backup')
     .addOption(passphraseOption('encrypts'))
+    .option('--accept-losses', 'count this backup as good although it lacks topics or settings of the last good one')
+    .option('--wait-for-run <duration>', 'longest wait for a backup that is in progress (default: 30m)', parseDurationOrZero)
     .option('--allow-omissions', 'exit with 0 instead of 3 if the backup lacks something that could not be read')
     .addOption(dryRunOption())
     .action((topics: string[], flags: CreateFlags, command: Command) =>
@@ -41,7 +43,7 @@ export function addBackupCommands(program: Command, run: Run): void {
         .argParser(parseTime)
         .conflicts('id'),
     )
-    .option('--id <backup>', 'use this backup (default: the newest)')
+    .option('--id <backup>', 'use this backup (default: the newest good one)')
     .option('--rename <old=new>', 'restore a topic under another name (repeatable)', parseRenames)
     .option(
       '-r, --replication-factor <n>',
@@ -75,9 +77,11 @@ export function addBackupCommands(program: Command, run: Run): void {
     .action((ids: string[], flags: VerifyFlags, command: Command) => run(command, async (it) => (await actions()).verify(it, ids, flags)))
 
   withoutCluster('prune', 'delete old backups, and the objects that no remaining backup needs')
-    .argument('[id...]', 'ids of the backups to delete')
+    .argument('[id...]', 'ids of the backups or unfinished runs to delete')
     .option('--keep-last <n>', 'keep this many of the newest backups', integerParser(1, int32Max))
     .option('--keep-within <duration>', 'keep the backups of this period, such as 30d', parseRetention)
+    .option('--keep-daily <n>', 'keep the last backup of each of this many days, in UTC', integerParser(1, int32Max))
+    .option('--keep-monthly <n>', 'keep the last backup of each of this many months', integerParser(1, int32Max))
     .addOption(dryRunOption())
     .addOption(yesOption())
     .action((ids: string[], flags: PruneFlags, command: Command) => run(command, async (it) => (await actions()).prune(it, ids, flags)))

@@ -1,0 +1,78 @@
+// Chooses the backup of a restore.
+import type { Millis, Timestamp } from '../../base/units.ts'
+import { isRestoring } from '../../metadata/mirrors.ts'
+import { AdminError } from '../../network/client/admin-error.ts'
+import { abbreviated } from '../abbreviated.ts'
+import type { NewCluster } from '../bucket-restore/plan.ts'
+import { backupIdOfOrigin, startOf } from './keys.ts'
+import type { BackupSummary, Manifest } from './manifest.ts'
+import type { Repository } from './repository.ts'
+import { isWorse, lossText, readBackups, seriesOf } from './series.ts'
+
+const clockSkewMsMax: Millis = 60_000
+/** A cluster that has run this long without the lost parts may be the one that the operator wants back. */
+const worseSkippedMsMax: Millis = 7 * 24 * 3_600_000
+const remedy = '"odradek backup list" shows all backups, and --id selects one.'
+
+/** A damaged manifest is an error, because an older backup is the user's choice. */
+export async function selectBackup(
+  repository: Repository,
+  cluster: Pick<NewCluster, 'restores' | 'now'>,
+  options: { readonly backupId?: string | undefined; readonly at?: Timestamp | undefined },
+  isInterrupted: (manifest: Manifest) => boolean,
+): Promise<{ manifest: Manifest; warnings: string[] }> {
+  const { backupId, at = Infinity } = options
+  if (backupId !== undefined) {
+    const manifest = await repository.readManifest(backupId)
+    return { manifest, warnings: isWorse(manifest) ? [lossText(manifest)] : [] }
+  }
+  const catalog = await repository.catalog()
+  const { backups, unreadable } = await readBackups(repository, catalog, () => options.at === undefined)
+  const candidates = notAfter(backups, at, cluster.now)
+  const newest = candidates.at(-1)
+  const chosen = newest && lastGood(candidates, newest)
+  const damaged = unreadable.findLast(({ id }) => startOf(id) <= at && (chosen === undefined || id > chosen.id))
+  if (damaged !== undefined) throw new AdminError(damaged.code, damaged.message)
+  if (newest === undefined || chosen === undefined) {
+    const when = options.at === undefined ? '' : ` of ${new Date(at).toJSON()} or earlier. "odradek backup list" shows the times`
+    throw new AdminError('RESOURCE_NOT_FOUND', `${repository.url} has no backup${when}.`)
+  }
+  const begun = options.at === undefined ? [...cluster.restores.values()].filter(isRestoring) : []
+  for (const id of new Set(begun.map((it) => backupIdOfOrigin(it.sourceClusterId)))) {
+    if (id === null || (id === newest.id && chosen === newest) || !catalog.manifest.has(id)) continue
+    const manifest = await repository.readManifest(id)
+    const although = id === newest.id ? '' : `, although backup ${newest.id} is newer`
+    if (isInterrupted(manifest)) return { manifest, warnings: [`Continuing the interrupted restore of backup ${id}${although}.`] }
+  }
+  const warnings: string[] = []
+  if (isWorse(newest)) {
+    const mayBeWanted = newest.worseThan?.[0]?.isUnrelated === true || newest.cutAt - chosen.cutAt > worseSkippedMsMax
+    if (chosen === newest || (newest.sizeBytes > 0 && mayBeWanted))
+      throw new AdminError('INVALID_ARGUMENT', `${lossText(newest)} Choose the backup to restore: ${remedy}`)
+    warnings.push(`${lossText(newest)} Using the last good backup, which lacks all later records. ${remedy}`)
+  }
+  const misdated = backups.findLast((it) => it.cutAt <= at)
+  if (misdated !== undefined && misdated !== newest)
+    warnings.push(`Backup ${misdated.id} is dated before --at, but follows a later one, so a clock was wrong. ${remedy}`)
+  if (chosen.cutAt > cluster.now + clockSkewMsMax)
+    warnings.push(`The backup is dated in the future. A clock is wrong, so it may be older than it seems. ${remedy}`)
+  if (options.at !== undefined && at > cluster.now + clockSkewMsMax)
+    warnings.push('The time of --at is in the future. A time without a zone is UTC.')
+  const others = [...new Set(backups.map((it) => it.clusterId))].filter((it) => it !== chosen.clusterId)
+  if (others.length > 0) warnings.push(`The location also has backups of other clusters: ${abbreviated(others)}. ${remedy}`)
+  return { manifest: await repository.readManifest(chosen.id), warnings }
+}
+
+/** A backup that follows one from after `at` is from after `at` too, even if its clock was behind. */
+function notAfter(backups: readonly BackupSummary[], at: Timestamp, now: Timestamp): BackupSummary[] {
+  const passed = new Set<string>()
+  return backups.filter((it) => {
+    if (it.cutAt > at && it.cutAt <= now) passed.add(seriesOf(it))
+    return it.cutAt <= at && !passed.has(seriesOf(it))
+  })
+}
+
+/** Returns `newest` if its good predecessors are gone. */
+function lastGood(backups: readonly BackupSummary[], newest: BackupSummary): BackupSummary {
+  return backups.findLast((it) => !isWorse(it) && (seriesOf(it) === seriesOf(newest) || it.id === newest.worseThan?.[0]?.id)) ?? newest
+}

@@ -1,0 +1,40 @@
+// Reads the headers of manifests and checkpoints.
+import type { AdminError } from '../../network/client/admin-error.ts'
+import type { BackupSummary } from './manifest.ts'
+import { isMissing, isUnreadable, type Repository } from './repository.ts'
+
+const headersAtOnce = 16
+
+export interface UnreadableBackup {
+  readonly id: string
+  /** CORRUPT_MESSAGE, or UNSUPPORTED_VERSION for a newer format. */
+  readonly code: AdminError['code']
+  readonly message: string
+}
+
+/** In the order of ids. Skips a file that was deleted after the listing. */
+export async function readSummaries(repository: Repository, sizes: ReadonlyMap<string, number>, kind: 'manifest' | 'checkpoint') {
+  const summaries: BackupSummary[] = []
+  const unreadable: UnreadableBackup[] = []
+  await forEachAtOnce(sizes, headersAtOnce, async ([id, sizeBytes]) => {
+    try {
+      summaries.push(await repository.readSummary(id, sizeBytes, kind))
+    } catch (error) {
+      if (isUnreadable(error)) unreadable.push({ id, code: error.code, message: error.message })
+      else if (!isMissing(error)) throw error
+    }
+  })
+  const byId = (a: { id: string }, b: { id: string }): number => (a.id < b.id ? -1 : 1)
+  return { summaries: summaries.sort(byId), unreadable: unreadable.sort(byId) }
+}
+
+/** Starts no further work after a failure. */
+export async function forEachAtOnce<T>(items: Iterable<T>, count: number, work: (item: T) => Promise<void>): Promise<void> {
+  const queue = (function* () {
+    yield* items
+  })()
+  const worker = async (): Promise<void> => {
+    for (const item of queue) await work(item)
+  }
+  await Promise.all(Array.from({ length: count }, worker))
+}
