@@ -23,6 +23,8 @@ const markerName = '.odradek-store'
 const pageObjectsMax = 10_000
 /** Keeps each fsync of a large upload within the stall timeout. */
 const unsyncedBytesMax = 16 * 1024 ** 2
+/** Each call costs a switch of threads, and a backup has its whole object in memory. */
+const backupWriteBytesMax = 8 * 1024 ** 2
 const renameAttemptsMax = 3
 const setgidBit = 0o2000
 
@@ -149,9 +151,9 @@ export class DirectoryStore implements ObjectStore {
     try {
       const file = await this.writes.run(async () => (opened = await open(draft, 'wx', mode)))
       let unsyncedBytes = 0
-      for await (const slice of slicesOf(body)) {
+      for await (const slice of slicesOf(body, this.isForBackups ? backupWriteBytesMax : undefined)) {
         if (performance.now() > deadline) throw new StoreError('unavailable', `An upload to ${this.url} took over ${uploadMaxMs} ms.`)
-        await this.writes.run(() => file.writeFile(slice))
+        await this.writes.run(() => writeAll(file, slice))
         unsyncedBytes += slice.length
         if (unsyncedBytes < unsyncedBytesMax) continue
         await this.writes.run(() => file.datasync())
@@ -213,6 +215,11 @@ async function unlessMissing<T>(call: Promise<T>): Promise<T | null> {
     if (error instanceof StoreError && error.problem === 'no-object') return null
     throw error
   }
+}
+
+/** `FileHandle.writeFile` would split the bytes into calls of 512 KiB. */
+async function writeAll(file: FileHandle, bytes: Buffer): Promise<void> {
+  for (let at = 0; at < bytes.length;) at += (await file.write(bytes, at)).bytesWritten
 }
 
 async function withFile<T>(path: string, use: (file: FileHandle) => Promise<T>): Promise<T> {

@@ -3,6 +3,7 @@ import { SystemClock } from './clock.ts'
 import { SystemEntropy } from './entropy.ts'
 import { systemHttp } from './http.ts'
 import { SystemNetwork } from './network.ts'
+import { sha256 } from './sha256.ts'
 
 /** The real ports for an admin client. Failures reach the user as an operation's error, so the network's log is dropped. */
 export function clientPorts({ unref = false } = {}): PeerPorts {
@@ -11,6 +12,6 @@ export function clientPorts({ unref = false } = {}): PeerPorts {
     entropy: new SystemEntropy(),
     http: systemHttp,
     network: new SystemNetwork({ write: () => {} }, { unref }),
-    sha256: async (bytes) => Buffer.from(await crypto.subtle.digest('SHA-256', bytes as Buffer<ArrayBuffer>)).toString('hex'),
+    sha256,
   }
 }
