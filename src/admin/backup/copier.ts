@@ -1,5 +1,6 @@
 // Fetches partitions from their leaders, and uploads their batches.
 import { backoffMs } from '../../base/backoff.ts'
+import { freeMemory } from '../../base/free-memory.ts'
 import { chunked, grouped } from '../../base/grouped.ts'
 import { sum } from '../../base/lists.ts'
 import { type Millis, NO_UUID, partitionName } from '../../base/units.ts'
@@ -73,6 +74,8 @@ export class Copier {
   private uploadingBytes = 0
   private readonly parked = new Map<PartitionCopy, number>()
   private parkedBytes = 0
+  /** Large responses that have been processed. At most one piece is a view of each, because smaller parts are copied. */
+  private readonly processed = new WeakSet<ArrayBufferLike>()
   private readonly restarts = new WeakMap<Job, number>()
   private receivedRecordsAt: Millis = -Infinity
   private paidAt: Millis = -Infinity
@@ -233,6 +236,7 @@ export class Copier {
         hasAdvanced ||= outcome !== 'empty'
       }
     }
+    for (const { records } of results.values()) if (records !== null && records.length >= objectBytesMin) this.processed.add(records.buffer)
     if (invalid.length > 0) await this.restart(invalid, open)
     this.options.onProgress()
     // A broker that enforces a quota reads no further request for this time (KIP-219).
@@ -345,6 +349,8 @@ export class Copier {
       .then((stored) => {
         for (const [{ piece }, object] of stored) piece.object = object
         this.storedObjects += 1
+        // Otherwise every few responses cause a full garbage collection.
+        for (const { bytes } of taken) if (this.processed.has(bytes.buffer)) freeMemory(Buffer.from(bytes.buffer))
       }, this.fail)
       .finally(() => {
         this.uploadingBytes -= sizeBytes
