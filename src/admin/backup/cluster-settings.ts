@@ -19,6 +19,7 @@ import { type ClusterSettings, type Configs, type GroupSettings, noSettings } fr
 
 export interface CaptureOptions {
   readonly passphrase?: string | undefined
+  readonly usersSalt?: string | undefined
   /** The topics in the backup. */
   readonly topics: readonly string[]
   /** False for a backup of chosen topics, which has only the settings of groups. */
@@ -39,7 +40,7 @@ const uncopied = {
 
 export async function captureSettings(
   client: AdminClient,
-  { passphrase, topics, isWhole }: CaptureOptions,
+  { passphrase, usersSalt, topics, isWhole }: CaptureOptions,
 ): Promise<{ settings: ClusterSettings; omissions: string[] }> {
   const omissions: string[] = []
   const capture = <T>(part: string, read: () => Promise<T>) => unlessRefused(client, `${part} are not in the backup.`, omissions, read)
@@ -47,7 +48,7 @@ export async function captureSettings(
   if (!isWhole) return { settings: { ...noSettings, groups }, omissions: [...new Set(omissions)] }
   const acls = await capture('ACLs', () => aclsIfEnforced(client))
   const quotas = (await capture('Quotas', () => listQuotas(client, {})))?.map(withFiniteValues) ?? []
-  const users = (await capture('Users', () => readUsers(client, passphrase))) ?? null
+  const users = (await capture('Users', () => readUsers(client, passphrase, usersSalt))) ?? null
   const clusterConfigs = (await capture('Cluster-wide settings', () => readClusterConfigs(client, omissions))) ?? {}
   await capture('The settings of single brokers', () => nameBrokerConfigs(client, omissions))
   for (const [part, list] of Object.entries(uncopied)) {
@@ -140,12 +141,12 @@ async function readGroups(client: AdminClient, topics: readonly string[], omissi
   return described.map((it) => ({ groupId: it.name, configs: ownConfigs(it) })).filter((it) => Object.keys(it.configs).length > 0)
 }
 
-async function readUsers(client: AdminClient, passphrase: string | undefined): Promise<ClusterSettings['users']> {
+async function readUsers(client: AdminClient, passphrase: string | undefined, salt: string | undefined): Promise<ClusterSettings['users']> {
   if ((await listUsers(client)).length === 0) return null
   if ((await client.version(apis.exportScramUsers)) === undefined)
     throw new AdminError('UNSUPPORTED_VERSION', 'Kafka and earlier releases of Odradek do not export credentials.')
   if (!passphrase) throw new AdminError('INVALID_ARGUMENT', 'Pass --passphrase-file, so that their credentials can be encrypted.')
-  return exportUsers(client, passphrase)
+  return exportUsers(client, passphrase, salt)
 }
 
 async function readClusterConfigs(client: AdminClient, omissions: string[]): Promise<Configs> {

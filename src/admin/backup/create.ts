@@ -41,12 +41,10 @@ export interface BackupProgress {
   readonly totalBytes: number
 }
 
-export interface CreateOptions extends RunWaitOptions, Pick<RunOptions, 'isFull' | 'acceptsLosses'> {
+export interface CreateOptions extends RunWaitOptions, Omit<RunOptions, 'clusterId' | 'selection'> {
   /** Patterns that match whole names. Default: the whole cluster. */
   readonly topics?: readonly string[] | undefined
   readonly throttleBytesPerSecond?: number | undefined
-  /** Encrypts the users' credentials, which are left out without it. */
-  readonly passphrase?: string | undefined
   /** The longest wait for a partition or a broker that is unavailable. */
   readonly waitMsMax?: Millis | undefined
   readonly onProgress?: ((progress: BackupProgress) => void) | undefined
@@ -92,16 +90,17 @@ export async function planBackup(client: AdminClient, options: Pick<CreateOption
 
 /** Rejects with AdminError or StoreError. A later run continues with the objects of a run that has failed. */
 export async function createBackup(client: AdminClient, store: ObjectStore, options: CreateOptions = {}): Promise<CreatedBackup> {
-  const { topics: patterns = [], isFull, acceptsLosses } = options
+  const { topics: patterns = [] } = options
   const selects = await backupSelector(client, patterns)
   const clusterId = await clusterIdOf(client)
   const omissions = await checkSelection(client, await describeSourceTopics(client, selects), patterns)
   const repository = new Repository(store, client)
+  repository.requests.onWaiting = options.onWaiting
   const series = { clusterId, selection: patterns.length > 0 ? patterns : null }
   return asOnlyRun(repository, series, options, async () => {
     const mirrors = await readMirrors(client)
     const skipped = new Set(restoringTopics(mirrors))
-    const run = await BackupRun.start(repository, { ...series, isFull, acceptsLosses })
+    const run = await BackupRun.start(repository, { ...options, ...series })
     try {
       const captured = await new Capture(client, run, clusterId, (it) => selects(it) && !skipped.has(it), options).take()
       const evidence = await readEvidence(client, mirrors, run.standards, captured)
@@ -119,8 +118,13 @@ async function clusterIdOf(client: AdminClient): Promise<string> {
   return (await client.metadata([])).clusterId ?? ''
 }
 
-function settingsOf(client: AdminClient, topics: readonly SourceTopic[], { topics: patterns = [], passphrase }: CreateOptions) {
-  return captureSettings(client, { passphrase, topics: topics.map((it) => it.name), isWhole: patterns.length === 0 })
+function settingsOf(
+  client: AdminClient,
+  topics: readonly SourceTopic[],
+  { topics: patterns = [], passphrase }: CreateOptions,
+  usersSalt?: string,
+) {
+  return captureSettings(client, { passphrase, usersSalt, topics: topics.map((it) => it.name), isWhole: patterns.length === 0 })
 }
 
 type Content = Pick<Manifest, 'cutAt' | 'copiedBytes' | 'topics' | 'groupOffsets' | 'settings' | 'omissions'>
@@ -199,7 +203,7 @@ class Capture {
       previousMs = passMs
     }
     await this.refreshTopics()
-    const { settings, omissions } = await copier.patiently(() => settingsOf(client, this.topics, this.options))
+    const { settings, omissions } = await copier.patiently(() => settingsOf(client, this.topics, this.options, this.run.usersSalt))
     const urgent = this.topics.filter(deletesEarly)
     await this.catchUp(urgent)
     this.enter('cut')

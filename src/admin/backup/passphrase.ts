@@ -1,11 +1,11 @@
 // Checks a passphrase against the backups of a location, and chooses the keys of a run.
 import type { ObjectStore } from '../../base/object-store.ts'
-import { AdminError, hasCode } from '../../network/client/admin-error.ts'
+import { AdminError } from '../../network/client/admin-error.ts'
 import { decrypt } from '../../network/security/passphrase-encryption.ts'
-import { readSummaries } from './list.ts'
 import type { BackupSummary, Manifest } from './manifest.ts'
 import { RecordCipher } from './record-cipher.ts'
-import { type BackupDeps, isMissing, Repository } from './repository.ts'
+import { type BackupDeps, Repository } from './repository.ts'
+import { isWorse, readBackups, readIfIntact } from './series.ts'
 
 /** The backups or checkpoints in which a run looks for its key. The newest may be damaged, or lack the users. */
 const candidatesMax = 3
@@ -70,7 +70,7 @@ export interface PassphraseCheck {
   readonly opens: boolean
 }
 
-/** Tries the passphrase on the backups of `ids`, or else on the newest. Skips those that are damaged or have nothing encrypted. */
+/** Tries the passphrase on the backups of `ids`, or else on the newest good one. Skips those that are damaged or have no secrets. */
 export async function checkPassphrase(
   store: ObjectStore,
   deps: BackupDeps,
@@ -78,9 +78,10 @@ export async function checkPassphrase(
   ids: readonly string[],
 ): Promise<PassphraseCheck[]> {
   const repository = new Repository(store, deps)
-  const { summaries } = await readSummaries(repository, (await repository.catalog()).manifest, 'manifest')
+  const { backups } = await readBackups(repository, await repository.catalog())
+  const good = backups.filter((it) => !isWorse(it))
   const checks: PassphraseCheck[] = []
-  for (const candidates of ids.length > 0 ? ids.map((id) => summaries.filter((it) => it.id === id)) : [summaries]) {
+  for (const candidates of ids.length > 0 ? ids.map((id) => backups.filter((it) => it.id === id)) : [good.length > 0 ? good : backups]) {
     const manifest = await findNewest(repository, candidates, 'manifest', hasSecrets)
     if (manifest !== null) checks.push({ id: manifest.id, opens: opens(passphrase, manifest) })
   }
@@ -103,10 +104,7 @@ async function findNewest(
   fits: (manifest: Manifest) => boolean,
 ): Promise<Manifest | null> {
   for (const { id } of summaries.slice(-candidatesMax).reverse()) {
-    const manifest = await repository.readManifest(id, kind).catch((error: unknown) => {
-      if (isMissing(error) || hasCode(error, 'CORRUPT_MESSAGE')) return null
-      throw error
-    })
+    const manifest = await readIfIntact(repository, id, kind)
     if (manifest !== null && fits(manifest)) return manifest
   }
   return null

@@ -11,7 +11,7 @@ import { StoreError } from '../../base/object-store.ts'
 import type { Offset, Timestamp } from '../../base/units.ts'
 import { AdminError, hasCode } from '../../network/client/admin-error.ts'
 import { abbreviated } from '../abbreviated.ts'
-import { catalogKey, newBackupId, objectKey, startOf } from './keys.ts'
+import { catalogFolder, catalogKey, newBackupId, objectKey, startOf } from './keys.ts'
 import type { Evidence } from './losses.ts'
 import {
   type BackupObject,
@@ -25,6 +25,7 @@ import {
   objectsOf,
 } from './manifest.ts'
 import type { PieceContent } from './packs.ts'
+import { chooseKeys, type PassphraseOptions } from './passphrase.ts'
 import { isUsable, type Repository } from './repository.ts'
 import { judge, readBackups, readIfIntact, seriesOf, standardsFor } from './series.ts'
 import { noSettings } from './settings-format.ts'
@@ -33,7 +34,8 @@ import { readSummaries } from './summaries.ts'
 /** Limits the manifests and checkpoints that a run reads whole. */
 const sourcesMax = 8
 
-export interface RunOptions extends Pick<Manifest, 'clusterId' | 'selection'> {
+export interface RunOptions extends Pick<Manifest, 'clusterId' | 'selection'>, PassphraseOptions {
+  readonly onWarning?: ((message: string) => void) | undefined
   /** Uses no earlier objects, except those of an interrupted full run. */
   readonly isFull?: boolean | undefined
   /** Makes the backup a good one, whatever it lacks. */
@@ -47,6 +49,7 @@ export class BackupRun {
   readonly startedAt: Timestamp
   /** The backups that this one is compared with, the last good one first. */
   standards: readonly Manifest[] = []
+  usersSalt: string | undefined
   private followsId = ''
   readonly repository: Repository
   private readonly options: RunOptions
@@ -185,6 +188,10 @@ export class BackupRun {
     const { backups } = await readBackups(repository, catalog, (it) => seriesOf(it) === seriesOf(options))
     const unfinished = new Map([...catalog.checkpoint].filter(([id]) => catalog.run.has(id)))
     const { summaries: checkpoints } = await readSummaries(repository, unfinished, 'checkpoint')
+    const isOwn = (it: BackupSummary): boolean => seriesOf(it) === seriesOf(options)
+    const keys = await chooseKeys(repository, options, backups.filter(isOwn), checkpoints.filter(isOwn))
+    repository.cipher = keys.cipher
+    this.usersSalt = keys.usersSalt
     this.standards = await standardsFor(repository, backups, options)
     for (const { id, kind } of this.chooseSources(backups, checkpoints)) {
       const source = this.standards.find((it) => it.id === id) ?? (await readIfIntact(repository, id, kind))
@@ -236,7 +243,9 @@ export class BackupRun {
       await this.repository.delete([catalogKey(this.id, 'run')])
       await this.repository.delete([catalogKey(this.id, 'reused'), catalogKey(this.id, 'checkpoint')])
     } catch (error) {
-      if (!(error instanceof StoreError) && !hasCode(error, 'CANCELLED')) throw error
+      if (hasCode(error, 'CANCELLED')) return
+      if (!(error instanceof StoreError)) throw error
+      this.options.onWarning?.(`Run ${this.id} cannot delete its files in ${catalogFolder}, so "prune" frees space later. ${error.message}`)
     }
   }
 }

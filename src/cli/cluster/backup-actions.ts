@@ -3,6 +3,7 @@ import { abbreviated } from '../../admin/abbreviated.ts'
 import { createBackup, planBackup } from '../../admin/backup/create.ts'
 import { forgetLocation, locationName, maybeMarkPruned, recordBackup } from '../../admin/backup/last-backup.ts'
 import { listBackups } from '../../admin/backup/list.ts'
+import { checkPassphrase } from '../../admin/backup/passphrase.ts'
 import { planPrune, pruneBackups, type PrunePlan } from '../../admin/backup/prune.ts'
 import { hasRetention } from '../../admin/backup/retention.ts'
 import { isWorse, lossText } from '../../admin/backup/series.ts'
@@ -26,12 +27,15 @@ export interface CreateFlags {
   readonly acceptLosses?: boolean
   readonly waitForRun?: Millis
   readonly passphraseFile?: string
+  readonly encrypt?: boolean
+  readonly newPassphrase?: boolean
   readonly allowOmissions?: boolean
   readonly dryRun: boolean
 }
 
 export interface VerifyFlags extends LocationFlags {
   readonly sample?: number
+  readonly passphraseFile?: string
 }
 
 export interface PruneFlags extends LocationFlags {
@@ -64,6 +68,9 @@ export async function create(context: Context, patterns: readonly string[], flag
     const backup = await createBackup(client, store, {
       topics,
       passphrase,
+      encrypts: flags.encrypt,
+      isNewPassphrase: flags.newPassphrase,
+      onWarning: (message) => context.note(`Warning: ${message}`),
       throttleBytesPerSecond: flags.throttle,
       isFull: flags.full,
       acceptsLosses: flags.acceptLosses,
@@ -117,6 +124,13 @@ export function list(context: Context, flags: LocationFlags): Promise<number> {
 
 export function verify(context: Context, ids: readonly string[], flags: VerifyFlags): Promise<number> {
   return withBackups(context, flags, async (store) => {
+    const passphrase = await readPassphrase(context, flags.passphraseFile)
+    const passphraseChecks = passphrase === undefined ? [] : await checkPassphrase(store, context.client, passphrase, ids)
+    // The variable may be meant for another series in the same location.
+    const mustOpen = flags.passphraseFile !== undefined
+    for (const { id, opens } of passphraseChecks)
+      if (!opens) context.note(`${mustOpen ? '' : 'Warning: '}The passphrase does not open backup ${id}.`)
+    if (mustOpen && passphraseChecks.length === 0) context.note('Warning: Found nothing encrypted on which to check the passphrase.')
     const report = await verifyBackups(store, context.client, {
       ids,
       samplePercent: flags.sample,
@@ -125,7 +139,8 @@ export function verify(context: Context, ids: readonly string[], flags: VerifyFl
     const { backups, unreadable, damaged } = report
     const broken = backups.filter((it) => !it.isIntact).map((it) => it.id)
     const checked = `Checked ${counted(backups.length, 'backup')} with ${counted(report.objectCount, 'object')} (${formatBytes(report.sizeBytes)}).`
-    context.print(report, () => [
+    context.print({ ...report, passphraseChecks }, () => [
+      ...passphraseChecks.filter((it) => mustOpen && it.opens).map((it) => `The passphrase opens backup ${it.id}.`),
       ...unreadable.map((it) => it.message),
       ...damaged.flatMap((it) => [
         it.message,
@@ -135,7 +150,7 @@ export function verify(context: Context, ids: readonly string[], flags: VerifyFl
       ...(report.skippedObjectCount > 0 ? [`Checked only the size of ${counted(report.skippedObjectCount, 'other object')}.`] : []),
     ])
     for (const warning of report.warnings) context.note(`Warning: ${warning}`)
-    if (broken.length === 0) return exitCodes.ok
+    if (broken.length === 0) return mustOpen && passphraseChecks.some((it) => !it.opens) ? exitCodes.failed : exitCodes.ok
     if (damaged.length > 0)
       context.note(
         'Take a new backup now: it copies the affected partitions again. To restore a damaged backup, pass --skip-damaged or --exclude.',

@@ -24,7 +24,10 @@ export function addBackupCommands(program: Command, run: Run): void {
     .option('--new-location', "go on although the location lacks the cluster's last backup")
     .option('--throttle <rate>', 'limit of the bytes read per second, such as 50MB', parseRate)
     .option('--full', 'copy all records again, and reuse no object of an earlier backup')
-    .addOption(passphraseOption('encrypts'))
+    .addOption(passphraseOption('encrypts the users'))
+    .option('--encrypt', 'encrypt the records with the passphrase too')
+    .option('--no-encrypt', 'store readable records although the previous backup is encrypted')
+    .option('--new-passphrase', 'accept a passphrase that does not open the previous backup')
     .option('--accept-losses', 'count this backup as good although it lacks topics or settings of the last good one')
     .option('--wait-for-run <duration>', 'longest wait for a backup that is in progress (default: 30m)', parseDurationOrZero)
     .option('--allow-omissions', 'exit with 0 instead of 3 if the backup lacks something that could not be read')
@@ -51,10 +54,10 @@ export function addBackupCommands(program: Command, run: Run): void {
       integerParser(...ranges.replicationFactor),
     )
     .addOption(listOption('-c, --config <name=value>', 'override a topic property (repeatable)'))
-    .addOption(passphraseOption('decrypts'))
+    .addOption(passphraseOption('decrypts the backup'))
     .addOption(listOption('--exclude <topic>', 'leave out the topics with this name or pattern (repeatable)'))
     .option('--skip-damaged', 'leave out the offsets of damaged objects, name them, and exit with 3; reads the backup twice')
-    .option('--skip-users', 'restore no users, and need no passphrase')
+    .option('--skip-users', 'restore no users, and need no passphrase unless the records are encrypted')
     .option('--skip-schemas', 'restore no schemas')
     .option('--skip-active-groups', 'leave the offsets of groups that have members, instead of keeping their topics read-only')
     .addOption(dryRunOption())
@@ -69,6 +72,7 @@ export function addBackupCommands(program: Command, run: Run): void {
 
   withoutCluster('verify', 'read the backups, and name each missing or damaged object')
     .argument('[id...]', 'ids of the backups (default: all)')
+    .addOption(passphraseOption('must open the newest backup, or those named'))
     .option(
       '--sample <percent>',
       'read only this share of the objects, chosen at random, and check that the others exist',
@@ -111,8 +115,8 @@ function withLocation(command: Command, flag: '--from' | '--to'): Command {
     .option('--store-config <file>', "properties file with the odradek.remote.storage.* settings for S3, such as a broker's")
 }
 
-function passphraseOption(verb: string): Option {
-  return new Option('--passphrase-file <file>', `file with the passphrase that ${verb} the users (default: ODRADEK_BACKUP_PASSPHRASE)`)
+function passphraseOption(use: string): Option {
+  return new Option('--passphrase-file <file>', `file with the passphrase that ${use} (default: ODRADEK_BACKUP_PASSPHRASE)`)
 }
 
 /** Elsewhere a bare number is milliseconds, and `m` is minutes. Taken for days or months, they would delete almost all backups. */

@@ -14,7 +14,11 @@ import { bytes, defaults, error, reply, serve, stored } from '../../rig/scripted
 
 async function bucket(t, steps, { isForBackups = true, clock = new SystemClock() } = {}) {
   const { requests, endpoint } = await serve(t, steps)
-  const store = new S3Store({ url: 's3://b/p', stallTimeoutMs: 15_000, s3: { ...defaults, endpoint } }, { environment: {}, clock }, { isForBackups })
+  const store = new S3Store(
+    { url: 's3://b/p', stallTimeoutMs: 15_000, s3: { ...defaults, endpoint } },
+    { environment: {}, clock },
+    { isForBackups },
+  )
   t.after(() => store.close())
   return { store, requests }
 }
@@ -35,7 +39,10 @@ test('the files of a backup are private, unless a group shares the location', { 
     chmodSync(root, rootMode)
     const store = await open({ url: pathToFileURL(root).href })
     await store.put('a/1', large)
-    assert.deepEqual(['a', 'a/1'].map((it) => statSync(join(root, it)).mode & 0o777), modes)
+    assert.deepEqual(
+      ['a', 'a/1'].map((it) => statSync(join(root, it)).mode & 0o777),
+      modes,
+    )
     assert.ok(large.equals(await store.get('a/1')))
   }
 })
@@ -45,7 +52,10 @@ test('a backup follows a policy that demands If-None-Match, and recognizes its o
   const { store, requests } = await bucket(t, [denied, stored, ...exists, ...exists, denied])
   await store.put('a', bytes)
   assert.deepEqual(await store.put('a', bytes), { etag: 'first' })
-  assert.deepEqual(requests.map((it) => it.headers['if-none-match']), [undefined, '*', '*', undefined])
+  assert.deepEqual(
+    requests.map((it) => it.headers['if-none-match']),
+    [undefined, '*', '*', undefined],
+  )
   await assert.rejects(store.put('a', Buffer.from('other')), { problem: 'access-denied', detail: 'exists' })
 })
 
