@@ -3,9 +3,10 @@ import type { Log, TlsStores } from '../base/ports.ts'
 import { replyTo } from '../base/reply-to.ts'
 import type { Epoch, NodeId } from '../base/units.ts'
 import { version } from '../base/version.ts'
-import { hasAuthorizer } from '../config/authorizer-configs.ts'
+import { hasAuthorizer, superUsersOf } from '../config/authorizer-configs.ts'
 import type { ServerConfig } from '../config/server-config.ts'
 import { withHealthReport } from '../network/server/health-report.ts'
+import { forwardingBrokerField } from '../protocol/forwarding-broker.ts'
 import {
   type ApiReply,
   type ControllerApi,
@@ -161,6 +162,10 @@ function listReassignmentsHandler(deps: ControllerHandlerDeps): Handler<'listPar
   const list = stateMachineHandler(deps, 'listPartitionReassignments')
   return async (request, context) => {
     const response = await list(request, context)
+    if (context.forwardedBy !== undefined && forwardingBrokerField.read(request) !== null) {
+      const isSuperUser = superUsersOf(deps.config.staticConfig).includes(context.forwardedBy.principal)
+      return { ...response, ...forwardingBrokerField.write({ ...context.forwardedBy, isSuperUser }, response) }
+    }
     const wantsHealth = healthRequestField.read(request) !== null && deps.activeEpoch() !== null
     const ofStandbys = wantsHealth ? ((await deps.standbyFindings?.()) ?? []) : []
     const findings = () => [...znodeFindings(deps.quorum.ignoredZnodes?.() ?? []), ...ofStandbys]
@@ -220,6 +225,7 @@ function envelopeHandler(deps: ControllerHandlerDeps, table: () => HandlerTable)
       correlationId: header.correlationId,
       clientId: header.clientId ?? '',
       isForwarded: true,
+      forwardedBy: { principal: context.principal.text, host: context.clientHost },
     })
     // A leader that removes itself resigns as soon as the removal is committed. A retry would fail with VOTER_NOT_FOUND.
     const isFinal = header.requestApiKey === apis.removeRaftVoter.key

@@ -121,6 +121,12 @@ export const privateFields = {
     sender: 'broker',
     meaning: 'The directory rejects appends for lack of space.',
   },
+  ForwardingBroker: {
+    tag: 23_801,
+    messages: ['ListPartitionReassignmentsRequest', 'ListPartitionReassignmentsResponse'],
+    sender: 'tool or node',
+    meaning: 'The principal and address of the broker that forwarded the request, and whether it is a super user.',
+  },
   ShareLogEpochs: {
     tag: 22_553,
     messages: [

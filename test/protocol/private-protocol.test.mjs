@@ -53,6 +53,7 @@ const pinnedTags = {
   StorageReport: 20_431,
   RepairStatus: 20_432,
   FullDirectory: 20_440,
+  ForwardingBroker: 23_801,
   BrowserAddress: 23_721,
   LastBackups: 23_800,
   HealthRequest: 20_450,

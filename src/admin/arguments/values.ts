@@ -50,6 +50,11 @@ export function readRate(value: unknown): number | Refusal {
   return new Refusal('bytes per second, such as 500KB, 10MB or 1GiB')
 }
 
+export function readSize(text: string): number | Refusal {
+  const bytes = bytesOf(text.replace(/b?$/i, 'B'))
+  return typeof bytes === 'number' && Number.isSafeInteger(bytes) && bytes >= 0 ? bytes : new Refusal('a size, such as 500MB or 10GiB')
+}
+
 /** Converts a unit. Only the cluster refuses a value, because a plugin's property may have units of its own. */
 export function settingOf(name: string, value: string | number | boolean): Required<ConfigChange> {
   return { name, operation: 'set', value: withoutUnit(name, String(value)) }

@@ -14,10 +14,7 @@ export interface TopicOverrides {
 }
 
 const minIsrKey = 'min.insync.replicas'
-const retentionKeys = [
-  { key: 'retention.ms', records: 'Some records are' },
-  { key: 'odradek.share.finished.retention.ms', records: 'Finished jobs may be' },
-]
+const retentionKeys = ['retention.ms', 'odradek.share.finished.retention.ms']
 
 /** The controller validates the result. `retentions` has the settings that delete the topic's records by their age. */
 export async function planTopicSettings(
@@ -65,6 +62,6 @@ export async function planTopicSettings(
     own.set(minIsrKey, String(replicationFactor))
   }
   const deletes = effective.get('cleanup.policy')?.includes('delete') === true
-  const retentions = retentionKeys.map((it) => ({ ...it, ms: Number(effective.get(it.key) ?? -1) })).filter((it) => deletes && it.ms >= 0)
+  const retentions = retentionKeys.map((key) => ({ key, ms: Number(effective.get(key) ?? -1) })).filter((it) => deletes && it.ms >= 0)
   return { replicationFactor, configs: configs(), retentions, warnings }
 }

@@ -5,7 +5,6 @@ import type { ObjectStore } from '../../base/object-store.ts'
 import type { Millis, Timestamp, TopicPartition, Uuid } from '../../base/units.ts'
 import { deadLetterKeys } from '../../config/dead-letter-configs.ts'
 import { Slots } from '../../log/descriptors/slots.ts'
-import { headerOrProblem } from '../../log/segments/batch.ts'
 import { isRestoring } from '../../metadata/mirrors.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError, hasCode } from '../../network/client/admin-error.ts'
@@ -14,27 +13,31 @@ import { withinLog, withoutDeadJobs } from '../../network/client/share-progress.
 import { apis } from '../../protocol/apis.ts'
 import { isInternalTopic, OFFSETS_TOPIC, SCHEMAS_TOPIC, SHARE_STATE_TOPIC } from '../../protocol/internal-topics.ts'
 import type { RestoredTopic } from '../../protocol/messages/mirrors.ts'
-import { batchHeaderBytes } from '../../protocol/records/batch-header.ts'
 import { isValidTopicName } from '../../protocol/topic-names.ts'
 import { abbreviated } from '../abbreviated.ts'
 import { liveBrokers } from '../broker-settings.ts'
+import { type CheckOptions, checkTopics } from '../bucket-restore/checks.ts'
+import type { Finding } from '../bucket-restore/findings.ts'
 import { isPending, type NewCluster, readCluster } from '../bucket-restore/plan.ts'
+import { configsWith, type Expiry, expiryWarnings } from '../bucket-restore/retention.ts'
 import { counted } from '../counted.ts'
 import { detectingUnreadable } from './damage.ts'
 import { findHoles, holesOf, holeWarnings } from './holes.ts'
 import { startOf } from './keys.ts'
-import { forEachAtOnce, readSummaries } from './list.ts'
+import { readSummaries } from './list.ts'
 import { type BackupGroupOffset, type BackupTopic, type Manifest, objectsOf, sha256Of } from './manifest.ts'
 import { cipherOf } from './passphrase.ts'
 import type { RecordCipher } from './record-cipher.ts'
 import type { BackupHole, RestoredPartition } from './read-batches.ts'
 import { isUsable, Repository } from './repository.ts'
 import { planTopicSettings, type TopicOverrides } from './restore-configs.ts'
+import { expiryOf } from './restore-expiry.ts'
+import { nodeRightsFindings } from './restore-node-rights.ts'
 import { planSettings, type SettingsPlan } from './restore-settings.ts'
 import { noSchemas, planSchemas, type SchemasPlan } from './schemas.ts'
 import { topicSelector } from './selection.ts'
 
-export interface BackupRestoreOptions extends TopicOverrides {
+export interface BackupRestoreOptions extends CheckOptions, TopicOverrides {
   /** Default: the backup of an interrupted restore, or else the newest one. */
   readonly backupId?: string | undefined
   /** Selects the newest backup whose cut is not after this time. */
@@ -48,6 +51,7 @@ export interface BackupRestoreOptions extends TopicOverrides {
   /** The new names, by the names in the backup. */
   readonly renames?: ReadonlyMap<string, string> | undefined
   readonly skipSchemas?: boolean | undefined
+  readonly skipAcls?: boolean | undefined
   readonly skipUsers?: boolean | undefined
   readonly passphrase?: string | undefined
 }
@@ -57,6 +61,7 @@ export interface PlannedBackupTopic extends Omit<RestoredTopic, 'leaderEpoch'> {
   readonly sourceName: string
   readonly state: 'new' | 'interrupted' | 'restored'
   readonly sizeBytes: number
+  readonly expiry: Expiry | null
   readonly partitions: readonly RestoredPartition[]
   /** With the new names of the topic and of a queue's group. */
   readonly groupOffsets: readonly BackupGroupOffset[]
@@ -75,6 +80,7 @@ export interface BackupRestorePlan {
   readonly settings: SettingsPlan
   /** Records with lower producer ids do not move the cluster to another range of ids. */
   readonly producerIdFloor: number
+  readonly findings: readonly Finding[]
   readonly warnings: readonly string[]
   /** The offsets that `skipDamaged` leaves out. */
   readonly holes: readonly (BackupHole & TopicPartition)[]
@@ -90,7 +96,6 @@ interface Target {
 }
 
 const topicsAtOnce = 8
-const headersAtOnce = 4
 const clockSkewMsMax: Millis = 60_000
 const propagationMs: Millis = 500
 /** A restored topic has this prefix and the backup's id in place of the id of a source cluster. */
@@ -132,6 +137,7 @@ async function planOnce(client: AdminClient, store: ObjectStore, options: Backup
     groupIds: [...new Set(targets.flatMap((it) => offsets.get(it.source.name) ?? []).map((it) => it.group))],
     passphrase,
     skipUsers,
+    skipAcls: options.skipAcls,
   })
   const sourceNames = new Set(targets.map((it) => it.source.name))
   const planTopic = async (target: Target): Promise<PlannedBackupTopic> => {
@@ -144,10 +150,9 @@ async function planOnce(client: AdminClient, store: ObjectStore, options: Backup
         ? await planTopicSettings(client, cluster, name, source, overrides)
         : { replicationFactor: source.replicationFactor, configs: [], retentions: [], warnings: [] }
     if (state === 'interrupted') shape.warnings.push('It keeps the settings and replicas of the first attempt.')
-    const oldest = retentions.length > 0 ? await oldestTimestamp(repository, source) : Infinity
-    for (const { key, records, ms } of retentions)
-      if (oldest < cluster.now - ms)
-        shape.warnings.push(`${records} older than ${key}, and will be deleted soon. Pass -c ${key}=-1 to keep them.`)
+    const isNamed = patterns.includes(source.name) || renames.has(source.name)
+    const expiry = await expiryOf(repository, source.partitions, { retentions, now: cluster.now, isNamed })
+    shape.warnings.push(...expiryWarnings(expiry, options))
     return {
       name,
       sourceName: source.name,
@@ -156,6 +161,8 @@ async function planOnce(client: AdminClient, store: ObjectStore, options: Backup
       sourceTopicId,
       partitionCount: source.partitions.length,
       ...shape,
+      configs: configsWith(expiry, shape.configs, options),
+      expiry,
       sizeBytes: sum(objectsOf([source]), (it) => it.sizeBytes),
       partitions: source.partitions,
       groupOffsets: (offsets.get(source.name) ?? []).flatMap((it) => {
@@ -169,6 +176,11 @@ async function planOnce(client: AdminClient, store: ObjectStore, options: Backup
   const slots = new Slots(topicsAtOnce)
   const topics = await Promise.all(targets.map((it) => slots.run(() => planTopic(it))))
   await checkCoordinators(client, cluster, topics.filter(isPending))
+  const sized = topics.map((topic) => ({
+    ...topic,
+    partitionBytes: topic.partitions.map(({ objects }) => sum(objects, (it) => it.sizeBytes)),
+  }))
+  const findings = [...(await checkTopics(client, sized, options)), ...(await nodeRightsFindings(client, settings.acls))]
   if (patterns.length === 0 && manifest.selection !== null)
     warnings.push(`The backup holds only the topics that match ${manifest.selection.join(', ')}.`)
   if (patterns.length === 0 && renames.size > 0) warnings.push('The other topics are restored too. Name topics to restore only those.')
@@ -184,7 +196,20 @@ async function planOnce(client: AdminClient, store: ObjectStore, options: Backup
         'If other clusters mirror it, run "odradek mirror update LINK" on each of them afterwards.',
     )
   const holes = selected.flatMap(({ name, source }) => holesOf(source.partitions).map((it) => ({ topic: name, ...it })))
-  return { cipher: repository.cipher, backupId, clusterId, cutAt, topics, holes, schemas, settings, producerIdFloor, warnings, omissions }
+  return {
+    cipher: repository.cipher,
+    backupId,
+    clusterId,
+    cutAt,
+    topics,
+    holes,
+    schemas,
+    settings,
+    producerIdFloor,
+    findings,
+    warnings,
+    omissions,
+  }
 }
 
 /** A damaged manifest is an error, because an older backup is the user's choice. */
@@ -351,15 +376,4 @@ async function checkCoordinators(client: AdminClient, cluster: NewCluster, topic
       `The cluster cannot store group offsets: ${excessive.name} is ${excessive.value}, but it has ${counted(cluster.brokerCount, 'live broker')}. ` +
         'Start more brokers, or lower that setting.',
     )
-}
-
-/** Reads only the first batch header of each partition. The checksums are verified during the copy. */
-async function oldestTimestamp(repository: Repository, { partitions }: BackupTopic): Promise<Timestamp> {
-  let oldest = Infinity
-  await forEachAtOnce(partitions, headersAtOnce, async ({ objects: [object] }) => {
-    if (object === undefined) return
-    const header = headerOrProblem(await repository.readUnchecked(object, batchHeaderBytes), 0)
-    if (typeof header !== 'string' && header.maxTimestamp >= 0) oldest = Math.min(oldest, header.maxTimestamp)
-  })
-  return oldest
 }

@@ -29,6 +29,7 @@ export interface SettingsOptions {
   /** The groups with offsets in these topics. */
   readonly groupIds: readonly string[]
   readonly passphrase?: string | undefined
+  readonly skipAcls?: boolean | undefined
   readonly skipUsers?: boolean | undefined
 }
 
@@ -59,7 +60,7 @@ export async function planSettings(client: AdminClient, settings: ClusterSetting
   const groups = (await plan('The settings of groups', () => missingGroups(client, wanted, warnings))) ?? []
   const users = (await plan('Users', () => missingUsers(client, allUsers, warnings))) ?? []
   const rest = {
-    acls: (isWhole && (await plan('ACLs', () => missingAcls(client, settings, warnings)))) || [],
+    acls: (isWhole && options.skipAcls !== true && (await plan('ACLs', () => missingAcls(client, settings, warnings)))) || [],
     quotas: (isWhole && (await plan('Quotas', () => missingQuotas(client, settings.quotas, warnings)))) || [],
     clusterConfigs:
       (isWhole && (await plan('Cluster-wide settings', () => missingClusterConfigs(client, settings.clusterConfigs, topics, warnings)))) ||

@@ -2,19 +2,19 @@
 //
 //  1. The group settings are added, and all topics are created read-only. They name the backup, so that a later attempt finds it.
 //  2. The schemas are restored, before any record that needs them.
-//  3. Each topic gets its records, then its group offsets, and then becomes writable.
+//  3. Each topic gets its records, and becomes writable. It has had its group offsets since step 1.
 //  4. Users, ACLs and quotas come last, because they can take away the rights of this client. They do not depend on steps 1 to 3.
-import { grouped } from '../../base/grouped.ts'
 import type { ObjectStore } from '../../base/object-store.ts'
-import { NO_OFFSET } from '../../base/units.ts'
 import { Slots } from '../../log/descriptors/slots.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
 import { SCHEMAS_TOPIC } from '../../protocol/internal-topics.ts'
 import { abbreviated } from '../abbreviated.ts'
-import { type PartitionWriter, type RestoreListeners, RestoreWriter } from '../bucket-restore/partition-writer.ts'
+import { checkNoRefusal } from '../bucket-restore/findings.ts'
+import { type PartitionWriter, type WriterOptions, RestoreWriter } from '../bucket-restore/partition-writer.ts'
 import { isPending } from '../bucket-restore/plan.ts'
-import { commitOffsets, isTopicFailure, makeWritable, prepareTopic } from '../bucket-restore/topic-steps.ts'
+import { TopicOffsets } from '../bucket-restore/topic-offsets.ts'
+import { isTopicFailure, makeWritable, prepareTopic } from '../bucket-restore/topic-steps.ts'
 import { describeMirrors, type MirrorTopic } from '../mirrors/describe-mirrors.ts'
 import { lastEpochOf, readBatches, type RestoredPartition } from './read-batches.ts'
 import { Repository } from './repository.ts'
@@ -22,7 +22,7 @@ import type { BackupRestorePlan, PlannedBackupTopic } from './restore-plan.ts'
 import { applyGroupSettings, applySettings } from './restore-settings.ts'
 import { addSchemas } from './schemas.ts'
 
-export interface BackupRunOptions extends RestoreListeners {
+export interface BackupRunOptions extends WriterOptions {
   /** Completes a topic although some of its groups refuse their offsets. */
   readonly skipActiveGroups?: boolean | undefined
 }
@@ -70,6 +70,7 @@ class BackupRestore {
   }
 
   async run(plan: BackupRestorePlan): Promise<BackupRestoreReport> {
+    checkNoRefusal(plan.findings)
     const { client, report } = this
     try {
       await this.restoreTopics(plan)
@@ -97,14 +98,14 @@ class BackupRestore {
     const { client, report } = this
     await applyGroupSettings(client, settings)
     report.warnings.push(...(await addSchemas(client, schemas)))
-    const created = new Map<PlannedBackupTopic, MirrorTopic>()
+    const created = new Map<PlannedBackupTopic, TopicOffsets>()
     const create = (planned: PlannedBackupTopic) => this.attempt(planned, async () => void created.set(planned, await this.create(planned)))
     await Promise.all(topics.filter(isPending).map((it) => this.slots.run(() => create(it))))
     const fill = (isRegistry: boolean) =>
       Promise.all(
         [...created]
           .filter(([it]) => (it.name === SCHEMAS_TOPIC) === isRegistry)
-          .map(([planned, topic]) => this.attempt(planned, () => this.fill(planned, topic))),
+          .map(([planned, offsets]) => this.attempt(planned, () => this.fill(planned, offsets))),
       )
     await fill(true)
     if (report.failed.some((it) => it.name === SCHEMAS_TOPIC)) {
@@ -134,27 +135,29 @@ class BackupRestore {
     return topic?.sourceTopicId === sourceTopicId && topic.state === 'stopped' ? makeWritable(this.client, name) : null
   }
 
-  private async create(planned: PlannedBackupTopic): Promise<MirrorTopic> {
+  private async create(planned: PlannedBackupTopic): Promise<TopicOffsets> {
     let leaderEpoch = 0
     for (const it of planned.partitions) leaderEpoch = Math.max(leaderEpoch, await lastEpochOf(this.repository, it))
-    return prepareTopic(this.client, { ...planned, leaderEpoch })
+    const topic = await prepareTopic(this.client, { ...planned, leaderEpoch })
+    const endOffsets = planned.partitions.map((it) => it.endOffset)
+    const offsets = new TopicOffsets(this.client, topic, planned.groupOffsets, endOffsets)
+    await offsets.beforeRecords()
+    this.checkGroups(offsets)
+    return offsets
   }
 
-  private async fill(planned: PlannedBackupTopic, topic: MirrorTopic): Promise<void> {
+  private async fill(planned: PlannedBackupTopic, offsets: TopicOffsets): Promise<void> {
+    const { topic } = offsets
     const partitions = planned.partitions.map((it, partition) => ({ ...it, partition }))
     await this.writer.forEachPartition(topic, partitions, async (source, writer) => {
       while (writer.logEndOffset < source.endOffset) await this.copyRest(source, writer)
     })
     await this.slots.run(async () => {
-      const refused = await this.commitOffsets(planned, topic)
-      if (refused.length > 0 && this.options.skipActiveGroups !== true)
-        throw new AdminError(
-          'NON_EMPTY_GROUP',
-          `The records are restored, but these groups refuse their offsets: ${abbreviated(refused)}. Such a group has members that read ` +
-            'this topic, is of another type here, or needs share groups to be enabled. Stop its members and repeat the command, or pass ' +
-            '--skip-active-groups. The topic is read-only until then.',
-        )
-      this.addRestored(await makeWritable(this.client, topic.name), refused)
+      await offsets.afterRecords()
+      this.checkGroups(offsets)
+      const sealed = await makeWritable(this.client, topic.name)
+      await offsets.afterSeal(sealed)
+      this.addRestored(sealed, offsets.refused)
     })
   }
 
@@ -169,24 +172,14 @@ class BackupRestore {
     }
   }
 
-  /** Returns the groups that refused. */
-  private async commitOffsets({ groupOffsets, partitions }: PlannedBackupTopic, topic: MirrorTopic): Promise<string[]> {
-    const shareGroups = grouped(
-      groupOffsets.filter((it) => it.isShare),
-      (it) => it.group,
+  private checkGroups({ refused }: TopicOffsets): void {
+    if (refused.length === 0 || this.options.skipActiveGroups === true) return
+    throw new AdminError(
+      'NON_EMPTY_GROUP',
+      `These groups refuse their offsets: ${abbreviated(refused)}. Such a group has members that read this topic, is of another type ` +
+        'here, or needs share groups to be enabled. Stop its members and repeat the command, or pass --skip-active-groups. ' +
+        'The topic is read-only until then.',
     )
-    // A share group also joins the partitions that it had not started, so that a queue keeps their jobs for it.
-    const startOffsets = [...shareGroups].flatMap(([group, own]) => {
-      const offsets = new Map(own.map((it) => [it.partition, it]))
-      return partitions.map(
-        (_, partition) => offsets.get(partition) ?? { group, topic: topic.name, partition, offset: NO_OFFSET, metadata: '' },
-      )
-    })
-    const committed = groupOffsets.filter((it) => !it.isShare)
-    return [
-      ...(await commitOffsets(this.client, topic, committed)),
-      ...(await commitOffsets(this.client, topic, startOffsets, { isShare: true })),
-    ]
   }
 
   private addRestored({ name, partitions }: MirrorTopic, skippedGroups: readonly string[]): void {

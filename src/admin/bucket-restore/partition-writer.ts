@@ -18,9 +18,12 @@ import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { batchHeaders } from '../../protocol/records/batch-header.ts'
 import type { MirrorTopic } from '../mirrors/describe-mirrors.ts'
+import { DiskGuard, type SpaceOptions } from './disk-space.ts'
 import { leaveProducerIdRange } from './topic-steps.ts'
 
-export interface RestoreListeners {
+export interface WriterOptions extends SpaceOptions {
+  /** Bytes per second for all partitions together, before replication. */
+  readonly throttle?: number | undefined
   readonly onProgress?: (copiedBytes: number) => void
   readonly onWaiting?: (reason: string) => void
 }
@@ -36,6 +39,8 @@ interface Destination extends TopicPartition {
 /** Long enough for a broker to restart, or for tiering to free a full disk. */
 const stallMsMax: Millis = 600_000
 const retryPauseMs: Millis = 250
+/** The throttle keeps unused rate for this long. */
+const burstMs: Millis = 500
 const partitionsAtOnce = 8
 /** Higher ids are reset markers, or were invented by a client. No controller reaches them. */
 const allocatedProducerIdMax = 2 ** 52
@@ -43,16 +48,20 @@ const allocatedProducerIdMax = 2 ** 52
 /** Writes the partitions of one restore, a few at a time. */
 export class RestoreWriter {
   private readonly client: AdminClient
-  private readonly listeners: RestoreListeners
+  private readonly options: WriterOptions
   private readonly slots = new Slots(partitionsAtOnce)
+  private readonly disks: DiskGuard
+  /** The time at which the throttle has allowed all appends so far. */
+  private allowedAt: Millis = -Infinity
   private startedCopies = 0
   private copiedBytes = 0
   /** The cluster allocates no more producer ids below this one. */
   private producerIdFloor: number
 
-  constructor(client: AdminClient, listeners: RestoreListeners, producerIdFloor = 0) {
+  constructor(client: AdminClient, options: WriterOptions, producerIdFloor = 0) {
     this.client = client
-    this.listeners = listeners
+    this.options = options
+    this.disks = new DiskGuard(client, options)
     this.producerIdFloor = producerIdFloor
   }
 
@@ -62,7 +71,7 @@ export class RestoreWriter {
     sources: readonly Source[],
     copy: (source: Source, writer: PartitionWriter) => Promise<Result>,
   ): Promise<Result[]> {
-    const { onWaiting = () => {} } = this.listeners
+    const { onWaiting = () => {} } = this.options
     const start = async (source: Source): Promise<Result> => {
       const { partition, logStartOffset } = source
       const connection = `restore-${this.startedCopies++ % partitionsAtOnce}`
@@ -83,9 +92,18 @@ export class RestoreWriter {
       await leaveProducerIdRange(this.client, producerId)
       this.producerIdFloor = Math.max(this.producerIdFloor, producerIdRangeStart(producerId) + producerIdRangeSize)
     }
-    await writer.append(batches, followsHole)
+    await this.awaitThrottle(batches.length)
+    await this.disks.withSpace(writer.to, batches.length, () => writer.append(batches, followsHole))
     this.copiedBytes += batches.length
-    this.listeners.onProgress?.(this.copiedBytes)
+    this.options.onProgress?.(this.copiedBytes)
+  }
+
+  private async awaitThrottle(bytes: number): Promise<void> {
+    const { throttle } = this.options
+    if (throttle === undefined) return
+    const now = this.client.ports.clock.mono()
+    this.allowedAt = Math.max(this.allowedAt, now - burstMs) + (1000 * bytes) / throttle
+    if (this.allowedAt > now) await this.client.sleep(this.allowedAt - now)
   }
 }
 
@@ -95,7 +113,7 @@ export class PartitionWriter {
   logEndOffset: Offset = NO_OFFSET
   lastEpoch: Epoch = NO_EPOCH
   private readonly client: AdminClient
-  private readonly to: Destination
+  readonly to: Destination
 
   constructor(client: AdminClient, to: Destination) {
     this.client = client

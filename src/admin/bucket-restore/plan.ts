@@ -10,17 +10,18 @@ import { apis } from '../../protocol/apis.ts'
 import type { RestoredTopic } from '../../protocol/messages/mirrors.ts'
 import { describeMirrors, type MirrorTopic } from '../mirrors/describe-mirrors.ts'
 import { Bucket, type BucketTopic } from './bucket.ts'
+import { type CheckOptions, checkTopics } from './checks.ts'
+import type { Finding } from './findings.ts'
 import { holesText, type PartitionHistory } from './history.ts'
+import { configsWith, type Expiry, expiryWarnings, retentionKey } from './retention.ts'
 import { type Selection, selectTopics } from './selection.ts'
 
-export interface PlanOptions extends Selection {
+export interface PlanOptions extends Selection, CheckOptions {
   readonly replicationFactor?: number | undefined
   /** Selects each partition's history before its first loss of records in this leader epoch or a later one. */
   readonly lostHistory?: Epoch | undefined
   /** Selects a history that a take-over has displaced. */
   readonly history?: string | undefined
-  /** These override the stored settings. */
-  readonly configs?: RestoredTopic['configs']
 }
 
 export interface PlannedTopic extends RestoredTopic {
@@ -34,6 +35,7 @@ export interface PlannedTopic extends RestoredTopic {
 export interface RestorePlan {
   readonly clusterId: string
   readonly topics: readonly PlannedTopic[]
+  readonly findings: readonly Finding[]
 }
 
 export interface NewCluster {
@@ -69,14 +71,21 @@ export async function planRestore(client: AdminClient, store: ObjectStore, optio
   const { clusterId, topics } = selectTopics(await bucket.topics(options.clusterId, options.history), cluster, options)
   const planned = topics.map(async ({ topic, otherIds }) => {
     const plan = planTopic(topic, await bucket.histories(topic, options.lostHistory), cluster, options)
-    const warnings = [...warningsOf(plan, topic, cluster), ...lostHistoryWarnings(plan.partitions, options)]
+    const expiry = expiryOf(plan, cluster, options)
+    const warnings = [
+      ...warningsOf(plan, topic, cluster),
+      ...expiryWarnings(expiry, options),
+      ...lostHistoryWarnings(plan.partitions, options),
+    ]
     if (otherIds.length > 0) warnings.push(`Selected id ${topic.id}. Other topics of this name, for --id: ${otherIds.join(', ')}.`)
     const others = bucket.otherHistories.get(clusterId) ?? []
     if (others.length > 0) warnings.push(`The bucket has other histories of this cluster, for --history: ${others.join(', ')}.`)
     const { groupOffsets } = options.lostHistory === undefined ? await bucket.offsets(topic) : plan
-    return { ...plan, groupOffsets, warnings }
+    return { ...plan, configs: configsWith(expiry, plan.configs, options), groupOffsets, warnings, expiry }
   })
-  return { clusterId, topics: await Promise.all(planned) }
+  const plans = await Promise.all(planned)
+  const checked = plans.map((it) => ({ ...it, partitionBytes: it.partitions.map(({ sizeBytes }) => sizeBytes) }))
+  return { clusterId, topics: plans, findings: await checkTopics(client, checked, options) }
 }
 
 export async function readCluster(client: AdminClient, what: string): Promise<NewCluster> {
@@ -148,7 +157,7 @@ function* lostHistoryWarnings(partitions: readonly PartitionHistory[], { lostHis
 }
 
 function* warningsOf(plan: Omit<PlannedTopic, 'warnings'>, { object }: BucketTopic, cluster: NewCluster): Generator<string> {
-  const { state, partitions, configs, replicationFactor } = plan
+  const { state, partitions, replicationFactor } = plan
   if (state === 'exists') yield 'Another topic has this name, and is left unchanged. To restore this one, delete that topic.'
   if (state === 'exists' || state === 'restored') return
   if (partitions.some((it) => it.holes.length > 0)) yield `The bucket lacks offsets ${holesText(partitions)}.`
@@ -161,7 +170,15 @@ function* warningsOf(plan: Omit<PlannedTopic, 'warnings'>, { object }: BucketTop
   if (object === null) yield 'Its settings and group offsets are lost, so its retention is unlimited. Check its partition count.'
   else if (replicationFactor < object.replicationFactor) yield `It had ${object.replicationFactor} replicas, and gets ${replicationFactor}.`
   if (!cluster.hasTiering) yield "This cluster has no tiered storage, so all records stay on the brokers' disks."
-  const retentionMs = Number(configs.find((it) => it.name === 'retention.ms')?.value ?? -1)
-  if (retentionMs >= 0 && partitions.some((it) => (it.oldestTimestamp ?? Infinity) < cluster.now - retentionMs))
-    yield 'Some records are older than retention.ms, and will be deleted soon. Pass -c retention.ms=-1 to keep them.'
+}
+
+function expiryOf(
+  { name, state, configs, partitions }: Omit<PlannedTopic, 'warnings'>,
+  { now }: NewCluster,
+  options: PlanOptions,
+): Expiry | null {
+  const ms = Number(configs.find((it) => it.name === retentionKey)?.value ?? -1)
+  if (state !== 'new' || !(ms >= 0) || partitions.every((it) => (it.oldestTimestamp ?? Infinity) >= now - ms)) return null
+  const isTotal = partitions.every((it) => (it.newestTimestamp ?? -Infinity) < now - ms)
+  return { exceeded: [{ key: retentionKey, ms }], isTotal, isNamed: options.topics?.includes(name) === true }
 }

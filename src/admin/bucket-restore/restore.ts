@@ -5,13 +5,15 @@ import { Slots } from '../../log/descriptors/slots.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
 import { Bucket } from './bucket.ts'
+import { checkNoRefusal } from './findings.ts'
 import { type Hole, isPrefixOf, type PartitionHistory } from './history.ts'
-import { type PartitionWriter, type RestoreListeners, RestoreWriter } from './partition-writer.ts'
+import { type PartitionWriter, type WriterOptions, RestoreWriter } from './partition-writer.ts'
 import { isPending, type PlannedTopic, type RestorePlan } from './plan.ts'
 import { readHistory } from './read-history.ts'
-import { commitOffsets, isTopicFailure, makeWritable, prepareTopic } from './topic-steps.ts'
+import { TopicOffsets } from './topic-offsets.ts'
+import { isTopicFailure, makeWritable, prepareTopic } from './topic-steps.ts'
 
-export interface RunOptions extends RestoreListeners {
+export interface RunOptions extends WriterOptions {
   /** Skips the offsets whose objects are missing or corrupt. */
   readonly allowDataLoss?: boolean | undefined
 }
@@ -46,6 +48,7 @@ export async function runRestore(
   plan: RestorePlan,
   options: RunOptions = {},
 ): Promise<RestoreReport> {
+  checkNoRefusal(plan.findings)
   const restore = new Restore(client, new Bucket(store, client, { hasResponded: true }), options)
   const report: RestoreReport = { restored: [], failed: [] }
   const attempt = async (topic: PlannedTopic): Promise<void> => {
@@ -78,17 +81,24 @@ class Restore {
     const { client, topicSlots } = this
     const { name } = planned
     for (const { partition, holes } of planned.partitions) for (const hole of holes) this.checkLoss(partitionName(name, partition), hole)
-    const topic = await topicSlots.run(() => prepareTopic(client, planned))
-    const partitions = await this.writer.forEachPartition(topic, planned.partitions, (it, writer) => this.copyPartition(name, it, writer))
-    const offsets = planned.groupOffsets.flatMap((it) => {
-      const copied = partitions[it.partition]
-      return copied === undefined ? [] : { ...it, topic: name, offset: Math.min(it.offset, copied.endOffset) }
-    })
+    const offsets = await topicSlots.run(() => this.create(planned))
+    const partitions = await this.writer.forEachPartition(offsets.topic, planned.partitions, (it, writer) =>
+      this.copyPartition(name, it, writer),
+    )
     return topicSlots.run(async () => {
-      const activeGroups = await commitOffsets(client, topic, offsets)
+      await offsets.afterRecords(partitions.map((it) => it.endOffset))
       const sealed = await makeWritable(client, name)
-      return { name, partitions, activeGroups, abortedTransactions: sealed.partitions.flatMap((it) => it.aborted).length }
+      await offsets.afterSeal(sealed)
+      return { name, partitions, activeGroups: offsets.refused, abortedTransactions: sealed.partitions.flatMap((it) => it.aborted).length }
     })
+  }
+
+  private async create(planned: PlannedTopic): Promise<TopicOffsets> {
+    const entries = planned.groupOffsets.map((it) => ({ ...it, topic: planned.name }))
+    const endOffsets = planned.partitions.map((it) => it.logEndOffset)
+    const offsets = new TopicOffsets(this.client, await prepareTopic(this.client, planned), entries, endOffsets)
+    await offsets.beforeRecords()
+    return offsets
   }
 
   private async copyPartition(topic: string, history: PartitionHistory, writer: PartitionWriter): Promise<CopiedPartition> {

@@ -1,7 +1,7 @@
 // The requests before and after the records of a topic are copied. Each can be repeated.
 import { StoreError } from '../../base/object-store.ts'
 import type { Millis } from '../../base/units.ts'
-import { isRestoring, restoreLink } from '../../metadata/mirrors.ts'
+import { restoreLink } from '../../metadata/mirrors.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError, check, hasCode, isRetriableError, onlyResult } from '../../network/client/admin-error.ts'
 import { commitCopiedOffsets, commitCopiedShareOffsets, type GroupOffset } from '../../network/client/copied-offsets.ts'
@@ -52,7 +52,8 @@ export async function commitOffsets(
   const commit = () =>
     isShare && versions ? commitCopiedShareOffsets(client, versions, offsets, once) : commitCopiedOffsets(client, versions, offsets, once)
   // A coordinator may lag behind the topic's state. If another command has completed the topic, waiting does not help.
-  const mayLag = async () => (await describeMirrors(client, { topics: mirror ? [mirror.name] : [] })).topics.some(isRestoring)
+  const mayLag = async () =>
+    (await describeMirrors(client, { topics: mirror ? [mirror.name] : [] })).topics.some((it) => it.version <= (mirror?.version ?? -1))
   const attempt = () =>
     commit().catch(async (error: unknown) => {
       if (isRetriableError(error) || (hasCode(error, 'INVALID_UPDATE_VERSION') && (await mayLag()))) return error

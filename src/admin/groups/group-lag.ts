@@ -27,13 +27,16 @@ export async function committedOffsets(client: AdminClient, { groupId, type }: G
 export async function fetchOffsets(
   client: AdminClient,
   groupId: string,
-  { requireStable = false } = {},
+  {
+    requireStable = false,
+    topics = null,
+  }: { requireStable?: boolean; topics?: { name: string; partitionIndexes: number[] }[] | null } = {},
 ): Promise<(CommittedOffset & { readonly metadata: string })[]> {
   const action = `fetch the offsets of group ${groupId}`
   const response = await client.toCoordinator(
     groupId,
     apis.offsetFetch,
-    { groups: [{ groupId, topics: null }], requireStable },
+    { groups: [{ groupId, topics }], requireStable },
     {
       versionMax: offsetFetchByNameMax,
       errorCodes: ({ groups }) => groups.flatMap((it) => [it, ...it.topics.flatMap((topic) => topic.partitions)]).map((it) => it.errorCode),

@@ -3,6 +3,7 @@ import { test } from 'node:test'
 import { createBackup } from '../../admin/backup/create.ts'
 import { Repository } from '../../admin/backup/repository.ts'
 import { planBackupRestore } from '../../admin/backup/restore-plan.ts'
+import { runBackupRestore } from '../../admin/backup/restore.ts'
 import { BackupRun } from '../../admin/backup/run.ts'
 import { noSettings } from '../../admin/backup/settings-format.ts'
 import { alterShareOffsets, shareOffsets } from '../../admin/groups/share-offsets.ts'
@@ -49,7 +50,7 @@ for (const quorum of ['kraft', 'zookeeper'] as const)
     assert.deepEqual(plan.warnings, [])
     assert.deepEqual([restored, failed], [[{ name: 't', abortedTransactions: 1, skippedGroups: [] }], []])
     assert.deepEqual(await read(), ['11:a', '12:p1'])
-    assert.deepEqual([await committed('g'), await committed('beyond')], [12, 17])
+    assert.deepEqual([await committed('g'), await committed('beyond')], [12, 19])
     // The seal takes one offset.
     for (const [partition, offset] of [
       [1, 51],
@@ -75,7 +76,7 @@ test('a topic gets settings that suit the cluster, and an existing topic is refu
     restore({ renames: new Map([['t', 'u']]), configs: [{ name: 'typo', value: '1' }] }),
     /Unknown topic config name: typo/,
   )
-  const { plan } = await restore({ topics: ['t'], renames: new Map([['t', 'u']]) })
+  const { plan } = await restore({ topics: ['t'], renames: new Map([['t', 'u']]), allowExpired: true })
   assert.match(
     plan.topics[0]?.warnings.join('\n') ?? '',
     /gets 1.*no tiered.*vendor\.key.*keeps retention.ms=60000 as.*from 2 to 1.*older than/s,
@@ -97,7 +98,7 @@ test('a cluster with tiering uploads a restored topic to a folder of its own', a
 })
 
 test('a group that reads the topic keeps it read-only, and a finished restore never rewinds a group', async () => {
-  const { world, backUp, restore, data, produce, committed } = await start()
+  const { world, store, backUp, restore, data, produce, committed } = await start()
   const offsets = [offsetOf('busy', 1), offsetOf('reader', 1), offsetOf('workers', 1, true)]
   await backUp([{ logs: [{ batches: [data(0, ['a', 'b'])] }, { batches: [] }] }], offsets)
   await ask(world, 1, apis.findCoordinator, { keyType: 0, coordinatorKeys: ['busy'] })
@@ -107,8 +108,9 @@ test('a group that reads the topic keeps it read-only, and a finished restore ne
     assert.equal((await ask(world, 1, apis.consumerGroupHeartbeat, member)).errorCode, ErrorCode.NONE)
   }
   await heartbeat('busy', 'other')
+  const early = await world.run(planBackupRestore(world.admin(), store))
   await heartbeat('reader', 't')
-  assert.match((await restore()).failed[0]?.message ?? '', /refuse their offsets: reader\./)
+  assert.match((await world.run(runBackupRestore(world.admin(), store, early))).failed[0]?.message ?? '', /refuse their offsets: reader\./)
   assert.equal((await produce('t')).errorCode, ErrorCode.POLICY_VIOLATION)
   const renamed = { renames: new Map([['t', 'u']]), skipActiveGroups: true }
   await heartbeat('busy', 'u')

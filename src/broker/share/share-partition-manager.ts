@@ -1,6 +1,7 @@
 import { replyTo } from '../../base/reply-to.ts'
 import { type Millis } from '../../base/units.ts'
 import { ResourceType } from '../../metadata/configs-image.ts'
+import { isRestoring } from '../../metadata/mirrors.ts'
 import { SHARE_VERSION } from '../../metadata/supported-features.ts'
 import { shareFamilies } from '../../base/metrics/families/share-groups.ts'
 import { labels, type MetricWriter } from '../../base/metrics/writer.ts'
@@ -129,7 +130,8 @@ export class SharePartitionManager {
 
   /** This broker must lead the partition. Without a session of the group, it is freed once it is idle. Null after `stop`. */
   load(groupId: string, hosted: HostedPartition, isNewInSession: boolean): HostedSharePartition | null {
-    if (this.isStopped) return null
+    // The start offset may be beyond the records that a restore has copied so far, and a load would reset it.
+    if (this.isStopped || isRestoring(hosted.mirror)) return null
     const ofGroup = this.byGroup.get(groupId) ?? new Map<HostedPartition, HostedSharePartition>()
     const loaded = ofGroup.get(hosted)
     if (loaded !== undefined) {

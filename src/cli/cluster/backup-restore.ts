@@ -1,6 +1,8 @@
 import { abbreviated } from '../../admin/abbreviated.ts'
 import { type BackupRestorePlan, planBackupRestore } from '../../admin/backup/restore-plan.ts'
 import { type RestoredBackupTopic, runBackupRestore } from '../../admin/backup/restore.ts'
+import type { CheckOptions } from '../../admin/bucket-restore/checks.ts'
+import { checkNoRefusal } from '../../admin/bucket-restore/findings.ts'
 import { isPending } from '../../admin/bucket-restore/plan.ts'
 import { sum } from '../../base/lists.ts'
 import type { Timestamp } from '../../base/units.ts'
@@ -10,9 +12,9 @@ import { settingsOf } from './config-changes.ts'
 import type { Context } from './context.ts'
 import { counted, formatBytes, table } from './output.ts'
 import { readPassphrase } from './password.ts'
-import { ageText, restoreActions } from './restore-output.ts'
+import { ageText, findingLine, restoreActions } from './restore-output.ts'
 
-export interface BackupRestoreFlags extends LocationFlags {
+export interface BackupRestoreFlags extends LocationFlags, Omit<CheckOptions, 'configs'> {
   readonly at?: Timestamp
   readonly id?: string
   readonly rename?: ReadonlyMap<string, string>
@@ -23,7 +25,8 @@ export interface BackupRestoreFlags extends LocationFlags {
   readonly skipDamaged?: boolean
   readonly skipUsers?: boolean
   readonly skipSchemas?: boolean
-  readonly skipActiveGroups?: boolean
+  readonly skipAcls?: boolean
+  readonly throttle?: number
   readonly dryRun: boolean
 }
 
@@ -45,8 +48,9 @@ export async function restore(context: Context, patterns: readonly string[], fla
     if (flags.dryRun || pending.length + additions.length + plan.schemas.importingSubjects.length === 0) {
       const lines = flags.dryRun ? preview : [...preview, 'Everything is restored already.']
       context.print({ ...planData(plan), restored: [], failed: [] }, () => lines)
-      return exitCodes.ok
+      return plan.findings.some((it) => it.isRefusal) ? exitCodes.failed : exitCodes.ok
     }
+    checkNoRefusal(plan.findings)
     for (const line of preview) context.note(line)
     await context.confirm(`Restore ${[counted(pending.length, 'topic'), ...additions].join(', ')}?`)
     // A newer backup may exist by then, and an age selects another time.
@@ -54,7 +58,7 @@ export async function restore(context: Context, patterns: readonly string[], fla
     context.signal.addEventListener('abort', () => context.note(`Interrupted. Unfinished topics stay read-only. To continue, ${repeat}.`))
     const total = formatBytes(sum(pending, (it) => it.sizeBytes))
     const report = await runBackupRestore(client, store, plan, {
-      skipActiveGroups: flags.skipActiveGroups,
+      ...flags,
       onProgress: (bytes) => context.progress(`Copied ${formatBytes(bytes)} of at most ${total}.`),
       onWaiting: (reason) => context.progress(`Waiting: ${reason}`),
     })
@@ -90,6 +94,7 @@ function planData(plan: BackupRestorePlan) {
       settings: plan.schemas.settings,
     },
     settings: { acls, quotas, groups, clusterConfigs, users },
+    findings: plan.findings,
     warnings: warningsOf(plan),
   }
 }
@@ -133,6 +138,7 @@ function planLines(plan: BackupRestorePlan, at: Timestamp | undefined, now: Time
     ...topics.flatMap(({ name, warnings }) => warnings.map((it) => `Topic ${name}: ${it}`)),
     ...warningsOf(plan).map((it) => `Warning: ${it}`),
     ...plan.omissions.map((it) => `Omitted: ${it}`),
+    ...plan.findings.map(findingLine),
   ]
 }
 

@@ -5,6 +5,7 @@ import type { CreateFlags, PruneFlags, VerifyFlags } from './backup-actions.ts'
 import type { LocationFlags } from './backup-location.ts'
 import type { BackupRestoreFlags } from './backup-restore.ts'
 import { clusterCommand, dryRunOption, outputOption, type Run, yesOption } from './command.ts'
+import { withRestoreOptions } from './restore.ts'
 
 const actions = () => import('./backup-actions.ts')
 
@@ -37,7 +38,9 @@ export function addBackupCommands(program: Command, run: Run): void {
     )
 
   withLocation(
-    clusterCommand(backup, 'restore', 'restore a backup, and overwrite nothing; repeat the command after an interruption'),
+    withRestoreOptions(
+      clusterCommand(backup, 'restore', 'restore a backup, and overwrite nothing; repeat the command after an interruption'),
+    ),
     '--from',
   )
     .argument('[topic...]', 'names or patterns of the topics (default: all, with users, ACLs and quotas)')
@@ -59,7 +62,7 @@ export function addBackupCommands(program: Command, run: Run): void {
     .option('--skip-damaged', 'leave out the offsets of damaged objects, name them, and exit with 3; reads the backup twice')
     .option('--skip-users', 'restore no users, and need no passphrase unless the records are encrypted')
     .option('--skip-schemas', 'restore no schemas')
-    .option('--skip-active-groups', 'leave the offsets of groups that have members, instead of keeping their topics read-only')
+    .option('--skip-acls', 'restore no ACLs')
     .addOption(dryRunOption())
     .addOption(yesOption())
     .action((topics: string[], flags: BackupRestoreFlags, command: Command) =>

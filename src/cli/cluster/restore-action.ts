@@ -1,3 +1,4 @@
+import { checkNoRefusal } from '../../admin/bucket-restore/findings.ts'
 import { planLostOffsets } from '../../admin/bucket-restore/lost-offsets.ts'
 import { isPending, type PlanOptions, planRestore } from '../../admin/bucket-restore/plan.ts'
 import { runRestore } from '../../admin/bucket-restore/restore.ts'
@@ -14,6 +15,7 @@ import type { StoreFlags } from './store-config.ts'
 
 export interface BucketRestoreFlags extends Omit<PlanOptions, 'topics' | 'configs'>, StoreFlags {
   readonly config?: readonly string[]
+  readonly throttle?: number
   readonly allowDataLoss?: boolean
   readonly offsetsOnly?: boolean
   readonly group?: readonly string[]
@@ -64,13 +66,14 @@ async function restoreFrom(store: ObjectStore, context: Context, topics: readonl
   const preview = planLines(plan, client.ports.clock.wall())
   if (flags.dryRun || pending.length === 0) {
     context.print({ ...planData(plan), restored: [], failed: [] }, () => preview)
-    return isBlocked ? exitCodes.failed : exitCodes.ok
+    return isBlocked || plan.findings.some((it) => it.isRefusal) ? exitCodes.failed : exitCodes.ok
   }
+  checkNoRefusal(plan.findings)
   for (const line of preview) context.note(line)
   await context.confirm(`Restore ${counted(pending.length, 'topic')}?`)
   const total = formatBytes(sizeOf(pending))
   const report = await runRestore(client, store, plan, {
-    allowDataLoss: flags.allowDataLoss,
+    ...flags,
     onProgress: (bytes) => context.progress(`Copied ${formatBytes(bytes)} of at most ${total}.`),
     onWaiting: (reason) => context.progress(`Waiting: ${reason}`),
   })

@@ -1,5 +1,6 @@
 import { ageText } from '../../admin/age-text.ts'
 import { abbreviated } from '../../admin/abbreviated.ts'
+import { type Finding, findingText } from '../../admin/bucket-restore/findings.ts'
 import { holesText } from '../../admin/bucket-restore/history.ts'
 import type { PlannedTopic, RestorePlan } from '../../admin/bucket-restore/plan.ts'
 import type { CompletedTopic } from '../../admin/bucket-restore/restore.ts'
@@ -13,12 +14,12 @@ export function sizeOf(topics: readonly PlannedTopic[]): number {
 }
 
 /** The plan without its lists of segments. */
-export function planData({ clusterId, topics }: RestorePlan) {
+export function planData({ clusterId, topics, findings }: RestorePlan) {
   const summary = ({ partitions }: PlannedTopic) => partitions.map(({ segments: _segments, epochs: _epochs, ...rest }) => rest)
-  return { clusterId, topics: topics.map((it) => ({ ...it, partitions: summary(it) })) }
+  return { clusterId, findings, topics: topics.map((it) => ({ ...it, partitions: summary(it) })) }
 }
 
-export function planLines({ clusterId, topics }: RestorePlan, now: Timestamp): string[] {
+export function planLines({ clusterId, topics, findings }: RestorePlan, now: Timestamp): string[] {
   return [
     `The bucket holds these topics of cluster ${clusterId}:`,
     '',
@@ -28,8 +29,13 @@ export function planLines({ clusterId, topics }: RestorePlan, now: Timestamp): s
     ),
     '',
     ...topics.flatMap(({ name, warnings }) => warnings.map((it) => `Topic ${name}: ${it}`)),
+    ...findings.map(findingLine),
     'The bucket lacks later records, compacted and other untiered topics, share groups, users, ACLs and quotas.',
   ]
+}
+
+export function findingLine(finding: Finding): string {
+  return `${finding.isRefusal ? 'Refused' : 'Warning'}: ${findingText(finding)}`
 }
 
 /** The age is a range if the partitions' newest records differ in age. */

@@ -1,11 +1,24 @@
 import { type Command, Option } from 'commander'
 import { ranges } from '../../admin/arguments/values.ts'
-import { integerParser, listOption } from '../option-parsers.ts'
+import { integerParser, listOption, parseRate, parseSize } from '../option-parsers.ts'
 import { clusterCommand, dryRunOption, type Run, yesOption } from './command.ts'
 import type { BucketRestoreFlags } from './restore-action.ts'
 
+/** The options that a restore from a backup has too. */
+export function withRestoreOptions(command: Command): Command {
+  return command
+    .option('--throttle <rate>', 'limit of the bytes written per second, before replication, such as 50MB', parseRate)
+    .option('--keep-free <size>', 'space to leave free on each disk (default: 10%, at most 2GiB)', parseSize)
+    .option('--skip-space-check', 'start although the topics do not fit on the disks yet')
+    .option('--skip-active-groups', 'restore although groups have members, and leave the offsets of those groups')
+    .addOption(new Option('--keep-expired', 'switch off the retention of topics that have expired records').conflicts('allowExpired'))
+    .option('--allow-expired', 'restore topics although retention deletes all their records at once')
+}
+
 export function addRestoreCommand(program: Command, run: Run): void {
-  clusterCommand(program, 'restore', "restore tiered topics from a lost cluster's bucket; repeat the command after an interruption")
+  withRestoreOptions(
+    clusterCommand(program, 'restore', "restore tiered topics from a lost cluster's bucket; repeat the command after an interruption"),
+  )
     .argument('[name...]', 'names of the topics (default: all in the bucket)')
     .option('--from <url>', 's3://bucket/prefix, or a directory (default: the URL in --store-config)')
     .option('--store-config <file>', "properties file with the odradek.remote.storage.* settings, such as a broker's")

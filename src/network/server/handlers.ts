@@ -90,6 +90,8 @@ export interface RequestContext {
   readonly receivedAt: Millis
   /** A broker forwarded the request in an Envelope. */
   readonly isForwarded?: boolean
+  /** The sender of that Envelope. */
+  readonly forwardedBy?: { readonly principal: string; readonly host: string }
   /** The client's rights, which the authorization stage sets if the node has an authorizer. Read it with `accessOf`. */
   access?: Access
   /** Set by the audit stage. A broker calls it with the request that it forwarded, if the controller has written the audit lines. */

@@ -12,7 +12,7 @@ import { without } from '../../rig/peers.mjs'
 import { temporaryDirectory, until } from '../../rig/processes.mjs'
 import { readOffsets } from '../../rig/raw-groups.mjs'
 import { waitForMetadata } from '../../rig/steady-cluster.mjs'
-import { startTieredCluster, waitOnlyRemote } from '../../rig/tiered-cluster.mjs'
+import { offsetsAt, positions, startTieredCluster, waitOnlyRemote } from '../../rig/tiered-cluster.mjs'
 import { runsAllVariants } from '../../rig/variants.mjs'
 import { Bank, patience } from './bank.mjs'
 import { clusterOptions, directoryLocation, patientCli, propertiesFile, startTestCluster } from './setup.mjs'
@@ -143,7 +143,10 @@ if (runsAllVariants)
     const target = await startTestCluster(t, { nodes: 1 })
     await location.json('restore', target, '--yes')
     const offsetsOf = async (cluster) => (await readOffsets(cluster, 'java', 'transfers-java', [0, 1, 2])).offsets
-    assert.deepEqual(await offsetsOf(target), await offsetsOf(kafka))
+    // A group at the end of a log moves past the marker of the restore.
+    const ends = await offsetsAt(target, 'transfers-java', positions.end)
+    const expected = Object.values(await offsetsOf(kafka)).map((offset, at) => (offset > 0 && offset + 1 === ends[at] ? ends[at] : offset))
+    assert.deepEqual(Object.values(await offsetsOf(target)), expected)
     await kafka.stop()
     const restored = new Bank(target, java)
     await restored.assertBalanced(bank.committed)

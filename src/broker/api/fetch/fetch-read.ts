@@ -4,6 +4,7 @@ import { isOnlyRemote } from '../../../log/both-tiers.ts'
 import { compactionEnd } from '../../../log/compaction/compaction-state.ts'
 import { OldFormatError } from '../../../log/old-format.ts'
 import { type AbortedTransaction, CorruptLogError, RemoteUnreadableError } from '../../../log/outcomes.ts'
+import { isRestoring } from '../../../metadata/mirrors.ts'
 import { type CompactionState, compactionStateField } from '../../../protocol/compaction-state.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { Tagged } from '../../../protocol/schema.ts'
@@ -78,6 +79,8 @@ export function admitFetch(
   if (diverging !== null) return diverging
   if (isFollower(fetcher) && isOnlyRemote(log, requested.fetchOffset)) (hosted.rebuildingFollowers ??= new Set()).add(fetcher.replicaId)
   const startOffset = isFollower(fetcher) ? log.localLogStartOffset : log.logStartOffset
+  // A restore commits the offsets before it copies the records. An error would make the consumer reset its position.
+  if (requested.fetchOffset > log.logEndOffset && !isFollower(fetcher) && isRestoring(hosted.mirror)) return null
   if (requested.fetchOffset < startOffset || requested.fetchOffset > log.logEndOffset) return outOfRange(hosted, requested)
   const isOutdated = isFollower(fetcher) && !mayContinue(hosted, requested, fetcher)
   // The offset of an outdated log must not bring it into the ISR. A lower one takes it out.

@@ -1,6 +1,7 @@
 import { DiskError } from '../../../base/ports.ts'
 import { type Millis, NEVER } from '../../../base/units.ts'
 import { CorruptLogError, RemoteUnreadableError } from '../../../log/outcomes.ts'
+import { isRestoring } from '../../../metadata/mirrors.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { DecompressionBudget } from '../../../protocol/records/decompressed-batches.ts'
 import type { RequestContext, RequestOf } from '../../../network/server/handlers.ts'
@@ -152,12 +153,13 @@ export class ShareFetchOperation implements Sleeper {
     return this.isTouched || this.targets.some(({ share }) => share?.isPreparing === true)
   }
 
-  /** Finds the target's share-partition, or its error. One that was discarded is loaded again. */
+  /** Finds the target's share-partition, or its error. One that was discarded is loaded again. During a restore, it has neither. */
   private resolve(target: Target): void {
     const { entry, share } = target
     if (target.error !== null || share?.isDiscarded === false) return
     share?.unwatch(this.onTouched)
     const hosted = readablePartition(this.deps, this.context, entry)
+    if (typeof hosted !== 'number' && isRestoring(hosted.mirror)) return
     target.error = typeof hosted === 'number' ? failure(hosted) : (share?.loadError ?? null)
     target.share =
       typeof hosted === 'number' || target.error !== null ? null : this.deps.shares.load(this.session.groupId, hosted, entry.isNew)

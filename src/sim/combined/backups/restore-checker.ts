@@ -152,7 +152,7 @@ export class RestoreChecker {
       ...accepts.filter((it) => (it.outcome?.sentAt ?? Infinity) <= finishedAt).map((it) => it.offset),
       ...(await this.read({ topic: deadLetterTopic, partition: 0 })).records.map((it) => deadLetterOf(it).offset),
     ])
-    const start = (await unlessNoGroup(shareOffsets(this.client, shareGroup)))[0]?.offset ?? 0
+    const start = await this.beforeSeal(shareGroup, at, (await unlessNoGroup(shareOffsets(this.client, shareGroup)))[0]?.offset ?? 0)
     for (let offset = 0; offset < start; offset += 1)
       checkRule(values.has(offset) && finished.has(offset), 'B-3', () => `${shareGroup} starts at ${start}, and skips offset ${offset}`)
     let finishedBelow = atStart.shareStart
@@ -245,9 +245,18 @@ export class RestoreChecker {
   private async offsetOf(group: string, { topic, partition }: TopicPartition): Promise<Offset | null> {
     const offsets = await unlessNoGroup(fetchOffsets(this.client, group, { requireStable: true }))
     const offset = offsets.find((it) => it.topic === topic && it.partition === partition)?.offset ?? null
+    return offset === null ? null : this.beforeSeal(group, { topic, partition }, offset)
+  }
+
+  /** A group at the end of the backup moves past the markers of the seal, but past no record. */
+  private async beforeSeal(group: string, { topic, partition }: TopicPartition, offset: Offset): Promise<Offset> {
     const end = this.endOf(topic, partition)
-    checkRule((offset ?? 0) <= end, 'B-3', () => `${group} has offset ${offset} in ${topic}, which ends at ${end}`)
-    return offset
+    if (offset <= end) return offset
+    const [log] = await readReplicas(this.cluster.world, topic, false, partition)
+    const skipsNothing =
+      log !== undefined && offset <= log.lastStableOffset && log.records.every((it) => it.offset < end || it.offset >= offset)
+    checkRule(skipsNothing, 'B-3', () => `${group} has offset ${offset} in ${topic}, which ends at ${end}`)
+    return end
   }
 }
 
