@@ -65,7 +65,9 @@ test('consumers and workers that start during a throttled restore continue at th
   assert.equal(responses[0]?.partitions[0]?.errorCode, ErrorCode.NONE)
   const acquire = async () => {
     const session = { groupId: 'workers', memberId: 'm', shareSessionEpoch: 0, maxWaitMs: 500, minBytes: 1, maxRecords: 10, batchSize: 10 }
-    const wanted = [{ topicId: world.image().topics.byName('t')?.id ?? '', partitions: [{ partitionIndex: 0 }] }]
+    const wanted = [
+      { topicId: world.image().topics.byName('t')?.id ?? '', partitions: [{ partitionIndex: 0, acknowledgementBatches: [] }] },
+    ]
     const response = await ask(world, 1, apis.shareFetch, { ...session, topics: wanted })
     return response.responses[0]?.partitions[0]?.acquiredRecords[0]?.firstOffset
   }
