@@ -68,7 +68,7 @@ test('consumers and workers that start during a throttled restore continue at th
     const wanted = [
       { topicId: world.image().topics.byName('t')?.id ?? '', partitions: [{ partitionIndex: 0, acknowledgementBatches: [] }] },
     ]
-    const response = await ask(world, 1, apis.shareFetch, { ...session, topics: wanted })
+    const response = await ask(world, 1, apis.shareFetch, { ...session, topics: wanted, forgottenTopicsData: [] })
     return response.responses[0]?.partitions[0]?.acquiredRecords[0]?.firstOffset
   }
   assert.equal(await acquire(), undefined)
