@@ -7,16 +7,13 @@ const sliceBytes = 512 * 1024
  * The bytes of an upload. The last slice is withheld until the source has ended without an error, so that a failed check cannot leave a
  * complete object. The source may reuse a slice's memory when the next one is requested.
  */
-export async function* slicesOf(body: Buffer | StreamedBody, bytesMax = sliceBytes): AsyncGenerator<Buffer> {
+export async function* slicesOf(body: Buffer | StreamedBody): AsyncGenerator<Buffer> {
   const sizeBytes = sizeOf(body)
   let bytes = 0
   let last: Buffer | null = null
   for await (const chunk of Buffer.isBuffer(body) ? [body] : body.chunks()) {
-    for (let at = 0; at < chunk.length;) {
-      // The last slice is copied, so it stays small.
-      const length = Math.max(sliceBytes, Math.min(bytesMax, sizeBytes - bytes - sliceBytes))
-      const slice = chunk.subarray(at, at + length)
-      at += slice.length
+    for (let at = 0; at < chunk.length; at += sliceBytes) {
+      const slice = chunk.subarray(at, at + sliceBytes)
       bytes += slice.length
       if (bytes < sizeBytes) yield slice
       else last = Buffer.from(slice)

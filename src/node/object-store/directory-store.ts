@@ -23,8 +23,6 @@ const markerName = '.odradek-store'
 const pageObjectsMax = 10_000
 /** Keeps each fsync of a large upload within the stall timeout. */
 const unsyncedBytesMax = 16 * 1024 ** 2
-/** Each call costs a switch of threads, and a backup has its whole object in memory. */
-const backupWriteBytesMax = 8 * 1024 ** 2
 const renameAttemptsMax = 3
 const setgidBit = 0o2000
 
@@ -151,9 +149,9 @@ export class DirectoryStore implements ObjectStore {
     try {
       const file = await this.writes.run(async () => (opened = await open(draft, 'wx', mode)))
       let unsyncedBytes = 0
-      for await (const slice of slicesOf(body, this.isForBackups ? backupWriteBytesMax : undefined)) {
+      for await (const slice of slicesOf(body)) {
         if (performance.now() > deadline) throw new StoreError('unavailable', `An upload to ${this.url} took over ${uploadMaxMs} ms.`)
-        await this.writes.run(() => writeAll(file, slice))
+        await this.writes.run(() => file.writeFile(slice))
         unsyncedBytes += slice.length
         if (unsyncedBytes < unsyncedBytesMax) continue
         await this.writes.run(() => file.datasync())
@@ -215,11 +213,6 @@ async function unlessMissing<T>(call: Promise<T>): Promise<T | null> {
     if (error instanceof StoreError && error.problem === 'no-object') return null
     throw error
   }
-}
-
-/** `FileHandle.writeFile` would split the bytes into calls of 512 KiB. */
-async function writeAll(file: FileHandle, bytes: Buffer): Promise<void> {
-  for (let at = 0; at < bytes.length;) at += (await file.write(bytes, at)).bytesWritten
 }
 
 async function withFile<T>(path: string, use: (file: FileHandle) => Promise<T>): Promise<T> {
