@@ -36,6 +36,7 @@ test('a series changes its passphrase or turns plain only on request, and shares
   await assert.rejects(at.backUp({ encrypts: true }), /needs a passphrase/)
   const first = await at.backUp(encrypted)
   assert.deepEqual([countOf(first), countOf(await at.backUp(encrypted))], [1, 2])
+  await assert.rejects(at.backUp({ clusterId: 'rebuilt' }), /--no-encrypt/)
   const changed = { passphrase: 'second', encrypts: true }
   for (const isFull of [false, true]) {
     await assert.rejects(at.backUp({ passphrase: 'first', isFull }), /--no-encrypt/)

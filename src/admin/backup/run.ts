@@ -188,11 +188,13 @@ export class BackupRun {
     const { backups } = await readBackups(repository, catalog, (it) => seriesOf(it) === seriesOf(options))
     const unfinished = new Map([...catalog.checkpoint].filter(([id]) => catalog.run.has(id)))
     const { summaries: checkpoints } = await readSummaries(repository, unfinished, 'checkpoint')
+    this.standards = await standardsFor(repository, backups, options)
     const isOwn = (it: BackupSummary): boolean => seriesOf(it) === seriesOf(options)
-    const keys = await chooseKeys(repository, options, backups.filter(isOwn), checkpoints.filter(isOwn))
+    // A cluster with a new id may replace one whose backups are encrypted.
+    const replaced = backups.filter((it) => it.keyId !== undefined && it.id === this.standards[0]?.id)
+    const keys = await chooseKeys(repository, options, backups.some(isOwn) ? backups.filter(isOwn) : replaced, checkpoints.filter(isOwn))
     repository.cipher = keys.cipher
     this.usersSalt = keys.usersSalt
-    this.standards = await standardsFor(repository, backups, options)
     for (const { id, kind } of this.chooseSources(backups, checkpoints)) {
       const source = this.standards.find((it) => it.id === id) ?? (await readIfIntact(repository, id, kind))
       if (source === null) continue
