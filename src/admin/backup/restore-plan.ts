@@ -23,8 +23,7 @@ import { configsWith, type Expiry, expiryWarnings } from '../bucket-restore/rete
 import { counted } from '../counted.ts'
 import { detectingUnreadable } from './damage.ts'
 import { findHoles, holesOf, holeWarnings } from './holes.ts'
-import { startOf } from './keys.ts'
-import { readSummaries } from './list.ts'
+import { backupIdOfOrigin, originPrefix } from './keys.ts'
 import { type BackupGroupOffset, type BackupTopic, type Manifest, objectsOf, sha256Of } from './manifest.ts'
 import { cipherOf } from './passphrase.ts'
 import type { RecordCipher } from './record-cipher.ts'
@@ -35,10 +34,11 @@ import { expiryOf } from './restore-expiry.ts'
 import { nodeRightsFindings } from './restore-node-rights.ts'
 import { planSettings, type SettingsPlan } from './restore-settings.ts'
 import { noSchemas, planSchemas, type SchemasPlan } from './schemas.ts'
+import { selectBackup } from './select-backup.ts'
 import { topicSelector } from './selection.ts'
 
 export interface BackupRestoreOptions extends CheckOptions, TopicOverrides {
-  /** Default: the backup of an interrupted restore, or else the newest one. */
+  /** Default: the backup of an interrupted restore, or else the newest good one. */
   readonly backupId?: string | undefined
   /** Selects the newest backup whose cut is not after this time. */
   readonly at?: Timestamp | undefined
@@ -96,10 +96,7 @@ interface Target {
 }
 
 const topicsAtOnce = 8
-const clockSkewMsMax: Millis = 60_000
 const propagationMs: Millis = 500
-/** A restored topic has this prefix and the backup's id in place of the id of a source cluster. */
-const originPrefix = 'backup:'
 
 /** Rejects with AdminError or StoreError, also if another topic has a name, or a schema id has another meaning. */
 export function planBackupRestore(client: AdminClient, store: ObjectStore, options: BackupRestoreOptions = {}): Promise<BackupRestorePlan> {
@@ -114,11 +111,13 @@ export function planBackupRestore(client: AdminClient, store: ObjectStore, optio
 async function planOnce(client: AdminClient, store: ObjectStore, options: BackupRestoreOptions): Promise<BackupRestorePlan> {
   const cluster = await readCluster(client, 'a backup')
   const repository = new Repository(options.skipDamaged === true ? detectingUnreadable(store, client) : store, client)
-  const { manifest, warnings } = await selectBackup(repository, cluster, options)
+  const isInterrupted = (backup: Manifest) => matchingTargets(backup, cluster, options).some((it) => it.state === 'interrupted')
+  const { manifest, warnings } = await selectBackup(repository, cluster, options, isInterrupted)
   const { topics: patterns = [], renames = new Map<string, string>(), passphrase, skipUsers } = options
   repository.cipher = cipherOf(manifest, passphrase)
   let selected = targetsOf(manifest, cluster, options)
-  checkNames(
+  await checkNames(
+    repository,
     selected.filter((it) => !isRunningRegistry(it)),
     cluster,
   )
@@ -212,36 +211,6 @@ async function planOnce(client: AdminClient, store: ObjectStore, options: Backup
   }
 }
 
-/** A damaged manifest is an error, because an older backup is the user's choice. */
-async function selectBackup(repository: Repository, cluster: NewCluster, options: BackupRestoreOptions) {
-  const { backupId, at = Infinity } = options
-  const warnings: string[] = []
-  if (backupId !== undefined) return { manifest: await repository.readManifest(backupId), warnings }
-  const { summaries, unreadable } = await readSummaries(repository, (await repository.catalog()).manifest, 'manifest')
-  // Runs can overlap, so the order of their ids is not the order of their cuts.
-  const newest = summaries.findLast((it) => it.cutAt <= at)
-  const damaged = unreadable.findLast(({ id }) => startOf(id) <= at && (newest === undefined || startOf(id) >= startOf(newest.id)))
-  if (damaged !== undefined) throw new AdminError(damaged.code, damaged.message)
-  if (newest === undefined) {
-    const when = options.at === undefined ? '' : ` of ${new Date(at).toJSON()} or earlier. "odradek backup list" shows the times`
-    throw new AdminError('RESOURCE_NOT_FOUND', `${repository.url} has no backup${when}.`)
-  }
-  const begun = options.at === undefined ? [...cluster.restores.values()].filter(isRestoring).map(backupIdOf) : []
-  for (const { id } of summaries.filter((it) => it !== newest && begun.includes(it.id))) {
-    const manifest = await repository.readManifest(id)
-    if (matchingTargets(manifest, cluster, options).some((it) => it.state === 'interrupted'))
-      return { manifest, warnings: [`Continuing the interrupted restore of backup ${id}, although backup ${newest.id} is newer.`] }
-  }
-  const remedy = '"odradek backup list" shows all backups, and --id selects one.'
-  if (newest.cutAt > cluster.now + clockSkewMsMax)
-    warnings.push(`The backup is dated in the future. A clock is wrong, so another backup may be newer. ${remedy}`)
-  if (options.at !== undefined && at > cluster.now + clockSkewMsMax)
-    warnings.push('The time of --at is in the future. A time without a zone is UTC.')
-  const others = [...new Set(summaries.map((it) => it.clusterId))].filter((it) => it !== newest.clusterId)
-  if (others.length > 0) warnings.push(`The location also has backups of other clusters: ${abbreviated(others)}. ${remedy}`)
-  return { manifest: await repository.readManifest(newest.id), warnings }
-}
-
 /** A cluster without such topics is new, so no other cluster mirrors it yet. */
 function hasOwnTopics({ topicIds, restores }: NewCluster): boolean {
   const names = [...topicIds.keys()].filter((it) => it !== null)
@@ -263,10 +232,6 @@ function additionWarnings({ users, acls }: SettingsPlan, { missing }: SchemasPla
         'An added version can become the latest of its subject. --skip-schemas leaves them out.',
     )
   return warnings
-}
-
-function backupIdOf(restore: { readonly sourceClusterId: string } | undefined): string | null {
-  return restore?.sourceClusterId.startsWith(originPrefix) === true ? restore.sourceClusterId.slice(originPrefix.length) : null
 }
 
 function isRegistry({ name, source }: Target): boolean {
@@ -324,7 +289,7 @@ function matchingTargets({ id, topics, settings }: Manifest, { restores, topicId
     })
 }
 
-function checkNames(targets: readonly Target[], { restores }: NewCluster): void {
+async function checkNames(repository: Repository, targets: readonly Target[], { restores }: NewCluster): Promise<void> {
   for (const [name, same] of grouped(targets, (it) => it.name)) {
     const sources = same.map((it) => it.source.name)
     const remedy = `Pass --rename ${sources[0]}=NAME with another name.`
@@ -335,12 +300,16 @@ function checkNames(targets: readonly Target[], { restores }: NewCluster): void 
   const existing = targets.filter((it) => it.state === 'exists')
   const [first] = existing
   if (first === undefined) return
-  const earlier = existing.map((it) => backupIdOf(restores.get(it.name))).find((it) => it !== null)
+  const earlier = existing.map((it) => backupIdOfOrigin(restores.get(it.name)?.sourceClusterId)).find((it) => it !== null)
+  const advice = async (id: string): Promise<string> =>
+    (await repository.backupIds()).includes(id)
+      ? ` To continue the earlier restore of backup ${id}, pass --id ${id}.`
+      : ` The earlier restore cannot continue from this location, which no longer has backup ${id}.`
   throw new AdminError(
     'TOPIC_ALREADY_EXISTS',
     `These topics exist, and a restore never overwrites a topic: ${abbreviated(existing.map((it) => it.name))}. ` +
       `Restore them under other names with --rename ${first.source.name}=NAME, leave them out with --exclude, or delete them first.` +
-      (earlier === undefined ? '' : ` To continue the earlier restore of backup ${earlier}, pass --id ${earlier}.`),
+      (earlier === undefined ? '' : await advice(earlier)),
   )
 }
 

@@ -28,7 +28,7 @@ export async function selectBackup(
   }
   const catalog = await repository.catalog()
   const { backups, unreadable } = await readBackups(repository, catalog, () => options.at === undefined)
-  const candidates = notAfter(backups, at, cluster.now)
+  const candidates = options.at === undefined ? backups : notAfter(backups, at, cluster.now)
   const newest = candidates.at(-1)
   const chosen = newest && lastGood(candidates, newest)
   const damaged = unreadable.findLast(({ id }) => startOf(id) <= at && (chosen === undefined || id > chosen.id))
@@ -46,8 +46,10 @@ export async function selectBackup(
   }
   const warnings: string[] = []
   if (isWorse(newest)) {
-    const mayBeWanted = newest.worseThan?.[0]?.isUnrelated === true || newest.cutAt - chosen.cutAt > worseSkippedMsMax
-    if (chosen === newest || (newest.sizeBytes > 0 && mayBeWanted))
+    const mayBeWanted = (it: BackupSummary): boolean =>
+      it.sizeBytes > 0 && (it.worseThan?.[0]?.isUnrelated === true || it.cutAt - chosen.cutAt > worseSkippedMsMax)
+    const skipped = candidates.slice(candidates.indexOf(chosen)).filter(isWorse)
+    if (chosen === newest || skipped.some(mayBeWanted))
       throw new AdminError('INVALID_ARGUMENT', `${lossText(newest)} Choose the backup to restore: ${remedy}`)
     warnings.push(`${lossText(newest)} Using the last good backup, which lacks all later records. ${remedy}`)
   }
@@ -63,12 +65,13 @@ export async function selectBackup(
   return { manifest: await repository.readManifest(chosen.id), warnings }
 }
 
-/** A backup that follows one from after `at` is from after `at` too, even if its clock was behind. */
+/** Leaves out a backup that is dated before its predecessor, because its true time may be after `at`. */
 function notAfter(backups: readonly BackupSummary[], at: Timestamp, now: Timestamp): BackupSummary[] {
-  const passed = new Set<string>()
+  const latest = new Map<string, Timestamp>()
   return backups.filter((it) => {
-    if (it.cutAt > at && it.cutAt <= now) passed.add(seriesOf(it))
-    return it.cutAt <= at && !passed.has(seriesOf(it))
+    if (it.cutAt < (latest.get(seriesOf(it)) ?? 0)) return false
+    if (it.cutAt <= now) latest.set(seriesOf(it), it.cutAt)
+    return it.cutAt <= at
   })
 }
 
