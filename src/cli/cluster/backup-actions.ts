@@ -1,5 +1,6 @@
 import { pathToFileURL } from 'node:url'
 import { abbreviated } from '../../admin/abbreviated.ts'
+import { ageText } from '../../admin/age-text.ts'
 import { createBackup, planBackup } from '../../admin/backup/create.ts'
 import { forgetLocation, locationName, maybeMarkPruned, recordBackup } from '../../admin/backup/last-backup.ts'
 import { listBackups } from '../../admin/backup/list.ts'
@@ -14,7 +15,6 @@ import { type LocationFlags, noBackupsText, prepareLocation, withBackups, withSt
 import type { Context } from './context.ts'
 import { counted, formatBytes, table } from './output.ts'
 import { readPassphrase } from './password.ts'
-import { ageText } from './restore-output.ts'
 
 export interface CreateFlags {
   readonly to: string

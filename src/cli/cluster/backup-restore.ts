@@ -1,4 +1,5 @@
 import { abbreviated } from '../../admin/abbreviated.ts'
+import { ageText } from '../../admin/age-text.ts'
 import { type BackupRestorePlan, planBackupRestore } from '../../admin/backup/restore-plan.ts'
 import { type RestoredBackupTopic, runBackupRestore } from '../../admin/backup/restore.ts'
 import type { CheckOptions } from '../../admin/bucket-restore/checks.ts'
@@ -12,7 +13,7 @@ import { settingsOf } from './config-changes.ts'
 import type { Context } from './context.ts'
 import { counted, formatBytes, table } from './output.ts'
 import { readPassphrase } from './password.ts'
-import { ageText, findingLine, restoreActions } from './restore-output.ts'
+import { findingLine, restoreActions } from './restore-output.ts'
 
 export interface BackupRestoreFlags extends LocationFlags, Omit<CheckOptions, 'configs'> {
   readonly at?: Timestamp

@@ -58,8 +58,6 @@ function rowOf(topic: PlannedTopic, now: Timestamp): Cell[] {
   ]
 }
 
-export { ageText }
-
 export function reportLines({ name, partitions, abortedTransactions, activeGroups }: CompletedTopic): string[] {
   const lines = [`Restored topic ${name} with ${counted(partitions.length, 'partition')}.`]
   if (partitions.some((it) => it.holes.length > 0)) lines.push(`  Skipped offsets ${holesText(partitions)}.`)

@@ -10,6 +10,7 @@ import { after, before, describe, test } from 'node:test'
 import { promisify } from 'node:util'
 import { parse, stringify } from 'yaml'
 import { configure, openConsumer } from '../../coordinators/share/dead-letter-queue.mjs'
+import { cliFor } from '../../rig/cli.mjs'
 import { startCluster } from '../../rig/cluster.mjs'
 import { createTopic, keepForever, leaderPort, produce } from '../../rig/compacted-topic.mjs'
 import { root, without } from '../../rig/peers.mjs'
@@ -91,6 +92,7 @@ describe('Prometheus', { skip: without('prometheus') }, () => {
     const { port } = cluster.node(1)
     await createTopic(port, 'orders', 3, { ...keepForever, 'min.insync.replicas': '2' })
     await cluster.waitInSync('orders')
+    await cliFor(cluster.bootstrap).ok(['backup', 'create', '--to', join(cluster.dataDir, 'backups'), '--allow-omissions'])
     const records = ['a', 'b', 'c'].map((value) => ({ key: value, value }))
     for (const partition of [0, 1, 2]) {
       assert.equal((await produce(await leaderPort(port, 'orders', partition), 'orders', partition, { records })).errorCode, 0)

@@ -1,7 +1,7 @@
 // @tier integration, full
 // The commands of the backup guide. Each section builds on the backups of the earlier ones.
 import assert from 'node:assert/strict'
-import { statSync } from 'node:fs'
+import { existsSync, renameSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { temporaryDirectory } from '../../rig/cluster.mjs'
 import { Deployment, shared } from './deployment.mjs'
@@ -13,7 +13,7 @@ const withSuperUser = shared(() => Deployment.start({ properties: { 'super.users
 const full = { isFullTierOnly: true }
 const cwd = temporaryDirectory('backups')
 const options = { cwd, values: { '/mnt/backups/prod': 'prod' } }
-const backUp = (book) => book.see('Back up').run('backup create', options)
+const backUp = (book, values, status) => book.see('Back up').run('backup create', { cwd, values: { ...options.values, ...values }, status })
 const restore = (book, values) => book.run('backup restore', { cwd, values: { ...options.values, ...values }, add: ['-y'] })
 const listed = async (book) => (await book.see('Back up').run('backup list', options)).match(/^\d{8}T\S+/gm)
 
@@ -25,6 +25,12 @@ runbook('Back up', kraft, async (book) => {
   const [id] = /\d{8}T\S+/.exec(await book.run('backup create', options))
   assert.equal(statSync(join(cwd, 'prod')).mode & 0o777, 0o700)
   assert.ok((await book.run('backup list', options)).includes(id))
+  assert.match(await book.see('Schedule backups').run('health'), new RegExp(`^Backup +${id} in file:.*prod is `, 'm'))
+  // A failed mount leaves an empty mount point.
+  renameSync(join(cwd, 'prod'), join(cwd, 'unmounted'))
+  await backUp(book, {}, 1)
+  assert.ok(!existsSync(join(cwd, 'prod')))
+  renameSync(join(cwd, 'unmounted'), join(cwd, 'prod'))
 })
 
 runbook(
@@ -33,6 +39,12 @@ runbook(
   async (book) => {
     for (const command of ['backup create', 'backup prune', 'backup verify']) await book.run(command, options)
     assert.equal((await listed(book)).length, 2)
+    assert.equal(JSON.parse(await book.run('health', { add: ['-o', 'json'] })).backups[0].maxAgeMs, 3 * 3_600_000)
+    renameSync(join(cwd, 'prod'), join(cwd, 'replaced'))
+    await book.run('backup create', { ...options, add: ['--new-location'] })
+    await backUp(book)
+    await book.run('backup forget', options)
+    assert.doesNotMatch(await book.run('health'), /^Backup/m)
   },
   full,
 )
@@ -56,10 +68,15 @@ runbook(
   withSuperUser,
   async (book, deployment) => {
     await deployment.cli.ok('user create alice', { input: 'secret\n' })
-    await backUp(book)
+    const location = { '/mnt/backups/prod': 'lost' }
+    await backUp(book, location)
     const fresh = await Deployment.start({ nodes: 1 })
     try {
-      await restore(book, { 'new1:9092': `127.0.0.1:${fresh.nodes[0].port}` })
+      const address = `127.0.0.1:${fresh.nodes[0].port}`
+      // The timer meets the empty cluster.
+      await backUp(book, { ...location, 'h1:9092': address }, 3)
+      assert.doesNotMatch(await fresh.cli.ok('health'), /^Backup/m)
+      await restore(book, { ...location, 'new1:9092': address })
       assert.deepEqual(await fresh.read('orders'), deployment.acknowledged[0])
       assert.match(await fresh.cli.ok('user list'), /alice/)
     } finally {
