@@ -14,8 +14,9 @@ import { compactionStateField } from '../../protocol/compaction-state.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { FetchResponse } from '../../protocol/messages/fetch.ts'
 import { packed } from './packs.ts'
-import type { PartitionCopy, Target } from './partition-copy.ts'
+import type { FetchOutcome, PartitionCopy, Target } from './partition-copy.ts'
 import type { BackupRun } from './run.ts'
+import type { UnreadablePartitions } from './unreadable.ts'
 
 export interface Job {
   readonly copy: PartitionCopy
@@ -28,6 +29,7 @@ export interface CopierOptions {
   readonly bytesPerSecond: number
   readonly waitMsMax: Millis
   readonly upload: BackupRun['putPieces']
+  readonly unreadable: UnreadablePartitions
   onProgress(): void
   onWaiting(reason: string): void
 }
@@ -81,6 +83,8 @@ export class Copier {
   private paidAt: Millis = -Infinity
   private failure: { readonly error: unknown } | null = null
   private voidReason: string | null = null
+  /** One wait in a pass covers all the partitions of a stopped broker. */
+  private hasAwaitedLeader = false
 
   constructor(client: AdminClient, options: CopierOptions) {
     this.client = client
@@ -91,6 +95,7 @@ export class Copier {
   /** Returns the reason why the targets of a cut cannot be reached, or null. Uploads may still be in progress. */
   async copy(jobs: readonly Job[]): Promise<string | null> {
     this.voidReason = null
+    this.hasAwaitedLeader = false
     for (const job of jobs) if (!job.copy.begin(job.target) && job.target.isCut) return `${job.copy.name} has lost records or its leader`
     const open = jobs.filter(({ copy, target }) => !copy.maybeComplete(target))
     if (open.length === 0) return null
@@ -179,7 +184,7 @@ export class Copier {
     const { clock } = client.ports
     if ((view.clusterId ?? this.options.clusterId) !== this.options.clusterId)
       throw new AdminError('INCONSISTENT_CLUSTER_ID', `The address now leads to another cluster, ${view.clusterId}. Run the backup again.`)
-    for (const job of open.keys()) if (this.isDeleted(job.copy)) await this.giveUp(job, open, 'was deleted')
+    for (const job of open.keys()) await this.maybeDropUnroutable(job, open, stalledMs)
     const routes = [...open.keys()].map((job) => ({ job, leader: view.leaderOf(job.copy) }))
     const usable = routes.filter(({ job, leader }) => leader.id >= 0 && leader.epoch >= job.target.leaderEpoch)
     const [first] = usable
@@ -220,16 +225,18 @@ export class Copier {
       } else if (result.errorCode !== ErrorCode.NONE) {
         problem = readError(job, result.errorCode)
         if (!isTemporary(problem)) throw problem
+        if (await this.maybeOmit(job, open, problem, stalledMs)) hasAdvanced = true
       } else {
         const records = result.records ?? Buffer.alloc(0)
         if (copy.pendingBytes + records.length > objectBytesMax) await this.upload([copy])
         const before = copy.pendingBytes
         const compaction = compactionStateField.read(result)
         const fetched = { records, highWatermark: result.highWatermark, compaction, leader, sentAt, receivedAt }
-        let outcome = copy.onFetched(target, fetched)
+        let outcome = outcomeOf(() => copy.onFetched(target, fetched))
         if (outcome === 'empty' && hadCapacity && fetches >= emptyFetchesMax && (await this.readsLocally(copy, leader)))
-          outcome = copy.onExhausted(target, fetched)
+          outcome = outcomeOf(() => copy.onExhausted(target, fetched))
         this.copiedBytes += copy.pendingBytes - before
+        if (outcome instanceof AdminError) await this.maybeOmit(job, open, outcome, Infinity)
         if (outcome === 'invalid') invalid.push(job)
         if (outcome === 'changed') await this.giveUp(job, open, 'was compacted or truncated')
         if (outcome === 'advanced') open.set(job, 0)
@@ -242,7 +249,31 @@ export class Copier {
     // A broker that enforces a quota reads no further request for this time (KIP-219).
     if (isThrottled) await client.sleep(response.throttleTimeMs)
     if (hasAdvanced || invalid.length > 0) return null
-    return problem ?? readError(first.job, ErrorCode.REQUEST_TIMED_OUT, 'the leader returns no records, although its log continues')
+    if (problem !== null) return problem
+    const stall = readError(first.job, ErrorCode.REQUEST_TIMED_OUT, 'the leader returns no records, although its log continues')
+    // A slow remote tier gets the whole wait.
+    if (stalledMs < this.options.waitMsMax) return stall
+    for (const { job } of own) await this.maybeOmit(job, open, stall, stalledMs)
+    return null
+  }
+
+  /** Ends the job of a partition that is deleted, or has been offline for too long. */
+  private async maybeDropUnroutable(job: Job, open: OpenJobs, stalledMs: Millis): Promise<void> {
+    const { copy, target } = job
+    if (this.isDeleted(copy)) {
+      target.deletedTopics?.add(copy.topic)
+      return target.deletedTopics ? this.park(job, open) : this.giveUp(job, open, 'was deleted')
+    }
+    const { id, errorCode } = this.view.leaderOf(copy)
+    if (id >= 0 || (errorCode !== ErrorCode.NONE && errorCode !== ErrorCode.LEADER_NOT_AVAILABLE)) return
+    const failedMs = this.hasAwaitedLeader ? Infinity : stalledMs
+    if (await this.maybeOmit(job, open, readError(job, ErrorCode.LEADER_NOT_AVAILABLE), failedMs)) this.hasAwaitedLeader = true
+  }
+
+  private async maybeOmit(job: Job, open: OpenJobs, cause: AdminError, failedMs: Millis): Promise<boolean> {
+    if (!this.options.unreadable.maybeAdd(job.copy, cause.message, failedMs)) return false
+    await this.giveUp(job, open, 'became unreadable')
+    return true
   }
 
   private fetch(
@@ -304,7 +335,11 @@ export class Copier {
       const start = starts[at]?.offset ?? copy.logStartOffset
       const isStuck = copy.isEmpty && start <= copy.logStartOffset
       const restarts = start > copy.logStartOffset ? 0 : (this.restarts.get(job) ?? 0) + 1
-      if (restarts > restartsMax) throw readError(job, ErrorCode.OFFSET_OUT_OF_RANGE, 'the log keeps diverging from the copied records')
+      if (restarts > restartsMax) {
+        const cause = readError(job, ErrorCode.OFFSET_OUT_OF_RANGE, 'the log keeps diverging from the copied records')
+        await this.maybeOmit(job, open, cause, Infinity)
+        continue
+      }
       this.restarts.set(job, restarts)
       const isAccepted = target.acceptsDeletion === true && start > copy.position
       copy.restart(isAccepted ? Math.min(start, target.endOffset) : start)
@@ -363,6 +398,16 @@ export class Copier {
     const { bytesPerSecond } = this.options
     if (bytes > 0) this.receivedRecordsAt = this.now
     if (bytesPerSecond > 0) this.paidAt = Math.max(this.paidAt, this.now - burstMs) + (1_000 * bytes) / bytesPerSecond
+  }
+}
+
+/** An error of a copy concerns only its partition, and waiting does not help. */
+function outcomeOf(step: () => FetchOutcome): FetchOutcome | AdminError {
+  try {
+    return step()
+  } catch (error) {
+    if (error instanceof AdminError) return error
+    throw error
   }
 }
 

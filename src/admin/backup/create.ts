@@ -5,12 +5,10 @@ import { sum } from '../../base/lists.ts'
 import { messageOf } from '../../base/log-text.ts'
 import type { ObjectStore } from '../../base/object-store.ts'
 import type { Timer } from '../../base/ports.ts'
-import { type Millis, partitionName } from '../../base/units.ts'
+import type { Millis } from '../../base/units.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
-import { AdminError, brokerError } from '../../network/client/admin-error.ts'
-import { earliestTimestamp, latestTimestamp, listOffsets } from '../../network/client/offsets.ts'
-import { unavailability } from '../../network/client/records/cluster-view.ts'
-import { ErrorCode } from '../../protocol/errors.ts'
+import { AdminError } from '../../network/client/admin-error.ts'
+import { earliestTimestamp, latestTimestamp } from '../../network/client/offsets.ts'
 import { abbreviated } from '../abbreviated.ts'
 import { leaderSizes, summarizeTopic } from '../topic-details.ts'
 import { nameOf } from '../topics.ts'
@@ -24,6 +22,7 @@ import { mergePieces } from './merge.ts'
 import { PartitionCopy } from './partition-copy.ts'
 import { Repository } from './repository.ts'
 import { BackupRun, type RunOptions } from './run.ts'
+import type { TopicSelection } from './selection.ts'
 import {
   backupSelector,
   checkSelection,
@@ -33,6 +32,7 @@ import {
   isCompacted,
   type SourceTopic,
 } from './topics.ts'
+import { bestCopy, UnreadablePartitions } from './unreadable.ts'
 
 export interface BackupProgress {
   readonly phase: 'copy' | 'cut' | 'finish'
@@ -41,20 +41,20 @@ export interface BackupProgress {
   readonly totalBytes: number
 }
 
-export interface CreateOptions extends RunWaitOptions, Omit<RunOptions, 'clusterId' | 'selection'> {
-  /** Patterns that match whole names. Default: the whole cluster. */
-  readonly topics?: readonly string[] | undefined
+export interface CreateOptions extends TopicSelection, RunWaitOptions, Omit<RunOptions, 'clusterId' | 'selection'> {
   readonly throttleBytesPerSecond?: number | undefined
-  /** The longest wait for a partition or a broker that is unavailable. */
+  /** The longest wait for a broker that is unreachable. It also limits the shorter wait for a partition. */
   readonly waitMsMax?: Millis | undefined
   readonly onProgress?: ((progress: BackupProgress) => void) | undefined
 }
 
 export interface CreatedBackup extends BackupSummary {
+  readonly excluded: readonly string[]
   readonly omissions: readonly string[]
 }
 
 export interface BackupPlan {
+  readonly excluded: readonly string[]
   readonly clusterId: string
   readonly topics: readonly { readonly name: string; readonly partitions: number }[]
   readonly omissions: readonly string[]
@@ -66,7 +66,7 @@ const checkpointIntervalMs: Millis = 60_000
 const progressIntervalMs: Millis = 200
 /** After a shorter pass, the remainder is small enough for the cut. */
 const shortPassMs: Millis = 2_000
-/** Later cuts leave out the topics that are created meanwhile. */
+/** Later cuts leave out the topics that are created or deleted meanwhile. */
 const cutsWithNewTopicsMax = 5
 const cutsMax = 12
 /** Later cuts accept that records are deleted before they are copied, so that one busy queue cannot prevent every backup of a cluster. */
@@ -76,14 +76,19 @@ const cutBackoff = { firstMs: 100, maxMs: 3_000 }
 const growthMax = { factor: 3, bytes: 8 * 1024 * 1024 }
 
 /** The topics that `createBackup` would copy, and the settings that it would leave out. */
-export async function planBackup(client: AdminClient, options: Pick<CreateOptions, 'topics' | 'passphrase'> = {}): Promise<BackupPlan> {
-  const topics = await describeSourceTopics(client, await backupSelector(client, options.topics))
-  const unseen = await checkSelection(client, topics, options.topics)
+export async function planBackup(
+  client: AdminClient,
+  options: Pick<CreateOptions, 'topics' | 'exclude' | 'passphrase'> = {},
+): Promise<BackupPlan> {
+  const { selects, excluded } = await backupSelector(client, options)
+  const topics = await describeSourceTopics(client, selects)
+  const unseen = await checkSelection(client, options.topics)
   const { omissions } = await settingsOf(client, topics, options)
   const restoring = restoringTopics(await readMirrors(client)).filter((name) => topics.some((it) => it.name === name))
   return {
     clusterId: await clusterIdOf(client),
     topics: topics.filter((it) => !restoring.includes(it.name)).map(({ name, partitions }) => ({ name, partitions: partitions.length })),
+    excluded,
     omissions: [...unseen, ...omissions, ...restoringOmissions(restoring)],
   }
 }
@@ -91,9 +96,9 @@ export async function planBackup(client: AdminClient, options: Pick<CreateOption
 /** Rejects with AdminError or StoreError. A later run continues with the objects of a run that has failed. */
 export async function createBackup(client: AdminClient, store: ObjectStore, options: CreateOptions = {}): Promise<CreatedBackup> {
   const { topics: patterns = [] } = options
-  const selects = await backupSelector(client, patterns)
+  const { selects, excluded } = await backupSelector(client, options)
   const clusterId = await clusterIdOf(client)
-  const omissions = await checkSelection(client, await describeSourceTopics(client, selects), patterns)
+  const omissions = await checkSelection(client, patterns)
   const repository = new Repository(store, client)
   repository.requests.onWaiting = options.onWaiting
   const series = { clusterId, selection: patterns.length > 0 ? patterns : null }
@@ -105,8 +110,8 @@ export async function createBackup(client: AdminClient, store: ObjectStore, opti
       const captured = await new Capture(client, run, clusterId, (it) => selects(it) && !skipped.has(it), options).take()
       const evidence = await readEvidence(client, mirrors, run.standards, captured)
       const content = withoutRestoring(captured, evidence.restoring.filter(selects))
-      const manifest = await run.finish({ ...content, omissions: [...omissions, ...content.omissions] }, evidence)
-      return { ...summaryOf(manifest), omissions: manifest.omissions }
+      const manifest = await run.finish({ ...content, excluded, omissions: [...omissions, ...content.omissions] }, evidence)
+      return { ...summaryOf(manifest), excluded, omissions: manifest.omissions }
     } catch (error) {
       await run.abandon()
       throw error
@@ -140,6 +145,7 @@ class Capture {
   private readonly options: CreateOptions
   private readonly selects: (name: string) => boolean
   private readonly copier: Copier
+  private readonly unreadable: UnreadablePartitions
   private topics: readonly CopiedTopic[] = []
   private jobs: readonly Job[] = []
   private phase: BackupProgress['phase'] = 'copy'
@@ -152,11 +158,14 @@ class Capture {
     this.run = run
     this.options = options
     this.selects = selects
+    const { waitMsMax = waitMsDefault } = options
+    this.unreadable = new UnreadablePartitions(client, waitMsMax, (reason) => options.onWaiting?.(reason))
     this.copier = new Copier(client, {
       clusterId,
       bytesPerSecond: options.throttleBytesPerSecond ?? 0,
-      waitMsMax: options.waitMsMax ?? waitMsDefault,
       upload: (pieces) => run.putPieces(pieces),
+      waitMsMax,
+      unreadable: this.unreadable,
       onProgress: () => this.maybeReport(),
       onWaiting: (reason) => options.onWaiting?.(reason),
     })
@@ -191,12 +200,14 @@ class Capture {
   private async attempt(count: number): Promise<Content | string> {
     const cutWith = count > cutsWithNewTopicsMax ? takeCutWithoutNewTopics : takeCut
     const acceptsDeletion = count > exactCutsMax
-    const { client, copier } = this
+    const deleted = count > cutsWithNewTopicsMax ? new Set<string>() : null
+    const { client, copier, unreadable } = this
     this.enter('copy')
     // A pass that does not halve the time has met the rate at which records are written.
     for (let previousMs = Infinity; ;) {
       const startedAt = this.now
       await this.refreshTopics()
+      unreadable.retryAll()
       await this.catchUp(this.topics)
       const passMs = this.now - startedAt
       if (passMs < shortPassMs || passMs > previousMs / 2) break
@@ -209,21 +220,28 @@ class Capture {
     this.enter('cut')
     const listedAt = client.ports.clock.wall()
     const shapes = this.topics.map(({ name, id, copies }) => ({ name, topicId: id, partitionCount: copies.length }))
-    const cut = await copier.patiently(() => cutWith(client, shapes, this.selects))
-    if ('retryReason' in cut) return cut.retryReason
+    const cut = await copier.patiently(() => cutWith(client, shapes, this.selects, { unreadable: unreadable.all, deleted }))
+    if ('retryReason' in cut) {
+      unreadable.onSpoiledCut(cut.spoiledBy ?? [], cut.retryReason)
+      return cut.retryReason
+    }
+    const isInCut = (copy: PartitionCopy): boolean => !unreadable.has(copy) && deleted?.has(copy.topic) !== true
     const cuts = new Map(cut.partitions.map((it) => [nameOf(it), it]))
     const cutOf = ({ name }: PartitionCopy) => {
       const found = cuts.get(name)
-      assert(found !== undefined, 'the cut has every partition')
+      assert(found !== undefined, 'the cut has every readable partition')
       return found
     }
     for (const topics of [urgent, this.topics.filter((it) => !deletesEarly(it))]) {
-      this.jobs = copiesOf(topics).map((copy) => ({ copy, target: { ...cutOf(copy), listedAt, isCut: true, acceptsDeletion } }))
+      this.jobs = copiesOf(topics)
+        .filter(isInCut)
+        .map((copy) => ({ copy, target: { ...cutOf(copy), listedAt, isCut: true, acceptsDeletion, deletedTopics: deleted } }))
       const voidReason = await copier.copy(this.jobs)
       if (voidReason !== null) return voidReason
     }
+    this.topics = this.topics.filter((it) => deleted?.has(it.name) !== true)
     await copier.flush(copiesOf(this.topics))
-    const [damaged] = await mergePieces(this.run, copiesOf(this.topics), {
+    const [damaged] = await mergePieces(this.run, copiesOf(this.topics).filter(isInCut), {
       pace: (bytes) => copier.pace(bytes),
       warn: (message) => this.options.onWaiting?.(message),
     })
@@ -231,21 +249,36 @@ class Capture {
     // Rejects after an interrupt, which the uploads do not notice.
     await client.sleep(0)
     this.enter('finish')
-    const overtaken = acceptsDeletion ? copiesOf(this.topics).filter((it) => it.logStartOffset > cutOf(it).logStartOffset) : []
+    const overtaken = acceptsDeletion
+      ? copiesOf(this.topics).filter((it) => isInCut(it) && it.logStartOffset > cutOf(it).logStartOffset)
+      : []
     const starts = new Map(overtaken.map((it) => [it.name, it.logStartOffset]))
+    const topics = this.describe((copy) => {
+      if (!isInCut(copy)) return { ...this.fallbackFor(copy), isUnreadable: true }
+      const { endOffset, abortedMarkers } = cutOf(copy)
+      return { ...copy.stored, endOffset, abortedMarkers: abortedMarkers.filter((it) => it >= copy.logStartOffset) }
+    })
+    const groupOffsets = unreadable.groupOffsets(cut, topics, unreadable.all.length > 0 ? await this.run.previousBackup() : null)
     return {
       cutAt: cut.cutAt,
       copiedBytes: copier.copiedBytes,
-      topics: this.describe((copy) => ({
-        ...copy.stored,
-        endOffset: cutOf(copy).endOffset,
-        abortedMarkers: cutOf(copy).abortedMarkers.filter((it) => it >= copy.logStartOffset),
-      })),
+      topics,
       // From below the log start offset, `auto.offset.reset` could also skip the records that remain.
-      groupOffsets: cut.groupOffsets.map((it) => ({ ...it, offset: Math.max(it.offset, starts.get(nameOf(it)) ?? it.offset) })),
+      groupOffsets: groupOffsets.map((it) => ({ ...it, offset: Math.max(it.offset, starts.get(nameOf(it)) ?? it.offset) })),
       settings,
-      omissions: [...doubtsAbout(copiesOf(this.topics)), ...deletionsIn([...starts.keys()]), ...cut.omissions, ...omissions],
+      omissions: [
+        ...unreadable.omissions(topics),
+        ...deletedTopics([...(deleted ?? [])]),
+        ...doubtsAbout(copiesOf(this.topics)),
+        ...deletionsIn([...starts.keys()]),
+        ...cut.omissions,
+        ...omissions,
+      ],
     }
+  }
+
+  private fallbackFor({ stored, topic: name, topicId, partition }: PartitionCopy): BackupPartition {
+    return bestCopy(stored, this.run.previous({ name, topicId }, partition))
   }
 
   /** Follows created, deleted and grown topics, and changed configurations. */
@@ -258,6 +291,7 @@ class Capture {
         const existing = known.get(`${topic.id} ${topic.name}`)?.[partition]
         const copy = existing ?? new PartitionCopy(topic.name, topic.id, partition)
         if (existing === undefined) added.set(copy, topic)
+        copy.isCompacted = isCompacted(topic)
         copy.setDeleteRetention(Math.min(Number(effectiveConfig(topic, 'delete.retention.ms') ?? 0), Number.MAX_SAFE_INTEGER))
         return copy
       })
@@ -282,8 +316,9 @@ class Capture {
   /** Copies up to the high watermarks of this moment, so it ends however fast records are written. */
   private async catchUp(topics: readonly CopiedTopic[]): Promise<void> {
     const listedAt = this.client.ports.clock.wall()
-    const starts = await this.offsetsOf(topics, earliestTimestamp)
-    const ends = await this.offsetsOf(topics, latestTimestamp)
+    const offsetsAt = (timestamp: number) => this.copier.patiently(() => this.unreadable.offsetsOf(copiesOf(topics), timestamp))
+    const starts = await offsetsAt(earliestTimestamp)
+    const ends = await offsetsAt(latestTimestamp)
     this.jobs = topics.flatMap(({ copies, partitions }) =>
       copies.flatMap((copy) => {
         const [logStartOffset, endOffset] = [starts.get(copy.name), ends.get(copy.name)]
@@ -293,21 +328,6 @@ class Capture {
       }),
     )
     await this.copier.copy(this.jobs)
-  }
-
-  /** By partition name. Omits the partitions of a deleted topic. */
-  private offsetsOf(topics: readonly CopiedTopic[], timestamp: number): Promise<ReadonlyMap<string, number>> {
-    const partitions = copiesOf(topics).map(({ topic, partition }) => ({ topic, partition }))
-    return this.copier.patiently(async () => {
-      const offsets = new Map<string, number>()
-      for (const { topic, partition, offset, error } of await listOffsets(this.client, partitions, timestamp)) {
-        const name = partitionName(topic, partition)
-        if (offset !== null) offsets.set(name, offset)
-        else if (error !== null && error !== 'UNKNOWN_TOPIC_OR_PARTITION')
-          throw brokerError(ErrorCode[error], `read the offsets of ${name}`, unavailability(ErrorCode[error]))
-      }
-      return offsets
-    })
   }
 
   private describe(partitionOf: (copy: PartitionCopy) => BackupPartition): BackupTopic[] {
@@ -331,7 +351,9 @@ class Capture {
   /** A failure does not end the run. If it lasts, an upload or the manifest fails too. */
   private async checkpoint(): Promise<void> {
     try {
-      await this.run.checkpoint(this.describe((copy) => ({ ...copy.stored, abortedMarkers: [] })))
+      await this.run.checkpoint(
+        this.describe((copy) => (this.unreadable.has(copy) ? this.fallbackFor(copy) : { ...copy.stored, abortedMarkers: [] })),
+      )
     } catch (error) {
       this.options.onWaiting?.(`Cannot save the progress. ${messageOf(error)}`)
     }
@@ -363,6 +385,10 @@ class Capture {
 
 function copiesOf(topics: readonly CopiedTopic[]): PartitionCopy[] {
   return topics.flatMap((it) => it.copies)
+}
+
+function deletedTopics(names: readonly string[]): string[] {
+  return names.length === 0 ? [] : [`These topics are missing, because they were deleted during the cut: ${abbreviated(names)}.`]
 }
 
 function deletionsIn(names: readonly string[]): string[] {

@@ -1,12 +1,13 @@
 // The steps of a cut that ask every broker: the barrier, and the check that no leader has changed.
 import { chunked } from '../../base/grouped.ts'
-import type { NodeId } from '../../base/units.ts'
+import type { NodeId, TopicPartition, Uuid } from '../../base/units.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { check } from '../../network/client/admin-error.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { MetadataResponse } from '../../protocol/messages/metadata.ts'
-import { voidCut } from './cut-scan.ts'
+import { partitionsIn } from '../topics.ts'
+import { PartitionError, voidCut } from './cut-scan.ts'
 
 export interface Leaders {
   readonly brokers: readonly NodeId[]
@@ -14,8 +15,18 @@ export interface Leaders {
   readonly topics: readonly {
     readonly name: string
     readonly topicId: string
+    readonly partitionCount: number
+    /** Without the unreadable ones. */
     readonly partitions: readonly { readonly partition: number; readonly leader: NodeId; readonly leaderEpoch: number }[]
   }[]
+}
+
+export interface CutScope {
+  readonly topicIds: ReadonlyMap<string, Uuid>
+  readonly isRelevant: (topic: string) => boolean
+  readonly isReadable: (at: TopicPartition) => boolean
+  /** Collects the topics that are deleted during the cut. With null, a deletion voids the cut. */
+  readonly deleted: Set<string> | null
 }
 
 const idsPerRequestMax = 1_000
@@ -25,21 +36,29 @@ const once = { retry: false }
  * The leaders of the relevant topics. The cut is void unless every broker reports the same ones, and the same as `earlier`. A deposed
  * leader has stale offsets, and a broker that does not yet know that it is a coordinator lists no groups or transactions, without an error.
  */
-export async function agreedLeaders(client: AdminClient, isRelevant: (topic: string) => boolean, earlier?: Leaders): Promise<Leaders> {
+export async function agreedLeaders(client: AdminClient, scope: CutScope, earlier?: Leaders): Promise<Leaders> {
+  const { topicIds, isRelevant, isReadable, deleted } = scope
   const topicsOf = ({ topics }: MetadataResponse): Leaders['topics'] =>
     topics
       .filter((it) => isRelevant(it.name ?? ''))
       .map(({ name, topicId, partitions }) => ({
         name: name ?? '',
         topicId,
+        partitionCount: partitions.length,
         partitions: partitions
+          .filter((it) => isReadable({ topic: name ?? '', partition: it.partitionIndex }))
           .map((it) => ({ partition: it.partitionIndex, leader: it.leaderId, leaderEpoch: it.leaderEpoch }))
           .sort((a, b) => a.partition - b.partition),
       }))
       .sort((a, b) => (a.name < b.name ? -1 : 1))
   const { brokers, responses } = await metadataOfAllBrokers(client)
-  const views = responses.map(topicsOf)
-  const topics = earlier?.topics ?? views[0]
+  for (const response of responses) {
+    const ids = new Map(response.topics.map((it) => [it.name, it.topicId]))
+    for (const [name, id] of topicIds) if (ids.get(name) !== id) deleted?.add(name)
+  }
+  const remains = ({ name }: { readonly name: string }): boolean => deleted?.has(name) !== true
+  const views = responses.map((it) => topicsOf(it).filter(remains))
+  const topics = earlier?.topics.filter(remains) ?? views[0]
   const expected = JSON.stringify(topics)
   if (topics === undefined || views.some((it) => JSON.stringify(it) !== expected))
     throw voidCut('Topics or leaders changed during the cut.')
@@ -63,13 +82,13 @@ async function metadataOfAllBrokers(client: AdminClient) {
 }
 
 /**
- * Waits until each commit that was decided before the call has its markers in the relevant topics. Returns the producer id of each
+ * Waits until each commit that was decided before the call has its markers in the relevant partitions. Returns the producer id of each
  * transactional id that the user may describe.
  */
 export async function barrier(
   client: AdminClient,
   { brokers }: Leaders,
-  isRelevant: (topic: string) => boolean,
+  isRelevant: (at: TopicPartition) => boolean,
 ): Promise<Map<string, number>> {
   const ofBroker = async (broker: NodeId) => {
     const { errorCode, transactionStates } = await client.toBroker(
@@ -86,10 +105,11 @@ export async function barrier(
   return new Map((await Promise.all(brokers.map(ofBroker))).flat())
 }
 
-async function awaitMarkers(client: AdminClient, broker: NodeId, ids: readonly string[], isRelevant: (topic: string) => boolean) {
+async function awaitMarkers(client: AdminClient, broker: NodeId, ids: readonly string[], isRelevant: (at: TopicPartition) => boolean) {
   // A busy producer can be in PrepareCommit at every check, so the wait is for the transaction that was seen first.
   const firstSeen = new Map<string, string>()
   let pending = ids
+  const unmarked = new Map<string, TopicPartition[]>()
   const describe = async (): Promise<void> => {
     const { transactionStates } = await client.toBroker(broker, apis.describeTransactions, { transactionalIds: pending }, once)
     pending = transactionStates.flatMap(({ errorCode, transactionalId: id, ...it }) => {
@@ -98,10 +118,16 @@ async function awaitMarkers(client: AdminClient, broker: NodeId, ids: readonly s
       const transaction = `${it.producerId} ${it.producerEpoch} ${it.transactionStartTimeMs}`
       if (!firstSeen.has(id)) firstSeen.set(id, transaction)
       const isCommitting = it.transactionState === 'PrepareCommit' && firstSeen.get(id) === transaction
-      return isCommitting && it.topics.some(({ topic }) => isRelevant(topic)) ? [id] : []
+      const partitions = partitionsIn(it.topics).filter(isRelevant)
+      unmarked.set(id, partitions)
+      return isCommitting && partitions.length > 0 ? [id] : []
     })
   }
   await client.retrying({}, describe, () => pending.length > 0)
-  if (pending.length > 0)
-    throw voidCut(`The transaction of ${pending[0]} still waits for its commit markers. Restore the leaders and ISRs of its partitions.`)
+  if (pending.length === 0) return
+  const reason = `The transaction of ${pending[0]} still waits for its commit markers. Restore the leaders and ISRs of its partitions.`
+  throw new PartitionError(
+    voidCut(reason),
+    pending.flatMap((id) => unmarked.get(id) ?? []),
+  )
 }

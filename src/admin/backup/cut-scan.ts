@@ -3,7 +3,7 @@ import { grouped } from '../../base/grouped.ts'
 import { NO_UUID, type Offset, type TopicPartition, type Uuid } from '../../base/units.ts'
 import { decodeGroupRecord } from '../../coordinators/groups/records/record-bytes.ts'
 import type { AdminClient, PartitionResult } from '../../network/client/admin-client.ts'
-import { AdminError, check } from '../../network/client/admin-error.ts'
+import { AdminError, brokerError, check } from '../../network/client/admin-error.ts'
 import { isDecodingError } from '../../network/client/records/batch-records.ts'
 import { fetchByNameMax, fetchWaitMs } from '../../network/client/records/transaction-states.ts'
 import { apis } from '../../protocol/apis.ts'
@@ -35,6 +35,16 @@ export function voidCut(reason: string): AdminError {
   return new AdminError('OFFSET_NOT_AVAILABLE', reason)
 }
 
+/** Voids a cut because of partitions that a later cut can leave out. */
+export class PartitionError extends AdminError {
+  readonly partitions: readonly TopicPartition[]
+
+  constructor({ code, message }: AdminError, partitions: readonly TopicPartition[]) {
+    super(code, message)
+    this.partitions = partitions
+  }
+}
+
 /** The producers of a mirror topic belong to another cluster. They get negative ids, so that none is taken for a local producer. */
 export function scannedId(producerId: number, isMirror: boolean): number {
   return isMirror ? -1 - producerId : producerId
@@ -56,7 +66,7 @@ export async function scanLogs(client: AdminClient, partitions: readonly Rounds[
     const before = pending.map((it) => it.offset)
     for (const [index, result] of (await fetchOnce(client, pending)).entries()) {
       if (result.errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) throw voidCut(`Records of ${nameOf(result)} were deleted during the cut.`)
-      check(result.errorCode, `read ${nameOf(result)}`)
+      if (result.errorCode !== ErrorCode.NONE) throw new PartitionError(brokerError(result.errorCode, `read ${nameOf(result)}`), [result])
       const cursor = pending[index]
       if (cursor !== undefined && 'records' in result && result.records !== null) advance(cursor, result.records, context)
     }
@@ -96,7 +106,8 @@ function advance(cursor: Cursor, bytes: Buffer, context: ScanContext): void {
     }
   } catch (error) {
     if (!isDecodingError(error)) throw error
-    throw new AdminError('CORRUPT_MESSAGE', `Cannot decode ${nameOf(cursor)} at offset ${cursor.offset}: ${error.message}.`)
+    const message = `Cannot decode ${nameOf(cursor)} at offset ${cursor.offset}: ${error.message}.`
+    throw new PartitionError(new AdminError('CORRUPT_MESSAGE', message), [cursor])
   }
 }
 

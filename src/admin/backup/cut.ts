@@ -11,8 +11,8 @@ import { isInternalTopic, OFFSETS_TOPIC, SCHEMAS_TOPIC, TRANSACTIONS_TOPIC } fro
 import { abbreviated } from '../abbreviated.ts'
 import { nameOf } from '../topics.ts'
 import { describeProducers } from '../transactions/producers.ts'
-import { agreedLeaders, barrier, type Leaders, topicNamesOfAllBrokers } from './cut-barrier.ts'
-import { scanLogs, scannedId, voidCut } from './cut-scan.ts'
+import { agreedLeaders, barrier, type CutScope, type Leaders, topicNamesOfAllBrokers } from './cut-barrier.ts'
+import { PartitionError, scanLogs, scannedId, voidCut } from './cut-scan.ts'
 import { type CutOffset, readGroupOffsets, replayOffsets } from './group-offsets.ts'
 import { chooseTransactions, type Rounds } from './transactions.ts'
 
@@ -33,10 +33,24 @@ export interface PartitionCut extends TopicPartition {
 export interface Cut {
   /** Everything in the cut was written before this time. */
   readonly cutAt: Timestamp
-  /** Ordered by topic and partition. */
+  /** Ordered by topic and partition, without the unreadable partitions and the deleted topics. */
   readonly partitions: readonly PartitionCut[]
   readonly groupOffsets: readonly CutOffset[]
+  /** The share groups whose offsets are incomplete. */
+  readonly unreadGroups: ReadonlySet<string>
   readonly omissions: readonly string[]
+}
+
+export interface VoidCut {
+  readonly retryReason: string
+  /** A cut without these partitions may succeed. */
+  readonly spoiledBy?: readonly TopicPartition[]
+}
+
+export interface CutOptions {
+  /** The cut neither reads nor awaits these partitions. The caller limits their group offsets to its copies. */
+  readonly unreadable?: readonly TopicPartition[]
+  readonly deleted?: CutScope['deleted']
 }
 
 interface Attempt {
@@ -59,23 +73,30 @@ export async function takeCut(
   client: AdminClient,
   topics: readonly CutTopic[],
   selects: (topic: string) => boolean = () => false,
-): Promise<Cut | { readonly retryReason: string }> {
+  { unreadable = [], deleted = null }: CutOptions = {},
+): Promise<Cut | VoidCut> {
   const { clock } = client.ports
   const deadline = clock.mono() + client.options.timeoutMs
-  const names = new Set(topics.map((it) => it.name))
+  const topicIds = new Map(topics.map((it) => [it.name, it.topicId]))
+  const unreadableNames = new Set(unreadable.map(nameOf))
   const isRelevant = (name: string): boolean =>
-    isInternalTopic(name) ? name === OFFSETS_TOPIC || name === TRANSACTIONS_TOPIC : names.has(name) || selects(name)
+    isInternalTopic(name) ? name === OFFSETS_TOPIC || name === TRANSACTIONS_TOPIC : topicIds.has(name) || selects(name)
+  const scope: CutScope = { topicIds, isRelevant, isReadable: (at) => !unreadableNames.has(nameOf(at)), deleted }
   for (let count = 0, doubtfulCount = 0; ; count += 1) {
     try {
-      const leaders = await agreedLeaders(client, isRelevant)
-      const changed = changedTopic(topics, leaders)
+      const leaders = await agreedLeaders(client, scope)
+      const changed = changedTopic(
+        topics.filter((it) => deleted?.has(it.name) !== true),
+        leaders,
+      )
       if (changed !== undefined) return { retryReason: `Topic ${changed} was created, deleted or extended during the backup.` }
-      const { cut, isDoubtful } = await attemptCut(client, topics, leaders)
-      await agreedLeaders(client, isRelevant, leaders)
+      const { cut, isDoubtful } = await attemptCut(client, scope, leaders, unreadable)
+      await agreedLeaders(client, scope, leaders)
       if (!isDoubtful || ++doubtfulCount >= doubtfulAttemptsMax || clock.mono() >= deadline) return cut
     } catch (error) {
-      if (!isRetriableError(error) || error.code === 'CORRUPT_MESSAGE') throw error
-      if (clock.mono() >= deadline) return { retryReason: error.message }
+      if (!isRetriableError(error)) throw error
+      if (clock.mono() >= deadline || error.code === 'CORRUPT_MESSAGE')
+        return { retryReason: error.message, ...(error instanceof PartitionError && { spoiledBy: error.partitions }) }
     }
     await client.sleep(backoffMs(retryBackoff, count))
   }
@@ -86,8 +107,9 @@ export async function takeCutWithoutNewTopics(
   client: AdminClient,
   topics: readonly CutTopic[],
   selects: (topic: string) => boolean,
+  options: CutOptions,
 ): ReturnType<typeof takeCut> {
-  const cut = await takeCut(client, topics)
+  const cut = await takeCut(client, topics, () => false, options)
   if ('retryReason' in cut) return cut
   const names = new Set(topics.map((it) => it.name))
   const isNew = (name: string): boolean => !names.has(name) && !isInternalTopic(name) && selects(name)
@@ -100,14 +122,15 @@ export async function takeCutWithoutNewTopics(
 function changedTopic(topics: readonly CutTopic[], leaders: Leaders): string | undefined {
   const current = new Map(leaders.topics.filter((it) => !isInternalTopic(it.name)).map((it) => [it.name, it]))
   for (const { name, topicId, partitionCount } of topics) {
-    if (current.get(name)?.topicId !== topicId || current.get(name)?.partitions.length !== partitionCount) return name
+    if (current.get(name)?.topicId !== topicId || current.get(name)?.partitionCount !== partitionCount) return name
     current.delete(name)
   }
   return [...current.keys()][0]
 }
 
-async function attemptCut(client: AdminClient, topics: readonly CutTopic[], leaders: Leaders): Promise<Attempt> {
-  const topicIds = new Map(topics.map((it) => [it.name, it.topicId]))
+async function attemptCut(client: AdminClient, scope: CutScope, leaders: Leaders, unreadable: readonly TopicPartition[]): Promise<Attempt> {
+  const { topicIds, isReadable, deleted } = scope
+  const remains = (at: TopicPartition): boolean => deleted?.has(at.topic) !== true
   const partitionsOf = (isWanted: (name: string) => boolean) =>
     leaders.topics.filter((it) => isWanted(it.name)).flatMap(({ name, partitions }) => partitions.map((it) => ({ topic: name, ...it })))
   const access = await internalAccess(client)
@@ -115,20 +138,20 @@ async function attemptCut(client: AdminClient, topics: readonly CutTopic[], lead
   const data = partitionsOf((name) => topicIds.has(name))
   const offsetLogs = partitionsOf((name) => name === OFFSETS_TOPIC && access.readsOffsets)
   const all = [...data, ...offsetLogs]
-  const isScanned = (name: string): boolean => topicIds.has(name) || name === OFFSETS_TOPIC
+  const isScanned = (at: TopicPartition): boolean => (topicIds.has(at.topic) || at.topic === OFFSETS_TOPIC) && isReadable(at)
   const read = (partitions: readonly TopicPartition[], readCommitted = false) =>
-    readRound(client, partitions, latestTimestamp, readCommitted)
+    readRound(client, partitions, latestTimestamp, readCommitted, deleted)
 
-  const logStart = await readRound(client, data, earliestTimestamp, false)
+  const logStart = await readRound(client, data, earliestTimestamp, false, deleted)
   const offsetsStable = await read(offsetLogs, true)
   const offsetsReported = await read(offsetLogs)
   // Before the end offsets, so that the cut has the dead letter of every job that counts as finished.
-  const reported = await readGroupOffsets(client, new Set(topicIds.keys()))
+  const reported = await readGroupOffsets(client, new Set(topicIds.keys()), unreadable)
   const e0 = await read(all)
   const stable = await read(all, true)
   const producers = await describeProducers(
     client,
-    all.filter((it) => stable(it) < e0(it)),
+    all.filter((it) => remains(it) && stable(it) < e0(it)),
   )
   const idsBefore = await barrier(client, leaders, isScanned)
   const e1 = await read(all)
@@ -151,7 +174,7 @@ async function attemptCut(client: AdminClient, topics: readonly CutTopic[], lead
     const scanFrom = isQuiet ? needed : Math.max(stableOffset, needed - lookBackOffsetsMax, isOffsetLog ? 0 : logStart(at))
     return { topic, partition, stableOffset, scanFrom, e0: e0(at), e1: e1(at), e2: e2(at), e3: endOf(at) }
   }
-  const logs = await scanLogs(client, all.map(roundsOf), { topicIds, mirrorTopics })
+  const logs = await scanLogs(client, all.filter(remains).map(roundsOf), { topicIds, mirrorTopics })
   const scans = logs.map((it) => it.scan)
   const byName = new Map(scans.map((it) => [nameOf(it.rounds), it]))
   for (const it of producers)
@@ -176,22 +199,30 @@ async function attemptCut(client: AdminClient, topics: readonly CutTopic[], lead
     ),
   ]
 
-  const partitions = data.map((at): PartitionCut => {
+  const partitions = data.filter(remains).map((at): PartitionCut => {
     const { topic, partition, leaderEpoch } = at
     const abortedMarkers = (byName.get(nameOf(at))?.committed ?? []).filter((it) => choice.dropped.has(it)).map((it) => it.markerOffset)
     return { topic, partition, logStartOffset: logStart(at), endOffset: endOf(at), leaderEpoch, abortedMarkers }
   })
   // A client can commit any number. Beyond the end, the group would skip the records that are written after a restore.
   const groupOffsets = replayOffsets(reported.offsets, logs, choice).flatMap((it) =>
-    byName.has(nameOf(it)) ? [withinLog(it, endOf(it))] : [],
+    byName.has(nameOf(it)) ? [withinLog(it, endOf(it))] : isReadable(it) ? [] : [it],
   )
-  return { cut: { cutAt, partitions, groupOffsets, omissions }, isDoubtful: doubtful.length > 0 || unknown.length > 0 }
+  const cut = { cutAt, partitions, groupOffsets, unreadGroups: reported.unreadGroups, omissions }
+  return { cut, isDoubtful: doubtful.length > 0 || unknown.length > 0 }
 }
 
-async function readRound(client: AdminClient, partitions: readonly TopicPartition[], timestamp: number, readCommitted: boolean) {
+async function readRound(
+  client: AdminClient,
+  partitions: readonly TopicPartition[],
+  timestamp: number,
+  readCommitted: boolean,
+  deleted: CutScope['deleted'],
+) {
   const offsets = new Map<string, Offset>()
   for (const it of await listOffsets(client, partitions, timestamp, { readCommitted })) {
-    if (it.error !== null) check(ErrorCode[it.error], `list the offsets of ${nameOf(it)}`)
+    if (it.error === 'UNKNOWN_TOPIC_OR_PARTITION' && deleted !== null && !isInternalTopic(it.topic)) deleted.add(it.topic)
+    else if (it.error !== null) check(ErrorCode[it.error], `list the offsets of ${nameOf(it)}`)
     if (it.offset !== null) offsets.set(nameOf(it), it.offset)
   }
   return (at: TopicPartition): Offset => {

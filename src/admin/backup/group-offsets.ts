@@ -2,13 +2,15 @@
 import { chunked } from '../../base/grouped.ts'
 import type { Offset, TopicPartition } from '../../base/units.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
-import { check } from '../../network/client/admin-error.ts'
+import { check, isRetriableError } from '../../network/client/admin-error.ts'
 import type { GroupOffset } from '../../network/client/copied-offsets.ts'
 import { fetchShareProgress } from '../../network/client/share-progress.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
+import { SHARE_STATE_TOPIC } from '../../protocol/internal-topics.ts'
 import { abbreviated } from '../abbreviated.ts'
 import { type GroupListing, listGroups } from '../groups/list-groups.ts'
+import { nameOf } from '../topics.ts'
 import type { Choice, PartitionScan, TransactionPart } from './transactions.ts'
 
 export interface CutOffset extends GroupOffset {
@@ -40,27 +42,44 @@ const byName = { versionMax: 9, retry: false }
 /** The bit of DESCRIBE in a set of authorized operations. */
 const describeBit = 1 << 8
 
-/** Rejects with a retriable error while a coordinator loads. The caller checks that no coordinator has moved. */
+/**
+ * Rejects with a retriable error while a coordinator loads. The caller checks that no coordinator has moved. A share group is reported in
+ * `unreadGroups` instead if its progress may depend on an `unreadable` partition.
+ */
 export async function readGroupOffsets(
   client: AdminClient,
   topics: ReadonlySet<string>,
-): Promise<{ offsets: CutOffset[]; omissions: string[] }> {
+  unreadable: readonly TopicPartition[],
+): Promise<{ offsets: CutOffset[]; unreadGroups: Set<string>; omissions: string[] }> {
+  const unreadableNames = new Set(unreadable.map(nameOf))
+  const lacksShareState = unreadable.some((it) => it.topic === SHARE_STATE_TOPIC)
+  const unreadGroups = new Set<string>()
   const offsets: CutOffset[] = []
   const denied: string[] = []
   const disabled: string[] = []
+  // The group coordinator may wait for the share coordinator for longer than the client does.
+  const fetchShare = ({ coordinator, groupId }: GroupListing) =>
+    fetchShareProgress(client, coordinator, [groupId], topics).catch((error: unknown) => {
+      if (!lacksShareState || !isRetriableError(error)) throw error
+      unreadGroups.add(groupId)
+      return []
+    })
   const read = async (listing: GroupListing): Promise<void> => {
     const { groupId: group } = listing
     const isShare = listing.type === 'share'
-    const results = isShare ? await fetchShareProgress(client, listing.coordinator, [group], topics) : await fetchOffsets(client, listing)
+    const results = isShare ? await fetchShare(listing) : await fetchOffsets(client, listing)
     for (const { errorCode, topics: fetched } of results) {
       if (errorCode === ErrorCode.GROUP_AUTHORIZATION_FAILED) denied.push(group)
       // Share groups remain listed after their feature has been disabled.
       else if (isShare && errorCode === ErrorCode.UNSUPPORTED_VERSION) disabled.push(group)
+      else if (isShare && lacksShareState && errorCode !== ErrorCode.NONE) unreadGroups.add(group)
       else if (errorCode !== ErrorCode.GROUP_ID_NOT_FOUND) check(errorCode, `fetch the offsets of group ${group}`)
       for (const { name: topic, partitions } of fetched.filter((it) => topics.has(it.name))) {
         for (const entry of partitions) {
           const { partitionIndex: partition, committedOffset: offset, metadata, errorCode: code } = entry
-          check(code, `fetch the offset of group ${group} for topic ${topic}`)
+          if (isShare && code !== ErrorCode.NONE && (lacksShareState || unreadableNames.has(nameOf({ topic, partition }))))
+            unreadGroups.add(group)
+          else check(code, `fetch the offset of group ${group} for topic ${topic}`)
           if (offset >= 0)
             offsets.push({ group, topic, partition, offset, metadata: metadata ?? '', isShare, ...('progress' in entry && entry.progress) })
         }
@@ -74,7 +93,7 @@ export async function readGroupOffsets(
   if (disabled.length > 0)
     omissions.push(`The offsets of these share groups are missing, because share groups are disabled: ${abbreviated(disabled.sort())}.`)
   if (!(await seesAllGroups(client))) omissions.push('Groups may be missing, because the user lacks DESCRIBE on the cluster.')
-  return { offsets, omissions }
+  return { offsets, unreadGroups, omissions }
 }
 
 async function fetchOffsets(client: AdminClient, { groupId, coordinator }: GroupListing) {
@@ -91,21 +110,24 @@ async function seesAllGroups(client: AdminClient): Promise<boolean> {
   return (response.clusterAuthorizedOperations & describeBit) !== 0
 }
 
+export function offsetKey(it: TopicPartition & { readonly group: string }): string {
+  return JSON.stringify([it.group, it.topic, it.partition])
+}
+
 /**
  * Applies the changes of kept transactions, and the other changes below E0. A later plain commit could follow a dropped transaction,
  * because EndTxn returns before the markers are written. As in the coordinator, the last record wins, whatever the order of the markers.
  */
 export function replayOffsets(reported: readonly CutOffset[], logs: readonly ScannedLog[], { dropped }: Choice): CutOffset[] {
-  const keyOf = (it: TopicPartition & { readonly group: string }): string => JSON.stringify([it.group, it.topic, it.partition])
-  const offsets = new Map(reported.map((it) => [keyOf(it), it]))
+  const offsets = new Map(reported.map((it) => [offsetKey(it), it]))
   for (const { scan, changes } of logs) {
     const kept = new Set(scan.committed.filter((it) => !dropped.has(it)).map((it) => it.part))
     for (const { value, recordOffset, part, ...key } of changes) {
       if (part === null ? recordOffset >= scan.rounds.e0 : !kept.has(part)) continue
       // The id may belong to a share group by now.
-      if (offsets.get(keyOf(key))?.isShare === true) continue
-      if (value === null || value.offset < 0) offsets.delete(keyOf(key))
-      else offsets.set(keyOf(key), { ...key, offset: value.offset, metadata: value.metadata, isShare: false })
+      if (offsets.get(offsetKey(key))?.isShare === true) continue
+      if (value === null || value.offset < 0) offsets.delete(offsetKey(key))
+      else offsets.set(offsetKey(key), { ...key, offset: value.offset, metadata: value.metadata, isShare: false })
     }
   }
   return [...offsets].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, it]) => it)

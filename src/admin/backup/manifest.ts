@@ -50,6 +50,14 @@ export interface Continuation {
   readonly compactionId: number
   /** Present while the objects lack values that compaction has replaced, and may not reach the replacements yet. */
   readonly replacements?: Replacements | undefined
+  /** Missing if the copy began in format 1. */
+  readonly origin?: Origin | undefined
+}
+
+/** The time of a copy's first fetch, and the offset below which the log was compacted then. */
+export interface Origin {
+  readonly at: Timestamp
+  readonly cleanedBelow: Offset
 }
 
 /** The replacements are below `endOffset` in the log of the leader of `leaderEpoch`. */
@@ -69,6 +77,8 @@ export interface BackupPartition {
   readonly abortedMarkers: readonly Offset[]
   /** With null, the next run copies the partition again. */
   readonly continuation: Continuation | null
+  /** The run could not read the partition, so the copy may end before the cut. */
+  readonly isUnreadable?: boolean | undefined
 }
 
 export interface BackupTopic {
@@ -121,6 +131,8 @@ export interface Manifest extends Lineage {
   readonly encryption?: Encryption | undefined
   readonly settings: ClusterSettings
   readonly omissions: readonly string[]
+  /** The topics that --exclude has left out. */
+  readonly excluded?: readonly string[] | undefined
 }
 
 /** The header of a manifest, which can be read without its content. A checkpoint's `cutAt` is the time at which it was written. */
@@ -323,12 +335,14 @@ const continuationSchema = objectOf<Continuation>({
   batchBytes: number,
   compactionId: number,
   replacements: v.optional(replacementsSchema),
+  origin: v.optional(objectOf<Origin>({ at: number, cleanedBelow: number })),
 })
 const partitionSchema = objectOf<BackupPartition>({
   logStartOffset: count,
   endOffset: count,
   objects: v.array(objectSchema),
   abortedMarkers: v.array(count),
+  isUnreadable: v.optional(v.boolean()),
   continuation: v.nullable(continuationSchema),
 })
 const topicSchema = objectOf<BackupTopic>({
@@ -357,6 +371,7 @@ const manifestSchema = objectOf<Manifest>({
   topics: v.array(topicSchema),
   groupOffsets: v.array(groupOffsetSchema),
   omissions: v.array(text),
+  excluded: v.optional(v.array(text)),
 })
 
 function manifestProblem(value: unknown): string | null {

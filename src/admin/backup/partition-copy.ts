@@ -1,5 +1,6 @@
 // The copy of one partition, and the rules for the batches that may continue it. Pure.
 import { assert } from '../../base/assert.ts'
+import { sum } from '../../base/lists.ts'
 import { type Epoch, type Millis, NO_NODE, type NodeId, type Offset, partitionName, type Timestamp, type Uuid } from '../../base/units.ts'
 import { hasMissingOffsets, mayMissRemovals } from '../../log/compaction/compaction-state.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
@@ -7,6 +8,7 @@ import type { CompactionState } from '../../protocol/compaction-state.ts'
 import { MalformedError } from '../../protocol/reader.ts'
 import { type BatchAt, batchCrcIsValid, batchHeaders } from '../../protocol/records/batch-header.ts'
 import { describeOldFormat, oldFormatAt } from '../../protocol/records/old-format.ts'
+import { needsRenewal } from './erasure.ts'
 import type { BackupObject, BackupPartition, Continuation } from './manifest.ts'
 
 /** The offsets that one pass copies. */
@@ -20,6 +22,8 @@ export interface Target {
   readonly isCut: boolean
   /** A cut stays valid if the log start offset overtakes the copy, which then begins at that offset. */
   readonly acceptsDeletion?: boolean
+  /** Collects the topics that are deleted after the cut, which then stays valid. */
+  readonly deletedTopics?: Set<string> | null
 }
 
 export interface Fetched {
@@ -78,6 +82,7 @@ export class PartitionCopy {
   logBytes: number | null = null
   /** The invariant could not be established, because Kafka does not say what compaction has removed. */
   isDoubtful = false
+  isCompacted = false
   private pieces: Piece[] = []
   private pending: Buffer[] = []
   private pendingFrom: Offset = 0
@@ -197,6 +202,7 @@ export class PartitionCopy {
   onFetched(target: Target, fetched: Fetched): FetchOutcome {
     const { last, position } = this
     const { leader, compaction } = fetched
+    if (this.holdsErasedValues(fetched)) return 'invalid'
     const all = this.batchesOf(fetched.records)
     if (last !== null && this.needsVerification(leader.epoch)) return this.verify(last, all, target, fetched)
     const batches = all.filter(({ header }) => header.lastOffset >= position && (!target.isCut || header.baseOffset < target.endOffset))
@@ -231,6 +237,7 @@ export class PartitionCopy {
       // Records from two compaction states belong to neither.
       compactionId: last === null || last.compactionId === compactionId ? compactionId : unknownId,
       replacements: replacements !== undefined && replacements.endOffset > nextOffset ? replacements : undefined,
+      origin: last === null ? { at: Math.floor(fetched.sentAt), cleanedBelow: compaction?.cleanedBelow ?? 0 } : last.origin,
     }
     if (last === null) this.intact = { at: fetched.sentAt, retentionMs: this.deleteRetentionMs, fillingFrom: leader.id }
     this.verifiedEpoch = leader.epoch
@@ -274,6 +281,14 @@ export class PartitionCopy {
     const last = this.pieces[at + sources.length - 1]
     assert(at >= 0 && last?.nextOffset === object.nextOffset, 'the copy has the replaced objects')
     this.pieces.splice(at, sources.length, { ...last, object, baseOffset: object.baseOffset })
+  }
+
+  /** Applies to the copy of an earlier run, before this run adds to it. */
+  private holdsErasedValues({ compaction, sentAt }: Fetched): boolean {
+    const { last, pieces, isCompacted } = this
+    if (last === null || this.intact !== null || this.verifiedEpoch !== unverified) return false
+    const sizeBytes = sum(pieces, (it) => it.object?.sizeBytes ?? 0)
+    return needsRenewal({ last, baseOffset: pieces[0]?.baseOffset ?? 0, sizeBytes, isCompacted }, compaction, sentAt)
   }
 
   /** The broker has compared the leader epochs. That is not enough, because a cluster that was restored from snapshots repeats epochs. */
@@ -339,7 +354,10 @@ export class PartitionCopy {
         final === undefined ? 0 : final.at + final.header.sizeBytes,
       )
       if (magic === null) throw this.corruption(error.message)
-      throw new AdminError('UNSUPPORTED_FOR_MESSAGE_FORMAT', `Cannot copy ${this.name}: ${describeOldFormat(magic)}. Leave the topic out.`)
+      throw new AdminError(
+        'UNSUPPORTED_FOR_MESSAGE_FORMAT',
+        `Cannot copy ${this.name}: ${describeOldFormat(magic)}. Leave the topic out with --exclude.`,
+      )
     }
     return batches
   }

@@ -1,5 +1,4 @@
 // The topics that a backup selects, and their configurations.
-import { compileRegex, isInvalid } from '../../base/regex.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError, hasCode } from '../../network/client/admin-error.ts'
 import { type ConfigEntry, describeConfigs } from '../../network/client/configs.ts'
@@ -7,6 +6,7 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import { isInternalTopic, SCHEMAS_TOPIC } from '../../protocol/internal-topics.ts'
 import { withDeadLetterTopics } from '../queues/queue.ts'
 import { describeTopics, type TopicDescription } from '../topics.ts'
+import { type TopicSelection, topicSelector } from './selection.ts'
 
 export interface SourceTopic extends TopicDescription {
   /** Set on the topic itself. */
@@ -26,26 +26,29 @@ const inheritedNames: ReadonlySet<string> = new Set([
   'odradek.share.finished.retention.ms',
 ])
 
-/** Patterns match whole names, in RE2 syntax. Without patterns, every name matches. Throws INVALID_ARGUMENT. */
-export function topicMatcher(patterns: readonly string[] = []): (name: string) => boolean {
-  const regexes = patterns.map(compileRegex).map((it) => {
-    if (isInvalid(it)) throw new AdminError('INVALID_ARGUMENT', `The topic pattern '${it.expression}' is invalid: ${it.description}.`)
-    return it
-  })
-  return (name) => regexes.length === 0 || regexes.some((it) => it.matches(name))
+interface BackupSelector {
+  readonly selects: (name: string) => boolean
+  readonly excluded: readonly string[]
 }
 
-/** Records need their schemas, and queues their dead-letter topics. The coordinators' topics are copied as offsets and markers instead. */
-export async function backupSelector(client: AdminClient, patterns: readonly string[] = []): Promise<(name: string) => boolean> {
-  const matches = topicMatcher(patterns)
-  const matched = patterns.length === 0 ? [] : (await describeTopics(client, null)).map((it) => it.name).filter(matches)
+/**
+ * Records need their schemas, and queues their dead-letter topics. The coordinators' topics are copied as offsets and markers instead.
+ * An exclusion may match nothing, so that the deletion of an excluded topic does not stop a timer's backups.
+ */
+export async function backupSelector(client: AdminClient, selection: TopicSelection): Promise<BackupSelector> {
+  const names = (await describeTopics(client, null)).map((it) => it.name).filter((it) => !isInternalTopic(it))
+  const { selects, excludes, unmatched } = topicSelector(selection, names)
+  if (unmatched.topics.length > 0)
+    throw new AdminError('UNKNOWN_TOPIC_OR_PARTITION', `No topic matches '${unmatched.topics[0]}', or this user may not describe it.`)
+  const matched = selection.topics?.length ? names.filter(selects) : []
   const queues = await withDeadLetterTopics(client, matched).catch((error: unknown) => {
     // Kafka before 4.0 has no group settings.
     if (!hasCode(error, 'INVALID_REQUEST')) throw error
     return []
   })
   const dead = new Set(queues.map((it) => it.deadLetterTopic))
-  return (name) => name === SCHEMAS_TOPIC || (!isInternalTopic(name) && (matches(name) || dead.has(name)))
+  const isImplied = (name: string): boolean => (name === SCHEMAS_TOPIC || dead.has(name)) && !excludes(name)
+  return { selects: (name) => !isInternalTopic(name) && (selects(name) || isImplied(name)), excluded: names.filter(excludes) }
 }
 
 /** Leaves out a topic that is deleted meanwhile. */
@@ -81,19 +84,10 @@ export function deletesEarly(topic: SourceTopic): boolean {
 }
 
 /**
- * Returns omissions, and rejects if a pattern matches nothing. Metadata silently leaves out the topics that the user may not describe, but
+ * Returns omissions. Metadata silently leaves out the topics that the user may not describe, but
  * it refuses such a name even if the topic does not exist.
  */
-export async function checkSelection(
-  client: AdminClient,
-  topics: readonly SourceTopic[],
-  patterns: readonly string[] = [],
-): Promise<string[]> {
-  for (const pattern of patterns) {
-    const matches = topicMatcher([pattern])
-    if (!topics.some((it) => matches(it.name)))
-      throw new AdminError('UNKNOWN_TOPIC_OR_PARTITION', `No topic matches '${pattern}', or this user may not describe it.`)
-  }
+export async function checkSelection(client: AdminClient, patterns: readonly string[] = []): Promise<string[]> {
   const probe = patterns.length === 0 ? 'odradek-backup-access-check' : SCHEMAS_TOPIC
   const response = await client.metadata([probe])
   if (!response.topics.some((it) => it.errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED)) return []

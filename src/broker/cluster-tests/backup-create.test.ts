@@ -239,7 +239,7 @@ if (process.env['ODRADEK_TIER'] === 'full') {
     assert.ok(world.clock.mono() - startedAt > 3_000)
   })
 
-  test('slow remote reads are awaited, and an unreadable remote tier fails the run', async () => {
+  test('slow remote reads are awaited, and an unreadable remote tier is an omission', async () => {
     const properties = {
       'remote.log.storage.system.enable': 'true',
       'odradek.remote.storage.url': 'file:///bucket',
@@ -251,7 +251,7 @@ if (process.env['ODRADEK_TIER'] === 'full') {
     const log = () => [...(world.node(1).incarnation?.broker.partitions ?? [])].find((it) => it.topic === 't')?.log
     await world.until(() => log()?.localLogStartOffset === 2, 60_000)
     world.bucket.fault = () => ({ problem: 'unavailable' })
-    await assert.rejects(backUp({ waitMsMax: 3_000 }), /Cannot read t-0 at offset 0/)
+    assert.match((await backUp({ waitMsMax: 3_000 })).omissions.join(), /t-0 \(no copy\).*Cannot read t-0 at offset 0/)
     world.bucket.fault = () => ({ delayMs: 3_000 })
     assert.deepEqual((await read((await backUp()).id)).texts, ['a=1', 'b=2'])
   })

@@ -4,6 +4,7 @@ import { ageText } from '../../admin/age-text.ts'
 import { createBackup, planBackup } from '../../admin/backup/create.ts'
 import { forgetLocation, locationName, maybeMarkPruned, recordBackup } from '../../admin/backup/last-backup.ts'
 import { listBackups } from '../../admin/backup/list.ts'
+import { isUnexpected } from '../../admin/backup/omissions.ts'
 import { checkPassphrase } from '../../admin/backup/passphrase.ts'
 import { planPrune, pruneBackups, type PrunePlan } from '../../admin/backup/prune.ts'
 import { hasRetention } from '../../admin/backup/retention.ts'
@@ -23,6 +24,7 @@ export interface CreateFlags {
   readonly newLocation?: boolean
   readonly storeConfig?: string
   readonly throttle?: number
+  readonly exclude?: readonly string[]
   readonly full?: boolean
   readonly acceptLosses?: boolean
   readonly waitForRun?: Millis
@@ -60,13 +62,15 @@ export async function create(context: Context, patterns: readonly string[], flag
     const location = locationName(flags.locationName ?? store.url)
     await prepareLocation(context, store, location, flags)
     if (flags.dryRun) {
-      const plan = await planBackup(client, { topics, passphrase })
+      const plan = await planBackup(client, { topics, exclude: flags.exclude, passphrase })
       const rows = plan.topics.map((it) => [it.name, it.partitions])
       context.print(plan, () => table(['TOPIC', 'PARTITIONS'], rows))
+      noteExcluded(context, flags, plan.excluded)
       return { omissions: plan.omissions, worseThan: [] }
     }
     const backup = await createBackup(client, store, {
       topics,
+      exclude: flags.exclude,
       passphrase,
       encrypts: flags.encrypt,
       isNewPassphrase: flags.newPassphrase,
@@ -86,11 +90,16 @@ export async function create(context: Context, patterns: readonly string[], flag
       `Created backup ${backup.id} of ${counted(backup.topicCount, 'topic')}, as of ${new Date(backup.cutAt).toJSON()}.`,
       `It holds ${formatBytes(backup.sizeBytes)}, and this run copied ${formatBytes(backup.copiedBytes)}.`,
     ])
+    noteExcluded(context, flags, backup.excluded)
     return backup
   })
   for (const omission of omissions) context.note(`Omitted: ${omission}`)
   if (worseThan.some((it) => it.isUnrelated !== true)) return exitCodes.incomplete
-  return omissions.length > 0 && flags.allowOmissions !== true ? exitCodes.incomplete : exitCodes.ok
+  return omissions.some(isUnexpected) && flags.allowOmissions !== true ? exitCodes.incomplete : exitCodes.ok
+}
+
+function noteExcluded(context: Context, { exclude = [] }: CreateFlags, excluded: readonly string[]): void {
+  if (exclude.length > 0) context.note(excluded.length > 0 ? `Excluded: ${abbreviated(excluded)}.` : 'Warning: --exclude matches no topic.')
 }
 
 export function list(context: Context, flags: LocationFlags): Promise<number> {
