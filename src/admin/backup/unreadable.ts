@@ -2,7 +2,7 @@
 import { backoffMs } from '../../base/backoff.ts'
 import { grouped } from '../../base/grouped.ts'
 import { type Millis, type Offset, partitionName, type TopicPartition } from '../../base/units.ts'
-import { partitionOfKey } from '../../broker/metadata/partition-of-key.ts'
+import { partitionOfKey } from '../../protocol/partition-of-key.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { brokerError, isRetriableError } from '../../network/client/admin-error.ts'
 import { listOffsets } from '../../network/client/offsets.ts'

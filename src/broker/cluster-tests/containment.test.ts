@@ -11,7 +11,7 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import { batchAt } from '../../sim/boundaries/requests.ts'
 import { ask, createTopic, fetchRaw, produceRaw, textsOf } from '../../sim/cluster-requests.ts'
 import { ClusterWorld, type LogLine, type ClusterWorldOptions } from '../../sim/cluster-world.ts'
-import { partitionOfKey } from '../metadata/partition-of-key.ts'
+import { partitionOfKey } from '../../protocol/partition-of-key.ts'
 import { ReplicaCopy } from '../replicas/moves/replica-copy.ts'
 
 const properties = {

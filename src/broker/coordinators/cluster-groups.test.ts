@@ -6,7 +6,7 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import { ask, createTopic } from '../../sim/cluster-requests.ts'
 import { ClusterWorld } from '../../sim/cluster-world.ts'
 import { OFFSETS_TOPIC } from '../../protocol/internal-topics.ts'
-import { partitionOfKey } from '../metadata/partition-of-key.ts'
+import { partitionOfKey } from '../../protocol/partition-of-key.ts'
 
 const groupId = 'g'
 const offsetsPartitions = 3

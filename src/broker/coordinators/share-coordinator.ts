@@ -19,7 +19,7 @@ import type { BrokerContext } from '../context/broker-context.ts'
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
 import { CoordinatedPartition, type CoordinatorKind } from './coordinated-partition.ts'
 import { CoordinatedPartitions } from './coordinated-partitions.ts'
-import { partitionOfKey } from '../metadata/partition-of-key.ts'
+import { partitionOfKey } from '../../protocol/partition-of-key.ts'
 import type { CoordinatorOptions, ShareCoordinatorPort } from './coordinator-ports.ts'
 
 type Context = Pick<BrokerContext, 'ports' | 'config' | 'view' | 'settings' | 'wakeQueue'>

@@ -40,7 +40,7 @@ import { CoordinatedPartition, type CoordinatorKind } from './coordinated-partit
 import { CoordinatedPartitions } from './coordinated-partitions.ts'
 import { Standbys } from './standbys.ts'
 import { type MarkerOwner, MarkerSender } from './marker-sender.ts'
-import { partitionOfKey } from '../metadata/partition-of-key.ts'
+import { partitionOfKey } from '../../protocol/partition-of-key.ts'
 import type { Client } from '../client-state/clients.ts'
 
 type Context = Pick<BrokerContext, 'ports' | 'config' | 'view' | 'links' | 'settings' | 'wakeQueue' | 'clientState'>

@@ -10,7 +10,7 @@ import type { Redirect, Routes } from '../../protocol/messages/redirects.ts'
 import { absentEntry, operationsOmitted } from '../api/metadata/topic-entries.ts'
 import { mayBeKafkajs } from '../client-workarounds/kafkajs/recognition.ts'
 import type { MetadataView } from '../metadata/metadata-view.ts'
-import { partitionOfKey } from '../metadata/partition-of-key.ts'
+import { partitionOfKey } from '../../protocol/partition-of-key.ts'
 
 type RoutedTopic = Routes['topics'][number]
 type TopicEntry = ResponseDraftOf<'metadata'>['topics'][number]

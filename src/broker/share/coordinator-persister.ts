@@ -16,7 +16,7 @@ import {
   type StateWrite,
 } from '../../coordinators/share/state/share-state.ts'
 import type { StateVersion } from '../../coordinators/share/state/state-version.ts'
-import { partitionOfKey } from '../metadata/partition-of-key.ts'
+import { partitionOfKey } from '../../protocol/partition-of-key.ts'
 import type { Persister } from '../coordinators/persister.ts'
 import type { StateRequestBatch } from './state-requests.ts'
 import type { LogEpochs } from '../../coordinators/share/state/log-epochs.ts'

@@ -5,7 +5,7 @@ import type { TopicImage } from '../../../metadata/topics-image.ts'
 import type { ApiName } from '../../../protocol/apis.ts'
 import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../../../protocol/internal-topics.ts'
 import type { HandlerRequest } from '../../../network/server/handlers.ts'
-import { partitionOfKey } from '../../metadata/partition-of-key.ts'
+import { partitionOfKey } from '../../../protocol/partition-of-key.ts'
 import type { MetadataView } from '../../metadata/metadata-view.ts'
 import type { HostedPartitions } from '../../replicas/hosted-partitions.ts'
 

@@ -12,7 +12,7 @@ import type { ConnectionContext, Handler, RequestContext, RequestOf, ResponseDra
 import { withoutRecords } from '../../api/fetch/fetch-read.ts'
 import { clientHostOf } from '../../api/groups/group-command.ts'
 import { BrokerChannel, type BrokerRequests } from '../../channels/broker-channel.ts'
-import { partitionOfKey } from '../../metadata/partition-of-key.ts'
+import { partitionOfKey } from '../../../protocol/partition-of-key.ts'
 import { recentSwitchOffset } from '../../replicas/recent-switch.ts'
 import type { ClientWorkaround, WorkaroundContext } from '../client-workaround.ts'
 import { mayBeKafkajs } from './recognition.ts'

@@ -6,7 +6,7 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { onlyLoadedMembersField } from '../../../protocol/loaded-members.ts'
 import type { Tagged } from '../../../protocol/schema.ts'
 import type { BrokerRequests } from '../../channels/broker-channel.ts'
-import { partitionOfKey } from '../../metadata/partition-of-key.ts'
+import { partitionOfKey } from '../../../protocol/partition-of-key.ts'
 
 /** Partitions of `__consumer_offsets` that one broker has taken over from brokers that have stopped. */
 export interface CoordinatorMove {

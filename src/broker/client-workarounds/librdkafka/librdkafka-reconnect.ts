@@ -6,7 +6,7 @@ import type { BrokerImage } from '../../../metadata/brokers-image.ts'
 import { type ConnectionContext, noResponse, type RequestOf } from '../../../network/server/handlers.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { OFFSETS_TOPIC } from '../../../protocol/internal-topics.ts'
-import { partitionOfKey } from '../../metadata/partition-of-key.ts'
+import { partitionOfKey } from '../../../protocol/partition-of-key.ts'
 import type { BrokerHandlers, ClientWorkaround, WorkaroundContext } from '../client-workaround.ts'
 import { librdkafkaVersion } from './librdkafka-version.ts'
 

@@ -6,7 +6,7 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { OFFSETS_TOPIC } from '../../../protocol/internal-topics.ts'
 import { commonEnd, epochsIn, retryGroupsOf } from '../../../network/client/queue-retry.ts'
 import type { BrokerRequests } from '../../channels/broker-channel.ts'
-import { partitionOfKey } from '../../metadata/partition-of-key.ts'
+import { partitionOfKey } from '../../../protocol/partition-of-key.ts'
 import type { HostedPartition } from '../../replicas/hosted-partition.ts'
 
 const requestTimeoutMs: Millis = 2_000

@@ -5,7 +5,7 @@
 // the group has it back. Both end after the retention of offsets.
 import { type Millis, NO_EPOCH, NO_OFFSET, type Timestamp } from '../../../base/units.ts'
 import type { OffsetLosses, TopicObject } from '../../../log/remote/topic-object.ts'
-import { partitionOfKey } from '../../metadata/partition-of-key.ts'
+import { partitionOfKey } from '../../../protocol/partition-of-key.ts'
 
 type Entry = TopicObject['groupOffsets'][number]
 export type OffsetsSource = Pick<OffsetLosses, 'offsetsTopicId' | 'uncleanEpochs'>

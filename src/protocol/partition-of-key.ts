@@ -1,4 +1,4 @@
-import { javaHashCode } from '../../base/java-hash.ts'
+import { javaHashCode } from '../base/java-hash.ts'
 
 const int32Min = -0x8000_0000
 

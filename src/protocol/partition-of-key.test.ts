@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { javaHashCode } from '../../base/java-hash.ts'
+import { javaHashCode } from '../base/java-hash.ts'
 import { partitionOfKey } from './partition-of-key.ts'
 
 test("the hash matches Java's String.hashCode", () => {
