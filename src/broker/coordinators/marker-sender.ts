@@ -138,6 +138,13 @@ export class MarkerSender implements Sleeper {
     this.scheduleFlush()
   }
 
+  /** The names of the partitions that have not acknowledged the id's marker; undefined unless its markers are being sent. */
+  unmarkedPartitions(transactionalId: string): ReadonlySet<string> | undefined {
+    for (const { transaction, markers } of this.jobs)
+      if (transaction.transactionalId === transactionalId) return new Set(Array.from(markers, (it) => it.name))
+    return undefined
+  }
+
   /** The number of transactions that wait for markers. */
   get size(): number {
     return this.jobs.size

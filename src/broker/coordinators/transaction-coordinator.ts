@@ -1,6 +1,6 @@
 import { assert } from '../../base/assert.ts'
 import { replyTo } from '../../base/reply-to.ts'
-import { type Epoch, type Millis, NEVER, type NodeId } from '../../base/units.ts'
+import { type Epoch, type Millis, NEVER, type NodeId, partitionName } from '../../base/units.ts'
 import { printable } from '../../config/look-alikes.ts'
 import { sleep } from '../../base/time-slices.ts'
 import { mirrorOf } from '../../metadata/mirrors.ts'
@@ -24,6 +24,7 @@ import type {
   TransactionCommand,
   TransactionListing,
   TransactionReply,
+  TransactionDescription,
 } from '../../coordinators/transactions/commands.ts'
 import type { TransactionsDeps } from '../../coordinators/transactions/deps.ts'
 import { listTransactions } from '../../coordinators/transactions/describe.ts'
@@ -135,6 +136,18 @@ export class TransactionCoordinator implements TransactionCoordinatorPort {
       await this.producerIds.reserve(producerIdWaitMs)
     if (command.api !== 'endTxn' || command.committed) return submit(this.coordinatorOf(transactionalId), command)
     return responseOf(command, { api: 'endTxn', response: await this.abort(command) })
+  }
+
+  /** A prepared transaction lists only the partitions that lack its marker (KIP-664). */
+  async describe(transactionalId: string): Promise<TransactionDescription> {
+    const described = await this.submit({ api: 'describeTransaction', transactionalId })
+    const unmarked = described.transactionState.startsWith('Prepare') ? this.sender.unmarkedPartitions(transactionalId) : undefined
+    if (unmarked === undefined) return described
+    const topics = described.topics.map(({ topic, partitions }) => ({
+      topic,
+      partitions: partitions.filter((it) => unmarked.has(partitionName(topic, it))),
+    }))
+    return { ...described, topics: topics.filter((it) => it.partitions.length > 0) }
   }
 
   private async abort(command: EndTxnCommand): Promise<ResponseTo<EndTxnCommand>> {

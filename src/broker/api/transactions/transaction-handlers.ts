@@ -26,9 +26,7 @@ export function transactionHandlers(broker: GroupHandlersContext, coordinator: T
     },
     moveTransactions: moveTransactionsHandler(coordinator),
     describeTransactions: async ({ transactionalIds }) => ({
-      transactionStates: await Promise.all(
-        transactionalIds.map((transactionalId) => coordinator.submit({ api: 'describeTransaction', transactionalId })),
-      ),
+      transactionStates: await Promise.all(transactionalIds.map((transactionalId) => coordinator.describe(transactionalId))),
     }),
     listTransactions: listTransactionsHandler(coordinator),
   } satisfies Handlers
