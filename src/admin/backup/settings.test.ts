@@ -17,6 +17,7 @@ import { alterQuotas, listQuotas } from '../quotas.ts'
 import { createTopic } from '../topic-changes.ts'
 import { listUsers, setPassword } from '../users.ts'
 import { captureSettings, clusterDefaults, unlessRefused } from './cluster-settings.ts'
+import { isUnexpected } from './omissions.ts'
 import { applyGroupSettings, applySettings, planSettings, type SettingsOptions } from './restore-settings.ts'
 import { decryptUsers } from './secrets.ts'
 import { type ClusterSettings, type Configs, noSettings, settingsSchema } from './settings-format.ts'
@@ -95,6 +96,7 @@ describe('the settings of a secured cluster', () => {
       'These cluster-wide settings are not in the backup, because the cluster hides their values: plugin.token.',
       'The settings of broker 1 alone are not in the backup: log.retention.bytes.',
     ])
+    assert.equal(backup.omissions.some(isUnexpected), false)
     assert.equal(backup.settings.clusterConfigs['leader.replication.throttled.rate'], undefined)
     assert.deepEqual(v.parse(settingsSchema, JSON.parse(JSON.stringify(backup.settings))), backup.settings)
     const data = Buffer.from(backup.settings.users?.data ?? '', 'base64')
@@ -115,6 +117,7 @@ describe('the settings of a secured cluster', () => {
     assert.ok(lines.some((it) => /^ExportScramUsers by "User:ops".*CLUSTER_AUTHORIZATION_FAILED/.test(it)))
     const ofAlice = await capture(clientOf('alice', 'old password', 'SCRAM-SHA-256'), passphrase)
     assert.deepEqual(ofAlice.settings, noSettings)
+    assert.equal(ofAlice.omissions.every(isUnexpected), true)
     for (const part of ['ACLs', 'Quotas', 'Users', 'Cluster-wide settings', 'Mirror links'])
       assert.ok(
         ofAlice.omissions.some((it) => it.startsWith(`${part} are not in the backup. Cannot`)),
