@@ -258,7 +258,7 @@ class Capture {
       const { endOffset, abortedMarkers } = cutOf(copy)
       return { ...copy.stored, endOffset, abortedMarkers: abortedMarkers.filter((it) => it >= copy.logStartOffset) }
     })
-    const groupOffsets = unreadable.groupOffsets(cut, topics, unreadable.all.length > 0 ? await this.run.previousBackup() : null)
+    const groupOffsets = unreadable.groupOffsets(cut, topics, this.run.standards[0])
     return {
       cutAt: cut.cutAt,
       copiedBytes: copier.copiedBytes,

@@ -2,12 +2,13 @@
 import { chunked } from '../../base/grouped.ts'
 import type { NodeId, TopicPartition, Uuid } from '../../base/units.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
-import { check } from '../../network/client/admin-error.ts'
+import { type AdminError, check, hasCode } from '../../network/client/admin-error.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
+import { TRANSACTIONS_TOPIC } from '../../protocol/internal-topics.ts'
 import type { MetadataResponse } from '../../protocol/messages/metadata.ts'
 import { partitionsIn } from '../topics.ts'
-import { PartitionError, voidCut } from './cut-scan.ts'
+import { PartitionError, voidCut } from './cut-errors.ts'
 
 export interface Leaders {
   readonly brokers: readonly NodeId[]
@@ -81,13 +82,35 @@ async function metadataOfAllBrokers(client: AdminClient) {
   return { brokers, responses: await Promise.all(brokers.map((id) => client.toBroker(id, apis.metadata, body, once))) }
 }
 
+function isCoordinatorError(error: unknown): error is AdminError {
+  return hasCode(error, 'COORDINATOR_NOT_AVAILABLE', 'COORDINATOR_LOAD_IN_PROGRESS')
+}
+
+/** A broker lists nothing if it cannot load one partition of `topic`, so all those that it leads become unreadable together. */
+export async function fromCoordinators<T>(
+  { brokers, topics }: Leaders,
+  topic: string,
+  list: (broker: NodeId) => Promise<T[]>,
+): Promise<T[]> {
+  const { partitions = [], partitionCount = 0 } = topics.find((it) => it.name === topic) ?? {}
+  const lists = brokers.map((broker) =>
+    list(broker).catch((error: unknown) => {
+      if (!isCoordinatorError(error)) throw error
+      const own = partitions.filter((it) => it.leader === broker).map(({ partition }) => ({ topic, partition }))
+      if (own.length === 0 && partitions.length < partitionCount) return []
+      throw new PartitionError(error, own)
+    }),
+  )
+  return (await Promise.all(lists)).flat()
+}
+
 /**
  * Waits until each commit that was decided before the call has its markers in the relevant partitions. Returns the producer id of each
  * transactional id that the user may describe.
  */
 export async function barrier(
   client: AdminClient,
-  { brokers }: Leaders,
+  leaders: Leaders,
   isRelevant: (at: TopicPartition) => boolean,
 ): Promise<Map<string, number>> {
   const ofBroker = async (broker: NodeId) => {
@@ -102,7 +125,7 @@ export async function barrier(
     for (const ids of chunked(committing, idsPerRequestMax)) await awaitMarkers(client, broker, ids, isRelevant)
     return transactionStates.map((it) => [it.transactionalId, it.producerId] as const)
   }
-  return new Map((await Promise.all(brokers.map(ofBroker))).flat())
+  return new Map(await fromCoordinators(leaders, TRANSACTIONS_TOPIC, ofBroker))
 }
 
 async function awaitMarkers(client: AdminClient, broker: NodeId, ids: readonly string[], isRelevant: (at: TopicPartition) => boolean) {

@@ -14,6 +14,7 @@ import { type BatchAt, batchCrcIsValid, batchHeaders } from '../../protocol/reco
 import { readControlRecord, transactionNumberOf } from '../../protocol/records/control-batches.ts'
 import { decodeRecords } from '../../protocol/records/records.ts'
 import { nameOf } from '../topics.ts'
+import { PartitionError, voidCut } from './cut-errors.ts'
 import type { ScannedLog } from './group-offsets.ts'
 import { PartitionScan, type Rounds } from './transactions.ts'
 
@@ -29,21 +30,6 @@ interface Cursor extends TopicPartition, ScannedLog {
 
 const responseBytesMax = 4 * 1024 * 1024
 const partitionBytesMax = 1024 * 1024
-
-/** The error that makes `takeCut` begin again. */
-export function voidCut(reason: string): AdminError {
-  return new AdminError('OFFSET_NOT_AVAILABLE', reason)
-}
-
-/** Voids a cut because of partitions that a later cut can leave out. */
-export class PartitionError extends AdminError {
-  readonly partitions: readonly TopicPartition[]
-
-  constructor({ code, message }: AdminError, partitions: readonly TopicPartition[]) {
-    super(code, message)
-    this.partitions = partitions
-  }
-}
 
 /** The producers of a mirror topic belong to another cluster. They get negative ids, so that none is taken for a local producer. */
 export function scannedId(producerId: number, isMirror: boolean): number {

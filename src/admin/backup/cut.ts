@@ -12,7 +12,8 @@ import { abbreviated } from '../abbreviated.ts'
 import { nameOf } from '../topics.ts'
 import { describeProducers } from '../transactions/producers.ts'
 import { agreedLeaders, barrier, type CutScope, type Leaders, topicNamesOfAllBrokers } from './cut-barrier.ts'
-import { PartitionError, scanLogs, scannedId, voidCut } from './cut-scan.ts'
+import { PartitionError, voidCut } from './cut-errors.ts'
+import { scanLogs, scannedId } from './cut-scan.ts'
 import { type CutOffset, readGroupOffsets, replayOffsets } from './group-offsets.ts'
 import { chooseTransactions, type Rounds } from './transactions.ts'
 
@@ -146,7 +147,7 @@ async function attemptCut(client: AdminClient, scope: CutScope, leaders: Leaders
   const offsetsStable = await read(offsetLogs, true)
   const offsetsReported = await read(offsetLogs)
   // Before the end offsets, so that the cut has the dead letter of every job that counts as finished.
-  const reported = await readGroupOffsets(client, new Set(topicIds.keys()), unreadable)
+  const reported = await readGroupOffsets(client, leaders, new Set(topicIds.keys()), unreadable)
   const e0 = await read(all)
   const stable = await read(all, true)
   const producers = await describeProducers(

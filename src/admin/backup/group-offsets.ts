@@ -7,10 +7,12 @@ import type { GroupOffset } from '../../network/client/copied-offsets.ts'
 import { fetchShareProgress } from '../../network/client/share-progress.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
-import { SHARE_STATE_TOPIC } from '../../protocol/internal-topics.ts'
+import { OFFSETS_TOPIC, SHARE_STATE_TOPIC } from '../../protocol/internal-topics.ts'
 import { abbreviated } from '../abbreviated.ts'
-import { type GroupListing, listGroups } from '../groups/list-groups.ts'
-import { nameOf } from '../topics.ts'
+import { type GroupListing, groupsOf } from '../groups/list-groups.ts'
+import { describePartitions, nameOf } from '../topics.ts'
+import { fromCoordinators, type Leaders } from './cut-barrier.ts'
+import { PartitionError } from './cut-errors.ts'
 import type { Choice, PartitionScan, TransactionPart } from './transactions.ts'
 
 export interface CutOffset extends GroupOffset {
@@ -48,6 +50,7 @@ const describeBit = 1 << 8
  */
 export async function readGroupOffsets(
   client: AdminClient,
+  leaders: Leaders,
   topics: ReadonlySet<string>,
   unreadable: readonly TopicPartition[],
 ): Promise<{ offsets: CutOffset[]; unreadGroups: Set<string>; omissions: string[] }> {
@@ -57,22 +60,14 @@ export async function readGroupOffsets(
   const offsets: CutOffset[] = []
   const denied: string[] = []
   const disabled: string[] = []
-  // The group coordinator may wait for the share coordinator for longer than the client does.
-  const fetchShare = ({ coordinator, groupId }: GroupListing) =>
-    fetchShareProgress(client, coordinator, [groupId], topics).catch((error: unknown) => {
-      if (!lacksShareState || !isRetriableError(error)) throw error
-      unreadGroups.add(groupId)
-      return []
-    })
   const read = async (listing: GroupListing): Promise<void> => {
     const { groupId: group } = listing
     const isShare = listing.type === 'share'
-    const results = isShare ? await fetchShare(listing) : await fetchOffsets(client, listing)
+    const results = isShare ? await fetchShareProgress(client, listing.coordinator, [group], topics) : await fetchOffsets(client, listing)
     for (const { errorCode, topics: fetched } of results) {
       if (errorCode === ErrorCode.GROUP_AUTHORIZATION_FAILED) denied.push(group)
       // Share groups remain listed after their feature has been disabled.
       else if (isShare && errorCode === ErrorCode.UNSUPPORTED_VERSION) disabled.push(group)
-      else if (isShare && lacksShareState && errorCode !== ErrorCode.NONE) unreadGroups.add(group)
       else if (errorCode !== ErrorCode.GROUP_ID_NOT_FOUND) check(errorCode, `fetch the offsets of group ${group}`)
       for (const { name: topic, partitions } of fetched.filter((it) => topics.has(it.name))) {
         for (const entry of partitions) {
@@ -86,7 +81,16 @@ export async function readGroupOffsets(
       }
     }
   }
-  for (const groups of chunked(await listGroups(client), groupsInFlightMax)) await Promise.all(groups.map(read))
+  const onFailure = async ({ type, groupId }: GroupListing, error: unknown): Promise<void> => {
+    if (type !== 'share' || !isRetriableError(error)) throw error
+    if (lacksShareState) return void unreadGroups.add(groupId)
+    // The error does not say which partition holds the state.
+    const candidates = (await describePartitions(client, {})).filter((it) => it.topic === SHARE_STATE_TOPIC)
+    throw new PartitionError(error, candidates)
+  }
+  const listed = await fromCoordinators(leaders, OFFSETS_TOPIC, (broker) => groupsOf(client, broker, { retry: false }))
+  for (const groups of chunked(listed, groupsInFlightMax))
+    await Promise.all(groups.map((it) => read(it).catch((error: unknown) => onFailure(it, error))))
   const omissions = []
   if (denied.length > 0)
     omissions.push(`The offsets of these groups are missing, because the user lacks DESCRIBE on them: ${abbreviated(denied.sort())}.`)

@@ -88,18 +88,6 @@ export class BackupRun {
     return this.earlier.get(partitionKey(topic, partition))
   }
 
-  /** The newest backup of the run's series, if it is readable. */
-  async previousBackup(): Promise<Manifest | null> {
-    const { repository } = this
-    const { summaries } = await readSummaries(repository, (await repository.catalog()).manifest, 'manifest')
-    const newest = summaries.findLast((it) => seriesOf(it) === seriesOf(this.options))
-    if (newest === undefined) return null
-    return repository.readManifest(newest.id).catch((error: unknown) => {
-      if (isMissing(error) || hasCode(error, 'CORRUPT_MESSAGE')) return null
-      throw error
-    })
-  }
-
   /** The caller may reuse `batches` after the call has ended. */
   async putObject(batches: Buffer, baseOffset: Offset, nextOffset: Offset): Promise<BackupObject> {
     const [stored] = await this.putPieces([{ bytes: batches, baseOffset, nextOffset }])

@@ -23,7 +23,7 @@ const retryBackoff = { firstMs: 25, maxMs: 1_000 }
 const dataConsequence = 'Later records are missing, with their part of any transaction, and applications will not write them again.'
 const consequences: ReadonlyMap<string, string> = new Map([
   [OFFSETS_TOPIC, 'The groups that are stored there may have the offsets of the previous backup, or none.'],
-  [SHARE_STATE_TOPIC, 'The share groups and queues that are stored there have the offsets of the previous backup, or none.'],
+  [SHARE_STATE_TOPIC, 'The share groups and queues that are stored there may have the offsets of the previous backup, or none.'],
   [TRANSACTIONS_TOPIC, 'The last transaction of each transactional id that is stored there may be incomplete.'],
   [SCHEMAS_TOPIC, 'Later schemas are missing, although records may need them.'],
 ])
@@ -102,7 +102,7 @@ export class UnreadablePartitions {
   }
 
   /** Adds the previous offsets of the groups that could not be read, and limits all offsets to the ends of the copies. */
-  groupOffsets(cut: Cut, topics: readonly BackupTopic[], previous: Manifest | null): BackupGroupOffset[] {
+  groupOffsets(cut: Cut, topics: readonly BackupTopic[], previous: Manifest | undefined): BackupGroupOffset[] {
     const byName = new Map(topics.map((it) => [it.name, it]))
     const sameTopics = new Set(previous?.topics.filter((it) => byName.get(it.name)?.topicId === it.topicId).map((it) => it.name))
     const current = new Set(cut.groupOffsets.map(offsetKey))

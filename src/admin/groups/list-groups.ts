@@ -36,7 +36,7 @@ export async function listAvailableGroups(client: AdminClient): Promise<{ groups
   return { groups: merged(lists), unavailableBrokers: unavailableBrokers.sort((a, b) => a - b) }
 }
 
-async function groupsOf(client: AdminClient, broker: NodeId, options: RetryOptions): Promise<GroupListing[]> {
+export async function groupsOf(client: AdminClient, broker: NodeId, options: RetryOptions): Promise<GroupListing[]> {
   const { errorCode, groups } = await client.toBroker(broker, apis.listGroups, {}, { ...options, errorCodes: (it) => [it.errorCode] })
   check(errorCode, `list the groups of broker ${broker}`)
   return groups.map(({ groupId, groupType, groupState, protocolType }) => ({

@@ -5,6 +5,7 @@ import type {
   KeyedCommand,
   ListTransactionsCommand,
   TransactionCommand,
+  TransactionDescription,
   TransactionListing,
   TransactionResponses,
 } from '../../coordinators/transactions/commands.ts'
@@ -36,6 +37,7 @@ export interface TransactionCoordinatorPort {
   isLoading(partition: number): boolean
   /** Submits a command to the partition of its transactional id. Errors such as NOT_COORDINATOR are ordinary responses, not rejections. */
   submit<Command extends KeyedCommand>(command: Command): Promise<ResponseTo<Command>>
+  describe(transactionalId: string): Promise<TransactionDescription>
   /** Submits ListTransactions to every partition that this broker coordinates. Each partition can fail separately. */
   submitToAll(command: ListTransactionsCommand): Promise<readonly TransactionListing[]>
   /** Lists the partitions that this broker coordinates and has loaded. */
