@@ -3,10 +3,10 @@ import type { Offset } from '../../base/units.ts'
 import { type BatchHeader, batchHeaders } from '../../protocol/records/batch-header.ts'
 import { SCHEMAS_TOPIC } from '../../protocol/internal-topics.ts'
 import { damageOf } from './damage.ts'
-import { forEachAtOnce } from './list.ts'
 import type { BackupObject, BackupPartition, BackupTopic } from './manifest.ts'
 import { type BackupHole, parseObject, type RestoredPartition } from './read-batches.ts'
 import type { Repository } from './repository.ts'
+import { forEachAtOnce } from './summaries.ts'
 
 const partitionsAtOnce = 8
 

@@ -7,9 +7,6 @@ import { type BackupDeps, type Catalog, isMissing, isUnreadable, Repository } fr
 import { readBackups } from './series.ts'
 import { readSummaries, type UnreadableBackup } from './summaries.ts'
 
-export { seriesOf } from './series.ts'
-export { forEachAtOnce, readSummaries, type UnreadableBackup } from './summaries.ts'
-
 /** In progress, or interrupted. */
 export interface UnfinishedRun {
   readonly id: string

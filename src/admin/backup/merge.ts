@@ -13,13 +13,13 @@ import { sum } from '../../base/lists.ts'
 import { messageOf } from '../../base/log-text.ts'
 import { StoreError } from '../../base/object-store.ts'
 import { batchHeaders } from '../../protocol/records/batch-header.ts'
-import { forEachAtOnce } from './list.ts'
 import type { BackupObject } from './manifest.ts'
 import { planRewrites, type Rewrite, sizeOf } from './merge-plan.ts'
 import { packed, type PieceContent } from './packs.ts'
 import type { PartitionCopy } from './partition-copy.ts'
 import { isMissing, isUnreadable } from './repository.ts'
 import type { BackupRun } from './run.ts'
+import { forEachAtOnce } from './summaries.ts'
 
 const objectsAtOnce = 4
 const readsPerObjectAtOnce = 4

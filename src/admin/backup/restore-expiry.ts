@@ -4,9 +4,9 @@ import { headerOrProblem } from '../../log/segments/batch.ts'
 import { batchHeaderBytes, batchHeaders } from '../../protocol/records/batch-header.ts'
 import { type Expiry, retentionKey } from '../bucket-restore/retention.ts'
 import { isTopicFailure } from '../bucket-restore/topic-steps.ts'
-import { forEachAtOnce } from './list.ts'
 import type { BackupPartition } from './manifest.ts'
 import type { Repository } from './repository.ts'
+import { forEachAtOnce } from './summaries.ts'
 
 const readsAtOnce = 4
 

@@ -7,7 +7,7 @@ import type { NewCluster } from '../bucket-restore/plan.ts'
 import { backupIdOfOrigin, startOf } from './keys.ts'
 import type { BackupSummary, Manifest } from './manifest.ts'
 import type { Repository } from './repository.ts'
-import { isWorse, lossText, readBackups, seriesOf } from './series.ts'
+import { isWorse, lossText, readBackups, selectsSame, seriesOf } from './series.ts'
 
 const clockSkewMsMax: Millis = 60_000
 /** A cluster that has run this long without the lost parts may be the one that the operator wants back. */
@@ -27,7 +27,8 @@ export async function selectBackup(
     return { manifest, warnings: isWorse(manifest) ? [lossText(manifest)] : [] }
   }
   const catalog = await repository.catalog()
-  const { backups, unreadable } = await readBackups(repository, catalog, () => options.at === undefined)
+  const lastId = [...catalog.manifest.keys()].at(-1)
+  const { backups, unreadable } = await readBackups(repository, catalog, (it) => options.at === undefined && it.id === lastId)
   const candidates = options.at === undefined ? backups : notAfter(backups, at, cluster.now)
   const newest = candidates.at(-1)
   const chosen = newest && lastGood(candidates, newest)
@@ -47,8 +48,8 @@ export async function selectBackup(
   const warnings: string[] = []
   if (isWorse(newest)) {
     const mayBeWanted = (it: BackupSummary): boolean =>
-      it.sizeBytes > 0 && (it.worseThan?.[0]?.isUnrelated === true || it.cutAt - chosen.cutAt > worseSkippedMsMax)
-    const skipped = candidates.slice(candidates.indexOf(chosen)).filter(isWorse)
+      it.sizeBytes > 0 && (!isWorse(it) || it.worseThan?.[0]?.isUnrelated === true || it.cutAt - chosen.cutAt > worseSkippedMsMax)
+    const skipped = candidates.slice(candidates.indexOf(chosen) + 1).filter((it) => selectsSame(it, chosen))
     if (chosen === newest || skipped.some(mayBeWanted))
       throw new AdminError('INVALID_ARGUMENT', `${lossText(newest)} Choose the backup to restore: ${remedy}`)
     warnings.push(`${lossText(newest)} Using the last good backup, which lacks all later records. ${remedy}`)

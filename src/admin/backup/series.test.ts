@@ -129,6 +129,14 @@ test('two clusters that both keep writing to a location are both good', async ()
   assert.deepEqual((await at.run(listBackups(at.store, at.deps))).backups.map(isWorse), [false, false, false, false])
 })
 
+test('restore asks if a cluster is rebuilt with the id that it had two disasters ago', async () => {
+  const at = new Timer()
+  const first = await at.take('a1:10')
+  await at.take('a2:20', {}, restored(first, 'a'), { clusterId: 'second' })
+  await at.take('')
+  await assert.rejects(at.selected(), /Choose the backup to restore/)
+})
+
 test('worse backups of format 1 are recognized when they are read', async () => {
   const at = new Timer()
   await at.takeFormat1('a1:5 b1:5')

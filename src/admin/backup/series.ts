@@ -47,11 +47,11 @@ export async function readBackups(repository: Repository, catalog: Catalog, isEn
   }
   const ordered = inOrder(summaries)
   const byId = new Map(ordered.map((it) => [it.id, it]))
-  const newest = new Map(ordered.map((it) => [seriesOf(it), it.id]))
+  const newest = new Map(ordered.filter((it) => !isWorse(it)).map((it) => [seriesOf(it), it.id]))
   const backups: BackupSummary[] = []
   for (const backup of ordered) {
     const losses = backup.worseThan ?? (await judgeStored(repository, backups, backup))
-    // If the other cluster has had a backup since, the two only share the location.
+    // If the other cluster has had a good backup since, the two only share the location.
     const holds = ({ id }: Loss, other = byId.get(id)): boolean =>
       other === undefined || other.clusterId === backup.clusterId || (newest.get(seriesOf(other)) ?? id) < backup.id
     backups.push({ ...backup, worseThan: losses.filter((it) => holds(it)) })
@@ -102,7 +102,7 @@ function previousOf(backups: readonly BackupSummary[], series: Series): BackupSu
   return backups.findLast((it) => seriesOf(it) === seriesOf(series)) ?? backups.findLast((it) => selectsSame(it, series))
 }
 
-function selectsSame(a: Series, b: Series): boolean {
+export function selectsSame(a: Series, b: Series): boolean {
   return seriesOf({ clusterId: b.clusterId, selection: a.selection }) === seriesOf(b)
 }
 

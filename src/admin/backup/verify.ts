@@ -6,9 +6,11 @@ import type { Offset, TopicPartition } from '../../base/units.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
 import { type Damage, damageOf, detectingUnreadable } from './damage.ts'
 import { damageMarkKey } from './keys.ts'
-import { checkListed, forEachAtOnce, seriesOf, type UnreadableBackup } from './list.ts'
+import { checkListed } from './list.ts'
 import type { BackupObject } from './manifest.ts'
 import { type BackupDeps, isMissing, isUnreadable, isUsable, Repository, type StoredObjects } from './repository.ts'
+import { seriesOf } from './series.ts'
+import { forEachAtOnce, type UnreadableBackup } from './summaries.ts'
 
 const objectsAtOnce = 4
 
