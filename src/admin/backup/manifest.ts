@@ -4,7 +4,7 @@ import { gunzipSync, gzipSync } from 'node:zlib'
 import * as v from 'valibot'
 import { jsonObjectOf } from '../../base/json.ts'
 import { sum } from '../../base/lists.ts'
-import type { Offset, Timestamp, Uuid } from '../../base/units.ts'
+import type { Millis, Offset, Timestamp, Uuid } from '../../base/units.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
 import type { GroupOffset } from '../../network/client/copied-offsets.ts'
 import type { DeadLetterTopic } from '../../network/client/share-progress.ts'
@@ -104,6 +104,8 @@ export interface Loss {
   readonly reason: string
   /** The two have different cluster ids and topic names, so their clusters may only share the location. */
   readonly isUnrelated?: boolean | undefined
+  /** The time since the first backup with this loss, which has none. */
+  readonly lastedMs?: Millis | undefined
 }
 
 /** The place of a backup among the others; see series.ts. Format 1 has none of it. */
@@ -305,7 +307,9 @@ const commonFields = {
   selection: v.nullable(v.array(text)),
   copiedBytes: count,
   followsId: v.optional(text),
-  worseThan: v.optional(v.array(objectOf<Loss>({ id: text, reason: text, isUnrelated: v.optional(v.boolean()) }))),
+  worseThan: v.optional(
+    v.array(objectOf<Loss>({ id: text, reason: text, isUnrelated: v.optional(v.boolean()), lastedMs: v.optional(count) })),
+  ),
   isFull: v.optional(v.boolean()),
 }
 const summarySchema = objectOf<BackupSummary>({

@@ -27,7 +27,7 @@ import {
 import type { PieceContent } from './packs.ts'
 import { chooseKeys, type PassphraseOptions } from './passphrase.ts'
 import { isUsable, type Repository } from './repository.ts'
-import { judge, readBackups, readIfIntact, seriesOf, standardsFor } from './series.ts'
+import { judge, previousOf, readBackups, readIfIntact, seriesOf, standardsFor, withDurations } from './series.ts'
 import { noSettings } from './settings-format.ts'
 import { readSummaries } from './summaries.ts'
 
@@ -51,6 +51,7 @@ export class BackupRun {
   standards: readonly Manifest[] = []
   usersSalt: string | undefined
   private followsId = ''
+  private predecessor: BackupSummary | undefined
   readonly repository: Repository
   private readonly options: RunOptions
   private readonly earlier = new Map<string, BackupPartition>()
@@ -135,8 +136,8 @@ export class BackupRun {
   /** Publishes the backup, if all its objects exist. */
   async finish(content: Content, evidence?: Evidence): Promise<Manifest> {
     const unjudged = this.manifestOf(content)
-    const worseThan = this.options.acceptsLosses === true ? [] : await judge(this.repository, this.standards, unjudged, evidence)
-    const manifest = { ...unjudged, worseThan }
+    const losses = this.options.acceptsLosses === true ? [] : await judge(this.repository, this.standards, unjudged, evidence)
+    const manifest = { ...unjudged, worseThan: withDurations(losses, this.predecessor, unjudged.cutAt) }
     const bytes = encodeManifest(manifest)
     const stored = await this.repository.storedObjects(objectsOf(manifest.topics))
     await this.checkNotFenced()
@@ -188,6 +189,7 @@ export class BackupRun {
     const { backups } = await readBackups(repository, catalog, (it) => seriesOf(it) === seriesOf(options))
     const unfinished = new Map([...catalog.checkpoint].filter(([id]) => catalog.run.has(id)))
     const { summaries: checkpoints } = await readSummaries(repository, unfinished, 'checkpoint')
+    this.predecessor = previousOf(backups, options)
     this.standards = await standardsFor(repository, backups, options)
     const isOwn = (it: BackupSummary): boolean => seriesOf(it) === seriesOf(options)
     // A cluster with a new id may replace one whose backups are encrypted.

@@ -48,7 +48,8 @@ export async function selectBackup(
   const warnings: string[] = []
   if (isWorse(newest)) {
     const mayBeWanted = (it: BackupSummary): boolean =>
-      it.sizeBytes > 0 && (!isWorse(it) || it.worseThan?.[0]?.isUnrelated === true || it.cutAt - chosen.cutAt > worseSkippedMsMax)
+      it.sizeBytes > 0 &&
+      (!isWorse(it) || it.worseThan?.[0]?.isUnrelated === true || (it.worseThan?.[0]?.lastedMs ?? 0) > worseSkippedMsMax)
     const skipped = candidates.slice(candidates.indexOf(chosen) + 1).filter((it) => selectsSame(it, chosen))
     if (chosen === newest || skipped.some(mayBeWanted))
       throw new AdminError('INVALID_ARGUMENT', `${lossText(newest)} Choose the backup to restore: ${remedy}`)

@@ -6,7 +6,7 @@
 //     format 1 is judged when it is read.
 //  3. A worse backup never becomes the standard for the next. Only the return of the lost parts, or the operator, ends that state.
 //  4. A worse backup is still written, because it may hold the only copy of newer records.
-import type { Millis } from '../../base/units.ts'
+import type { Millis, Timestamp } from '../../base/units.ts'
 import { SCHEMAS_TOPIC } from '../../protocol/internal-topics.ts'
 import { backupIdOfOrigin } from './keys.ts'
 import { type Evidence, looksUnrelated, lossBetween } from './losses.ts'
@@ -19,6 +19,8 @@ export const clockSkewMaxMs: Millis = 15 * 60_000
 const firstHeaders = 16
 /** Limits the manifests that a run compares itself with, after several losses in a row. */
 const lossesMax = 4
+/** One run adds at most this to the duration of a loss, so that a wrong clock does not make it look old. */
+const lossStepMsMax: Millis = 24 * 3_600_000
 
 export type Series = Pick<BackupSummary, 'clusterId' | 'selection'>
 
@@ -94,11 +96,13 @@ async function judgeStored(repository: Repository, earlier: readonly BackupSumma
     backup.copiedBytes >= backup.sizeBytes ||
     backup.cutAt > repository.deps.ports.clock.wall() + clockSkewMaxMs
   const manifest = isSuspect ? await readIfIntact(repository, backup.id) : null
-  return manifest === null ? [] : judge(repository, await standardsFor(repository, earlier, backup), manifest)
+  return manifest === null
+    ? []
+    : withDurations(await judge(repository, await standardsFor(repository, earlier, backup), manifest), previous, backup.cutAt)
 }
 
 /** A rebuilt cluster can have a new id, so the first backup of a series follows the last one of the same topic patterns. */
-function previousOf(backups: readonly BackupSummary[], series: Series): BackupSummary | undefined {
+export function previousOf(backups: readonly BackupSummary[], series: Series): BackupSummary | undefined {
   return backups.findLast((it) => seriesOf(it) === seriesOf(series)) ?? backups.findLast((it) => selectsSame(it, series))
 }
 
@@ -127,6 +131,14 @@ export async function judge(
       if (source !== null && selectsSame(source, backup) && lossBetween(source, backup, evidence) === null) return []
     }
   return losses.slice(0, lossesMax)
+}
+
+export function withDurations(losses: readonly Loss[], previous: BackupSummary | undefined, cutAt: Timestamp): Loss[] {
+  const stepMs = Math.min(Math.max(0, cutAt - (previous?.cutAt ?? cutAt)), lossStepMsMax)
+  return losses.map((loss) => {
+    const before = previous?.worseThan?.find((it) => it.id === loss.id)
+    return before === undefined ? loss : { ...loss, lastedMs: (before.lastedMs ?? 0) + stepMs }
+  })
 }
 
 export function readIfIntact(repository: Repository, id: string, kind?: 'manifest' | 'checkpoint'): Promise<Manifest | null> {

@@ -25,7 +25,10 @@ async function halfRestored() {
 test('a backup during a restore omits the unfinished topic, and the first one afterwards is good', async () => {
   const { good, create, restore, read } = await halfRestored()
   const { topicCount, omissions, worseThan } = await create()
-  assert.deepEqual([topicCount, worseThan], [1, [{ id: good.id, reason: 'the restore of these topics has not finished: t' }]])
+  assert.deepEqual(
+    [topicCount, worseThan?.map((it) => [it.id, it.reason])],
+    [1, [[good.id, 'the restore of these topics has not finished: t']]],
+  )
   assert.match(omissions.join(), /restore had not finished: t\./)
   assert.equal((await restore()).plan.backupId, good.id)
   assert.deepEqual(await read(), ['0:a', '1:b'])
