@@ -1,14 +1,40 @@
 // Plans a restore around damaged objects. The plan fixes the holes, so an outage during the copy can never add one.
 import type { Offset } from '../../base/units.ts'
+import { AdminError } from '../../network/client/admin-error.ts'
 import { type BatchHeader, batchHeaders } from '../../protocol/records/batch-header.ts'
 import { SCHEMAS_TOPIC } from '../../protocol/internal-topics.ts'
+import { type Finding, findingText } from '../bucket-restore/findings.ts'
 import { damageOf } from './damage.ts'
-import type { BackupObject, BackupPartition, BackupTopic } from './manifest.ts'
+import { type BackupObject, type BackupPartition, type BackupTopic, objectsOf } from './manifest.ts'
 import { type BackupHole, parseObject, type RestoredPartition } from './read-batches.ts'
-import type { Repository } from './repository.ts'
+import { isUsable, type Repository } from './repository.ts'
+import type { SettingsPlan } from './restore-settings.ts'
 import { forEachAtOnce } from './summaries.ts'
 
 const partitionsAtOnce = 8
+
+/** Names each topic that needs a missing or truncated object. Rejects if the restore has nothing else to do. */
+export async function missingObjectFindings(
+  repository: Repository,
+  id: string,
+  topics: readonly BackupTopic[],
+  { users, acls, quotas, clusterConfigs }: SettingsPlan,
+): Promise<Finding[]> {
+  // An object that `verify` has marked may have been repaired since.
+  const listing = { ...(await repository.storedObjects(objectsOf(topics))), marked: new Set<string>() }
+  const findings = topics.flatMap((topic): Finding[] => {
+    const lost = [...objectsOf([topic])].find((it) => !isUsable(listing, it))
+    if (lost === undefined) return []
+    const cause = `Object ${lost.key} of topic ${topic.name} is missing or damaged in backup ${id}, so the topic may stay incomplete.`
+    return [
+      { kind: 'damage', isRefusal: false, cause, remedy: `Select another backup, or pass --skip-damaged or --exclude ${topic.name}.` },
+    ]
+  })
+  const hasSettings = users.length + acls.length + quotas.length + Object.keys(clusterConfigs).length > 0
+  if (findings.length > 0 && findings.length === topics.length && !hasSettings)
+    throw new AdminError('CORRUPT_MESSAGE', findings.map(findingText).join('\n'))
+  return findings
+}
 
 /** Reads every object. Returns the partitions without their damaged objects, by the original ones. */
 export async function findHoles(repository: Repository, topics: readonly BackupTopic[]): Promise<Map<BackupPartition, RestoredPartition>> {

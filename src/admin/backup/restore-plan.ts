@@ -22,13 +22,13 @@ import { isPending, type NewCluster, readCluster } from '../bucket-restore/plan.
 import { configsWith, type Expiry, expiryWarnings } from '../bucket-restore/retention.ts'
 import { counted } from '../counted.ts'
 import { detectingUnreadable } from './damage.ts'
-import { findHoles, holesOf, holeWarnings } from './holes.ts'
+import { findHoles, holesOf, holeWarnings, missingObjectFindings } from './holes.ts'
 import { backupIdOfOrigin, originPrefix } from './keys.ts'
 import { type BackupGroupOffset, type BackupTopic, type Manifest, objectsOf, sha256Of } from './manifest.ts'
 import { cipherOf } from './passphrase.ts'
 import type { RecordCipher } from './record-cipher.ts'
 import type { BackupHole, RestoredPartition } from './read-batches.ts'
-import { isUsable, Repository } from './repository.ts'
+import { Repository } from './repository.ts'
 import { planTopicSettings, type TopicOverrides } from './restore-configs.ts'
 import { expiryOf } from './restore-expiry.ts'
 import { nodeRightsFindings } from './restore-node-rights.ts'
@@ -127,7 +127,6 @@ async function planOnce(client: AdminClient, store: ObjectStore, options: Backup
   }
   const registry = selected.find(isRunningRegistry)
   const targets = selected.filter((it) => it !== registry)
-  if (options.skipDamaged !== true) await checkObjects(repository, manifest.id, targets)
   const schemas = registry === undefined ? noSchemas : await planSchemas(client, repository, registry.source, patterns.length === 0)
   const offsets = grouped(manifest.groupOffsets, (it) => it.topic)
   const settings = await planSettings(client, manifest.settings, {
@@ -180,6 +179,10 @@ async function planOnce(client: AdminClient, store: ObjectStore, options: Backup
     partitionBytes: topic.partitions.map(({ objects }) => sum(objects, (it) => it.sizeBytes)),
   }))
   const findings = [...(await checkTopics(client, sized, options)), ...(await nodeRightsFindings(client, settings.acls))]
+  if (options.skipDamaged !== true) {
+    const pending = targets.filter((it) => it.state !== 'restored').map((it) => it.source)
+    findings.push(...(await missingObjectFindings(repository, manifest.id, pending, settings)))
+  }
   if (patterns.length === 0 && manifest.selection !== null)
     warnings.push(`The backup holds only the topics that match ${manifest.selection.join(', ')}.`)
   if (patterns.length === 0 && renames.size > 0) warnings.push('The other topics are restored too. Name topics to restore only those.')
@@ -311,21 +314,6 @@ async function checkNames(repository: Repository, targets: readonly Target[], { 
       `Restore them under other names with --rename ${first.source.name}=NAME, leave them out with --exclude, or delete them first.` +
       (earlier === undefined ? '' : await advice(earlier)),
   )
-}
-
-/** Finds a missing or truncated object before any topic is created. The checksums are verified during the copy. */
-async function checkObjects(repository: Repository, id: string, targets: readonly Target[]): Promise<void> {
-  const stored = await repository.storedObjects(objectsOf(targets.map((it) => it.source)))
-  // An object that `verify` has marked may have been repaired since.
-  const listing = { ...stored, marked: new Set<string>() }
-  for (const { source } of targets.filter((it) => it.state !== 'restored'))
-    for (const object of objectsOf([source]))
-      if (!isUsable(listing, object))
-        throw new AdminError(
-          'CORRUPT_MESSAGE',
-          `Object ${object.key} of topic ${source.name} is missing or damaged in backup ${id}. "odradek backup verify" shows which backups are whole. ` +
-            `To restore everything else, pass --skip-damaged or --exclude ${source.name}.`,
-        )
 }
 
 /** A cluster creates the coordinators' topics on first use. With too few brokers, the offsets would time out after the whole copy. */

@@ -7,7 +7,7 @@
 import type { ObjectStore } from '../../base/object-store.ts'
 import { Slots } from '../../log/descriptors/slots.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
-import { AdminError } from '../../network/client/admin-error.ts'
+import { AdminError, hasCode } from '../../network/client/admin-error.ts'
 import { SCHEMAS_TOPIC } from '../../protocol/internal-topics.ts'
 import { abbreviated } from '../abbreviated.ts'
 import { checkNoRefusal } from '../bucket-restore/findings.ts'
@@ -124,7 +124,10 @@ class BackupRestore {
         if (isTopicFailure(other)) return null
         throw other
       })
-      if (completed === null) this.report.failed.push({ name: planned.name, message: error.message })
+      const remedy = hasCode(error, 'CORRUPT_MESSAGE', 'RESOURCE_NOT_FOUND')
+        ? ' --skip-damaged restores the records of the intact objects.'
+        : ''
+      if (completed === null) this.report.failed.push({ name: planned.name, message: error.message + remedy })
       else this.addRestored(completed, [])
     }
   }

@@ -155,7 +155,7 @@ async function readNeeds(repository: Repository, ids: readonly string[]) {
   return { needed: [...needed.values()], unreadable, idsOf }
 }
 
-/** The plan of a restore refuses a truncated pack, also if the needed ranges are intact. */
+/** The plan of a restore reports a truncated pack, also if the needed ranges are intact. */
 function wrongPackSize({ sizes }: StoredObjects, { key, pack }: BackupObject): Damage | null {
   const listed = sizes.get(key)
   if (pack === undefined || listed === undefined || listed === pack.sizeBytes) return null

@@ -2,7 +2,8 @@
 import { AdminError } from '../../network/client/admin-error.ts'
 
 export interface Finding {
-  readonly kind: 'disk-space' | 'active-groups' | 'retention' | 'ignored-settings' | 'local-state' | 'remote-store' | 'node-rights'
+  readonly kind:
+    'disk-space' | 'active-groups' | 'retention' | 'ignored-settings' | 'local-state' | 'remote-store' | 'node-rights' | 'damage'
   readonly isRefusal: boolean
   readonly cause: string
   readonly remedy: string

@@ -49,7 +49,7 @@ export async function restore(context: Context, patterns: readonly string[], fla
     if (flags.dryRun || pending.length + additions.length + plan.schemas.importingSubjects.length === 0) {
       const lines = flags.dryRun ? preview : [...preview, 'Everything is restored already.']
       context.print({ ...planData(plan), restored: [], failed: [] }, () => lines)
-      return plan.findings.some((it) => it.isRefusal) ? exitCodes.failed : exitCodes.ok
+      return plan.findings.some((it) => it.isRefusal || it.kind === 'damage') ? exitCodes.failed : exitCodes.ok
     }
     checkNoRefusal(plan.findings)
     for (const line of preview) context.note(line)
