@@ -51,8 +51,10 @@ export async function selectBackup(
       it.sizeBytes > 0 &&
       (!isWorse(it) || it.worseThan?.[0]?.isUnrelated === true || (it.worseThan?.[0]?.lastedMs ?? 0) > worseSkippedMsMax)
     const skipped = candidates.slice(candidates.indexOf(chosen) + 1).filter((it) => selectsSame(it, chosen))
+    const other = skipped.findLast((it) => !isWorse(it))
+    const hint = other === undefined ? '' : ` The newest good backup is ${other.id}, of cluster ${other.clusterId}.`
     if (chosen === newest || skipped.some(mayBeWanted))
-      throw new AdminError('INVALID_ARGUMENT', `${lossText(newest)} Choose the backup to restore: ${remedy}`)
+      throw new AdminError('INVALID_ARGUMENT', `${lossText(newest)}${hint} Choose the backup to restore: ${remedy}`)
     warnings.push(`${lossText(newest)} Using the last good backup, which lacks all later records. ${remedy}`)
   }
   const misdated = backups.findLast((it) => it.cutAt <= at)

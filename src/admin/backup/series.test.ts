@@ -133,9 +133,9 @@ test('two clusters that both keep writing to a location are both good', async ()
 test('restore asks if a cluster is rebuilt with the id that it had two disasters ago', async () => {
   const at = new Timer()
   const first = await at.take('a1:10')
-  await at.take('a2:20', {}, restored(first, 'a'), { clusterId: 'second' })
+  const { id } = await at.take('a2:20', {}, restored(first, 'a'), { clusterId: 'second' })
   await at.take('')
-  await assert.rejects(at.selected(), /Choose the backup to restore/)
+  await assert.rejects(at.selected(), new RegExp(`newest good backup is ${id}, of cluster second. Choose`))
 })
 
 test('worse backups of format 1 are recognized when they are read', async () => {
