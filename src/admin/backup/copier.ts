@@ -164,7 +164,7 @@ export class Copier {
     const open: OpenJobs = new Map(jobs.map((it) => [it, 0]))
     let [advancedAt, failures] = [this.now, 0]
     while (open.size > 0 && this.failure === null && this.voidReason === null) {
-      const problem = await this.fetchOnce(open, connection, this.now - advancedAt)
+      const problem = await this.fetchOnce(open, connection, advancedAt)
       for (const job of open.keys()) if (job.copy.maybeComplete(job.target)) await this.park(job, open)
       const isFull = sum(open.keys(), (it) => it.copy.pendingBytes) >= objectBytesMin
       if (isFull) await this.upload(Array.from(open.keys(), (it) => it.copy))
@@ -179,7 +179,8 @@ export class Copier {
   }
 
   /** Returns the cause if no job has advanced. */
-  private async fetchOnce(open: OpenJobs, connection: string, stalledMs: Millis): Promise<AdminError | null> {
+  private async fetchOnce(open: OpenJobs, connection: string, advancedAt: Millis): Promise<AdminError | null> {
+    const stalledMs = this.now - advancedAt
     const { view, client } = this
     const { clock } = client.ports
     if ((view.clusterId ?? this.options.clusterId) !== this.options.clusterId)
@@ -225,7 +226,7 @@ export class Copier {
       } else if (result.errorCode !== ErrorCode.NONE) {
         problem = readError(job, result.errorCode)
         if (!isTemporary(problem)) throw problem
-        if (await this.maybeOmit(job, open, problem, stalledMs)) hasAdvanced = true
+        if (await this.maybeOmit(job, open, problem, this.now - advancedAt)) hasAdvanced = true
       } else {
         const records = result.records ?? Buffer.alloc(0)
         if (copy.pendingBytes + records.length > objectBytesMax) await this.upload([copy])
@@ -251,9 +252,11 @@ export class Copier {
     if (hasAdvanced || invalid.length > 0) return null
     if (problem !== null) return problem
     const stall = readError(first.job, ErrorCode.REQUEST_TIMED_OUT, 'the leader returns no records, although its log continues')
-    // A slow remote tier gets the whole wait.
-    if (stalledMs < this.options.waitMsMax) return stall
-    for (const { job } of own) await this.maybeOmit(job, open, stall, stalledMs)
+    // A slow remote tier gets the whole wait, but only once in a run.
+    const { waitMsMax, unreadable } = this.options
+    const waitMs = unreadable.hasAwaited(first.job.copy) ? Math.min(waitMsMax, fetchWait.maxMs) : waitMsMax
+    if (this.now - advancedAt < waitMs) return stall
+    for (const { job } of own) await this.maybeOmit(job, open, stall, Infinity)
     return null
   }
 

@@ -56,6 +56,10 @@ export class UnreadablePartitions {
     return this.faults.has(nameOf(at))
   }
 
+  hasAwaited(at: TopicPartition): boolean {
+    return this.awaited.has(nameOf(at))
+  }
+
   /** Gives up on a partition that has failed for long enough. */
   maybeAdd({ topic, partition }: TopicPartition, cause: string, failedMs: Millis): boolean {
     const name = partitionName(topic, partition)
