@@ -86,12 +86,15 @@ runbook(
   full,
 )
 
+/** `kraft` is a new cluster from here on, whose backups would count as worse in the first location. */
+const later = { '/mnt/backups/prod': 'later' }
+
 runbook(
   'Restore one topic',
   kraft,
   async (book, deployment) => {
-    await backUp(book)
-    await restore(book)
+    await backUp(book, later)
+    await restore(book, later)
     assert.deepEqual(await deployment.read('orders-restored'), deployment.acknowledged[0])
   },
   full,
@@ -101,12 +104,12 @@ runbook(
   'Go back to before a mistake',
   kraft,
   async (book, deployment) => {
-    await backUp(book)
+    await backUp(book, later)
     const [before, at] = [[...deployment.acknowledged[0]], new Date().toJSON()]
     await deployment.produce()
-    await backUp(book)
+    await backUp(book, later)
     const [example] = /(?<=--at )\S+/.exec(book.quote('odradek backup restore'))
-    await restore(book, { [example]: at })
+    await restore(book, { ...later, [example]: at })
     assert.deepEqual(await deployment.read('orders-before'), before)
   },
   full,
