@@ -29,8 +29,9 @@ export async function lastBackupAt(client: AdminClient, location: string): Promi
  * and `prune` may have deleted the recorded one since.
  */
 export async function checkLocation(client: AdminClient, store: ObjectStore, last: BackupAge): Promise<void> {
-  const { manifest, pruned } = await new Repository(store, client).catalog()
-  if ([...manifest.keys(), ...pruned.keys()].some((id) => id >= last.id)) return
+  const repository = new Repository(store, client)
+  if ((await repository.lastBackupIdFrom(last.id)) !== undefined) return
+  if ([...(await repository.catalog()).pruned.keys()].some((id) => id >= last.id)) return
   throw missingBackupError(store, last)
 }
 

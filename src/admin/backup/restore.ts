@@ -16,6 +16,7 @@ import { isPending } from '../bucket-restore/plan.ts'
 import { TopicOffsets } from '../bucket-restore/topic-offsets.ts'
 import { isTopicFailure, makeWritable, prepareTopic } from '../bucket-restore/topic-steps.ts'
 import { describeMirrors, type MirrorTopic } from '../mirrors/describe-mirrors.ts'
+import { joinBatches } from './join-batches.ts'
 import { lastEpochOf, readBatches, type RestoredPartition } from './read-batches.ts'
 import { Repository } from './repository.ts'
 import type { BackupRestorePlan, PlannedBackupTopic } from './restore-plan.ts'
@@ -166,7 +167,7 @@ class BackupRestore {
 
   /** Stops early if the log ends at an unexpected offset, for example because a new leader has only a part of an append. */
   private async copyRest(source: RestoredPartition, writer: PartitionWriter): Promise<void> {
-    const pieces = readBatches(this.repository, source, writer.logEndOffset)
+    const pieces = joinBatches(readBatches(this.repository, source, writer.logEndOffset), this.options.throttle)
     for (let next = await pieces.next(); next.done !== true;) {
       const { batches, to, followsHole } = next.value
       // The next download overlaps with this append.
