@@ -18,6 +18,7 @@
 //   … --workload restores                                            restore older disks and metadata, unmount volumes, and cut all power
 //   … --workload combined                                            run all features in one cluster, through long absences and recoveries
 //   … --workload backups                                             shorter combined runs, with more backups and restores
+//   … --workload backup-timer                                        keep an hourly backup running through disasters and restores
 //   … --workload queues                                              run a queue through switches of sites, restores, elections and deploys
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -52,7 +53,7 @@ if (quorum !== 'kraft' && quorum !== 'zookeeper') {
 }
 if (!['mixed', 'share', 'client', 'partial', 'slow', 'repair', ...scenarioWorkloads].includes(workload)) {
   process.stderr.write(
-    '--workload takes mixed, share, client, client-conditions, partial, slow, repair, mirroring, tiered-storage, restores, combined, backups or queues\n',
+    '--workload takes mixed, share, client, client-conditions, partial, slow, repair, mirroring, tiered-storage, restores, combined, backups, backup-timer or queues\n',
   )
   process.exit(64)
 }

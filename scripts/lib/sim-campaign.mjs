@@ -17,6 +17,7 @@ const scenarios = {
   restores: 'restores',
   combined: 'combined',
   backups: 'combined',
+  'backup-timer': 'backup-timer',
   queues: 'combined/queues',
   'client-conditions': 'client/conditions',
 }

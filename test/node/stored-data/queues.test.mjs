@@ -40,7 +40,8 @@ async function work(world) {
   const client = await connect(load, world)
   const calls = []
   client.work(queue.name, ({ value, attempt }) => void calls.push({ job: String(value), attempt, at: world.clock.wall() }))
-  await world.until(() => calls.some((it) => it.job === 'backed off'), 2 * queue.backoffMs)
+  const deadline = world.clock.mono() + 2 * queue.backoffMs
+  while (world.clock.mono() < deadline && !calls.some((it) => it.job === 'backed off')) await world.clock.advance(250)
   await world.clock.advance(500)
   await world.run(client.close())
   return calls

@@ -76,6 +76,18 @@ for (const [quorum, count] of [
   })
 }
 
+// In the integration tier, src/sim/backup-timer/simulation.test.ts runs the only seeds.
+for (const [quorum, count] of [
+  ['kraft', 8 * Math.floor(seeds / 16)],
+  ['zookeeper', 2 * Math.floor(seeds / 16)],
+].filter(([, runs]) => runs > 0)) {
+  test(`the backup timers of ${count} ${quorum} clusters keep their last good backups through disasters`, async (t) => {
+    const { status, out } = await simulate('--workload', 'backup-timer', '--quorum', quorum, '--seeds', String(count))
+    t.diagnostic(out.trimEnd().split('\n').at(-1) ?? '')
+    assert.equal(status, 0, out)
+  })
+}
+
 // In the integration tier, src/sim/combined/queues/simulation.test.ts runs the only seeds.
 for (const [quorum, count] of [
   ['kraft', 8 * Math.floor(seeds / 16)],

@@ -1,5 +1,6 @@
 // Runs `odradek backup` commands as processes that can be killed, over a faulty store.
 import { StoreError, type ObjectStore } from '../../../base/object-store.ts'
+import type { Clock } from '../../../base/ports.ts'
 import type { Prng } from '../../../base/prng.ts'
 import { SimulatedProcess } from '../../../base/simulated-process.ts'
 import type { Millis } from '../../../base/units.ts'
@@ -20,9 +21,10 @@ export async function runCommand<T>(
   bucket: MemoryBucket,
   command: (client: AdminClient, store: ObjectStore) => Promise<T>,
   kill: Promise<void> | null = null,
+  clock: Clock = world.clock,
 ): Promise<Outcome<T>> {
   const ports = world.clientPorts(commandPlace)
-  const process = new SimulatedProcess(ports)
+  const process = new SimulatedProcess({ ...ports, clock })
   const client = new AdminClient(
     { ...ports, clock: process, network: process },
     { bootstrap: world.endpoints, timeoutMs: requestTimeoutMs },

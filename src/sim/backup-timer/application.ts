@@ -1,0 +1,138 @@
+// The application writes records and commits offsets between the timer's runs, and remembers the acknowledged ones.
+import type { Manifest } from '../../admin/backup/manifest.ts'
+import { fetchOffsets } from '../../admin/groups/group-lag.ts'
+import { applyReset } from '../../admin/groups/reset-offsets.ts'
+import { readRecords } from '../../admin/records/read-records.ts'
+import { createTopic, deleteTopic } from '../../admin/topic-changes.ts'
+import { NO_UUID, type NodeId, type Offset, partitionName, type TopicPartition } from '../../base/units.ts'
+import type { AdminClient } from '../../network/client/admin-client.ts'
+import { requestMs } from '../cluster-requests.ts'
+import type { ClusterWorld } from '../cluster-world.ts'
+import { checkRule } from '../violation.ts'
+import type { TimerContext } from './context.ts'
+
+const groupId = 'readers'
+export const mainTopic = 'orders'
+const lastingTopics = [mainTopic, 'customers']
+export const valuePrefix = 'record-'
+
+interface WrittenRecord extends TopicPartition {
+  readonly offset: Offset
+  readonly value: string
+}
+
+interface Content {
+  readonly records: readonly WrittenRecord[]
+  /** The group's offset in partition 0 of the main topic. */
+  readonly committed: Offset
+}
+
+export function withAdmin<T>(world: ClusterWorld, run: (client: AdminClient) => Promise<T>): Promise<T> {
+  const client = world.admin('operator')
+  return run(client).finally(client.close)
+}
+
+export class Application {
+  /** Also has the records that a disaster has cost. */
+  readonly acknowledged = new Set<string>()
+  private readonly context: TimerContext
+  private current: Content = { records: [], committed: 0 }
+  /** The content before the last good run. */
+  private required: Content = this.current
+  private topicCount = 0
+
+  constructor(context: TimerContext) {
+    this.context = context
+  }
+
+  async createTopics(world: ClusterWorld): Promise<void> {
+    for (const name of lastingTopics) {
+      const configs = name === mainTopic ? [] : [{ name: 'cleanup.policy', value: 'compact' }]
+      await withAdmin(world, (client) => createTopic(client, { name, assignment: [[1], [1]], configs }))
+    }
+  }
+
+  async addTopic(world: ClusterWorld, node: NodeId): Promise<void> {
+    const name = `${this.context.prng.pick(['extra', '__heartbeat'])}.${(this.topicCount += 1)}`
+    await withAdmin(world, (client) => createTopic(client, { name, assignment: [[node]] }))
+  }
+
+  async deleteAddedTopics(world: ClusterWorld): Promise<void> {
+    const without = (content: Content) => ({ ...content, records: content.records.filter((it) => lastingTopics.includes(it.topic)) })
+    this.current = without(this.current)
+    this.required = without(this.required)
+    for (const { name } of topicsOf(world)) if (!lastingTopics.includes(name)) await remove(world, name)
+  }
+
+  /** Creates its topics in a cluster that still awaits its restore, and writes to them. The operator deletes them after `meanwhile`. */
+  async startTooEarly(world: ClusterWorld, meanwhile: () => Promise<void>): Promise<void> {
+    if (topicsOf(world).length > 0) return
+    await this.createTopics(world)
+    await this.produce(world, 'early')
+    await meanwhile()
+    for (const name of lastingTopics) await remove(world, name)
+  }
+
+  async write(world: ClusterWorld): Promise<void> {
+    const records = await this.produce(world, `${valuePrefix}${this.acknowledged.size}`)
+    for (const it of records) this.acknowledged.add(textOf(it))
+    const committed = records.find((it) => it.topic === mainTopic && it.partition === 0)?.offset ?? this.current.committed
+    const changes = [{ topic: mainTopic, partition: 0, newOffset: committed }]
+    await withAdmin(world, (client) => applyReset(client, { groupId, changes }))
+    this.context.count('commits')
+    this.current = { records: [...this.current.records, ...records], committed }
+  }
+
+  onGoodRun(): void {
+    this.required = this.current
+  }
+
+  /** Whether a backup reaches the offsets of the last good run. */
+  isCoveredBy({ topics, groupOffsets }: Manifest): boolean {
+    const endOf = ({ topic, partition }: TopicPartition) => topics.find((it) => it.name === topic)?.partitions[partition]?.endOffset ?? 0
+    return this.required.records.every((it) => it.offset < endOf(it)) && groupOffsets.some((it) => it.offset >= this.required.committed)
+  }
+
+  /** B-8. Continues from the content of a restored cluster. @throws Violation */
+  async resume(world: ClusterWorld): Promise<void> {
+    const { required } = this
+    const { records, committed } = (this.current = await withAdmin(world, (client) => contentOf(world, client)))
+    const restored = new Set(records.map(textOf))
+    for (const it of required.records.map(textOf)) checkRule(restored.has(it), 'B-8', () => `the restored cluster lacks ${it}`)
+    for (const it of restored) checkRule(this.acknowledged.has(it), 'B-8', () => `the lost cluster never had ${it}`)
+    checkRule(committed >= required.committed, 'B-8', () => `${groupId} has offset ${committed} instead of ${required.committed}`)
+    this.context.count('restored records', records.length)
+  }
+
+  /** Skips the offline partitions, and leaves some others idle. */
+  private produce(world: ClusterWorld, value: string): Promise<WrittenRecord[]> {
+    const { prng, clock } = this.context
+    const client = world.client('application')
+    const record = { key: Buffer.from(value), value: Buffer.from(value), timestamp: clock.wall() }
+    const sends = topicsOf(world)
+      .flatMap(({ name, partitions }) => partitions.map((_, partition) => ({ topic: name, partition })))
+      .filter((it) => world.nodes.get(world.leaderOf(it.topic, it.partition))?.incarnation && (it.partition === 0 || prng.chance(0.6)))
+      .map(async (at) => ({ ...at, value, offset: await client.produce(at, [record], { timeoutMs: requestMs }) }))
+    return Promise.all(sends).finally(() => client.close())
+  }
+}
+
+async function contentOf(world: ClusterWorld, client: AdminClient): Promise<Content> {
+  const found: WrittenRecord[] = []
+  for (const { name: topic } of topicsOf(world))
+    for await (const { records } of readRecords(client, { topic, from: { type: 'start' }, toEnd: true, readCommitted: true }))
+      found.push(...records.map(({ partition, offset, value }) => ({ topic, partition, offset, value: String(value) })))
+  return { records: found, committed: (await fetchOffsets(client, groupId))[0]?.offset ?? -1 }
+}
+
+function topicsOf(world: ClusterWorld) {
+  return [...world.image().topics.all()].filter((it) => lastingTopics.includes(it.name) || /^(extra|__heartbeat)\.\d+$/.test(it.name))
+}
+
+function remove(world: ClusterWorld, name: string): Promise<void> {
+  return withAdmin(world, (client) => deleteTopic(client, { name, id: NO_UUID }))
+}
+
+function textOf({ topic, partition, offset, value }: WrittenRecord): string {
+  return `${value} at offset ${offset} of ${partitionName(topic, partition)}`
+}

@@ -1,0 +1,59 @@
+import type { PruneOptions } from '../../admin/backup/prune.ts'
+import type { Millis } from '../../base/units.ts'
+import { prngFor } from '../campaign/clients/client.ts'
+
+export const hourMs: Millis = 3_600_000
+export const dayMs: Millis = 24 * hourMs
+
+const faults = [
+  'lostRights',
+  'wrongClock',
+  'overlappingRuns',
+  'killedRun',
+  'offlinePartition',
+  'damagedObject',
+  'vanishedLocation',
+  'changedTopics',
+  'manyRuns',
+] as const
+export type Step = (typeof faults)[number] | 'disaster'
+
+/** The events between the loss of a cluster and the end of its restore. The timer fires after each. */
+const mishaps = ['emptyCluster', 'earlyApplication', 'oneTopicFirst', 'killedRestore', 'secondLoss'] as const
+export type Mishap = (typeof mishaps)[number]
+
+export interface TimerRunOptions {
+  readonly seed: number
+  readonly quorum: 'kraft' | 'zookeeper'
+  readonly steps: readonly Step[]
+  /** Each disaster draws from these. */
+  readonly mishaps: readonly Mishap[]
+  readonly retention: PruneOptions
+  readonly passphrase: string | undefined
+}
+
+export function drawOptions(seed: number, overrides: Partial<TimerRunOptions>): TimerRunOptions {
+  const prng = prngFor(seed, 'timer options')
+  const drawRound = (): Step[] => [...Array.from({ length: prng.between(0, 3) }, () => prng.pick(faults)), 'disaster']
+  return {
+    seed,
+    quorum: 'kraft',
+    steps: [...drawRound(), ...drawRound()],
+    mishaps,
+    retention: prng.pick([{ keepLast: 1 }, { keepLast: 1 }, { keepLast: 3 }, { keepWithinMs: 2 * hourMs }, { keepDaily: 2 }]),
+    passphrase: prng.chance(0.25) ? 'the passphrase of the timer' : undefined,
+    ...overrides,
+  }
+}
+
+export const clusterProperties = {
+  'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+  'allow.everyone.if.no.acl.found': 'true',
+  'auto.create.topics.enable': 'false',
+  'log.retention.ms': '-1',
+  'min.insync.replicas': '1',
+  'offsets.topic.replication.factor': '1',
+  'controller.quorum.fetch.timeout.ms': '10000',
+  'broker.heartbeat.interval.ms': '2000',
+  'metadata.max.idle.interval.ms': '0',
+}

@@ -1,0 +1,29 @@
+// @tier integration
+// @needs only-cpu
+// @seconds 5
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { describeFailure } from '../campaign/run-seed.ts'
+import type { TimerRunOptions } from './options.ts'
+import { runSeed } from './run-seed.ts'
+
+async function reportOf(seed: number, changes: Partial<TimerRunOptions>, ...outcomes: readonly string[]) {
+  const { report, failure } = await runSeed(seed, { overrides: { retention: { keepLast: 1 }, passphrase: undefined, ...changes } })
+  if (failure !== null) assert.fail(describeFailure(failure))
+  for (const it of ['restored records', 'pruned backups', ...outcomes]) assert.ok((report?.outcomes?.get(it) ?? 0) > 0, it)
+  return report
+}
+
+test('the last good backup outlives lost rights, a wrong clock, an offline partition and two disasters', async () => {
+  await reportOf(1, { steps: ['wrongClock', 'lostRights', 'disaster', 'offlinePartition', 'disaster'] }, 'worse or partial backups')
+})
+
+test('an encrypted series restores after merges, damage and a failed mount', async () => {
+  const steps = ['damagedObject', 'manyRuns', 'vanishedLocation', 'disaster'] as const
+  await reportOf(2, { steps, passphrase: 'the passphrase of the test' }, 'backups with merges')
+})
+
+test('overlapping and killed runs cost no backup over ZooKeeper, and a seed determines every byte', async () => {
+  const run = () => reportOf(3, { quorum: 'zookeeper', steps: ['overlappingRuns', 'disaster', 'killedRun'], mishaps: ['killedRestore'] })
+  assert.equal((await run())?.digest, (await run())?.digest)
+})

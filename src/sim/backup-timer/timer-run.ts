@@ -1,0 +1,301 @@
+import { createAcls, deleteAcls, listAcls } from '../../admin/acls.ts'
+import { planBackupRestore } from '../../admin/backup/restore-plan.ts'
+import { runBackupRestore } from '../../admin/backup/restore.ts'
+import { messageOf } from '../../base/log-text.ts'
+import type { ObjectStore } from '../../base/object-store.ts'
+import { sleep } from '../../base/time-slices.ts'
+import type { Millis, NodeId } from '../../base/units.ts'
+import type { AdminClient } from '../../network/client/admin-client.ts'
+import type { RunReport } from '../campaign/campaign-run.ts'
+import { prngFor } from '../campaign/clients/client.ts'
+import { Digest } from '../campaign/digest.ts'
+import { EventLog } from '../campaign/event-log.ts'
+import type { ClusterWorld } from '../cluster-world.ts'
+import { runCommand } from '../combined/backups/commands.ts'
+import { eventually } from '../combined/context.ts'
+import { Sites } from '../mirroring/sites.ts'
+import { increment } from '../restores/context.ts'
+import { Driver } from '../restores/driver.ts'
+import { SkewedClock } from '../skewed-clock.ts'
+import { MemoryBucket } from '../tiered-storage/memory-bucket.ts'
+import { checkRule } from '../violation.ts'
+import { Application, mainTopic, withAdmin } from './application.ts'
+import type { TimerContext } from './context.ts'
+import { Location } from './location.ts'
+import { clusterProperties, dayMs, hourMs, type Mishap, type Step, type TimerRunOptions } from './options.ts'
+import { BackupTimer, problemOf } from './timer.ts'
+
+/** Ends a run in which a command never returns. */
+const runMsMax: Millis = 900_000
+/** About the time that `create` or `restore` takes. */
+const commandMs: Millis = 200
+const runsForMerges = 18
+/** A name determines the cluster id, so a rebuilt cluster has the same id, a new one or an earlier one. */
+const siteNames = ['east', 'east', 'west', 'north'] as const
+
+/** One seed's scenario: the timer fires every hour, while the cluster and the location go through a list of steps. */
+export class TimerRun {
+  readonly eventLog = new EventLog(() => this.now)
+  private readonly context: TimerContext
+  private readonly driver: Driver
+  private readonly digest = new Digest()
+  private readonly faults = new Map<string, number>()
+  private readonly outcomes = new Map<string, number>()
+  private readonly application: Application
+  private readonly location: Location
+  private readonly timer: BackupTimer
+  /** Node 1 is the controller. To save CPU time, broker 2 starts only when a step needs it. */
+  private world: ClusterWorld
+  /** Of all clusters, oldest first. */
+  private readonly names: string[] = []
+
+  constructor(options: TimerRunOptions) {
+    const sites = new Sites(options.seed)
+    sites.network.onDelivered = (from, to, bytes) => this.digest.add(this.now, `${from}>${to}`, bytes)
+    this.driver = new Driver(sites.clock, () => checkRule(this.now < runMsMax, 'B-11', () => 'the last step does not end'))
+    this.context = {
+      options,
+      sites,
+      clock: new SkewedClock(sites.clock, 1),
+      eventLog: this.eventLog,
+      prng: prngFor(options.seed, 'timer run'),
+      count: (outcome, by = 1) => this.outcomes.set(outcome, (this.outcomes.get(outcome) ?? 0) + by),
+    }
+    this.application = new Application(this.context)
+    this.location = new Location(this.context)
+    this.timer = new BackupTimer(this.context, this.location)
+    this.world = this.newCluster(siteNames[0])
+  }
+
+  onUncaught(error: unknown): void {
+    this.driver.fail(error)
+  }
+
+  /** @throws Violation */
+  async run(): Promise<RunReport> {
+    const { options, sites } = this.context
+    await this.driver.run(this.runSteps())
+    const healedAt = this.now
+    await this.driver.run(this.healthyHours(1).then(() => this.timer.verify(this.world)))
+    const { commits = 0, ...outcomes } = Object.fromEntries(this.outcomes)
+    const acknowledged = this.application.acknowledged.size
+    return {
+      seed: options.seed,
+      digest: this.digest.text,
+      simulatedMs: this.now,
+      events: sites.clock.events,
+      faults: this.faults,
+      outcomes: new Map(Object.entries(outcomes)),
+      acknowledged,
+      commits,
+      moves: 0,
+      operations: acknowledged + commits,
+      healedMs: this.now - healedAt,
+    }
+  }
+
+  private async runSteps(): Promise<void> {
+    const { options, prng } = this.context
+    await this.start(1)
+    await this.application.createTopics(this.world)
+    await this.healthyHours(1)
+    for (const step of options.steps) {
+      // Often no good run lies between two steps.
+      await this.healthyHours(prng.pick([0, 0, 1, 2]))
+      await this.take(step)
+    }
+  }
+
+  private take(step: Step | Mishap): Promise<void> {
+    this.eventLog.record('campaign', `step: ${step}`)
+    increment(this.faults, step)
+    return this.steps[step]()
+  }
+
+  private readonly steps: Readonly<Record<Step | Mishap, () => Promise<void>>> = {
+    manyRuns: () => this.healthyHours(runsForMerges),
+    changedTopics: async () => {
+      await this.application.addTopic(this.world, 1)
+      await this.healthyHours(1)
+      if (this.context.prng.chance(0.7)) await this.application.deleteAddedTopics(this.world)
+    },
+    lostRights: () => this.loseRights(),
+    wrongClock: async () => {
+      const { prng } = this.context
+      this.timer.clock.wallShiftMs = prng.pick([-1, 1]) * prng.pick([3 * hourMs, 40 * dayMs, 4_000 * dayMs])
+      this.eventLog.record('fault', `the timer's clock is ahead by ${this.timer.clock.wallShiftMs / hourMs} hours`)
+      await this.healthyHours(prng.between(1, 2))
+      if (prng.chance(0.3)) await this.take('killedRun')
+      this.timer.clock.wallShiftMs = 0
+    },
+    overlappingRuns: async () => {
+      await this.application.write(this.world)
+      const commands = [() => this.createGood(), () => this.createGood(), () => this.timer.prune(this.world)]
+      await this.hour(() => Promise.all(commands.map((it) => this.soon().then(it))))
+    },
+    killedRun: async () => {
+      await this.application.write(this.world)
+      await this.hour(() => this.timer.create(this.world, this.soon()))
+    },
+    offlinePartition: () => this.loseBroker(),
+    damagedObject: async () => {
+      await this.healthyHours(1)
+      this.location.damage()
+      await this.healthyHours(this.context.prng.pick([0, 0, 1, 4]))
+      await this.timer.verify(this.world)
+      await this.healthyHours(1)
+    },
+    vanishedLocation: async () => {
+      await this.healthyHours(1)
+      const mountPoint = new MemoryBucket(this.context.clock)
+      const problem = problemOf(await this.timer.create(this.world, null, mountPoint))
+      checkRule(problem !== null && mountPoint.objects.size === 0, 'B-11', () => 'a run writes to the directory of a failed mount')
+    },
+    disaster: () => this.recoverFromLoss(),
+    emptyCluster: () => this.faultyHours(),
+    earlyApplication: () => this.application.startTooEarly(this.world, () => this.faultyHours()),
+    oneTopicFirst: () => this.restore(null, [mainTopic]).then(() => this.faultyHours()),
+    killedRestore: () => this.restore(this.soon()).then(() => this.faultyHours()),
+    secondLoss: () => this.rebuild().then(() => this.faultyHours()),
+  }
+
+  private async loseRights(): Promise<void> {
+    const { world } = this
+    const { prng } = this.context
+    const resourceType = prng.pick(['TOPIC', 'TOPIC', 'GROUP'] as const)
+    const common = { principal: 'User:ANONYMOUS', host: '*', resourceType, patternType: 'LITERAL' } as const
+    const resourceName = resourceType === 'TOPIC' ? prng.pick(['*', mainTopic]) : '*'
+    const denied = { ...common, permission: 'DENY', operation: prng.pick(['ALL', 'ALL', 'READ'] as const), resourceName } as const
+    await this.application.write(world)
+    this.eventLog.record('fault', `${denied.operation} is denied on ${resourceType} ${resourceName}`)
+    await withAdmin(world, (client) => createAcls(client, [{ ...common, permission: 'ALLOW', operation: 'ALL', resourceName: '*' }, denied]))
+    await this.faultyHours()
+    await this.grantRights()
+  }
+
+  private grantRights(): Promise<void> {
+    return withAdmin(this.world, async (client) => deleteAcls(client, await listAcls(client, [{ permission: 'DENY' }])))
+  }
+
+  private async loseBroker(): Promise<void> {
+    const { world, application } = this
+    const { prng } = this.context
+    await this.start(2)
+    await application.addTopic(world, 2)
+    await this.healthyHours(prng.between(0, 1))
+    world.kill(2)
+    for (let left = prng.between(1, 2); left > 0; left -= 1) {
+      await application.write(world)
+      await this.hour(async () => {
+        const outcome = await this.timer.create(world)
+        const isPartial = 'value' in outcome && outcome.value.omissions.length > 0
+        checkRule(isPartial, 'B-11', () => `an offline partition is no omission: ${problemOf(outcome)}`)
+      })
+    }
+    await this.start(2)
+  }
+
+  private async recoverFromLoss(): Promise<void> {
+    const { options, prng } = this.context
+    await this.application.write(this.world)
+    await this.rebuild()
+    for (let left = prng.between(1, 3); left > 0; left -= 1) await this.take(prng.pick(options.mishaps))
+    await Promise.all([this.restore(null), prng.chance(0.5) ? this.soon().then(() => this.faultyHours(1)) : null])
+    // The backup may have the ACL that denied a right.
+    await this.grantRights()
+    await this.application.resume(this.world)
+  }
+
+  /** B-8. @throws Violation */
+  private async restore(kill: Promise<void> | null, topics?: readonly string[]): Promise<void> {
+    const { options, clock, count } = this.context
+    const command = async (client: AdminClient, store: ObjectStore) => {
+      const planOf = (backupId?: string) => planBackupRestore(client, store, { backupId, topics, passphrase: options.passphrase })
+      const plan = await planOf().catch((error: unknown) => {
+        if (!this.hasEarlierIdReturned || !messageOf(error).includes('--id selects one')) throw error
+        count('restores that ask for an id')
+        return planOf(this.location.requireLastGood((it) => this.application.isCoveredBy(it)))
+      })
+      this.eventLog.record('client', `restore: takes ${plan.backupId}. ${plan.warnings.join(' ')}`)
+      if (plan.topics.some((it) => it.state === 'interrupted')) count('continued restores')
+      return runBackupRestore(client, store, plan)
+    }
+    const outcome = await runCommand(this.world, this.location.bucket, command, kill, clock)
+    const failure = 'failure' in outcome ? outcome.failure : outcome.value.failed[0]?.message
+    this.eventLog.record('client', `restore: ${failure ?? 'complete'}`)
+    // If an earlier attempt had finished, the timer has already backed up its result. `Application.resume` checks that it is complete.
+    if (this.timer.lastGoodSource === this.world && failure?.startsWith('These topics exist') === true) return
+    checkRule(failure === undefined || failure === 'killed', 'B-8', () => `the restore fails: ${failure}`)
+  }
+
+  private async healthyHours(count: number): Promise<void> {
+    for (let left = count; left > 0; left -= 1) {
+      await this.application.write(this.world)
+      await this.hour(() => this.createGood())
+    }
+  }
+
+  /** These runs may have any outcome. */
+  private async faultyHours(count = this.context.prng.pick([1, 1, 2, 4])): Promise<void> {
+    for (let left = count; left > 0; left -= 1) await this.hour(() => this.timer.create(this.world))
+  }
+
+  /** B-11. @throws Violation */
+  private async createGood(): Promise<void> {
+    const problem = problemOf(await this.timer.create(this.world))
+    checkRule(problem === null, 'B-11', () => `a healthy cluster gets no good backup: ${problem}`)
+    this.application.onGoodRun()
+  }
+
+  private async hour(create: () => Promise<unknown>): Promise<void> {
+    const { clock, prng } = this.context
+    clock.wallShiftMs += prng.chance(0.05) ? dayMs : hourMs
+    this.setClocks()
+    await create()
+    await this.timer.prune(this.world)
+    this.location.requireLastGood((it) => this.application.isCoveredBy(it))
+    if (prng.chance(0.15)) await this.timer.verify(this.world)
+  }
+
+  private async rebuild(): Promise<void> {
+    for (const id of this.world.nodes.keys()) this.world.kill(id)
+    this.world = this.newCluster(this.context.prng.pick(siteNames))
+    this.eventLog.record('fault', `the cluster is lost, and rebuilt with the id ${this.world.clusterId}`)
+    this.setClocks()
+    await this.start(1)
+  }
+
+  private newCluster(name: string): ClusterWorld {
+    const { quorum } = this.context.options
+    return this.context.sites.add(name, {
+      nodes: 2,
+      ...(quorum === 'kraft' ? { controllers: 1 } : {}),
+      quorum,
+      ensemble: { name: `zk-${this.names.push(name)}` },
+      properties: clusterProperties,
+      onLine: (line) => this.eventLog.onLine(line),
+    })
+  }
+
+  private setClocks(): void {
+    for (const node of this.world.nodes.values()) node.clock.wallShiftMs = this.context.clock.wallShiftMs
+  }
+
+  private start(id: NodeId): Promise<void> {
+    const incarnation = this.world.node(id).incarnation ?? this.world.start(id)
+    return eventually(this.world, 'REP-15', () => (incarnation.started ? null : `node ${id} does not start: ${incarnation.failure}`))
+  }
+
+  private soon(): Promise<void> {
+    return sleep(this.context.clock, this.context.prng.below(commandMs))
+  }
+
+  /** The location then looks as if two clusters shared it. */
+  private get hasEarlierIdReturned(): boolean {
+    return this.names.some((it, at) => it !== this.names[at - 1] && this.names.indexOf(it) < at)
+  }
+
+  private get now(): Millis {
+    return this.context.sites.clock.mono()
+  }
+}
