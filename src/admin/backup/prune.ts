@@ -11,7 +11,7 @@ import { checkListed, readRuns } from './list.ts'
 import { type BackupSummary, objectsOf } from './manifest.ts'
 import { type BackupDeps, type Catalog, isMissing, isUnreadable, isUsable, Repository, type StoredObjects } from './repository.ts'
 import { applyRetention, hasRetention, type Retention } from './retention.ts'
-import { readBackups } from './series.ts'
+import { readBackups, readIfIntact } from './series.ts'
 
 const dayMs: Millis = 24 * 3_600_000
 /** An inactive run is abandoned after a day, or after this time if a later run can continue it. Fencing a live run only fails that run. */
@@ -75,7 +75,7 @@ async function choose(repository: Repository, catalog: Catalog, { ids = [], ...r
     const stored = await repository.storedObjects()
     const candidates = (await readBackups(repository, catalog)).backups.filter((it) => !removed.has(it.id))
     const doubtAbout = async (it: BackupSummary) => runDoubt(it, catalog, now) ?? (await contentDoubt(repository, it.id, stored))
-    const result = await applyRetention(candidates, retention, now, doubtAbout)
+    const result = await applyRetention(candidates, retention, now, doubtAbout, (it) => isPartial(repository, it))
     for (const { id } of candidates) if (!result.kept.has(id)) removed.add(id)
     warnings.push(...result.warnings)
   }
@@ -92,6 +92,11 @@ function runDoubt({ id, cutAt }: BackupSummary, catalog: Catalog, now: Timestamp
   if (catalog.reused.has(id) && cutAt >= now - fencedRunKeptMs)
     return `its run has not deleted ${catalogKey(id, 'reused')}. If the run has ended, delete it and the .run file`
   return null
+}
+
+async function isPartial(repository: Repository, { id, omissionCount }: BackupSummary): Promise<boolean> {
+  const manifest = omissionCount > 0 ? await readIfIntact(repository, id) : null
+  return manifest?.topics.some(({ partitions }) => partitions.some((it) => it.isUnreadable)) === true
 }
 
 async function contentDoubt(repository: Repository, id: string, stored: StoredObjects): Promise<string | null> {

@@ -18,12 +18,16 @@ export function hasRetention({ keepLast, keepWithinMs, keepDaily, keepMonthly }:
   return (keepLast ?? keepWithinMs ?? keepDaily ?? keepMonthly) !== undefined
 }
 
-/** `backups` is in order. `doubtAbout` returns the reason why a backup cannot stand in for older ones, or null. */
+/**
+ * `backups` is in order. `doubtAbout` returns the reason why a backup cannot stand in for older ones, or null. A partial backup has
+ * unreadable partitions, so its transactions may be incomplete.
+ */
 export async function applyRetention(
   backups: readonly BackupSummary[],
   { keepLast = 1, keepWithinMs, keepDaily = 0, keepMonthly = 0 }: Retention,
   now: Timestamp,
   doubtAbout: (backup: BackupSummary) => Promise<string | null>,
+  isPartial: (backup: BackupSummary) => Promise<boolean>,
 ): Promise<{ kept: ReadonlySet<string>; warnings: string[] }> {
   const kept = new Set<string>()
   const warnings: string[] = []
@@ -53,9 +57,18 @@ export async function applyRetention(
     const first = candidates.findIndex((it) => it.cutAt > from && !isFuture(it))
     if (first >= 0) for (const { id } of candidates.slice(first)) kept.add(id)
   }
+  const keepComplete = async (good: readonly BackupSummary[]): Promise<void> => {
+    for (const backup of good.toReversed()) {
+      if ((await isPartial(backup)) || (await doubtAbout(backup)) !== null) continue
+      if (!kept.has(backup.id)) warnings.push(`Backup ${backup.id} stays, because it is the last one without unreadable partitions.`)
+      kept.add(backup.id)
+      return
+    }
+  }
   for (const series of grouped(backups, seriesOf).values()) {
     const end = series.findLastIndex((it) => !isWorse(it)) + 1
     await keep(series.slice(0, end), (it) => !isWorse(it))
+    await keepComplete(series.filter((it) => !isWorse(it)))
     // Worse backups after the last good one hold the only copy of the newest records.
     await keep(series.slice(end), () => true)
     const newest = series.at(-1)
