@@ -42,7 +42,14 @@ export const areas = {
   // The mutants quote lines of the sources, and the reference tests compare the manual with the program.
   'src/': ['test/system/sabotage/', 'test/system/reference/'],
   'src/admin/': ['test/admin/http/', 'test/cli/admin', 'test/cli/operations'],
-  'src/admin/backup/': ['test/system/backup/', `${simulated}backup-`, `${runbooks}backup`, 'test/node/stored-data/backup', 'test/node/stored-data/queues', 'src/sim/backup-timer/'],
+  'src/admin/backup/': [
+    'test/system/backup/',
+    `${simulated}backup-`,
+    `${runbooks}backup`,
+    'test/node/stored-data/backup',
+    'test/node/stored-data/queues',
+    'src/sim/backup-timer/',
+  ],
   'src/admin/bucket-restore/': [...tieredStorage, 'test/system/backup/'],
   'src/admin/doctor/': ['test/config/doctor'],
   'src/admin/health/': [runbooks],

@@ -29,7 +29,7 @@ import { BackupTimer, problemOf } from './timer.ts'
 const runMsMax: Millis = 900_000
 /** About the time that `create` or `restore` takes. */
 const commandMs: Millis = 200
-const runsForMerges = 18
+const runsForMerges = 12
 /** A name determines the cluster id, so a rebuilt cluster has the same id, a new one or an earlier one. */
 const siteNames = ['east', 'east', 'west', 'north'] as const
 
@@ -168,7 +168,9 @@ export class TimerRun {
     const denied = { ...common, permission: 'DENY', operation: prng.pick(['ALL', 'ALL', 'READ'] as const), resourceName } as const
     await this.application.write(world)
     this.eventLog.record('fault', `${denied.operation} is denied on ${resourceType} ${resourceName}`)
-    await withAdmin(world, (client) => createAcls(client, [{ ...common, permission: 'ALLOW', operation: 'ALL', resourceName: '*' }, denied]))
+    await withAdmin(world, (client) =>
+      createAcls(client, [{ ...common, permission: 'ALLOW', operation: 'ALL', resourceName: '*' }, denied]),
+    )
     await this.faultyHours()
     await this.grantRights()
   }

@@ -4,6 +4,7 @@ import { violatedRule, simulateGroups } from '../../../src/sim/groups/simulate-g
 import { drawOptions as drawGroups } from '../../../src/sim/groups/options.ts'
 import { runSeed } from '../../../src/sim/campaign/run-seed.ts'
 import { runSeed as runCondition } from '../../../src/sim/client/conditions/run-seed.ts'
+import { runSeed as runBackupTimer } from '../../../src/sim/backup-timer/run-seed.ts'
 import { runSeed as runCombined } from '../../../src/sim/combined/run-seed.ts'
 import { simulateLogCrash } from '../../../src/sim/log-crash.ts'
 import { runSeed as runPair } from '../../../src/sim/mirroring/run-seed.ts'
@@ -70,6 +71,7 @@ const simulations = {
   'tiered storage': async (seed, overrides) => findingOfSeed(await runTiered(seed, { overrides })),
   restores: async (seed, overrides) => findingOfSeed(await runRestores(seed, { overrides })),
   combined: async (seed, overrides) => findingOfSeed(await runCombined(seed, { overrides })),
+  'backup-timer': async (seed, overrides) => findingOfSeed(await runBackupTimer(seed, { overrides })),
 }
 
 /** @returns {Promise<Finding | null>} */

@@ -20,6 +20,8 @@ const backups = (changes, steps = ['nodeFault']) => ({
   },
 })
 
+const timer = (...steps) => ({ simulation: 'backup-timer', seeds: 10, overrides: { steps, retention: { keepLast: 1 } } })
+
 /** @type {readonly import('../mutants.mjs').Mutant[]} */
 export const backupMutants = [
   {
@@ -44,5 +46,19 @@ export const backupMutants = [
       { file: 'admin/backup/partition-copy.ts', find: '!mayMissRemovals(compaction, last.compactionId, last.nextOffset)', replace: 'true' },
     ],
     detectors: [backups({ pauseMsMax: 60_000, earlierRestores: 0 }, ['absence'])],
+  },
+  {
+    name: 'a backup of an empty cluster counts as good',
+    history: 'after a disaster, the timer backs up the new cluster, and prune then removes the only real backup',
+    rule: 'B-9',
+    edits: [{ file: 'admin/backup/series.ts', find: 'return worseThan.length > 0', replace: 'return false' }],
+    detectors: [timer('disaster')],
+  },
+  {
+    name: 'prune keeps only backups with unreadable partitions',
+    history: 'such backups may have incomplete transactions',
+    rule: 'B-9',
+    edits: [{ file: 'admin/backup/prune.ts', find: 'omissionCount > 0', replace: 'false' }],
+    detectors: [timer('offlinePartition')],
   },
 ]
