@@ -1,11 +1,13 @@
 // The age of the last backups. An overdue backup leaves the cluster healthy, so that it does not hold up a rolling restart. Pure.
-import type { BackupAge } from '../../protocol/health-fields.ts'
+import type { BackupAge, HealthReport } from '../../protocol/health-fields.ts'
 import { ageText } from '../age-text.ts'
-import type { ClusterState } from './cluster-state.ts'
-import type { Problem } from './evaluate.ts'
+
+interface BrokerReports {
+  readonly brokers: readonly { readonly report?: HealthReport | undefined }[]
+}
 
 /** Every broker reports the same list, unless it runs Kafka or an older release. */
-export function backupAges({ brokers }: ClusterState): readonly BackupAge[] {
+export function backupAges({ brokers }: BrokerReports): readonly BackupAge[] {
   return brokers.find((it) => it.report?.backups !== undefined)?.report?.backups ?? []
 }
 
@@ -13,13 +15,12 @@ export function backupAgeText({ id, location, selection, ageMs }: BackupAge): st
   return `${id}${selection === '' ? '' : ` of ${selection}`} in ${location} is ${ageText(ageMs)} old`
 }
 
-export function backupWarnings(state: ClusterState): Problem[] {
+export function backupWarnings(state: BrokerReports): string[] {
   return backupAges(state)
     .filter((it) => it.ageMs > it.maxAgeMs)
     .map((it) => {
       const forget = `odradek backup forget ${it.location}${it.selection === '' ? '' : ` --selection '${it.selection}'`}`
       const remedy = `Check the timer and the output of "odradek backup create". If these backups have ended, run "${forget}".`
-      const message = `The last good backup ${backupAgeText(it)}; the limit is ${ageText(it.maxAgeMs)}. ${remedy}`
-      return { kind: 'backup-overdue', message, nodes: [], partitions: [] }
+      return `The last good backup ${backupAgeText(it)}; the limit is ${ageText(it.maxAgeMs)}. ${remedy}`
     })
 }

@@ -144,7 +144,7 @@ export function evaluateHealth(state: HealthState): Health {
       ...clients.warnings,
       ...(state.mirrors === undefined ? [] : mirrorWarnings(state.mirrors)),
       ...tieringWarnings(state),
-      ...backupWarnings(state),
+      ...backupWarnings(state).map((it) => problem('backup-overdue', [], it)),
     ],
   }
 }
