@@ -278,7 +278,7 @@ class Capture {
   }
 
   private fallbackFor({ stored, topic: name, topicId, partition }: PartitionCopy): BackupPartition {
-    return bestCopy(stored, this.run.previous({ name, topicId }, partition))
+    return bestCopy(stored, this.run.fallback({ name, topicId }, partition))
   }
 
   /** Follows created, deleted and grown topics, and changed configurations. */

@@ -3,7 +3,7 @@ import { type Backoff, backoffMs } from '../../base/backoff.ts'
 import { type ObjectStore, StoreError } from '../../base/object-store.ts'
 import { AdminError, hasCode } from '../../network/client/admin-error.ts'
 import { parseCatalogKey } from './keys.ts'
-import { type BackupDeps, isMissing } from './repository.ts'
+import type { BackupDeps } from './repository.ts'
 
 export interface Damage {
   /** An `archived` object cannot be read until it is restored from its archive tier. */
@@ -20,7 +20,7 @@ const retryBackoff: Backoff = { firstMs: 50, maxMs: 500 }
 
 /** Rethrows an error that is not specific to the object that was read. */
 export function damageOf(error: unknown): Damage {
-  if (isMissing(error)) return { problem: 'missing', message: error.message }
+  if (hasCode(error, 'RESOURCE_NOT_FOUND')) return { problem: 'missing', message: error.message }
   if (hasCode(error, 'CORRUPT_MESSAGE')) return { problem: 'corrupt', message: error.message }
   if (hasCode(error, 'KAFKA_STORAGE_ERROR')) return { problem: 'unreadable', message: error.message }
   if (error instanceof StoreError && error.problem === 'archived') return { problem: 'archived', message: error.message }
@@ -31,7 +31,11 @@ export function damageOf(error: unknown): Damage {
  * After each failed read, the returned store reads another file: one that it has read, or a listed manifest. If only the first
  * read keeps failing, it rejects with KAFKA_STORAGE_ERROR. Otherwise it passes the StoreError on, which the caller retries as an outage.
  */
-export function detectingUnreadable(store: ObjectStore, deps: Pick<BackupDeps, 'sleep'>): ObjectStore {
+export function detectingUnreadable(
+  store: ObjectStore,
+  deps: Pick<BackupDeps, 'sleep'>,
+  mayBeDamage: (error: StoreError, key: string) => boolean = ({ problem }) => problem === 'unavailable' || problem === 'access-denied',
+): ObjectStore {
   const unreadable = new Set<string>()
   /** Files that are likely to be readable, the likeliest first. */
   let probes: readonly string[] = []
@@ -59,7 +63,7 @@ export function detectingUnreadable(store: ObjectStore, deps: Pick<BackupDeps, '
         addProbes([key])
         return bytes
       } catch (error) {
-        if (!(error instanceof StoreError) || (error.problem !== 'unavailable' && error.problem !== 'access-denied')) throw error
+        if (!(error instanceof StoreError) || !mayBeDamage(error, key)) throw error
         if (!(await canReadOther(key))) throw error
         if (failures >= (error.problem === 'access-denied' || unreadable.has(key) ? expectedFailuresMax : failuresMax)) {
           unreadable.add(key)

@@ -83,6 +83,8 @@ async function readHeartbeat(repository: Repository, key: string): Promise<strin
     return /^\d+ \d+\n$/.test(text) ? text : null
   } catch (error) {
     if (isMissing(error) || isUnreadable(error)) return null
+    // The file may be on a bad sector. In an outage, the next write fails too.
+    if (error instanceof StoreError && error.problem === 'unavailable') return null
     throw error
   }
 }

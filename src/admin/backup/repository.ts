@@ -4,6 +4,7 @@ import { type ObjectPage, type ObjectStore, StoreError } from '../../base/object
 import type { Millis } from '../../base/units.ts'
 import { AdminError, hasCode } from '../../network/client/admin-error.ts'
 import type { PeerPorts } from '../../network/client/peer.ts'
+import { detectingUnreadable } from './damage.ts'
 import {
   catalogFolder,
   catalogKey,
@@ -58,7 +59,7 @@ export function isMissing(error: unknown): error is AdminError {
 }
 
 export function isUnreadable(error: unknown): error is AdminError {
-  return hasCode(error, 'CORRUPT_MESSAGE', 'UNSUPPORTED_VERSION')
+  return hasCode(error, 'CORRUPT_MESSAGE', 'UNSUPPORTED_VERSION', 'KAFKA_STORAGE_ERROR')
 }
 
 /** Judges by the listing, without reading the object. */
@@ -67,7 +68,7 @@ export function isUsable({ sizes, marked }: StoredObjects, { key, sizeBytes, pac
 }
 
 /**
- * Checked reads and writes of a backup location, with retries. A read rejects with RESOURCE_NOT_FOUND, CORRUPT_MESSAGE or
+ * Checked reads and writes of a backup location, with retries. A read rejects with RESOURCE_NOT_FOUND, CORRUPT_MESSAGE, KAFKA_STORAGE_ERROR or
  * UNSUPPORTED_VERSION for a problem of the file, and with StoreError for a problem of the store. Modification times are never used.
  */
 export class Repository {
@@ -81,7 +82,8 @@ export class Repository {
 
   constructor(store: ObjectStore, deps: BackupDeps, cipher: RecordCipher | null = null) {
     this.url = store.url
-    this.store = store
+    // Every command reads the catalog, so one bad sector there would fail them all. A refusal stays an error: the file is intact.
+    this.store = detectingUnreadable(store, deps, ({ problem }, key) => problem === 'unavailable' && parseCatalogKey(key) !== null)
     this.deps = deps
     this.cipher = cipher
     this.requests = new StoreRequests(store, deps)
@@ -219,7 +221,7 @@ export class Repository {
         const problem = error instanceof StoreError ? error.problem : null
         if (problem === 'no-object') throw new AdminError('RESOURCE_NOT_FOUND', `${name} is missing.`)
         if (problem === 'corrupt') throw new AdminError('CORRUPT_MESSAGE', `${name} is damaged. ${messageOf(error)}`)
-        if (!isUnreadable(error) || downloads === downloadsMax) throw error
+        if (!hasCode(error, 'CORRUPT_MESSAGE', 'UNSUPPORTED_VERSION') || downloads === downloadsMax) throw error
       }
     }
   }

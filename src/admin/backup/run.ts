@@ -30,6 +30,7 @@ import { isUsable, type Repository } from './repository.ts'
 import { judge, previousOf, readBackups, readIfIntact, seriesOf, standardsFor, withDurations } from './series.ts'
 import { noSettings } from './settings-format.ts'
 import { readSummaries } from './summaries.ts'
+import { bestCopy } from './unreadable.ts'
 
 /** Limits the manifests and checkpoints that a run reads whole. */
 const sourcesMax = 8
@@ -55,6 +56,7 @@ export class BackupRun {
   readonly repository: Repository
   private readonly options: RunOptions
   private readonly earlier = new Map<string, BackupPartition>()
+  private readonly fallbacks = new Map<string, BackupPartition>()
   private objectCount = 0
   /** A checkpoint exists, or a manifest may exist although its upload has failed. */
   private hasProgress = false
@@ -75,7 +77,7 @@ export class BackupRun {
     await repository.put(catalogKey(run.id, 'run'), Buffer.from(`odradek-backup ${formatVersion}\n${startedAt}\n`))
     try {
       await run.readEarlier()
-      const keys = [...run.earlier.values()].flatMap(({ objects }) => objects.map((it) => it.key))
+      const keys = [...run.earlier.values(), ...run.fallbacks.values()].flatMap(({ objects }) => objects.map((it) => it.key))
       await repository.put(catalogKey(run.id, 'reused'), encodeReusedKeys(run.id, keys))
       return run
     } catch (error) {
@@ -87,6 +89,11 @@ export class BackupRun {
   /** The newest copy of a partition, in a backup or a checkpoint, whose objects are all usable. The log may no longer continue it. */
   previous(topic: TopicIdentity, partition: number): BackupPartition | undefined {
     return this.earlier.get(partitionKey(topic, partition))
+  }
+
+  /** The copy for a partition that is unreadable. It is older than `previous` if that is only the start of a new copy. */
+  fallback(topic: TopicIdentity, partition: number): BackupPartition | undefined {
+    return this.fallbacks.get(partitionKey(topic, partition))
   }
 
   /** The caller may reuse `batches` after the call has ended. */
@@ -186,7 +193,8 @@ export class BackupRun {
     const { repository, options } = this
     const catalog = await repository.catalog()
     this.followsId = [...catalog.manifest.keys()].at(-1) ?? ''
-    const { backups } = await readBackups(repository, catalog, (it) => seriesOf(it) === seriesOf(options))
+    const { backups, unreadable } = await readBackups(repository, catalog, (it) => seriesOf(it) === seriesOf(options))
+    for (const { message } of unreadable) options.onWarning?.(`${message} This run ignores that backup.`)
     const unfinished = new Map([...catalog.checkpoint].filter(([id]) => catalog.run.has(id)))
     const { summaries: checkpoints } = await readSummaries(repository, unfinished, 'checkpoint')
     this.predecessor = previousOf(backups, options)
@@ -204,8 +212,13 @@ export class BackupRun {
       for (const topic of source.topics)
         for (const [index, partition] of topic.partitions.entries())
           if (partition.objects.length > 0 && partition.objects.every((it) => isUsable(stored, it)))
-            this.earlier.set(partitionKey(topic, index), partition)
+            this.addEarlier(partitionKey(topic, index), partition, kind === 'manifest' && partition.isUnreadable !== true)
     }
+  }
+
+  private addEarlier(key: string, copy: BackupPartition, isComplete: boolean): void {
+    this.earlier.set(key, copy)
+    this.fallbacks.set(key, isComplete ? copy : bestCopy(copy, this.fallbacks.get(key)))
   }
 
   /** Oldest first. Includes recent backups of other selections, so that backups of different topics can share objects. */
