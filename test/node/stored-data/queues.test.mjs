@@ -77,7 +77,10 @@ for (const quorum of ['kraft', 'zookeeper']) {
       const restored = await restoreBackup(world.bucket.objects, stored.stoppedAt)
       assert.deepEqual([await read(restored, 'orders'), await read(restored, 'dlq.jobs')], [orders, ['dead']])
       // Backup format 1 has only the start offset of a queue, so the jobs behind the backed-off one run again.
-      assert.deepEqual((await work(restored)).map((it) => it.job).sort(), ['backed off', 'dead', 'finished later', 'waiting'])
+      assert.deepEqual(
+        (await work(restored)).map((it) => it.job),
+        ['backed off', 'finished later', 'dead', 'waiting'],
+      )
     })
 
     test('continues the series without copying again, and the new backup outlives the old ones', async () => {
@@ -94,7 +97,10 @@ for (const quorum of ['kraft', 'zookeeper']) {
       )
       const restored = await restoreBackup(world.bucket.objects, world.clock.wall())
       assert.deepEqual(await read(restored, 'orders'), [...orders, 'third'])
-      assert.deepEqual((await work(restored)).map((it) => it.job).sort(), ['backed off', 'waiting'])
+      assert.deepEqual(
+        (await work(restored)).map((it) => it.job),
+        ['backed off', 'waiting'],
+      )
     })
 
     test('runs each unfinished job once, and keeps its back-off and its attempts', async () => {

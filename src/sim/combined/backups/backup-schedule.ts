@@ -3,6 +3,7 @@ import { decodeManifest, decodeReusedKeys, type Manifest, objectsOf } from '../.
 import { type CatalogKind, objectsFolder, parseCatalogKey, runOfObject } from '../../../admin/backup/keys.ts'
 import { planPrune, pruneBackups, type PrunePlan } from '../../../admin/backup/prune.ts'
 import { verifyBackups } from '../../../admin/backup/verify.ts'
+import type { ObjectStore } from '../../../base/object-store.ts'
 import type { Prng } from '../../../base/prng.ts'
 import type { Millis } from '../../../base/units.ts'
 import { prngFor, sleep } from '../../campaign/clients/client.ts'
@@ -34,6 +35,11 @@ const interruptionMsMax: Millis = 600
 /** The time that the runs in progress get after the faults. */
 const stopMsMax: Millis = 1_200
 const overlapMsMax: Millis = 300
+
+/** Runs must be correct without them. With them, no runs would overlap, and the wait after a killed run would outlast the faults. */
+function withoutHeartbeats(store: ObjectStore): ObjectStore {
+  return { ...store, put: (key, body) => (key.endsWith('.alive') ? Promise.resolve({ etag: '' }) : store.put(key, body)) }
+}
 
 /** Runs `backup create` and `backup prune` in rounds, unaware of the cluster's faults. */
 export class BackupSchedule {
@@ -177,7 +183,12 @@ export class BackupSchedule {
       lastPhase = phase
     }
     eventLog.record('client', `${name} starts`)
-    const outcome = await runCommand(world, this.bucket, (client, store) => createBackup(client, store, { onWaiting, onProgress }), kill)
+    const outcome = await runCommand(
+      world,
+      this.bucket,
+      (client, store) => createBackup(client, withoutHeartbeats(store), { onWaiting, onProgress }),
+      kill,
+    )
     if ('failure' in outcome) {
       eventLog.record('client', `${name} fails: ${outcome.failure}`)
       count(outcome.failure === 'killed' ? 'killed backup runs' : 'failed backup runs')

@@ -91,7 +91,11 @@ export class NewCluster {
       this.world,
       bucket,
       async (client, store) => {
-        const plan = await planBackupRestore(client, store, { at, configs: this.cleansLogs ? [] : [{ name: 'retention.ms', value: '-1' }] })
+        const plan = await planBackupRestore(client, store, {
+          at,
+          allowExpired: this.cleansLogs,
+          configs: this.cleansLogs ? [] : [{ name: 'retention.ms', value: '-1' }],
+        })
         checkRule(plan.backupId === backupId, 'B-7', () => `a restore at ${at} chooses ${plan.backupId} instead of ${backupId}`)
         if (plan.topics.some((it) => it.state === 'interrupted')) this.context.count('continued restores')
         const { failed } = await runBackupRestore(client, store, plan, {})

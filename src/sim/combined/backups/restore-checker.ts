@@ -60,8 +60,10 @@ export class RestoreChecker {
   /** @throws Violation */
   async check(options: BackupOptions): Promise<void> {
     const [groups, subjects] = this.original.applications.objectClients
-    // A group's offset is lowered to the end of the log.
-    const lowered = (value: string) => value.replace(/\d+/, (it) => String(Math.min(Number(it), this.endOf(compactedTopic))))
+    // A group's offset is lowered to the end of the log, which includes the markers of the seal.
+    const end = this.endOf(compactedTopic)
+    const sealedEnd = end === 0 ? 0 : (await this.read({ topic: compactedTopic, partition: 0 }, true)).lastStableOffset
+    const lowered = (value: string) => value.replace(/\d+/, (it) => (Number(it) < end ? it : String(sealedEnd)))
     await Promise.all([
       this.checkWriters(),
       this.checkQueue(),
