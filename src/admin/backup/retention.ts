@@ -1,8 +1,12 @@
 // Applies the `--keep` options of `prune`.
 import { grouped } from '../../base/grouped.ts'
 import type { Millis, Timestamp } from '../../base/units.ts'
+import { abbreviated } from '../abbreviated.ts'
 import type { BackupSummary } from './manifest.ts'
 import { clockSkewMaxMs, isWorse, lossText, seriesOf } from './series.ts'
+
+/** A series that is this far behind another one has ended. It is longer than the interval of a monthly timer. */
+const endedSeriesMs: Millis = 32 * 24 * 3_600_000
 
 /** Each applies to each cluster and selection of topics. A backup stays if any of them keeps it. */
 export interface Retention {
@@ -76,5 +80,16 @@ export async function applyRetention(
     for (const { id } of newest.worseThan ?? []) kept.add(id)
     warnings.push(`${lossText(newest)} It replaces no good backup.`)
   }
-  return { kept, warnings }
+  return { kept, warnings: [...warnings, ...endedSeriesWarnings(backups.filter((it) => kept.has(it.id) && !isFuture(it)))] }
+}
+
+/** The options count within a series, so they never remove the rest of one that has ended, such as that of a lost cluster. */
+function endedSeriesWarnings(kept: readonly BackupSummary[]): string[] {
+  const latestAt = kept.findLast((it) => !isWorse(it))?.cutAt ?? 0
+  return [...grouped(kept, seriesOf).values()].flatMap((series) => {
+    const last = series.at(-1)
+    if (last === undefined || series.some((it) => it.cutAt >= latestAt - endedSeriesMs)) return []
+    const ids = abbreviated(series.map((it) => it.id))
+    return `A series of cluster ${last.clusterId} has ended, so its backups never expire. If you no longer need them, prune them by id: ${ids}.`
+  })
 }

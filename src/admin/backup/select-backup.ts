@@ -64,6 +64,12 @@ export async function selectBackup(
     warnings.push(`The backup is dated in the future. A clock is wrong, so it may be older than it seems. ${remedy}`)
   if (options.at !== undefined && at > cluster.now + clockSkewMsMax)
     warnings.push('The time of --at is in the future. A time without a zone is UTC.')
+  if (chosen.selection !== null) {
+    const isWhole = (it: BackupSummary): boolean =>
+      it.selection === null && it.clusterId === chosen.clusterId && it.cutAt <= at && !isWorse(it)
+    const whole = backups.findLast(isWhole) ?? (await readBackups(repository, catalog, isWhole)).backups.findLast(isWhole)
+    if (whole !== undefined) warnings.push(`To restore the whole cluster, with its users and ACLs, pass --id ${whole.id}.`)
+  }
   const others = [...new Set(backups.map((it) => it.clusterId))].filter((it) => it !== chosen.clusterId)
   if (others.length > 0) warnings.push(`The location also has backups of other clusters: ${abbreviated(others)}. ${remedy}`)
   return { manifest: await repository.readManifest(chosen.id), warnings }

@@ -9,7 +9,7 @@ import { damageMarkKey } from './keys.ts'
 import { checkListed } from './list.ts'
 import type { BackupObject } from './manifest.ts'
 import { type BackupDeps, isMissing, isUnreadable, isUsable, Repository, type StoredObjects } from './repository.ts'
-import { seriesOf } from './series.ts'
+import { isWorse, seriesOf } from './series.ts'
 import { forEachAtOnce, type UnreadableBackup } from './summaries.ts'
 
 const objectsAtOnce = 4
@@ -35,6 +35,8 @@ export interface VerifyReport {
   readonly backups: readonly { readonly id: string; readonly isIntact: boolean }[]
   readonly unreadable: readonly UnreadableBackup[]
   readonly damaged: readonly DamagedObject[]
+  /** The damaged backups whose series has a later one that is good and intact. */
+  readonly superseded: readonly string[]
   /** These two describe the objects that were read. */
   readonly objectCount: number
   readonly sizeBytes: number
@@ -69,7 +71,7 @@ export async function verifyBackups(
   checkListed(repository, listed, ids)
   if (listed.length === 0) throw new AdminError('RESOURCE_NOT_FOUND', `${repository.url} has no backups.`)
   const chosen = listed.filter((it) => ids.length === 0 || ids.includes(it))
-  const { needed, unreadable, idsOf } = await readNeeds(repository, chosen)
+  const { needed, unreadable, idsOf, lists, worse } = await readNeeds(repository, chosen)
   const stored = await repository.storedObjects(ids.length === 0 ? undefined : needed.map((it) => it.object))
   const sample = sampleOf(needed, stored, samplePercent, deps)
   const read = [...sample.values()].flat()
@@ -109,12 +111,17 @@ export async function verifyBackups(
     .sort((a, b) => (a.key < b.key ? -1 : 1))
   const broken = new Set(unreadable.map((it) => it.id))
   for (const list of new Set(damaged.map((it) => it.backupIds))) for (const id of list) broken.add(id)
+  const superseded = lists.flatMap(({ ids: list }) => {
+    const end = list.findLastIndex((id) => remaining.has(id) && !broken.has(id) && !worse.has(id)) + 1
+    return list.slice(0, end).filter((id) => broken.has(id))
+  })
   const knowsAllNeeds = chosen.length === listed.length && unreadable.length === 0
   const pruned = chosen.filter((it) => !remaining.has(it))
   return {
     backups: chosen.filter((it) => remaining.has(it)).map((id) => ({ id, isIntact: !broken.has(id) })),
     unreadable,
     damaged,
+    superseded,
     objectCount: read.length,
     skippedObjectCount: needed.length - read.length,
     sizeBytes: totalBytes,
@@ -128,6 +135,7 @@ export async function verifyBackups(
 async function readNeeds(repository: Repository, ids: readonly string[]) {
   const needed = new Map<string, NeededObject>()
   const unreadable: UnreadableBackup[] = []
+  const worse = new Set<string>()
   const idsBySeries = new Map<string, { readonly index: number; readonly ids: string[] }>()
   for (const id of ids) {
     const manifest = await repository.readManifest(id).catch((error: unknown) => {
@@ -135,6 +143,7 @@ async function readNeeds(repository: Repository, ids: readonly string[]) {
       else if (!isMissing(error)) unreadable.push({ id, code: 'KAFKA_STORAGE_ERROR', message: damageOf(error).message })
     })
     if (manifest === undefined) continue
+    if (isWorse(manifest)) worse.add(id)
     const series = idsBySeries.get(seriesOf(manifest)) ?? { index: idsBySeries.size, ids: [] }
     idsBySeries.set(seriesOf(manifest), series)
     const at = series.ids.push(id) - 1
@@ -152,7 +161,7 @@ async function readNeeds(repository: Repository, ids: readonly string[]) {
   }
   const lists = [...idsBySeries.values()]
   const idsOf = ({ series, from, to }: BackupRange): string[] => lists[series]?.ids.slice(from, to) ?? []
-  return { needed: [...needed.values()], unreadable, idsOf }
+  return { needed: [...needed.values()], unreadable, idsOf, lists, worse }
 }
 
 /** The plan of a restore reports a truncated pack, also if the needed ranges are intact. */

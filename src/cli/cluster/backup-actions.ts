@@ -12,6 +12,7 @@ import { isWorse, lossText } from '../../admin/backup/series.ts'
 import { verifyBackups } from '../../admin/backup/verify.ts'
 import type { Millis } from '../../base/units.ts'
 import { exitCodes } from '../../node/exit-codes.ts'
+import { damageAdvice, exclusionNotes } from './backup-advice.ts'
 import { type LocationFlags, noBackupsText, prepareLocation, withBackups, withStore } from './backup-location.ts'
 import type { Context } from './context.ts'
 import { counted, formatBytes, table } from './output.ts'
@@ -65,7 +66,7 @@ export async function create(context: Context, patterns: readonly string[], flag
       const plan = await planBackup(client, { topics, exclude: flags.exclude, passphrase })
       const rows = plan.topics.map((it) => [it.name, it.partitions])
       context.print(plan, () => table(['TOPIC', 'PARTITIONS'], rows))
-      noteExcluded(context, flags, plan.excluded)
+      for (const note of exclusionNotes(flags.exclude, plan.excluded)) context.note(note)
       return { omissions: plan.omissions, worseThan: [] }
     }
     const backup = await createBackup(client, store, {
@@ -90,16 +91,12 @@ export async function create(context: Context, patterns: readonly string[], flag
       `Created backup ${backup.id} of ${counted(backup.topicCount, 'topic')}, as of ${new Date(backup.cutAt).toJSON()}.`,
       `It holds ${formatBytes(backup.sizeBytes)}, and this run copied ${formatBytes(backup.copiedBytes)}.`,
     ])
-    noteExcluded(context, flags, backup.excluded)
+    for (const note of exclusionNotes(flags.exclude, backup.excluded)) context.note(note)
     return backup
   })
   for (const omission of omissions) context.note(`Omitted: ${omission}`)
   if (worseThan.some((it) => it.isUnrelated !== true)) return exitCodes.incomplete
   return omissions.some(isUnexpected) && flags.allowOmissions !== true ? exitCodes.incomplete : exitCodes.ok
-}
-
-function noteExcluded(context: Context, { exclude = [] }: CreateFlags, excluded: readonly string[]): void {
-  if (exclude.length > 0) context.note(excluded.length > 0 ? `Excluded: ${abbreviated(excluded)}.` : 'Warning: --exclude matches no topic.')
 }
 
 export function list(context: Context, flags: LocationFlags): Promise<number> {
@@ -160,10 +157,7 @@ export function verify(context: Context, ids: readonly string[], flags: VerifyFl
     ])
     for (const warning of report.warnings) context.note(`Warning: ${warning}`)
     if (broken.length === 0) return mustOpen && passphraseChecks.some((it) => !it.opens) ? exitCodes.failed : exitCodes.ok
-    if (damaged.length > 0)
-      context.note(
-        'Take a new backup now: it copies the affected partitions again. To restore a damaged backup, pass --skip-damaged or --exclude.',
-      )
+    if (damaged.length > 0) context.note(damageAdvice(report))
     return exitCodes.failed
   })
 }
