@@ -15,7 +15,7 @@ export interface Evidence {
   readonly hidden?: readonly string[]
 }
 
-type Backup = Pick<Manifest, 'clusterId' | 'topics' | 'groupOffsets' | 'settings' | 'omissions'>
+type Backup = Pick<Manifest, 'clusterId' | 'topics' | 'groupOffsets' | 'settings' | 'omissions' | 'excluded'>
 
 /** Stored manifests have only the text of an omission. */
 const topicsOmitted = /this user may (?:not )?describe/
@@ -32,7 +32,9 @@ export function lossBetween(earlier: Backup, later: Backup, evidence: Evidence =
   const isSame = ({ name, topicId }: BackupTopic): boolean =>
     topics.get(name)?.topicId === topicId && (topicId !== NO_UUID || earlier.clusterId === later.clusterId)
   const own = earlier.topics.filter((it) => it.name !== SCHEMAS_TOPIC)
-  const isRebuilt = own.length > 0 && !own.some(isSame)
+  const identifying = own.length > 0 ? own : earlier.topics
+  // A backup of only the settings has no topic id that could show that the cluster is still the same.
+  const isRebuilt = (identifying.length > 0 || (earlier.excluded ?? []).length > 0) && !identifying.some(isSame)
   const added = later.omissions.filter((it) => !earlier.omissions.includes(it))
   const newlyOmits = (pattern: RegExp): boolean => added.some((it) => pattern.test(it))
   const topicLoss = (text: string, isLost: (topic: BackupTopic) => boolean | undefined): string | null => {
@@ -43,7 +45,10 @@ export function lossBetween(earlier: Backup, later: Backup, evidence: Evidence =
   const loss =
     topicLoss('the restore of these topics has not finished', (it) => evidence.restoring?.includes(it.name)) ??
     topicLoss('the user may no longer describe these topics', isHidden) ??
-    topicLoss('these topics are gone, and were not restored', (it) => isRebuilt && !isBack(it, topics.get(it.name), evidence)) ??
+    topicLoss(
+      'these topics are gone, and were not restored',
+      (it) => isRebuilt && !isBack(it, topics.get(it.name), evidence, own.length > 0),
+    ) ??
     topicLoss('these topics end at lower offsets', (it) => isSame(it) && !reaches(it, topics.get(it.name)))
   if (loss !== null) return loss
   const parts = settingParts.filter((it) => it.isIn(earlier) && !it.isIn(later) && (isRebuilt || newlyOmits(it.omitted)))
@@ -59,13 +64,14 @@ export function looksUnrelated(earlier: Backup, later: Backup): boolean {
 }
 
 /** An application can create its topic again and write past the old end, so offsets decide only if the origin does not. */
-function isBack(earlier: BackupTopic, later: BackupTopic | undefined, { origins }: Evidence): boolean {
+function isBack(earlier: BackupTopic, later: BackupTopic | undefined, { origins }: Evidence, hasUserTopics: boolean): boolean {
   const isEmpty = earlier.partitions.every((it) => it.objects.length === 0)
-  // A restore adds the schemas to a registry that exists.
-  if (earlier.name === SCHEMAS_TOPIC) return isEmpty || later !== undefined
-  if (later === undefined) return false
+  const isRegistry = earlier.name === SCHEMAS_TOPIC
+  if (later === undefined) return isRegistry && isEmpty
   const origin = origins?.get(earlier.name)
   if (isEmpty || backupIdOfOrigin(origin) !== null) return true
+  // A restore adds the schemas to a registry that exists, which leaves no origin. The other topics show whether it has run.
+  if (isRegistry) return hasUserTopics || reaches(earlier, later)
   return (origins === undefined || origin !== undefined) && reaches(earlier, later)
 }
 

@@ -230,3 +230,18 @@ test('runs wait for a live one up to their limit, and briefly for a killed one',
   await at.run(start(0))
   assert.ok(at.clock.mono() - killedAt < 55_000)
 })
+
+test('a series of only schemas, or only settings, notices a rebuilt cluster', async () => {
+  const at = new Timer()
+  const { topics } = await at.take('a1:10 b1:1')
+  const schemas = (index: number) => ({ topics: topics.slice(index, index + 1).map((it) => ({ ...it, name: '_schemas' })) })
+  const settings = { ...noSettings, quotas: [{ entity: { user: 'app' }, quotas: { producer_byte_rate: 1 } }] }
+  for (const content of [schemas(0), { settings, excluded: ['a'] }]) {
+    const good = await at.take('', content, {}, { acceptsLosses: true })
+    for (const rebuilt of [{}, schemas(1)]) {
+      await at.take('', rebuilt)
+      assert.equal(await at.selected(), good.id)
+    }
+    assert.equal(isWorse(await at.take('', content)), false)
+  }
+})
