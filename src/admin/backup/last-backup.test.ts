@@ -65,6 +65,8 @@ test('a backup of some topics does not hide the age of the whole one, and the en
   for (const selection of [null, ['b', 'a'], ['c']]) await record(prod, { ...whole, selection })
   await world.run(forgetLocation(admin, [prod], 'c'))
   assert.deepEqual(selections(), ['', 'a b'])
+  await record(prod, { ...whole, excluded: ['a'] })
+  assert.deepEqual(selections(), ['a b', ''])
   await record(prod)
   assert.deepEqual(selections(), [''])
   const long = '"'.repeat(500)

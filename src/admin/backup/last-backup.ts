@@ -10,7 +10,7 @@ import { backupLengthsMax } from '../../protocol/messages/record-backup.ts'
 import { crc32c } from '../../protocol/records/crc32c.ts'
 import { ageText } from '../age-text.ts'
 import { catalogKey } from './keys.ts'
-import type { BackupSummary } from './manifest.ts'
+import type { Manifest } from './manifest.ts'
 import type { PrunePlan } from './prune.ts'
 import { type BackupDeps, Repository } from './repository.ts'
 
@@ -60,12 +60,16 @@ export function missingBackupError({ url }: ObjectStore, { id, ageMs }: BackupAg
 export async function recordBackup(
   client: AdminClient,
   location: string,
-  backup: Pick<BackupSummary, 'id' | 'selection'>,
+  backup: Pick<Manifest, 'id' | 'selection' | 'excluded'>,
   maxAgeMs: Millis = 0,
 ): Promise<string | null> {
   const selection = storable(backup.selection?.toSorted().join(' ') ?? '', backupLengthsMax.selection)
   try {
-    await send(client, { location, selection, id: backup.id, maxAgeMs }, 'record the backup')
+    await send(
+      client,
+      { location, selection, id: backup.id, maxAgeMs, hasExclusions: (backup.excluded ?? []).length > 0 },
+      'record the backup',
+    )
     return null
   } catch (error) {
     if (!(error instanceof AdminError)) throw error
@@ -93,7 +97,7 @@ async function readLastBackups(client: AdminClient): Promise<readonly BackupAge[
   return lastBackupsField.read(response)?.backups ?? []
 }
 
-async function send(client: AdminClient, body: Omit<BackupAge, 'ageMs'>, action: string): Promise<void> {
+async function send(client: AdminClient, body: Omit<BackupAge, 'ageMs'> & { hasExclusions?: boolean }, action: string): Promise<void> {
   if ((await client.version(apis.recordBackup)) === undefined)
     throw new AdminError('UNSUPPORTED_VERSION', 'Kafka and earlier releases of Odradek do not record backups.')
   const { errorCode, errorMessage } = await client.toController(apis.recordBackup, body, { errorCodes: (it) => [it.errorCode] })

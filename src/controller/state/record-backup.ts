@@ -26,7 +26,8 @@ export function recordBackup(
   if (location === '') return refused('INVALID_REQUEST', 'The location is empty.')
   if (!Number.isSafeInteger(request.maxAgeMs) || request.maxAgeMs < 0) return refused('INVALID_REQUEST', 'The maximum age is out of range.')
   const before = lastBackupsOf(image)
-  const replaced = before.filter((it) => it.location === location && (selection === '' || it.selection === selection))
+  const isWhole = selection === '' && !request.hasExclusions
+  const replaced = before.filter((it) => it.location === location && (isWhole || it.selection === selection))
   const maxAgeMs = request.maxAgeMs || (replaced.find((it) => it.selection === selection)?.maxAgeMs ?? maxAgeMsDefault)
   const after = before.filter((it) => !replaced.includes(it))
   if (id !== '') after.push({ location, selection, id, maxAgeMs, recordedAt: Math.floor(receivedAt) })

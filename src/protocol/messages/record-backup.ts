@@ -1,5 +1,5 @@
 // Odradek's own API with which `odradek backup` reports a backup to the controller.
-import { int16, int32, int64, message, string } from '../schema.ts'
+import { bool, int16, int32, int64, message, string } from '../schema.ts'
 
 const firstVersion = { versions: '0', flexible: '0+' } as const
 
@@ -16,7 +16,11 @@ export const backupFields = {
 export const backupLengthsMax = { location: 256, selection: 128, id: 32 } as const
 
 /** An empty `id` removes the location, or only the given selection of it. A `maxAgeMs` of 0 keeps the earlier value. */
-export const recordBackupRequest = message('RecordBackupRequest', 20_202, firstVersion, backupFields)
+export const recordBackupRequest = message('RecordBackupRequest', 20_202, firstVersion, {
+  ...backupFields,
+  /** The backup leaves out some topics, so it does not stand in for the backups of selected ones. */
+  hasExclusions: bool('0+', { default: false }),
+})
 export const recordBackupResponse = message('RecordBackupResponse', 20_202, firstVersion, {
   throttleTimeMs: int32('0+'),
   errorCode: int16('0+'),
