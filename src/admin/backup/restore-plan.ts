@@ -137,7 +137,7 @@ async function planOnce(client: AdminClient, store: ObjectStore, options: Backup
     skipUsers,
     skipAcls: options.skipAcls,
   })
-  const sourceNames = new Set(targets.map((it) => it.source.name))
+  const completeNames = new Set(targets.filter((it) => holesOf(it.source.partitions).length === 0).map((it) => it.source.name))
   const planTopic = async (target: Target): Promise<PlannedBackupTopic> => {
     const { source, name, sourceTopicId } = target
     const state = target.state === 'exists' ? 'restored' : target.state
@@ -166,7 +166,7 @@ async function planOnce(client: AdminClient, store: ObjectStore, options: Backup
       groupOffsets: (offsets.get(source.name) ?? []).flatMap((it) => {
         const end = source.partitions[it.partition]?.endOffset
         const group = (it.isShare ? settings.groupRenames.get(it.group) : undefined) ?? it.group
-        const kept = it.deadLetterTopic === undefined || sourceNames.has(it.deadLetterTopic.name) ? it : withoutDeadJobs(it)
+        const kept = it.deadLetterTopic === undefined || completeNames.has(it.deadLetterTopic.name) ? it : withoutDeadJobs(it)
         return end === undefined ? [] : withinLog({ ...kept, group, topic: name }, end)
       }),
     }
@@ -185,6 +185,9 @@ async function planOnce(client: AdminClient, store: ObjectStore, options: Backup
   }
   if (patterns.length === 0 && manifest.selection !== null)
     warnings.push(`The backup holds only the topics that match ${manifest.selection.join(', ')}.`)
+  const { excluded = [] } = manifest
+  if (patterns.length === 0 && excluded.length > 0)
+    warnings.push(`The backup was taken with --exclude, and lacks these topics: ${abbreviated(excluded)}.`)
   if (patterns.length === 0 && renames.size > 0) warnings.push('The other topics are restored too. Name topics to restore only those.')
   const { id: backupId, clusterId, cutAt, omissions } = manifest
   // A new cluster can have the id of the old one, but none of its topic ids.

@@ -146,6 +146,10 @@ class BackupRestore {
     const endOffsets = planned.partitions.map((it) => it.endOffset)
     const offsets = new TopicOffsets(this.client, topic, planned.groupOffsets, endOffsets)
     await offsets.beforeRecords()
+    if (offsets.rewound.length > 0)
+      this.report.warnings.push(
+        `These groups had advanced since the earlier attempt, and will read records of ${topic.name} again: ${abbreviated(offsets.rewound)}.`,
+      )
     this.checkGroups(offsets)
     return offsets
   }

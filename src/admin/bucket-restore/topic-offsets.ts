@@ -21,6 +21,8 @@ export class TopicOffsets {
   readonly topic: MirrorTopic
   /** These groups lack their offsets, because they have members or another type. */
   refused: readonly string[] = []
+  /** These groups had advanced since an earlier attempt. They may have got there by `auto.offset.reset`, so they were set back. */
+  rewound: readonly string[] = []
   private readonly client: AdminClient
   private readonly entries: readonly Entry[]
   /** By partition number. */
@@ -35,7 +37,10 @@ export class TopicOffsets {
 
   /** A group with members may have got its offsets from an earlier attempt. */
   async beforeRecords(): Promise<void> {
+    const hasRecords = this.topic.partitions.some((it) => (it.logEndOffset ?? 0) > 0)
+    const ahead = hasRecords ? await this.filterByCurrent(this.entries, (it, current) => current > it.offset) : []
     const refused = await this.commit(this.topic, this.wanted())
+    this.rewound = [...new Set(ahead.map((it) => it.group))].filter((it) => !refused.has(it))
     this.refused = [...new Set((await this.unset(this.wanted().filter((it) => refused.has(it.group)))).map((it) => it.group))]
   }
 
