@@ -1,4 +1,4 @@
-// The content of backup format 1. generate-backup.mjs writes it, and backup.test.mjs expects it.
+// The content of each backup format's fixture. generate-backup.mjs writes it, and backup.test.mjs expects it.
 import { featureSettings } from './features.mjs'
 
 export const backupSettings = { ...featureSettings, 'odradek.schema.registry.listener': ':8081' }

@@ -1,5 +1,5 @@
 // @tier integration
-// This build lists, verifies, prunes and restores a location of backup format 1.
+// This build lists, verifies, prunes and restores a location of each backup format.
 import assert from 'node:assert/strict'
 import { createHmac } from 'node:crypto'
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
@@ -26,67 +26,72 @@ const { runBackupRestore } = await load('admin/backup/restore.js')
 const { verifyBackups } = await load('admin/backup/verify.js')
 const { readRecords } = await load('admin/records/read-records.js')
 
-const stored = readArchive(1, 'backup')
-const files = Object.entries(stored.files).map(([key, data]) => ({ key, bytes: Buffer.from(data, 'base64') }))
+for (const format of [1, 2]) {
+  const stored = readArchive(format, 'backup')
+  const files = Object.entries(stored.files).map(([key, data]) => ({ key, bytes: Buffer.from(data, 'base64') }))
 
-test('a copy in a directory with other files is listed, verified and pruned', async (t) => {
-  const root = temporaryDirectory('stored-backup')
-  const others = ['.odradek-store/unfinished-upload', 'odradek-backup/objects/.DS_Store', 'cluster/topic.json']
-  for (const { key, bytes } of [...files, ...others.map((it) => ({ key: it, bytes: 'other' }))]) {
-    mkdirSync(dirname(join(root, key)), { recursive: true })
-    writeFileSync(join(root, key), bytes)
-  }
-  const store = new DirectoryStore(pathToFileURL(root).href, 60_000)
-  t.after(() => store.close())
-  const deps = { ports: { clock: new ManualClock(0, stored.stoppedAt) }, sleep }
-  const intact = async () => (await verifyBackups(store, deps)).backups.filter((it) => it.isIntact).map((it) => it.id)
-  assert.deepEqual(
-    (await listBackups(store, deps)).backups.map((it) => it.id),
-    stored.ids,
-  )
-  assert.deepEqual(await intact(), stored.ids)
-  await pruneBackups(store, deps, await planPrune(store, deps, { keepLast: 1 }))
-  assert.deepEqual(await intact(), stored.ids.slice(1))
-  assert.deepEqual(
-    others.filter((it) => existsSync(join(root, it))),
-    others,
-  )
-})
+  test(`format ${format}: a copy in a directory with other files is listed, verified and pruned`, async (t) => {
+    const root = temporaryDirectory('stored-backup')
+    const others = ['.odradek-store/unfinished-upload', 'odradek-backup/objects/.DS_Store', 'cluster/topic.json']
+    for (const { key, bytes } of [...files, ...others.map((it) => ({ key: it, bytes: 'other' }))]) {
+      mkdirSync(dirname(join(root, key)), { recursive: true })
+      writeFileSync(join(root, key), bytes)
+    }
+    const store = new DirectoryStore(pathToFileURL(root).href, 60_000)
+    t.after(() => store.close())
+    const deps = { ports: { clock: new ManualClock(0, stored.stoppedAt) }, sleep }
+    const intact = async () => (await verifyBackups(store, deps)).backups.filter((it) => it.isIntact).map((it) => it.id)
+    assert.deepEqual(
+      (await listBackups(store, deps)).backups.map((it) => it.id),
+      stored.ids,
+    )
+    assert.deepEqual(await intact(), stored.ids)
+    await pruneBackups(store, deps, await planPrune(store, deps, { keepLast: 1 }))
+    assert.deepEqual(await intact(), stored.ids.slice(1))
+    assert.deepEqual(
+      others.filter((it) => existsSync(join(root, it))),
+      others,
+    )
+  })
 
-test('a restore brings back records, transactions, offsets, schemas and settings', async (t) => {
-  const single = ['offsets.topic', 'share.coordinator.state.topic', 'transaction.state.log'].map((it) => [`${it}.replication.factor`, '1'])
-  const world = new ClusterWorld(1, 2, { ...backupSettings, ...Object.fromEntries(single) })
-  await world.clock.advance(stored.stoppedAt - world.clock.wall())
-  await world.startAll()
-  const registry = await openRegistry(load, world)
-  t.after(registry.close)
-  const bucket = new MemoryBucket(world.clock)
-  for (const { key, bytes } of files) bucket.objects.set(key, { bytes, modifiedAt: 0 })
-  const [admin, store] = [world.admin(), bucket.open()]
-  const plan = await world.run(planBackupRestore(admin, store, { passphrase }), 60_000)
-  assert.deepEqual((await world.run(runBackupRestore(admin, store, plan, {}), 60_000)).failed, [])
+  test(`format ${format}: a restore brings back records, transactions, offsets, schemas and settings`, async (t) => {
+    const single = ['offsets.topic', 'share.coordinator.state.topic', 'transaction.state.log'].map((it) => [
+      `${it}.replication.factor`,
+      '1',
+    ])
+    const world = new ClusterWorld(1, 2, { ...backupSettings, ...Object.fromEntries(single) })
+    await world.clock.advance(stored.stoppedAt - world.clock.wall())
+    await world.startAll()
+    const registry = await openRegistry(load, world)
+    t.after(registry.close)
+    const bucket = new MemoryBucket(world.clock)
+    for (const { key, bytes } of files) bucket.objects.set(key, { bytes, modifiedAt: 0 })
+    const [admin, store] = [world.admin(), bucket.open()]
+    const plan = await world.run(planBackupRestore(admin, store, { passphrase }), 60_000)
+    assert.deepEqual((await world.run(runBackupRestore(admin, store, plan, {}), 60_000)).failed, [])
 
-  const read = async (topic) => {
-    const texts = []
-    for await (const { records } of readRecords(admin, { topic, from: { type: 'start' }, toEnd: true, readCommitted: true }))
-      texts.push(...requests.textsOf(records))
-    return texts
-  }
-  assert.deepEqual(await world.run(read(committed.topic)), notes)
-  assert.deepEqual(await world.run(read('payments')), ['committed'])
+    const read = async (topic) => {
+      const texts = []
+      for await (const { records } of readRecords(admin, { topic, from: { type: 'start' }, toEnd: true, readCommitted: true }))
+        texts.push(...requests.textsOf(records))
+      return texts
+    }
+    assert.deepEqual(await world.run(read(committed.topic)), notes)
+    assert.deepEqual(await world.run(read('payments')), ['committed'])
 
-  const client = new FeatureClient(world, requests, apis)
-  const groups = [{ groupId: committed.groupId, topics: [{ name: committed.topic, partitionIndexes: [0] }] }]
-  assert.equal((await client.ask(1, 'offsetFetch', { groups }, 9)).groups[0].topics[0].partitions[0].committedOffset, committed.offset)
-  const shares = await client.ask(1, 'describeShareGroupOffsets', { groups: [{ groupId: 'workers', topics: null }] }, 0)
-  assert.equal(shares.groups[0].topics[0].partitions[0].startOffset, 1)
+    const client = new FeatureClient(world, requests, apis)
+    const groups = [{ groupId: committed.groupId, topics: [{ name: committed.topic, partitionIndexes: [0] }] }]
+    assert.equal((await client.ask(1, 'offsetFetch', { groups }, 9)).groups[0].topics[0].partitions[0].committedOffset, committed.offset)
+    const shares = await client.ask(1, 'describeShareGroupOffsets', { groups: [{ groupId: 'workers', topics: null }] }, 0)
+    assert.equal(shares.groups[0].topics[0].partitions[0].startOffset, 1)
 
-  for (const [at, { subject }] of schemas.entries())
-    assert.deepEqual(await registry.call('GET', `/subjects/${subject}/versions/${stored.versions[at].version}`), stored.versions[at])
+    for (const [at, { subject }] of schemas.entries())
+      assert.deepEqual(await registry.call('GET', `/subjects/${subject}/versions/${stored.versions[at].version}`), stored.versions[at])
 
-  const { name, serverKey } = [...world.image().toRecords()].find((it) => it.type === 'userScramCredential').message
-  assert.deepEqual([name, serverKey], [user.name, createHmac('sha256', user.saltedPassword).update('Server Key').digest()])
-  const anyAcl = { resourceTypeFilter: 1, resourceNameFilter: null, patternTypeFilter: 1, principalFilter: null, hostFilter: null }
-  assert.deepEqual((await client.ask(1, 'describeAcls', { ...anyAcl, operation: 1, permissionType: 1 })).resources[0].acls, [acl])
-  assert.deepEqual((await client.ask(1, 'describeClientQuotas', { components: [] })).entries, [quota])
-})
+    const { name, serverKey } = [...world.image().toRecords()].find((it) => it.type === 'userScramCredential').message
+    assert.deepEqual([name, serverKey], [user.name, createHmac('sha256', user.saltedPassword).update('Server Key').digest()])
+    const anyAcl = { resourceTypeFilter: 1, resourceNameFilter: null, patternTypeFilter: 1, principalFilter: null, hostFilter: null }
+    assert.deepEqual((await client.ask(1, 'describeAcls', { ...anyAcl, operation: 1, permissionType: 1 })).resources[0].acls, [acl])
+    assert.deepEqual((await client.ask(1, 'describeClientQuotas', { components: [] })).entries, [quota])
+  })
+}

@@ -25,7 +25,7 @@ for (const note of notes) {
   await requests.produceRaw(world, world.leaderOf(topic, 0), { topic, partition: 0 }, requests.batchOf(note))
   const topics = [{ name: topic, partitions: [{ partitionIndex: 0, committedOffset: offset, committedMetadata: '' }] }]
   await client.ask('__consumer_offsets', 'offsetCommit', { groupId, generationIdOrMemberEpoch: -1, memberId: '', topics }, 9)
-  ids.push((await world.run(createBackup(world.admin(), bucket.open(), { passphrase }), 60_000)).id)
+  ids.push((await world.run(createBackup(world.admin(), bucket.open(), { passphrase, encrypts: true }), 60_000)).id)
 }
 const files = Object.fromEntries([...bucket.objects].map(([key, { bytes }]) => [key, bytes.toString('base64')]))
 writeArchive(formatVersion, 'backup', { ids, versions, stoppedAt: world.clock.wall(), files })
