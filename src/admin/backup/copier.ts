@@ -183,8 +183,7 @@ export class Copier {
     const stalledMs = this.now - advancedAt
     const { view, client } = this
     const { clock } = client.ports
-    if ((view.clusterId ?? this.options.clusterId) !== this.options.clusterId)
-      throw new AdminError('INCONSISTENT_CLUSTER_ID', `The address now leads to another cluster, ${view.clusterId}. Run the backup again.`)
+    checkSameCluster(this.options.clusterId, view.clusterId)
     for (const job of open.keys()) await this.maybeDropUnroutable(job, open, stalledMs)
     const routes = [...open.keys()].map((job) => ({ job, leader: view.leaderOf(job.copy) }))
     const usable = routes.filter(({ job, leader }) => leader.id >= 0 && leader.epoch >= job.target.leaderEpoch)
@@ -421,4 +420,10 @@ function isTemporary(error: AdminError): boolean {
 
 function readError({ copy }: Job, code: number, detail = unavailability(code)): AdminError {
   return brokerError(code, `read ${copy.name} at offset ${copy.position}`, detail)
+}
+
+/** `current` is null until a broker has responded. */
+export function checkSameCluster(expected: string, current: string | null): void {
+  if (current !== null && current !== expected)
+    throw new AdminError('INCONSISTENT_CLUSTER_ID', `The address now leads to another cluster, ${current}. Run the backup again.`)
 }

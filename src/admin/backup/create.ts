@@ -13,7 +13,7 @@ import { abbreviated } from '../abbreviated.ts'
 import { leaderSizes, summarizeTopic } from '../topic-details.ts'
 import { nameOf } from '../topics.ts'
 import { captureSettings } from './cluster-settings.ts'
-import { Copier, type Job } from './copier.ts'
+import { checkSameCluster, Copier, type Job } from './copier.ts'
 import { takeCut, takeCutWithoutNewTopics } from './cut.ts'
 import { readEvidence, readMirrors, restoringOmissions, restoringTopics, withoutRestoring } from './evidence.ts'
 import { asOnlyRun, type RunWaitOptions } from './heartbeat.ts'
@@ -109,6 +109,8 @@ export async function createBackup(client: AdminClient, store: ObjectStore, opti
     try {
       const captured = await new Capture(client, run, clusterId, (it) => selects(it) && !skipped.has(it), options).take()
       const evidence = await readEvidence(client, mirrors, run.standards, captured)
+      // The copier notices another cluster only if it has records to fetch.
+      checkSameCluster(clusterId, client.clusterId)
       const content = withoutRestoring(captured, evidence.restoring.filter(selects))
       const manifest = await run.finish({ ...content, excluded, omissions: [...omissions, ...content.omissions] }, evidence)
       return { ...summaryOf(manifest), excluded, omissions: manifest.omissions }

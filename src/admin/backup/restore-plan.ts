@@ -188,7 +188,8 @@ async function planOnce(client: AdminClient, store: ObjectStore, options: Backup
   const { excluded = [] } = manifest
   if (patterns.length === 0 && excluded.length > 0)
     warnings.push(`The backup was taken with --exclude, and lacks these topics: ${abbreviated(excluded)}.`)
-  if (patterns.length === 0 && renames.size > 0) warnings.push('The other topics are restored too. Name topics to restore only those.')
+  if (patterns.length === 0 && renames.size > 0 && selected.length > renames.size)
+    warnings.push('The other topics are restored too. Name topics to restore only those.')
   const { id: backupId, clusterId, cutAt, omissions } = manifest
   // A new cluster can have the id of the old one, but none of its topic ids.
   const isSameCluster = clusterId === cluster.clusterId && manifest.topics.some((it) => cluster.topicIds.get(it.name) === it.topicId)

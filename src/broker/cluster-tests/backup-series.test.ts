@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { createBackup } from '../../admin/backup/create.ts'
+import { type BackupProgress, createBackup } from '../../admin/backup/create.ts'
 import { catalogKey } from '../../admin/backup/keys.ts'
 import { start } from './backup-restore-fixture.test.ts'
 
@@ -41,4 +41,14 @@ test('a restore whose backup was removed does not advise its id', async () => {
   await backUp(topics)
   bucket.damage(catalogKey(good.id, 'manifest'), 'removed')
   await assert.rejects(restore(), new RegExp(`delete them first.* no longer has backup ${good.id}`))
+})
+
+test('a run whose client moves to another, empty cluster writes no backup', async (t) => {
+  const { world, bucket, store } = await start()
+  const admin = world.admin()
+  const onProgress = ({ phase }: BackupProgress): void => {
+    if (phase === 'finish') t.mock.getter(admin, 'clusterId', () => 'other')
+  }
+  await assert.rejects(world.run(createBackup(admin, store, { onProgress })), { code: 'INCONSISTENT_CLUSTER_ID' })
+  assert.ok(![...bucket.objects.keys()].some((it) => it.endsWith('.manifest')))
 })
