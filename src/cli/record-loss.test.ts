@@ -24,7 +24,7 @@ const otherCommands =
   node list, node drain, node undrain, node wait-in-sync, node log-dirs, node move-replicas, node remove, tls status, tls renew,
   rebalance plan, rebalance apply, rebalance status, rebalance cancel, quorum status, quorum add, quorum remove, quorum unregister,
   mirror create, mirror list, mirror describe, mirror pause, mirror unfence, mirror delete, set-aside list, set-aside recover,
-  backup create, backup restore, backup list, backup verify, backup prune, init, node install,
+  backup create, backup restore, backup list, backup verify, backup prune, backup forget, init, node install,
   storage random-uuid, storage format, storage dump, storage version-mapping, storage feature-dependencies, storage downgrade, storage info,
   migrate check, migrate from-zookeeper, migrate to-zookeeper`)
 
