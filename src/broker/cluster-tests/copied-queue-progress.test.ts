@@ -1,3 +1,5 @@
+// @tier integration
+// @needs only-cpu
 // Finished jobs stay finished through mirrors and backups, and no other job counts as finished.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
