@@ -1,6 +1,5 @@
 // @tier integration
 // @needs only-cpu
-// @needs only-cpu
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createBackup } from '../../admin/backup/create.ts'
