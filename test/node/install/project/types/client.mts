@@ -7,7 +7,7 @@ const orders = topic('orders', { key: text(), value: json(v.object({ item: v.str
 const stock = topic('stock', { value: json<number>(), tombstones: true })
 
 async function main(): Promise<void> {
-  await using cluster = await startCluster({ topics: { orders: {}, stock: {} } })
+  await using cluster = await startCluster({ topics: { stock: {} }, queues: { orders: {} } })
   await using client = await connect({ bootstrapServers: cluster.bootstrapServers })
   // @ts-expect-error The value has the schema's type.
   console.log(await client.send(orders, { value: { item: 1 } }).catch((it: unknown) => it instanceof SendError && it.stored))
@@ -16,7 +16,7 @@ async function main(): Promise<void> {
     client.consume({ topics: [orders, stock] }, (record) => resolve(record.topic === 'orders' ? record.value.item : record.value)),
   )
   console.log(item)
-  await using worker = client.work({ group: 'packers', topics: [orders], concurrency: 2 }, ({ value, attempt, signal }) => {
+  await using worker = client.work({ group: 'orders', topics: [orders], concurrency: 2 }, ({ value, attempt, signal }) => {
     signal.throwIfAborted()
     if (value.item === '') throw new RejectJob(`No item in attempt ${attempt}.`)
   })
