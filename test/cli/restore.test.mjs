@@ -123,7 +123,8 @@ test('a restore continues once it has the documented ACLs', async () => {
   await allow('ANONYMOUS', '--operation Read --group readers')
   assert.equal(await cli.ok(command, { isTTY: true, input: 'y\n' }), 'Restored topic events with 1 partition.\n')
   assert.equal(await cli.ok('consume events --from start -n 1'), 'a\n')
-  assert.match(await cli.ok('group describe readers'), /^events +0 +1 /m)
+  // The group had caught up, so it is also past the restore's marker.
+  assert.match(await cli.ok('group describe readers'), /^events +0 +2 +2 +0 /m)
   assert.equal((await cli.json(command)).topics[0].state, 'restored')
 })
 

@@ -72,12 +72,15 @@ export async function diskFindings(client: AdminClient, topics: readonly SizedTo
   )
   if (partitions.length === 0) return []
   const directories = await readDirectories(client, partitions, options)
+  const brokers = new Set(directories.map((it) => it.broker))
   const missing = partitions.map(({ topic, partition, bytes, replicationFactor }) => {
     const copies = directories.flatMap((it) => it.sizes.get(partitionName(topic, partition)) ?? [])
-    return { bytes: Math.max(0, bytes - Math.max(0, ...copies)), replicas: copies.length || replicationFactor }
+    // Too few brokers are no lack of space. The controller refuses such a topic with its own reason.
+    const replicas = Math.min(copies.length || replicationFactor, brokers.size)
+    return { bytes: Math.max(0, bytes - Math.max(0, ...copies)), replicas }
   })
   const neededBytes = sum(missing, (it) => it.bytes * it.replicas)
-  const usableBytes = sum(new Set(directories.map((it) => it.broker)), (broker) => {
+  const usableBytes = sum(brokers, (broker) => {
     const sizes = directories.filter((it) => it.broker === broker).map((it) => it.usableBytes)
     const largest = Math.max(...sizes)
     // A broker holds at most one replica of a partition, in one directory.
