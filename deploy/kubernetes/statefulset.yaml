@@ -7,7 +7,7 @@ metadata:
     app.kubernetes.io/name: odradek
   annotations:
     odradek.io/durability: replication
-    odradek.io/render: fcf40de6960d80d6
+    odradek.io/render: 840bbb0e3a088c22
 spec:
   serviceName: odradek-headless
   replicas: 3
