@@ -143,13 +143,10 @@ class Replay {
     await this.forEach([...directories, this.root], (path) => this.disk.syncDirectory(path))
   }
 
-  /** Rejects only when no call is running, so that no file is opened after `run` has closed them. */
-  private async forEach<T>(items: readonly T[], work: (item: T) => Promise<void>): Promise<void> {
-    const failures: unknown[] = []
-    await forEachConcurrently(items, concurrentSyncsMax, async (item) => {
-      if (failures.length === 0 && !this.isAbandoned()) await work(item).catch((error: unknown) => failures.push(error))
+  private forEach<T>(items: readonly T[], work: (item: T) => Promise<void>): Promise<void> {
+    return forEachConcurrently(items, concurrentSyncsMax, async (item) => {
+      if (!this.isAbandoned()) await work(item)
     })
-    if (failures.length > 0) throw failures[0]
   }
 }
 

@@ -1,5 +1,6 @@
 import { type Clock, DiskError, type File, isOutOfSpace } from '../../base/ports.ts'
 import { TimeSlices } from '../../base/time-slices.ts'
+import { forEachConcurrently } from '../for-each-concurrently.ts'
 import { blockBytes, encodeHeader, GroupBuilder, headerPositions, ringParts, ringPosition } from './format.ts'
 import type { JournaledLog, JournalLimits } from './types.ts'
 
@@ -81,17 +82,12 @@ export class JournalWriter {
   async syncSegments(): Promise<number> {
     await this.lastWrite
     const end = this.durableEnd
-    const remaining = [...this.dependents.keys()].values()
-    const syncRemaining = async (): Promise<void> => {
-      for (const log of remaining) {
-        this.checkOpen()
-        const covered = this.dependents.get(log)
-        await log.syncSegments()
-        if (this.dependents.get(log) === covered) this.dependents.delete(log)
-      }
-    }
-    for (const result of await Promise.allSettled(Array.from({ length: checkpointFlushesMax }, syncRemaining)))
-      if (result.status === 'rejected') throw result.reason
+    await forEachConcurrently([...this.dependents.keys()], checkpointFlushesMax, async (log) => {
+      this.checkOpen()
+      const covered = this.dependents.get(log)
+      await log.syncSegments()
+      if (this.dependents.get(log) === covered) this.dependents.delete(log)
+    })
     this.checkOpen()
     return end
   }
