@@ -39,15 +39,13 @@ export function withQueueStatus<Response extends object>(
     .flatMap((id) => image.topics.byId(id)?.name ?? [])
     .filter((name) => name !== groupId && deadLetterTopicOf(image.configs.of(ResourceType.GROUP, name)) !== null)
     .filter((name) => accessOf(context).authorize(apis.shareFetch.rules.topic, name))
-  const { deadLetters: hasDeadLetterTopic, deliveryCountLimit: attempts, retryBackoffMs, retryBackoffMaxMs } = shares.settingsOf(groupId)
-  const status = queueStatusField.write({ hasDeadLetterTopic, attempts, otherQueues }, response)
+  const { deadLetters, deliveryCountLimit, readCommitted, retryBackoffMs, retryBackoffMaxMs } = shares.settingsOf(groupId)
+  const status = queueStatusField.write({ hasDeadLetterTopic: deadLetters, attempts: deliveryCountLimit, otherQueues }, response)
   const deadLetterTopic = timerTopicOfQueue(image, groupId) === null ? null : deadLetterTopicOfQueue(image, groupId)
   if (deadLetterTopic === null) return { ...response, ...status }
   // A failed job leaves the queue only if its worker can bring it back.
   const canMove =
-    shares.settingsOf(groupId).readCommitted &&
-    ![...image.brokers.all()].some(lacksQueueControl) &&
-    hasMoverRights(accessOf(context), groupId, deadLetterTopic)
+    readCommitted && ![...image.brokers.all()].some(lacksQueueControl) && hasMoverRights(accessOf(context), groupId, deadLetterTopic)
   const timers = {
     deadLetterTopic,
     // A copy would also wait for the queue's delay.
