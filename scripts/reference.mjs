@@ -94,7 +94,7 @@ const updateMode = (key) => (boundAtStart.has(key.name) ? `read-only (Kafka: ${k
 /** @param {Map<string, any>} table @param {boolean} withMode */
 function configTable(table, withMode) {
   const rows = [...table.values()]
-    .filter((it) => it.acted && !it.internal)
+    .filter((it) => it.acted)
     .map((it) => {
       const kafkaNote = it.because === undefined ? '' : ` (Kafka: ${formatDefault(it.kafkaDefault)})`
       return `| \`${it.name}\` | ${it.type} | ${formatDefault(it.default)}${kafkaNote} | ${withMode ? `${updateMode(it)} | ` : ''}${it.doc} |`
