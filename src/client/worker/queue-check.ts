@@ -63,7 +63,7 @@ export class QueueWarnings {
 
   onUnverified(): void {
     const { group } = this.subscription
-    const text = `Cannot verify that queue ${group} exists; without it, failed jobs are dropped. On Kafka or an earlier release,`
+    const text = `Cannot verify that queue ${group} exists; without it, failed jobs are dropped. On Kafka or a release before 0.6.0,`
     this.report('QUEUE_UNVERIFIED', `${text} the check needs DESCRIBE_CONFIGS on group ${group}.`)
   }
 
