@@ -12,7 +12,8 @@ import type { ConsumedRecord, RawHeader } from './topic-record.ts'
 /** The bytes that are checksummed or decompressed between two pauses. */
 const sliceBytes = 262_144
 const headersPerSlice = 1_024
-export const decompressedBytesMaxDefault = 128 * 1024 * 1024
+/** At least what a leader accepts by default, because an unreadable batch stops its partition's consumer. */
+export const decompressedBytesMaxDefault = 256 * 1024 * 1024
 
 export function isDecodingError(error: unknown): error is Error {
   return error instanceof MalformedError || error instanceof DecompressedTooLargeError || error instanceof CodecUnavailableError
