@@ -12,6 +12,7 @@ const productionPage = 'test/system/examples/production-page'
 const mirroring = [`${simulated}mirror-`, 'src/sim/mirroring/', 'test/system/mirroring/']
 const tieredStorage = [
   'src/sim/tiered-storage/',
+  'src/broker/tiered-storage/',
   `${simulated}tiered-`,
   `${simulated}remote-`,
   'test/system/tiered-storage/',
@@ -33,12 +34,13 @@ const shareGroups = [
   `${compat}queues`,
   'test/broker/failover/dead-letters',
 ]
-const transactions = [campaign, 'test/coordinators/transactions/', `${compat}transactions-`]
+const transactions = [campaign, `${simulated}mirror-producers`, 'test/coordinators/transactions/', `${compat}transactions-`]
 const schemaRegistry = [
   'test/schemas/',
   `${compat}schema-registry`,
   `${compat}serializers`,
   'test/cli/schema',
+  'test/network/security/schema-registry',
   'test/testing/schema-registry',
 ]
 const security = [
@@ -49,7 +51,16 @@ const security = [
   'test/broker/failover/secured',
 ]
 const failover = [campaign, 'test/broker/failover/', 'test/system/simulation/', 'test/broker/outages/', 'test/system/chaos/']
-const simulatedQuorum = ['src/sim/quorum-', 'src/sim/slow-quorum', campaign]
+const replication = [
+  `${simulated}replica`,
+  `${simulated}repair-`,
+  `${simulated}set-aside`,
+  `${simulated}compacted-replicas`,
+  `${simulated}corrupt-last-replica`,
+  ...failover,
+  'test/system/mixed/',
+]
+const simulatedQuorum = ['src/sim/quorum-', 'src/sim/slow-quorum', campaign, `${simulated}metadata-`, `${simulated}empty-disks`]
 const storedData = ['test/node/stored-data/', 'test/node/upgrade/']
 const installation = ['test/testing/packaging', 'test/node/install/', 'test/node/platforms/', 'test/node/deploy/image']
 
@@ -67,15 +78,17 @@ export const areas = {
     'src/sim/backup-timer/',
     'src/sim/combined/backups/',
   ],
-  'src/admin/bucket-restore/': [...tieredStorage, 'test/system/backup/'],
+  'src/admin/bucket-restore/': ['test/cli/restore', ...tieredStorage, 'test/system/backup/'],
   'src/admin/doctor/': ['test/config/doctor'],
-  'src/admin/health/': [runbooks],
+  'src/admin/health/': [runbooks, 'test/admin/monitoring/'],
+  'src/admin/http/access/': security,
+  'src/admin/http/schema-registry/': schemaRegistry,
   'src/admin/loss/': ['test/cli/record-loss'],
   'src/admin/migration/': ['test/config/migrate-check', 'test/system/mixed/'],
   'src/admin/mirrors/': mirroring,
   'src/admin/queues/': queues,
   'src/admin/records/': ['test/cli/records'],
-  'src/admin/restore/': ['src/sim/restores/', 'test/cli/restore', `${runbooks}snapshots`],
+  'src/admin/restore/': [`${simulated}topic-restore`, 'src/sim/restores/', `${runbooks}snapshots`],
   'src/admin/schema-registry/': schemaRegistry,
   'src/base/metrics/': ['test/admin/monitoring/'],
   'src/broker/api/': [compat],
@@ -93,8 +106,8 @@ export const areas = {
   'src/broker/metrics/': ['test/admin/monitoring/'],
   'src/broker/mirroring/': mirroring,
   'src/broker/redirect/': mirroring,
-  'src/broker/replicas/': [...failover, 'test/system/mixed/'],
-  'src/broker/replication/': [...failover, 'test/system/mixed/'],
+  'src/broker/replicas/': replication,
+  'src/broker/replication/': replication,
   'src/broker/schema-registry/': schemaRegistry,
   'src/broker/share/': shareGroups,
   'src/broker/tiered-storage/': tieredStorage,
@@ -118,6 +131,7 @@ export const areas = {
   'src/client/registry/': schemaRegistry,
   'src/client/worker/': queues,
   'src/controller/': ['test/controller/', `${compat}controller-tools`, ...failover, 'test/system/mixed/'],
+  'src/controller/state/mirrors/': mirroring,
   'src/coordinators/groups/': groups,
   'src/coordinators/share/': shareGroups,
   'src/coordinators/transactions/': transactions,
@@ -126,6 +140,7 @@ export const areas = {
   'src/log/': ['src/sim/log-crash', 'src/log/crash-points/', ...storedData],
   'src/log/compaction/': ['test/log/compaction', `${compat}compacted-topics`],
   'src/log/journal/': ['src/sim/campaign/durable', 'test/log/power-cut'],
+  'src/log/producers/': [`${simulated}client-state`, 'test/network/abuse/client-state'],
   'src/log/remote/': tieredStorage,
   'src/metadata/': storedData,
   'src/metadata/quorum/': [...simulatedQuorum, `${runbooks}quorum`, `${runbooks}controllers`, 'test/system/mixed/quorum'],

@@ -10,7 +10,7 @@ import { distancesTo, isModule } from './file-references.mjs'
  */
 
 /** A lower rank is nearer. A fraction orders the files within one rank. */
-const ranks = { changed: 0, direct: 1, own: 2, unit: 3, area: 4, topDirectory: 5, indirect: 6, distant: 7 }
+const ranks = { changed: 0, direct: 1, own: 2, unit: 3, namesake: 4, area: 5, topDirectory: 6, indirect: 7, distant: 8 }
 /** The tests that `src/` and `docs/` select are cheap, and apply to every change there. */
 const isTopDirectory = (prefix) => /^(src|docs)\/$/.test(prefix)
 
@@ -25,6 +25,16 @@ const wordsOf = (path) =>
     .filter(Boolean)
     .map((word) => word.replace(/s$/, ''))
 const haveCommonWord = (path, otherPath) => wordsOf(path).some((word) => wordsOf(otherPath).includes(word))
+
+/**
+ * Whether a test is named after a source file or one of its subdirectories, as cluster-tests/mirror-redirect.test.ts is after
+ * src/controller/state/mirrors/. A feature spans several layers, so its test may be in any of them.
+ * @param {TestFile} file @param {string} path
+ */
+function isNamesake(file, path) {
+  const [subject] = wordsOf(posix.basename(file.path))
+  return wordsOf(path.split('/').slice(2).join('/')).includes(subject)
+}
 
 /** The directories that contain a path, the deepest first, without the top one. @param {string} path */
 function directoriesOf(path) {
@@ -90,6 +100,7 @@ function linksOf(path, project) {
       if (path.startsWith('src/') && !isInProcess(file) && !haveCommonWord(path, file.path)) continue
       const rank = !isInProcess(file) ? ranks.distant : file.tiers.includes('quick') ? ranks.unit : ranks.indirect
       add([file], rank + distance / 100, `indirectly uses ${path}`)
+      if (isInProcess(file) && isNamesake(file, path)) add([file], ranks.namesake + distance / 100, `is named after ${path}`)
     }
   }
   if (/\.test\.(ts|mjs)$/.test(path)) return links

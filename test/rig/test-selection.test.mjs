@@ -44,6 +44,15 @@ test('a source selects its users, its area and its directory in test/, the neare
   ])
 })
 
+test('a slow simulation of another layer comes before real processes if it is named after the source', () => {
+  const path = 'src/broker/segments-roll.test.ts'
+  const text = modules.get('src/sim/crash.test.ts')
+  const files = [...project.files, parseTestFile(path, text)]
+  const users = usersByPath(new Map([...modules, [path, text]]))
+  const { selected } = selectTests(['src/log/segment.ts'], { ...project, files, users }, () => true)
+  assert.deepEqual(pathsOf(selected).slice(2, 4), [path, 'test/node/upgrade.test.mjs'])
+})
+
 test('a page selects the tests that read it, a data file those beside it, and a test file itself', () => {
   assert.deepEqual(selectedBy('docs/guide.md'), ['test/cli/guide.test.mjs'])
   assert.deepEqual(selectedBy('test/log/recorded/responses.txt'), ['test/log/files.test.mjs'])
