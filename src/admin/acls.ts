@@ -1,3 +1,4 @@
+import { version } from '../base/version.ts'
 import { apis } from '../protocol/apis.ts'
 import { ErrorCode } from '../protocol/errors.ts'
 import type { DescribeAclsResponse } from '../protocol/messages/describe-acls.ts'
@@ -105,6 +106,7 @@ function codeOf<Field extends keyof typeof aclNames>(field: Field, name: AclName
 function nameOf<Field extends keyof typeof aclNames>(field: Field, code: number): AclName<Field> {
   const names: readonly AclName<Field>[] = aclNames[field]
   const name = names[code - firstCode]
-  if (name === undefined) throw new AdminError('UNSUPPORTED_VERSION', `An ACL has ${field} ${code}, which this release does not know.`)
+  if (name === undefined)
+    throw new AdminError('UNSUPPORTED_VERSION', `An ACL has ${field} ${code}, which Odradek ${version} does not know.`)
   return name
 }

@@ -1,2 +1,2 @@
-/** The version of this release. scripts/tidy.mjs compares it with package.json. */
+/** The running release. scripts/tidy.mjs compares it with package.json. */
 export const version = '0.6.0'

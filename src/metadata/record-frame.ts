@@ -1,3 +1,4 @@
+import { version as odradekVersion } from '../base/version.ts'
 import { codec } from '../protocol/codec.ts'
 import { MalformedError, Reader } from '../protocol/reader.ts'
 import { type Schema, within } from '../protocol/schema.ts'
@@ -47,11 +48,11 @@ export function decodeRecord(value: Buffer): MetadataRecord {
   const version = reader.unsignedVarint()
   const type = typeByKey.get(key)
   if (type === undefined)
-    throw new UnsupportedRecordError(`metadata record of type ${key}, version ${version}, is not known to this release`)
+    throw new UnsupportedRecordError(`metadata record of type ${key}, version ${version}, is not known to Odradek ${odradekVersion}`)
   const schema: Schema = recordTypes[type]
   if (!within(schema.validVersions, version)) {
     throw new UnsupportedRecordError(
-      `${schema.name} version ${version} is not known to this release, which knows up to ${schema.validVersions.to}`,
+      `${schema.name} version ${version} is not known to Odradek ${odradekVersion}, which knows up to ${schema.validVersions.to}`,
     )
   }
   const message = codec(schema, version).read(reader)

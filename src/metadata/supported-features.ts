@@ -15,7 +15,7 @@ export interface FeatureRange {
 }
 
 /**
- * The feature levels that this release supports. Nodes register them, and ApiVersions reports them. Clients act on finalized levels
+ * The feature levels that the running release supports. Nodes register them, and ApiVersions reports them. Clients act on finalized levels
  * (`transaction.version` enables the v2 transaction protocol), so list a level only when it is fully implemented.
  *
  * - `transaction.version` 1 is the flexible format of `__transaction_state` records, and 2 is the protocol of KIP-890. Transactions work
@@ -60,7 +60,7 @@ export interface UnsupportedLevel {
   readonly max: number
 }
 
-/** The levels that are higher than this release supports. An unknown feature supports only level 0. */
+/** The levels that are higher than the running release supports. An unknown feature supports only level 0. */
 export function unsupportedLevels(levels: ReadonlyMap<string, number>): readonly UnsupportedLevel[] {
   return [...levels].map(([name, level]) => ({ name, level, max: supportedFeature(name)?.max ?? 0 })).filter((it) => it.level > it.max)
 }

@@ -1,5 +1,6 @@
 import { join } from 'node:path'
 import { type Disk, isOutOfSpace } from '../base/ports.ts'
+import { version } from '../base/version.ts'
 import type { ServerConfig } from '../config/server-config.ts'
 import { Ballast } from '../log/ballast/ballast.ts'
 import { BallastedDisk } from '../log/ballast/ballasted-disk.ts'
@@ -41,7 +42,8 @@ export async function replayJournals(ports: LogPorts, config: ServerConfig, prin
     if (damage !== null) problems.push(`The journal of ${directory} is corrupt: ${damage}.`)
     else if (isNeeded) print(`Replayed the journal of ${directory}: ${bytes} bytes in ${segments} segments.`)
   }
-  const remedy = 'Acknowledged records may be missing. Start the node with this release, wait until it has caught up, and stop it cleanly.'
+  const remedy =
+    'Acknowledged records may be missing. ' + `Start the node with Odradek ${version}, wait until it has caught up, and stop it cleanly.`
   if (problems.length > 0) throw new StartProblem(exitCodes.directory, [...problems, remedy].join('\n'))
 }
 

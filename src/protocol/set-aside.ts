@@ -15,7 +15,7 @@ const reasonTexts: Readonly<Record<SetAsideReason, string>> = {
   duplicate: 'the log was a spare copy, and no complete replica is known to have its records',
 }
 
-/** Completes the sentence "The records were set aside because ...". A newer broker may name a reason that this release lacks. */
+/** Completes the sentence "The records were set aside because ...". A newer broker may name a reason that the running release lacks. */
 export function reasonText(reason: string): string {
   const known = setAsideReasons.find((it) => it === reason)
   return known === undefined ? `of ${reason}` : reasonTexts[known]

@@ -5,6 +5,7 @@ import * as v from 'valibot'
 import { jsonObjectOf } from '../../base/json.ts'
 import { sum } from '../../base/lists.ts'
 import type { Millis, Offset, Timestamp, Uuid } from '../../base/units.ts'
+import { version as odradekVersion } from '../../base/version.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
 import type { GroupOffset } from '../../network/client/copied-offsets.ts'
 import type { DeadLetterTopic } from '../../network/client/share-progress.ts'
@@ -257,7 +258,8 @@ function split(bytes: Buffer, id: string, name: string) {
   if (Number(version) > formatVersion)
     throw new AdminError(
       'UNSUPPORTED_VERSION',
-      `${name} has backup format ${version}, and this release reads formats up to ${formatVersion}. Use a newer release of Odradek.`,
+      `${name} has backup format ${version}, and Odradek ${odradekVersion} reads formats up to ${formatVersion}. ` +
+        'Use a newer release of Odradek.',
     )
   const end = headerEnd(bytes)
   const [checksum, line = ''] = bytes.toString('utf8', start.length, end).split('\n')

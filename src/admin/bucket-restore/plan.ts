@@ -1,6 +1,7 @@
 // Compares the bucket with the new cluster, and changes neither.
 import type { ObjectStore } from '../../base/object-store.ts'
 import type { Epoch, Timestamp, Uuid } from '../../base/units.ts'
+import { version } from '../../base/version.ts'
 import { stillLostOffsets, type TopicObject } from '../../log/remote/topic-object.ts'
 import { isRestoring, restoreLink } from '../../metadata/mirrors.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
@@ -90,7 +91,7 @@ export async function planRestore(client: AdminClient, store: ObjectStore, optio
 
 export async function readCluster(client: AdminClient, what: string): Promise<NewCluster> {
   if ((await client.version(apis.appendRestored)) === undefined)
-    throw new AdminError('UNSUPPORTED_VERSION', `These nodes cannot restore ${what}. Connect to brokers of this version of Odradek.`)
+    throw new AdminError('UNSUPPORTED_VERSION', `These nodes cannot restore ${what}. Connect to brokers of Odradek ${version}.`)
   const { clusterId, brokers, topics, described } = await readBrokers(client)
   const mirrors = await describeMirrors(client)
   return {

@@ -37,7 +37,7 @@ export async function readClusterState(client: AdminClient): Promise<ClusterStat
 }
 
 /**
- * Any broker of this release knows all hosts; Kafka's brokers and older ones return no entry. Without a response, or without the right to
+ * Any broker from 0.2.0 on knows all hosts; Kafka's brokers and older ones return no entry. Without a response, or without the right to
  * describe the cluster's configuration, a plan ignores hosts and the controller refuses the moves that break the rule.
  */
 async function readHosts(client: AdminClient, brokers: readonly BrokerState[]): Promise<ReadonlyMap<NodeId, NodeId>> {

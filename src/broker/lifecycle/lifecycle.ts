@@ -3,6 +3,7 @@ import { LogRateLimiter } from '../../base/log-rate-limiter.ts'
 import type { Ports, Timer } from '../../base/ports.ts'
 import { sleep } from '../../base/time-slices.ts'
 import { type Millis, NO_OFFSET, type NodeId, type Offset, type Uuid } from '../../base/units.ts'
+import { version } from '../../base/version.ts'
 import { lossCheckKey } from '../../metadata/quorum-recovery.ts'
 import { apis } from '../../protocol/apis.ts'
 import { type BusyPartitions, busyPartitionsField } from '../../protocol/busy-partitions.ts'
@@ -102,7 +103,8 @@ const fatalRegistrationErrors: Readonly<Partial<Record<number, string>>> = {
     'the broker then sets aside the logs that the metadata does not list',
   [ErrorCode.UNSUPPORTED_VERSION]:
     'the cluster has tiered topics and this broker lacks remote.log.storage.system.enable=true, or ' +
-    "the cluster has finalized a feature level that this release does not support. In the second case, start the release that finalized it, lower the level with 'odradek feature downgrade', and then start this release again",
+    `the cluster has finalized a feature level that Odradek ${version} does not support. In the second case, start the release ` +
+    `that finalized it, lower the level with 'odradek feature downgrade', and then start ${version} again`,
   [ErrorCode.INVALID_REGISTRATION]: 'its log directory ids are missing, duplicated or reserved. Check log.dirs and their meta.properties',
   [ErrorCode.BROKER_ID_NOT_REGISTERED]:
     'it was removed from the cluster, or its node.id is not accepted. Disable its service, or undo the removal with "odradek node readmit ID"',

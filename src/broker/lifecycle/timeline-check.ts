@@ -1,5 +1,6 @@
 import type { Log } from '../../base/ports.ts'
 import { NO_OFFSET, type Offset } from '../../base/units.ts'
+import { version } from '../../base/version.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
 import { conflictRemedy, lossCheckKey } from '../../metadata/quorum-recovery.ts'
 import { type TimelinePosition, positionOf, verify } from '../../metadata/timeline.ts'
@@ -94,7 +95,7 @@ export class TimelineCheck {
   /** Blocks the broker although the controller has admitted it. That controller runs Kafka or an older release, and cannot recover. */
   blockUnnoticed(): void {
     const remedy =
-      "Bring back the current metadata, or upgrade the controllers to this release and run 'odradek metadata recover'. " +
+      `Bring back the current metadata, or upgrade the controllers to Odradek ${version} and run 'odradek metadata recover'. ` +
       `To accept the metadata as it is, start once with ${lossCheckKey}=false; the broker then sets aside the logs that it does not list.`
     this.setBlockReason('conflict', remedy)
   }

@@ -78,7 +78,7 @@ export class DiskSpace {
       this.log.write(
         'warn',
         'disk-block-size-unknown',
-        `Cannot determine the block size of ${path}: this version of Node does not report it, and df failed. ` +
+        `Cannot determine the block size of ${path}: Node ${process.versions.node} does not report it, and df failed. ` +
           `Assuming ${bsize} bytes, which may overstate the free disk space. Install df or upgrade Node.`,
       )
     }

@@ -36,7 +36,7 @@ export class Inflater {
     const { _handle: handle, _writeState: state } = this.stream as ZlibInternals
     const writeSync = handle?.writeSync?.bind(handle)
     if (handle === undefined || writeSync === undefined || state === undefined)
-      throw new CodecUnavailableError('gzip is not supported on this version of Node. Use Node 20, 22, 24 or 26.')
+      throw new CodecUnavailableError(`gzip is not supported on Node ${process.versions.node}. Use Node 20, 22, 24 or 26.`)
     handle.onerror = (message) => (this.error = message)
     this.write = (input, from, to, output) => writeSync(constants.Z_SYNC_FLUSH, input, from, to - from, output, 0, output.length)
     this.state = state

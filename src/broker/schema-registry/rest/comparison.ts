@@ -19,7 +19,7 @@ import { requireReadable } from './rights.ts'
 export interface Candidate {
   readonly content: SchemaContent
   readonly submittedText: string
-  /** Null for a stored text that this release cannot parse. */
+  /** Null for a stored text that the running release cannot parse. */
   readonly identity: string | null
   readonly normalize: boolean
 }

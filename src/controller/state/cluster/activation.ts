@@ -8,7 +8,8 @@ import type { ControllerState, RecordBatch } from '../state.ts'
  * writes the bootstrap records and the cluster-level `min.insync.replicas` that ELR needs. The records form one atomic batch, so they need
  * no transaction.
  *
- * Throws, which stops the process, if the cluster has a level that this release does not implement. Kafka adds a voter without checking.
+ * Throws, which stops the process, if the cluster has a level that the running release does not implement. Kafka adds a voter without
+ * checking.
  */
 export function activate(state: ControllerState, bootstrap: readonly MetadataRecord[] | null, out: RecordBatch): void {
   const unsupported = unsupportedLevels(state.image.features.finalized)

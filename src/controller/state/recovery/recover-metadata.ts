@@ -1,4 +1,5 @@
 import { NO_NODE, NO_OFFSET, NO_UUID } from '../../../base/units.ts'
+import { version } from '../../../base/version.ts'
 import { ResourceType } from '../../../metadata/configs-image.ts'
 import { recoveryGaps, recoveryOffsetKey } from '../../../metadata/quorum-recovery.ts'
 import { incompleteCopyRecord } from '../../../metadata/saved-settings.ts'
@@ -56,7 +57,7 @@ function gapsToSkip(state: ControllerState): number {
 function brokersRefusal({ image }: ControllerState, { brokers, excludedBrokers }: Request): Outcome | null {
   const missing = [...image.brokers.all()].map((it) => it.id).filter((id) => !brokers.includes(id) && !excludedBrokers.includes(id))
   if (missing.length > 0) {
-    const remedy = `Start it with this release. If it cannot return, pass --exclude-broker ${missing.join()}.`
+    const remedy = `Start it with Odradek ${version}. If it cannot return, pass --exclude-broker ${missing.join()}.`
     return refused('INVALID_REQUEST', `Broker ${missing.join(', ')} has not listed its logs. ${remedy}`)
   }
   const unknown = brokers.find((id) => image.brokers.byId(id) === undefined)

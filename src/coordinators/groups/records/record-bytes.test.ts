@@ -75,7 +75,7 @@ describe('group records', () => {
     }
   })
 
-  test('records round-trip in the version that this release writes', () => {
+  test('records round-trip in the version that the coordinator writes', () => {
     for (const { what, type, key, value } of samples(new Prng(2), 40)) {
       const record = decodeGroupRecord(key, value)
       assert.ok(record.type === type, what)

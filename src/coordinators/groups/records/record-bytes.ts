@@ -1,3 +1,4 @@
+import { version as odradekVersion } from '../../../base/version.ts'
 import { codec } from '../../../protocol/codec.ts'
 import { MalformedError, Reader } from '../../../protocol/reader.ts'
 import { type Schema, within } from '../../../protocol/schema.ts'
@@ -51,7 +52,7 @@ function prefixed(prefix: number, schema: Schema, version: number, message: Reco
   return writer.toBuffer()
 }
 
-/** A record type that this release does not support, such as one from a newer Kafka. */
+/** A record type that the running release does not support, such as one from a newer Kafka. */
 export interface UnknownRecord {
   readonly type: 'unknown'
   readonly keyType: number
@@ -73,7 +74,8 @@ export function decodeGroupRecord(key: Buffer | null, value: Buffer | null): Gro
 function decodeValue(schema: Schema, value: Buffer): object {
   const reader = new Reader(value)
   const version = reader.int16()
-  if (!within(schema.validVersions, version)) throw new MalformedError(`${schema.name} version ${version} is not supported by this release`)
+  if (!within(schema.validVersions, version))
+    throw new MalformedError(`${schema.name} version ${version} is not supported by Odradek ${odradekVersion}`)
   const message = codec(schema, version).read(reader)
   reader.expectEnd(schema.name)
   return message

@@ -68,7 +68,7 @@ function featureRecords(): readonly MetadataRecord[] {
 
 /**
  * Registers every broker that has a replica as fenced. A broker that later reports this epoch as its previous one has lost no data since.
- * The registration lists this release's features, so that a broker that starts late does not delay transactions or feature upgrades.
+ * The registration lists the running release's features, so that a broker that starts late does not delay transactions or feature upgrades.
  */
 function brokerRecords(topics: readonly MetadataRecord[]): readonly MetadataRecord[] {
   const ids = new Set(topics.flatMap((it) => (it.type === 'partition' ? it.message.replicas : [])))
