@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { anchorOf } from '../../scripts/lib/markdown-links.mjs'
 import { root } from '../../scripts/lib/paths.mjs'
 import { navigationOf } from '../../scripts/lib/site-pages.mjs'
+import { anchorRows } from './search-entries.mjs'
 import { miniSearch } from './search.mjs'
 
 const { description, version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
@@ -29,7 +30,9 @@ function fenceIndentedCode(markdown) {
 /** Lets the name of a setting or a metric wrap, so that it does not push the other columns of its table out of view. */
 function wrapLongNames({ renderer: { rules } }) {
   const render = rules.code_inline
-  rules.code_inline = (...args) => render(...args).replaceAll(/[\w.]{12,}?[._](?=\w)/g, '$&<wbr>')
+  // After punctuation, or between the words of a camelCase name, in parts of at least 8 characters.
+  const part = /[^\s<>&;]{7,}?(?:[._,:/=@](?=[\w[\]])|[a-z](?=[A-Z]))/g
+  rules.code_inline = (...args) => render(...args).replaceAll(part, '$&<wbr>')
 }
 
 export default {
@@ -46,7 +49,7 @@ export default {
     attrs: { disable: true },
     languages: ['sh'],
     languageAlias: { crontab: 'shellscript' },
-    config: (markdown) => markdown.use(keepTextLiteral).use(fenceIndentedCode).use(wrapLongNames),
+    config: (markdown) => markdown.use(keepTextLiteral).use(fenceIndentedCode).use(wrapLongNames).use(anchorRows),
   },
   // In kB. The search index is one chunk, which loads when the search opens.
   vite: { build: { chunkSizeWarningLimit: 3000 } },

@@ -1,31 +1,65 @@
 // The ranking of the search. VitePress sends these functions to the browser as text, so each may use only its own arguments.
+// The exception is `_splitIntoSections`, which runs during the build.
+import { searchEntriesOf } from './search-entries.mjs'
 
 export const miniSearch = {
+  _splitIntoSections: (_file, html) => searchEntriesOf(html),
   options: {
-    // A name such as min.insync.replicas or NOT_ENOUGH_REPLICAS matches as a whole, and by its words.
+    // A name such as min.insync.replicas, NOT_ENOUGH_REPLICAS, node-started or KafkaDiskFull matches as a whole, and by its words.
     // The = keeps a word such as "kafka" from matching the start of every metric's name.
-    tokenize: (text) => {
+    tokenize: (html, field) => {
+      const text = html.replaceAll(/&#?\w+;/g, ' ')
       const words = text.match(/[\p{L}\p{N}]+/gu) ?? []
-      const names = text.match(/\b[a-z\d]+(?:[._][a-z\d]+)+/gi) ?? []
-      return [...words, ...names.map((name) => `=${name}`)]
+      const camelCaseParts = field === undefined ? [] : words.map((word) => word.split(/(?<=[a-z])(?=[A-Z])/)).filter((it) => it.length > 1)
+      const names = text.match(/\b[a-z\d]+(?:[._-][a-z\d]+)+/gi) ?? []
+      return [...words, ...camelCaseParts.flat(), ...names.map((name) => `=${name}`)]
     },
     // Drops the filler words of a question, and common endings, so that "renewing certificates" finds "renew a certificate".
-    processTerm: (term) => {
+    // `field` is undefined for a word of the question.
+    processTerm: (term, field) => {
+      const stemOf = (word) => word.replace(/(?<=.{3})(ies|ing|ed|es|e|y|(?<!s)s)$/, '')
       const word = term.toLowerCase()
-      if (/^(a|an|and|are|can|do|does|how|i|in|is|my|of|the|to|what|why)$/.test(word)) return null
-      return word.replace(/(?<=.{3})(ies|ing|ed|es|e|y|(?<!s)s)$/, '')
+      if (/^(a|an|and|are|can|do|does|for|how|i|in|is|it|my|of|on|should|the|to|what|where|which|why|with)$/.test(word)) return null
+      const stem = stemOf(word)
+      if (field === undefined) return stem
+      // The manual has one word for each thing. The index also gets the words that readers know from other products.
+      const synonyms = [
+        ['acl', 'permission'],
+        ['add', 'increase'],
+        ['console', 'ui', 'gui'],
+        ['container', 'docker'],
+        ['job', 'task'],
+        ['kubernetes', 'k8s'],
+        ['letter', 'dlq'],
+        ['performance', 'benchmark'],
+        ['produce', 'send', 'publish'],
+        ['quota', 'throttle'],
+        ['record', 'message'],
+        ['remove', 'decommission'],
+        ['retention', 'ttl'],
+        ['rewind', 'replay'],
+        ['site', 'datacenter', 'region'],
+        ['tls', 'ssl'],
+        ['twice', 'duplicate'],
+      ]
+      return synonyms.find(([own]) => own[0] === stem[0] && stemOf(own) === stem)?.map(stemOf) ?? stem
     },
   },
   searchOptions: {
-    boost: { title: 4, titles: 2, text: 1 },
+    boost: { title: 1.5, titles: 1.5, text: 1 },
+    // The default b of 0.7 favours short entries, such as rows, over the section that explains a subject.
+    bm25: { k: 1.2, b: 0.3, d: 0.5 },
     fuzzy: (term) => (term.length > 4 ? 0.2 : false),
+    // A word that is only similar must not displace an exact match.
+    weights: { fuzzy: 0.15, prefix: 0.3 },
     boostDocument: (id, term) => {
-      // The long tables that explain a setting or an error code would otherwise lose to any short section that mentions it.
-      if (term.includes('.') && id.includes('/reference/configuration')) return 25
-      if (term.includes('_') && /\/(troubleshooting\/|reference\/metrics)/.test(id)) return 8
-      // A guide comes before the reference and the examples, and the changelog comes last.
       if (id.includes('/CHANGELOG')) return 0.3
-      return /\/(reference|project)\//.test(id) ? 1 : 1.5
+      // A guide comes before the reference and the examples.
+      const pageWeight = /\/(reference|project)\//.test(id) ? 1 : 2
+      if (!id.includes('#row_')) return pageWeight
+      // A row comes first for its whole name. Hundreds of names contain a word such as "offset", so single words count less.
+      if (term.startsWith('=')) return id.includes('/reference/configuration') ? 6 : 3 * pageWeight
+      return id.includes('/troubleshooting/') ? 1.5 : 0.4
     },
   },
 }

@@ -9,6 +9,7 @@ import { createInterface } from 'node:readline'
 import { after, before, describe, test } from 'node:test'
 import { pathsBelow, root } from '../../../scripts/lib/paths.mjs'
 import { navigationOf, siteFilesOf } from '../../../scripts/lib/site-pages.mjs'
+import { searchEntriesOf } from '../../../site/.vitepress/search-entries.mjs'
 import { removeDirectory, temporaryDirectory } from '../../rig/processes.mjs'
 import { runsAllVariants } from '../../rig/variants.mjs'
 
@@ -24,6 +25,11 @@ const QUESTIONS = {
   'rolling upgrade': 'operations/upgrade',
   'migrate from kafka': 'operations/migrate',
   'node does not start': 'troubleshooting/start-up',
+  'reset offsets': 'operations/consumer-groups',
+  'increase partitions': 'operations/topics',
+  'install on k8s': 'operations/containers',
+  'under-replicated partitions': 'operations/alerts',
+  'node-started': 'reference/log-events',
   NOT_ENOUGH_REPLICAS: 'troubleshooting/clients',
   'min.insync.replicas': 'reference/configuration',
 }
@@ -69,6 +75,21 @@ test("the site has every page of the manual, and searches all but the contributo
   }
 })
 
+test('sections and anchored table rows are separate search entries, below their headings', () => {
+  const heading = (level, id) => `<h${level} id="${id}">${id} <a class="header-anchor" href="#${id}">#</a></h${level}>`
+  const row = '<tr id="row_a-b"><td><code>a.<wbr>b</code></td>\n<td>A limit</td></tr>'
+  const html = `${heading(1, 'Page')}${heading(3, 'Keys')}<p>Intro</p>${row}${heading(2, 'Next')}<p>End</p>`
+  assert.deepEqual(
+    [...searchEntriesOf(html)],
+    [
+      { anchor: 'Page', titles: ['Page'], text: '' },
+      { anchor: 'Keys', titles: ['Page', 'Keys'], text: 'Intro' },
+      { anchor: 'row_a-b', titles: ['Page', 'Keys', 'a.b'], text: 'A limit' },
+      { anchor: 'Next', titles: ['Page', 'Next'], text: 'End' },
+    ],
+  )
+})
+
 if (runsAllVariants) {
   const { assertNoSidewaysScroll, startBrowser, withoutChromium } = await import('../../rig/browser.mjs')
 
@@ -90,6 +111,13 @@ if (runsAllVariants) {
       await browser?.stop()
     })
 
+    async function openSearch(t) {
+      const page = await browser.open(t, url)
+      await page.waitForFunction('document.querySelector("#app").__vue_app__ !== undefined')
+      await page.getByRole('button', { name: 'Search' }).click()
+      return page
+    }
+
     test('every link and anchor of the built pages exists, and no page loads a file from another host', () => {
       const html = 'site/.build/html'
       const files = new Map(
@@ -109,9 +137,7 @@ if (runsAllVariants) {
     })
 
     test('the search finds the right page without a network', async (t) => {
-      const page = await browser.open(t, url)
-      await page.waitForFunction('document.querySelector("#app").__vue_app__ !== undefined')
-      await page.getByRole('button', { name: 'Search' }).click()
+      const page = await openSearch(t)
       const results = page.locator('.VPLocalSearchBox a.result')
       async function search(question) {
         await page.fill('#localsearch-input', '')
@@ -129,6 +155,23 @@ if (runsAllVariants) {
           assert.ok(found.includes(expected), `${expected} is not among ${found.join(', ')}`)
         })
       }
+    })
+
+    test('the search for a setting opens its row, in a table that fits a laptop', async (t) => {
+      const page = await openSearch(t)
+      await page.fill('#localsearch-input', 'retention.ms')
+      await page.locator('.VPLocalSearchBox a.result').first().click()
+      await page.waitForFunction(`{
+        const box = document.querySelector('#row_retention-ms')?.getBoundingClientRect()
+        box?.top > 0 && box.bottom < innerHeight
+      }`)
+      const excess = await page.locator('table').evaluateAll((tables) => tables.map((table) => table.scrollWidth - table.clientWidth))
+      assert.equal(Math.max(...excess), 0)
+    })
+
+    test('the benchmark chart, whose text is light in the dark theme, stands on the dark page', async (t) => {
+      const page = await browser.open(t, `${url}performance.html`, { theme: 'dark' })
+      assert.equal(await page.evaluate('getComputedStyle(document.querySelector(".vp-doc img")).backgroundColor'), 'rgba(0, 0, 0, 0)')
     })
 
     test("a page follows the system's theme, has a switch for it, and fits a phone", async (t) => {
