@@ -10,7 +10,7 @@ import { lossesOf } from './switch-over.ts'
 
 const offsets = { partition: 0, logStartOffset: 2, logEndOffset: 10, highWatermark: 10, lastStableOffset: 10 }
 const noProblem = { problem: '', detail: '' }
-const fetched = { sourceLogStartOffset: 0, sourceHighWatermark: 15, lagMs: 700, intactAt: -1, ...noProblem }
+const fetched = { sourceLogStartOffset: 0, sourceHighWatermark: 15, lagMs: 700, intactAt: -1, skippedTo: 0, ...noProblem }
 const leader = { ...offsets, ...fetched, isLeader: true, leaderEpoch: 1, isReady: false, aborted: [], epochs: [] }
 const orders = {
   intactAt: -1,

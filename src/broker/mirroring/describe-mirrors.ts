@@ -11,7 +11,7 @@ import type { HostedPartitions } from '../replicas/hosted-partitions.ts'
 import type { MirrorManager } from './mirror-manager.ts'
 import { redirectOf } from '../../metadata/redirect.ts'
 
-const notFetched = { sourceLogStartOffset: -1, sourceHighWatermark: -1, lagMs: -1, intactAt: -1, problem: '', detail: '' }
+const notFetched = { sourceLogStartOffset: -1, sourceHighWatermark: -1, lagMs: -1, intactAt: -1, skippedTo: 0, problem: '', detail: '' }
 export type FetchStatus = Readonly<typeof notFetched>
 
 /** An ordinary topic is described only if the request names it. */

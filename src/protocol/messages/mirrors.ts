@@ -179,6 +179,8 @@ const replicaFields = {
   lagMs: int64('0+'),
   /** Like the topic's `intactAt`, for the committed records of this leader. */
   intactAt: int64('0+', { tag: 20, default: -1 }),
+  /** The end of the latest gap that this leader has skipped, or 0. The broker's metadata may still lack that gap. */
+  skippedTo: int64('0+', { tag: 21, default: 0 }),
   /** A `MirrorProblem` that is being retried, or empty. */
   problem: string('0+'),
   detail: string('0+'),

@@ -166,6 +166,7 @@ export class MirrorPartition {
     const intactAt = Math.floor(this.isEmpty ? this.earliestReadAt : this.committed.intactAt)
     return {
       intactAt,
+      skippedTo: this.skipped?.to ?? 0,
       sourceLogStartOffset: this.source.logStartOffset,
       sourceHighWatermark: this.source.highWatermark,
       lagMs,

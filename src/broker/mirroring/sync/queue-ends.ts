@@ -3,9 +3,8 @@
 import { type Offset, partitionName } from '../../../base/units.ts'
 import { isFetching, mirrorOf } from '../../../metadata/mirrors.ts'
 import { AdminError } from '../../../network/client/admin-error.ts'
-import { earliestTimestamp, listOffsets } from '../../../network/client/offsets.ts'
 import { copiedOffset } from '../promotion/drain.ts'
-import { leadersAmong, oneAttempt, readEndOffsets, readReplicas } from './cluster-state.ts'
+import { leadersAmong, readEndOffsets, readReplicas, type ReplicaView } from './cluster-state.ts'
 import { type LinkTopic, partitionsOf } from './link-topics.ts'
 import { locally } from './problems.ts'
 import type { SourceRound } from './round.ts'
@@ -49,27 +48,30 @@ export async function readQueueEnds(
       return new Map()
     })
   const source = await readSourceEnds()
-  const stored = await locally(readEndOffsets(context.local, partitions, { readCommitted: !isDrained }))
-  const local = new Map(stored)
-  if (!hasReached(local, source, [...source.keys()])) {
-    // Records that the source deleted before their copy never arrive.
-    for (const [name, leader] of leadersAmong(await locally(readReplicas(context.local, [...mirrored]))))
-      if (local.get(name) === leader.logEndOffset) local.set(name, copiedOffset(leader))
-  }
-  const starts = await locally(listOffsets(context.local, partitions, earliestTimestamp, oneAttempt))
-  const gapsOf = (name: string) => mirrorOf(context.view.image, name)?.gaps ?? []
-  const gaps = new Map([...mirrored].flatMap((name) => gapsOf(name).map((it) => [partitionName(name, it.partition), it.to] as const)))
-  // An empty mirror skips deleted records without recording a gap.
-  for (const [name, end] of source) if (end > 0 && (local.get(name) ?? 0) === 0) gaps.set(name, 0)
+  // A partition's end and gaps come from one response of its leader. This broker's metadata may lack a gap that the end has passed.
+  const leaders = leadersAmong(await locally(readReplicas(context.local, [...mirrored])))
+  const local = new Map<string, Offset>()
+  const gaps = new Map<string, Offset>()
   const skips = new Map<string, string>()
-  for (const { topic, partition, offset: start } of starts) {
+  for (const { topic, partition } of partitions) {
     const name = partitionName(topic, partition)
-    const end = local.get(name) ?? 0
-    const skippedTo = end > (stored.get(name) ?? 0) ? end : (gaps.get(name) ?? 0)
+    const leader = leaders.get(name)
+    const { end, gapEnd } = leader === undefined ? { end: 0, gapEnd: 0 } : copiedRange(leader, isDrained)
+    local.set(name, end)
+    // An empty mirror skips deleted records without recording a gap.
+    if (gapEnd > 0 || (end === 0 && (source.get(name) ?? 0) > 0)) gaps.set(name, gapEnd)
     // The skip of an empty mirror shows only in its log start. It can recur after a truncation, which changes the version.
-    if (skippedTo > 0 || (end > 0 && start !== 0)) skips.set(name, `${name}:${mirrorOf(context.view.image, topic)?.version}:${skippedTo}`)
+    if (leader !== undefined && (gapEnd > 0 || leader.logStartOffset > 0)) skips.set(name, `${name}:${leader.topic.version}:${gapEnd}`)
   }
   return { mirrored, source, local, gaps, skips, sourceAfterSkips: skips.size === 0 ? source : await readSourceEnds() }
+}
+
+function copiedRange(leader: ReplicaView, isDrained: boolean): { readonly end: Offset; readonly gapEnd: Offset } {
+  const stored = isDrained ? leader.highWatermark : leader.lastStableOffset
+  // Records that the source deleted before their copy never arrive.
+  const end = stored === leader.logEndOffset ? copiedOffset(leader) : stored
+  const recorded = leader.topic.gaps.filter((it) => it.partition === leader.partition).map((it) => it.to)
+  return { end, gapEnd: Math.max(leader.skippedTo, ...recorded, end > stored ? end : 0) }
 }
 
 /**
@@ -78,9 +80,12 @@ export async function readQueueEnds(
  */
 export function awaitedEnds(ends: QueueEnds, topics: readonly AwaitedTopic[], queue: AwaitedTopic | undefined, coveredSkips = '') {
   const names = mirroredPartitions(ends, topics)
-  const skips = queue === undefined ? '' : names.flatMap((it) => ends.skips?.get(it) ?? []).join()
-  if (queue === undefined || skips === '' || skips === coveredSkips) return { names, sourceEnds: ends.source, skips }
-  return { names: mirroredPartitions(ends, [...topics, queue]), sourceEnds: ends.sourceAfterSkips ?? ends.source, skips }
+  const skips = names.flatMap((it) => ends.skips?.get(it) ?? []).join()
+  // A skipped job may have moved on after `source` was read.
+  const sourceEnds = skips === '' ? ends.source : (ends.sourceAfterSkips ?? ends.source)
+  if (queue === undefined) return { names, sourceEnds, skips: '' }
+  if (skips === '' || skips === coveredSkips) return { names, sourceEnds: ends.source, skips }
+  return { names: mirroredPartitions(ends, [...topics, queue]), sourceEnds, skips }
 }
 
 /** Changes with each new gap. The jobs in a gap have moved on, so ends that were read before the gap no longer cover them. */
