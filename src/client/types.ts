@@ -316,6 +316,8 @@ export interface WorkerOptions {
 export type Job<T extends TopicRef = string> = RecordOf<T> & {
   /** Counts from 1. */
   readonly attempt: number
+  /** The same in every run of this job, also if a delay or a retry gives it a new offset. `queue retry` assigns a new one. */
+  readonly idempotencyKey: string
   /** Aborts when the result no longer counts: the job's lock is lost, or the call or `close` has timed out. */
   readonly signal: AbortSignal
   /** Aborts when `close` starts to wait. The handler may finish, or throw the signal's reason to return the job without using an attempt. */

@@ -10,7 +10,7 @@ export const pausedKey = 'odradek.share.paused'
 export const timerTopicSuffix = '.timers'
 export const moverGroupSuffix = ':timers'
 
-/** The values are decimal text. Only `attempts` reaches the queue's topic. */
+/** Numbers are decimal text. Only `attempts` and `origin` reach the queue's topic. */
 export const jobHeaders = {
   /** The job is due this long after its append time. The first move replaces it with `due`. */
   delay: '__job.delay.ms',
@@ -20,6 +20,8 @@ export const jobHeaders = {
   partition: '__job.partition',
   /** The attempts that earlier copies of the job used. */
   attempts: '__job.attempts',
+  /** Identifies the job's first record. */
+  origin: '__job.origin',
 } as const
 
 const shortestDelayMs: Millis = 500

@@ -24,6 +24,8 @@ export interface DeadLetter {
 
 /** The previous offset of a dead letter that a run has appended again. It keeps the new one from counting as a duplicate. */
 const movedField = 'moved.from.offset'
+/** A retried job is a new one, with all its attempts and another idempotency key. */
+const resetHeaders: readonly string[] = [jobHeaders.attempts, jobHeaders.origin]
 /** The two dead letters of one job are close together, so this many recent ones are compared. */
 const recentLettersMax = 100_000
 
@@ -58,7 +60,7 @@ export class DeadLetterReader {
       record,
       id,
       sourceTopic,
-      headers: copied.filter((it) => it.key.toString() !== jobHeaders.attempts),
+      headers: copied.filter((it) => !resetHeaders.includes(it.key.toString())),
       hasCopy: key !== null || value !== null || copied.length > 0,
       isDead: isNew && record.offset >= this.firstDeadOffset && this.deadIds.add(id),
       isSelected: this.selects(id, record),

@@ -47,7 +47,13 @@ const valuesOf = (items: readonly { value: Buffer | string | null }[]): string =
 
 test('the jobs outside a selection keep their ids, errors, times and order', async () => {
   const withoutCopy = { ...letter(5), value: null }
-  const { world, admin, dead, stored } = await start([letter(0), letter(1, {}, { '__job.attempts': 3 }), letter(2), letter(3), withoutCopy])
+  const { world, admin, dead, stored } = await start([
+    letter(0),
+    letter(1, {}, { '__job.attempts': 3, '__job.origin': 7 }),
+    letter(2),
+    letter(3),
+    withoutCopy,
+  ])
   const before = await dead()
   const { id, attempts, error, diedAt } = before[1] ?? assert.fail('no job')
   assert.deepEqual([attempts, error, diedAt], [5, 'odd', 7])

@@ -335,7 +335,7 @@ export class Consumer {
     }
     if (hasUnknownTopic) view.invalidate()
     this.emit('assigned', added)
-    if (added.length > 0) void this.starts.find(added, this.options.group, (runner, start) => this.onStart(runner, start))
+    if (added.length > 0) void this.starts.find(added, this.options, (runner, start) => this.onStart(runner, start))
     this.wakeup.notify()
   }
 

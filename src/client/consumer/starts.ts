@@ -57,9 +57,11 @@ export class Starts {
   }
 
   /** Calls `onStart` for each runner that is still new when its start is known. Never rejects. */
-  async find(runners: readonly PartitionRunner[], group: string | undefined, onStart: (runner: PartitionRunner, start: Start) => void) {
+  async find(runners: readonly PartitionRunner[], options: ConsumerOptions, onStart: (runner: PartitionRunner, start: Start) => void) {
+    const { group, onMissingOffset } = options
     const useKnown = async (runner: PartitionRunner): Promise<void> => {
       await this.wakeup.until(() => this.isClosed || !this.resolving.has(partitionName(runner.topic, runner.partition)))
+      if (onMissingOffset !== undefined) await this.retrying(() => (runner.state === 'new' ? onMissingOffset(runner) : Promise.resolve()))
       if (runner.state === 'new') onStart(runner, this.withoutCommit(runner, group !== undefined))
     }
     if (group === undefined) return void (await Promise.all(runners.map(useKnown)))

@@ -31,6 +31,8 @@ export interface ConsumerOptions {
   readonly transactionTimeoutMsMax?: Millis
   /** False is for a group whose offsets never expire. */
   readonly renewsOffsets?: boolean
+  /** Awaited before a partition starts without a committed offset. It is repeated while it rejects. */
+  readonly onMissingOffset?: (partition: TopicPartition) => Promise<void>
   readonly partitionBytesMax?: number
   /** Whether a failure may cause a dead letter. Default: each may. */
   readonly isBadRecord?: (error: unknown) => boolean

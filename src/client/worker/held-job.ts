@@ -1,3 +1,4 @@
+import { assert } from '../../base/assert.ts'
 import { OdradekError } from '../../base/odradek-error.ts'
 import { type Millis, type Offset, partitionName } from '../../base/units.ts'
 import type { AssignedPartition } from '../consumer/types.ts'
@@ -5,6 +6,7 @@ import type { IncomingRecord, JobOutcome } from '../types.ts'
 import type { AnyRecord } from '../values.ts'
 import type { AcquiredRecord } from './acquired-records.ts'
 import { usedAttemptsOf } from './job-copies.ts'
+import { idempotencyKeyOf } from './job-origin.ts'
 
 /**
  * An offset whose lock a share session holds.
@@ -126,6 +128,12 @@ export class RunningJob implements AnyRecord {
     this.rawHeaders = record.rawHeaders
     this.attempt = held.attempt
     this.#held = held
+  }
+
+  get idempotencyKey(): string {
+    const { record } = this.#held
+    assert(record !== null, 'a running job has a record')
+    return idempotencyKeyOf(record)
   }
 
   get signal(): AbortSignal {

@@ -4,6 +4,7 @@ import { jobHeaders, timerPartitionFor } from '../../protocol/job-timers.ts'
 import { backoffOf, type RetryBackoff } from '../../protocol/retry-backoff.ts'
 import { timerHeader } from '../records/timer-record.ts'
 import type { ConsumedRecord, RawHeader, RecordToProduce } from '../records/topic-record.ts'
+import { originOf } from './job-origin.ts'
 
 /** Longer back-offs would fill the share-partition's limit of incomplete records, and stall the other jobs. */
 const brokerBackoffMsMax: Millis = 60_000
@@ -38,6 +39,6 @@ export function timerBackoffMs(
 export function delayedCopyOf(record: ConsumedRecord, delayMs: Millis, usedAttempts: number): RecordToProduce {
   const { key, value, headers, partition } = withoutJobHeaders(record)
   const attempts = { key: attemptsKey, value: Buffer.from(String(usedAttempts)) }
-  const added = [timerHeader('delay', Math.ceil(delayMs)), timerHeader('partition', partition), attempts]
+  const added = [timerHeader('delay', Math.ceil(delayMs)), timerHeader('partition', partition), attempts, originOf(record)]
   return { key, value, headers: [...headers, ...added], partition: timerPartitionFor(delayMs) }
 }

@@ -84,7 +84,9 @@ test('a job waits for a mover, and keeps its bytes and its partition', async () 
   startMover()
   await wait(3_000)
   assert.deepEqual(values(), ['now', 'later'])
-  assert.deepEqual([String(arrived[1]?.key), arrived[1]?.partition, arrived[1]?.headers], ['k', 2, { trace: Buffer.from('t') }])
+  const { '__job.origin': origin, ...headers } = arrived[1]?.headers ?? {}
+  assert.match(String(origin), /^t1-0-\d+$/)
+  assert.deepEqual([String(arrived[1]?.key), arrived[1]?.partition, headers], ['k', 2, { trace: Buffer.from('t') }])
 })
 
 test('transactions, handlers and other producers can delay jobs', async () => {

@@ -16,6 +16,8 @@ import { HandlerScope } from '../handler-scope.ts'
 import type { ProducerOptions } from '../records/producer.ts'
 import { dueTimeOf, readTimerHeader, withDueTime, withoutTimerHeaders } from '../records/timer-record.ts'
 import type { ConsumedRecord, RecordToProduce } from '../records/topic-record.ts'
+import { headersWithOrigin } from './job-origin.ts'
+import { lostOffsetCheck } from './lost-mover-offsets.ts'
 
 export interface MovedQueue {
   readonly name: string
@@ -85,7 +87,8 @@ function moveHandler(view: ClusterView, queue: string, gate: TimerGate): RawHand
     const due: RecordToProduce[] = []
     const waiting: RecordToProduce[] = []
     for (const record of records.slice(from, to)) {
-      const { key, value, headers } = record
+      const { key, value } = record
+      const headers = headersWithOrigin(record)
       const dueAt = dueTimeOf(record)
       if (dueAt > now) {
         waiting.push({ key, value, headers: withDueTime(headers, dueAt), partition: timerPartitionFor(dueAt - now), timestamp: now })
@@ -128,6 +131,7 @@ function startConsumer(view: ClusterView, queue: MovedQueue, reporter: Reporter,
       transactionTimeoutMs: transactionTimeout.firstMs,
       transactionTimeoutMsMax: transactionTimeout.maxMs,
       renewsOffsets: false,
+      onMissingOffset: lostOffsetCheck(view.client, queue.name, gate, reporter),
       partitionBytesMax,
     },
     moveHandler(view, queue.name, gate),

@@ -1,0 +1,93 @@
+// @tier integration
+// @needs only-cpu
+// A job that repeats through the timer topic is reported, and keeps its idempotency key.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { createQueue } from '../../admin/queues/create-queue.ts'
+import { BrokerGroupsContext } from '../../broker/coordinators/groups-context.ts'
+import { ClusterWorld } from '../../sim/cluster-world.ts'
+import { openClient } from '../client.ts'
+import type { Job } from '../types.ts'
+import { RetryJob } from './retry-job.ts'
+
+const internal = ['offsets.topic', 'transaction.state.log', 'share.coordinator.state.topic']
+const ones = [
+  ...internal.flatMap((it) => [`${it}.num.partitions`, `${it}.replication.factor`]),
+  ...internal.slice(1).map((it) => `${it}.min.isr`),
+]
+const properties = {
+  ...Object.fromEntries([...ones, 'num.partitions', 'default.replication.factor'].map((it) => [it, '1'])),
+  'offsets.retention.check.interval.ms': '1000',
+}
+
+async function start() {
+  const world = new ClusterWorld(1, 1, properties)
+  await world.startAll()
+  await world.run(createQueue(world.admin(), { name: 'jobs', backoffMs: 61_000 }), 60_000)
+  const codes: string[] = []
+  const reporter = { emit() {}, onError: ({ code }: { code: string }) => void codes.push(code) }
+  const client = await world.run(openClient(world.clientPorts(), { bootstrap: world.endpoints, reporter }))
+  const work = async (): Promise<Job[]> => {
+    const jobs: Job[] = []
+    const worker = client.work('jobs', {}, (it) => jobs.push(it))
+    await world.clock.advance(6_000)
+    await world.run(worker.close())
+    return jobs
+  }
+  return { world, client, codes, work }
+}
+
+function keysOf(jobs: readonly Job[]): Set<string> {
+  return new Set(jobs.map((it) => it.idempotencyKey))
+}
+
+test('after an older coordinator has expired the offsets, a mover reports the repeats and skips no job', async (t) => {
+  const { world, client, codes, work } = await start()
+  const moved = { value: 'moved', delay: 3_000 }
+  await world.run(client.send('jobs', [moved, moved, { value: 'waiting', delay: '1d' }]))
+  const first = await work()
+  assert.deepEqual([first.length, codes], [2, []])
+  const olderCoordinator = t.mock.method(BrokerGroupsContext.prototype, 'keepsOffsets', () => false)
+  world.node(1).clock.wallShiftMs = 8 * 86_400_000
+  await world.clock.advance(3_000)
+  olderCoordinator.mock.restore()
+  const later = await work()
+  const repeats = later.filter((it) => String(it.value) === 'moved')
+  assert.deepEqual(
+    { repeats: repeats.length, others: later.length - repeats.length, codes },
+    { repeats: 4, others: 1, codes: ['JOBS_MAY_REPEAT'] },
+  )
+  assert.equal(keysOf(first).size, 2)
+  assert.deepEqual(keysOf(repeats), keysOf(first))
+  assert.deepEqual([await work(), codes.length], [[], 1])
+})
+
+for (const [cause, error, outageMs, completions] of [
+  ['RetryJob', new RetryJob({ after: '1s' }), 1_000, 1],
+  ['RetryJob', new RetryJob({ after: '1s' }), 40_000, 2],
+  ['a long back-off', new Error('down'), 80_000, 2],
+] as const) {
+  test(`after an outage of ${outageMs} ms during the copy for ${cause}, ${completions} run(s) follow with the job's key`, async () => {
+    const { world, client, codes } = await start()
+    await world.run(client.send('jobs', { value: 'job' }))
+    const runs: Job[] = []
+    client.work('jobs', {}, (it) => runs.push(it) > 1 || Promise.reject(error))
+    const timers = [...(world.node(1).incarnation?.broker.partitions ?? [])].filter((it) => it.topic === 'jobs.timers')
+    await world.until(() => timers.some((it) => it.replica.highWatermark > 0), 10_000)
+    world.kill(1)
+    await world.clock.advance(outageMs)
+    await world.startAll()
+    await world.clock.advance(15_000)
+    assert.equal(runs.length, 1 + completions)
+    assert.equal(codes.includes('LOCK_LOST') || codes.includes('OUTCOME_UNCONFIRMED'), completions > 1)
+    assert.equal(keysOf(runs).size, 1)
+    assert.match(runs[0]?.idempotencyKey ?? '', /^jobs:/)
+  })
+}
+
+test('equal jobs have different keys, and so have different jobs with a forwarded header', async () => {
+  const { world, client, work } = await start()
+  const headers = { '__job.origin': '0-0-1' }
+  await world.run(client.send('jobs', [{ value: 'a' }, { value: 'a' }, { value: 'a', headers }, { value: 'b', headers }]))
+  assert.equal(keysOf(await work()).size, 4)
+})
