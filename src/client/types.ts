@@ -163,7 +163,10 @@ export interface ConsumeOptions<T extends TopicRef | RegExp = TopicRef | RegExp>
    * this name until the session times out, by default after 45 s. Requires `group`.
    */
   readonly instanceId?: string | undefined
-  /** The start in a partition without a committed offset. Default: `'start'`. */
+  /**
+   * The start in a partition without a committed offset. With `'end'`, a partition that was added after the group began to read its topic
+   * is read from its start. Default: `'start'`.
+   */
   readonly from?: 'start' | 'end' | Date | number | undefined
   /** Closes the consumer when the records that existed at its start are handled, in a group by any member. Await `finished`. */
   readonly to?: 'end' | undefined
@@ -424,6 +427,8 @@ export type ClientEvent =
   | { readonly type: 'assigned' | 'revoked' | 'lost'; readonly group: string; readonly partitions: readonly TopicPartition[] }
   /** Offsets were committed. */
   | { readonly type: 'committed'; readonly group: string; readonly offsets: readonly (TopicPartition & { readonly offset: number })[] }
+  /** The group has no offset in this partition, so `from: 'end'` skips the records below `offset`, unless `onAssign` returns a start. */
+  | (TopicPartition & { readonly type: 'started-at-end'; readonly group: string; readonly offset: number })
   /** A handler threw. */
   | (TopicPartition & { readonly type: 'handler-failed'; readonly offset: number; readonly attempt: number; readonly error: unknown })
   /** A record was moved to the dead-letter topic. */

@@ -10,6 +10,7 @@ import { SendError, TransactionError } from '../records/send-error.ts'
 import type { TransactionalProducer } from '../records/transactional-producer.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { Reporter } from '../events.ts'
+import type { AddedPartitions } from './added-partitions.ts'
 import type { Member } from './member.ts'
 import { commitOffsets, type Committed } from './offsets.ts'
 import type { PartitionRunner, Start } from './partition-runner.ts'
@@ -28,6 +29,8 @@ export interface CommitterDeps {
   readonly transactionTimeoutMs: Millis | undefined
   readonly transactionTimeoutMsMax?: Millis | undefined
   readonly renewsOffsets?: boolean | undefined
+  /** Null unless the consumer has `from: 'end'`. */
+  readonly added: AddedPartitions | null
   readonly runners: () => Iterable<PartitionRunner>
   readonly onCommitted: (runners: readonly PartitionRunner[]) => void
   /** Loses the runners, so that their successors start at the committed offsets. */
@@ -37,6 +40,7 @@ export interface CommitterDeps {
 interface Progress extends AssignedPartition, Committed {
   readonly runner: PartitionRunner
   readonly metadata: string
+  readonly firstAdded: number | undefined
   /** The group already has this offset. */
   readonly isRenewal: boolean
 }
@@ -113,7 +117,7 @@ export class Committer {
   private readonly limits: TransactionLimits
   private readonly staged = new StagedCalls()
   /** The offsets that the group is known to have, with the time of their commit. */
-  private readonly stored = new WeakMap<PartitionRunner, Committed & { readonly at: Millis }>()
+  private readonly stored = new WeakMap<PartitionRunner, Committed & { readonly at: Millis; readonly firstAdded?: number | undefined }>()
   private abortTimes: Millis[] = []
   private renewAt: Millis
   private isRenewing = false
@@ -152,9 +156,15 @@ export class Committer {
     }
   }
 
-  onStart(runner: PartitionRunner, { isCommitted, epochs }: Start): void {
-    if (isCommitted === true) this.stored.set(runner, { offset: runner.committed, leaderEpoch: epochs?.latest ?? NO_EPOCH, at: -Infinity })
-    if (runner.isDirty) this.commitNow()
+  onStart(runner: PartitionRunner, { isCommitted, epochs, firstAdded }: Start): void {
+    if (isCommitted === true)
+      this.stored.set(runner, { offset: runner.committed, leaderEpoch: epochs?.latest ?? NO_EPOCH, firstAdded, at: -Infinity })
+    if (runner.isDirty || this.hasOldMetadata(runner)) this.commitNow()
+  }
+
+  /** Renews the offsets whose topic has another `firstAdded` now. */
+  maybeUpdateMetadata(): void {
+    if (this.deps.added !== null && [...this.deps.runners()].some((it) => this.hasOldMetadata(it))) this.commitNow()
   }
 
   /** Returns a promise if the runner must wait for a commit. */
@@ -197,10 +207,17 @@ export class Committer {
     return this.staged.bytes >= stagedTransactionsMax * this.limits.bytes
   }
 
+  private hasOldMetadata(runner: PartitionRunner): boolean {
+    const stored = this.stored.get(runner)
+    const { added } = this.deps
+    return added !== null && stored !== undefined && stored.firstAdded !== added.firstAdded(runner.topicId)
+  }
+
   private renewable(runner: PartitionRunner): Committed | undefined {
     if (this.deps.renewsOffsets === false) return undefined
     const stored = this.stored.get(runner)
-    return stored !== undefined && !runner.isDirty && this.clock.mono() - stored.at >= renewal.ageMsMin ? stored : undefined
+    if (stored === undefined || runner.isDirty) return undefined
+    return this.hasOldMetadata(runner) || this.clock.mono() - stored.at >= renewal.ageMsMin ? stored : undefined
   }
 
   private async commit(): Promise<void> {
@@ -235,14 +252,15 @@ export class Committer {
       const { offset, leaderEpoch } = committed
       assert(offset >= 0 && (state === 'running' || state === 'stopping'), 'only a started runner that has its partition commits')
       assert(!isRenewal || offset === runner.committed, 'a renewal changes no offset')
-      const metadata = originMetadata({ clusterId: this.deps.view.clusterId, topicId }, leaderEpoch)
-      progress.push({ topic, partition, topicId, offset, leaderEpoch, metadata, runner, isRenewal })
+      const firstAdded = this.deps.added?.firstAdded(topicId)
+      const metadata = originMetadata({ clusterId: this.deps.view.clusterId, topicId }, leaderEpoch, firstAdded)
+      progress.push({ topic, partition, topicId, offset, leaderEpoch, metadata, firstAdded, runner, isRenewal })
       lastCalls.delete(runner)
     }
     for (const runner of this.deps.runners()) {
       if (unfinished.has(runner)) add(runner, lastCalls.get(runner), false)
       else if (runner.isDirty || lastCalls.has(runner)) add(runner, positionOf(runner), false)
-      else if (this.isRenewing) add(runner, this.renewable(runner), true)
+      else if (this.isRenewing || this.hasOldMetadata(runner)) add(runner, this.renewable(runner), true)
     }
     assert(lastCalls.size === 0, 'every send is committed with an offset of its input')
     return progress
@@ -355,7 +373,11 @@ export class Committer {
 
   private onCommitted(progress: readonly Progress[]): void {
     const at = this.clock.mono()
-    for (const { runner, offset, leaderEpoch } of progress) this.stored.set(runner, { offset, leaderEpoch, at })
+    for (const { runner, offset, leaderEpoch, firstAdded } of progress) {
+      this.stored.set(runner, { offset, leaderEpoch, firstAdded, at })
+      this.deps.added?.onCommitted(runner)
+    }
+    this.maybeUpdateMetadata()
     const moved = progress.filter((it) => !it.isRenewal)
     if (moved.length === 0) return
     for (const { runner, offset } of moved) {

@@ -9,6 +9,7 @@ import { TransactionalProducer } from '../records/transactional-producer.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { Reporter } from '../events.ts'
 import type { HandlerScope } from '../handler-scope.ts'
+import { AddedPartitions } from './added-partitions.ts'
 import { CallLimit } from './call-limit.ts'
 import type { ConsumerStatus } from '../types.ts'
 import { Committer } from './committer.ts'
@@ -80,6 +81,8 @@ export class Consumer {
   /** The partitions in `pauseExceptions` are in the opposite state. */
   private isPaused = false
   private readonly pauseExceptions = new Set<string>()
+  /** Whether the view has been updated since the consumer was created. */
+  private hasNewView = false
   private hasStarted = false
   private isReady = false
   /** When the consumer started, or last had an assignment. */
@@ -99,7 +102,8 @@ export class Consumer {
     this.options = options
     this.clock = client.ports.clock
     this.wakeup = new Wakeup(this.clock)
-    this.starts = new Starts(view, reporter)
+    const added = group !== undefined && options.from.type === 'end' ? new AddedPartitions(view, group) : null
+    this.starts = new Starts(view, reporter, added)
     this.callbacks = (options.onAssign ?? options.onRevoke) === undefined ? null : new OwnershipCallbacks(options, this.clock, reporter)
     this.joiningSince = this.clock.mono()
     const onRetry = (error: OdradekError): void => reporter.emit({ type: 'retry', error })
@@ -174,6 +178,7 @@ export class Consumer {
         transactionTimeoutMs,
         transactionTimeoutMsMax: options.transactionTimeoutMsMax,
         renewsOffsets: options.renewsOffsets,
+        added,
         runners,
         rewind,
         onCommitted: (it) => this.onCommitted(it),
@@ -244,18 +249,24 @@ export class Consumer {
     void watchTopics(view, this.reporter, this.subscribed.named, this.wakeup, () => this.isClosed)
     void this.subscribed.followPatterns(this.wakeup, () => this.isClosed)
     if (!this.subscribed.isComplete) await this.wakeup.until(() => this.isClosed || this.subscribed.isComplete)
+    // The view of an idle client may lack old partitions, which would count as added.
+    const isFresh = (): boolean => this.hasNewView || member === null || options.from.type !== 'end'
     // Another error would hide partitions that exist, and `from` would not apply to them.
     const isKnown = (topic: string): boolean =>
       view.partitionCount(topic) > 0 || view.topic(topic)?.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
-    await this.wakeup.until(() => this.isClosed || options.from.type === 'start' || options.topics.every(isKnown))
+    await this.wakeup.until(() => this.isClosed || options.from.type === 'start' || (isFresh() && options.topics.every(isKnown)))
     let isResolved = false
     if (!this.isClosed) {
       this.hasStarted = true
       const join = (): void => void member?.run()
-      void this.starts.resolve(this.allPartitions(), options, join).then(() => {
+      void this.starts.resolve(this.allPartitions(), options.from, join).then(() => {
         isResolved = true
         this.wakeup.notify()
       })
+      void this.starts.followAdded(
+        () => this.allPartitions(),
+        () => this.committer?.maybeUpdateMetadata(),
+      )
       void this.committer?.run()
       this.reconcile()
     }
@@ -301,6 +312,7 @@ export class Consumer {
   }
 
   private onViewChange(change: ViewChange): void {
+    this.hasNewView = true
     if (change.type === 'cluster') {
       this.lose([...this.runners.values()], change.from)
       this.failures.clear()

@@ -187,23 +187,3 @@ test("a member reports that from: 'end' may skip a match that is new to its grou
   await until(() => errors.length > 0)
   assert.deepEqual(errors, ['RECORDS_MAY_BE_SKIPPED'])
 })
-
-for (const groupProtocol of ['classic', 'consumer'] as const) {
-  test(`from: 'end' reports a skip in an added partition once, and none at the first start (${groupProtocol})`, async () => {
-    const { world, client, run, grow, errors } = await start()
-    const runTwo = async (): Promise<void> => {
-      const members = [1, 2].map(() => client.consume({ ...subscription, from: 'end', groupProtocol }, ignore))
-      await run(Promise.all(members.map((it) => it.ready)))
-      await run(Promise.all(members.map((it) => it.close())))
-    }
-    for (const partition of [0, 1]) await run(client.send('in', { value: 'old', partition }))
-    await runTwo()
-    assert.equal(errors.length, 0)
-    await grow(4)
-    await world.clock.advance(40_000)
-    await run(client.send('in', { value: 'first', partition: 2 }))
-    await runTwo()
-    await runTwo()
-    assert.deepEqual(errors, ['RECORDS_MAY_BE_SKIPPED'])
-  })
-}

@@ -22,17 +22,18 @@ function forgetIfMoved(view: ClusterView, groupId: string, errorCode: number): v
   if (errorCode === ErrorCode.NOT_COORDINATOR || errorCode === ErrorCode.COORDINATOR_NOT_AVAILABLE) view.forgetCoordinator(groupId)
 }
 
-/** One attempt. The results are keyed by partition name. An offset in an open transaction gives UNSTABLE_OFFSET_COMMIT (KIP-447). */
+/** One attempt. Keyed by partition name. With `requireStable`, an offset in an open transaction gives UNSTABLE_OFFSET_COMMIT (KIP-447). */
 export async function fetchOffsets(
   view: ClusterView,
   groupId: string,
   partitions: readonly TopicPartition[],
+  { requireStable = true } = {},
 ): Promise<Map<string, Committed & { readonly metadata: string | null; readonly errorCode: number }>> {
   const topics = [...grouped(partitions, (it) => it.topic)].map(([name, own]) => ({
     name,
     partitionIndexes: own.map((it) => it.partition),
   }))
-  const body = { groups: [{ groupId, topics }], requireStable: true }
+  const body = { groups: [{ groupId, topics }], requireStable }
   const { groups } = await view.toCoordinator(groupId, clientApis.offsetFetch, body, { ...options, versionMax: offsetFetchByNameMax })
   const action = `fetch the offsets of group ${groupId}`
   const group = onlyResult(groups, action)

@@ -39,6 +39,8 @@ export interface Start {
   readonly offset: Offset | null
   readonly epochs?: ReadEpochs
   readonly isCommitted?: boolean
+  /** From the commit's metadata. See `AddedPartitions`. */
+  readonly firstAdded?: number | undefined
   /** The log has other records from here on, so a later offset that the application has stored is void. */
   readonly isReset?: boolean
   /** The offset to which `epochs` belongs, if the application has chosen another one. */

@@ -1,29 +1,33 @@
 import { grouped } from '../../base/grouped.ts'
 import { OdradekError } from '../../base/odradek-error.ts'
-import { partitionName } from '../../base/units.ts'
+import { type Millis, partitionName } from '../../base/units.ts'
 import { brokerError, hasCode } from '../../network/client/admin-error.ts'
-import { isOfDeletedTopic } from '../../network/client/offset-origin.ts'
+import { firstAddedOf, isOfDeletedTopic } from '../../network/client/offset-origin.ts'
 import type { ClusterView } from '../../network/client/cluster-view.ts'
 import { type Position, resolvePosition } from '../records/positions.ts'
 import { ReadEpochs } from '../../network/client/read-epochs.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { Reporter } from '../events.ts'
+import type { AddedPartitions } from './added-partitions.ts'
 import { type Committed, fetchOffsets } from './offsets.ts'
 import { type PartitionRunner, reportReset, type Start } from './partition-runner.ts'
 import { Retries } from './retries.ts'
-import type { AssignedPartition, ConsumerOptions } from './types.ts'
+import type { AssignedPartition } from './types.ts'
 import { Wakeup } from './wakeup.ts'
 
 interface Known extends Start {
   readonly topicId: string
   readonly clusterId: string | null
-  /** The offset comes from `from: 'end'`, although the group had run before this member started. */
-  readonly maySkip?: boolean
+  /** The offset comes from `from`, and no runner has used it. */
+  readonly isInitial?: boolean
 }
+
+const addedCheckMs: Millis = 5_000
 
 /**
  * Decides where a partition starts: at the group's committed offset, else at this consumer's last position, else at `from`, else at the
  * start of the log. `from` applies only to the partitions that exist when the consumer starts, because every record of a later one is new.
+ * For the same reason, `from: 'end'` does not apply to a partition that was added after the group began to read its topic.
  */
 export class Starts {
   private readonly view: ClusterView
@@ -32,24 +36,38 @@ export class Starts {
   /** By partition name. */
   private readonly known = new Map<string, Known>()
   private readonly resolving = new Set<string>()
+  /** Null unless the consumer has a group and `from: 'end'`. */
+  private readonly added: AddedPartitions | null
+  /** Whether the group had offsets before this member joined. */
+  private hadOffsets = false
   private isClosed = false
 
-  constructor(view: ClusterView, reporter: Reporter) {
+  constructor(view: ClusterView, reporter: Reporter, added: AddedPartitions | null) {
+    this.added = added
     this.view = view
     this.reporter = reporter
     this.wakeup = new Wakeup(view.client.ports.clock)
   }
 
   /** Fixes the meaning of `from` now, however late the partitions are assigned. Calls `join` when the member may join. Never rejects. */
-  async resolve(partitions: readonly AssignedPartition[], { from, group }: ConsumerOptions, join: () => void): Promise<void> {
+  async resolve(partitions: readonly AssignedPartition[], from: Position, join: () => void): Promise<void> {
     if (from.type === 'start') return join()
     for (const { topic, partition } of partitions) this.resolving.add(partitionName(topic, partition))
     const byLeader = grouped(partitions, (it) => this.view.leaderOf(it).id)
-    const maySkip = from.type === 'end' && group !== undefined && partitions.length > 1
-    const unread = maySkip ? this.newToGroup(group, partitions, join) : null
-    const resolved = [...byLeader.values()].map((own) => this.resolveTogether(own, from, unread))
-    if (unread === null) join()
-    await Promise.all(resolved)
+    const joined = this.readGroupAndJoin(partitions, join)
+    await Promise.all([...byLeader.values()].map((own) => this.resolveTogether(own, from, joined)))
+  }
+
+  /** Reads the group's offsets while an added partition has none, because another member may commit it. Never rejects. */
+  async followAdded(partitions: () => readonly AssignedPartition[], onRead: () => void): Promise<void> {
+    const { added } = this
+    if (added === null) return
+    while (!this.isClosed) {
+      await this.wakeup.until(() => this.isClosed, addedCheckMs)
+      await this.retrying(async () => {
+        if (await added.read(partitions().filter((it) => added.isNew(it)))) onRead()
+      })
+    }
   }
 
   remember({ topic, partition, topicId }: AssignedPartition, start: Start, clusterId = this.view.clusterId): void {
@@ -61,14 +79,20 @@ export class Starts {
     const { group, onMissingOffset } = options
     const useKnown = async (runner: PartitionRunner): Promise<void> => {
       await this.wakeup.until(() => this.isClosed || !this.resolving.has(partitionName(runner.topic, runner.partition)))
+<<<<<<< Updated upstream
       if (onMissingOffset !== undefined) await this.retrying(() => (runner.state === 'new' ? onMissingOffset(runner) : Promise.resolve()))
       if (runner.state === 'new') onStart(runner, this.withoutCommit(runner, group !== undefined))
+=======
+      if (runner.state === 'new') onStart(runner, this.withoutCommit(runner, group))
+>>>>>>> Stashed changes
     }
     if (group === undefined) return void (await Promise.all(runners.map(useKnown)))
     const pending = new Set(runners)
     await this.retrying(async () => {
       for (const runner of pending) if (runner.state !== 'new') pending.delete(runner)
       if (pending.size === 0) return
+      // The runners' commits replace the metadata that this reads.
+      if (this.added !== null) await this.added.read([...pending])
       const results = await fetchOffsets(this.view, group, [...pending])
       let failure: Error | null = null
       for (const runner of pending) {
@@ -90,29 +114,33 @@ export class Starts {
   }
 
   private atCommit({ topic, partition, topicId }: AssignedPartition, { offset, leaderEpoch }: Committed, metadata: string | null): Start {
-    if (isOfDeletedTopic(metadata, leaderEpoch, { clusterId: this.view.clusterId, topicId })) {
+    const origin = { clusterId: this.view.clusterId, topicId }
+    if (isOfDeletedTopic(metadata, leaderEpoch, origin)) {
       reportReset(this.reporter, { topic, partition, from: offset, to: 0 }, 'recreated')
       // An explicit offset is committed at once, which protects the group's other clients too.
       return { offset: 0, isReset: true }
     }
     const epochs = new ReadEpochs()
     epochs.onBatch(leaderEpoch, offset)
-    return { offset, epochs, isCommitted: true }
+    return { offset, epochs, isCommitted: true, firstAdded: firstAddedOf(metadata, origin) }
   }
 
-  private withoutCommit(runner: PartitionRunner, hasGroup: boolean): Start {
+  private withoutCommit(runner: PartitionRunner, group: string | undefined): Start {
     const { topic, partition, topicId } = runner
     const known = this.known.get(partitionName(topic, partition))
     if (known === undefined) return { offset: null }
     const { offset, epochs } = known
-    if (known.topicId === topicId && known.maySkip === true) this.reportSkip(runner)
+    if (known.topicId === topicId && known.isInitial === true && this.added !== null && group !== undefined) {
+      if (this.added.isNew(runner)) return { offset: null }
+      if (offset !== null && offset > 0) this.reportSkip(group, runner, offset)
+    }
     if (known.topicId === topicId) return epochs === undefined ? { offset } : { offset, epochs }
     if (known.clusterId === this.view.clusterId) {
       reportReset(this.reporter, { topic, partition, from: offset ?? 0, to: 0 }, 'recreated')
       return { offset: null, isReset: true }
     }
     // A mirror keeps offsets and leader epochs, so the epochs show where the sites diverge. Without them, any record may be new.
-    if (hasGroup || offset === null || epochs === undefined || epochs.latest < 0) return { offset: null }
+    if (group !== undefined || offset === null || epochs === undefined || epochs.latest < 0) return { offset: null }
     const copied = { epoch: this.view.leaderOf(runner).epoch - 1, endOffset: offset }
     const to = copied.epoch < 0 ? offset : epochs.divergingOffset(copied)
     if (to < offset) reportReset(this.reporter, { topic, partition, from: offset, to }, 'truncated')
@@ -120,62 +148,49 @@ export class Starts {
     return { offset: to, epochs, isReset: to < offset }
   }
 
-  /**
-   * The partitions without a commit, if the group has one for another partition. The member joins afterwards, or the first commits of
-   * members that start with it would look like an earlier run.
-   */
-  private async newToGroup(group: string, partitions: readonly AssignedPartition[], join: () => void): Promise<Set<AssignedPartition>> {
-    let unread: AssignedPartition[] = []
+  /** The member joins afterwards, or the first commits of members that start with it would look like an earlier run. */
+  private async readGroupAndJoin(partitions: readonly AssignedPartition[], join: () => void): Promise<void> {
+    const { added } = this
+    if (added === null) return join()
     let hasJoined = false
     const joinOnce = (): void => {
       if (!hasJoined && !this.isClosed) join()
       hasJoined = true
     }
     await this.retrying(async () => {
-      const results = await fetchOffsets(this.view, group, partitions).catch((error: unknown) => {
+      this.hadOffsets = await added.read(partitions).catch((error: unknown) => {
         // The member decides whether another error is fatal.
         if (!hasCode(error, 'COORDINATOR_NOT_AVAILABLE', 'COORDINATOR_LOAD_IN_PROGRESS', 'NOT_COORDINATOR')) joinOnce()
         throw error
       })
-      unread = partitions.filter(({ topic, partition }) => {
-        const result = results.get(partitionName(topic, partition))
-        return result?.errorCode === ErrorCode.NONE && result.offset < 0
-      })
     })
     joinOnce()
-    return new Set(unread.length < partitions.length ? unread : [])
   }
 
-  /** Kafka does not report a partition's age, so a new one looks like an old one that `from: 'end'` is meant to skip. */
-  private reportSkip({ topic, partition }: AssignedPartition): void {
+  /** A group without offsets looks like a new one, which is meant to skip. It therefore gets the event, but no error. */
+  private reportSkip(group: string, { topic, partition }: AssignedPartition, offset: number): void {
+    this.reporter.emit({ type: 'started-at-end', group, topic, partition, offset })
+    if (!this.hadOffsets) return
     const name = partitionName(topic, partition)
-    const offset = this.known.get(name)?.offset ?? 0
-    if (offset === 0) return
     const text =
       `The group has offsets, but none for ${name}, so from: 'end' may skip its records below offset ${offset}. ` +
       "To read them, seek to 'start'. To read every new partition in full, remove from: 'end'."
     this.reporter.onError(new OdradekError('RECORDS_MAY_BE_SKIPPED', text))
   }
 
-  private async resolveTogether(
-    partitions: readonly AssignedPartition[],
-    from: Position,
-    unread: Promise<Set<AssignedPartition>> | null,
-  ): Promise<void> {
+  private async resolveTogether(partitions: readonly AssignedPartition[], from: Position, joined: Promise<void>): Promise<void> {
     const { view } = this
     await this.retrying(async () => {
       const isCurrent = ({ topic, topicId }: AssignedPartition): boolean =>
         view.topic(topic)?.id === topicId && view.topic(topic)?.errorCode !== ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
       const current = partitions.filter(isCurrent)
       const resolved = await resolvePosition(view.client, current, from, { readCommitted: true })
-      for (const [at, it] of current.entries()) this.remember(it, { offset: resolved[at]?.offset ?? null })
+      for (const [at, { topic, partition, topicId }] of current.entries()) {
+        const offset = resolved[at]?.offset ?? null
+        this.known.set(partitionName(topic, partition), { offset, topicId, clusterId: view.clusterId, isInitial: true })
+      }
     })
-    const uncommitted = unread === null ? null : await unread
-    for (const it of partitions) {
-      const name = partitionName(it.topic, it.partition)
-      const known = this.known.get(name)
-      if (known !== undefined && uncommitted?.has(it) === true) this.known.set(name, { ...known, maySkip: true })
-    }
+    await joined
     for (const { topic, partition } of partitions) this.resolving.delete(partitionName(topic, partition))
     this.wakeup.notify()
   }

@@ -7,15 +7,22 @@ export interface OffsetOrigin {
   readonly topicId: Uuid
 }
 
-const pattern = /^odradek:(?<clusterId>.+):(?<topicId>[\w-]{22}):(?<leaderEpoch>-?\d+)$/
+const pattern = /^odradek:(?<clusterId>.+):(?<topicId>[\w-]{22}):(?<leaderEpoch>-?\d+)(?::(?<firstAdded>\d+))?$/
 
 function isKnown({ clusterId, topicId }: OffsetOrigin): boolean {
   return clusterId !== null && topicId !== '' && topicId !== NO_UUID
 }
 
-/** The metadata for a commit with this leader epoch. */
-export function originMetadata(origin: OffsetOrigin, leaderEpoch: Epoch): string {
-  return isKnown(origin) ? `odradek:${origin.clusterId}:${origin.topicId}:${leaderEpoch}` : ''
+/** The metadata for a commit with this leader epoch. The client's `AddedPartitions` defines `firstAdded`. */
+export function originMetadata(origin: OffsetOrigin, leaderEpoch: Epoch, firstAdded?: number): string {
+  const suffix = firstAdded === undefined ? '' : `:${firstAdded}`
+  return isKnown(origin) ? `odradek:${origin.clusterId}:${origin.topicId}:${leaderEpoch}${suffix}` : ''
+}
+
+/** Undefined unless the commit has the number, and was written for this very topic. */
+export function firstAddedOf(metadata: string | null, current: OffsetOrigin): number | undefined {
+  const { clusterId, topicId, firstAdded } = pattern.exec(metadata ?? '')?.groups ?? {}
+  return firstAdded !== undefined && clusterId === current.clusterId && topicId === current.topicId ? Number(firstAdded) : undefined
 }
 
 /** For an offset that is copied together with its records. */
