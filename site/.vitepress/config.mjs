@@ -30,9 +30,12 @@ function fenceIndentedCode(markdown) {
 /** Lets the name of a setting or a metric wrap, so that it does not push the other columns of its table out of view. */
 function wrapLongNames({ renderer: { rules } }) {
   const render = rules.code_inline
-  // After punctuation, or between the words of a camelCase name, in parts of at least 8 characters.
+  // After punctuation, or between the words of a camelCase name, in parts of at least 8 characters. Some metrics have neither.
   const part = /[^\s<>&;]{7,}?(?:[._,:/=@](?=[\w[\]])|[a-z](?=[A-Z]))/g
-  rules.code_inline = (...args) => render(...args).replaceAll(part, '$&<wbr>')
+  rules.code_inline = (...args) =>
+    render(...args)
+      .replaceAll(part, '$&<wbr>')
+      .replaceAll(/\w{20}(?=\w{4})/g, '$&<wbr>')
 }
 
 export default {

@@ -5,14 +5,17 @@ import { searchEntriesOf } from './search-entries.mjs'
 export const miniSearch = {
   _splitIntoSections: (_file, html) => searchEntriesOf(html),
   options: {
-    // A name such as min.insync.replicas, NOT_ENOUGH_REPLICAS, node-started or KafkaDiskFull matches as a whole, and by its words.
+    // A name such as min.insync.replicas, NOT_ENOUGH_REPLICAS, node-started or bootstrapServers matches as a whole, and by its words.
     // The = keeps a word such as "kafka" from matching the start of every metric's name.
     tokenize: (html, field) => {
       const text = html.replaceAll(/&#?\w+;/g, ' ')
       const words = text.match(/[\p{L}\p{N}]+/gu) ?? []
-      const camelCaseParts = field === undefined ? [] : words.map((word) => word.split(/(?<=[a-z])(?=[A-Z])/)).filter((it) => it.length > 1)
+      const camelCaseNames = words.filter((word) => /[a-z][A-Z]/.test(word))
+      const camelCaseParts = field === undefined ? [] : camelCaseNames.flatMap((name) => name.split(/(?<=[a-z])(?=[A-Z])/))
       const names = text.match(/\b[a-z\d]+(?:[._-][a-z\d]+)+/gi) ?? []
-      return [...words, ...camelCaseParts.flat(), ...names.map((name) => `=${name}`)]
+      // Without a capital at the start, which excludes a product such as ZooKeeper.
+      const optionNames = camelCaseNames.filter((name) => /^[a-z]/.test(name))
+      return [...words, ...camelCaseParts, ...[...names, ...optionNames].map((name) => `=${name}`)]
     },
     // Drops the filler words of a question, and common endings, so that "renewing certificates" finds "renew a certificate".
     // `field` is undefined for a word of the question.
