@@ -14,7 +14,9 @@ const compilerOptions = {
 async function convert(file) {
   // The build has checked the types.
   const options = { entryPoints: [file.replaceAll('\\', '/')], skipErrorChecking: true, disableSources: true, readme: 'none' }
-  const app = await Application.bootstrap({ ...options, name: 'odradek', sort: ['source-order'], logLevel: 'Warn' }, [])
+  // At the default depth of 10, TypeDoc prints a part of `StandardResult` as `...`.
+  const layout = { name: 'odradek', sort: ['source-order'], maxTypeConversionDepth: 20 }
+  const app = await Application.bootstrap({ ...options, ...layout, logLevel: 'Warn' }, [])
   app.options.setCompilerOptions([file], compilerOptions, undefined)
   // TypeDoc drops type arguments from a return type that is written with an alias, as in `topic()`, unless it gets only the resolved type.
   app.converter.on(Converter.EVENT_CREATE_SIGNATURE, (context, reflection, node, signature) => {

@@ -25,7 +25,9 @@ export async function connectAdmin(options: AdminOptions): Promise<Admin> {
   return (await import('./admin.ts')).openAdmin(options)
 }
 
-/** Milliseconds, or text with a unit, such as `'30s'` or `'7d'`. */
+/**
+ * Milliseconds, or text with a unit, such as `'30s'` or `'7d'`. A timeout is at most 24 days, and a setting of a queue at most 3,650 days.
+ */
 export type Duration = number | `${number}${'ms' | 's' | 'm' | 'h' | 'd' | 'w'}`
 
 /** Kafka configuration by key, such as `{ 'retention.ms': '7d' }`. */
@@ -88,9 +90,12 @@ export interface RunningNode {
 export interface AdminOptions {
   /** `host:port` addresses, as an array or separated by commas. Default: `bootstrap.servers` in `configFile`. */
   readonly bootstrapServers?: string | readonly string[] | undefined
-  /** The `security.protocol`, `ssl.*` and `sasl.*` properties of a Java or librdkafka client. Default: plaintext. */
+  /**
+   * The `security.protocol`, `ssl.*` and `sasl.*` properties of a Java or librdkafka client. It must include `security.protocol`.
+   * Default: plaintext.
+   */
   readonly config?: Properties | undefined
-  /** Reads `config` from a file, as `--command-config` does. */
+  /** Reads the properties from a file, as `--command-config` does. It excludes `config`. */
   readonly configFile?: string | undefined
   /** The time for one request, including its retries. Default: 30 s. */
   readonly timeoutMs?: Duration | undefined
@@ -98,7 +103,7 @@ export interface AdminOptions {
 
 /** With these options, even if they are empty, a method returns the count of the records that it destroys. */
 export interface LossOptions {
-  /** Only counts. */
+  /** Counts the records, and changes nothing. Default: false. */
   readonly dryRun?: boolean | undefined
 }
 
@@ -204,6 +209,7 @@ export interface TopicOptions {
   readonly partitions?: number | undefined
   /** Default: `default.replication.factor`. */
   readonly replicationFactor?: number | undefined
+  /** Topic configuration, such as `{ 'retention.ms': '7d' }`. */
   readonly config?: Properties | undefined
   /** Leaves an existing topic unchanged, instead of rejecting with `TOPIC_ALREADY_EXISTS`. */
   readonly ifNotExists?: boolean | undefined
@@ -299,21 +305,32 @@ export interface OffsetChange {
 }
 
 export interface QueueOptions {
-  /** The deliveries of a job before it is dead. Default: 10. */
+  /**
+   * The deliveries of a job before it is dead: from 2 to 10, unless the brokers set other limits. Default: 10, or the upper limit if that
+   * is lower.
+   */
   readonly attempts?: number | undefined
   /** The pause before the second attempt. It doubles with each attempt, up to `maxBackoff`. Default: 30 s. */
   readonly backoff?: Duration | undefined
-  /** Default: 15 min. */
+  /** The longest pause between attempts. It must not be below `backoff`. Default: 15 min. */
   readonly maxBackoff?: Duration | undefined
   /** The time from the sending of each job to its first attempt. Default: 0. */
   readonly delay?: Duration | undefined
-  /** The time after which the job of a silent worker goes to another one. Default: `group.share.record.lock.duration.ms`. */
+  /**
+   * The time after which the job of a silent worker goes to another one: from 15 to 60 s, unless the brokers set other limits. Default:
+   * `group.share.record.lock.duration.ms`, normally 30 s.
+   */
   readonly lockDuration?: Duration | undefined
   /** The age at which finished jobs are deleted. Default: 1 day. */
   readonly keepFinished?: Duration | undefined
-  /** Whether to create the timer topic, of 26 partitions, which `delay`, `at` and `RetryJob` need. Default: only for a new queue. */
+  /**
+   * Whether to create the timer topic, of 26 partitions, which `RetryJob` and a single job's `delay` or `at` need. Default: only for a new
+   * queue.
+   */
   readonly jobDelays?: boolean | undefined
+  /** Default: `num.partitions`. */
   readonly partitions?: number | undefined
+  /** Default: `default.replication.factor`. */
   readonly replicationFactor?: number | undefined
 }
 
@@ -385,7 +402,7 @@ export interface DeadJobOptions {
   readonly ids?: readonly string[]
   /** Only the jobs whose error message, key or value contains this text. */
   readonly match?: string
-  /** Default: 100. A page also ends at 16 MiB. */
+  /** The most jobs in a page. Default: 100. A page also ends at 16 MiB. */
   readonly limit?: number
   /** From the previous page. A retry or a discard in between makes the list start again. */
   readonly cursor?: string | null

@@ -1,6 +1,6 @@
 // The public types of `odradek/client`. They are published with node/index.ts as one file, so they must not refer to other files.
 
-/** Milliseconds, or text with a unit, such as `'30s'`. */
+/** Milliseconds, or text with a unit, such as `'30s'`. The limit is 24 days, unless an option states another. */
 export type Duration = number | `${number}${'ms' | 's' | 'm' | 'h' | 'd' | 'w'}`
 
 export type Compression = 'none' | 'gzip' | 'snappy' | 'lz4' | 'zstd'
@@ -25,9 +25,12 @@ export type OAuthToken = string | { readonly token: string; readonly extensions?
 export interface ConnectOptions {
   /** `host:port` addresses, as an array or separated by commas. Name at least three. Default: `bootstrap.servers` in `configFile`. */
   readonly bootstrapServers?: string | readonly string[] | undefined
-  /** The `security.protocol`, `ssl.*` and `sasl.*` properties of a Java or librdkafka client. Default: plaintext. */
+  /**
+   * The `security.protocol`, `ssl.*` and `sasl.*` properties of a Java or librdkafka client. It must include `security.protocol`.
+   * Default: plaintext.
+   */
   readonly config?: Readonly<Record<string, string | number | boolean>> | undefined
-  /** Reads `config` from a file, as `--command-config` does. */
+  /** Reads the properties from a file, as `--command-config` does. It excludes `config`. */
   readonly configFile?: string | undefined
   /** Returns the token for each OAUTHBEARER login and re-authentication. Requires the `security.protocol` SASL_SSL or SASL_PLAINTEXT. */
   readonly oauthToken?: (() => OAuthToken | Promise<OAuthToken>) | undefined
@@ -63,7 +66,10 @@ export interface ClientError extends Error {
 }
 
 export interface Client {
-  /** Resolves when every in-sync replica has the record. Records reach a partition in the order of the calls. */
+  /**
+   * Resolves when every in-sync replica has the record. Records reach a partition in the order of the calls. A record may have up to 90
+   * MiB, if the topic's `max.message.bytes` allows it. Rejects with a {@link SendError}.
+   */
   readonly send: Send
   /** Resolves when the records of every `send` so far fit into `bufferBytes`. Await it in a loop that does not await its sends. */
   waitForBuffer(options?: { readonly signal?: AbortSignal | undefined }): Promise<void>
@@ -82,7 +88,7 @@ export interface Client {
   work<const T extends TopicRef>(queue: T, options: WorkerOptions | undefined, handler: (job: Job<T>) => unknown): Worker
   /** Runs the records of any share group as jobs. Without a dead-letter topic, the group drops the jobs that fail for good. */
   work<const T extends TopicRef>(options: WorkOptions<T>, handler: (job: Job<T>) => unknown): Worker
-  /** Commits the records that `work` sends when it resolves, and aborts them when it throws. */
+  /** Commits the records that `work` sends when it resolves, and aborts them when it throws. It times out after 60 s. */
   transaction<Result>(work: (transaction: Transaction) => Result, options?: TransactionOptions): Promise<Awaited<Result>>
   /** Finishes running handlers and sends, commits, and leaves the groups. It gives up after a timeout, and never rejects. */
   close(options?: CloseOptions): Promise<void>
@@ -159,13 +165,13 @@ export interface ConsumeOptions<T extends TopicRef | RegExp = TopicRef | RegExp>
   /** Requires `group`. Default: `'consumer'` (KIP-848) where the cluster has it, and `'classic'` elsewhere, as on Kafka 3. */
   readonly groupProtocol?: 'consumer' | 'classic' | undefined
   /**
-   * Static membership: a name that is unique in the group and survives a restart. After `close`, the partitions wait for a consumer with
-   * this name until the session times out, by default after 45 s. Requires `group`.
+   * Static membership: a name that is unique in the group and survives a restart, of at most 249 letters, digits, `.`, `_` and `-`. After
+   * `close`, the partitions wait for a consumer with this name until the session times out, by default after 45 s. Requires `group`.
    */
   readonly instanceId?: string | undefined
   /**
    * The start in a partition without a committed offset. With `'end'`, a partition that was added after the group began to read its topic
-   * is read from its start. Default: `'start'`.
+   * is read from its start. A number is an offset, never a time. Default: `'start'`.
    */
   readonly from?: 'start' | 'end' | Date | number | undefined
   /** Closes the consumer when the records that existed at its start are handled, in a group by any member. Await `finished`. */
@@ -182,25 +188,28 @@ export interface ConsumeOptions<T extends TopicRef | RegExp = TopicRef | RegExp>
    */
   readonly onRevoke?: ((partitions: readonly TopicPartition[], context: { readonly lost: boolean }) => unknown) | undefined
   /**
-   * Receives a record whose handler has failed `attempts` times. Without it, the record is retried until it succeeds. The pauses between
-   * attempts are at most 30 s.
+   * Receives a record whose handler has failed `attempts` times. It must not be one of `topics`. Without it, the record is retried until it
+   * succeeds. The pauses between attempts are at most 30 s.
    */
   readonly deadLetterTopic?: string | undefined
-  /** Requires `deadLetterTopic`. Default: 5. */
+  /** The calls of the handler before a record becomes a dead letter. Requires `deadLetterTopic`. Default: 5. */
   readonly attempts?: number | undefined
   /**
    * The number of partitions whose handlers run at once. Waiting partitions alternate after each call. A call stops counting at its
-   * `handlerTimeout`, or 10 s after its partition is lost. Default: all.
+   * `handlerTimeout`, or 10 s after its partition is lost. The limit is 100,000. Default: all.
    */
   readonly concurrency?: number | undefined
   /**
-   * The most records in one call of `consumeBatches`. The consumer does not wait to fill a batch. It fetches about 1 MiB of a partition at
-   * most. The limit is 100,000. Default: 500.
+   * The most records in one call of `consumeBatches`; `consume` refuses the option. The consumer does not wait to fill a batch. It fetches
+   * about 1 MiB of a partition at most. The limit is 100,000. Default: 500.
    */
   readonly batchSize?: number | undefined
   /** Commits the records of the handler's `send` and the offset in one transaction. Requires `group`. Default: false. */
   readonly exactlyOnce?: boolean | undefined
-  /** Requires `exactlyOnce`. A crash delays the output's readers for this long. It rises while transactions need more. Default: 10 s. */
+  /**
+   * The timeout of the transactions of `exactlyOnce`, which it requires. A crash delays the output's readers for this long. It rises while
+   * transactions need more, up to 15 min. Default: 10 s.
+   */
   readonly transactionTimeoutMs?: number | undefined
   /** Aborts the signal of a call that takes longer, and fails its attempt. Default: no limit. */
   readonly handlerTimeout?: Duration | undefined
@@ -291,7 +300,7 @@ export interface WorkOptions<T extends TopicRef = TopicRef> extends WorkerOption
 }
 
 export interface WorkerOptions {
-  /** The number of handlers that run at once. Default: 1. */
+  /** The number of handlers that run at once, at most 100,000. Default: 1. */
   readonly concurrency?: number | undefined
   /** Aborts the signal of a call that takes longer, and fails its attempt. Default: no limit. */
   readonly timeout?: Duration | undefined

@@ -6,12 +6,14 @@ import type { Cluster, ClusterOptions, SecureCluster } from './types.ts'
 
 export type * from './types.ts'
 
+/** @inline @hidden */
 type SchemaRegistryOption = { readonly schemaRegistry: true | { readonly port?: number | undefined } }
+/** @inline @hidden */
 type SchemaRegistryUrl = { readonly schemaRegistryUrl: string }
 
 /**
- * Starts a cluster in a worker thread of this process, on loopback ports. Resolves when all brokers, the given topics and the group
- * coordinator are ready. A cluster keeps the process alive only while a call is pending.
+ * Starts a cluster in a worker thread of this process, on loopback ports. Resolves when all brokers, the given topics and the group and
+ * transaction coordinators are ready. A cluster keeps the process alive only while a call is pending.
  *
  * @example
  * await using cluster = await startCluster({ brokers: 3, topics: { orders: { partitions: 3 } } })
@@ -30,6 +32,7 @@ export function startCluster(options?: ClusterOptions): Promise<Cluster> {
 
 /** Compare `code`, which is stable. Messages may change. */
 export interface OdradekError extends Error {
+  /** A {@link ClusterErrorCode}, if the error comes from a test cluster. */
   readonly code: string
 }
 

@@ -1,7 +1,9 @@
 // The public types of `odradek/testing`. They are published in one file with those of index.ts, so they must not refer to other files.
 import type { Buffer } from 'node:buffer'
 
-/** Milliseconds, or text with a unit, such as `'30s'` or `'7d'`. */
+/**
+ * Milliseconds, or text with a unit, such as `'30s'` or `'7d'`. A timeout is at most 24 days, and a setting of a queue at most 3,650 days.
+ */
 export type Duration = number | `${number}${'ms' | 's' | 'm' | 'h' | 'd' | 'w'}`
 
 /** Kafka configuration by key, such as `{ 'min.insync.replicas': 2 }`. */
@@ -47,28 +49,33 @@ export interface ClusterOptions {
 }
 
 export interface QueueOptions {
-  /** The deliveries of a job before it is dead. Default: 5. */
+  /** The deliveries of a job before it is dead: from 2 to 10, unless the brokers set other limits. Default: 5. */
   readonly attempts?: number | undefined
   /** The pause before the second attempt. It doubles with each attempt, up to `maxBackoff`. Default: 1 s. */
   readonly backoff?: Duration | undefined
-  /** Default: 15 min. */
+  /** The longest pause between attempts. It must not be below `backoff`. Default: 15 min. */
   readonly maxBackoff?: Duration | undefined
   /** The time from the sending of each job to its first attempt. Default: 0. */
   readonly delay?: Duration | undefined
-  /** The time after which the job of a silent worker goes to another one. Default: `group.share.record.lock.duration.ms`. */
+  /**
+   * The time after which the job of a silent worker goes to another one: from 15 to 60 s, unless the brokers set other limits. Default:
+   * `group.share.record.lock.duration.ms`, normally 30 s.
+   */
   readonly lockDuration?: Duration | undefined
   /** The age at which finished jobs are deleted. Default: 1 day. */
   readonly keepFinished?: Duration | undefined
-  /** Whether to create the timer topic, of 26 partitions, which `delay`, `at` and `RetryJob` need. Default: true. */
+  /** Whether to create the timer topic, of 26 partitions, which `RetryJob` and a single job's `delay` or `at` need. Default: true. */
   readonly jobDelays?: boolean | undefined
+  /** Default: `num.partitions`. */
   readonly partitions?: number | undefined
+  /** Default: `default.replication.factor`, normally the number of brokers, up to 3. */
   readonly replicationFactor?: number | undefined
 }
 
 export interface TopicOptions {
   /** Default: `num.partitions`. */
   readonly partitions?: number | undefined
-  /** Default: `default.replication.factor`. */
+  /** Default: `default.replication.factor`, normally the number of brokers, up to 3. */
   readonly replicationFactor?: number | undefined
   /** Topic configuration, such as `{ 'retention.ms': '7d' }`. */
   readonly config?: Config | undefined
@@ -109,13 +116,13 @@ export interface Cluster {
   /** Throws `UNKNOWN_BROKER` if there is no broker with this id. */
   broker(id: number): Broker
 
-  /** Resolves when every partition has a leader that serves requests and that all reachable brokers know. */
+  /** Resolves when every partition has a leader that serves requests and that all reachable brokers know. Waits at most 30 s. */
   createTopic(name: string, options?: TopicOptions): Promise<void>
   /** The controller's current view of the topic. Does not wait for a failover. */
   describeTopic(name: string): Promise<TopicDescription>
-  /** The id of the partition's leader. Waits for a leader that serves requests, so after a fault it returns the new leader. */
+  /** The id of the partition's leader. Waits up to 30 s for a leader that serves requests, so after a fault it returns the new leader. */
   leaderOf(topic: string, partition: number): Promise<number>
-  /** The topic's records, ordered by partition and then by offset. Injected failures do not affect this call. */
+  /** The topic's records, ordered by partition and then by offset. Injected failures do not affect this call. Waits at most 30 s. */
   records(topic: string, options?: RecordsOptions): Promise<TopicRecord[]>
   /**
    * Writes the records to an existing topic, idempotently and with acks=all. Resolves with their positions, in the given order. The write
@@ -158,7 +165,10 @@ export interface Cluster {
   /** Executes the next matching request, waits for its result, and then closes the connection instead of responding. */
   dropNextResponse(api: KafkaApiName, options?: RequestFilter): Promise<Injection>
 
-  /** Moves the clock of all nodes forward, for retention, expiry and transaction timeouts. The clocks of clients do not move. */
+  /**
+   * Moves the clock of all nodes forward, for retention, expiry and transaction timeouts. The clocks of clients do not move. The limit is
+   * 100 years for each call.
+   */
   advanceClock(ms: Duration): Promise<void>
   /** Undoes all faults and latency, and cancels all injections. Resolves when every partition has a leader and a full ISR. */
   heal(options?: WaitOptions): Promise<void>

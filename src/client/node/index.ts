@@ -51,7 +51,7 @@ export function topic<
   options?: {
     readonly key?: Codec<KeyIn, KeyOut> | undefined
     readonly value?: Codec<ValueIn, ValueOut> | undefined
-    /** Allows null values, which delete their key in a compacted topic. */
+    /** Allows null values, which delete their key in a compacted topic. Default: false. */
     readonly tombstones?: Tombstones | undefined
   },
 ): NoInference<
