@@ -92,11 +92,10 @@ function declarationLines(reflection) {
 /** Breaks a long line at spaces, because a code block does not wrap. */
 const wrapped = (line) => line.match(/.{1,100}(?: |$)|\S+/g).map((it, at) => (at === 0 ? '' : '    ') + it.trimEnd())
 
-function headingOf({ name, kind, signatures }) {
-  return kind === ReflectionKind.Function ? `${name}(${(signatures[0].parameters ?? []).map((it) => it.name).join(', ')})` : name
-}
+/** The suffix keeps a function's anchor apart from those of the types, as for `topic()` and `Topic`. */
+const headingOf = ({ name, kind }) => (kind === ReflectionKind.Function ? `${name}() function` : name)
 
-/** One section covers the declarations that would share an anchor: the type and the value `SendError`, or `bytes()` and `Bytes`. */
+/** One section covers the declarations that would share an anchor, such as the type and the value `SendError`. */
 function section(reflections, typeNames) {
   const withSignatures = (it) => [it, ...(it.signatures ?? [])]
   const declared = reflections.flatMap(withSignatures)
@@ -134,8 +133,7 @@ export async function renderDeclarations(file) {
   }
   const typeNames = new Set(groups.Types.map((it) => it.name))
   const ordered = Object.values(groups).flat()
-  const keyOf = (it) => headingOf(it).replace('()', '').toLowerCase()
-  const namesakes = (reflection) => ordered.filter((it) => keyOf(it) === keyOf(reflection))
+  const namesakes = (reflection) => ordered.filter((it) => headingOf(it) === headingOf(reflection))
   const blocks = Object.entries(groups).flatMap(([title, group]) => {
     const sections = group.filter((it) => namesakes(it)[0] === it).flatMap((it) => section(namesakes(it), typeNames))
     return sections.length === 0 ? [] : [`## ${title}`, ...sections]

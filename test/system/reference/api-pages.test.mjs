@@ -1,9 +1,10 @@
 // The check of docs/reference/api, which must work without the generator.
 import assert from 'node:assert/strict'
-import { readFileSync } from 'node:fs'
+import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { matchesDigest, withDigest } from '../../../scripts/lib/api-reference.mjs'
+import { anchorOf } from '../../../scripts/lib/markdown-links.mjs'
 import { root } from '../../../scripts/lib/paths.mjs'
 
 test('a page is stale after a change of its inputs or of its text', () => {
@@ -15,6 +16,15 @@ test('a page is stale after a change of its inputs or of its text', () => {
   assert.ok(!matchesDigest(page.replace('Default: 1', 'Default: 2'), inputs))
   assert.ok(!matchesDigest(`${page}An addition.\n`, inputs))
   assert.ok(!matchesDigest('Default: 1.\n', inputs))
+})
+
+test('no two headings of a page share an anchor', () => {
+  const directory = join(root, 'docs/reference/api')
+  for (const name of readdirSync(directory)) {
+    const headings = readFileSync(join(directory, name), 'utf8').match(/(?<=^#+ ).*/gm)
+    const anchors = headings.map((it) => anchorOf(it))
+    assert.deepEqual(anchors, [...new Set(anchors)], name)
+  }
 })
 
 test('the pages have every comment of the public types', () => {
