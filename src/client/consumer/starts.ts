@@ -12,7 +12,7 @@ import type { AddedPartitions } from './added-partitions.ts'
 import { type Committed, fetchOffsets } from './offsets.ts'
 import { type PartitionRunner, reportReset, type Start } from './partition-runner.ts'
 import { Retries } from './retries.ts'
-import type { AssignedPartition } from './types.ts'
+import type { AssignedPartition, ConsumerOptions } from './types.ts'
 import { Wakeup } from './wakeup.ts'
 
 interface Known extends Start {
@@ -79,12 +79,8 @@ export class Starts {
     const { group, onMissingOffset } = options
     const useKnown = async (runner: PartitionRunner): Promise<void> => {
       await this.wakeup.until(() => this.isClosed || !this.resolving.has(partitionName(runner.topic, runner.partition)))
-<<<<<<< Updated upstream
       if (onMissingOffset !== undefined) await this.retrying(() => (runner.state === 'new' ? onMissingOffset(runner) : Promise.resolve()))
-      if (runner.state === 'new') onStart(runner, this.withoutCommit(runner, group !== undefined))
-=======
       if (runner.state === 'new') onStart(runner, this.withoutCommit(runner, group))
->>>>>>> Stashed changes
     }
     if (group === undefined) return void (await Promise.all(runners.map(useKnown)))
     const pending = new Set(runners)
