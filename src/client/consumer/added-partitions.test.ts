@@ -8,6 +8,7 @@ import { openClient } from '../client.ts'
 import type { Reporter } from '../events.ts'
 import { TransactionalProducer } from '../records/transactional-producer.ts'
 import type { ConsumeOptions, Consumer } from '../types.ts'
+import { AddedPartitions } from './added-partitions.ts'
 import { commitOffsets } from './offsets.ts'
 
 type Options = Pick<ConsumeOptions, 'groupProtocol' | 'exactlyOnce' | 'onAssign'>
@@ -154,4 +155,31 @@ test('a group that lost its offsets with a recreated topic publishes its skips, 
   assert.deepEqual(await runGroup([join()]), { handled: [], skipped: [0], errors: [] })
   await grow(2)
   assert.deepEqual(await runGroup(), { handled: [1], skipped: [], errors: [] })
+})
+
+test("a Date, and 'end' without a group, also apply to a partition that the client's old metadata lacks", async () => {
+  const { world, client, run, grow, runGroup } = await start()
+  await run(client.send('in', { value: 'old' }))
+  await grow(3)
+  await world.clock.advance(100)
+  const replays: string[] = []
+  await runGroup([
+    client.consume({ topics: ['in'], from: 'end' }, () => replays.push('end')),
+    client.consume({ group: 'g', topics: ['in'], from: new Date(world.clock.wall()) }, () => replays.push('date')),
+  ])
+  assert.deepEqual(replays, [])
+})
+
+test('the work for a commit is linear in the number of added partitions', async (t) => {
+  const { view, run, runGroup, offsetIn } = await start()
+  await runGroup()
+  const added = new AddedPartitions(view, 'g')
+  await run(added.read([offsetIn(0)]))
+  const partitions = Array.from({ length: 100 }, (_, partition) => offsetIn(partition))
+  for (const it of partitions) added.onCommitted(it)
+  const lookups = t.mock.method(Set.prototype, 'has')
+  const numbers = partitions.map((it) => added.firstAdded(it.topicId))
+  lookups.mock.restore()
+  assert.deepEqual(new Set(numbers), new Set([100]))
+  assert.ok(lookups.mock.callCount() <= 2 * partitions.length, `${lookups.mock.callCount()} lookups`)
 })

@@ -5,10 +5,10 @@ import { fetchOffsets } from './offsets.ts'
 import type { AssignedPartition } from './types.ts'
 
 interface TopicState {
-  /** The number of partitions when this member first saw the topic. */
-  readonly initialCount: number
-  /** The highest `firstAdded` in the group's commits. */
-  recorded?: number
+  /** At first the partition count. The highest number in the group's commits replaces that. */
+  firstAdded: number
+  /** Whether a commit with the number was seen. */
+  isRecorded: boolean
   /** The partitions that were seen with a commit. */
   readonly committed: Set<number>
 }
@@ -35,7 +35,7 @@ export class AddedPartitions {
     const all = [...new Map(partitions.map((it) => [it.topicId, it.topic]))].flatMap(([topicId, topic]) => {
       const length = view.partitionCount(topic)
       if (length === 0 || view.topic(topic)?.id !== topicId) return []
-      const state = this.topics.get(topicId) ?? { initialCount: length, committed: new Set<number>() }
+      const state = this.topics.get(topicId) ?? { firstAdded: length, isRecorded: false, committed: new Set<number>() }
       this.topics.set(topicId, state)
       return Array.from({ length }, (_, partition) => ({ topic, topicId, partition, state }))
     })
@@ -47,7 +47,9 @@ export class AddedPartitions {
       if (offset < 0) continue
       state.committed.add(partition)
       const recorded = firstAddedOf(metadata, { clusterId: view.clusterId, topicId })
-      if (recorded !== undefined) state.recorded = Math.max(recorded, state.recorded ?? 0)
+      if (recorded === undefined) continue
+      state.firstAdded = state.isRecorded ? Math.max(recorded, state.firstAdded) : recorded
+      state.isRecorded = true
     }
     return all.some((it) => it.state.committed.size > 0)
   }
@@ -60,9 +62,8 @@ export class AddedPartitions {
   firstAdded(topicId: string): number | undefined {
     const state = this.topics.get(topicId)
     if (state === undefined) return undefined
-    let first = state.recorded ?? state.initialCount
-    while (state.committed.has(first)) first += 1
-    return first
+    while (state.committed.has(state.firstAdded)) state.firstAdded += 1
+    return state.firstAdded
   }
 
   /** Whether the partition was added, and has had no commit. */

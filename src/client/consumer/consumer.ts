@@ -81,7 +81,7 @@ export class Consumer {
   /** The partitions in `pauseExceptions` are in the opposite state. */
   private isPaused = false
   private readonly pauseExceptions = new Set<string>()
-  /** Whether the view has been updated since the consumer was created. */
+  /** Whether the view was updated after the consumer was created. An older view may lack partitions to which `from` applies. */
   private hasNewView = false
   private hasStarted = false
   private isReady = false
@@ -249,12 +249,10 @@ export class Consumer {
     void watchTopics(view, this.reporter, this.subscribed.named, this.wakeup, () => this.isClosed)
     void this.subscribed.followPatterns(this.wakeup, () => this.isClosed)
     if (!this.subscribed.isComplete) await this.wakeup.until(() => this.isClosed || this.subscribed.isComplete)
-    // The view of an idle client may lack old partitions, which would count as added.
-    const isFresh = (): boolean => this.hasNewView || member === null || options.from.type !== 'end'
     // Another error would hide partitions that exist, and `from` would not apply to them.
     const isKnown = (topic: string): boolean =>
       view.partitionCount(topic) > 0 || view.topic(topic)?.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
-    await this.wakeup.until(() => this.isClosed || options.from.type === 'start' || (isFresh() && options.topics.every(isKnown)))
+    await this.wakeup.until(() => this.isClosed || options.from.type === 'start' || (this.hasNewView && options.topics.every(isKnown)))
     let isResolved = false
     if (!this.isClosed) {
       this.hasStarted = true
