@@ -10,6 +10,7 @@ import { isDate } from '../schemas/plain-values.ts'
 import { timerHeader, withoutTimerHeaders } from './records/timer-record.ts'
 import type { RawHeader, RecordToProduce } from './records/topic-record.ts'
 import type { OutgoingRecord } from './types.ts'
+import { isOrigin } from './worker/job-origin.ts'
 
 /** The place and the time header of a delayed job. */
 export interface Schedule {
@@ -32,7 +33,8 @@ export function isDelayed(record: unknown): record is OutgoingRecord {
 
 export function routed(record: RecordToProduce, schedule: Schedule | undefined): RoutedRecord {
   if (schedule === undefined) return record
-  const headers = [...withoutTimerHeaders(record.headers), schedule.header]
+  // A forwarded origin would give the new job the idempotency key of an earlier one.
+  const headers = [...withoutTimerHeaders(record.headers).filter((it) => !isOrigin(it)), schedule.header]
   if (record.partition !== undefined) headers.push(timerHeader('partition', record.partition))
   return { key: record.key, value: record.value, headers, partition: schedule.partition, isTimer: true }
 }

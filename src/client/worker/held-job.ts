@@ -114,10 +114,13 @@ export class RunningJob implements AnyRecord {
   readonly headers: IncomingRecord['headers']
   readonly rawHeaders: IncomingRecord['rawHeaders']
   readonly attempt: number
+  /** A spread or a clone would drop a getter, and all such jobs would share the key `undefined`. */
+  readonly idempotencyKey: string
   /** Hidden from `JSON.stringify` and `console.log`. */
   readonly #held: HeldJob
 
   constructor(record: AnyRecord, held: HeldJob) {
+    assert(held.record !== null, 'a running job has a record')
     this.topic = record.topic
     this.partition = record.partition
     this.offset = record.offset
@@ -127,13 +130,8 @@ export class RunningJob implements AnyRecord {
     this.headers = record.headers
     this.rawHeaders = record.rawHeaders
     this.attempt = held.attempt
+    this.idempotencyKey = idempotencyKeyOf(held.record)
     this.#held = held
-  }
-
-  get idempotencyKey(): string {
-    const { record } = this.#held
-    assert(record !== null, 'a running job has a record')
-    return idempotencyKeyOf(record)
   }
 
   get signal(): AbortSignal {

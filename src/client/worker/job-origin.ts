@@ -5,13 +5,17 @@ import type { ConsumedRecord, RawHeader } from '../records/topic-record.ts'
 
 const originKey = Buffer.from(jobHeaders.origin)
 
-function isOrigin({ key, value }: RawHeader): boolean {
+export function isOrigin({ key, value }: RawHeader): boolean {
   return key.length === originKey.length && key.equals(originKey) && value !== null
 }
 
 /** The timestamp distinguishes another job at the same offset, after a truncation or in a recreated topic. */
-function newOrigin({ partition, offset, timestamp }: ConsumedRecord, prefix: string): RawHeader {
-  return { key: originKey, value: Buffer.from(`${prefix}${partition}-${offset}-${timestamp}`) }
+function ownOrigin({ partition, offset, timestamp }: ConsumedRecord): string {
+  return `${partition}-${offset}-${timestamp}`
+}
+
+function newOrigin(record: ConsumedRecord, prefix: string): RawHeader {
+  return { key: originKey, value: Buffer.from(prefix + ownOrigin(record)) }
 }
 
 /** Takes a record of the queue's topic. */
@@ -27,5 +31,6 @@ export function headersWithOrigin(record: ConsumedRecord): readonly RawHeader[] 
 /** The checksum distinguishes the new jobs to which another client has forwarded one job's headers. */
 export function idempotencyKeyOf(record: ConsumedRecord): string {
   const checksum = [record.key, record.value].reduce((crc, it) => (it === null ? crc : crc32c(it, crc)), record.key?.length ?? 0) >>> 0
-  return `${record.topic}:${String(originOf(record).value)}:${checksum.toString(16)}`
+  const origin = record.headers.findLast(isOrigin)?.value?.toString() ?? ownOrigin(record)
+  return `${record.topic}:${origin}:${checksum.toString(16)}`
 }

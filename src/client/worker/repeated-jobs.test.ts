@@ -91,3 +91,18 @@ test('equal jobs have different keys, and so have different jobs with a forwarde
   await world.run(client.send('jobs', [{ value: 'a' }, { value: 'a' }, { value: 'a', headers }, { value: 'b', headers }]))
   assert.equal(keysOf(await work()).size, 4)
 })
+
+test('a delayed send is a new job, even with the headers and the value of an earlier one', async () => {
+  const { world, client, work } = await start()
+  const job = { value: 'tick', headers: { '__job.origin': 't0-0-1' }, delay: 100 }
+  await world.run(client.send('jobs', [job, job]))
+  assert.equal(keysOf(await work()).size, 2)
+})
+
+test('a job keeps its key when the handler spreads or clones it', async () => {
+  const { world, client, work } = await start()
+  await world.run(client.send('jobs', { value: 'a' }))
+  const jobs = await work()
+  assert.equal(jobs.length, 1)
+  assert.deepEqual(keysOf(jobs.flatMap((it) => [{ ...it }, structuredClone(it)])), keysOf(jobs))
+})
