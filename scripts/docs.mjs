@@ -3,6 +3,8 @@
 //   npm run docs -- --port 8000                 another port than 4173; 0 takes a free one
 //   npm run docs -- --build                     only builds
 //   npm run docs -- --build --base /odradek/    for a web server that has the site below a path
+import { once } from 'node:events'
+import { createServer } from 'node:http'
 import { optionsOf } from './lib/options.mjs'
 import { installSiteTools } from './lib/site-tools.mjs'
 
@@ -16,12 +18,28 @@ if (!/^\d+$/.test(options.port) || Number(options.port) > 65535) fail('--port mu
 if (options.base !== undefined && !options.build) fail('--base needs --build.', 64)
 if (options.base !== undefined && !/^\/([^/]+\/)*$/.test(options.base)) fail('--base must start and end with a slash.', 64)
 
-try {
+async function build() {
   installSiteTools()
-  const { buildSite, serveSite } = await import('../site/site.mjs')
+  const { buildSite, siteHandler } = await import('../site/site.mjs')
   await buildSite(options.base)
-  if (options.build) process.stdout.write('The site is in site/.build/html\n')
-  else process.stdout.write(`The manual is at ${await serveSite(Number(options.port))} (Ctrl+C stops the server)\n`)
+  return siteHandler()
+}
+
+/** Takes the port before the build, which is slow and replaces the files of a server that is already running. Returns the URL. */
+async function buildAndServe() {
+  let handle = (_request, response) => response.writeHead(503, { refresh: '3' }).end('The manual is being built.\n')
+  // VitePress's own preview server would listen on every interface.
+  const server = createServer((request, response) => handle(request, response)).listen(Number(options.port), '127.0.0.1')
+  await once(server, 'listening')
+  handle = await build()
+  return `http://127.0.0.1:${server.address().port}/`
+}
+
+try {
+  if (options.build) {
+    await build()
+    process.stdout.write('The site is in site/.build/html. It needs a web server, and does not work from file:// addresses.\n')
+  } else process.stdout.write(`The manual is at ${await buildAndServe()} (Ctrl+C stops the server)\n`)
 } catch (error) {
-  fail(error.code === 'EADDRINUSE' ? `Port ${options.port} is in use. Choose another with --port.` : error.message, 1)
+  fail(error.code === 'EADDRINUSE' ? `Port ${options.port} is in use. To take a free one, run: npm run docs -- --port 0` : error.message, 1)
 }

@@ -1,7 +1,5 @@
 // Builds and serves the site. Call `installSiteTools` before importing this file.
-import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
-import { createServer } from 'node:http'
 import { join } from 'node:path'
 import sirv from 'sirv'
 import { build } from 'vitepress'
@@ -16,11 +14,9 @@ export async function buildSite(base = '/') {
   await build(siteDirectory, { base, outDir })
 }
 
-/** Returns the site's URL. VitePress's own preview server would listen on every interface. @param {number} port */
-export async function serveSite(port) {
+/** Returns the HTTP request handler for the built site. */
+export function siteHandler() {
   const notFound = readFileSync(join(outDir, '404.html'))
   const onNoMatch = (_request, response) => response.writeHead(404, { 'content-type': 'text/html' }).end(notFound)
-  const server = createServer(sirv(outDir, { dev: true, onNoMatch })).listen(port, '127.0.0.1')
-  await once(server, 'listening')
-  return `http://127.0.0.1:${server.address().port}/`
+  return sirv(outDir, { dev: true, onNoMatch })
 }

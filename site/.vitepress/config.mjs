@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { anchorOf } from '../../scripts/lib/markdown-links.mjs'
 import { root } from '../../scripts/lib/paths.mjs'
 import { navigationOf } from '../../scripts/lib/site-pages.mjs'
+import { sizeImages } from './image-sizes.mjs'
 import { anchorRows } from './search-entries.mjs'
 import { miniSearch } from './search.mjs'
 
@@ -52,7 +53,7 @@ export default {
     attrs: { disable: true },
     languages: ['sh'],
     languageAlias: { crontab: 'shellscript' },
-    config: (markdown) => markdown.use(keepTextLiteral).use(fenceIndentedCode).use(wrapLongNames).use(anchorRows),
+    config: (markdown) => markdown.use(keepTextLiteral).use(fenceIndentedCode).use(wrapLongNames).use(anchorRows).use(sizeImages),
   },
   // In kB. The search index is one chunk, which loads when the search opens.
   vite: { build: { chunkSizeWarningLimit: 3000 } },

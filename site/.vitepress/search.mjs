@@ -15,7 +15,12 @@ export const miniSearch = {
       const names = text.match(/\b[a-z\d]+(?:[._-][a-z\d]+)+/gi) ?? []
       // Without a capital at the start, which excludes a product such as ZooKeeper.
       const optionNames = camelCaseNames.filter((name) => /^[a-z]/.test(name))
-      return [...words, ...camelCaseParts, ...[...names, ...optionNames].map((name) => `=${name}`)]
+      // A search for the variable KAFKA_LOG_DIRS also finds the setting log.dirs.
+      const variables = field === undefined ? names.filter((name) => name.startsWith('KAFKA_')) : []
+      const settings = variables.map((name) => name.replace(/^KAFKA_(CFG_)?/, '').replaceAll('_', '.'))
+      // Each word of these names is on most pages.
+      const products = text.match(/\bkafka (connect|streams)\b/gi) ?? []
+      return [...words, ...camelCaseParts, ...[...names, ...optionNames, ...settings, ...products].map((name) => `=${name}`)]
     },
     // Drops the filler words of a question, and common endings, so that "renewing certificates" finds "renew a certificate".
     // `field` is undefined for a word of the question.

@@ -2,8 +2,10 @@
 // @needs npm-registry
 // The manual's site. The full tier builds it with `npm run docs`, and reads it in Chromium.
 import assert from 'node:assert/strict'
-import { spawn } from 'node:child_process'
+import { spawn, spawnSync } from 'node:child_process'
+import { once } from 'node:events'
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { after, before, describe, test } from 'node:test'
@@ -29,6 +31,12 @@ const QUESTIONS = {
   'increase partitions': 'operations/topics',
   'install on k8s': 'operations/containers',
   'under-replicated partitions': 'operations/alerts',
+  'consumer keeps rebalancing': 'troubleshooting/clients',
+  'consumer not receiving messages': 'troubleshooting/clients',
+  'which ports to open in the firewall': 'operations/deploy',
+  'kafka connect': 'reference/compatibility',
+  'how long are messages kept': 'concepts/topics',
+  KAFKA_LOG_RETENTION_HOURS: 'reference/configuration',
   'node-started': 'reference/log-events',
   NOT_ENOUGH_REPLICAS: 'troubleshooting/clients',
   'min.insync.replicas': 'reference/configuration',
@@ -88,6 +96,21 @@ test('sections and anchored table rows are separate search entries, below their 
       { anchor: 'Next', titles: ['Page', 'Next'], text: 'End' },
     ],
   )
+})
+
+test('no code block has a prompt, which the copy button would copy along with the output', () => {
+  for (const path of pathsBelow('docs').filter((it) => it.endsWith('.md')))
+    assert.doesNotMatch(readFileSync(join(root, path), 'utf8'), /^ *\$ /m, path)
+})
+
+test('a busy port is reported before the build', async (t) => {
+  const other = createServer().listen(0, '127.0.0.1')
+  t.after(() => other.close())
+  await once(other, 'listening')
+  const { port } = other.address()
+  const { status, stdout, stderr } = spawnSync(process.execPath, [join(root, 'scripts/docs.mjs'), `--port=${port}`], { encoding: 'utf8' })
+  assert.equal(stdout + stderr, `Port ${port} is in use. To take a free one, run: npm run docs -- --port 0\n`)
+  assert.equal(status, 1)
 })
 
 if (runsAllVariants) {
@@ -167,6 +190,36 @@ if (runsAllVariants) {
       }`)
       const excess = await page.locator('table').evaluateAll((tables) => tables.map((table) => table.scrollWidth - table.clientWidth))
       assert.equal(Math.max(...excess), 0)
+    })
+
+    test('a search by keyboard moves the focus to the result, on another page and on the same one', async (t) => {
+      const page = await openSearch(t)
+      for (const setting of ['retention.ms', 'segment.jitter.ms']) {
+        const anchor = `#row_${setting.replaceAll('.', '-')}`
+        await page.fill('#localsearch-input', setting)
+        await page.locator(`a.result.selected[href$="${anchor}"]`).waitFor()
+        await page.keyboard.press('Enter')
+        await page.locator(`${anchor}:focus`).waitFor()
+        await page.keyboard.press('Control+k')
+      }
+    })
+
+    test('an image that loads late does not move the sections below it', async (t) => {
+      const page = await browser.open(t, url)
+      await page.route(/[.](png|svg)$/, () => {})
+      for (const path of ['operations/console.html', 'performance.html']) {
+        await page.goto(url + path, { waitUntil: 'domcontentloaded' })
+        await page.waitForFunction('document.querySelector(".vp-doc img").height > 200')
+      }
+    })
+
+    test('the navigation bar does not cover an anchor from the address bar', async (t) => {
+      const page = await browser.open(t, `${url}troubleshooting/clients.html`)
+      await page.waitForFunction('document.querySelector("#app").__vue_app__ !== undefined')
+      await page.goto(`${page.url()}#producer-errors`)
+      const heading = await page.locator('#producer-errors:focus').boundingBox()
+      const bar = await page.locator('.VPNavBar').boundingBox()
+      assert.ok(heading.y >= bar.height, `the heading is at ${heading.y} px`)
     })
 
     test('the benchmark chart, whose text is light in the dark theme, stands on the dark page', async (t) => {
