@@ -22,12 +22,16 @@ export type ExitCode = (typeof exitCodes)[keyof typeof exitCodes]
 export class StartProblem extends Error {
   override readonly name = 'StartProblem'
   readonly exitCode: ExitCode
-  constructor(exitCode: ExitCode, message: string) {
-    super(message)
+  /** The message's own lines. A line break inside one comes from a user's text, and is escaped for a terminal. */
+  readonly lines: readonly string[]
+  constructor(exitCode: ExitCode, message: string | readonly string[]) {
+    const lines = typeof message === 'string' ? [message] : message
+    super(lines.join('\n'))
+    this.lines = lines
     this.exitCode = exitCode
   }
 }
 
-export function usageProblem(message: string): StartProblem {
+export function usageProblem(message: string | readonly string[]): StartProblem {
   return new StartProblem(exitCodes.usage, message)
 }

@@ -44,7 +44,7 @@ export async function replayJournals(ports: LogPorts, config: ServerConfig, prin
   }
   const remedy =
     'Acknowledged records may be missing. ' + `Start the node with Odradek ${version}, wait until it has caught up, and stop it cleanly.`
-  if (problems.length > 0) throw new StartProblem(exitCodes.directory, [...problems, remedy].join('\n'))
+  if (problems.length > 0) throw new StartProblem(exitCodes.directory, [...problems, remedy])
 }
 
 function ballastedDisk(ports: LogPorts, config: ServerConfig): Disk {

@@ -34,7 +34,7 @@ export function loadServerConfig(
   const { config, problems, warnings } = readServerConfig(path, overrides, variables, jaasFile, source)
   warn(source, warnings, log)
   if (config !== null) return config
-  throw usageProblem([`Invalid configuration:`, ...problems.map((it) => `  ${describeProblem(it)}`)].join('\n'))
+  throw usageProblem(['Invalid configuration:', ...problems.map((it) => `  ${describeProblem(it)}`)])
 }
 
 export interface PlacedProblem extends ConfigProblem {

@@ -32,7 +32,7 @@ export async function missingObjectFindings(
   })
   const hasSettings = users.length + acls.length + quotas.length + Object.keys(clusterConfigs).length > 0
   if (findings.length > 0 && findings.length === topics.length && !hasSettings)
-    throw new AdminError('CORRUPT_MESSAGE', findings.map(findingText).join('\n'))
+    throw new AdminError('CORRUPT_MESSAGE', findings.map(findingText).join(' '))
   return findings
 }
 

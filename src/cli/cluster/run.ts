@@ -8,7 +8,7 @@ import type { Terminal } from './terminal.ts'
 
 const keepAliveMs = 60_000
 
-/** Returns the exit status. An error becomes one line on stderr. */
+/** Returns the exit status. An error is printed on stderr. */
 export async function runCommand(
   terminal: Terminal,
   flags: ClusterFlags,
@@ -25,8 +25,8 @@ export async function runCommand(
   // The clock's timers do not keep the process alive, and between two attempts nothing else does.
   const keepAlive = setInterval(() => {}, keepAliveMs)
   const warn = (message: string): void => void terminal.stderr.write(`${escapeText(message)}\n`)
-  const fail = (message: string, status: number): number => {
-    warn(message)
+  const fail = (lines: readonly string[], status: number): number => {
+    for (const line of lines) warn(line)
     return status
   }
   let status: number
@@ -35,14 +35,14 @@ export async function runCommand(
     status = (await work(context).finally(() => context.close())) ?? exitCodes.ok
     await new Promise((resolve) => terminal.stdout.write('', resolve))
   } catch (error) {
-    if (!hasCode(error, 'CANCELLED')) return fail(messageOf(error, flags), statusOf(error))
+    if (!hasCode(error, 'CANCELLED')) return fail(error instanceof StartProblem ? error.lines : [messageOf(error, flags)], statusOf(error))
     status = output.error === null ? exitCodes.interrupted : exitCodes.ok
   } finally {
     clearInterval(keepAlive)
   }
   // A reader such as `head` closes the pipe when it has enough.
   if (output.error === null || output.error.code === 'EPIPE') return status
-  return fail(`Cannot write the output: ${output.error.message}.`, exitCodes.failed)
+  return fail([`Cannot write the output: ${output.error.message}.`], exitCodes.failed)
 }
 
 export async function openContext(

@@ -245,7 +245,7 @@ async function checkFolder(folder: string, text: string): Promise<void> {
   const errors = (await checkConfig({ file: join(folder, configName), fromEnv: false, overrides }, {})).filter((it) => it.level === 'error')
   const problems =
     errors.length > 0 ? errors.map((it) => `${it.place}: ${it.message}`) : advertisedNameProblems(text, (it) => textIn(folder, it))
-  if (problems.length > 0) throw usageProblem([`Cannot install ${folder}:`, ...problems].join('\n  '))
+  if (problems.length > 0) throw usageProblem([`Cannot install ${folder}:`, ...problems.map((it) => `  ${it}`)])
 }
 
 /** The properties whose paths move under the prefix, with their new values. */

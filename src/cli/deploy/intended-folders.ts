@@ -128,7 +128,7 @@ export function checkSettings(path: string, config: string, changed: SettingValu
   const { problems, warnings } = readServerConfig(null, overrides, [], null, path)
   const errors = problems.filter((it) => settings.get(it.name)?.includes('${') !== true)
   if (errors.length === 0) return warnings.filter((it) => changed.has(it.name)).map(problemText)
-  throw usageProblem([`Invalid configuration for ${path}:`, ...errors.map((it) => `  ${problemText(it)}`)].join('\n'))
+  throw usageProblem([`Invalid configuration for ${path}:`, ...errors.map((it) => `  ${problemText(it)}`)])
 }
 
 function problemText({ name, message }: PlacedProblem): string {

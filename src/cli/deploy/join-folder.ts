@@ -39,14 +39,13 @@ export function planJoinFolder(
     if (!members.some((it) => it.id === id)) nodes.push({ id, generated: standard, folder: standard, running: settings })
   const { edits, problems } = carriedSettings(node, standard, nodes, chosen)
   if (problems.length > 0)
-    throw usageProblem(
-      [
-        `Cannot decide the settings of node ${node.id}. Nothing was changed.`,
-        ...problems.map((it) => `  ${it}`),
-        'Choose each value for the new node with --set NAME=VALUE or --unset NAME.',
-        `Or make the hosts and ${directory} agree first: "odradek apply --keep-edits" copies the hosts' edits, including secrets.`,
-      ].join('\n'),
-    )
+    throw usageProblem([
+      `Cannot decide the settings of node ${node.id}. Nothing was changed.`,
+      ...problems.map((it) => `  ${it}`),
+      'Choose each value for the new node with --set NAME=VALUE or --unset NAME.',
+      `Or make the hosts and ${directory} agree first: "odradek apply --keep-edits" copies the hosts' edits, including secrets,`,
+      'and "odradek apply --set NAME=VALUE" gives all nodes one value.',
+    ])
   const warnings = checkSettings(join(directory, folderNameOf(node.host), configName), withSettings(generated, edits), chosen)
   return { edits, warnings }
 }

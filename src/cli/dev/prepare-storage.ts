@@ -26,7 +26,7 @@ function rejectMisspelledKeys(properties: ConfigLayer): void {
     const intended = intendedKey(name)
     return intended === undefined ? [] : [`--set ${name}: not a known configuration; did you mean ${intended}?`]
   })
-  if (lines.length > 0) throw new StartProblem(exitCodes.usage, lines.join('\n'))
+  if (lines.length > 0) throw new StartProblem(exitCodes.usage, lines)
 }
 
 /** Formats the log directories that are not formatted yet. They get the cluster id of the formatted ones, or a new id. */

@@ -69,8 +69,7 @@ export async function fromZooKeeper(ports: Ports, options: FromZooKeeperOptions,
       obstacles.push(
         'The protections listed above will not be enforced. Set authorizer.class.name, or pass --accept-unenforced to migrate anyway.',
       )
-    if (obstacles.length > 0)
-      throw new StartProblem(exitCodes.failed, ['Nothing was changed:', ...obstacles.map((it) => `  ${it}`)].join('\n'))
+    if (obstacles.length > 0) throw new StartProblem(exitCodes.failed, ['Nothing was changed:', ...obstacles.map((it) => `  ${it}`)])
     if (check) return print('The migration is possible. Nothing was changed.')
     await replayJournals(ports, config, print)
     await writeKraftState(ports, config, directories, cluster, print)

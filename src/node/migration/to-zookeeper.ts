@@ -50,7 +50,7 @@ export async function toZooKeeper(ports: Ports, options: MigrationOptions, print
       ...foreignDirectoryProblems(directories, own.clusterId, config.nodeId),
       ...directories.filter((it) => it.mode === 'new').map((it) => `${it.path} is not formatted. Check its mount and log.dirs.`),
     ]
-    if (obstacles.length > 0) throw new StartProblem(exitCodes.directory, ['Nothing was changed:', ...obstacles].join('\n  '))
+    if (obstacles.length > 0) throw new StartProblem(exitCodes.directory, ['Nothing was changed:', ...obstacles.map((it) => `  ${it}`)])
     if (!check) await replayJournals(ports, config, print)
     // Connecting creates a missing chroot, which a dry run must not do.
     if (!check || (await hasChroot(ports, ensemble))) {

@@ -128,7 +128,8 @@ export class HostError extends Error {
   readonly kind: HostErrorKind
 
   constructor(host: string, kind: HostErrorKind, problem: string) {
-    super(`${host}: ${problem}`)
+    // The problem can quote a command's output, and is printed as one line.
+    super(`${host}: ${problem.replaceAll(/\n\s*/g, ' ')}`)
     this.host = host
     this.kind = kind
   }
