@@ -34,6 +34,13 @@ export async function editHost(site) {
   await assertSetting(site, [3], 'num.partitions', 7)
 }
 
+/** A join cannot choose between the value of `editHost` and that of the other hosts. */
+async function spreadEdit(site) {
+  assert.match(await site.admin.fail('odradek node join h4 --role both --no-wait'), /^ {2}num\.partitions differs/m)
+  await site.admin.run('odradek apply --yes --set num.partitions=7')
+  await assertSetting(site, [1, 2, 3], 'num.partitions', 7)
+}
+
 /** Needs h6. */
 export async function addBroker(site, id) {
   assert.deepEqual(await startsDuring(site, () => site.follow(deploy, 'Add a broker')), [0, 0, 0])
@@ -77,6 +84,7 @@ async function rebuildDirectory(site) {
 /** The sections after `changeSetting`. Needs h4 to h7. */
 export async function followLaterSections(site) {
   await editHost(site)
+  await spreadEdit(site)
   assert.deepEqual(await startsDuring(site, () => site.follow(deploy, 'Restart all nodes')), [1, 1, 1])
   async function withoutRestarts() {
     await site.follow(deploy, 'Go to five controllers')
