@@ -128,8 +128,7 @@ export class HostError extends Error {
   readonly kind: HostErrorKind
 
   constructor(host: string, kind: HostErrorKind, problem: string) {
-    // The problem can quote a command's output, and is printed as one line.
-    super(`${host}: ${problem.replaceAll(/\n\s*/g, ' ')}`)
+    super(`${host}: ${problem}`)
     this.host = host
     this.kind = kind
   }

@@ -425,8 +425,9 @@ function errorsOf(failed: CommandResult): readonly string[] {
   return [`"odradek config check" failed: ${outputOf(failed)}`]
 }
 
+/** One line, because it becomes part of a message. */
 function outputOf({ status, stdout, stderr }: CommandResult): string {
-  return stderr.trim() || stdout.trim() || `exit status ${status}`
+  return (stderr.trim() || stdout.trim()).replaceAll(/\n\s*/g, ' ') || `exit status ${status}`
 }
 
 function contentOf(path: string): Buffer | null {
