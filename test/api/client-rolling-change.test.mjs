@@ -8,7 +8,7 @@ import kafkajs from 'kafkajs'
 import { connect } from 'odradek/client'
 import { startCluster, until } from '../rig/cluster.mjs'
 import { startTool } from '../rig/java.mjs'
-import '../rig/kafkajs-stop.mjs'
+import { stoppableConsumer } from '../rig/kafkajs-stop.mjs'
 import { shortBrokerSession } from '../rig/node.mjs'
 import { without } from '../rig/peers.mjs'
 import { runsAllVariants } from '../rig/variants.mjs'
@@ -54,7 +54,7 @@ const libraries = {
   async kafkajs(cluster) {
     const values = []
     const kafka = new kafkajs.Kafka({ brokers: cluster.bootstrapList, logLevel: kafkajs.logLevel.NOTHING })
-    const consumer = kafka.consumer({
+    const { consumer, stop } = stoppableConsumer(kafka, {
       groupId: group,
       maxWaitTimeInMs: 100,
       heartbeatInterval: 200,
@@ -64,7 +64,7 @@ const libraries = {
     await consumer.connect()
     await consumer.subscribe({ topics: ['orders'], fromBeginning: true })
     await consumer.run({ eachMessage: async ({ message }) => void values.push(String(message.value)) })
-    return { values, stop: () => consumer.disconnect() }
+    return { values, stop }
   },
   async odradek(cluster, options) {
     const values = []
