@@ -25,8 +25,8 @@ import { runQueue } from './test-lanes.mjs'
  */
 
 const timeoutMs = 20 * 60_000
-/** For background jobs, and for the full tier with its emulated hosts. */
-const longTimeoutMs = 180 * 60_000
+/** For background jobs, and for the full tier with its emulated hosts. On two cores, that tier's campaign can take three hours. */
+const longTimeoutMs = 360 * 60_000
 /** The summary repeats this much of each failure, because CI services often show only the end of the output. */
 const causeCharsMax = 600
 const totalsOfProcess = /^ℹ (tests|suites|pass|fail|cancelled|skipped|todo|duration_ms) [\d.]+\n/gm
