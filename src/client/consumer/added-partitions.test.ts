@@ -4,6 +4,7 @@ import { test } from 'node:test'
 import { ClusterView } from '../../network/client/cluster-view.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ClusterWorld } from '../../sim/cluster-world.ts'
+import { singleBrokerProperties } from '../../sim/single-broker.ts'
 import { openClient } from '../client.ts'
 import type { Reporter } from '../events.ts'
 import { TransactionalProducer } from '../records/transactional-producer.ts'
@@ -18,14 +19,7 @@ const warning = 'RECORDS_MAY_BE_SKIPPED'
 
 /** The topic starts with two partitions. Each partition gets one record when it is created. */
 async function start(common: Options = {}) {
-  const world = new ClusterWorld(1, 1, {
-    'offsets.topic.num.partitions': '1',
-    'offsets.topic.replication.factor': '1',
-    'transaction.state.log.num.partitions': '1',
-    'transaction.state.log.replication.factor': '1',
-    'transaction.state.log.min.isr': '1',
-    'min.insync.replicas': '1',
-  })
+  const world = new ClusterWorld(1, 1, singleBrokerProperties)
   await world.startAll()
   const admin = world.admin()
   const view = new ClusterView(admin, ['in'])

@@ -8,6 +8,7 @@ import { originMetadata } from '../../network/client/offset-origin.ts'
 import { ClusterView } from '../../network/client/cluster-view.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ClusterWorld } from '../../sim/cluster-world.ts'
+import { singleBrokerProperties } from '../../sim/single-broker.ts'
 import { openClient } from '../client.ts'
 import type { ClientEvent } from '../types.ts'
 import { commitOffsets, fetchOffsets } from './offsets.ts'
@@ -18,15 +19,7 @@ const pipeline = { group: 'g', topics: ['in'], exactlyOnce: true }
 const numbers = (count: number): string[] => Array.from({ length: count }, (_, at) => String(at))
 
 async function start(settings: Readonly<Record<string, string>> = {}) {
-  const world = new ClusterWorld(1, 1, {
-    'offsets.topic.num.partitions': '1',
-    'offsets.topic.replication.factor': '1',
-    'transaction.state.log.num.partitions': '1',
-    'transaction.state.log.replication.factor': '1',
-    'transaction.state.log.min.isr': '1',
-    'min.insync.replicas': '1',
-    ...settings,
-  })
+  const world = new ClusterWorld(1, 1, { ...singleBrokerProperties, ...settings })
   await world.startAll()
   const admin = world.admin()
   const view = new ClusterView(admin, ['in'])

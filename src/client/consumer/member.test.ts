@@ -4,6 +4,7 @@ import { test } from 'node:test'
 import { sleep } from '../../base/time-slices.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ClusterWorld } from '../../sim/cluster-world.ts'
+import { singleBrokerProperties } from '../../sim/single-broker.ts'
 import { openClient } from '../client.ts'
 import type { Reporter } from '../events.ts'
 import type { Consumer } from '../types.ts'
@@ -14,15 +15,7 @@ const ignore = (): void => {}
 const owned = (consumer: Consumer): number[] => consumer.status().partitions.map((it) => it.partition)
 
 async function start(settings: Readonly<Record<string, string>> = {}) {
-  const world = new ClusterWorld(1, 1, {
-    'offsets.topic.num.partitions': '1',
-    'offsets.topic.replication.factor': '1',
-    'transaction.state.log.num.partitions': '1',
-    'transaction.state.log.replication.factor': '1',
-    'transaction.state.log.min.isr': '1',
-    'min.insync.replicas': '1',
-    ...settings,
-  })
+  const world = new ClusterWorld(1, 1, { ...singleBrokerProperties, ...settings })
   await world.startAll()
   const admin = world.admin()
   const run = <T>(promise: Promise<T>): Promise<T> => world.run(promise, limitMs)

@@ -9,6 +9,7 @@ import type { Network } from '../../base/ports.ts'
 import { alterConfigs } from '../../network/client/configs.ts'
 import { queueQueryField } from '../../protocol/queue-fields.ts'
 import { ClusterWorld } from '../../sim/cluster-world.ts'
+import { singleBrokerProperties } from '../../sim/single-broker.ts'
 import { Sites } from '../../sim/mirroring/sites.ts'
 import { openClient } from '../client.ts'
 import { createReporter } from '../node/reporter.ts'
@@ -17,13 +18,8 @@ import { RejectJob } from './reject-job.ts'
 
 const deadLetterKey = 'errors.deadletterqueue.topic.name'
 
-const internal = ['offsets.topic', 'transaction.state.log', 'share.coordinator.state.topic']
-const ones = [
-  ...internal.flatMap((it) => [`${it}.num.partitions`, `${it}.replication.factor`]),
-  ...internal.slice(1).map((it) => `${it}.min.isr`),
-]
 const properties = {
-  ...Object.fromEntries([...ones, 'num.partitions', 'default.replication.factor'].map((it) => [it, '1'])),
+  ...singleBrokerProperties,
   'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
   'allow.everyone.if.no.acl.found': 'true',
 }

@@ -6,19 +6,12 @@ import { test } from 'node:test'
 import { createQueue } from '../../admin/queues/create-queue.ts'
 import { BrokerGroupsContext } from '../../broker/coordinators/groups-context.ts'
 import { ClusterWorld } from '../../sim/cluster-world.ts'
+import { singleBrokerProperties } from '../../sim/single-broker.ts'
 import { openClient } from '../client.ts'
 import type { Job } from '../types.ts'
 import { RetryJob } from './retry-job.ts'
 
-const internal = ['offsets.topic', 'transaction.state.log', 'share.coordinator.state.topic']
-const ones = [
-  ...internal.flatMap((it) => [`${it}.num.partitions`, `${it}.replication.factor`]),
-  ...internal.slice(1).map((it) => `${it}.min.isr`),
-]
-const properties = {
-  ...Object.fromEntries([...ones, 'num.partitions', 'default.replication.factor'].map((it) => [it, '1'])),
-  'offsets.retention.check.interval.ms': '1000',
-}
+const properties = { ...singleBrokerProperties, 'offsets.retention.check.interval.ms': '1000' }
 
 async function start() {
   const world = new ClusterWorld(1, 1, properties)
