@@ -25,7 +25,7 @@ import { runQueue } from './test-lanes.mjs'
  */
 
 const timeoutMs = 20 * 60_000
-/** For background jobs, and for the full tier with its emulated hosts. On two cores, that tier's campaign can take three hours. */
+/** For background jobs, and for the full tier with its emulated hosts. On two cores, that tier's campaign takes over two hours. */
 const longTimeoutMs = 360 * 60_000
 /** The summary repeats this much of each failure, because CI services often show only the end of the output. */
 const causeCharsMax = 600
