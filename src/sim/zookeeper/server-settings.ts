@@ -39,6 +39,7 @@ export const defaultServerSettings: Readonly<ServerSettings> = {
 /**
  * The quota check for the operations of one request (ZooKeeperServer.checkQuota). Each operation is compared with the usage before the request, so a
  * multi can overshoot the quota. Above the quota, even a write that shrinks a znode is rejected.
+ * A real server can overshoot further, because its usage also omits earlier requests that it has not applied yet.
  */
 export function quotaCheck(tree: Tree, quota: Quota | null): (operation: Operation) => boolean {
   if (quota === null) return () => true

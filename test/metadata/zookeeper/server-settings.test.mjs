@@ -24,7 +24,8 @@ async function startServer(t, options) {
 
 test('a small jute.maxbuffer, a long chroot, WatchManagerOptimized and a quota cause no controller election', { skip }, async (t) => {
   const { connect, zk } = await startServer(t, {
-    systemProperties: { 'jute.maxbuffer': '32768' },
+    // The flush delay imitates a slow disk, on which writes overshoot a quota the most
+    systemProperties: { 'jute.maxbuffer': '32768', 'zookeeper.flushDelay': '100' },
     settings: ['watchManagerName=org.apache.zookeeper.server.watch.WatchManagerOptimized', 'enforceQuota=true'],
   })
   const chroot = '/'.padEnd(230, 'c')
@@ -41,14 +42,17 @@ test('a small jute.maxbuffer, a long chroot, WatchManagerOptimized and a quota c
     const value = Array.from({ length: 5_000 }, () => '0:1').join(',')
     const configs = ['leader', 'follower'].map((side) => ({ name: `${side}.replication.throttled.replicas`, value }))
     const tooLarge = await create('too-large', 1, configs)
-    assert.match(tooLarge.errorMessage, /\/config\/topics\/too-large .* is too large.*jute\.maxbuffer/)
+    assert.match(tooLarge.errorMessage ?? 'the topic was created', /\/config\/topics\/too-large .* is too large.*jute\.maxbuffer/)
 
     // The znodes that `setquota -N 230` creates. The topic `split` has 122 znodes below the path
     let path = '/zookeeper/quota'
     for (const part of [chroot, '/brokers', '/topics']) await zk.create((path += part), Buffer.alloc(0), 'persistent')
     await zk.create(`${path}/zookeeper_limits`, Buffer.from('count=-1,bytes=-1=;countHardLimit=230'), 'persistent')
     await zk.create(`${path}/zookeeper_stats`, Buffer.from('count=0,bytes=0'), 'persistent')
-    assert.match((await create('above-quota', 300)).errorMessage, /quotaExceeded.*setquota/)
+    // The server counts only applied writes, so it may accept all that are in flight. The topic's 1,602 znodes must exceed the free quota
+    // by more than ZnodeWriter's `inFlightOperationsMax` and one multi
+    const aboveQuota = await create('above-quota', 800)
+    assert.match(aboveQuota.errorMessage ?? 'the topic was created', /quotaExceeded.*setquota/)
     assert.equal((await create('small', 1)).errorCode, 0)
 
     assert.deepEqual(new Set(await zk.children(`${chroot}/brokers/topics`)), new Set(['small', 'split']))
