@@ -10,6 +10,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { promisify } from 'node:util'
 import { startCluster } from 'odradek/testing'
+import { runCli } from '../rig/cli.mjs'
 
 const entry = import.meta.resolve('odradek/testing')
 
@@ -166,4 +167,14 @@ test('a pending call keeps the process alive, a forgotten cluster does not, and 
   assert.equal(stdout, 'TIMEOUT\n')
   assert.match(stderr, /INFO \[broker 1\] Broker 1 started/)
   assert.match(stderr, /INFO \[controller\] /)
+})
+
+test('a test cluster says why it cannot mirror another cluster', async (t) => {
+  const source = await startCluster()
+  t.after(() => source.stop())
+  const destination = await startCluster()
+  t.after(() => destination.stop())
+  const addresses = ['--from', String(source.bootstrapServers), '--bootstrap-server', String(destination.bootstrapServers)]
+  const { stderr } = await runCli(['mirror', 'create', 'east', '--topics', 't', ...addresses])
+  assert.match(stderr, /connection refused, because the brokers of a test cluster connect only to each other/)
 })

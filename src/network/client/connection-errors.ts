@@ -7,7 +7,7 @@ import { AdminError } from './admin-error.ts'
 
 /** A PeerError's message, without the address and the API name that precede the cause. */
 function causeOf(error: PeerError, { host, port }: Endpoint): string {
-  if (error.code === 'ECONNREFUSED') return 'connection refused'
+  if (error.code === 'ECONNREFUSED') return `connection refused${/, because [^.]+/.exec(error.message)?.[0] ?? ''}`
   if (/ENOTFOUND|EAI_AGAIN/.test(error.message)) return 'the host name does not resolve'
   return error.message
     .replaceAll(`dial ${host}:${port}: `, '')

@@ -119,7 +119,8 @@ export class NodeNetwork implements Network {
       await sleep(this.clock, dialRetryMs)
     }
     const port = host === loopback ? peer?.boundPort(number) : undefined
-    if (port === undefined) throw new NetworkError('ECONNREFUSED', `dial ${host}:${number}: connect ECONNREFUSED`)
+    const reason = peer === undefined ? ', because the brokers of a test cluster connect only to each other' : ''
+    if (port === undefined) throw new NetworkError('ECONNREFUSED', `dial ${host}:${number}: connect ECONNREFUSED${reason}`)
     return this.track(await this.system.dial(host, number, options), port.role, isPartitioned)
   }
 
