@@ -86,6 +86,7 @@ export const blankMirror: TopicMirror = {
   intactAt: -1,
   emptiedAt: -1,
   emptiedPartitions: [],
+  hasStarted: false,
   gaps: [],
 }
 

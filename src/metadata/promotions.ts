@@ -34,7 +34,9 @@ export function gapFindings(topic: string, { gaps }: Pick<TopicMirror, 'gaps'>):
   const listed = gaps.map(({ partition, from, to }) =>
     finding('note', 'gap', partitionName(topic, partition), `The source deleted offsets ${from} to ${to - 1} before they were copied.`),
   )
-  const detail = `Only the latest ${gapsMax} gaps are stored. The brokers logged earlier ones as mirror-offsets-skipped.`
+  const detail =
+    `Only the latest ${gapsMax} gaps are stored. The brokers logged earlier ones as mirror-offsets-skipped. ` +
+    'A partition that ends before such a gap reuses its offsets, so reset positions that are stored outside groups.'
   return gaps.length < gapsMax ? listed : [...listed, finding('note', 'earlier-gaps', topic, detail)]
 }
 

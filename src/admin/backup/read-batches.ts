@@ -3,15 +3,8 @@ import { type Epoch, NO_EPOCH, type Offset } from '../../base/units.ts'
 import { relativeOffsetMax } from '../../log/segments/segment.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
 import { MalformedError } from '../../protocol/reader.ts'
-import { writeBatchHeader } from '../../protocol/records/batch-builder.ts'
-import {
-  type BatchHeader,
-  batchHeaderBytes,
-  batchHeaders,
-  recordCountAtByte,
-  stampBatch,
-  stampCrc,
-} from '../../protocol/records/batch-header.ts'
+import { buildEmptyBatch } from '../../protocol/records/batch-builder.ts'
+import { type BatchHeader, batchHeaders, stampBatch } from '../../protocol/records/batch-header.ts'
 import { endTransactionBatch, readControlRecord } from '../../protocol/records/control-batches.ts'
 import { decodeRecords } from '../../protocol/records/records.ts'
 import type { BackupObject, BackupPartition } from './manifest.ts'
@@ -52,7 +45,10 @@ export async function* readBatches(repository: Repository, partition: RestoredPa
     yield* pieces.map((it, at) => ({ ...it, followsHole: hole !== undefined && at === 0 }))
     next = object.nextOffset
   }
-  if (next < endOffset) yield { batches: emptyBatch(endOffset - 1, Math.max(0, await lastEpochOf(repository, partition))), to: endOffset }
+  if (next >= endOffset) return
+  // Stands for the last offsets of a log that compaction has removed, so that new records do not get offsets which a group has passed.
+  const leaderEpoch = Math.max(0, await lastEpochOf(repository, partition))
+  yield { batches: buildEmptyBatch({ baseOffset: endOffset - 1, leaderEpoch }, 1), to: endOffset }
 }
 
 /** The epochs of a log never fall, so this is its highest. */
@@ -102,14 +98,5 @@ function abortInPlaceOf(bytes: Buffer, at: number, header: BatchHeader): Buffer 
     throw new MalformedError(`offset ${header.baseOffset} is no transaction marker`)
   const batch = endTransactionBatch({ ...header, coordinatorEpoch: marker.coordinatorEpoch, committed: false }, header.maxTimestamp)
   stampBatch(batch, 0, header.baseOffset, header.leaderEpoch)
-  return batch
-}
-
-/** Stands for the last offsets of a log that compaction has removed, so that new records do not get offsets which a group has passed. */
-function emptyBatch(baseOffset: Offset, leaderEpoch: Epoch): Buffer {
-  const batch = Buffer.alloc(batchHeaderBytes)
-  writeBatchHeader(batch, { baseOffset, leaderEpoch }, 1, -1, -1)
-  batch.writeInt32BE(0, recordCountAtByte)
-  stampCrc(batch, 0, batch.length)
   return batch
 }

@@ -16,6 +16,7 @@ const orders = {
   intactAt: -1,
   emptiedAt: -1,
   emptiedPartitions: [],
+  hasStarted: false,
   switchNumber: 0,
   wasPromoted: false,
   name: 'orders',

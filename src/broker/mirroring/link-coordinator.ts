@@ -24,6 +24,7 @@ import { OffsetSync } from './sync/offset-sync.ts'
 import { keyOf, type LinkProblem, listProblems } from './sync/problems.ts'
 import type { Round, SourceRound } from './sync/round.ts'
 import { copyTransactionalIds } from './sync/source-transactions.ts'
+import { recordStartedMirrors } from './sync/started-mirrors.ts'
 import { syncTopics } from './sync/topic-sync.ts'
 import { completeTruncations } from './sync/truncation.ts'
 
@@ -140,6 +141,12 @@ export class LinkCoordinator {
         run: async (round) => syncAcls(await this.withSource(round, [])),
       },
       { pauseMs: syncPauseMs, states: fetching, run: checkpointIntactTimes },
+      {
+        pauseMs: syncPauseMs,
+        states: fetching,
+        hasWork: ({ topics }) => topics.some((it) => !it.mirror.hasStarted),
+        run: recordStartedMirrors,
+      },
       {
         pauseMs: comparePauseMs,
         states: [...fetching, 'paused'],

@@ -3,8 +3,10 @@ import { type Epoch, type Millis, NO_EPOCH, type Offset } from '../../base/units
 import { refused } from '../../log/append-plan.ts'
 import type { Refused } from '../../log/outcomes.ts'
 import { missingSealMarkers } from '../../log/seal.ts'
+import { relativeOffsetMax } from '../../log/segments/segment.ts'
 import type { TopicMirror } from '../../metadata/mirrors.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
+import { buildEmptyBatch } from '../../protocol/records/batch-builder.ts'
 import type { PartitionAssignment } from '../replication/partition-replica.ts'
 import type { HostedPartition, PartitionDeps } from './hosted-partition.ts'
 import { followsSource, readOnlyRefusal } from './mirror-rules.ts'
@@ -119,17 +121,32 @@ export class MirrorReplica {
     const { promotionEpoch } = this.mirror
     if (this.sealedEpoch === leaderEpoch || leaderEpoch < promotionEpoch) return
     hosted.log.assignEpochStart(leaderEpoch, hosted.log.logEndOffset)
-    for (const marker of promotionEpoch === NO_EPOCH ? [] : missingSealMarkers(hosted.log, promotionEpoch)) {
+    const markers = promotionEpoch === NO_EPOCH ? [] : missingSealMarkers(hosted.log, promotionEpoch)
+    const refusal = markers.length > 0 || hosted.log.logEndOffset === 0 ? this.fillLastGap() : null
+    if (refusal !== null) return this.onSealRefused(refusal)
+    for (const marker of markers) {
       const outcome = hosted.appendMarker({ ...marker, transactionVersion: 0 }, deps.clock.wall())
-      if (outcome.kind === 'refused')
-        return deps.log.write(
-          'error',
-          'mirror-seal-failed',
-          `${hosted.name} stays read-only, because a marker was rejected: ${outcome.message}`,
-        )
+      if (outcome.kind === 'refused') return this.onSealRefused(outcome)
       if (marker.firstOffset >= 0) this.onAborted(marker)
     }
     this.sealedEpoch = leaderEpoch
+  }
+
+  /** Consumers may have read a gap's offsets on the source, so they would skip new records with those offsets (M-23). */
+  private fillLastGap(): Refused | null {
+    const { hosted } = this
+    const { log, partition } = hosted
+    const end = Math.max(0, ...this.mirror.gaps.filter((it) => it.partition === partition).map((it) => it.to))
+    while (log.logEndOffset < end) {
+      const batch = buildEmptyBatch({}, Math.min(end - log.logEndOffset, relativeOffsetMax))
+      const outcome = hosted.appendAsLeader(batch, this.deps.clock.wall(), false, { kind: 'coordinator', transactionVersion: 0 })
+      if (outcome.kind === 'refused') return outcome
+    }
+    return null
+  }
+
+  private onSealRefused({ message }: Refused): void {
+    this.deps.log.write('error', 'mirror-seal-failed', `${this.hosted.name} stays read-only, because a marker was rejected: ${message}`)
   }
 
   private onAborted({ producerId, firstOffset }: AbortedBySeal): void {

@@ -78,6 +78,8 @@ export const topicMirrorFields = {
   /** The end of the latest truncation, and the partitions that it emptied. They were intact then, even if the others were not. */
   emptiedAt: int64('0+', { tag: 21, default: -1 }),
   emptiedPartitions: array('0+', 'int32', { tag: 22 }),
+  /** Every partition has fetched since the mirror's creation or truncation, so all further skipped offsets are gaps. */
+  hasStarted: bool('0+', { tag: 23, default: false }),
   /** The latest gaps. */
   gaps: structs('0+', gapFields),
 }
@@ -145,6 +147,8 @@ export const updateMirrorTopicsRequest = message('UpdateMirrorTopicsRequest', 20
     configs: structs('0+', { name: string('0+'), value: string('0+') }),
     /** For `sync`; and for `truncated`, where it applies if every log is empty. */
     intactAt: int64('0+', { tag: 20, default: -1 }),
+    /** For `sync`. False changes nothing. */
+    hasStarted: bool('0+', { tag: 21, default: false }),
     /** For `raise-epochs`: the source's epochs. For `fail` and `gaps` from a leader: its own epochs, which earlier releases omit. */
     epochs: structs('0+', { partition: int32('0+'), leaderEpoch: int32('0+') }),
     /** For `gaps`. */

@@ -73,6 +73,15 @@ export function buildBatch(options: BatchOptions, records: readonly NewRecord[])
   return builder.build()
 }
 
+/** A batch that occupies offsets but has no records, as compaction leaves one. */
+export function buildEmptyBatch(options: Pick<BatchOptions, 'baseOffset' | 'leaderEpoch'>, offsetCount: number): Buffer {
+  const batch = Buffer.alloc(batchHeaderBytes)
+  writeBatchHeader(batch, options, offsetCount, NO_TIMESTAMP, NO_TIMESTAMP)
+  batch.writeInt32BE(0, recordCountAtByte)
+  stampCrc(batch, 0, batch.length)
+  return batch
+}
+
 /** Collects records into one batch, with consecutive offsets. */
 export class BatchBuilder {
   private readonly options: BatchOptions

@@ -114,7 +114,8 @@ export class MirrorPartition {
 
   get fetchOffset(): Offset {
     const { logEndOffset } = this.hosted.log
-    return this.skipped?.from === logEndOffset ? this.skipped.to : logEndOffset
+    // A log without any offsets does not pass a gap, but starts after it (`onOvertaken`).
+    return logEndOffset > 0 && this.skipped?.from === logEndOffset ? this.skipped.to : logEndOffset
   }
 
   get position(): LogPosition {
@@ -230,7 +231,7 @@ export class MirrorPartition {
     }
   }
 
-  /** The source's log starts above `fetchOffset`. @throws SourceError */
+  /** The source's log starts above `fetchOffset`. That is a gap, except in a mirror's first fetch. @throws SourceError */
   onOvertaken(to: Offset): void {
     const { log } = this.hosted
     const from = log.logEndOffset
@@ -239,8 +240,10 @@ export class MirrorPartition {
         'gap-in-transaction',
         `the source deleted offsets ${from} to ${to - 1}, which may hold the outcome of an open transaction`,
       )
+    const hasStarted = this.hosted.mirror?.hasStarted === true || this.source.highWatermark >= 0
     try {
-      if (from === 0) this.hosted.startMirrorAt(to)
+      if (from === 0 && !hasStarted) this.hosted.startMirrorAt(to)
+      else if (from === 0 && this.skipped?.from === 0) this.hosted.startMirrorAt(Math.min(to, this.skipped.to))
       else this.unrecordedGap = { from, to }
     } catch (error) {
       this.rethrow(error)

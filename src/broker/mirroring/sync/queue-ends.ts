@@ -58,9 +58,9 @@ export async function readQueueEnds(
     const leader = leaders.get(name)
     const { end, gapEnd } = leader === undefined ? { end: 0, gapEnd: 0 } : copiedRange(leader, isDrained)
     local.set(name, end)
-    // An empty mirror skips deleted records without recording a gap.
+    // A new mirror skips deleted records without recording a gap.
     if (gapEnd > 0 || (end === 0 && (source.get(name) ?? 0) > 0)) gaps.set(name, gapEnd)
-    // The skip of an empty mirror shows only in its log start. It can recur after a truncation, which changes the version.
+    // The skip of a new mirror shows only in its log start. It can recur after a truncation, which changes the version.
     if (leader !== undefined && (gapEnd > 0 || leader.logStartOffset > 0)) skips.set(name, `${name}:${leader.topic.version}:${gapEnd}`)
   }
   return { mirrored, source, local, gaps, skips, sourceAfterSkips: skips.size === 0 ? source : await readSourceEnds() }

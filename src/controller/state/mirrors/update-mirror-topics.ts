@@ -61,7 +61,8 @@ function updateTopic(state: ControllerState, link: MirrorLink, update: TopicUpda
   if (mirror.version !== update.version || mirror.sourceTopicId !== update.sourceTopicId) return staleVersion
   if (update.update === 'truncated' ? mirror.state !== 'truncating' : !isFetching(mirror)) return staleVersion
   if (update.update === 'sync') {
-    if (update.intactAt > mirror.intactAt) writeMirror(state, topic.name, { ...mirror, intactAt: update.intactAt }, out)
+    const next = { ...mirror, intactAt: Math.max(mirror.intactAt, update.intactAt), hasStarted: mirror.hasStarted || update.hasStarted }
+    if (next.intactAt !== mirror.intactAt || next.hasStarted !== mirror.hasStarted) writeMirror(state, topic.name, next, out)
     return syncMirrorTopic(state, topic, update, out)
   }
   if (update.update === 'raise-epochs') return raiseEpochs(state, topic, update, out)
@@ -83,6 +84,7 @@ function afterUpdate(link: MirrorLink, mirror: TopicMirror, { update, gaps, prob
     case 'truncated':
       return enter(mirror, link.state === 'paused' ? 'paused' : 'mirroring', {
         intactAt: mirror.truncateTo.every((it) => it === 0) ? intactAt : mirror.intactAt,
+        hasStarted: false,
         emptiedAt: intactAt,
         emptiedPartitions: mirror.truncateTo.flatMap((offset, partition) => (offset === 0 ? partition : [])).slice(0, emptiedPartitionsMax),
       })
