@@ -257,7 +257,9 @@ export class LocalLog {
   appendAsLeader(records: Buffer, plan: AppendPlan, now: Timestamp, isLent: boolean): void {
     const baseOffset = this.end
     this.append(records, plan, now)
-    if (isLent) this.tail.lend(baseOffset, this.end - 1, records)
+    // A read of the tail crosses segments. With a gap, it could return more offsets than fit into one segment of a follower.
+    if (this.end !== baseOffset + plan.recordCount) this.tail.clear()
+    else if (isLent) this.tail.lend(baseOffset, this.end - 1, records)
     else this.tail.push(baseOffset, this.end - 1, records)
   }
 

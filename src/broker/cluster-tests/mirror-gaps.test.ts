@@ -4,11 +4,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { describeMirrors } from '../../admin/mirrors/describe-mirrors.ts'
+import { failback, planFailback } from '../../admin/mirrors/failback.ts'
 import { changeLink, createLink } from '../../admin/mirrors/links.ts'
 import { failover, promote } from '../../admin/mirrors/switch-over.ts'
 import { mirrorOf } from '../../metadata/mirrors.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
+import { buildEmptyBatch } from '../../protocol/records/batch-builder.ts'
 import { ask, createTopic } from '../../sim/cluster-requests.ts'
 import type { ClusterWorld } from '../../sim/cluster-world.ts'
 import { bootstrapServersOf, startSites } from '../../sim/mirroring/sites.ts'
@@ -20,6 +22,10 @@ const syncMs = 5_000
 function write(world: ClusterWorld, length: number) {
   const records = Array.from({ length }, () => ({ value: Buffer.from('v') }))
   return world.run(world.client().produce({ topic: 't', partition: 0 }, records, { timeoutMs: 30_000 }))
+}
+
+function offsetsOn(world: ClusterWorld, id: number) {
+  return world.recordsOf(id, 't', 0).flatMap((it) => (String(it.value) === 'v' ? it.offset : []))
 }
 
 async function restart(world: ClusterWorld) {
@@ -89,9 +95,44 @@ for (const switchOver of [promote, failover]) {
     await restart(west)
     assert.equal(await write(west, 1), 12)
     await west.clock.advance(syncMs)
-    for (const id of west.nodes.keys()) {
-      const offsets = west.recordsOf(id, 't', 0).flatMap((it) => (String(it.value) === 'v' ? it.offset : []))
-      assert.deepEqual(offsets, [0, 1, 2, 11, 12])
-    }
+    for (const id of west.nodes.keys()) assert.deepEqual(offsetsOn(west, id), [0, 1, 2, 11, 12])
   })
 }
+
+test('a gap that is wider than a segment survives replication, a failback and a second switch', async () => {
+  const { east, west, link, writeAndDelete, change } = await sites(true, 3)
+  await write(east, 3)
+  await link()
+  await change('pause')
+  const source = [...(east.node(1).incarnation?.broker.partitions ?? [])].find((it) => it.topic === 't') ?? assert.fail()
+  for (let count = 0; count < 3; count += 1)
+    source.appendAsLeader(buildEmptyBatch({}, 2e9), east.clock.wall(), false, { kind: 'coordinator', transactionVersion: 0 })
+  const end = 6e9 + 10
+  await writeAndDelete(7, end)
+  await change('resume')
+  await west.run(promote(west.admin(), 'east'))
+  await write(west, 1)
+  for (const id of west.nodes.keys()) assert.deepEqual(offsetsOn(west, id), [0, 1, 2, end + 1])
+
+  const plan = await east.run(planFailback(east.admin(), 'west', { bootstrapServers: bootstrapServersOf(west) }))
+  await east.run(failback(east.admin(), plan))
+  await east.clock.advance(syncMs)
+  assert.deepEqual(mirrorOf(east.image(), 't')?.gaps, [])
+  await east.run(promote(east.admin(), 'west'))
+  await write(east, 1)
+  assert.deepEqual(offsetsOn(east, 1), [0, 1, 2, end + 1, end + 3])
+})
+
+test('the reset marker also follows a gap in a log without any copies', async () => {
+  const { east, west, link, writeAndDelete, change } = await sites(false)
+  await link()
+  await change('pause')
+  await writeAndDelete(7, 7)
+  await west.run(changeLink(west.admin(), 'resume', 'east'))
+  await west.until(() => mirrorOf(west.image(), 't')?.gaps.length === 1, syncMs)
+  east.kill(1)
+  await west.run(failover(west.admin(), 'east', {}))
+  assert.equal(await write(west, 1), 8)
+  await restart(west)
+  assert.equal(await write(west, 1), 9)
+})

@@ -121,8 +121,9 @@ export class MirrorReplica {
     const { promotionEpoch } = this.mirror
     if (this.sealedEpoch === leaderEpoch || leaderEpoch < promotionEpoch) return
     hosted.log.assignEpochStart(leaderEpoch, hosted.log.logEndOffset)
-    const markers = promotionEpoch === NO_EPOCH ? [] : missingSealMarkers(hosted.log, promotionEpoch)
-    const refusal = markers.length > 0 || hosted.log.logEndOffset === 0 ? this.fillLastGap() : null
+    const gapEnd = Math.max(0, ...this.mirror.gaps.filter((it) => it.partition === hosted.partition).map((it) => it.to))
+    const markers = promotionEpoch === NO_EPOCH ? [] : missingSealMarkers(hosted.log, promotionEpoch, gapEnd > 0)
+    const refusal = markers.length > 0 ? this.fillLastGap(gapEnd) : null
     if (refusal !== null) return this.onSealRefused(refusal)
     for (const marker of markers) {
       const outcome = hosted.appendMarker({ ...marker, transactionVersion: 0 }, deps.clock.wall())
@@ -133,10 +134,9 @@ export class MirrorReplica {
   }
 
   /** Consumers may have read a gap's offsets on the source, so they would skip new records with those offsets (M-23). */
-  private fillLastGap(): Refused | null {
+  private fillLastGap(end: Offset): Refused | null {
     const { hosted } = this
-    const { log, partition } = hosted
-    const end = Math.max(0, ...this.mirror.gaps.filter((it) => it.partition === partition).map((it) => it.to))
+    const { log } = hosted
     while (log.logEndOffset < end) {
       const batch = buildEmptyBatch({}, Math.min(end - log.logEndOffset, relativeOffsetMax))
       const outcome = hosted.appendAsLeader(batch, this.deps.clock.wall(), false, { kind: 'coordinator', transactionVersion: 0 })
