@@ -37,7 +37,7 @@ export function copiedOffset(leader: Pick<MirrorReplicaStatus, 'highWatermark' |
 }
 
 /** By partition name. */
-export async function readLocalLeaders({ context, topics }: Round): Promise<ReadonlyMap<string, ReplicaView>> {
+export async function readLocalLeaders({ context, topics }: Pick<Round, 'context' | 'topics'>): Promise<ReadonlyMap<string, ReplicaView>> {
   const names = topics.map((it) => it.name)
   return leadersAmong(await locally(readReplicas(context.local, names)))
 }

@@ -1,8 +1,8 @@
 import { partitionName } from '../../../base/units.ts'
+import { readLocalLeaders } from '../promotion/drain.ts'
 import { checkpointIntervalMs } from '../tombstone-window.ts'
-import { leadersAmong, readReplicas } from './cluster-state.ts'
 import { partitionsOf, sendUpdates, updateOf } from './link-topics.ts'
-import { type LinkProblem, locally } from './problems.ts'
+import type { LinkProblem } from './problems.ts'
 import type { Round } from './round.ts'
 
 /** Stores when all partitions of a compacted mirror were last intact, so that a new leader can tell whether it may miss tombstones. */
@@ -13,8 +13,7 @@ export async function checkpointIntactTimes({ context, link, topics }: Round): P
     return configs.get('cleanup.policy')?.includes('compact') === true && dueAt <= context.ports.clock.wall() ? [{ ...topic, dueAt }] : []
   })
   if (due.length === 0) return []
-  const names = due.map((it) => it.name)
-  const leaders = leadersAmong(await locally(readReplicas(context.local, names)))
+  const leaders = await readLocalLeaders({ context, topics: due })
   const updates = due.flatMap((topic) => {
     const { name, mirror, partitionCount, dueAt } = topic
     const intactAt = partitionsOf(topic)

@@ -3,10 +3,9 @@
 import { type Offset, partitionName } from '../../../base/units.ts'
 import { isFetching, mirrorOf } from '../../../metadata/mirrors.ts'
 import { AdminError } from '../../../network/client/admin-error.ts'
-import { copiedOffset } from '../promotion/drain.ts'
-import { leadersAmong, readEndOffsets, readReplicas, type ReplicaView } from './cluster-state.ts'
+import { copiedOffset, readLocalLeaders } from '../promotion/drain.ts'
+import { readEndOffsets, type ReplicaView } from './cluster-state.ts'
 import { type LinkTopic, partitionsOf } from './link-topics.ts'
-import { locally } from './problems.ts'
 import type { SourceRound } from './round.ts'
 
 export type EndOffsets = ReadonlyMap<string, Offset>
@@ -49,7 +48,7 @@ export async function readQueueEnds(
     })
   const source = await readSourceEnds()
   // A partition's end and gaps come from one response of its leader. This broker's metadata may lack a gap that the end has passed.
-  const leaders = leadersAmong(await locally(readReplicas(context.local, [...mirrored])))
+  const leaders = await readLocalLeaders({ context, topics })
   const local = new Map<string, Offset>()
   const gaps = new Map<string, Offset>()
   const skips = new Map<string, string>()

@@ -1,14 +1,13 @@
 import { partitionName } from '../../../base/units.ts'
-import { leadersAmong, readReplicas } from './cluster-state.ts'
+import { readLocalLeaders } from '../promotion/drain.ts'
 import { partitionsOf, sendUpdates, updateOf } from './link-topics.ts'
-import { type LinkProblem, locally } from './problems.ts'
+import type { LinkProblem } from './problems.ts'
 import type { Round } from './round.ts'
 
 /** Stores that all partitions of a mirror have fetched, so that a new leader of an empty one can tell a gap from the mirror's start. */
 export async function recordStartedMirrors({ context, link, topics }: Round): Promise<LinkProblem[]> {
   const starting = topics.filter((it) => !it.mirror.hasStarted)
-  const names = starting.map((it) => it.name)
-  const leaders = leadersAmong(await locally(readReplicas(context.local, names)))
+  const leaders = await readLocalLeaders({ context, topics: starting })
   const started = starting.filter((topic) =>
     partitionsOf(topic).every(({ partition }) => {
       const leader = leaders.get(partitionName(topic.name, partition))
