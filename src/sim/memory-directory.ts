@@ -18,12 +18,9 @@ export class MemoryDirectory {
     this.beginSync()()
   }
 
-  syncTree(): void {
+  reboot(): void {
     this.sync()
-    for (const node of this.entries.values()) {
-      if (node instanceof MemoryDirectory) node.syncTree()
-      else node.sync()
-    }
+    for (const node of this.entries.values()) node.reboot()
   }
 
   /** Starts an fsync. The current entries become durable when the returned function is called. */

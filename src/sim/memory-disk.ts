@@ -61,6 +61,8 @@ export class MemoryDisk implements Disk {
   completion: () => Promise<void>
   /** If true, an fsync takes effect only when it completes, so an earlier power loss discards it. */
   syncsLate = false
+  /** If true, an fsync that `fault` fails leaves the file's dirty sectors unwritten: see `MemoryFile.failSync`. */
+  dropsPagesOnFailedSync = false
   /** Called for every change. `sectors` is the number of sectors that a write touches, or 1 for other changes. */
   onChange: (action: DiskAction, path: string, sectors: number) => void = () => undefined
   /** The latency of fsyncs, instead of `completion`. Null on a fast disk. */
@@ -111,11 +113,11 @@ export class MemoryDisk implements Disk {
     this.root.crash(prng)
   }
 
-  /** Simulates an orderly reboot: all writes become durable, and the boot id changes. */
+  /** Simulates an orderly reboot: all writes become durable, except those whose fsync failed, and the boot id changes. */
   reboot(): void {
     this.kill()
     this.boots += 1
-    this.root.syncTree()
+    this.root.reboot()
   }
 
   open(path: string, options: { readonly create: boolean }): File {
@@ -346,10 +348,6 @@ export class MemoryDisk implements Disk {
       this.count('file')
       if (closed || this.generation !== opened) throw new DiskError('EBADF', path, 'use')
     }
-    const change = (action: DiskAction, sectors = 1): void => {
-      check()
-      this.beforeChange(action, path, sectors)
-    }
     const write = (position: number, buffers: readonly Buffer[]): void => {
       check()
       const content = Buffer.concat(buffers)
@@ -364,8 +362,15 @@ export class MemoryDisk implements Disk {
       if (code !== null) throw new DiskError(code, path, 'read')
       return node.read(position, into)
     }
+    const beforeSync = (): void => {
+      check()
+      const code = this.faultOfChange('sync', path)
+      if (code === null) return
+      if (this.dropsPagesOnFailedSync) node.failSync()
+      throw new DiskError(code, path, 'sync')
+    }
     const syncNow = (): void => {
-      change('sync')
+      beforeSync()
       node.sync()
       this.slowSyncs?.block(path)
     }
@@ -384,7 +389,8 @@ export class MemoryDisk implements Disk {
         return count
       },
       truncate: (size) => {
-        change('truncate')
+        check()
+        this.beforeChange('truncate', path)
         node.truncate(size)
       },
       sync: async () => {
@@ -392,7 +398,7 @@ export class MemoryDisk implements Disk {
           syncNow()
           return this.completion()
         }
-        change('sync')
+        beforeSync()
         const complete = node.beginSync()
         await this.syncCompletion(path)
         if (this.generation === opened) complete()
@@ -430,11 +436,15 @@ export class MemoryDisk implements Disk {
   }
 
   private beforeChange(action: DiskAction, path: string, sectors = 1): void {
+    const code = this.faultOfChange(action, path, sectors)
+    if (code !== null) throw new DiskError(code, path, action)
+  }
+
+  private faultOfChange(action: DiskAction, path: string, sectors = 1): string | null {
     this.failAfterCrash(path)
     this.onChange(action, path, sectors)
     this.changes += 1
-    const code = this.fault(action, path)
-    if (code !== null) throw new DiskError(code, path, action)
+    return this.fault(action, path)
   }
 
   private failAfterCrash(path: string): void {

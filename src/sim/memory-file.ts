@@ -22,6 +22,8 @@ export class MemoryFile {
   private length = 0
   private durableLength = 0
   private readonly durableSectors = new Map<number, Buffer>()
+  /** The durable content of sectors whose fsync failed. They count as clean, so only another write gets them to the disk. */
+  private readonly unwrittenSectors = new Map<number, Buffer>()
   private readonly marks = new Set<MarkedBytes>()
   /** Fsyncs are numbered, so that one that completes after a later one is ignored. */
   private syncsBegun = 0
@@ -73,6 +75,23 @@ export class MemoryFile {
     this.durableLength = this.length
   }
 
+  /** Fails an fsync as Linux does: the dirty sectors stay readable, but no later fsync writes them. A truncation stays pending. */
+  failSync(): void {
+    for (const [sector, durable] of this.durableSectors) {
+      if (sector * sectorBytes >= this.length) continue
+      this.unwrittenSectors.set(sector, durable)
+      this.durableSectors.delete(sector)
+    }
+  }
+
+  /** Simulates an orderly reboot, which writes the dirty sectors and empties the page cache. */
+  reboot(): void {
+    for (const [sector, durable] of this.unwrittenSectors) durable.copy(this.bytes, sector * sectorBytes)
+    this.unwrittenSectors.clear()
+    this.bytes.fill(0, this.length)
+    this.sync()
+  }
+
   /** Starts an fsync. The current content becomes durable when the returned function is called; writes in between need not. */
   beginSync(): () => void {
     const length = this.length
@@ -83,6 +102,7 @@ export class MemoryFile {
       if (own <= this.newestEnded) return
       this.newestEnded = own
       for (const [sector, content] of started) {
+        if (this.unwrittenSectors.has(sector)) this.unwrittenSectors.set(sector, content)
         if (!this.durableSectors.has(sector)) continue
         if (this.sector(sector).equals(content)) this.durableSectors.delete(sector)
         else this.durableSectors.set(sector, content)
@@ -117,10 +137,8 @@ export class MemoryFile {
     for (const [sector, durable] of [...this.durableSectors].sort((a, b) => a[0] - b[0])) {
       if (!survives(sector)) durable.copy(this.bytes, sector * sectorBytes)
     }
-    const kept = Math.max(size, Math.min(this.durableLength, cachedLength))
-    this.bytes.fill(0, kept)
-    this.length = kept
-    this.sync()
+    this.length = Math.max(size, Math.min(this.durableLength, cachedLength))
+    this.reboot()
   }
 
   private rememberSectors(from: number, to: number): void {
@@ -129,7 +147,8 @@ export class MemoryFile {
     for (let sector = Math.floor(from / sectorBytes); sector < last; sector++) {
       if (this.durableSectors.has(sector)) continue
       const start = sector * sectorBytes
-      const durable = Buffer.from(this.bytes.subarray(start, start + sectorBytes))
+      const durable = this.unwrittenSectors.get(sector) ?? this.sector(sector)
+      this.unwrittenSectors.delete(sector)
       if (start + sectorBytes > this.durableLength) durable.fill(0, Math.max(0, this.durableLength - start))
       this.durableSectors.set(sector, durable)
     }
