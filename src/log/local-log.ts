@@ -96,6 +96,7 @@ export class LocalLog {
   private cleanedUpTo: Offset | null
   private storedCompaction: CompactionState
   private removals = 0
+  private oldestSegmentRemovals = 0
   private failedWith: DiskError | null = null
   private isClosed = false
   /** The path of a closed log that was deleted or set aside. */
@@ -212,6 +213,11 @@ export class LocalLog {
   /** Changes when batches are removed or the log is closed. An asynchronous reader that sees a change must start over. */
   get generation(): number {
     return this.removals
+  }
+
+  /** Like `generation`, but the deletion of the oldest segment leaves it unchanged. */
+  get retainedGeneration(): number {
+    return this.removals - this.oldestSegmentRemovals
   }
 
   get failure(): DiskError | null {
@@ -635,6 +641,7 @@ export class LocalLog {
       oldest.remove(this.ports.disk)
     })
     this.segmentList.shift()
+    this.oldestSegmentRemovals += 1
     this.invalidateReads()
     this.directoryUnsynced = true
     this.snapshots.removeBelow(this.segmentList[0]?.baseOffset ?? 0)

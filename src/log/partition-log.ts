@@ -412,6 +412,11 @@ export class PartitionLog {
     return findTimestamp(this.local, timestamp)
   }
 
+  /** The max timestamp of the oldest local batch, or -1 if there is none. */
+  firstBatchTimestamp(): Timestamp {
+    return this.local.guarded(() => this.local.segments.find((it) => it.size > 0)?.readFirstTimestamp() ?? -1)
+  }
+
   /** The first record with the max timestamp, or null if no record has a timestamp. */
   offsetOfMaxTimestamp(): Promise<TimestampedOffset | null> {
     return findMaxTimestamp(this.local)
@@ -540,7 +545,7 @@ export class PartitionLog {
     return planCleaning(local, highWatermark, now)
   }
 
-  /** Runs one compaction pass. The log stays in use; a truncation, a segment deletion or a close aborts the pass. Calls must not overlap. */
+  /** Runs one compaction pass. The log stays in use; a truncation or a close aborts the pass. Calls must not overlap. */
   clean(options: CleanerOptions, highWatermark: Offset, now: Timestamp): Promise<CleaningOutcome> {
     return cleanLog(this.local, options, highWatermark, now)
   }
