@@ -18,6 +18,7 @@
 //   … --workload mirroring                                           run two clusters through mirroring, switches and failbacks
 //   … --workload tiered-storage                                      tier a topic to a faulty store, and restore it into a new cluster
 //   … --workload restores                                            restore older disks and metadata, unmount volumes, and cut all power
+//   … --workload blackouts                                           cut all power repeatedly, with bad disks, failed fsyncs and late hosts
 //   … --workload combined                                            run all features in one cluster, through long absences and recoveries
 //   … --workload backups                                             shorter combined runs, with more backups and restores
 //   … --workload backup-timer                                        keep an hourly backup running through disasters and restores
@@ -55,7 +56,7 @@ if (quorum !== 'kraft' && quorum !== 'zookeeper') {
 }
 if (!['mixed', 'share', 'client', 'client-classic', 'partial', 'slow', 'repair', ...scenarioWorkloads].includes(workload)) {
   process.stderr.write(
-    '--workload takes mixed, share, share-delays, client, client-classic, client-conditions, partial, slow, repair, mirroring, tiered-storage, restores, combined, backups, backup-timer or queues\n',
+    '--workload takes mixed, share, share-delays, client, client-classic, client-conditions, partial, slow, repair, mirroring, tiered-storage, restores, blackouts, combined, backups, backup-timer or queues\n',
   )
   process.exit(64)
 }

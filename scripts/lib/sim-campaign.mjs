@@ -15,6 +15,7 @@ const scenarios = {
   mirroring: 'mirroring',
   'tiered-storage': 'tiered-storage',
   restores: 'restores',
+  blackouts: 'blackouts',
   combined: 'combined',
   backups: 'combined',
   'backup-timer': 'backup-timer',

@@ -41,6 +41,8 @@ export class MemoryDisk implements Disk {
    * write.
    */
   misdirect: (path: string, position: number, content: Buffer) => Misdirection | null = () => null
+  /** Called for every fsync. If it returns true, the fsync succeeds without effect, as with a volatile write cache. */
+  ignoresSync: (path: string) => boolean = () => false
   /** Called whenever an operation needs a descriptor. Returning EMFILE or ENFILE fails that attempt. */
   descriptorFault: (path: string) => string | null = () => null
   /** Files that `open` may keep open at once. */
@@ -256,7 +258,8 @@ export class MemoryDisk implements Disk {
 
   syncDirectoryNow(path: string): void {
     this.beforeChange('sync', path)
-    this.directory(path).sync()
+    const directory = this.directory(path)
+    if (!this.ignoresSync(path)) directory.sync()
     this.slowSyncs?.block(path)
   }
 
@@ -273,7 +276,7 @@ export class MemoryDisk implements Disk {
     const { generation } = this
     const complete = this.directory(path).beginSync()
     await this.syncCompletion(path)
-    if (this.generation === generation) complete()
+    if (this.generation === generation && !this.ignoresSync(path)) complete()
   }
 
   space(): { readonly free: number; readonly total: number } {
@@ -371,7 +374,7 @@ export class MemoryDisk implements Disk {
     }
     const syncNow = (): void => {
       beforeSync()
-      node.sync()
+      if (!this.ignoresSync(path)) node.sync()
       this.slowSyncs?.block(path)
     }
     return {
@@ -401,7 +404,7 @@ export class MemoryDisk implements Disk {
         beforeSync()
         const complete = node.beginSync()
         await this.syncCompletion(path)
-        if (this.generation === opened) complete()
+        if (this.generation === opened && !this.ignoresSync(path)) complete()
       },
       syncNow,
       close: () => {

@@ -92,7 +92,8 @@ export class Nodes {
   /** Peers get no signal: connection attempts are not refused, and open connections are not reset until the machine is back. */
   cutPower(id: NodeId): void {
     const others = [...this.places.filter((it) => it !== this.world.placeOf(id)), ...this.clients, ...(this.world.ensemble?.places ?? [])]
-    this.powerless.set(id, this.networkFaults.begin(between([this.world.placeOf(id)], others, { blocked: true })))
+    if (!this.powerless.has(id))
+      this.powerless.set(id, this.networkFaults.begin(between([this.world.placeOf(id)], others, { blocked: true })))
     this.restartAt.delete(id)
     this.frozen.delete(id)
     this.world.kill(id, true)

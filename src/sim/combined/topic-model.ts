@@ -30,7 +30,7 @@ export interface Write {
   /** Null unless the record was acknowledged. */
   offset: Offset | null
   acknowledgedAt: Millis
-  /** A failover may have left the record behind on the source. */
+  /** The record need not be readable, as when a failover has left it behind on the source. */
   mayBeLost: boolean
 }
 

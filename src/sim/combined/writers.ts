@@ -10,8 +10,14 @@ import type { ClusterWorld } from '../cluster-world.ts'
 import { transactionTimeoutMs } from './options.ts'
 import { idOf, type IsCommitted, type ReadResult, recordOf, type TopicModel, type Write } from './topic-model.ts'
 
-const pauseMsMax: Millis = 450
-const produceTimeoutMs: Millis = 1_500
+export interface Load {
+  readonly idempotentProducers: number
+  readonly pauseMsMax: Millis
+  /** An idempotent producer retries a batch for this long. */
+  readonly produceTimeoutMs: Millis
+}
+
+const lightLoad: Load = { idempotentProducers: 1, pauseMsMax: 450, produceTimeoutMs: 1_500 }
 const abortProbability = 0.35
 /** After each transaction. The abandoned id expires, which writes a tombstone to `__transaction_state`. */
 const newIdProbability = 0.25
@@ -23,7 +29,7 @@ export interface WrittenTopics {
   readonly others: TopicModel[]
 }
 
-/** The producers of one cluster: an idempotent one, and one for each transaction protocol. They write keyed records and tombstones. */
+/** The producers of one cluster: idempotent ones, and one for each transaction protocol. They write keyed records and tombstones. */
 export class Writers {
   acknowledged = 0
   readonly journal = new TransactionJournal()
@@ -35,11 +41,13 @@ export class Writers {
   private readonly topics: WrittenTopics
   private readonly eventLog: EventLog
   private readonly prng: Prng
+  private readonly load: Load
   private running: Promise<unknown> = Promise.resolve()
   private isStopped = false
   private sent = 0
 
-  constructor(world: ClusterWorld, topics: WrittenTopics, eventLog: EventLog, seed: number) {
+  constructor(world: ClusterWorld, topics: WrittenTopics, eventLog: EventLog, seed: number, load = lightLoad) {
+    this.load = load
     this.world = world
     this.topics = topics
     this.eventLog = eventLog
@@ -48,8 +56,10 @@ export class Writers {
 
   /** One transactional producer runs for each entry of `protocols`. With `commitsOffsets`, the first one commits group offsets too. */
   start(protocols: readonly ('old' | 'version 2')[], { commitsOffsets }: { readonly commitsOffsets: boolean }): void {
+    this.isStopped = false
     const transactional = protocols.map((it, at) => this.runTransactional(it === 'version 2', commitsOffsets && at === 0))
-    this.running = Promise.all([this.runIdempotent(), ...transactional])
+    const idempotent = Array.from({ length: this.load.idempotentProducers }, () => this.runIdempotent())
+    this.running = Promise.all([...idempotent, ...transactional])
   }
 
   async stop(): Promise<void> {
@@ -70,7 +80,7 @@ export class Writers {
       const topic = this.prng.pick(this.topics.others)
       const writes = this.newWrites(topic, null)
       try {
-        this.onAcknowledged(writes, await client.produce(topic, writes.map(recordOf), { timeoutMs: produceTimeoutMs }))
+        this.onAcknowledged(writes, await client.produce(topic, writes.map(recordOf), { timeoutMs: this.load.produceTimeoutMs }))
       } catch (error) {
         if (!(error instanceof AdminError)) throw error
       }
@@ -132,6 +142,6 @@ export class Writers {
   }
 
   private pause(): Promise<void> {
-    return sleep(this.world, this.prng.between(1, pauseMsMax))
+    return sleep(this.world, this.prng.between(1, this.load.pauseMsMax))
   }
 }

@@ -20,12 +20,12 @@ export function logsIn(image: DirectoryImage, location: string): StoredLog[] {
   const below = [...image].flatMap(([name, entry]) =>
     Buffer.isBuffer(entry) || name.startsWith(metadataTopic) || name.endsWith('-delete') ? [] : logsIn(entry, `${location}/${name}`),
   )
-  const values = [...valuesIn(image)]
+  const values = Array.from(batchesIn(image), (it) => decodeRecords(it, 0).map(({ value }) => String(value))).flat()
   return values.length === 0 ? below : [{ location, topicId: topicIdOf(image), values }, ...below]
 }
 
 /** A log ends at its first missing offset: a power loss can leave whole batches behind a torn one, and no log can contain those. */
-function* valuesIn(log: DirectoryImage): Generator<string> {
+export function* batchesIn(log: DirectoryImage): Generator<Buffer> {
   let next: Offset | null = null
   for (const [name, bytes] of log) {
     if (!name.endsWith('.log') || !Buffer.isBuffer(bytes)) continue
@@ -33,12 +33,12 @@ function* valuesIn(log: DirectoryImage): Generator<string> {
     for (const { at, header } of intactBatches(bytes)) {
       if (header.baseOffset > next) return
       next = header.lastOffset + 1
-      for (const { value } of decodeRecords(bytes, at)) yield String(value)
+      yield bytes.subarray(at, at + header.sizeBytes)
     }
   }
 }
 
-function* intactBatches(segment: Buffer) {
+export function* intactBatches(segment: Buffer) {
   try {
     for (const batch of batchHeaders(segment)) {
       if (!batchCrcIsValid(segment, batch.at, batch.header.sizeBytes)) return

@@ -1,0 +1,193 @@
+import { discardSetAside } from '../../admin/set-aside/discard.ts'
+import { listSetAside } from '../../admin/set-aside/list.ts'
+import { createTopic } from '../../admin/topic-changes.ts'
+import { Prng } from '../../base/prng.ts'
+import type { Millis } from '../../base/units.ts'
+import type { RunReport } from '../campaign/campaign-run.ts'
+import { sleep } from '../campaign/clients/client.ts'
+import { CorruptionTracker } from '../campaign/corruption-tracker.ts'
+import { Digest } from '../campaign/digest.ts'
+import { EventLog } from '../campaign/event-log.ts'
+import { falseAlarmIn } from '../campaign/false-alarms.ts'
+import { NetworkFaults } from '../campaign/network-faults.ts'
+import { Nodes } from '../campaign/nodes.ts'
+import { obstacles } from '../campaign/progress.ts'
+import { ClusterWorld, type LogLine } from '../cluster-world.ts'
+import { eventually } from '../combined/context.ts'
+import { readReplicas } from '../combined/replica-reader.ts'
+import { type IsCommitted, TopicModel } from '../combined/topic-model.ts'
+import { type Load, Writers } from '../combined/writers.ts'
+import { command, increment } from '../restores/context.ts'
+import { Driver } from '../restores/driver.ts'
+import { Operator } from '../restores/operator.ts'
+import type { BlackoutsContext } from './context.ts'
+import { Deleter } from './deleter.ts'
+import { DiskFaults } from './disk-faults.ts'
+import { Durability } from './durability.ts'
+import { type BlackoutsOptions, hasTransactions, propertiesOf } from './options.ts'
+import { Power } from './power.ts'
+import { SurvivalChecker } from './survival-checker.ts'
+
+/** The timeout lets a producer retry its batch across most blackouts. */
+const load: Load = { idempotentProducers: 3, pauseMsMax: 160, produceTimeoutMs: 5_000 }
+
+/** One seed's scenario. For each blackout: start the clients, cut and restore the power, and read every replica. */
+export class BlackoutsRun {
+  readonly eventLog = new EventLog(() => this.context.world.clock.mono())
+  private readonly context: BlackoutsContext
+  private readonly durability: Durability
+  private readonly writers: Writers
+  private readonly deleter: Deleter
+  private readonly checker: SurvivalChecker
+  private readonly power: Power
+  private readonly driver: Driver
+  private readonly digest = new Digest()
+  private readonly faults = new Map<string, number>()
+  private readonly outcomes = new Map<string, number>()
+  private healedMs: Millis = 0
+
+  constructor(options: BlackoutsOptions) {
+    const { eventLog } = this
+    const prng = new Prng(options.seed + 89_000_011)
+    const world = this.createWorld(options, prng)
+    const nodes = new Nodes(world, new NetworkFaults(world.network), eventLog, [], new CorruptionTracker(world))
+    const kept = new TopicModel('kept', {})
+    const trimmed = [new TopicModel('trimmed', {}), new TopicModel('sole', {})]
+    const topics = [kept, new TopicModel('timed', { 'flush.ms': '200' }), ...trimmed]
+    const context = (this.context = {
+      options: { ...options, hasBlockImages: false },
+      world,
+      nodes,
+      eventLog,
+      prng,
+      topics,
+      soleNode: prng.pick(nodes.ids.filter((id) => id !== options.badNode)),
+      onFault: (name, details) => {
+        increment(this.faults, name)
+        eventLog.record('fault', `${name}: ${details}`)
+      },
+      count: (outcome) => increment(this.outcomes, outcome),
+    })
+    const diskFaults = new DiskFaults(context)
+    this.durability = new Durability(context)
+    this.writers = new Writers(world, { transactional: kept, others: topics }, eventLog, options.seed, load)
+    this.deleter = new Deleter(context, this.durability, trimmed)
+    const deps = { diskFaults, durability: this.durability, deleter: this.deleter }
+    this.checker = new SurvivalChecker(context, deps)
+    this.power = new Power(context, { ...deps, checker: this.checker })
+    this.driver = new Driver(world.clock, () => nodes.reapExited())
+    nodes.excusesExit = (id, reason) => diskFaults.mayExit.has(id) && /EIO|ENOSPC|log director|journal/.test(reason.split('\n')[0] ?? '')
+  }
+
+  private createWorld(options: BlackoutsOptions, prng: Prng): ClusterWorld {
+    const world = new ClusterWorld(options.brokers, options.seed, propertiesOf(options), {
+      quorum: options.quorum,
+      onLine: (line) => this.onLine(line),
+      survivesCrashes: true,
+      startsJournalsAtOnce: true,
+    })
+    for (const node of world.nodes.values()) {
+      node.disk.syncsLate = true
+      node.disk.dropsPagesOnFailedSync = true
+      node.diskDelayMs = () => prng.fraction() * options.diskDelayMs
+    }
+    world.network.onDelivered = (from, to, bytes) => this.digest.add(world.clock.mono(), `${from}>${to}`, bytes)
+    return world
+  }
+
+  private onLine(line: LogLine): void {
+    this.eventLog.onLine(line)
+    const alarm = falseAlarmIn(line, { hasOlderMetadata: false, hasEndangeredRecords: this.faults.size > 0 })
+    if (alarm !== null) this.driver.fail(alarm)
+  }
+
+  onUncaught(error: unknown): void {
+    this.driver.fail(error)
+  }
+
+  /** @throws Violation */
+  async run(): Promise<RunReport> {
+    await this.context.world.startAll(20_000)
+    await this.driver.run(this.runScenario())
+    return this.report()
+  }
+
+  private async runScenario(): Promise<void> {
+    const { world, prng, options } = this.context
+    await this.createTopics()
+    for (const blackout of options.blackouts) {
+      await this.durability.confirm()
+      this.writers.start(hasTransactions(options) ? [prng.pick(['old', 'version 2'])] : [], { commitsOffsets: false })
+      if (options.deletesRecords) this.deleter.start()
+      await sleep(world, prng.between(400, 1_000))
+      await this.power.run(blackout)
+      await this.untilRecovered()
+      await sleep(world, prng.between(0, 300))
+      await Promise.all([this.writers.stop(), this.deleter.stop()])
+      await this.verify()
+    }
+  }
+
+  private async createTopics(): Promise<void> {
+    const { world, options, topics, soleNode } = this.context
+    const admin = world.admin()
+    const creations = topics.map(({ topic, settings }) => {
+      const placement = topic === 'sole' ? { assignment: [[soleNode]] } : { partitions: 1, replicationFactor: options.brokers }
+      return createTopic(admin, { name: topic, ...placement, configs: Object.entries(settings).map(([name, value]) => ({ name, value })) })
+    })
+    await Promise.all(creations)
+    admin.close()
+  }
+
+  /** REP-15: with all hosts back, no partition needs an operator. @throws Violation */
+  private async untilRecovered(): Promise<void> {
+    const { world, nodes } = this.context
+    if (nodes.absent.size > 0) return
+    const begin = world.clock.mono()
+    await eventually(world, 'REP-15', () => obstacles(world, nodes.ids).join('; ') || null)
+    this.healedMs = Math.max(this.healedMs, world.clock.mono() - begin)
+  }
+
+  /** @throws Violation */
+  private async verify(): Promise<void> {
+    const { context, writers, checker } = this
+    const { world, nodes, topics, eventLog } = context
+    writers.journal.check()
+    const setAside = (await command(context, 'list the set-aside records', listSetAside))?.entries ?? []
+    let isCommitted: IsCommitted | null = null
+    for (const topic of topics) {
+      if (nodes.absent.size > 0 && !nodes.ids.includes(world.leaderOf(topic.topic, 0))) continue
+      const reads = await readReplicas(world, topic.topic, false)
+      for (const read of reads) checker.check(topic, read, (isCommitted ??= writers.outcomesFrom(read)), setAside)
+      this.deleter.check(topic, Math.max(...reads.map((it) => it.logStartOffset)))
+    }
+    checker.onRecovered()
+    eventLog.record('campaign', 'every record is accounted for')
+    if (nodes.absent.size > 0) return
+    const operator = new Operator(context, context.count)
+    await eventually(world, 'D-2', async () => {
+      await command(context, 'discard the set-aside records', async (client) =>
+        discardSetAside(client, (await listSetAside(client)).entries),
+      )
+      return (await operator.isHealthy()) ? null : 'health still fails'
+    })
+  }
+
+  private report(): RunReport {
+    const { clock } = this.context.world
+    const { acknowledged, journal } = this.writers
+    return {
+      seed: this.context.options.seed,
+      digest: this.digest.text,
+      simulatedMs: clock.mono(),
+      events: clock.events,
+      faults: this.faults,
+      outcomes: new Map([...this.faults, ...this.outcomes]),
+      acknowledged,
+      commits: journal.committed.length,
+      moves: 0,
+      operations: acknowledged,
+      healedMs: this.healedMs,
+    }
+  }
+}

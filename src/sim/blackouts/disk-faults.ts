@@ -1,0 +1,163 @@
+import type { Millis, NodeId } from '../../base/units.ts'
+import { parsePartitionName } from '../../log/directory-names.ts'
+import { journalFileName } from '../../log/journal/types.ts'
+import { metadataTopic } from '../../metadata/quorum/metadata-log.ts'
+import { sleep } from '../campaign/clients/client.ts'
+import { imageOf, restoreImage } from '../disk-image.ts'
+import type { MemoryDisk } from '../memory-disk.ts'
+import { someOf, waitFor } from '../restores/context.ts'
+import { intactBatches } from '../restores/stored-records.ts'
+import type { BlackoutsContext } from './context.ts'
+import { readJournal } from './stored-logs.ts'
+
+/** A batch's CRC does not cover its offset, length and leader epoch. */
+const uncheckedBytes = 16
+const slowSyncMs: Millis = 400
+const failingPaths = [/\/sole-0\/.*\.log$|journal$/, /\.log$/, /journal$/, /./]
+
+/** The faults of disks and files. Each counts only if it has taken effect. */
+export class DiskFaults {
+  /** Nodes whose process may exit, because of a fault that is in progress. */
+  readonly mayExit = new Set<NodeId>()
+  private readonly context: BlackoutsContext
+  private readonly damagedBatches: Buffer[] = []
+
+  constructor(context: BlackoutsContext) {
+    this.context = context
+  }
+
+  /** Also true if the batch's CRC is still valid. */
+  isDamaged(batch: Buffer): boolean {
+    return this.damagedBatches.some((it) => it.equals(batch))
+  }
+
+  /** Ends the faults that last until the power fails. */
+  onPowerLoss(id: NodeId): void {
+    const { disk } = this.context.world.node(id)
+    disk.ignoresSync = () => false
+    disk.slowSyncs = null
+  }
+
+  startLying(id: NodeId): void {
+    let hasLied = false
+    this.context.world.node(id).disk.ignoresSync = (path) => {
+      if (!/^\/?data\//.test(path)) return false
+      if (!hasLied) this.context.onFault('lying disks', `the data disk of node ${id} ignores fsyncs from now on`)
+      return (hasLied = true)
+    }
+  }
+
+  /** Fails one fsync, and restarts the process without a reboot. */
+  async failFsync(id: NodeId): Promise<void> {
+    const { context } = this
+    const { world, nodes, prng, eventLog } = context
+    const { disk } = world.node(id)
+    const code = prng.pick(['EIO', 'ENOSPC'])
+    const paths = prng.pick(failingPaths)
+    disk.fault = (action, path) => {
+      if (action !== 'sync' || !paths.test(path) || this.mayExit.has(id)) return null
+      this.mayExit.add(id)
+      context.onFault(`fsyncs that failed with ${code}`, path)
+      return code
+    }
+    const hasFailed = await waitFor(context, () => this.mayExit.has(id), 600)
+    disk.fault = () => null
+    if (!hasFailed) return
+    await sleep(world, prng.pick([0, 200]))
+    eventLog.record('cluster', `restarting node ${id} without a reboot`)
+    nodes.kill(id)
+    this.mayExit.delete(id)
+    nodes.start(id)
+    await waitFor(context, () => nodes.incarnationOf(id)?.started === true, 2_000)
+    await sleep(world, prng.between(0, 600))
+  }
+
+  /** Slows the fsyncs of segments, so that checkpoints free the journal more slowly than commits fill it. */
+  async fillJournal(id: NodeId): Promise<void> {
+    const { world, nodes, onFault } = this.context
+    const { disk, config } = world.node(id)
+    const isSlow = (path: string): boolean => path.endsWith('.log') && !path.includes(metadataTopic)
+    disk.slowSyncs = {
+      block: () => {},
+      wait: (path) =>
+        isSlow(path) ? new Promise((resolve) => void nodes.incarnationOf(id)?.process.after(slowSyncMs, resolve)) : disk.completion(),
+    }
+    const isFull = (): boolean => config.logDirs.some((it) => readJournal(disk, it)?.isFull === true)
+    if (await waitFor(this.context, isFull, 600)) onFault('full journals', `on node ${id}`)
+  }
+
+  /** Flips a bit in one of the last groups. In the very last one, that looks like a torn write. */
+  damageJournals(id: NodeId): void {
+    const { world, prng, onFault } = this.context
+    const { disk, config } = world.node(id)
+    for (const directory of config.logDirs) {
+      const group = readJournal(disk, directory)?.groups.slice(-prng.pick([1, 1, 3]))[0]
+      if (group === undefined) continue
+      const path = `${directory}/${journalFileName}`
+      const position = Math.min(group.at + prng.below(group.bytes.length), disk.sizeOf(path) - 1)
+      this.flipBit(disk, path, position)
+      onFault('damaged journal tails', `a bit flips in byte ${position} of ${path}`)
+    }
+  }
+
+  /** In some logs, flips a bit in one of the last batches, or truncates the segment there. */
+  damageSegments(id: NodeId): void {
+    const { world, prng, onFault } = this.context
+    const { disk, config } = world.node(id)
+    const logs = config.logDirs.flatMap((directory) => logNames(disk, directory).map((name) => `${directory}/${name}`))
+    for (const log of someOf(prng, logs)) {
+      const path = disk
+        .list(log)
+        .map((name) => `${log}/${name}`)
+        .findLast((it) => it.endsWith('.log') && disk.sizeOf(it) > 0)
+      if (path === undefined) continue
+      const batch = [...intactBatches(disk.readSmall(path))].slice(-prng.between(1, 3))[0]
+      if (batch === undefined) continue
+      const position = batch.at + prng.below(prng.pick([uncheckedBytes, batch.header.sizeBytes]))
+      const isTruncated = prng.chance(0.4)
+      if (isTruncated) disk.fileAt(path)?.dropTail(prng.pick([batch.at, position]))
+      else this.flipBit(disk, path, position)
+      this.damagedBatches.push(disk.readSmall(path).subarray(batch.at, batch.at + batch.header.sizeBytes))
+      const damage = isTruncated ? 'ends at' : `has a flipped bit in byte ${position - batch.at} of`
+      onFault('damaged segment tails', `${path} ${damage} the batch with offset ${batch.header.baseOffset}`)
+    }
+  }
+
+  /** Starts a node without its journals, as after an incomplete copy. Then stops it, and puts them back. */
+  async startWithoutJournals(id: NodeId): Promise<void> {
+    const { world, nodes, onFault } = this.context
+    const { disk, config } = world.node(id)
+    const files = config.logDirs.flatMap((directory) => disk.list(directory).map((name) => `${directory}/${name}`))
+    const journals = new Map(files.filter((it) => it.endsWith('journal')).map((it) => [it, disk.readSmall(it)]))
+    if (journals.size === 0) return
+    onFault('missing journals', `node ${id} starts once without ${[...journals.keys()].join(', ')}`)
+    for (const path of journals.keys()) disk.remove(path)
+    this.mayExit.add(id)
+    nodes.start(id)
+    await sleep(world, 250)
+    nodes.kill(id)
+    this.mayExit.delete(id)
+    for (const [path, content] of journals) if (!disk.exists(path)) disk.replaceSmallSync(path, content)
+  }
+
+  /** Moves the partitions of one log directory to the other, and leaves the journal behind. */
+  movePartitions(id: NodeId): void {
+    const { disk, config } = this.context.world.node(id)
+    const [from, to] = this.context.prng.chance(0.5) ? config.logDirs : config.logDirs.toReversed()
+    if (from === undefined || to === undefined) return
+    for (const name of logNames(disk, from)) {
+      restoreImage(disk, `${to}/${name}`, imageOf(disk, `${from}/${name}`))
+      disk.removeTree(`${from}/${name}`)
+      disk.syncDirectoryNow(from)
+      this.context.onFault('moved partitions', `${name} moves from ${from} to ${to}`)
+    }
+  }
+
+  private flipBit(disk: MemoryDisk, path: string, position: number): void {
+    disk.fileAt(path)?.corrupt(position, Buffer.of(disk.readSmall(path).readUInt8(position) ^ (1 << this.context.prng.below(8))))
+  }
+}
+
+function logNames(disk: MemoryDisk, directory: string): string[] {
+  return disk.list(directory).filter((name) => parsePartitionName(name) !== null && !name.startsWith(metadataTopic))
+}

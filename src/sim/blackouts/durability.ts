@@ -1,0 +1,95 @@
+import type { Millis, NodeId } from '../../base/units.ts'
+import { alterConfigs, type ConfigChange, type ResourceChanges } from '../../network/client/configs.ts'
+import { sleep } from '../campaign/clients/client.ts'
+import { eventually } from '../combined/context.ts'
+import { command, shuffled, someOf, stopNode, waitFor } from '../restores/context.ts'
+import type { BlackoutsContext } from './context.ts'
+import { brokerFlushKey } from './options.ts'
+
+/** Brokers get this long to receive a dynamic change, and to flush their existing data. */
+const propagationMs: Millis = 300
+
+/** Switches durability on and off, and remembers when it was certainly in effect on all brokers. */
+export class Durability {
+  private readonly context: BlackoutsContext
+  private readonly periods: { readonly from: Millis; until: Millis }[] = []
+  private isWanted: boolean
+  /** A dynamic change has not been acknowledged yet. */
+  private isPending: boolean
+
+  constructor(context: BlackoutsContext) {
+    this.context = context
+    this.isWanted = context.options.startsDurable
+    this.isPending = this.isWanted && context.options.setting !== 'static'
+  }
+
+  covers(from: Millis, until: Millis): boolean {
+    return this.periods.some((it) => it.from <= from && until <= it.until)
+  }
+
+  get isInEffect(): boolean {
+    return this.periods.at(-1)?.until === Infinity
+  }
+
+  /** Completes a change. Call while the cluster is healthy. @throws Violation */
+  async confirm(): Promise<void> {
+    const { world } = this.context
+    await eventually(world, 'D-2', async () => ((await this.sendPending()) ? null : 'durability cannot be changed'))
+    if (!this.isWanted || this.isInEffect) return
+    await sleep(world, propagationMs)
+    this.periods.push({ from: world.clock.mono(), until: Infinity })
+  }
+
+  /** A rolling change restarts only some of the nodes. The others get the setting when the power returns. */
+  async changeUnderLoad(): Promise<void> {
+    const { context } = this
+    const { nodes, prng, options } = context
+    this.toggle(`${options.setting === 'static' ? 'rolling' : 'dynamic'} changes before a blackout`)
+    if (options.setting !== 'static') return void (await this.sendPending())
+    const running = nodes.ids.filter((id) => nodes.isRunning(id))
+    for (const id of prng.chance(0.5) ? shuffled(prng, running) : someOf(prng, running)) {
+      await stopNode(context, id)
+      this.configure(id)
+      nodes.start(id)
+      await waitFor(context, () => nodes.incarnationOf(id)?.started === true, 2_000)
+    }
+  }
+
+  /** Takes effect through `configure` or `sendPending`. */
+  changeAfterPowerLoss(): void {
+    this.toggle(`${this.context.options.setting === 'static' ? 'static' : 'dynamic'} changes after a blackout`)
+  }
+
+  /** Updates the properties of a stopped node. */
+  configure(id: NodeId): void {
+    const { world, options } = this.context
+    if (options.setting !== 'static') return
+    const staticConfig = new Map(world.node(id).config.staticConfig)
+    if (this.isWanted) staticConfig.set(brokerFlushKey, '1')
+    else staticConfig.delete(brokerFlushKey)
+    world.reconfigure(id, { staticConfig })
+  }
+
+  /** Resolves with false if a dynamic change is still pending. */
+  async sendPending(): Promise<boolean> {
+    if (!this.isPending) return true
+    const { options, topics } = this.context
+    const changesOf = (name: string): ConfigChange[] => [
+      this.isWanted ? { name, operation: 'set', value: '1' } : { name, operation: 'delete' },
+    ]
+    const resources: ResourceChanges[] =
+      options.setting === 'topic'
+        ? topics.map((it) => ({ type: 'topic', name: it.topic, changes: changesOf('flush.messages') }))
+        : [{ type: 'broker', name: '', changes: changesOf(brokerFlushKey) }]
+    this.isPending = (await command(this.context, 'change durability', (client) => alterConfigs(client, resources))) === null
+    return !this.isPending
+  }
+
+  private toggle(fault: string): void {
+    const { world, options, onFault } = this.context
+    this.isWanted = !this.isWanted
+    this.isPending = options.setting !== 'static'
+    for (const period of this.periods) period.until = Math.min(period.until, world.clock.mono())
+    onFault(fault, `durability goes ${this.isWanted ? 'on' : 'off'}`)
+  }
+}

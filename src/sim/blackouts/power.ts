@@ -1,0 +1,155 @@
+import type { Millis, NodeId } from '../../base/units.ts'
+import { sleep } from '../campaign/clients/client.ts'
+import { obstacles } from '../campaign/progress.ts'
+import { replicaOn } from '../combined/context.ts'
+import { shuffled, someOf, stopNode, waitFor } from '../restores/context.ts'
+import { checkRule } from '../violation.ts'
+import type { BlackoutsContext } from './context.ts'
+import type { Deleter } from './deleter.ts'
+import type { DiskFaults } from './disk-faults.ts'
+import type { Durability } from './durability.ts'
+import { type Blackout, type FaultAfter, type FaultBefore, replicaWaitMs } from './options.ts'
+import type { SurvivalChecker } from './survival-checker.ts'
+
+/** The time for nodes to start, elect a controller and fence the missing broker, and for a follower to join the ISR. */
+const startMsMax: Millis = 8_000
+const badDiskFaults: readonly string[] = ['lyingDisk', 'journalTail', 'segmentTail']
+
+interface PowerDeps {
+  readonly durability: Durability
+  readonly deleter: Deleter
+  readonly diskFaults: DiskFaults
+  readonly checker: SurvivalChecker
+}
+
+/** Runs one blackout, from the faults before it to the return of the last host. */
+export class Power {
+  private readonly context: BlackoutsContext
+  private readonly deps: PowerDeps
+
+  constructor(context: BlackoutsContext, deps: PowerDeps) {
+    this.context = context
+    this.deps = deps
+  }
+
+  /** @throws Violation */
+  async run(blackout: Blackout): Promise<void> {
+    const { world, nodes, prng, options, onFault } = this.context
+    for (const fault of blackout.before) {
+      await this.injectBefore(fault)
+      await sleep(world, prng.between(0, 400))
+    }
+    const wasInSync = obstacles(world, nodes.ids).length === 0 && blackout.staggerMsMax < 100
+    onFault('blackouts', 'all nodes lose power')
+    await this.cut(blackout.staggerMsMax, blackout.after)
+    const late = blackout.lastHost === 'soon' ? null : prng.pick(nodes.ids)
+    const early = nodes.ids.filter((id) => id !== late)
+    if (blackout.repeats) {
+      await this.restore(prng.chance(0.7) ? early : someOf(prng, early))
+      await sleep(world, prng.between(0, prng.pick([30, 500, 2_000])))
+      onFault('blackouts during a recovery', 'all nodes lose power again')
+      await this.cut(0, [])
+    }
+    await this.restore(early)
+    const hasBadDisk =
+      early.some((id) => id === options.badNode) && [...blackout.before, ...blackout.after].some((it) => badDiskFaults.includes(it))
+    const mustServe = wasInSync && !hasBadDisk && this.deps.durability.isInEffect
+    await Promise.all([this.deps.durability.sendPending(), late === null ? null : this.keepAway(late, blackout.lastHost, mustServe)])
+  }
+
+  private async injectBefore(fault: FaultBefore): Promise<void> {
+    const { nodes, prng, options, soleNode, onFault } = this.context
+    const { diskFaults, durability } = this.deps
+    const id = prng.pick(nodes.ids.filter((it) => nodes.isRunning(it)))
+    switch (fault) {
+      case 'staleReplica':
+        if (options.brokers === 1) return
+        onFault('stale replicas', `node ${id} stops before the blackout`)
+        return stopNode(this.context, id)
+      case 'failedFsync':
+        return diskFaults.failFsync(nodes.isRunning(soleNode) && prng.chance(0.5) ? soleNode : id)
+      case 'fullJournal':
+        return diskFaults.fillJournal(id)
+      case 'lyingDisk':
+        if (options.badNode !== null) diskFaults.startLying(options.badNode)
+        return
+      case 'durabilityChange':
+        return durability.changeUnderLoad()
+    }
+  }
+
+  private async cut(staggerMsMax: Millis, faults: readonly FaultAfter[]): Promise<void> {
+    const { world, nodes, prng, options, soleNode, eventLog } = this.context
+    const { diskFaults, durability, checker } = this.deps
+    for (const [at, id] of shuffled(prng, nodes.ids).entries()) {
+      if (at > 0 && staggerMsMax > 0) await sleep(world, prng.between(0, staggerMsMax))
+      eventLog.record('cluster', `node ${id} loses power`)
+      checker.beforePowerLoss(id)
+      nodes.cutPower(id)
+      diskFaults.onPowerLoss(id)
+    }
+    if (prng.chance(0.7)) for (const at of world.ensemble?.places.keys() ?? []) world.ensemble?.kill(at)
+    await sleep(world, prng.between(50, 300))
+    if (options.badNode !== null && faults.includes('journalTail')) diskFaults.damageJournals(options.badNode)
+    if (options.badNode !== null && faults.includes('segmentTail')) diskFaults.damageSegments(options.badNode)
+    checker.afterPowerLoss()
+    if (faults.includes('durabilityChange')) durability.changeAfterPowerLoss()
+    for (const id of nodes.ids) durability.configure(id)
+    world.ensemble?.launchAll()
+    if (faults.includes('movedPartitions')) diskFaults.movePartitions(soleNode)
+    if (faults.includes('missingJournal')) await diskFaults.startWithoutJournals(soleNode)
+  }
+
+  private async restore(ids: readonly NodeId[]): Promise<void> {
+    const { world, prng } = this.context
+    for (const [at, id] of shuffled(prng, ids).entries()) {
+      if (at > 0) await sleep(world, prng.between(0, prng.pick([0, 200, 1_000])))
+      this.start(id)
+    }
+  }
+
+  private start(id: NodeId): void {
+    this.context.eventLog.record('cluster', `node ${id} has power again`)
+    this.context.nodes.start(id)
+  }
+
+  /** D-7. @throws Violation */
+  private async keepAway(id: NodeId, until: Blackout['lastHost'], mustServe: boolean): Promise<void> {
+    const { world, nodes, prng, onFault, count } = this.context
+    if (until === 'late') {
+      onFault('late hosts', `node ${id} returns within the wait`)
+      await sleep(world, prng.between(1_000, 3_000))
+      return this.start(id)
+    }
+    onFault(until === 'never' ? 'lost hosts' : 'very late hosts', `node ${id} stays away`)
+    const limitMs = replicaWaitMs + startMsMax
+    await sleep(world, replicaWaitMs)
+    this.deps.checker.onWaitEnded(id)
+    this.deps.deleter.onWaitEnded(id)
+    const serves = await waitFor(this.context, () => this.unserved(id).length === 0, mustServe ? startMsMax : 2_000)
+    checkRule(
+      serves || !mustServe,
+      'D-7',
+      () => `after ${limitMs / 1000} s without node ${id}, these are unavailable: ${this.unserved(id).join(', ')}`,
+    )
+    if (serves) count('recoveries without a host')
+    await sleep(world, prng.between(0, 500))
+    if (until === 'never') nodes.absent.add(id)
+    else this.start(id)
+  }
+
+  /** The topics that have replicas on other nodes than `away`, but accept no writes. */
+  private unserved(away: NodeId): string[] {
+    const { world, topics } = this.context
+    const isServed = (topic: string): boolean => {
+      const state = world.partition(topic, 0)
+      if (state === undefined) return false
+      const present = state.replicas.filter((id) => id !== away)
+      return (
+        present.length === 0 ||
+        (present.every((id) => state.isr.includes(id)) && present.some((id) => replicaOn(world, id, topic)?.isLeader))
+      )
+    }
+    return topics.map((it) => it.topic).filter((it) => !isServed(it))
+  }
+}
