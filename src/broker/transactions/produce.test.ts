@@ -222,3 +222,30 @@ test('with acks=0, a verified batch is appended and a refused one closes the con
   await assert.rejects(world.run(send(peer, [null, batchOf('c')])), { name: 'PeerError' })
   assert.deepEqual(content(), ['a'])
 })
+
+test('a transaction continues on a new replica that never saw its deleted batches', async () => {
+  const { world, produce, content, hosted } = await transactionCluster()
+  const batch = (text: string, baseSequence: number, producerId = 7) =>
+    transactional(text, { producerId, baseSequence, timestamp: Math.floor(world.clock.wall()) })
+  assert.equal(await produce(batch('a', 0), { version: 12 }), NONE)
+  await produce(batch('other', 0, 8), { version: 12 })
+  await ask(world, leader, apis.deleteRecords, { ...limit, topics: [{ name: 't', partitions: [{ partitionIndex: 0, offset: 1 }] }] })
+  for (const id of [leader, follower]) {
+    await ask(world, 1, apis.alterPartitionReassignments, {
+      ...limit,
+      topics: [{ name: 't', partitions: [{ partitionIndex: 0, replicas: [id] }] }],
+    })
+    await world.clock.advance(2_000)
+  }
+  assert.equal(hosted(follower).log.hasProducer(7), false)
+  assert.deepEqual(codes(await world.run(send(world.peer(follower), [batch('b', 1)], { version: 12 }))), [NONE])
+  assert.deepEqual(content(0, follower), ['other', 'b'])
+})
+
+test('a transaction must start at sequence 0 if the deleted records are older than any transaction', async () => {
+  const { world, produce } = await transactionCluster()
+  const timestamp = Math.floor(world.clock.wall()) - 3_600_000
+  for (const baseSequence of [0, 1]) await produce(transactional('old', { producerId: 8, baseSequence, timestamp }))
+  await ask(world, leader, apis.deleteRecords, { ...limit, topics: [{ name: 't', partitions: [{ partitionIndex: 0, offset: 1 }] }] })
+  assert.equal(await produce(transactional('b', { baseSequence: 1 }), { version: 12 }), ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER)
+})

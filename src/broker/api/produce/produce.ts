@@ -35,7 +35,7 @@ export interface ProduceDeps {
   readonly clock: Clock
   readonly log: Log
   readonly image: ClusterImage
-  readonly view: { readonly site: Site }
+  readonly view: { readonly site: Site; readonly config: { readonly transactionMaxTimeoutMs: Millis } }
   readonly deletedTopics: DeletedTopics
   readonly hosted: HostedPartitions
   readonly settings: TopicSettingsCache
@@ -116,7 +116,7 @@ export function produceHandler(deps: ProduceDeps): Handler<'produce'> {
   const shared = {
     firstBatches: new FirstBatchOrder(deps.clock, deps.deletedTopics),
     sharedIds: new SharedProducerIds(),
-    transactions: new TransactionalAppends(deps.clock, deps.verifier),
+    transactions: new TransactionalAppends(deps.clock, deps.verifier, deps.view.config.transactionMaxTimeoutMs),
   }
   // Shared by all requests, so that many small requests that decompress to a lot cannot block the event loop either.
   const budget = new WorkBudget(long.fromBytes)

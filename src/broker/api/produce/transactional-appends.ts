@@ -1,5 +1,6 @@
-import type { Clock } from '../../../base/ports.ts'
+import { type Clock, DiskError } from '../../../base/ports.ts'
 import { TurnoverMap } from '../../../base/turnover-map.ts'
+import type { Millis } from '../../../base/units.ts'
 import { mustAbort } from '../../../coordinators/transactions/replies.ts'
 import { ErrorCode, errorName } from '../../../protocol/errors.ts'
 import type { BatchHeader } from '../../../protocol/records/batch-header.ts'
@@ -53,12 +54,16 @@ const noCheck: AppendCheck = () => null
  *  2. The connection's other partitions do not wait, and neither do other connections.
  */
 export class TransactionalAppends {
+  private readonly clock: Clock
   private readonly verifier: PartitionVerifier
+  private readonly transactionTimeoutMaxMs: Millis
   private readonly sequences: TentativeSequences
   /** By connection id, only while a batch of the connection waits. */
   private readonly waiting = new TurnoverMap<number, AppendQueues>()
 
-  constructor(clock: Clock, verifier: PartitionVerifier) {
+  constructor(clock: Clock, verifier: PartitionVerifier, transactionTimeoutMaxMs: Millis) {
+    this.clock = clock
+    this.transactionTimeoutMaxMs = transactionTimeoutMaxMs
     this.verifier = verifier
     this.sequences = new TentativeSequences(clock)
   }
@@ -107,12 +112,27 @@ export class TransactionalAppends {
   /** The rules for a producer that the log has no state for (ProducerAppendInfo.checkSequence). */
   private sequenceRefusal({ partition, header }: ProducedBatch, operation: VerificationOperation): TransactionRefusal | null {
     const { producerId, baseSequence } = header
-    if (partition.log.hasProducer(producerId)) return null
+    if (baseSequence === 0 || partition.log.hasProducer(producerId)) return null
     // Under transaction version 2, each transaction has a new epoch and so starts at sequence 0.
-    const expected = operation === 'add' ? 0 : this.sequences.lowestWith(partition, header)
+    const expected = operation === 'add' && !this.mayLackOpenTransactions(partition) ? 0 : this.sequences.lowestWith(partition, header)
     if (baseSequence <= expected) return null
     const message = `Out of order sequence number for producer ${producerId} in partition ${partition.name}: ${baseSequence} (incoming seq. number), ${expected} (expected first sequence)`
     return { error: ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER, message, isAppendError: true }
+  }
+
+  /**
+   * A replica that began to copy after a deletion has never seen the deleted batches. They cannot belong to an open transaction if even the
+   * next batch is older than any transaction. Such logs keep the strict rule, which also orders batches that went to different leaders.
+   */
+  private mayLackOpenTransactions({ log }: HostedPartition): boolean {
+    if (log.logStartOffset === 0) return false
+    try {
+      const oldest = log.firstBatchTimestamp()
+      return oldest < 0 || this.clock.wall() - oldest <= this.transactionTimeoutMaxMs
+    } catch (error) {
+      if (error instanceof DiskError) return false
+      throw error
+    }
   }
 }
 
