@@ -1,6 +1,8 @@
 import { NO_UUID, type NodeId } from '../base/units.ts'
+import { topicProtectionKey } from '../config/tables/internal-topics.ts'
 import { apis } from '../protocol/apis.ts'
 import { ErrorCode } from '../protocol/errors.ts'
+import { stateTopics } from '../protocol/internal-topics.ts'
 import type { MetadataResponse } from '../protocol/messages/metadata.ts'
 import type { AdminClient } from '../network/client/admin-client.ts'
 import { check, hasCode, onlyResult } from '../network/client/admin-error.ts'
@@ -8,6 +10,7 @@ import { invalidReplicationFactor, purgeTopicField, restoreTopicField, type Topi
 import { resentField } from '../protocol/resent-request.ts'
 import { describeConfigs } from '../network/client/configs.ts'
 import { awaitPropagation } from './propagation.ts'
+import type { TopicDescription } from './topics.ts'
 
 export interface NewTopic {
   readonly name: string
@@ -142,15 +145,33 @@ export async function sendCreation(client: AdminClient, topic: NewTopic, validat
 
 /** Raises the number of partitions to `count`. */
 export async function createPartitions(client: AdminClient, name: string, count: number, { validateOnly = false } = {}): Promise<void> {
-  const action = `add partitions to topic ${name}`
+  const result = await requestPartitions(client, name, count, validateOnly)
+  check(result.errorCode, `add partitions to topic ${name}`, result.errorMessage)
+  if (!validateOnly) await awaitTopicChange(client, name, (it) => it.partitions.length >= count || isHidden(it))
+}
+
+async function requestPartitions(client: AdminClient, name: string, count: number, validateOnly: boolean) {
   const response = await client.toController(
     apis.createPartitions,
     { topics: [{ name, count, assignments: null }], validateOnly, timeoutMs: client.brokerTimeoutMs },
     { errorCodes: (it) => it.results.map(({ errorCode }) => errorCode) },
   )
-  const result = onlyResult(response.results, action)
-  check(result.errorCode, action, result.errorMessage)
-  if (!validateOnly) await awaitTopicChange(client, name, (it) => it.partitions.length >= count || isHidden(it))
+  return onlyResult(response.results, `add partitions to topic ${name}`)
+}
+
+/**
+ * Rejects with POLICY_VIOLATION if the controller protects the topic. DeleteTopics cannot only validate, so this validates one more
+ * partition, which the same rule refuses. A user without ALTER on the topic learns of the protection only from the deletion.
+ */
+export async function checkDeletable(client: AdminClient, { name, partitions }: TopicDescription): Promise<void> {
+  if (!stateTopics.has(name)) return
+  const { errorCode, errorMessage } = await requestPartitions(client, name, partitions.length + 1, true)
+  if (errorMessage?.includes(topicProtectionKey.name) === true) check(errorCode, `delete topic ${name}`, errorMessage)
+}
+
+/** The order for changing many topics, in which a protected one cannot keep the others from being changed. */
+export function stateTopicsLast(topics: readonly TopicDescription[]): TopicDescription[] {
+  return topics.toSorted((a, b) => Number(stateTopics.has(a.name)) - Number(stateTopics.has(b.name)))
 }
 
 /** Deletes the topic that `describeTopics` returned. Its id keeps a topic that was created again under the same name from being deleted. */

@@ -89,6 +89,7 @@ export async function alterTopicConfig(
 export async function deleteTopic(client: AdminClient, name: unknown, options?: unknown): Promise<RecordLoss | undefined> {
   const dryRun = dryRunOf('deleteTopic', options)
   const topics = await describeTopics(client, [check.string('name', name)])
+  for (const topic of topics) await topicChanges.checkDeletable(client, topic)
   const loss = dryRun === null ? undefined : await countTopicLoss(client, topics)
   if (dryRun === true) return loss
   for (const topic of topics) await topicChanges.deleteTopic(client, topic)

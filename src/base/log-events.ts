@@ -354,6 +354,7 @@ export const logEvents = {
   'Admin changes': {
     'topic-created': 'A topic was created.',
     'topic-deleted': 'A topic was deleted.',
+    'topic-deletion-refused': 'A client tried to delete a protected topic, such as an [internal one](internal-topics.md).',
     'partitions-created': 'A topic got more partitions.',
     'config-changed': 'A dynamic config was set or removed. The values of passwords and unknown keys are hidden.',
     'mirror-link-changed': 'A link was created, updated, paused, resumed, switched or deleted.',

@@ -55,6 +55,7 @@ import { withStages } from './pipeline.ts'
 import { untieredRecordFindings } from './replicas/untiered-records.ts'
 import { corruptReplicaFindings } from './replicas/corrupt-replica-findings.ts'
 import { lostSchemasFindings } from './schema-registry/lost-schemas.ts'
+import { internalTopicFindings } from './coordinators/internal-topic-findings.ts'
 import { callSchemaRegistryHandler } from './schema-registry/registry-service.ts'
 import { listShareGroupTopics } from './share/unfinished/group-directory.ts'
 import type { RemoteLogManager } from './tiered-storage/remote-log-manager.ts'
@@ -194,6 +195,7 @@ function handlerContext(
       ...pausedCleanupFindings({ ports, view, settings }, hosted.all(), (it, limits) => tiering()?.partitionOf(it)?.retainedStart(limits)),
       ...untieredRecordFindings(view.config.nodeId, hosted.all()),
       ...lostSchemasFindings(view),
+      ...internalTopicFindings({ view, settings }, deletedLogs),
       ...(schemaRegistry?.findings() ?? []),
       ...corruptReplicaFindings(view.config.nodeId, hosted.all()),
     ],

@@ -22,6 +22,7 @@ import { uncleanRecoveryKey } from './tables/unclean-recovery.ts'
 import { zookeeperRows } from './tables/zookeeper.ts'
 import { repairKeys, repairStateKey } from './tables/repair.ts'
 import { demotionKey } from './tables/demotion.ts'
+import { topicProtectionKey } from './tables/internal-topics.ts'
 
 /** Every key that `server.properties` accepts: those of KafkaConfig and the `odradek.` keys. */
 export const brokerConfigs: ReadonlyMap<string, ConfigKey> = byName([
@@ -43,6 +44,7 @@ export const brokerConfigs: ReadonlyMap<string, ConfigKey> = byName([
   ...odradekRows,
   uncleanRecoveryKey,
   demotionKey,
+  topicProtectionKey,
   ...Object.values(repairKeys),
   ...Object.values(objectStoreKeys),
   ...schemaRegistryKeys,

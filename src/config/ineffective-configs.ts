@@ -5,12 +5,14 @@ import { isDynamicSaslKey } from './sasl-settings.ts'
 import { repairKeys } from './tables/repair.ts'
 import { uncleanRecoveryKey } from './tables/unclean-recovery.ts'
 import { demotionKey } from './tables/demotion.ts'
+import { topicProtectionKey } from './tables/internal-topics.ts'
 
-/** The controller decides on unclean elections, demotions and repairs, and reads no broker's own value. */
+/** The controller decides on unclean elections, demotions, repairs and changes to topics, and reads no broker's own value. */
 const ignoredPerBroker: ReadonlySet<string> = new Set([
   'unclean.leader.election.enable',
   uncleanRecoveryKey.name,
   demotionKey.name,
+  topicProtectionKey.name,
   ...Object.values(repairKeys).map((it) => it.name),
 ])
 

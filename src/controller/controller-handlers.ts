@@ -1,7 +1,8 @@
 import { asBuffers } from '../base/file-range.ts'
-import type { Log, TlsStores } from '../base/ports.ts'
+import { LogRateLimiter } from '../base/log-rate-limiter.ts'
+import type { Clock, Log, TlsStores } from '../base/ports.ts'
 import { replyTo } from '../base/reply-to.ts'
-import type { Epoch, NodeId } from '../base/units.ts'
+import type { Epoch, Millis, NodeId } from '../base/units.ts'
 import { version } from '../base/version.ts'
 import { hasAuthorizer, superUsersOf } from '../config/authorizer-configs.ts'
 import type { ServerConfig } from '../config/server-config.ts'
@@ -48,6 +49,7 @@ import { withReleaseUpdates } from './release-updates.ts'
 import { voterHandlers, withKraftVersion } from '../metadata/quorum/voter-handlers.ts'
 import { AuditTrail } from '../network/server/audit/audit-trail.ts'
 import { auditedHandlers } from '../network/server/audit/audited-handlers.ts'
+import { protectionFindings } from './state/topics/topic-protection.ts'
 
 export interface ControllerHandlerDeps {
   readonly quorum: ControllerQuorum
@@ -78,6 +80,7 @@ export function controllerHandlers(deps: ControllerHandlerDeps, node: Authorizin
     ...(Object.fromEntries(stateMachineHandlers) as HandlersOf<ControllerApi>),
     ...saslHandlers,
     updateFeatures: withReleaseUpdates(deps, withKraftVersion(deps.quorum, updateFeaturesHandler(deps))),
+    deleteTopics: deleteTopicsHandler(deps, node.ports.clock),
     describeCluster: describeControllersHandler(deps),
     describeConfigs: describeConfigsHandler(describedController(deps.config, deps.image), deps.log),
     incrementalAlterConfigs: withBrokerLoggers(
@@ -150,6 +153,23 @@ function metadataFetchHandler(deps: ControllerHandlerDeps): Handler<'fetch'> {
   }
 }
 
+const refusalLogIntervalMs: Millis = 60_000
+const refusalLinesPerIntervalMax = 10
+
+/** Logs the reason for a refusal, because DeleteTopics has no error message before version 5. */
+function deleteTopicsHandler(deps: ControllerHandlerDeps, clock: Clock): Handler<'deleteTopics'> {
+  const deleteTopics = stateMachineHandler(deps, 'deleteTopics')
+  const limiter = new LogRateLimiter(refusalLogIntervalMs, refusalLinesPerIntervalMax)
+  return async (request, context) => {
+    const response = await deleteTopics(request, context)
+    for (const { errorCode, errorMessage } of response.responses) {
+      if (errorCode === ErrorCode.POLICY_VIOLATION && limiter.admit(clock.mono(), errorMessage ?? ''))
+        deps.log.write('warn', 'topic-deletion-refused', `Refused to delete a topic. ${errorMessage}`)
+    }
+    return response
+  }
+}
+
 function updateFeaturesHandler(deps: ControllerHandlerDeps): Handler<'updateFeatures'> {
   return (request, { apiVersion: version }) => {
     const observers = deps.quorum.describeQuorum()?.observers.filter(({ id }) => deps.image().controllers.byId(id) !== undefined) ?? []
@@ -168,7 +188,11 @@ function listReassignmentsHandler(deps: ControllerHandlerDeps): Handler<'listPar
     }
     const wantsHealth = healthRequestField.read(request) !== null && deps.activeEpoch() !== null
     const ofStandbys = wantsHealth ? ((await deps.standbyFindings?.()) ?? []) : []
-    const findings = () => [...znodeFindings(deps.quorum.ignoredZnodes?.() ?? []), ...ofStandbys]
+    const findings = () => [
+      ...znodeFindings(deps.quorum.ignoredZnodes?.() ?? []),
+      ...protectionFindings({ image: deps.image(), settings: deps.config }),
+      ...ofStandbys,
+    ]
     return withHealthReport(request, response, { config: deps.config, image: deps.image(), tlsStores: deps.tlsStores, findings })
   }
 }

@@ -11,3 +11,31 @@ export const internalTopics: ReadonlySet<string> = new Set([OFFSETS_TOPIC, TRANS
 export function isInternalTopic(name: string): boolean {
   return internalTopics.has(name)
 }
+
+export interface StateTopic {
+  /** A noun phrase for messages. */
+  readonly content: string
+  /** With any other value, retention or compaction deletes live state, or the log grows without limit. */
+  readonly requiredConfigs: readonly (readonly [name: string, value: string])[]
+}
+
+const compacted = [['cleanup.policy', 'compact']] as const
+
+/** The topics in which the cluster stores its own state. */
+export const stateTopics: ReadonlyMap<string, StateTopic> = new Map<string, StateTopic>([
+  [OFFSETS_TOPIC, { content: 'the groups and their offsets', requiredConfigs: compacted }],
+  [TRANSACTIONS_TOPIC, { content: 'the state of transactions', requiredConfigs: compacted }],
+  [
+    SHARE_STATE_TOPIC,
+    {
+      content: 'the progress of queues and share groups',
+      // The coordinator prunes this topic itself, and needs several records of each key.
+      requiredConfigs: [
+        ['cleanup.policy', 'delete'],
+        ['retention.bytes', '-1'],
+        ['retention.ms', '-1'],
+      ],
+    },
+  ],
+  [SCHEMAS_TOPIC, { content: "the registry's schemas", requiredConfigs: compacted }],
+])

@@ -34,7 +34,7 @@ async function startCluster(options: ClusterWorldOptions = {}, properties: Reado
   const assignments = [{ partitionIndex: 0, brokerIds: [old, successor, third] }]
   const configsOf = (name: string) => [
     { name: 'min.insync.replicas', value: '2' },
-    { name: 'cleanup.policy', value: name === SCHEMAS_TOPIC ? 'compact' : 'delete' },
+    { name: 'cleanup.policy', value: name === 't' || name === SHARE_STATE_TOPIC ? 'delete' : 'compact' },
   ]
   const created = await ask(world, old, apis.createTopics, {
     topics: topics.map((name) => ({ name, numPartitions: -1, replicationFactor: -1, assignments, configs: configsOf(name) })),

@@ -12,11 +12,11 @@ const groupId = 'g'
 const partitions = [0, 1, 2]
 const join = { groupId, memberId: 'a', memberEpoch: 0, subscribedTopicNames: ['t'] }
 
-async function cluster(options: ClusterWorldOptions = {}): Promise<ClusterWorld> {
+async function cluster(options: ClusterWorldOptions = {}, properties: Record<string, string> = {}): Promise<ClusterWorld> {
   const world = new ClusterWorld(
     3,
     1,
-    { 'offsets.topic.num.partitions': '1', 'share.coordinator.state.topic.num.partitions': '3' },
+    { 'offsets.topic.num.partitions': '1', 'share.coordinator.state.topic.num.partitions': '3', ...properties },
     options,
   )
   await world.startAll()
@@ -131,7 +131,7 @@ test('late requests of a reset and of a deleted group change nothing in a new gr
 })
 
 test('a group that moves to an added partition of the offsets topic can replace its earlier state', async () => {
-  const world = await cluster()
+  const world = await cluster({}, { 'odradek.internal.topic.protection.enable': 'false' })
   const topics = [{ topicName: 't', partitions: partitions.map((partitionIndex) => ({ partitionIndex, startOffset: 0 })) }]
   const first = coordinator(world)
   await world.stop(first)

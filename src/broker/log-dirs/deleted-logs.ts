@@ -89,6 +89,11 @@ export class DeletedLogs {
     })
   }
 
+  /** Whether this broker keeps a log of a deleted topic of this name. Stray logs do not count, because they never expire. */
+  keeps(topic: string): boolean {
+    return this.online().some((directory) => this.restorable(directory).some((it) => !it.isStray && it.manifest.topic === topic))
+  }
+
   /** The name of a deleted topic of which this broker keeps a log. */
   nameOf(topicId: Uuid): string | undefined {
     return this.logsOf(topicId)[0]?.log.manifest.topic

@@ -78,7 +78,7 @@ test('the compatibility level selects the versions and directions to check', asy
 })
 
 test('deletions take two steps, respect references, and free no id', async () => {
-  const { world, call, codeOf } = await startRegistry()
+  const { world, call, codeOf } = await startRegistry(3, 1, { 'odradek.internal.topic.protection.enable': 'false' })
   await call('POST /subjects/common%2Fa/versions', avro('A'))
   await call('POST /subjects/b/versions', referrer)
   assert.deepEqual(await call('GET /subjects/common%2Fa/versions/1/referencedby'), [2])
@@ -110,7 +110,10 @@ test('deletions take two steps, respect references, and free no id', async () =>
 })
 
 test('a restored topic brings the schemas back', async () => {
-  const { world, call } = await startRegistry(1, 1, { 'odradek.deleted.topic.retention.ms': '600000' })
+  const { world, call } = await startRegistry(1, 1, {
+    'odradek.deleted.topic.retention.ms': '600000',
+    'odradek.internal.topic.protection.enable': 'false',
+  })
   const first = await call('POST /subjects/a/versions', avro('A'))
   await ask(world, 1, apis.deleteTopics, { topics: [{ name: '_schemas' }], timeoutMs: 5_000 })
   await world.clock.advance(1_000)

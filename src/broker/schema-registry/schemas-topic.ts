@@ -63,7 +63,7 @@ export class SchemasTopic {
       this.context.ports.log.write(
         'error',
         'schemas-lost',
-        `${loss.message} The registry has now created an empty topic; delete that first.`,
+        `${loss.message} The registry has now created an empty topic, so add --replace.`,
       )
   }
 

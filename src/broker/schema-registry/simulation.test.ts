@@ -151,7 +151,14 @@ test('a mirror serves existing schemas, and after a failover skips the ids of th
   assert.equal((await west.call('POST /subjects/a/versions', avro('A'))).id, 1)
   assert.equal(await west.codeOf('POST /subjects/b/versions', avro('B')), 42205)
 
+  const deleteSchemas = async () =>
+    (await ask(sites.west, 1, apis.deleteTopics, { topics: [{ name: '_schemas' }], timeoutMs: 5_000 })).responses[0]?.errorMessage
+  assert.equal(await deleteSchemas(), null, 'a mirror can be deleted, to copy it again')
+  await sites.west.clock.advance(10_000)
+  assert.deepEqual(await west.call('GET /subjects'), ['a'])
+
   await sites.west.run(failover(sites.west.admin(), 'east'))
+  assert.match((await deleteSchemas()) ?? '', /lift this protection/)
   assert.equal((await east.call('POST /subjects/b/versions', avro('B'))).id, 2)
   assert.equal((await west.call('POST /subjects/c/versions', avro('C'))).id, 10_002)
   assert.equal((await west.call('POST /subjects/d/versions', avro('D'))).id, 10_003)

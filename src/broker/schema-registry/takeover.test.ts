@@ -69,7 +69,7 @@ test('a takeover keeps GUIDs, and logs each subject with dropped data once', asy
 })
 
 test('health reports a wrong cleanup policy and lost records, but no deletion through the registry', async () => {
-  const { world, call } = await startRegistry(1)
+  const { world, call } = await startRegistry(1, 1, { 'odradek.internal.topic.protection.enable': 'false' })
   assert.equal((await call('POST /subjects/long/versions', { schema: '"long"' })).guid, longGuid)
   await call('POST /subjects/a/versions', avro('A'))
   await call('POST /subjects/b/versions', { schema: '["A"]', references: [{ name: 'A', subject: 'a', version: 1 }] })

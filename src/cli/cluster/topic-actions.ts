@@ -1,11 +1,11 @@
 import { countTopicLoss, deletionEffect, recountDeleted } from '../../admin/loss/topic-loss.ts'
 import { changeConfigs } from '../../admin/propagation.ts'
 import { hasCode } from '../../network/client/admin-error.ts'
-import { createPartitions, createTopicOnce, deleteTopic } from '../../admin/topic-changes.ts'
+import { checkDeletable, createPartitions, createTopicOnce, deleteTopic, stateTopicsLast } from '../../admin/topic-changes.ts'
 import { describeTopicDetails, type RemoteTier, summarizeTopic, topicSizes } from '../../admin/topic-details.ts'
 import { describeTopic, describeTopics, type TopicDescription } from '../../admin/topics.ts'
 import { type DeletedTopic, listDeletedTopics, purgeDeletedTopic } from '../../admin/restore/deleted-topics.ts'
-import { SCHEMAS_TOPIC } from '../../protocol/internal-topics.ts'
+import { SCHEMAS_TOPIC, stateTopics } from '../../protocol/internal-topics.ts'
 import { changeLines, confirmSettings, deletionsOf, settingsOf } from './config-changes.ts'
 import { confirmLoss, noteFinalLoss } from './confirm-loss.ts'
 import { CommandError, type Context, usageError } from './context.ts'
@@ -152,14 +152,48 @@ export async function alter(context: Context, name: string, flags: AlterFlags): 
 }
 
 export async function remove(context: Context, names: readonly string[], flags: DeleteFlags): Promise<void> {
-  const { purge = false } = flags
-  const kept = purge ? await alreadyDeleted(context, names) : []
-  const topics = await existingTopics(
+  const kept = flags.purge === true ? await alreadyDeleted(context, names) : []
+  const named = await existingTopics(
     context,
     names.filter((name) => !kept.some((it) => it.name === name)),
     flags,
   )
+  const topics: TopicDescription[] = []
+  const refusals: string[] = []
+  for (const topic of stateTopicsLast(named)) {
+    const refusal = await deletionRefusal(context, topic, flags)
+    if (refusal === null) topics.push(topic)
+    else refusals.push(refusal)
+  }
+  // A script that passes the output of `topic list` still gets its own topics deleted.
+  if (refusals.length === 0 || topics.length + kept.length > 0) await removeAll(context, topics, kept, flags)
+  const last = refusals.pop()
+  for (const refusal of refusals) context.note(refusal)
+  if (last !== undefined) throw new CommandError(last)
+}
+
+/** Kafka, an earlier release and a cluster without the protection would delete an internal topic, so a script must confirm that. */
+async function deletionRefusal(context: Context, topic: TopicDescription, { dryRun }: DeleteFlags): Promise<string | null> {
+  try {
+    await checkDeletable(context.client, topic)
+  } catch (error) {
+    if (!hasCode(error, 'POLICY_VIOLATION')) throw error
+    return error.message
+  }
+  if (!topic.isInternal || dryRun || context.asks || context.flags.yes === true) return null
+  return `Cannot delete internal topic ${topic.name} without --yes. "odradek topic list --exclude-internal" omits such topics.`
+}
+
+async function removeAll(
+  context: Context,
+  topics: readonly TopicDescription[],
+  kept: readonly DeletedTopic[],
+  flags: DeleteFlags,
+): Promise<void> {
+  const { purge = false } = flags
   const found = [...new Set([...topics, ...kept].map((it) => it.name))]
+  for (const { name } of topics.filter((it) => it.isInternal))
+    context.note(`Warning: ${name} stores ${stateTopics.get(name)?.content ?? "the cluster's own state"}.`)
   if (topics.some((it) => it.name === SCHEMAS_TOPIC))
     context.note(`Warning: ${SCHEMAS_TOPIC} stores the schema registry. Without it, consumers cannot decode records that have a schema id.`)
   const count = () => countTopicLoss(context.client, topics, { kept, effect: purge ? 'The purge permanently erases' : deletionEffect })

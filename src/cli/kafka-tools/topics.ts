@@ -4,7 +4,7 @@ import { countTopicLoss } from '../../admin/loss/topic-loss.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { hasCode } from '../../network/client/admin-error.ts'
 import { describeConfigs } from '../../network/client/configs.ts'
-import { createPartitions, createTopic, deleteTopic } from '../../admin/topic-changes.ts'
+import { createPartitions, createTopic, deleteTopic, stateTopicsLast } from '../../admin/topic-changes.ts'
 import { describeTopics, type TopicDescription } from '../../admin/topics.ts'
 import { CommandError, type Context, usageError } from '../cluster/context.ts'
 import type { TopicsFlags, TopicVerb } from './parse-tool.ts'
@@ -23,7 +23,7 @@ export async function topicsOutput(context: Context, verb: TopicVerb, flags: Top
   // Kafka's tool has no option to skip a question, so this one only reports.
   const loss = await countTopicLoss(client, verb === 'delete' ? topics : [])
   if (!isHarmless(loss)) context.note(loss.message)
-  for (const topic of topics)
+  for (const topic of stateTopicsLast(topics))
     await (verb === 'delete' ? deleteTopic(client, topic) : createPartitions(client, topic.name, flags.partitions ?? 0))
   return []
 }

@@ -153,8 +153,13 @@ export function directoryFor(state: ControllerState, broker: NodeId): Uuid {
   return only !== undefined && another === undefined ? only : DIRECTORY_UNASSIGNED
 }
 
+export interface ClusterSettingSources {
+  readonly image: ClusterImage
+  readonly settings: Pick<ControllerSettings, 'staticConfig'>
+}
+
 /** The value of a cluster-wide key: the dynamic default, else this node's static value, else the key's default. */
-export function clusterSetting({ image, settings }: ControllerState, key: ConfigKey): ConfigValue | null {
+export function clusterSetting({ image, settings }: ClusterSettingSources, key: ConfigKey): ConfigValue | null {
   for (const text of [image.configs.clusterDefaults().get(key.name), settings.staticConfig.get(key.name), String(key.default)]) {
     const value = valueIfValid(key, text)
     // A controller that does not know the key stores any value.

@@ -54,6 +54,29 @@ describe("Kafka's tools", { skip: without('java') }, () => {
     assert.doesNotMatch(out, /UNKNOWN\(/)
   })
 
+  test('topics and configs cannot damage an internal topic until the protection is lifted', async () => {
+    const key = 'odradek.internal.topic.protection.enable'
+    const topic = ['--topic', '__transaction_state']
+    const isRefused = async (name, ...args) => {
+      const { status, out, err } = await java.tool(name, '--bootstrap-server', cluster.bootstrap, ...topic, ...args)
+      assert.equal(status, 1, args.join(' '))
+      assert.ok(`${out}${err}`.includes(`${key}=false`), `${out}${err}`)
+    }
+    await isRefused('topics', '--create', '--config', 'cleanup.policy=delete')
+    await run('topics', ...topic, '--create', '--partitions', '1')
+    const changes = [
+      ['configs', '--alter', '--add-config', 'cleanup.policy=[compact,delete]'],
+      ['configs', '--alter', '--delete-config', 'cleanup.policy'],
+      ['topics', '--alter', '--partitions', '2'],
+      ['topics', '--delete'],
+    ]
+    for (const [name, ...args] of changes) await isRefused(name, ...args)
+    assert.match(await run('topics', ...topic, '--describe'), /PartitionCount: 1\s.*cleanup\.policy=compact/)
+    await run('configs', '--broker-defaults', '--alter', '--add-config', `${key}=false`)
+    for (const [name, ...args] of changes) await run(name, ...topic, ...args)
+    await run('configs', '--broker-defaults', '--alter', '--delete-config', key)
+  })
+
   test('topics creates, lists, describes, alters and deletes', async () => {
     assert.match(
       await run('topics', '--create', '--topic', 'work', '--partitions', '3', '--replication-factor', '3'),

@@ -9,7 +9,7 @@ import { countSettingLoss } from '../../loss/setting-loss.ts'
 import { countTopicLoss, recountDeleted } from '../../loss/topic-loss.ts'
 import { changeConfigs } from '../../propagation.ts'
 import { deleteRecords, planDeletion } from '../../records/delete-records.ts'
-import { createPartitions, createTopicOnce, deleteTopic, previewTopic } from '../../topic-changes.ts'
+import { checkDeletable, createPartitions, createTopicOnce, deleteTopic, previewTopic } from '../../topic-changes.ts'
 import { describeTopicDetails, summarizeTopic, topicSizes } from '../../topic-details.ts'
 import { configWarning, movedKeyShare, toleratedFailures } from '../../topic-impact.ts'
 import { describeTopic } from '../../topics.ts'
@@ -241,8 +241,13 @@ export const topicChangeRoutes = [
     response: v.object({ name: v.string(), topicId: v.string(), loss: recordLoss }),
     preview: async (context, { params: { topic } }) => {
       const { admin } = context
-      const count = async () => countTopicLoss(admin, [await describeTopic(admin, topic)])
-      const [{ id, partitions }, readers, loss] = await Promise.all([describeTopicDetails(admin, topic), readersOf(admin, topic), count()])
+      const described = await describeTopic(admin, topic)
+      await checkDeletable(admin, described)
+      const [{ id, partitions }, readers, loss] = await Promise.all([
+        describeTopicDetails(admin, topic),
+        readersOf(admin, topic),
+        countTopicLoss(admin, [described]),
+      ])
       return {
         command: commandLine(context, ['topic', 'delete', ...withOperand(topic)]),
         topicId: id,

@@ -15,6 +15,7 @@ import { clearElr, MIN_ISR, minIsrRefusal } from './min-isr.ts'
 import { repairStateKey } from '../../../config/tables/repair.ts'
 import { maybeSwitchFolder } from '../tiering/remote-folders.ts'
 import { tieringProblem } from '../tiering/tiering-rules.ts'
+import { pinRequiredConfigs, protectedConfigRefusal } from '../topics/topic-protection.ts'
 
 type IncrementalRequest = ControllerRequest<'incrementalAlterConfigs'>
 type IncrementalResponse = ControllerResponse<'incrementalAlterConfigs'>
@@ -91,6 +92,8 @@ export function alterResource(
   const isTopic = resource.type === ResourceType.TOPIC
   const tiering = isTopic ? tieringProblem(state, resource.name, before, after) : null
   if (tiering !== null) return refused('INVALID_CONFIG', tiering)
+  const protection = isTopic ? protectedConfigRefusal(state, resource.name, before, after) : null
+  if (protection !== null) return protection
   const reserved = repairStateKey.name
   const forbidden = [...after.keys()].find((name) => isControllerKey(name) || (name === reserved && after.get(name) !== before.get(name)))
   if (forbidden !== undefined) return refused('INVALID_REQUEST', `Only the controller sets ${forbidden}.`)
@@ -113,6 +116,7 @@ export function alterResource(
     return refused('POLICY_VIOLATION', `More than ${recordsPerRequestMax} changes in one request.`)
   if (validateOnly) return done
   if (isTopic) maybeSwitchFolder(state, resource.name, after, out)
+  if (resource.type === ResourceType.BROKER) pinRequiredConfigs(state, changed, out)
   for (const name of changed) {
     out.add('config', { resourceType: resource.type, resourceName: resource.name, name, value: after.get(name) ?? null })
   }

@@ -5,11 +5,11 @@ import type { ClusterImage } from '../../../metadata/image.ts'
 import { isRestoring, isSwitched, mirrorOf, type TopicMirror } from '../../../metadata/mirrors.ts'
 import type { RegisteredFeature } from '../../../metadata/session-times.ts'
 import { remoteFolderOf, tieringFeature } from '../../../metadata/tiered-topics.ts'
+import { isInternalTopic } from '../../../protocol/internal-topics.ts'
 import type { ControllerState } from '../state.ts'
 
 type ValueOf = (name: string) => string
 
-const internalTopics: readonly string[] = ['__consumer_offsets', '__transaction_state', '__share_group_state']
 const keysThatNeedStore = ['remote.storage.enable', 'local.retention.ms', 'local.retention.bytes', 'odradek.remote.upload.max.delay.ms']
 const sameAsTotal = -2
 
@@ -60,7 +60,7 @@ export function tieredMirrorProblem(mirror: TopicMirror | null): string | null {
 }
 
 function topicProblem(image: ClusterImage, topic: string): string | null {
-  if (internalTopics.includes(topic)) return `Remote log storage cannot be enabled for the internal topic ${topic}.`
+  if (isInternalTopic(topic)) return `Remote log storage cannot be enabled for the internal topic ${topic}.`
   const problem = tieredMirrorProblem(mirrorOf(image, topic))
   if (problem !== null) return problem
   if (!image.configs.ofTopic(topic).has(remoteFolderKey) || remoteFolderOf(image, topic) !== null) return null

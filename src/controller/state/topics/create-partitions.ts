@@ -1,6 +1,7 @@
 import { countBy } from '../../../base/grouped.ts'
 import { firstEpochOf } from '../../../metadata/deleted-epochs.ts'
 import { isWritable, mirrorOf } from '../../../metadata/mirrors.ts'
+import { targetReplicas } from '../../../metadata/partition-image.ts'
 import type { TopicImage } from '../../../metadata/topics-image.ts'
 import type { ControllerRequest, ControllerResponse, RequestContext } from '../commands.ts'
 import { done, type Outcome, refused } from '../outcome.ts'
@@ -9,6 +10,7 @@ import { MIN_ISR } from '../configs/min-isr.ts'
 import type { ControllerState, RecordBatch } from '../state.ts'
 import { addPartition, newPartition, type NewPartition, placePartitions } from './create-topics.ts'
 import { chargeMutations } from './mutation-quota.ts'
+import { protectionRefusal } from './topic-protection.ts'
 
 type Request = ControllerRequest<'createPartitions'>
 type Response = ControllerResponse<'createPartitions'>
@@ -49,6 +51,8 @@ export function growTopic(
     const message = `The topic ${requested.name} currently has ${has} partition(s); ${requested.count} would not be an increase.`
     return refused('INVALID_PARTITIONS', message)
   }
+  const refusal = protectionRefusal(state, topic.name)
+  if (refusal !== null) return refusal
   const { partitionsPerTopicMax } = state.settings
   if (requested.count > partitionsPerTopicMax)
     return refused('INVALID_PARTITIONS', `A topic has ${partitionsPerTopicMax} partitions at most.`)
@@ -71,7 +75,9 @@ export function growTopic(
 function newPartitions(state: ControllerState, topic: TopicImage, requested: Topic): readonly NewPartition[] | Outcome {
   const has = topic.partitions.length
   const additional = requested.count - has
-  const replicationFactor = topic.partitions[0]?.replicas.length ?? state.settings.defaultReplicationFactor
+  const [first] = topic.partitions
+  // During a reassignment, `replicas` has both the old and the new ones.
+  const replicationFactor = first === undefined ? state.settings.defaultReplicationFactor : targetReplicas(first).length
   if (requested.assignments === null) return placePartitions(state, additional, replicationFactor)
   if (requested.assignments.length !== additional) {
     return refused(

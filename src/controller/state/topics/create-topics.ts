@@ -19,6 +19,7 @@ import { placeReplicas, usableBrokers } from './placement.ts'
 import { assignFolder, maybeKeepFolderKey, releaseFolder, restoredFolder } from '../tiering/remote-folders.ts'
 import { tieringProblem } from '../tiering/tiering-rules.ts'
 import { enablesTiering } from '../../../config/effective-topic-config.ts'
+import { missingRequiredConfigs, protectedConfigRefusal, protectionRefusal } from './topic-protection.ts'
 
 type Request = ControllerRequest<'createTopics'>
 type Response = ControllerResponse<'createTopics'>
@@ -163,11 +164,14 @@ function configsOf(state: ControllerState, topic: Topic): ReadonlyMap<string, st
     if (values.has(name)) return refused('INVALID_REQUEST', `Duplicate topic config: ${name}`)
     values.set(name, value)
   }
+  for (const [name, value] of missingRequiredConfigs(state, topic.name, values)) values.set(name, value)
   const resource = { type: ResourceType.TOPIC, name: topic.name }
   const problem = state.rules.problem(resource, values)
   if (problem !== null) return refused(problem.error, problem.message)
   const tiering = tieringProblem(state, topic.name, new Map(), values)
   if (tiering !== null) return refused('INVALID_CONFIG', tiering)
+  const refusal = protectedConfigRefusal(state, topic.name, null, values)
+  if (refusal !== null) return refusal
   return [...values].map(([name, value]) => unsupportedKeyRefusal(state, resource, name, value)).find(isRefused) ?? values
 }
 
@@ -204,6 +208,8 @@ function restored(
 ): readonly NewPartition[] | Outcome {
   if (replacedTopicId !== NO_UUID && !state.settings.deleteTopicEnable)
     return refused('TOPIC_DELETION_DISABLED', 'Topic deletion is disabled.')
+  const refusal = replacedTopicId === NO_UUID ? null : protectionRefusal(state, name)
+  if (refusal !== null) return refusal
   if (topicId === NO_UUID || state.image.topics.byId(topicId) !== undefined) return refused('INVALID_REQUEST', 'The topic id is in use.')
   if (!state.restores.mayCreate(topicId, name))
     return refused(

@@ -8,6 +8,7 @@ import type { ControllerState, RecordBatch } from '../state.ts'
 import { purgeTopicField } from '../../../protocol/deleted-topics.ts'
 import { chargeMutations } from './mutation-quota.ts'
 import { releaseFolder } from '../tiering/remote-folders.ts'
+import { protectionRefusal } from './topic-protection.ts'
 
 type Request = ControllerRequest<'deleteTopics'>
 type Response = ControllerResponse<'deleteTopics'>
@@ -74,5 +75,6 @@ function admitDeletion(
       : refused('UNKNOWN_TOPIC_OR_PARTITION', 'This server does not host this topic-partition.')
   }
   if (twice.has(topic.id)) return refused('INVALID_REQUEST', name === null ? 'Duplicate topic id.' : 'Duplicate topic name.')
-  return mirrorDeletionRefusal(state.image, topic.name) ?? chargeMutations(context, topic.partitions.length) ?? done
+  const refusal = protectionRefusal(state, topic.name) ?? mirrorDeletionRefusal(state.image, topic.name)
+  return refusal ?? chargeMutations(context, topic.partitions.length) ?? done
 }

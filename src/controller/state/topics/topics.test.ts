@@ -291,3 +291,19 @@ test('one command creates thousands of partitions, and one command fences a brok
     assert.deepEqual([partition?.isr.length, partition?.leader === 1], [2, false])
   }
 })
+
+test('partitions that are added during a reassignment get the replication factor of its target', () => {
+  const controller = new TestController().up(1, 2, 3)
+  controller.createTopic('t', [[1, 2]])
+  controller.call('alterPartitionReassignments', { topics: [{ name: 't', partitions: [{ partitionIndex: 0, replicas: [2, 3] }] }] })
+  controller.call('createPartitions', { timeoutMs: 0, validateOnly: false, topics: [{ name: 't', count: 2, assignments: null }] })
+  controller.call('createPartitions', {
+    timeoutMs: 0,
+    validateOnly: false,
+    topics: [{ name: 't', count: 3, assignments: [{ brokerIds: [3, 1] }] }],
+  })
+  assert.deepEqual(
+    [0, 1, 2].map((it) => controller.partition('t', it).replicas.length),
+    [3, 2, 2],
+  )
+})

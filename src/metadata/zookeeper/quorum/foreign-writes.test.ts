@@ -69,6 +69,20 @@ for (const timing of timings) {
     }
   })
 
+  test(`ZooKeeper-era tools cannot damage an internal topic (${timing})`, async () => {
+    const cluster = await ForeignWorld.start()
+    await createTopic(cluster.world, '__consumer_offsets', 1)
+    const before = cluster.settings()
+    await cluster.write(timing, async (tool) => {
+      await tool.assign('__consumer_offsets', [[1], [2]])
+      await tool.configure('topics/__consumer_offsets', {})
+      await tool.put('/admin/delete_topics/__consumer_offsets')
+    })
+    assert.deepEqual(cluster.settings(), before)
+    const problems = await cluster.problems()
+    assert.equal(problems.filter((it) => /^znode-ignored.*protection\.enable=false/.test(it)).length, 3, problems.join('\n'))
+  })
+
   test(`the changes of ZooKeeper-era tools are adopted (${timing})`, async () => {
     const cluster = await ForeignWorld.start(2)
     const { world } = cluster
