@@ -216,6 +216,7 @@ export const logEvents = {
     'retention-needs-room': 'Retention waits for free disk space.',
     'flush-waits-for-files': 'A flush waits for a file descriptor. Raise `ulimit -n`.',
     'journal-started': 'The durable writes of a log directory now share one journal.',
+    'journal-enlarged': 'A journal filled quickly, and a larger one has replaced it. A fixed `odradek.log.journal.bytes` prevents that.',
     'journal-replayed': 'After an unclean shutdown, the journal has written its records back to their segments.',
     'journal-discarded': 'A journal was deleted without a replay, because `meta.properties` does not say `version=J`.',
     'journal-corrupt': 'A journal is damaged or missing. See [a corrupt journal](../operations/recovery.md#a-corrupt-journal).',

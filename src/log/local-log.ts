@@ -3,11 +3,12 @@ import { asFatal } from '../base/containment.ts'
 import { parentOf } from '../base/parent-path.ts'
 import { DiskError, isDeadDisk, isOutOfFiles, isOutOfSpace } from '../base/ports.ts'
 import { sleep } from '../base/time-slices.ts'
-import type { Millis, Offset, Timestamp, Uuid } from '../base/units.ts'
+import { type Millis, type Offset, partitionName, type Timestamp, type Uuid } from '../base/units.ts'
 import type { CompactionState } from '../protocol/compaction-state.ts'
 import type { IncrementalCrcCheck } from '../protocol/records/incremental-crc.ts'
 import { type AppendPlan, maxTimestampOf } from './append-plan.ts'
 import { formatEpochs, formatPartitionMetadata } from './checkpoints.ts'
+import type { Committer, JournalEntry } from './committer.ts'
 import { encodeCompactionState, compactionFileName, neverCompacted } from './compaction/compaction-state.ts'
 import { CorruptRanges } from './corrupt-ranges.ts'
 import { ignoreMissing, syncExisting } from './journal/markers.ts'
@@ -34,10 +35,14 @@ import type { TransactionIndex } from './transactions/transaction-index.ts'
  * The files that a flush covers:
  * - `all`: everything up to the log end offset, except the indexes of the active segment. They keep growing, and recovery rebuilds them.
  * - `records`: like `all`, but a new leader epoch alone does not cause a checkpoint write (see `syncDirectoryNow`).
+ * - `segments`: the log files and their directory entries, but nothing that recovery can rebuild.
+ * - `marker`: like `segments`, without the active segment and without bytes that are durable in the journal.
  * - `rolled`: everything before the active segment.
  * - `close`: like `all`, including the indexes of the active segment, but not the creation of a log that is still empty.
  */
-export type FlushScope = 'all' | 'records' | 'rolled' | 'close'
+export type FlushScope = 'all' | 'records' | 'segments' | 'marker' | 'rolled' | 'close'
+
+const coversRebuildable = (scope: FlushScope): boolean => scope !== 'segments' && scope !== 'marker'
 
 /** The delay before a flush that ran out of file descriptors is retried. */
 const flushRetryMs: Millis = 1_000
@@ -110,6 +115,14 @@ export class LocalLog {
    * restores the file from the cluster's metadata.
    */
   private creationUnsynced: boolean
+  /** The epoch checkpoint was replaced since the directory was last fsynced. No commit waits for that. */
+  private epochsUnsynced = false
+  /** The content of partition.metadata may not be durable. */
+  private topicIdUnsynced: boolean
+  /** The directory's own name may not be durable. */
+  private nameUnsynced: boolean
+  /** A flush clears the dirty flags before its fsyncs, so the recovery point stays here until the flush ends. */
+  private recoveryPointMax: Offset = Infinity
   /** The cleaner has replaced segments since the directory was last fsynced. */
   private replacementsUnsynced = false
   private removedTombstones: TombstoneRemovals = { count: 0, endOffset: 0 }
@@ -140,12 +153,19 @@ export class LocalLog {
     this.savedEpochs = this.epochs.checkpointEntries(this.end)
     this.directoryUnsynced = !loaded.isDirectoryDurable && !loaded.isDurablyEmpty
     this.creationUnsynced = loaded.isDurablyEmpty
+    this.topicIdUnsynced = loaded.recoveryPoint <= this.start
+    this.nameUnsynced = !loaded.isDirectoryDurable
     this.storedCompaction = loaded.compaction
     this.cleanedUpTo = options.cleanedOffset ?? (loaded.compaction.cleanedBelow > 0 ? 0 : null)
     for (const [i, segment] of this.segments.entries()) {
-      segment.unsynced = this.segmentEnd(i) > this.flushed
-      segment.indexesUnsynced = segment.unsynced
+      segment.indexesUnsynced = this.segmentEnd(i) > this.flushed
+      segment.unsynced = segment.indexesUnsynced
+      if (!segment.unsynced) segment.durableBytes = segment.size
     }
+  }
+
+  get name(): string {
+    return partitionName(this.options.topic, this.options.partition)
   }
 
   get directory(): string {
@@ -190,14 +210,20 @@ export class LocalLog {
 
   /**
    * The offset to checkpoint as the recovery point. Recovery starts with the segment that holds it, so it stays inside any segment whose
-   * indexes are not durable, such as the active one.
+   * files are not fsynced, such as the active one.
    */
   get recoveryPoint(): Offset {
-    let point = this.flushed
+    let point = Math.min(this.flushed, this.recoveryPointMax)
     for (const [i, segment] of this.segments.entries()) {
-      if (segment.indexesUnsynced && segment.size > 0) point = Math.min(point, this.segmentEnd(i) - 1)
+      if ((segment.unsynced || segment.indexesUnsynced) && segment.size > 0) point = Math.min(point, this.segmentEnd(i) - 1)
     }
     return point
+  }
+
+  /** A recovery point that no truncation at or above `highWatermark` has to lower, because that would block the event loop. */
+  recoveryPointBelow(highWatermark: Offset): Offset {
+    const base = this.segments[this.segmentIndexFor(highWatermark)]?.baseOffset ?? 0
+    return Math.min(this.recoveryPoint, Math.max(base, highWatermark - 1))
   }
 
   /** The log is compacted below this offset. Null if it was never cleaned. */
@@ -400,6 +426,8 @@ export class LocalLog {
     const { active } = this
     assert(baseOffset >= this.end, 'a new segment starts at or after the log end offset')
     this.truncateChunks()
+    // Before an offset gap, recovery cannot recognize truncated bytes that a power failure restores, so the journal does not suffice.
+    if (baseOffset > this.end) for (const segment of this.segments) if (segment.unsynced) segment.durableBytes = 0
     if (active.size === 0) {
       this.rebaseEmptySegment(baseOffset, now)
       return
@@ -457,7 +485,7 @@ export class LocalLog {
    * 3. The segment is truncated.
    * 4. The new segment is created. Recovery drops any old batches that it finds at or above the new segment's base offset.
    *
-   * Throws DiskError.
+   * A truncation at the start of a segment only deletes and creates files, which needs no fsync. Throws DiskError.
    */
   truncateTo(offset: Offset): void {
     assert(offset >= 0, `truncate to ${offset}`)
@@ -470,24 +498,28 @@ export class LocalLog {
       return
     }
     // The new end may be below `offset`: compaction leaves gaps, and a batch that spans `offset` is removed entirely.
-    const segment = this.segments[this.segmentIndexFor(offset - 1)]
+    const before = this.segmentIndexFor(offset - 1)
+    const segment = this.segments[before]
     const expectedEnd = segment === undefined ? offset : Math.min(offset, endBelow(segment, offset))
-    this.lowerFlushedOffset(Math.max(0, expectedEnd - 1))
+    const isAtBase = expectedEnd === this.segmentEnd(before)
+    this.lowerFlushedOffset(isAtBase ? offset : Math.max(0, expectedEnd - 1))
     // For the same reason, the whole truncated segment counts as dirty.
-    this.lowerCleanedOffset(segment?.baseOffset ?? 0)
+    this.lowerCleanedOffset(isAtBase ? offset : (segment?.baseOffset ?? 0))
     this.syncReplacementsNow()
     this.invalidateReads()
     this.tail.clear()
     this.epochs.truncateFromEnd(offset)
-    this.removeLaterSegments(this.segmentIndexFor(offset - 1) + 1)
-    const end = this.truncateActive(offset)
+    if (isAtBase) this.removeSegmentsFrom(before + 1)
+    else this.removeLaterSegments(before + 1)
+    const end = isAtBase ? offset : this.truncateActive(offset)
     this.start = Math.min(this.start, end)
     this.flushed = Math.min(this.flushed, end)
     this.end = end
     this.epochs.truncateFromEnd(end)
     this.saveEpochs()
     this.reloadProducers()
-    this.rollAfterTruncation()
+    if (isAtBase) this.segmentList.push(this.createSegment(end, this.ports.clock.wall()))
+    else this.rollAfterTruncation()
   }
 
   /** The producer state inside the prefix is unknown, so a truncation into it empties the log. The follower then rebuilds it. */
@@ -835,7 +867,7 @@ export class LocalLog {
     writeSmall(this.ports.disk, this.epochPath, this.epochsText())
     this.savedEpochs = this.epochs.checkpointEntries(this.end)
     // Loading drops all epochs of a log without batches, and its first append marks the directory.
-    if (this.storedPrefix !== null || this.sizeBytes > 0) this.directoryUnsynced = true
+    if (this.storedPrefix !== null || this.sizeBytes > 0) this.epochsUnsynced = true
   }
 
   /** Replacing a file durably also fsyncs its directory, and with it all earlier creations, renames and deletions. */
@@ -847,6 +879,7 @@ export class LocalLog {
   /** Writes partition.metadata. The next flush makes it durable. Throws DiskError. */
   saveTopicId(topicId: Uuid): void {
     writeSmall(this.ports.disk, `${this.directory}/${partitionMetadataName}`, formatPartitionMetadata(topicId))
+    this.topicIdUnsynced = true
     this.directoryUnsynced = true
   }
 
@@ -864,14 +897,10 @@ export class LocalLog {
    * is not a failure, and the flush waits until there are some.
    *
    * Flushes run one at a time. A flush clears a file's dirty flag before its fsync, so a concurrent flush would find nothing to do, and
-   * would report data as durable too early.
+   * would report data as durable too early. Commits through the journal continue beside them.
    */
   flush(scope: FlushScope): Promise<void> {
-    return this.afterLastFlush(() => this.flushWithRetries(scope))
-  }
-
-  private afterLastFlush(flush: () => Promise<void>): Promise<void> {
-    const flushed = this.lastFlush.then(flush)
+    const flushed = this.lastFlush.then(() => this.flushWithRetries(scope))
     this.lastFlush = flushed.catch(() => undefined)
     return flushed
   }
@@ -911,9 +940,12 @@ export class LocalLog {
   private async flushOnce(scope: FlushScope): Promise<void> {
     this.checkUsable()
     if (scope !== 'close') this.includeCreation()
-    const flush = { target: scope === 'rolled' ? this.active.baseOffset : this.end }
-    const { marker, size } = this.active
+    const { active } = this
+    const { marker, size } = active
+    const coversActive = scope !== 'rolled' && scope !== 'marker'
+    const flush = { target: coversActive ? this.end : active.baseOffset }
     const startedAt = this.ports.clock.mono()
+    this.recoveryPointMax = this.recoveryPoint
     this.flushes.add(flush)
     try {
       for (const { segment, flag, paths } of this.unsyncedFiles(scope, flush.target)) {
@@ -930,9 +962,11 @@ export class LocalLog {
         }
       }
       this.checkOpen()
-      if (scope !== 'records' || this.directoryUnsynced) await this.syncDirectory()
+      if (scope === 'records' ? this.directoryUnsynced : coversRebuildable(scope)) await this.syncEpochs()
+      await this.syncDirectory()
       this.checkUsable()
-      if (marker !== null && scope !== 'rolled') marker.durableBytes = size
+      if (marker !== null) marker.isDurable = true
+      if (coversActive) active.durableBytes = Math.max(active.durableBytes, size)
       this.removeUnneededMarkers(scope)
       this.flushed = Math.max(this.flushed, flush.target)
       this.options.shared.onFlushed?.(this.ports.clock.mono() - startedAt)
@@ -943,6 +977,7 @@ export class LocalLog {
       throw error
     } finally {
       this.flushes.delete(flush)
+      this.recoveryPointMax = Infinity
     }
   }
 
@@ -953,15 +988,17 @@ export class LocalLog {
   private *unsyncedFiles(scope: FlushScope, target: Offset): Generator<UnsyncedFiles> {
     const syncedLogs = new Set<Segment>()
     const syncedIndexes = new Set<Segment>()
+    const needsSync = (it: Segment): boolean => it.unsynced && (scope !== 'marker' || it.marker === null || it.durableBytes < it.size)
     for (;;) {
       const inScope = this.segments.filter((segment) => segment.baseOffset < target)
-      const grown = inScope.find((segment) => segment.unsynced && !syncedLogs.has(segment))
+      const grown = inScope.find((segment) => needsSync(segment) && !syncedLogs.has(segment))
       if (grown !== undefined) {
         syncedLogs.add(grown)
         grown.unsynced = false
         yield { segment: grown, flag: 'unsynced', paths: [grown.logPath] }
         continue
       }
+      if (!coversRebuildable(scope)) return
       const sealed = (segment: Segment): boolean => scope === 'close' || segment !== this.active
       const indexed = inScope.find((segment) => segment.indexesUnsynced && sealed(segment) && !syncedIndexes.has(segment))
       if (indexed === undefined) return
@@ -986,26 +1023,36 @@ export class LocalLog {
     this.directoryUnsynced = true
   }
 
-  /** Makes the epoch checkpoint, partition.metadata and the directory entries durable. */
-  private async syncDirectory(): Promise<void> {
-    const { disk } = this.ports
-    const { files } = this.options.shared
+  /** Makes the epoch checkpoint durable, together with the `syncDirectory` that must follow. */
+  private async syncEpochs(): Promise<void> {
     // An empty log needs no epoch checkpoint: the next startup would only remove its entries again.
     if (this.end > 0 && this.epochsAreUnsaved) {
       const entries = this.epochs.checkpointEntries(this.end)
-      await disk.replaceSmall(this.epochPath, this.epochsText())
+      await this.ports.disk.replaceSmall(this.epochPath, this.epochsText())
       this.savedEpochs = entries
     }
+    this.directoryUnsynced ||= this.epochsUnsynced
+  }
+
+  /** Makes partition.metadata, the directory's entries and its own name durable. */
+  private async syncDirectory(): Promise<void> {
     if (!this.directoryUnsynced) return
+    const { disk } = this.ports
+    const { shared, committer } = this.options
+    const { topicIdUnsynced } = this
     this.directoryUnsynced = false
+    this.epochsUnsynced = false
+    this.topicIdUnsynced = false
     const metadata = `${this.directory}/${partitionMetadataName}`
     try {
-      if (disk.exists(metadata)) await files.pinned(metadata, (file) => file.sync())
-      files.forget(metadata)
+      if (topicIdUnsynced && disk.exists(metadata)) await shared.files.pinned(metadata, (file) => file.sync())
+      shared.files.forget(metadata)
       await disk.syncDirectory(this.directory)
-      await disk.syncDirectory(parentOf(this.directory))
+      if (this.nameUnsynced) await (committer?.syncDirectory() ?? disk.syncDirectory(parentOf(this.directory)))
+      this.nameUnsynced = false
     } catch (error) {
       this.directoryUnsynced = true
+      this.topicIdUnsynced ||= topicIdUnsynced
       throw error
     }
   }
@@ -1019,50 +1066,62 @@ export class LocalLog {
     this.directoryUnsynced = false
   }
 
-  // The journal
+  // The journal. See `CommittableLog`.
 
-  /**
-   * Like `flush('all')`, but copies the new bytes to the journal if it accepts them. Commits and flushes run one at a time, so an entry
-   * never follows bytes that are not durable.
-   */
-  commit(): Promise<void> {
-    const { journal } = this.options
-    if (journal === undefined) return this.flush('all')
-    return this.afterLastFlush(async () => {
-      if (await this.tryCommitTo(journal)) return
-      const endFallback = journal.beginFallback()
-      await this.flushWithRetries('all').finally(endFallback)
-    })
+  get committer(): Committer {
+    const { committer } = this.options
+    assert(committer !== undefined, 'only the log of a log directory is committed')
+    return committer
   }
 
-  /** Resolves with false if the log needs a flush instead. The segment stays `unsynced`, so the next flush still covers it. */
-  private async tryCommitTo(journal: Journal): Promise<boolean> {
+  get uncommittedBytes(): number {
+    const { size, durableBytes } = this.active
+    return size - durableBytes
+  }
+
+  get isMarked(): boolean {
+    return this.failedWith === null && this.active.marker?.isDurable === true
+  }
+
+  tryCreateMarker(journal: Journal): boolean {
     this.checkUsable()
-    if (journal.salt === null) return false
     const { active } = this
-    const { marker, size } = active
+    // An empty segment may have no file yet, and its marker must not become durable before that file.
+    if (active.marker !== null || active.size === 0) return active.marker !== null
+    try {
+      this.directoryUnsynced = true
+      active.createMarker(this.ports.disk, journal.nextId())
+      return true
+    } catch (error) {
+      return isOutOfFiles(error) || isOutOfSpace(error) ? false : this.failWith(error)
+    }
+  }
+
+  /** The segment stays `unsynced`, so the next flush still covers it. */
+  beginEntry(journal: Journal): JournalEntry | null {
+    this.checkUsable()
+    const { active } = this
+    const { marker, size, durableBytes } = active
+    assert(marker?.isDurable === true && this.flushed >= active.baseOffset, 'an entry follows a durable marker and durable segments')
+    let isDurable
+    try {
+      isDurable = journal.append(this, marker.id, active.file(), durableBytes, size - durableBytes)
+    } catch (error) {
+      return isOutOfFiles(error) ? null : this.failWith(error)
+    }
+    if (isDurable === false) return null
     const commit = { target: this.end }
     const startedAt = this.ports.clock.mono()
     this.flushes.add(commit)
-    try {
-      if (marker === null || marker.id.salt !== journal.salt) {
-        // The flush that makes the marker durable also covers all earlier segments.
-        this.directoryUnsynced = true
-        active.createMarker(this.ports.disk, journal.nextId())
-        return false
-      }
-      if (this.directoryUnsynced || this.epochsAreUnsaved || size === marker.durableBytes) return false
-      if (!(await journal.append(this, marker.id, active.file(), marker.durableBytes, size - marker.durableBytes))) return false
-    } catch (error) {
-      return isOutOfFiles(error) || isOutOfSpace(error) ? false : this.failWith(error)
-    } finally {
+    const end = (isDurable: boolean): void => {
       this.flushes.delete(commit)
+      this.checkUsable()
+      if (!isDurable) return
+      active.durableBytes = Math.max(active.durableBytes, size)
+      this.flushed = Math.max(this.flushed, commit.target)
+      this.options.shared.onFlushed?.(this.ports.clock.mono() - startedAt)
     }
-    this.checkUsable()
-    marker.durableBytes = size
-    this.flushed = Math.max(this.flushed, commit.target)
-    this.options.shared.onFlushed?.(this.ports.clock.mono() - startedAt)
-    return true
+    return { isDurable, end }
   }
 
   /** A segment that is fsynced and no longer grows needs no replay. */
@@ -1075,7 +1134,7 @@ export class LocalLog {
   /** Makes the log independent of its entries in the journal, even if it is closed: a deleted log can be restored. Rejects with DiskError. */
   async syncSegments(): Promise<void> {
     try {
-      await this.flush('records')
+      await this.flush('segments')
     } catch (error) {
       if (!this.isClosed || this.failedWith !== null) throw error
       ignoreMissing(error)
@@ -1118,6 +1177,7 @@ export class LocalLog {
   closeFiles(): void {
     if (!this.isClosed) this.options.shared.producers?.remove(this.producers)
     this.isClosed = true
+    this.options.committer?.cancelDeadline(this)
     this.invalidateReads()
     this.tail.clear()
     for (const segment of this.segments) segment.close()

@@ -82,3 +82,8 @@ export function lowersRetention(before: LogConfig, after: LogConfig): boolean {
   const isLower = (limit: 'retentionMs' | 'retentionBytes') => after[limit] >= 0 && (before[limit] < 0 || after[limit] < before[limit])
   return after.cleanupDelete && (!before.cleanupDelete || isLower('retentionMs') || isLower('retentionBytes'))
 }
+
+/** Whether `flush.messages` or `flush.ms` is set. */
+export function hasFlushLimit({ flushMessages, flushMs }: Pick<LogConfig, 'flushMessages' | 'flushMs'>): boolean {
+  return Math.min(flushMessages, flushMs) < Number.MAX_SAFE_INTEGER
+}

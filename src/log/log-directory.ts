@@ -10,6 +10,7 @@ import {
   formatPartitionMetadata,
   parseMetaProperties,
 } from './checkpoints.ts'
+import { Committer } from './committer.ts'
 import { CleanerCheckpoint } from './compaction/cleaner-checkpoint.ts'
 import { renamedPath, isDeletedName, isStrayName, isValidTopicName } from './directory-names.ts'
 import { DirectoryCheckpoints, type HighWatermarkOf, checkpointEntry } from './directory/checkpoint-files.ts'
@@ -21,10 +22,10 @@ import { ReplicaPaths } from './directory/replica-paths.ts'
 import { ShutdownMarkers } from './directory/shutdown-markers.ts'
 import { type CorruptLog, findPartitions, type FoundLog, UnopenedLogs, type UnopenedLog } from './directory/unopened-logs.ts'
 import { forEachConcurrently } from './for-each-concurrently.ts'
-import { createJournal, type DirectoryJournal } from './journal/directory-journal.ts'
+import { DirectoryJournal } from './journal/directory-journal.ts'
 import { JournalRecovery } from './journal/recovery.ts'
-import type { JournalCounts, JournalLimits } from './journal/types.ts'
-import type { LogConfig } from './log-config.ts'
+import { type JournalCounts, type JournalLimits, journalLimitsOf } from './journal/types.ts'
+import { hasFlushLimit, type LogConfig } from './log-config.ts'
 import { type LogPorts, type LogShared, NONE_STORED, partitionMetadataName, type PartitionLogOptions } from './options.ts'
 import { CorruptLogError } from './outcomes.ts'
 import { PartitionLog } from './partition-log.ts'
@@ -50,7 +51,7 @@ export interface LogDirectoryOptions {
   /** Without it, no journal is written. An existing one is always replayed. */
   readonly journal?: JournalLimits | undefined
   /** Whether allocating the journal would leave the disk's reserve free. */
-  readonly hasSpaceForJournal?: () => boolean
+  readonly hasSpaceForJournal?: (bytes: number) => boolean
   /** The disk for the journal's replay, if that may use space that appends may not. */
   readonly replayDisk?: Disk
   /** Called when corruption is found in an open log. With it, a replica that is corrupt at startup opens too, with `suspectedCorruption`. */
@@ -80,6 +81,7 @@ export class LogDirectory {
     this.appended.bytes += bytes
     this.appended.ms += ms
   }
+  readonly committer: Committer
   readonly kept: KeptLogs
   readonly setAside: SetAsideLogs
   private readonly ports: LogPorts
@@ -100,7 +102,7 @@ export class LogDirectory {
   private opened = false
   private isClosing = false
   private abandoned = false
-  private readonly journal: DirectoryJournal | null
+  private readonly journal: DirectoryJournal
   private readonly journalRecovery: JournalRecovery
   private readonly checkpoints: DirectoryCheckpoints
   private readonly checkpointMarker: CheckpointMarker
@@ -128,15 +130,16 @@ export class LogDirectory {
     this.futureLogs = new FutureLogs(ports)
     this.cleanerCheckpoint = new CleanerCheckpoint(ports, options.path, this.hasLog)
     this.journalRecovery = new JournalRecovery({ ...ports, disk: options.replayDisk ?? ports.disk }, options.path, () => this.abandoned)
-    this.journal = options.journal === undefined ? null : this.newJournal(options.journal)
+    this.journal = this.newJournal(options.journal ?? journalLimitsOf(0))
+    this.committer = new Committer(ports, options.path, this.journal)
   }
 
   private newJournal(limits: JournalLimits): DirectoryJournal {
     const isServing = (): boolean => this.opened && this.identity !== null && this.journalDamage === null && !this.isClosing
-    return createJournal(this.ports, {
+    return new DirectoryJournal(this.ports, {
       directory: this.path,
       limits,
-      mayAllocate: () => isServing() && !this.isFull && this.options.hasSpaceForJournal?.() !== false,
+      mayAllocate: (bytes) => isServing() && !this.isFull && this.options.hasSpaceForJournal?.(bytes) !== false,
       onFailure: (error) => this.goOffline(error),
     })
   }
@@ -177,7 +180,7 @@ export class LogDirectory {
   }
 
   get journalCounts(): Readonly<JournalCounts> {
-    return this.journal?.counts ?? { commits: 0, fallbacks: 0, groups: 0 }
+    return this.journal.counts
   }
 
   /** Why the journal may have lost acknowledged records, or null. Valid after `openAll`, until `markRunning`. */
@@ -399,7 +402,12 @@ export class LogDirectory {
 
   /** Frees the journal's space in the background. Call this after setting `isFull`. */
   retireJournal(): void {
-    void this.journal?.retire()
+    void this.journal.retire()
+  }
+
+  /** Without a journal, Kafka and every earlier release can open the directory after a crash. */
+  maybeRetireUnusedJournal(): void {
+    if (this.journal.isExpected && !this.live().some((it) => hasFlushLimit(it.config))) this.retireJournal()
   }
 
   /** Unlike in `guard`, a lack of space counts too: the segments may lack acknowledged records. */
@@ -600,7 +608,7 @@ export class LogDirectory {
       this.checkOnline()
       this.isClosing = true
       await this.journalRecovery.close()
-      await this.journal?.retire()
+      await this.journal.retire()
       await forEachConcurrently(this.live(), this.options.openConcurrency, (log) => log.close())
       await this.writeCheckpoints(highWatermarkOf)
       await this.markers.markClean(brokerEpoch)
@@ -615,7 +623,7 @@ export class LogDirectory {
     for (const log of this.open.values()) log.abandon()
     this.open.clear()
     this.futureLogs.abandon()
-    this.journal?.abandon()
+    this.journal.abandon()
     this.lock.release()
   }
 
@@ -696,7 +704,7 @@ export class LogDirectory {
       beforeLoweringRecoveryPoint: (recoveryPoint) => this.guardNow(() => this.checkpoints.lowerRecoveryPoint(name, recoveryPoint)),
       beforeLoweringCleanedOffset: (offset) => this.cleanerCheckpoint.lower(name, offset),
       beforeRemoval: () => this.checkpointMarker.beforeRemoval(),
-      ...(this.journal !== null && { journal: this.journal }),
+      committer: this.committer,
       ...overrides,
     }
     // An I/O error here takes the directory offline. If the log merely stayed closed, nothing would notice the missing replica.
@@ -788,7 +796,7 @@ export class LogDirectory {
     this.failedWith = error
     this.markers.onFailure(error)
     for (const log of this.live()) log.markOffline(error)
-    this.journal?.abandon(error)
+    this.journal.abandon(error)
     this.ports.log.write('error', 'log-directory-offline', `Log directory ${this.path} has failed and is offline: ${error.message}`, {
       code: error.code,
     })

@@ -1,6 +1,6 @@
 import type { Clock, Disk, DiskError, Entropy, Log } from '../base/ports.ts'
 import type { Millis, Offset, Uuid } from '../base/units.ts'
-import type { Journal } from './journal/types.ts'
+import type { Committer } from './committer.ts'
 import type { LogConfig } from './log-config.ts'
 import type { OpenFiles } from './open-files.ts'
 import type { CorruptLogError } from './outcomes.ts'
@@ -49,8 +49,8 @@ export interface PartitionLogOptions {
   /** The last shutdown was clean: skip recovery, and use the checkpoints and indexes as they are. */
   readonly cleanShutdown: boolean
   readonly shared: LogShared
-  /** The journal of the log directory. Only `commit` uses it. */
-  readonly journal?: Journal | undefined
+  /** The committer of the log directory. A log without one can only be flushed. */
+  readonly committer?: Committer
   /** Called after each write of records to the active segment. */
   readonly onAppended?: (bytes: number, elapsed: Millis) => void
   /** `producer.id.expiration.ms` */

@@ -2,7 +2,7 @@ import { assert } from '../base/assert.ts'
 import { FatalError } from '../base/containment.ts'
 import type { Int64 } from '../base/int64.ts'
 import type { DiskError } from '../base/ports.ts'
-import { type Epoch, type Millis, type Offset, partitionName, type Timestamp, type Uuid } from '../base/units.ts'
+import type { Epoch, Millis, Offset, Timestamp, Uuid } from '../base/units.ts'
 import type { CompactionState } from '../protocol/compaction-state.ts'
 import { IncrementalCrcCheck } from '../protocol/records/incremental-crc.ts'
 import {
@@ -74,7 +74,7 @@ export class PartitionLog {
   private constructor(local: LocalLog, topicId: Uuid | null) {
     this.topic = local.options.topic
     this.partition = local.options.partition
-    this.name = partitionName(this.topic, this.partition)
+    this.name = local.name
     this.directory = local.directory
     this.local = local
     this.indexRebuilder = new IndexRebuilder(local)
@@ -130,6 +130,12 @@ export class PartitionLog {
   /** The entry for recovery-point-offset-checkpoint: at most `flushedOffset`, and low enough that recovery rebuilds every unflushed index. */
   get recoveryPoint(): Offset {
     return this.local.recoveryPoint
+  }
+
+  /** The same for an open log that may be truncated to `highWatermark`. Known corruption stays below the recovery point. */
+  recoveryPointBelow(highWatermark: Offset): Offset {
+    const { local } = this
+    return local.closed || this.corruption !== null ? local.recoveryPoint : local.recoveryPointBelow(highWatermark)
   }
 
   /** The entry for cleaner-offset-checkpoint. Null if the log was never cleaned. */
@@ -616,7 +622,12 @@ export class PartitionLog {
 
   /** Like `flush`, but through the directory's journal where possible, so that many logs share one fsync. */
   commit(): Promise<void> {
-    return this.local.commit()
+    return this.local.committer.commit(this.local)
+  }
+
+  /** See `Committer.commitWithin`. */
+  commitWithin(delayMs: Millis): boolean {
+    return this.local.committer.commitWithin(this.local, delayMs)
   }
 
   /** Like `flush`, for the segments before the active one. */

@@ -12,6 +12,7 @@ import { batchAt } from '../../sim/boundaries/requests.ts'
 import { ask, createTopic, fetchRaw, produceRaw, textsOf } from '../../sim/cluster-requests.ts'
 import { ClusterWorld, type LogLine, type ClusterWorldOptions } from '../../sim/cluster-world.ts'
 import { partitionOfKey } from '../../protocol/partition-of-key.ts'
+import { LocalLog } from '../../log/local-log.ts'
 import { ReplicaCopy } from '../replicas/moves/replica-copy.ts'
 
 const properties = {
@@ -80,7 +81,7 @@ for (const [task, method] of tasks) {
 
 test('a failed flush.ms flush is retried', async (t) => {
   const { world, partition, produce, linesOf } = await setUp()
-  t.mock.method(partition('bad'), 'flush', bug, { times: 1 })
+  t.mock.method(LocalLog.prototype, 'flush', bug, { times: 1 })
   await produce('bad')
   await world.until(() => partition('bad').log.flushedOffset === 1, 10_000)
   assert.match(linesOf('background-task-failed')[0]?.message ?? '', /^Flushing failed for bad-0/)

@@ -1,4 +1,5 @@
 import type { Millis } from '../../base/units.ts'
+import { hasFlushLimit } from '../../log/log-config.ts'
 import type { LogDirectory } from '../../log/log-directory.ts'
 import type { PartitionImage } from '../../metadata/partition-image.ts'
 import type { BrokerContext } from '../context/broker-context.ts'
@@ -9,9 +10,9 @@ import type { HostedPartition } from '../replicas/hosted-partition.ts'
 const transferWindowMs: Millis = 5_000
 const transferCooldownMs: Millis = 300_000
 
-/** Whether acks=all waits for fsyncs (`flush.messages`). */
+/** Whether acks=all waits for slow fsyncs. */
 export function waitsForSync(partition: HostedPartition): boolean {
-  return partition.log.config.flushMessages < Number.MAX_SAFE_INTEGER
+  return hasFlushLimit(partition.log.config)
 }
 
 /**

@@ -82,7 +82,7 @@ function openOne(
       onCorruption: 'refuse',
       openConcurrency: recoveryConcurrency,
       journal,
-      hasSpaceForJournal: () => hasSpaceForJournal(ports.disk, config, path),
+      hasSpaceForJournal: (bytes) => hasSpaceForJournal(ports.disk, config, path, bytes),
       replayDisk,
       onOffline: (error) => events.onOffline(path, error),
       onCorruptionDetected: (topic, partition, error) => events.onCorruption(topic, partition, error),
@@ -101,9 +101,9 @@ function openOne(
 }
 
 /** The margin of one more journal keeps a nearly full disk from allocating and retiring it in turns. */
-function hasSpaceForJournal(disk: Disk, config: ServerConfig, path: string): boolean {
+function hasSpaceForJournal(disk: Disk, config: ServerConfig, path: string, bytes: number): boolean {
   const space = spaceOf(disk, { path })
-  return space !== null && space.free - lowWatermark(config.logDirLowSpaceBytes, space.total) >= 2 * config.logJournalBytes
+  return space !== null && space.free - lowWatermark(config.logDirLowSpaceBytes, space.total) >= 2 * bytes
 }
 
 function cannotOpen(path: string, error: DiskError | undefined): DirectoryProblem {

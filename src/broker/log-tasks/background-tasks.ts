@@ -26,8 +26,6 @@ export interface BackgroundTasksOptions {
 const removalPauseMs: Millis = 20
 /** Delay before the next search for deleted logs when the last one found none. */
 const removalIdleMs: Millis = 1_000
-/** Interval between checks of `flush.ms`. */
-const flushCheckIntervalMs: Millis = 1_000
 /** A log file is closed after it has been unused for one to two of these intervals. */
 const idleFilesIntervalMs: Millis = 60_000
 /** Interval between retention checks of partitions whose disk is full, or whose retention was just lowered. */
@@ -43,14 +41,13 @@ const taskTitles = {
   retention: 'Retention',
   urgentRetention: 'Retention',
   producers: 'Producer id expiry',
-  flush: 'Flushing',
   idleFiles: 'Closing of idle files',
   removal: 'Removal of deleted logs',
 } as const
 
 type Task = keyof typeof taskTitles
 
-/** Runs the periodic tasks: checkpoints, retention, `flush.ms`, producer id expiry, closing idle files, and removing deleted logs. */
+/** Runs the periodic tasks: checkpoints, retention, producer id expiry, closing idle files, and removing deleted logs. */
 export class BackgroundTasks {
   private readonly clock: Clock
   private readonly log: Log
@@ -58,7 +55,6 @@ export class BackgroundTasks {
   private readonly directories: readonly LogDirectory[]
   private readonly options: BackgroundTasksOptions
   private readonly timers = new Map<string, Timer>()
-  private readonly flushedAt = new WeakMap<HostedPartition, Millis>()
   private readonly deps: TaskFailureDeps
   private readonly failures = new Map<Task, TaskFailures>()
   private stopped = false
@@ -75,6 +71,8 @@ export class BackgroundTasks {
     this.hosted = hosted
     this.directories = directories
     this.options = options
+    const flushFailures = new TaskFailures(ports, 'Flushing')
+    for (const { committer } of directories) committer.onDeadlineError = (log, error) => flushFailures.onError(log, error)
   }
 
   start(): void {
@@ -82,7 +80,6 @@ export class BackgroundTasks {
     this.every('retention', this.options.retentionIntervalMs, () => this.applyRetention())
     this.every('urgentRetention', urgentRetentionIntervalMs, () => this.applyUrgentRetention())
     this.every('producers', this.options.producerExpiryIntervalMs, () => this.expireProducers())
-    this.every('flush', flushCheckIntervalMs, () => this.flushDueLogs())
     this.every('idleFiles', idleFilesIntervalMs, () => Promise.resolve(this.closeIdleFiles()))
     for (const directory of this.directories) this.removeLater(directory, removalIdleMs)
   }
@@ -153,6 +150,7 @@ export class BackgroundTasks {
     for (const directory of this.directories) {
       if (directory.failure !== null) continue
       await this.attempt('checkpoints', directory, async () => {
+        directory.maybeRetireUnusedJournal()
         await directory.flushRolled()
         await directory.writeCheckpoints(this.highWatermarkOf)
       })
@@ -204,26 +202,6 @@ export class BackgroundTasks {
       'segments-deleted',
       `${partition.name}: deleted ${deleted} segments due to retention; the log start offset is now ${partition.log.logStartOffset}`,
     )
-  }
-
-  /** Runs every second over all partitions, so it filters synchronously first. Most topics do not set `flush.ms`. */
-  private async flushDueLogs(): Promise<void> {
-    const now = this.clock.mono()
-    const due: HostedPartition[] = []
-    for (const partition of this.hosted.all()) if (this.isFlushDue(partition, now)) due.push(partition)
-    for (const partition of due) {
-      if (this.stopped || partition.directory.failure !== null) continue
-      this.flushedAt.delete(partition)
-      await this.attempt('flush', partition, () => partition.flush())
-    }
-  }
-
-  private isFlushDue(partition: HostedPartition, now: Millis): boolean {
-    const { log } = partition
-    if (log.config.flushMs >= Number.MAX_SAFE_INTEGER || log.logEndOffset <= log.flushedOffset) return false
-    const since = this.flushedAt.get(partition)
-    if (since === undefined) this.flushedAt.set(partition, now)
-    return since !== undefined && now - since >= log.config.flushMs
   }
 
   private removeLater(directory: LogDirectory, pause: Millis): void {

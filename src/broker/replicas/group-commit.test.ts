@@ -9,13 +9,20 @@ import { GroupCommit } from './group-commit.ts'
 class SlowLog {
   logEndOffset = 0
   flushedOffset = 0
-  config = { flushMessages: 1 }
+  readonly config = { flushMessages: 1, flushMs: Infinity }
+  keepsDeadlines = true
   flushes = 0
   commits = 0
   private target = 0
   private finish: ((error?: DiskError) => void) | null = null
 
-  commit(): Promise<void> {
+  commitWithin(): boolean {
+    return this.keepsDeadlines
+  }
+
+  /** Like the committer, it starts after the current appends. */
+  async commit(): Promise<void> {
+    await Promise.resolve()
     this.commits += 1
     return this.flush()
   }
@@ -36,12 +43,12 @@ class SlowLog {
 }
 
 async function runMicrotasks(): Promise<void> {
-  for (let i = 0; i < 10; i++) await Promise.resolve()
+  for (let i = 0; i < 20; i++) await Promise.resolve()
 }
 
 function setUp(flushMessages: number, clock: Clock = new FixedClock()) {
   const log = new SlowLog()
-  log.config = { flushMessages }
+  log.config.flushMessages = flushMessages
   const advances: number[] = []
   const groupCommit: GroupCommit = new GroupCommit(log, clock, () => advances.push(groupCommit.offset))
   const append = (count: number): void => {
@@ -118,7 +125,7 @@ test('after a failed flush, the durable offset stops, all waiters fail and no fl
 test('enabling flush.messages does not lower the durable offset, and the next append waits for a full flush', async () => {
   const { log, groupCommit, append } = setUp(Number.MAX_SAFE_INTEGER)
   append(100)
-  log.config = { flushMessages: 1 }
+  log.config.flushMessages = 1
   groupCommit.update()
   assert.equal(groupCommit.offset, 100)
   append(1)
@@ -126,7 +133,7 @@ test('enabling flush.messages does not lower the durable offset, and the next ap
   await runMicrotasks()
   await log.completeFlush()
   assert.equal(groupCommit.offset, 101)
-  log.config = { flushMessages: Number.MAX_SAFE_INTEGER }
+  log.config.flushMessages = Number.MAX_SAFE_INTEGER
   append(1)
   assert.deepEqual([groupCommit.offset, log.flushes], [102, 1])
 })
@@ -212,7 +219,7 @@ test('a flush that runs out of space for a checkpoint file is retried without fa
 
 test('a waiter whose flush ran out of space completes once flush.messages is turned off', async () => {
   const { clock, log, results } = await setUpOutOfSpace()
-  log.config = { flushMessages: Infinity }
+  log.config.flushMessages = Infinity
   await clock.advance(500)
   assert.deepEqual([results, log.flushes], [[true], 1])
 })
@@ -225,4 +232,16 @@ test('only flush.messages uses the journal, so a follower of another topic does 
     await runMicrotasks()
     assert.deepEqual([log.flushes, log.commits], [1, flushMessages === 1 ? 1 : 0])
   }
+})
+
+test('with flush.ms, records wait for a commit only if their deadline cannot be kept', async () => {
+  const { log, groupCommit, append } = setUp(Infinity)
+  log.config.flushMs = 1000
+  append(1)
+  log.keepsDeadlines = false
+  append(1)
+  await runMicrotasks()
+  assert.deepEqual([groupCommit.offset, log.commits], [1, 1])
+  await log.completeFlush()
+  assert.equal(groupCommit.offset, 2)
 })

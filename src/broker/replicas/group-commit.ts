@@ -1,5 +1,6 @@
 import { type Clock, DiskError, isOutOfSpace } from '../../base/ports.ts'
 import type { Millis, Offset } from '../../base/units.ts'
+import { hasFlushLimit } from '../../log/log-config.ts'
 
 /** Backoff after a flush ran out of space for a checkpoint file. */
 const outOfSpaceBackoffMs: Millis = 500
@@ -8,9 +9,10 @@ const outOfSpaceBackoffMs: Millis = 500
 export interface FlushableLog {
   readonly logEndOffset: Offset
   readonly flushedOffset: Offset
-  readonly config: { readonly flushMessages: number }
+  readonly config: { readonly flushMessages: number; readonly flushMs: Millis }
   flush(): Promise<void>
   commit(): Promise<void>
+  commitWithin(delayMs: Millis): boolean
 }
 
 /** Called with true when the awaited offset is durable, and with false if the wait was aborted. */
@@ -27,8 +29,9 @@ interface Waiter {
  * N = 1, all are on stable storage. Only records below it count for acks=1 and the high watermark on a leader, and for the fetch offset on
  * a follower.
  *
- * No append blocks on the disk. A flush starts at the end of the event-loop iteration in which it became due, and covers everything
- * appended until then. Later appends go into the next flush, so a slower disk gets larger batches.
+ * No append blocks on the disk. The directory's `Committer` starts a commit at the end of the event-loop iteration, and covers everything
+ * appended until then. Later appends go into the next commit, so a slower disk gets larger batches. `flush.ms` is a deadline of that
+ * committer. Records whose deadline it cannot keep count only once they are flushed.
  *
  *   idle     --an append leaves N or more messages unflushed--> flushing (repeats while a flush is due)
  *   flushing --fewer than N messages are unflushed-->           idle
@@ -67,11 +70,13 @@ export class GroupCommit {
   /** Must be called after every change of the log end offset or the configuration. */
   update(): void {
     if (this.state === 'failed') return
-    this.requiredOffset = Math.min(this.requiredOffset, this.log.logEndOffset)
+    const { logEndOffset, flushedOffset, config } = this.log
+    const isLate = config.flushMs < Number.MAX_SAFE_INTEGER && flushedOffset < logEndOffset && !this.log.commitWithin(config.flushMs)
+    this.requiredOffset = isLate ? logEndOffset : Math.min(this.requiredOffset, logEndOffset)
     this.advance()
     if (this.state === 'flushing' || this.isPaused || !this.isDue) return
     this.state = 'flushing'
-    this.clock.endOfIteration(() => void this.flush())
+    void this.flush()
   }
 
   /** Starts a flush, and counts the unflushed records as durable only after it. For a follower outside the ISR, whose offset commits nothing. */
@@ -81,7 +86,7 @@ export class GroupCommit {
     this.update()
   }
 
-  /** Flushes regardless of `flush.messages`; used for `flush.ms`. Rejects with DiskError. */
+  /** Flushes regardless of `flush.messages`. Rejects with DiskError. */
   async flushNow(): Promise<void> {
     await this.log.flush()
     this.flushed()
@@ -126,12 +131,8 @@ export class GroupCommit {
   }
 
   private get isDue(): boolean {
-    return this.hasReachedFlushMessages || this.log.flushedOffset < this.requiredOffset
-  }
-
-  private get hasReachedFlushMessages(): boolean {
     const { logEndOffset, flushedOffset, config } = this.log
-    return logEndOffset - flushedOffset >= config.flushMessages
+    return logEndOffset - flushedOffset >= config.flushMessages || flushedOffset < this.requiredOffset
   }
 
   private advance(): void {
@@ -144,7 +145,7 @@ export class GroupCommit {
       const { log } = this
       try {
         // `requireFlush` applies to every topic, and must not start a journal on a broker without durable topics.
-        await (this.hasReachedFlushMessages ? log.commit() : log.flush())
+        await (hasFlushLimit(log.config) ? log.commit() : log.flush())
         this.flushed()
       } catch (error) {
         // A disk error needs no report here: the directory reports its own failure, or the log was closed or replaced.

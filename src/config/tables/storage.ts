@@ -74,9 +74,9 @@ export const storageRows: readonly ConfigKey[] = [
     valid: between(0, 600000),
     does: 'Longest time for which consumers get cached batches unchecked after the broker has written or verified them. 0 verifies every read.',
   }),
-  long('odradek.log.journal.bytes', 67108864, 'low', {
-    valid: between(0, 1073741824),
-    does: 'Size of the journal through which the durable writes of a log directory share their fsyncs. It is created on demand. 0 disables it.',
+  long('odradek.log.journal.bytes', -1, 'low', {
+    valid: between(-1, 1073741824),
+    does: 'Size of the journal through which the durable writes of a log directory share their fsyncs. It is created on demand. -1 starts with 64 MiB, and grows under heavy load to 1 % of the disk, at most 1 GiB. 0 disables it.',
   }),
   long('odradek.log.scrub.bytes.per.second', 4194304, 'low', {
     valid: atLeast(0),

@@ -97,7 +97,7 @@ export class DirectoryCheckpoints {
   async write(logs: readonly PartitionLog[], highWatermarkOf: HighWatermarkOf): Promise<void> {
     const { lowerings } = this
     const due = [
-      ...this.prepareWrite('recoveryPoints', logs, (log) => log.recoveryPoint),
+      ...this.prepareWrite('recoveryPoints', logs, (log) => log.recoveryPointBelow(highWatermarkOf(log) ?? Infinity)),
       ...this.prepareWrite('logStarts', logs, (log) => log.logStartOffset),
       ...this.prepareWrite('highWatermarks', logs, highWatermarkOf),
     ]

@@ -1,8 +1,8 @@
-import type { DiskError } from '../../base/ports.ts'
+import type { Clock, DiskError } from '../../base/ports.ts'
 import { silentLog, FixedClock } from '../../sim/log-world.ts'
 import { MemoryDisk } from '../../sim/memory-disk.ts'
 import { defaultLogConfig } from '../log-config.ts'
-import { LogDirectory } from '../log-directory.ts'
+import { LogDirectory, type LogDirectoryOptions } from '../log-directory.ts'
 import { OpenFiles } from '../open-files.ts'
 import { TailBudget } from '../tail.ts'
 
@@ -22,9 +22,9 @@ export class World {
     void this.disk.syncDirectory('')
   }
 
-  open(): LogDirectory {
+  open(options: Partial<LogDirectoryOptions> = {}, clock: Clock = new FixedClock()): LogDirectory {
     return LogDirectory.open(
-      { clock: new FixedClock(), disk: this.disk, log: silentLog },
+      { clock, disk: this.disk, log: silentLog },
       {
         path: 'data',
         shared: { files: this.files, tail: new TailBudget({ tailBytesMax: 1 << 20, tailBytesPerLogMax: 1 << 18 }, this.disk) },
@@ -32,6 +32,7 @@ export class World {
         onCorruption: 'refuse',
         openConcurrency: 4,
         onOffline: (error) => (this.offline = error),
+        ...options,
       },
     )
   }

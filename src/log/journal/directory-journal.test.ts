@@ -6,7 +6,7 @@ import { Prng } from '../../base/prng.ts'
 import { crc32c } from '../../protocol/records/crc32c.ts'
 import { FixedClock, silentLog } from '../../sim/log-world.ts'
 import { type DiskAction, MemoryDisk } from '../../sim/memory-disk.ts'
-import { createJournal, type DirectoryJournal } from './directory-journal.ts'
+import { DirectoryJournal } from './directory-journal.ts'
 import { blockBytes, encodeHeader, ringPosition, scanJournal } from './format.ts'
 import { journalFileName, type JournalLimits, journalLimitsOf } from './types.ts'
 import { needsReplay } from './version-guard.ts'
@@ -32,7 +32,7 @@ class World {
       this.timers.add(run)
       return { cancel: () => void this.timers.delete(run) }
     }
-    this.journal = createJournal(
+    this.journal = new DirectoryJournal(
       { clock: this.clock, disk: this.disk, log: silentLog },
       {
         directory: 'data',
@@ -52,16 +52,16 @@ class World {
     return this.onSync()
   }
 
-  async fallBack(): Promise<this> {
-    this.journal.beginFallback()()
+  async fallBack(isOverlapping = false): Promise<this> {
+    this.journal.onFallback(isOverlapping)
     await settle()
     return this
   }
 
-  append(text: string, id = this.journal.nextId()): Promise<boolean> {
+  async append(text: string, id = this.journal.nextId()): Promise<boolean> {
     const file = this.disk.open('data/segment', { create: true })
     file.write(0, [Buffer.from(text)])
-    return this.journal.append(this, id, file, 0, text.length)
+    return await this.journal.append(this, id, file, 0, text.length)
   }
 
   async runTimers(): Promise<void> {
@@ -84,10 +84,9 @@ test('only overlapping commits allocate a journal, and never one of size 0', asy
   for (const bytes of [capacityBytes + 1, 0]) {
     const world = new World({ activationCommits: 2, capacityBytes: bytes })
     for (let i = 0; i < 5; i++) await world.fallBack()
-    world.journal.beginFallback()
-    await world.fallBack()
+    await world.fallBack(true)
     assert.equal(world.files, 'none, version 1')
-    await world.fallBack()
+    await world.fallBack(true)
     assert.equal(world.files, bytes > 0 ? 'journal, version J' : 'none, version 1')
     assert.equal(world.timers.size, 0)
   }
@@ -104,13 +103,69 @@ test('the commits of one iteration share an fsync, and survive a power loss', as
   assert.deepEqual(await world.scan(), { entries: ['a', 'b', 'c'], isDamaged: false })
 })
 
-test('a large entry, a full group and an id of an earlier journal are refused', async () => {
+test('a large entry and a full group are refused', async () => {
   const world = await new World({ entryBytesMax: 3000, groupBytesMax: blockBytes }).fallBack()
   assert.deepEqual(await Promise.all([3001, 3000, 3000].map((bytes) => world.append('x'.repeat(bytes)))), [false, true, false])
+})
+
+test('an id stays valid in the next allocation, which has none of the earlier entries', async () => {
+  const world = await new World().fallBack()
   const id = world.journal.nextId()
+  for (const text of ['a', 'b']) await world.append(text, id)
   await world.journal.retire()
   await world.fallBack()
-  assert.deepEqual([await world.append('old', id), await world.append('new')], [false, true])
+  assert.equal(await world.append('c', id), true)
+  assert.notDeepEqual(world.journal.nextId(), id)
+  assert.deepEqual(await world.scan(), { entries: ['c'], isDamaged: false })
+})
+
+test('the timer durably erases freed groups, and spares those that have reused their space', async () => {
+  for (let later = 0; later < 6; later++) {
+    const world = await new World().fallBack()
+    for (let i = 0; i < 11; i++) {
+      await world.append('secret')
+      await settle()
+    }
+    world.disk.completion = settle
+    for (const run of world.timers) run()
+    world.onSync = () => (world.syncs > 3 ? new Promise(() => undefined) : Promise.resolve())
+    await settle()
+    const entries = Array.from({ length: later }, (_, i) => `later ${i}`)
+    for (const text of entries) assert.equal(await world.append(text), true)
+    for (let i = 0; i < 10; i++) await settle()
+    world.disk.crash(new Prng(later))
+    assert.equal(world.disk.readSmall(path).includes('secret'), false)
+    assert.deepEqual(await world.scan(), { entries, isDamaged: false })
+  }
+})
+
+for (const [pace, pauseMs, diskBlocks, blocks] of [
+  ['quickly grows to its limit', 0, 10_000, 32],
+  ['quickly grows to 1 % of its disk', 0, 2_000, 20],
+  ['slowly keeps its size', 2_000, 10_000, 8],
+] as const) {
+  test(`a ring that fills ${pace}`, async () => {
+    const world = await new World({ capacityBytesMax: 32 * blockBytes }).fallBack()
+    world.disk.spaceBytes = diskBlocks * blockBytes
+    for (const letter of 'abcdefghi') {
+      assert.equal(await world.append(letter), true)
+      await settle()
+      world.clock.now += pauseMs
+    }
+    world.disk.crash(new Prng(1))
+    assert.equal(world.disk.sizeOf(path), ringPosition + blocks * blockBytes)
+    assert.deepEqual(await world.scan(), { entries: ['i'], isDamaged: false })
+  })
+}
+
+test('a ring that cannot grow keeps working, and leaves no second file', async () => {
+  const world = await new World({ capacityBytesMax: 32 * blockBytes }).fallBack()
+  world.failOn('write', 'ENOSPC', `${path}.tmp`)
+  for (const letter of 'abcdefghi') {
+    assert.equal(await world.append(letter), true)
+    await settle()
+  }
+  assert.deepEqual([world.disk.exists(`${path}.tmp`), world.failures], [false, []])
 })
 
 test('groups wrap around the ring, and the timer frees them', async () => {
@@ -199,7 +254,7 @@ for (const [action, code, file] of [
 
 test('retiring during the allocation leaves nothing', async () => {
   const world = new World()
-  world.journal.beginFallback()
+  world.journal.onFallback(false)
   await world.journal.retire()
   assert.deepEqual([world.files, world.disk.openFiles], ['none, version 1', 0])
 })

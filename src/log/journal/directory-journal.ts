@@ -1,9 +1,18 @@
 import { assert } from '../../base/assert.ts'
 import { DiskError, type File, isOutOfFiles, isOutOfSpace, type Timer } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
+import { crc32c } from '../../protocol/records/crc32c.ts'
 import type { LogPorts } from '../options.ts'
 import { blockBytes } from './format.ts'
-import { type Journal, type JournalCounts, type JournaledLog, journalFileName, type JournalLimits, type SegmentId } from './types.ts'
+import {
+  type Journal,
+  type JournalCounts,
+  type JournaledLog,
+  journalFileName,
+  type JournalLimits,
+  type SegmentId,
+  successorFileName,
+} from './types.ts'
 import { needsReplay, removeJournal, requireReplay } from './version-guard.ts'
 import { JournalWriter } from './writer.ts'
 
@@ -12,12 +21,15 @@ const allocationRetryMs: Millis = 60_000
 const checkpointRetryMs: Millis = 1000
 /** An allocation needs this multiple of its size as free space. */
 const freeSpaceFactor = 4
+/** A ring grows if half of it fills within this time, or during one checkpoint: the segments are then flushed almost continuously. */
+const growthFillMs: Millis = 5000
+const diskShareMax = 0.01
 
 export interface JournalOptions {
   readonly directory: string
   readonly limits: JournalLimits
-  /** False while the directory is loading, damaged, full or closing. */
-  readonly mayAllocate: () => boolean
+  /** False while the directory is loading, damaged or closing, or if it cannot spare the bytes. */
+  readonly mayAllocate: (bytes: number) => boolean
   /** Called at most once. The directory must go offline. */
   readonly onFailure: (error: DiskError) => void
 }
@@ -26,7 +38,8 @@ export interface JournalOptions {
  * off -> allocating: enough commits have overlapped
  * allocating -> active: the file and the version in meta.properties are durable
  * allocating -> retiring: no space, descriptor or permission
- * active -> retiring: `retire`, or a write found no space
+ * active -> retiring: `retire`, a write found no space, or a larger ring is ready
+ * retiring -> active: the segments are durable, and the larger ring has durably replaced the file
  * retiring -> off: the segments are durable, and the file is deleted
  * any -> failed: `abandon`, a failed fsync or another I/O error. The files stay for the replay.
  */
@@ -40,19 +53,19 @@ function isTemporary(error: DiskError): boolean {
   return ['EACCES', 'EPERM'].includes(error.code) || isOutOfSpace(error) || isOutOfFiles(error)
 }
 
-export function createJournal(ports: LogPorts, options: JournalOptions): DirectoryJournal {
-  return new DirectoryJournal(ports, options)
-}
+const inWholeBlocks = (bytes: number): number => Math.floor(bytes / blockBytes) * blockBytes
 
 /** Decides when a log directory's journal is allocated, checkpointed and deleted. While off, it has no file, buffer or timer. */
 export class DirectoryJournal implements Journal {
-  readonly limits: JournalLimits
   readonly counts: JournalCounts = { commits: 0, fallbacks: 0, groups: 0 }
   private readonly ports: LogPorts
   private readonly options: JournalOptions
   private readonly path: string
   private state: State = { kind: 'off' }
-  private runningFallbacks = 0
+  /** The larger ring, while it is allocated. */
+  private successor: JournalWriter | null = null
+  private drawnSalt: string | null = null
+  private halfFullAt: Millis = -Infinity
   private overlaps = 0
   private mayAllocateAt: Millis = -Infinity
   private lastNumber = 0
@@ -63,51 +76,68 @@ export class DirectoryJournal implements Journal {
   private timer: Timer | null = null
 
   constructor(ports: LogPorts, options: JournalOptions) {
-    const { capacityBytes } = options.limits
     this.ports = ports
     this.options = options
-    this.limits = { ...options.limits, capacityBytes: capacityBytes - (capacityBytes % blockBytes) }
     this.path = `${options.directory}/${journalFileName}`
   }
 
-  get salt(): string | null {
-    return this.state.kind === 'active' ? this.state.writer.salt : null
+  /** One salt serves all allocations, so that the markers stay valid. Segment numbers continue, and each file starts as zeros. */
+  private get salt(): string {
+    if (this.drawnSalt !== null) return this.drawnSalt
+    const { clock, entropy } = this.ports
+    const words = entropy === undefined ? [clock.wall(), crc32c(Buffer.from(this.path))] : [entropy.uint32(), entropy.uint32()]
+    return (this.drawnSalt = words.map((word) => (word >>> 0).toString(16).padStart(8, '0')).join(''))
   }
 
-  beginFallback(): () => void {
+  get isExpected(): boolean {
+    return this.state.kind === 'allocating' || this.state.kind === 'active'
+  }
+
+  accepts(length: number): boolean {
+    return this.state.kind === 'active' && this.state.writer.accepts(length)
+  }
+
+  fitsGroup(length: number): boolean {
+    return this.state.kind === 'active' && this.state.writer.fitsGroup(length)
+  }
+
+  onFallback(isOverlapping: boolean): void {
     this.counts.fallbacks++
-    if (this.state.kind === 'off' && this.limits.capacityBytes > 0) {
-      if (this.runningFallbacks > 0) this.overlaps++
-      const isDue = this.overlaps >= this.limits.activationCommits && this.ports.clock.mono() >= this.mayAllocateAt
-      if (isDue && this.pendingTasks === 0) void this.enqueue(() => this.maybeAllocate())
-    }
-    this.runningFallbacks++
-    return () => void this.runningFallbacks--
+    if (isOverlapping) this.overlaps++
+    this.onBacklog(this.overlaps)
+  }
+
+  onBacklog(logs: number): void {
+    const { activationCommits, capacityBytes } = this.options.limits
+    if (this.state.kind !== 'off' || logs < activationCommits || capacityBytes < blockBytes || this.pendingTasks > 0) return
+    if (this.ports.clock.mono() >= this.mayAllocateAt) void this.enqueue(() => this.maybeAllocate(inWholeBlocks(capacityBytes)))
   }
 
   nextId(): SegmentId {
-    const { salt } = this
-    assert(salt !== null, 'only an active journal assigns segment ids')
-    return { salt, number: ++this.lastNumber }
+    return { salt: this.salt, number: ++this.lastNumber }
   }
 
-  async append(log: JournaledLog, id: SegmentId, file: File, position: number, length: number): Promise<boolean> {
+  append(log: JournaledLog, id: SegmentId, file: File, position: number, length: number): Promise<boolean> | false {
     this.checkNotFailed()
-    if (this.state.kind !== 'active' || id.salt !== this.salt) return false
-    return await this.state.writer.append(log, id.number, file, position, length)
+    assert(id.salt === this.drawnSalt && id.number <= this.lastNumber, 'an entry has an id from this journal')
+    return this.state.kind === 'active' && this.state.writer.append(log, id.number, file, position, length)
   }
 
-  /** Afterwards, no replay applies an entry that was accepted before the call. Rejects with DiskError. */
-  checkpoint(): Promise<void> {
+  /** Afterwards, no replay applies an entry that was accepted before the call. With `erase`, none is readable. Rejects with DiskError. */
+  checkpoint(freed: 'keep' | 'erase' = 'erase'): Promise<void> {
     return this.enqueue(async () => {
-      if (this.state.kind === 'active') await this.state.writer.checkpoint()
-      else await this.remove()
+      if (this.state.kind !== 'active') return this.remove()
+      const { writer } = this.state
+      await writer.checkpoint()
+      if (freed === 'erase') await writer.eraseFreed(() => !this.isExpected)
+      if (!this.isExpected) await this.remove()
     })
   }
 
   /** Flushes the segments and deletes the journal. Rejects with DiskError; after a temporary error, it retries in the background. */
   retire(): Promise<void> {
     if (this.state.kind === 'active') this.state = { kind: 'retiring', writer: this.state.writer }
+    void this.successor?.close()
     return this.enqueue(() => this.remove())
   }
 
@@ -115,17 +145,17 @@ export class DirectoryJournal implements Journal {
   abandon(error = new DiskError('EBADF', this.path, 'write')): void {
     if (this.state.kind === 'failed') return
     if (this.state.kind !== 'off') void this.state.writer.close(error)
+    void this.successor?.close(error)
     this.state = { kind: 'failed', error }
     this.cancelTimer()
   }
 
-  private async maybeAllocate(): Promise<void> {
-    if (!this.options.mayAllocate()) return
+  private async maybeAllocate(capacityBytes: number): Promise<void> {
+    if (!this.options.mayAllocate(capacityBytes)) return
     const { disk, log } = this.ports
     const { directory } = this.options
     try {
-      if (disk.space(directory).free < freeSpaceFactor * this.limits.capacityBytes) throw new DiskError('ENOSPC', this.path, 'allocate')
-      const writer = this.createWriter()
+      const writer = this.createWriter(this.path, capacityBytes)
       this.state = { kind: 'allocating', writer }
       await writer.allocate()
       this.checkNotFailed()
@@ -143,12 +173,68 @@ export class DirectoryJournal implements Journal {
     }
   }
 
-  private createWriter(): JournalWriter {
-    const { clock, disk, entropy } = this.ports
-    const words = entropy === undefined ? [clock.wall(), this.lastNumber] : [entropy.uint32(), entropy.uint32()]
-    const salt = words.map((word) => (word >>> 0).toString(16).padStart(8, '0')).join('')
-    disk.remove(this.path)
-    return new JournalWriter(clock, disk.open(this.path, { create: true }), salt, this.limits, {
+  /** Allocates a larger ring beside the active one, which keeps working meanwhile. A failure only postpones the growth. */
+  private async maybeGrow(current: JournalWriter): Promise<void> {
+    const { clock, disk } = this.ports
+    const { directory, limits } = this.options
+    if (this.successor !== null || clock.mono() < this.mayAllocateAt) return
+    this.mayAllocateAt = clock.mono() + allocationRetryMs
+    try {
+      const bytes = inWholeBlocks(Math.min(limits.capacityBytesMax, disk.space(directory).total * diskShareMax))
+      if (bytes < 2 * current.limits.capacityBytes || !this.options.mayAllocate(bytes)) return
+      const successor = (this.successor = this.createWriter(this.successorPath, bytes))
+      await successor.allocate()
+      await this.enqueue(() => this.switchTo(successor))
+    } catch (error) {
+      if (!(error instanceof DiskError)) throw error
+      if (this.successor?.isClosed === false) void this.enqueue(() => this.removeSuccessor())
+    }
+  }
+
+  private async switchTo(successor: JournalWriter): Promise<void> {
+    if (this.state.kind !== 'active' || successor.isClosed) return
+    const { disk, log } = this.ports
+    const { directory } = this.options
+    const { limits } = successor
+    await this.drain(this.state.writer)
+    // Windows cannot rename an open file.
+    await successor.close()
+    this.checkNotFailed()
+    disk.rename(this.successorPath, this.path)
+    this.successor = null
+    await disk.syncDirectory(directory)
+    this.checkNotFailed()
+    this.state = { kind: 'active', writer: this.openWriter(this.path, limits.capacityBytes) }
+    log.write(
+      'info',
+      'journal-enlarged',
+      `Enlarged the journal of ${directory} to ${limits.capacityBytes} bytes, because it filled quickly.`,
+    )
+  }
+
+  private get successorPath(): string {
+    return `${this.options.directory}/${successorFileName}`
+  }
+
+  private async removeSuccessor(): Promise<void> {
+    if (this.successor === null) return
+    await this.successor.close()
+    this.checkNotFailed()
+    this.ports.disk.remove(this.successorPath)
+    this.successor = null
+  }
+
+  private createWriter(path: string, capacityBytes: number): JournalWriter {
+    const { disk } = this.ports
+    if (disk.space(this.options.directory).free < freeSpaceFactor * capacityBytes) throw new DiskError('ENOSPC', path, 'allocate')
+    disk.remove(path)
+    return this.openWriter(path, capacityBytes)
+  }
+
+  private openWriter(path: string, capacityBytes: number): JournalWriter {
+    const { clock, disk } = this.ports
+    const limits = { ...this.options.limits, capacityBytes }
+    return new JournalWriter(clock, disk.open(path, { create: true }), this.salt, limits, {
       onGroupDurable: (commits) => {
         this.counts.groups++
         this.counts.commits += commits
@@ -168,14 +254,21 @@ export class DirectoryJournal implements Journal {
     this.ports.log.write('warn', 'journal-unavailable', message)
   }
 
-  private async remove(): Promise<void> {
-    if (!('writer' in this.state)) return
-    const { kind, writer } = this.state
-    const { disk } = this.ports
+  /** Afterwards, no record depends on the journal. */
+  private async drain(writer: JournalWriter): Promise<void> {
     this.state = { kind: 'retiring', writer }
     if (!writer.isClosed) await writer.syncSegments()
     await writer.close()
     this.checkNotFailed()
+    assert(!writer.hasDependents, 'no log depends on a journal that is deleted')
+  }
+
+  private async remove(): Promise<void> {
+    await this.removeSuccessor()
+    if (!('writer' in this.state)) return
+    const { kind, writer } = this.state
+    const { disk } = this.ports
+    await this.drain(writer)
     // The allocation may have failed because meta.properties is read-only.
     if (kind === 'allocating' && !needsReplay(disk, this.options.directory)) disk.remove(this.path)
     else await removeJournal(disk, this.options.directory)
@@ -206,16 +299,26 @@ export class DirectoryJournal implements Journal {
   private onTaskEnded(hasFailed: boolean): void {
     this.pendingTasks--
     this.hasLastTaskFailed = hasFailed
-    this.scheduleCheckpoint()
+    this.scheduleCheckpoint(true)
   }
 
-  private scheduleCheckpoint(): void {
+  private scheduleCheckpoint(isAfterTask = false): void {
     if (this.pendingTasks > 0 || !('writer' in this.state)) return
-    const { usedBytes } = this.state.writer
+    const { writer } = this.state
     const run = (): void => void this.checkpoint()
     if (this.hasLastTaskFailed) this.timer ??= this.ports.clock.after(checkpointRetryMs, run)
-    else if (usedBytes >= this.limits.capacityBytes / 2) run()
-    else if (usedBytes > 0) this.timer ??= this.ports.clock.after(entryAgeMsMax, run)
+    else if (writer.usedBytes >= writer.limits.capacityBytes / 2) this.onHalfFull(writer, isAfterTask)
+    else if (writer.holdsRecords) this.timer ??= this.ports.clock.after(entryAgeMsMax, run)
+  }
+
+  /** New groups will soon overwrite the freed ones. If they do not, the timer erases them. */
+  private onHalfFull(writer: JournalWriter, isAfterTask: boolean): void {
+    const now = this.ports.clock.mono()
+    const { capacityBytes, capacityBytesMax } = writer.limits
+    const isTooSmall = now - this.halfFullAt < growthFillMs || isAfterTask
+    this.halfFullAt = now
+    void this.checkpoint('keep')
+    if (isTooSmall && 2 * capacityBytes <= capacityBytesMax) void this.maybeGrow(writer)
   }
 
   private cancelTimer(): void {

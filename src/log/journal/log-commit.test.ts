@@ -3,6 +3,7 @@ import { test } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
 import { DiskError, type File } from '../../base/ports.ts'
 import { buildTestBatch, LogWorld } from '../../sim/log-world.ts'
+import { Committer } from '../committer.ts'
 import { parseMarkerName } from './markers.ts'
 import type { Journal, JournaledLog, SegmentId } from './types.ts'
 
@@ -11,19 +12,23 @@ const firstLog = '00000000000000000000.log'
 
 /** Records each entry as its segment number, position and length, the last two in batches. */
 class RecordingJournal implements Journal {
-  readonly limits = { capacityBytes: 65_536, entryBytesMax: 4096, groupBytesMax: 8192, activationCommits: 0 }
-  salt: string | null = 'aa'
+  readonly isExpected = true
+  isActive = false
   readonly entries: number[][] = []
   outcome = (): Promise<boolean> => Promise.resolve(true)
   private readonly logs = new Set<JournaledLog>()
   private ids = 0
 
-  beginFallback(): () => void {
-    return () => undefined
+  readonly fitsGroup = (): boolean => true
+  readonly onFallback = (): void => undefined
+  readonly onBacklog = (): void => undefined
+
+  accepts(length: number): boolean {
+    return this.isActive && length > 0
   }
 
   nextId(): SegmentId {
-    return { salt: this.salt ?? '', number: ++this.ids }
+    return { salt: 'aa', number: ++this.ids }
   }
 
   append(log: JournaledLog, id: SegmentId, _file: File, position: number, length: number): Promise<boolean> {
@@ -42,12 +47,13 @@ async function setUp() {
   const world = new LogWorld()
   const { disk } = world
   const journal = new RecordingJournal()
-  const log = await world.open({ journal })
+  const log = await world.open({ committer: new Committer(world, 'logs', journal) })
   const commit = (epoch = 1): Promise<void> => {
     log.appendAsLeader(buildTestBatch(), epoch, 0)
     return log.commit()
   }
   await commit()
+  journal.isActive = true
   await commit()
   const changes: string[] = []
   disk.onChange = (action, path) => void changes.push(`${action} ${path.replace('logs/t-0/', '')}`)
@@ -74,15 +80,55 @@ test('a refused entry is flushed, and the next entry starts where that flush beg
   assert.deepEqual(journal.entries.at(-1), [1, 3, 2])
 })
 
-test('a new leader epoch, a roll and a new journal each cost one flush', async () => {
-  const { journal, log, commit, markers } = await setUp()
-  for (const change of [() => log.assignEpochStart(2, 2), () => log.roll(0), () => (journal.salt = 'bb')]) {
+const syncsIn = (changes: string[]): string[] => changes.splice(0).filter((it) => it.startsWith('sync'))
+
+test('a new leader epoch costs no fsync, even after its checkpoint file was replaced', async () => {
+  const { journal, log, commit, changes } = await setUp()
+  await commit(2)
+  log.saveEpochs()
+  await commit(2)
+  assert.deepEqual(syncsIn(changes), [])
+  journal.isActive = false
+  await commit(3)
+  assert.deepEqual(syncsIn(changes), [`sync ${firstLog}`])
+})
+
+test('a commit does not wait for a flush of its log, which alone lets the recovery point pass a segment', async () => {
+  const { disk, log, commit } = await setUp()
+  log.roll(0)
+  await commit()
+  const syncs: (() => void)[] = []
+  disk.completion = () => new Promise((resolve) => syncs.push(resolve))
+  const flushed = log.flushRolled()
+  for (let file = 0; file < 3; file++) {
+    await setImmediate()
+    await commit()
+    assert.deepEqual([log.flushedOffset, log.recoveryPoint], [4 + file, 1])
+    syncs.shift()?.()
+  }
+  await flushed
+  assert.equal(log.recoveryPoint, 5)
+})
+
+test('a rolled segment is fsynced before the next entry if the journal lacks some of its bytes', async () => {
+  const { log, commit, changes } = await setUp()
+  log.appendAsLeader(buildTestBatch(), 1, 0)
+  log.roll(0)
+  await commit()
+  assert.deepEqual(syncsIn(changes), [`sync ${firstLog}`, 'sync logs/t-0'])
+})
+
+test('a roll and a truncation each cost one fsync of the directory', async () => {
+  const { journal, log, commit, changes, markers } = await setUp()
+  for (const change of [() => log.roll(0), () => log.truncateTo(3), () => log.truncateTo(3)]) {
     change()
     await commit(2)
     await commit(2)
+    assert.deepEqual(syncsIn(changes), ['sync logs/t-0'])
   }
-  assert.equal(journal.entries.join(' '), '1,1,1 1,3,1 2,1,1 3,3,1')
-  assert.deepEqual(markers(), [{ baseOffset: 4, id: { salt: 'bb', number: 3 }, limitBytes: Infinity }])
+  assert.equal(journal.entries.join(' '), '1,1,1 2,0,1 2,1,1 3,0,1 3,1,1 4,0,1 4,1,1')
+  await log.flushRolled()
+  assert.deepEqual(markers(), [{ baseOffset: 3, id: { salt: 'aa', number: 4 }, limitBytes: Infinity }])
   await log.close()
   assert.deepEqual(markers(), [])
 })
@@ -120,7 +166,9 @@ test('a commit is flushed if its marker cannot be created', async () => {
 test('a failed entry fails the log, whose earlier entries are then never released', async () => {
   const { journal, log, commit } = await setUp()
   const error = new DiskError('EIO', 'journal', 'sync')
-  journal.outcome = () => Promise.reject(error)
+  journal.outcome = () => {
+    throw error
+  }
   await assert.rejects(commit(), error)
   assert.deepEqual([log.flushedOffset, log.failure], [2, error])
   log.abandon()

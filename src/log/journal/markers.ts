@@ -24,8 +24,8 @@ export function parseMarkerName(name: string): ParsedMarker | null {
  */
 export class JournalMarker {
   readonly id: SegmentId
-  /** The segment's bytes below this position are fsynced, in its file or in the journal. The next entry starts here. */
-  durableBytes = 0
+  /** The marker, its segment's directory entry and all earlier segments are durable, so the segment may have entries. */
+  isDurable = false
   private readonly disk: Disk
   private readonly stem: string
   private path: string

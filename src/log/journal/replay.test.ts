@@ -18,8 +18,8 @@ const journalPath = `data/${journalFileName}`
 const segmentFile = '00000000000000000000.log'
 const segmentPath = `data/t-0/${segmentFile}`
 const batchBytes = buildTestBatch().length
-const flushedRecords = 2
-const allRecords = 6
+const flushedRecords = 1
+const allRecords = 5
 
 function open(disk: MemoryDisk): LogDirectory {
   const clock = new FixedClock()
@@ -50,7 +50,7 @@ async function commit(log: PartitionLog): Promise<void> {
   await log.commit()
 }
 
-/** The first commit allocates the journal, and the second creates the marker. The others are durable only in the journal. */
+/** The first commit allocates the journal. The others are durable only in the journal. */
 async function journaled(): Promise<{ disk: MemoryDisk; directory: LogDirectory; log: PartitionLog }> {
   const disk = new MemoryDisk()
   const directory = await start(disk)

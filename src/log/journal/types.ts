@@ -2,8 +2,10 @@ import type { File } from '../../base/ports.ts'
 
 /** A plain file, because Kafka rejects unknown directories in a log directory. */
 export const journalFileName = '.odradek_journal'
+/** A larger ring, while it is allocated. It has no entries. */
+export const successorFileName = `${journalFileName}.tmp`
 
-/** Names one segment file, and is never reused. `salt` is 16 hexadecimal digits, and identifies one allocation of the journal. */
+/** Names one segment file, and is never reused. `salt` is 16 hexadecimal digits, and identifies one log directory in one process. */
 export interface SegmentId {
   readonly salt: string
   readonly number: number
@@ -17,31 +19,46 @@ export interface JournaledLog {
 export interface JournalLimits {
   /** Rounded down to whole blocks. Without a whole block, the journal stays off. */
   readonly capacityBytes: number
+  /** A ring that fills quickly grows to 1 % of its disk, but not beyond this. */
+  readonly capacityBytesMax: number
   /** A larger commit flushes its segment, which costs less than writing it twice. */
   readonly entryBytesMax: number
   readonly groupBytesMax: number
-  /** The journal is allocated once this many commits have overlapped another log's commit. With 0, the first commit allocates it. */
+  /** The journal is allocated once this many commits have overlapped another log's, or are pending. With 0, the first allocates it. */
   readonly activationCommits: number
 }
 
-export function journalLimitsOf(capacityBytes: number): JournalLimits {
-  return { capacityBytes, entryBytesMax: 256 * 1024, groupBytesMax: 4 * 1024 * 1024, activationCommits: 64 }
+const mebibyte = 1024 * 1024
+
+/** `configuredBytes` is `odradek.log.journal.bytes`, where -1 lets the ring grow. */
+export function journalLimitsOf(configuredBytes: number): JournalLimits {
+  return {
+    capacityBytes: configuredBytes < 0 ? 64 * mebibyte : configuredBytes,
+    capacityBytesMax: configuredBytes < 0 ? 1024 * mebibyte : configuredBytes,
+    entryBytesMax: 256 * 1024,
+    groupBytesMax: 4 * mebibyte,
+    activationCommits: 64,
+  }
 }
 
-/** A log's view of its directory's journal (decision 0189). */
+/** The view that the committer and the logs have of their directory's journal (decision 0189). */
 export interface Journal {
-  readonly limits: JournalLimits
-  /** Null unless the journal accepts entries. */
-  readonly salt: string | null
-  /** Reports a commit that flushes its segment. Call the result when the flush ends. */
-  beginFallback(): () => void
-  /** Requires a salt. */
+  /** The journal accepts entries, or soon will, so a segment's marker is worth its fsync. */
+  readonly isExpected: boolean
+  /** Whether the journal is active, and has space for an entry of this length. */
+  accepts(length: number): boolean
+  /** Whether the open group has space for it too. */
+  fitsGroup(length: number): boolean
+  /** Reports a commit that flushes its segment. */
+  onFallback(isOverlapping: boolean): void
+  /** Reports the number of logs that are about to need a flush of their own. */
+  onBacklog(logs: number): void
   nextId(): SegmentId
   /**
-   * Copies a range of `file` before it returns, and resolves with true once the copy is durable. After false, the caller must flush the
-   * segment instead. Rejects with DiskError.
+   * Copies a range of `file` into the open group, which is written in a microtask. Resolves with true once the copy is durable. After false,
+   * the caller must flush the segment instead. Throws or rejects with DiskError.
    */
-  append(log: JournaledLog, id: SegmentId, file: File, position: number, length: number): Promise<boolean>
+  append(log: JournaledLog, id: SegmentId, file: File, position: number, length: number): Promise<boolean> | false
 }
 
 /** Totals since the directory was opened. */

@@ -1,3 +1,4 @@
+import { assert } from '../../base/assert.ts'
 import { type Clock, DiskError, type File, isOutOfSpace } from '../../base/ports.ts'
 import { TimeSlices } from '../../base/time-slices.ts'
 import { forEachConcurrently } from '../for-each-concurrently.ts'
@@ -6,6 +7,9 @@ import type { JournaledLog, JournalLimits } from './types.ts'
 
 /** Leaves most of the disk's queue to commits. */
 const checkpointFlushesMax = 4
+/** The zeros between two fsyncs. A group may have to wait for that many. */
+const zeroStepBytes = 1024 * 1024
+const allocationStepBytes = 16 * 1024 * 1024
 
 export interface WriterEvents {
   onGroupDurable(commits: number): void
@@ -17,13 +21,14 @@ export interface WriterEvents {
 
 /** Writes one allocation of the journal file. */
 export class JournalWriter {
-  readonly salt: string
+  readonly limits: JournalLimits
+  private readonly salt: string
   private readonly clock: Clock
   private readonly file: File
-  private readonly limits: JournalLimits
   private readonly events: WriterEvents
   private readonly builder = new GroupBuilder()
-  // Logical positions: start <= durableEnd <= writtenEnd <= start + capacityBytes.
+  // Logical positions, in the order that `checkPositions` asserts.
+  private erasedEnd = 0
   private start = 0
   private durableEnd = 0
   private writtenEnd = 0
@@ -32,6 +37,8 @@ export class JournalWriter {
   private readonly dependents = new Map<JournaledLog, number>()
   private lastWrite: Promise<unknown> = Promise.resolve()
   private isOutOfSpace = false
+  private isSyncing = false
+  private isCheckpointing = false
   private closedWith: DiskError | null = null
 
   constructor(clock: Clock, file: File, salt: string, limits: JournalLimits, events: WriterEvents) {
@@ -50,25 +57,49 @@ export class JournalWriter {
     return this.durableEnd - this.start
   }
 
-  /** Fills the file, so that later fsyncs write no metadata. Larger writes would create larger folios, which Linux writes back whole. */
+  get hasDependents(): boolean {
+    return this.dependents.size > 0
+  }
+
+  /** Whether any record is readable in the file, even in freed space. */
+  get holdsRecords(): boolean {
+    return this.erasedEnd < this.writtenEnd
+  }
+
+  /** Fills the file, so that later fsyncs write no metadata. Rejects with DiskError. */
   allocate(): Promise<void> {
     return this.serially(async () => {
-      const zeros = Buffer.alloc(blockBytes)
-      const slices = new TimeSlices(this.clock)
+      const { capacityBytes } = this.limits
       for (const at of headerPositions) this.writeHeader(at, 0)
-      for (let at = 0; at < this.limits.capacityBytes; at += blockBytes) {
-        this.write(ringPosition + at, zeros)
-        if (slices.isOver) await slices.next()
+      for (let from = 0; from < capacityBytes; from += allocationStepBytes) {
+        await this.writeZeros(from, Math.min(from + allocationStepBytes, capacityBytes))
+        await this.file.sync()
       }
-      await this.file.sync()
     })
+  }
+
+  /** Writes single blocks. Larger writes would create larger folios, which Linux writes back whole. */
+  private async writeZeros(from: number, until: number): Promise<void> {
+    const zeros = Buffer.alloc(blockBytes)
+    const slices = new TimeSlices(this.clock)
+    for (let position = from; position < until; position += blockBytes) {
+      this.write(ringPosition + (position % this.limits.capacityBytes), zeros)
+      if (slices.isOver) await slices.next()
+    }
+  }
+
+  accepts(length: number): boolean {
+    const { capacityBytes, entryBytesMax } = this.limits
+    return length > 0 && length <= entryBytesMax && this.writtenEnd + this.builder.sizeWith(length) <= this.start + capacityBytes
+  }
+
+  fitsGroup(length: number): boolean {
+    return this.builder.sizeWith(length) <= this.limits.groupBytesMax
   }
 
   /** See `Journal.append`. */
   append(log: JournaledLog, segment: number, file: File, position: number, length: number): Promise<boolean> | false {
-    const { capacityBytes, entryBytesMax, groupBytesMax } = this.limits
-    const freeBytes = this.start + capacityBytes - this.writtenEnd
-    if (length > entryBytesMax || this.builder.sizeWith(length) > Math.min(groupBytesMax, freeBytes)) return false
+    if (!this.accepts(length) || !this.fitsGroup(length)) return false
     if (!this.builder.add(segment, file, position, length)) return false
     if (this.nextGroup === null) {
       const logs: JournaledLog[] = []
@@ -89,21 +120,43 @@ export class JournalWriter {
       if (this.dependents.get(log) === covered) this.dependents.delete(log)
     })
     this.checkOpen()
+    for (const neededUntil of this.dependents.values())
+      assert(neededUntil > end, 'a checkpoint has flushed every log of the groups it frees')
     return end
   }
 
   /** Frees the space of all entries accepted so far. Calls must not overlap. */
   async checkpoint(): Promise<void> {
-    const start = await this.syncSegments()
-    if (start === this.start) return
-    // A power loss can tear only one header, and neither header ever points at reused space.
-    for (const at of headerPositions) {
-      await this.serially(() => {
-        this.writeHeader(at, start)
-        return this.sync()
+    assert(!this.isCheckpointing, 'checkpoints of a journal do not overlap')
+    this.isCheckpointing = true
+    try {
+      const start = await this.syncSegments()
+      if (start === this.start) return
+      // A power loss can tear only one header, and neither header ever points at reused space.
+      for (const at of headerPositions) {
+        await this.serially(() => {
+          this.writeHeader(at, start)
+          return this.sync()
+        })
+      }
+      this.start = start
+      this.checkPositions()
+    } finally {
+      this.isCheckpointing = false
+    }
+  }
+
+  /** Durably overwrites the freed groups with zeros, unless later groups have reused their space. */
+  async eraseFreed(isStopped: () => boolean): Promise<void> {
+    while (this.erasedEnd < this.start && !isStopped()) {
+      await this.serially(async () => {
+        const from = Math.max(this.erasedEnd, this.writtenEnd - this.limits.capacityBytes)
+        const until = Math.min(from + zeroStepBytes, this.start)
+        await this.writeZeros(from, until)
+        await this.sync()
+        this.erasedEnd = until
       })
     }
-    this.start = start
   }
 
   /** Writes nothing more, and rejects waiting commits with `error`. Resolves when the file is closed. */
@@ -120,10 +173,12 @@ export class JournalWriter {
   }
 
   private async writeGroup(logs: readonly JournaledLog[]): Promise<boolean> {
-    await new Promise<void>((resolve) => this.clock.endOfIteration(resolve))
     this.nextGroup = null
     const group = this.builder.take(this.salt, this.writtenEnd)
     if (this.isOutOfSpace) return false
+    this.checkOpen()
+    assert(this.durableEnd === this.writtenEnd, "a group is written after the previous group's fsync")
+    this.checkPositions(this.writtenEnd + group.length)
     try {
       for (const [at, part] of ringParts(this.limits.capacityBytes, this.writtenEnd, group)) this.write(at, part)
     } catch (error) {
@@ -138,6 +193,16 @@ export class JournalWriter {
     for (const log of logs) this.dependents.set(log, this.durableEnd)
     this.events.onGroupDurable(logs.length)
     return true
+  }
+
+  private checkPositions(writtenEnd = this.writtenEnd): void {
+    const { erasedEnd, start, durableEnd } = this
+    assert(
+      erasedEnd <= start && start <= durableEnd && durableEnd <= writtenEnd,
+      'only durable groups are freed, and only freed ones erased',
+    )
+    assert(writtenEnd <= start + this.limits.capacityBytes, 'a group overwrites only freed space')
+    assert(writtenEnd % blockBytes === 0, 'groups share no block')
   }
 
   /** Linux reports a failed write-back to only one fsync of a descriptor, so two must never overlap. */
@@ -158,7 +223,11 @@ export class JournalWriter {
   }
 
   private async sync(): Promise<void> {
+    this.checkOpen()
+    assert(!this.isSyncing, 'fsyncs of a journal do not overlap, and none follows a failed one')
+    this.isSyncing = true
     await this.file.sync(true).catch((error: unknown) => this.fail(error))
+    this.isSyncing = false
     this.checkOpen()
   }
 

@@ -95,6 +95,8 @@ export class Segment {
   unsynced = true
   /** The index files may have changes that are not fsynced. */
   indexesUnsynced = true
+  /** The bytes below this position are durable, in the file or in the journal. After a truncation it can exceed `size`. */
+  durableBytes = 0
   /** Set while some of the segment's bytes may be durable only in the journal. */
   marker: JournalMarker | null = null
   /** Time of the last append; before the first one, the time at which the segment was created or loaded. */
@@ -252,6 +254,7 @@ export class Segment {
    * segment is unchanged. Throws UndoError if a failed write could not be rolled back.
    */
   append(records: Buffer, batches: readonly BatchHeader[], config: LogConfig, written = 0): void {
+    assert(this.durableBytes <= this.size, 'durable bytes are never overwritten')
     // Load the max timestamp before the write, while a failed read needs no rollback.
     this.maxTimestampEntry()
     writeOrRollBack(this.files, this.logPath, this.size, (file) => {
@@ -450,9 +453,9 @@ export class Segment {
     this.removeMarker()
   }
 
-  /** Replaces the marker of an earlier journal, which fsynced the segment when it was retired. Throws DiskError. */
+  /** Throws DiskError. */
   createMarker(disk: Disk, id: SegmentId): void {
-    this.removeMarker()
+    assert(this.marker === null, 'a segment has one marker')
     this.marker = new JournalMarker(disk, `${this.directory}/${segmentName(this.baseOffset)}`, id)
   }
 

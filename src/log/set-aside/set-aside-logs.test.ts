@@ -46,6 +46,17 @@ test('a truncation inside a batch sets that whole batch aside, and links the lat
   assert.deepEqual(await read(world.disk, kept?.path ?? ''), { offsets: range(4, 40), corruptBytes: 0 })
 })
 
+test('a truncation at the start of a segment leaves the linked file unchanged', async () => {
+  const { world, directory, log, truncate } = await withLog()
+  const { activeBaseOffset } = log
+  await truncate(activeBaseOffset)
+  log.appendAsLeader(buildTestBatch({ records: 50 }), 4, 0)
+  assert.deepEqual(await read(world.disk, directory.setAside.all()[0]?.path ?? ''), {
+    offsets: range(activeBaseOffset, 40),
+    corruptBytes: 0,
+  })
+})
+
 test('a file system without hard links gets copies, also of batches above the read window', async () => {
   const world = new World()
   world.disk.link = (from) => {

@@ -87,6 +87,7 @@ async function readBatches(log: PartitionLog): Promise<ReadonlyMap<Offset, Buffe
     const content = Buffer.concat(read.records)
     for (const { at, header } of batchHeaders(content)) {
       assert.ok(!batches.has(header.baseOffset), `S-11: ${log.name} has offset ${header.baseOffset} twice`)
+      assert.equal(log.epochForOffset(header.baseOffset), header.leaderEpoch, `S-11: ${log.name} has a wrong epoch at ${header.baseOffset}`)
       // Compaction may keep a batch without its record.
       if (header.recordCount > 0) batches.set(header.baseOffset, content.subarray(at, at + header.sizeBytes))
     }

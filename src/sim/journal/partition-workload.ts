@@ -12,7 +12,7 @@ import { asRead } from '../log-world.ts'
 import { ExpectedLog } from './expected-log.ts'
 import type { StorageProcess } from './storage-process.ts'
 
-export const operations = ['truncate', 'shrink', 'roll', 'flush', 'recreate', 'restore', 'move'] as const
+export const operations = ['truncate', 'shrink', 'roll', 'elect', 'flush', 'recreate', 'restore', 'move'] as const
 export type Operation = (typeof operations)[number]
 
 /** The state of a partition that outlasts a crash, as the cluster's metadata does. */
@@ -147,6 +147,10 @@ export class PartitionWorkload {
 
   private roll(): void {
     this.log.roll(this.process.clock.wall())
+  }
+
+  private elect(): void {
+    this.partition.epoch += 1
   }
 
   private truncate(): void {

@@ -53,6 +53,7 @@ class JournalSimulation {
     this.prng = prng
     this.limits = {
       capacityBytes: prng.pick([32, 64, 64, 256]) * 1024,
+      capacityBytesMax: prng.pick([0, 0, 128]) * 1024,
       entryBytesMax: prng.pick([2_000, 6_000]),
       groupBytesMax: prng.pick([8_192, 16_384]),
       activationCommits: 0,
