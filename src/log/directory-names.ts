@@ -79,6 +79,13 @@ export function isDeletedName(name: string): boolean {
   return name.endsWith('-delete')
 }
 
+/** Parses the name of a `-delete` directory that `renamedPath` has built. Returns null for any other name. */
+export function parseDeletedName(name: string): Omit<StrayName, 'reason'> | null {
+  const [, partition = '', time = ''] = /^(.+)\.0000([0-9a-f]{12})[0-9a-f]{16}-delete$/.exec(name) ?? []
+  const at = parsePartitionName(partition)
+  return at === null ? null : { at, time: Number.parseInt(time, 16) }
+}
+
 /** Renames the directory of a closed log to a `-delete` name, and returns the new path. Throws DiskError. */
 export function renameForDeletion(ports: LogPorts, directory: string): string {
   const path = renamedPath(ports, directory, '-delete')

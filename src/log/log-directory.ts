@@ -1,5 +1,6 @@
 import { assert } from '../base/assert.ts'
 import { type Disk, DiskError, isOutOfFiles, isOutOfSpace } from '../base/ports.ts'
+import { sharedRuns } from '../base/shared-runs.ts'
 import { sleep, TimeSlices, yieldToEventLoop } from '../base/time-slices.ts'
 import { type Millis, type Offset, partitionName, type TopicPartition, type Uuid } from '../base/units.ts'
 import type { SetAsideReason } from '../protocol/set-aside.ts'
@@ -38,6 +39,8 @@ export type { DirectoryIdentity } from './checkpoints.ts'
 const lockName = '.lock'
 const identityFileName = 'meta.properties'
 const openRetryMs: Millis = 200
+/** Lets the deletions of many partitions share one checkpoint, and bounds the rate of such checkpoints. */
+const logStartsDelayMs: Millis = 20
 /** The number of logs opened between two yields to the event loop. */
 const logsPerSlice = 32
 
@@ -89,6 +92,8 @@ export class LogDirectory {
   private readonly lock: { release(): void }
   private readonly open = new Map<string, PartitionLog>()
   private readonly pendingDeletions: string[] = []
+  /** The journal has no record of this many of the first `pendingDeletions`. */
+  private erasedFromJournal = 0
   /** Removed logs whose directory could not be renamed yet. Windows refuses that while a read or flush holds one of its files open. */
   private readonly pendingRenames = new Map<
     string,
@@ -482,6 +487,7 @@ export class LogDirectory {
   erase(path: string): void {
     if (this.ports.disk.exists(path)) this.ports.disk.remove(`${path}/${manifestName}`)
     this.kept.forget(path)
+    this.kept.onManifestChanged(path)
     if (isStrayName(path)) this.setAside.erase(path)
     else this.pendingDeletions.push(path)
   }
@@ -538,7 +544,10 @@ export class LogDirectory {
     if (log === undefined) pending?.log?.onRenamed(path)
     const manifest = pending?.manifest ?? null
     if (manifest === null) this.pendingDeletions.push(path)
-    else this.kept.add(path, manifest)
+    else {
+      this.kept.add(path, manifest)
+      this.kept.onManifestChanged(path)
+    }
     this.pendingRenames.delete(name)
   }
 
@@ -555,18 +564,47 @@ export class LogDirectory {
       this.unopened.moveAway(name, (path) => this.setAside.addLog(path, { topic, partition }, null, reason))
   }
 
-  /** Deletes one queued directory. Returns false if there is none. Calls must not overlap. Rejects with DiskError. */
+  /** Deletes one queued directory, and its records in the journal. Returns false if there is none. Calls must not overlap. Rejects with DiskError. */
   async removeDeleted(): Promise<boolean> {
     if (this.pendingDeletions.length === 0) for (const name of this.pendingRenames.keys()) this.renameOrPostpone(name)
+    // Freeing space must not need space. A full directory deletes its journal anyway.
+    if (!this.isFull) await this.checkpointDeletions()
     const path = this.pendingDeletions[0]
-    if (path === undefined) return false
+    if (path === undefined || this.abandoned) return false
+    if (this.erasedFromJournal === 0 && !this.isFull) return this.removeDeleted()
     await this.ports.disk.discardTree(path)
     this.pendingDeletions.shift()
+    this.erasedFromJournal = Math.max(0, this.erasedFromJournal - 1)
     return true
   }
 
-  /** Durably writes the recovery point, log start offset and high watermark checkpoints. */
-  writeCheckpoints(highWatermarkOf: HighWatermarkOf): Promise<void> {
+  /** The journal goes before the files, so that a replay finds a marker for each of its entries. */
+  private async checkpointDeletions(): Promise<void> {
+    await this.kept.sync()
+    const { length } = this.pendingDeletions
+    if (length === 0 || this.erasedFromJournal > 0) return
+    await this.journal.checkpoint('erase')
+    await this.guard(this.committer.syncDirectory())
+    this.erasedFromJournal = length
+  }
+
+  /** The log start offset that a deletion may be acknowledged with. For a durable topic, it rises only with a checkpoint. */
+  confirmedLogStartOf(log: PartitionLog): Offset {
+    const { logStartOffset, config } = log
+    return logStartOffset > 0 && config.flushMessages === 1
+      ? Math.min(logStartOffset, this.checkpoints.durableLogStartOf(log))
+      : logStartOffset
+  }
+
+  /** Durably writes the log start offsets, once for all callers that wait at the same time. Rejects with DiskError. */
+  readonly checkpointLogStarts = sharedRuns(async () => {
+    await sleep(this.ports.clock, logStartsDelayMs)
+    if (this.isClosing || this.abandoned) throw new DiskError('ENOENT', this.path, 'use after close of')
+    await this.writeCheckpoints(null)
+  })
+
+  /** Durably writes the recovery point, log start offset and high watermark checkpoints. See `DirectoryCheckpoints.write`. */
+  writeCheckpoints(highWatermarkOf: HighWatermarkOf | null): Promise<void> {
     const written = this.writing.then(() => this.writeCheckpointsNow(highWatermarkOf))
     this.writing = written.catch(() => undefined)
     return written
@@ -609,6 +647,7 @@ export class LogDirectory {
       this.isClosing = true
       await this.journalRecovery.close()
       await this.journal.retire()
+      await this.kept.sync()
       await forEachConcurrently(this.live(), this.options.openConcurrency, (log) => log.close())
       await this.writeCheckpoints(highWatermarkOf)
       await this.markers.markClean(brokerEpoch)
@@ -726,13 +765,13 @@ export class LogDirectory {
     }
   }
 
-  private async writeCheckpointsNow(highWatermarkOf: HighWatermarkOf): Promise<void> {
+  private async writeCheckpointsNow(highWatermarkOf: HighWatermarkOf | null): Promise<void> {
     this.checkOnline()
     await this.saveEpochs()
     this.checkOnline()
     // A log start offset may have risen between two slices, and its checkpoint must not be ahead of the epochs.
     for (const log of this.live()) if (log.logStartOffset !== (this.checkpoints.offsetOf('logStarts', log.name) ?? 0)) log.saveEpochs()
-    await this.guard(this.writeAndMarkCheckpoints(highWatermarkOf))
+    await this.guard(highWatermarkOf === null ? this.checkpoints.write(this.live(), null) : this.writeAndMarkCheckpoints(highWatermarkOf))
   }
 
   private async writeAndMarkCheckpoints(highWatermarkOf: HighWatermarkOf): Promise<void> {

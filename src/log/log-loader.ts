@@ -106,7 +106,7 @@ async function loadInto(producers: ProducerState, ports: LogPorts, stored: Parti
   if (marked.length > 0) await syncExisting(disk, directory, marked)
   const names = isNew ? new Set<string>() : cleanUpLeftovers(disk, files, directory)
   const segments = segmentBases(names).map((base) => Segment.load(files, disk, directory, base, names, now))
-  const epochs = readEpochs(ports, stored, names)
+  const epochs = readEpochs(ports, directory, names)
   const hasCompactionFile = names.has(compactionFileName)
   // A copy of a compacted log has offset gaps before its own cleaner has run, even if its topic is no longer compacted.
   const options = withVerifiedLogStart(
@@ -175,10 +175,10 @@ function isLeftOpenByKafka(active: Segment | undefined): boolean {
 }
 
 /** Returns null if the file is missing, empty or malformed. The epochs must then be rebuilt from the batches. */
-function readEpochs(ports: LogPorts, options: PartitionLogOptions, names: ReadonlySet<string>): ReturnType<typeof parseEpochs> | null {
+export function readEpochs(ports: LogPorts, directory: string, names: ReadonlySet<string>): ReturnType<typeof parseEpochs> | null {
   if (!names.has(epochFileName)) return null
   try {
-    const text = ports.disk.readSmall(`${options.directory}/${epochFileName}`).toString()
+    const text = ports.disk.readSmall(`${directory}/${epochFileName}`).toString()
     // Kafka creates the file empty, and a follower leaves it so until it has a record.
     return text === '' ? null : parseEpochs(text)
   } catch (error) {
@@ -186,7 +186,7 @@ function readEpochs(ports: LogPorts, options: PartitionLogOptions, names: Readon
     ports.log.write(
       'warn',
       'checkpoint-unreadable',
-      `Cannot parse ${options.directory}/${epochFileName}: ${error.message}. Rebuilding it from the log.`,
+      `Cannot parse ${directory}/${epochFileName}: ${error.message}. Rebuilding it from the log.`,
     )
     return null
   }

@@ -50,6 +50,8 @@ export interface ServedPartition {
   }
   /** Advances the log start offset for DeleteRecords. @throws DiskError */
   moveLogStart(offset: Offset): void
+  /** See `HostedPartition.confirmLogStart`. */
+  confirmLogStart(): Offset
   /** Calls the listener when the low watermark advances or leadership is lost. Returns a function that unsubscribes. */
   watchLowWatermark(listener: () => void): () => void
 }

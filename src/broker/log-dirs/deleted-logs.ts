@@ -128,7 +128,10 @@ export class DeletedLogs {
     return null
   }
 
-  /** Cancels the topic's restores, and erases its logs. Resolves with false, and erases nothing, if a restore still holds one of them. */
+  /**
+   * Cancels the topic's restores, and durably queues its logs for erasure. Resolves with false, and erases nothing, if a restore still holds
+   * one of them. Rejects with DiskError.
+   */
   async purge(topicId: Uuid): Promise<boolean> {
     const found = this.logsOf(topicId)
     await Promise.all(found.map(({ directory, log }) => this.reservations.release(directory, log)))
@@ -140,6 +143,7 @@ export class DeletedLogs {
       const logs = left.filter((it) => it.directory === directory).map((it) => it.log)
       this.attempt(`purge deleted logs in ${directory.path}`, () => this.erase(directory, logs, 'it was purged'))
     }
+    await Promise.all(this.online().map((it) => it.kept.sync()))
     return true
   }
 

@@ -1,6 +1,7 @@
 import { assert } from '../../base/assert.ts'
 import { asFatal } from '../../base/containment.ts'
 import { type Clock, DiskError, type Log } from '../../base/ports.ts'
+import { sleep } from '../../base/time-slices.ts'
 import { TurnoverMap } from '../../base/turnover-map.ts'
 import { type Epoch, type Millis, NO_EPOCH, type NodeId, type Offset, type Timestamp, type Uuid } from '../../base/units.ts'
 import { fromClient, refused } from '../../log/append-plan.ts'
@@ -60,6 +61,7 @@ export interface PartitionDeps {
 const truncationBytes = 64 * 1024
 
 const busyForMs: Millis = 10_000
+const checkpointRetryMs: Millis = 1_000
 
 /** Whether the replica had an append recently. A failover moves busy partitions first. */
 export function isBusy(now: Millis, { lastAppendAt }: Pick<HostedPartition, 'lastAppendAt'>): boolean {
@@ -117,6 +119,9 @@ export class HostedPartition implements Sleeper {
   private isCorrupt = false
   /** Created on first use, because few replicas are added by a reassignment. */
   private copyFlushes: CopyFlushes | null = null
+  private isConfirmingLogStart = false
+  /** The fetcher's listener for `confirmLogStart`. */
+  onLogStartConfirmed: ((partition: HostedPartition) => void) | null = null
 
   constructor(topicId: Uuid, log: PartitionLog, directory: LogDirectory, options: PartitionReplicaOptions, deps: PartitionDeps) {
     this.topic = log.topic
@@ -483,6 +488,28 @@ export class HostedPartition implements Sleeper {
   moveLogStart(offset: Offset): void {
     if (!this.log.advanceLogStartOffset(offset)) return
     this.logStartMoved()
+  }
+
+  /**
+   * Returns the log start offset that this replica may acknowledge. If that is behind the log's, it starts a checkpoint, and then notifies the
+   * low watermark's listeners and `onLogStartConfirmed`.
+   */
+  confirmLogStart(): Offset {
+    const confirmed = this.directory.confirmedLogStartOf(this.log)
+    if (confirmed < this.log.logStartOffset && !this.isConfirmingLogStart) void this.checkpointLogStart()
+    return confirmed
+  }
+
+  /** After a failure, such as a full disk, the listeners ask again. */
+  private async checkpointLogStart(): Promise<void> {
+    this.isConfirmingLogStart = true
+    await this.directory.checkpointLogStarts().catch((error: unknown) => {
+      if (!(error instanceof DiskError)) throw error
+      return sleep(this.deps.clock, checkpointRetryMs)
+    })
+    this.isConfirmingLogStart = false
+    for (const listener of this.lowWatermarkWaiters) listener()
+    this.onLogStartConfirmed?.(this)
   }
 
   /** Also called after retention has deleted segments. */

@@ -250,6 +250,14 @@ export class ReplicaFetcher {
     else this.session.change(done)
   }
 
+  /** Reports a log start offset that has become durable. It completes no action, so it may come in any state. */
+  logStartConfirmed(topicId: Uuid, partition: number, logStartOffset: Offset): void {
+    const found = this.find(topicId, partition)
+    if (found === undefined || found.logStartOffset === logStartOffset) return
+    found.logStartOffset = logStartOffset
+    if (found.state === 'ready') this.session.change(found)
+  }
+
   /** Completes an action for a replica that must wait for quota. The partition leaves the session until `positioned`. */
   throttle(topicId: Uuid, partition: number, leaderEpoch: Epoch): void {
     const found = this.find(topicId, partition)

@@ -60,6 +60,7 @@ export class DirectoryCheckpoints {
   /** Counts lowered entries, so that a write in progress can detect that its content is stale. */
   private lowerings = 0
   private logStartsCopy: ReadonlyMap<string, CheckpointedOffset> = new Map()
+  private readonly durableLogStarts = new WeakMap<PartitionLog, Offset>()
 
   /** `hasLog` reports whether the directory holds a log of that name, open or not. */
   constructor(ports: LogPorts, directory: string, hasLog: (name: string) => boolean) {
@@ -87,25 +88,32 @@ export class DirectoryCheckpoints {
     return this.logStartsCopy.get(name)?.offset ?? 0
   }
 
+  /** The log start offset that this process has durably written for the log, or 0. */
+  durableLogStartOf(log: PartitionLog): Offset {
+    return this.durableLogStarts.get(log) ?? 0
+  }
+
   /** The logs that had records at the last checkpoint, and that the directory no longer holds. */
   missingLogs(): readonly string[] {
     const entries = [...this.stored.recoveryPoints, ...this.stored.highWatermarks]
     return entries.flatMap(([name, { offset }]) => (offset > 0 && !this.hasLog(name) ? name : []))
   }
 
-  /** Brings all three files up to date durably. Rejects with DiskError. */
-  async write(logs: readonly PartitionLog[], highWatermarkOf: HighWatermarkOf): Promise<void> {
+  /** Brings all three files up to date durably, or without `highWatermarkOf` only the log start offsets. Rejects with DiskError. */
+  async write(logs: readonly PartitionLog[], highWatermarkOf: HighWatermarkOf | null): Promise<void> {
     const { lowerings } = this
-    const due = [
-      ...this.prepareWrite('recoveryPoints', logs, (log) => log.recoveryPointBelow(highWatermarkOf(log) ?? Infinity)),
-      ...this.prepareWrite('logStarts', logs, (log) => log.logStartOffset),
-      ...this.prepareWrite('highWatermarks', logs, highWatermarkOf),
-    ]
+    const offsetOf: Record<Checkpoint, HighWatermarkOf | null> = {
+      recoveryPoints: highWatermarkOf && ((log) => log.recoveryPointBelow(highWatermarkOf(log) ?? Infinity)),
+      logStarts: (log) => log.logStartOffset,
+      highWatermarks: highWatermarkOf,
+    }
+    const due = all.flatMap((it) => (offsetOf[it] === null ? [] : this.prepareWrite(it, logs, offsetOf[it])))
     if (due.some((it) => it.checkpoint === 'logStarts')) await this.maybeCopyLogStarts()
     for (const { checkpoint, content } of due) {
       const at = this.ports.clock.mono()
       await this.ports.disk.replaceSmall(this.pathOf(checkpoint), this.textOf(checkpoint))
       if (this.lowerings === lowerings) this.written.set(checkpoint, { ...content, at })
+      if (checkpoint === 'logStarts') logs.forEach((log, i) => this.durableLogStarts.set(log, content.offsets[i] ?? 0))
     }
     if (this.lowerings !== lowerings) this.writeNow('recoveryPoints')
   }

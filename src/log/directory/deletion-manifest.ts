@@ -2,7 +2,7 @@ import type { Disk } from '../../base/ports.ts'
 import { deletedReplicaFields, topicConfigsField } from '../../protocol/deleted-topics.ts'
 import { array, int64, message, type Message } from '../../protocol/schema.ts'
 import { CheckpointError, parsePartitionMetadata } from '../checkpoints.ts'
-import { parseStrayName } from '../directory-names.ts'
+import { parseDeletedName, parseStrayName } from '../directory-names.ts'
 import { partitionMetadataName } from '../options.ts'
 import { segmentBases } from '../segments/leftovers.ts'
 import { encodeChecked, readChecked } from './checked-file.ts'
@@ -48,18 +48,18 @@ export function isReserved(disk: Disk, directory: string): boolean {
   return (disk.descriptors.waitingIfShort(() => readManifest(disk, directory))?.reservedFor.length ?? 0) > 0
 }
 
-/** Describes a `-stray` directory of Odradek or Kafka from its files. Null if it is not the log of a topic. Throws DiskError. */
-export function manifestOfStray(disk: Disk, root: string, name: string): DeletionManifest | null {
+/** Describes a `-stray` or `-delete` directory from its files. Null if it is not the log of a topic. Throws DiskError. */
+export function manifestFromFiles(disk: Disk, root: string, name: string): DeletionManifest | null {
   const directory = `${root}/${name}`
-  const stray = parseStrayName(name)
-  if (stray === null || !disk.exists(`${directory}/${partitionMetadataName}`)) return null
+  const named = parseStrayName(name) ?? parseDeletedName(name)
+  if (named === null || !disk.exists(`${directory}/${partitionMetadataName}`)) return null
   const files = disk.list(directory)
   try {
     return {
-      ...stray.at,
+      ...named.at,
       ...unknownMetadata,
       topicId: parsePartitionMetadata(disk.readSmall(`${directory}/${partitionMetadataName}`).toString()),
-      deletedAt: stray.time,
+      deletedAt: named.time,
       sizeBytes: files.filter((it) => it.endsWith('.log')).reduce((sum, it) => sum + disk.sizeOf(`${directory}/${it}`), 0),
       logStartOffset: 0,
       logEndOffset: 0,

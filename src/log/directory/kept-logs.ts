@@ -1,14 +1,19 @@
+import { sharedRuns } from '../../base/shared-runs.ts'
 import { type Millis, NO_UUID, partitionName, type Uuid } from '../../base/units.ts'
 import type { Reservation, ReservedReplica } from '../../protocol/deleted-topics.ts'
 import { endTransactionBatch } from '../../protocol/records/control-batches.ts'
 import { isStrayName } from '../directory-names.ts'
+import { forEachConcurrently } from '../for-each-concurrently.ts'
+import { ignoreMissing, syncExisting } from '../journal/markers.ts'
 import type { LogConfig } from '../log-config.ts'
+import { readEpochs } from '../log-loader.ts'
 import type { LogPorts, PartitionLogOptions } from '../options.ts'
 import { PartitionLog } from '../partition-log.ts'
-import { type DeletionManifest, encodeManifest, manifestName, manifestOfStray, readManifest } from './deletion-manifest.ts'
+import { type DeletionManifest, encodeManifest, manifestName, manifestFromFiles, readManifest } from './deletion-manifest.ts'
 
 /** After this time, a broker that wants to erase a reserved log cancels the restore. */
 const reservationMs: Millis = 15 * 60_000
+const concurrentSyncsMax = 4
 
 export interface KeptLog {
   readonly path: string
@@ -30,6 +35,8 @@ export class KeptLogs {
   private readonly byPath = new Map<string, KeptLog>()
   /** By the new topic's id and the partition. */
   private readonly reserved = new Map<string, KeptLog>()
+  /** The directories whose manifest was written or removed since the last `sync`. */
+  private readonly unsynced = new Set<string>()
 
   constructor(ports: LogPorts, options: KeptLogsOptions) {
     this.ports = ports
@@ -46,10 +53,45 @@ export class KeptLogs {
 
   /** Adds a directory if it has a manifest, and returns whether it has one. */
   load(path: string): boolean {
-    const manifest = readManifest(this.ports.disk, path)
+    const manifest = readManifest(this.ports.disk, path) ?? this.rebuildManifest(path)
     if (manifest !== null) this.add(path, manifest)
     return manifest !== null
   }
+
+  /** Only a missing manifest means that the log was being erased. A power loss or a bad disk can leave one that is unreadable. */
+  private rebuildManifest(path: string): DeletionManifest | null {
+    const { disk, log } = this.ports
+    const root = this.options.path
+    const manifest = disk.exists(`${path}/${manifestName}`) ? manifestFromFiles(disk, root, path.slice(root.length + 1)) : null
+    if (manifest === null) return null
+    const message = `Cannot parse ${path}/${manifestName}. Keeping the log. A restore from it alone lacks the topic's settings.`
+    log.write('warn', 'checkpoint-unreadable', message)
+    // The first leader epoch starts at the log start offset, so deleted records stay deleted.
+    return { ...manifest, logStartOffset: readEpochs(this.ports, path, new Set(disk.list(path)))?.[0]?.startOffset ?? 0 }
+  }
+
+  /** Call this after writing or removing a directory's manifest without an fsync. */
+  onManifestChanged(path: string): void {
+    this.unsynced.add(path)
+  }
+
+  /** Makes those changes durable, with the names of their directories. Rejects with DiskError. */
+  readonly sync = sharedRuns(async () => {
+    const { disk } = this.ports
+    const paths = [...this.unsynced]
+    if (paths.length === 0) return
+    this.unsynced.clear()
+    try {
+      await forEachConcurrently(paths, concurrentSyncsMax, async (path) => {
+        await syncExisting(disk, path, [manifestName])
+        await disk.syncDirectory(path).catch(ignoreMissing)
+      })
+      await disk.syncDirectory(this.options.path)
+    } catch (error) {
+      for (const path of paths) this.unsynced.add(path)
+      throw error
+    }
+  })
 
   /** Reads the `-stray` directories again, because operators copy and delete them. */
   findStrays(isBeingErased: (path: string) => boolean): void {
@@ -58,7 +100,7 @@ export class KeptLogs {
     for (const name of disk.list(this.options.path).filter(isStrayName)) {
       const path = `${this.options.path}/${name}`
       if (this.byPath.has(path) || isBeingErased(path) || this.load(path)) continue
-      const manifest = manifestOfStray(disk, this.options.path, name)
+      const manifest = manifestFromFiles(disk, this.options.path, name)
       if (manifest !== null) this.add(path, manifest)
     }
   }

@@ -226,6 +226,10 @@ export class FakePartition implements ServedPartition {
     this.log.logStartOffset = Math.max(this.log.logStartOffset, offset)
   }
 
+  confirmLogStart(): number {
+    return this.log.logStartOffset
+  }
+
   watchLowWatermark(listener: () => void): () => void {
     this.watchers.add(listener)
     return () => this.watchers.delete(listener)

@@ -220,7 +220,7 @@ export class PartitionWorkload {
     const { topic, topicId, config, expected, epoch } = this.partition
     // Restores keep the topic id here, so the epoch excludes a manifest that an interrupted restore has left in an older copy.
     const kept = directory.kept.all().find((it) => !it.isStray && it.manifest.topicId === topicId && it.manifest.leaderEpoch === epoch)
-    // A deletion does not fsync its manifest, and a log without one is erased.
+    // A power loss before the manifest's fsync can take its epoch, or the whole file.
     if (kept === undefined) return expected.delete(() => undefined)
     await directory.kept.reserve(kept, { topicId, partition: 0, newTopicId: NO_UUID, markers: [], markerEpoch: -1 }, config)
     await directory.adopt(kept, topic, topicId)

@@ -19,7 +19,7 @@ const noWatermark: Offset = -1
 
 /**
  * DeleteRecords (21), versions 0–2. The leader advances its log start offset immediately, and responds when the live replicas have done the
- * same (the low watermark). REQUEST_TIMED_OUT does not undo the deletion.
+ * same (the low watermark). Each replica of a durable topic checkpoints the offset first. REQUEST_TIMED_OUT does not undo the deletion.
  */
 export function deleteRecordsHandler(broker: HandlerContext, beforeDeletion?: DeletionListener): Handler<'deleteRecords'> {
   return async (request) => {
@@ -91,7 +91,7 @@ function lowWatermarkReached(
   })
   const tryComplete = (): Result | undefined => {
     if (!partition.isLeader) return result(ErrorCode.NOT_LEADER_OR_FOLLOWER)
-    return partition.replica.lowWatermark >= target ? result(ErrorCode.NONE) : undefined
+    return Math.min(partition.confirmLogStart(), partition.replica.lowWatermark) >= target ? result(ErrorCode.NONE) : undefined
   }
   const atOnce = tryComplete()
   if (atOnce !== undefined) return atOnce

@@ -1,5 +1,6 @@
 // The private uses of DescribeLogDirs and AlterReplicaLogDirs that list, restore and purge deleted topics (decision 0079). A topic's ACLs
 // outlive it, and the rights on its old name apply to its kept logs.
+import { DiskError } from '../../../base/ports.ts'
 import { NO_UUID, type Uuid } from '../../../base/units.ts'
 import { type Access, accessOf } from '../../../network/server/authorization/access.ts'
 import type { RequestContext, ResponseDraftOf } from '../../../network/server/handlers.ts'
@@ -82,7 +83,13 @@ async function purge({ deletedLogs, log }: HandlerContext, topicIds: readonly Uu
     if (!authorizeUse(accessOf(context), 'purge', topic)) return failed(ErrorCode.TOPIC_AUTHORIZATION_FAILED)
     const message = `${senderOf(context)} is purging deleted topic ${topic} (id ${topicId})`
     log.write('info', 'deleted-topic-purged', message, { principal: context.principal.text, topic, topicId })
-    if (!(await deletedLogs.purge(topicId))) return failed(ErrorCode.REASSIGNMENT_IN_PROGRESS)
+    try {
+      if (!(await deletedLogs.purge(topicId))) return failed(ErrorCode.REASSIGNMENT_IN_PROGRESS)
+    } catch (error) {
+      if (!(error instanceof DiskError)) throw error
+      log.write('warn', 'deleted-log-failed', `Failed to purge deleted topic ${topic}: ${error.message}`)
+      return failed(ErrorCode.KAFKA_STORAGE_ERROR)
+    }
   }
   return { results: [] }
 }

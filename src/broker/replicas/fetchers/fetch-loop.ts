@@ -121,6 +121,7 @@ export class FetchLoop {
 
   follow(partition: HostedPartition, epoch: Epoch): void {
     this.followed.add(partition)
+    partition.onLogStartConfirmed = this.reportLogStart
     this.settingAside.delete(partition)
     this.lookups.cancel(partition)
     const { hosted, ports, throttle } = this.deps
@@ -489,6 +490,12 @@ export class FetchLoop {
     })
   }
 
+  private readonly reportLogStart = (partition: HostedPartition): void => {
+    if (this.stopped || !this.followed.has(partition)) return
+    this.fetcher.logStartConfirmed(partition.topicId, partition.partition, partition.confirmLogStart())
+    this.scheduleFetches()
+  }
+
   private maybeRelease(partition: HostedPartition, leaderEpoch: Epoch): void {
     const { onUnthrottled, throttle } = this.deps
     if (onUnthrottled === undefined || !this.isFollowing(partition, leaderEpoch)) return
@@ -613,9 +620,9 @@ function retainRecords(action: FetchAction): FetchAction<Buffer> {
 
 function positionOf(partition: HostedPartition): LogPosition {
   const { log } = partition
-  const { logEndOffset, logStartOffset, compactionState } = log
+  const { logEndOffset, compactionState } = log
   const compaction = logEndOffset < compactionEnd(compactionState) ? compactionState : undefined
-  return { logEndOffset, logStartOffset, lastEpoch: log.latestEpoch, compaction }
+  return { logEndOffset, logStartOffset: partition.confirmLogStart(), lastEpoch: log.latestEpoch, compaction }
 }
 
 /**

@@ -188,6 +188,12 @@ export class ReplicaMove {
     return known !== undefined && known === this.target.identity?.directoryId
   }
 
+  /** Otherwise a crash after the swap could bring deleted records back. */
+  private get hasConfirmedLogStart(): boolean {
+    const { partition } = this
+    return this.target.confirmedLogStartOf(this.copy.log) >= partition.directory.confirmedLogStartOf(partition.log)
+  }
+
   /** Pauses flushes of the source for about the duration of one flush. */
   private async replaceLog(): Promise<void> {
     const { partition, copy } = this
@@ -197,7 +203,7 @@ export class ReplicaMove {
       for (let attempts = 0; attempts < attemptsMax && this.state === 'copying'; attempts += 1) {
         while (this.state === 'copying' && copy.lag > 0 && (await copy.step(stepBytes)) > 0);
         if (this.state !== 'copying') return
-        await copy.log.flush()
+        await Promise.all([copy.log.flush(), this.hasConfirmedLogStart ? null : this.target.checkpointLogStarts()])
         if (this.state !== 'copying' || !this.isTargetInMetadata) return
         if (this.swap()) return
       }
@@ -211,7 +217,7 @@ export class ReplicaMove {
   private swap(): boolean {
     const { partition, copy, target } = this
     if (!copy.catchUpSync(lastBytesMax) || copy.log.isFlushing || copy.log.flushedOffset < partition.log.flushedOffset) return false
-    if (target.failure !== null || partition.directory.failure !== null) return false
+    if (target.failure !== null || partition.directory.failure !== null || !this.hasConfirmedLogStart) return false
     const from = partition.directory
     const old = partition.log
     try {
