@@ -168,6 +168,13 @@ groups:
         annotations:
           summary: '{{ $labels.dir }} on {{ $labels.instance }} is full and rejects writes'
           runbook: docs/operations/alerts.md#kafkadiskfull
+      # The metric is a duration, so the rule needs no `for`, which a change of the cause would restart.
+      - alert: KafkaCompactionOverdue
+        expr: odradek_log_compaction_overdue_seconds > 3600
+        labels: { severity: warning }
+        annotations:
+          summary: 'Compaction on {{ $labels.instance }} has been due for {{ $value | humanizeDuration }} ({{ $labels.cause }})'
+          runbook: docs/operations/alerts.md#kafkacompactionoverdue
 
   - name: kafka-client-state
     rules:

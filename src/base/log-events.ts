@@ -224,6 +224,8 @@ export const logEvents = {
     'log-cleaned': 'A log was compacted.',
     'cleaning-failed': 'Compaction of a log failed and is retried.',
     'log-uncleanable': 'A log is not compacted until the next start.',
+    'compaction-overdue':
+      'The compaction of a log has been due for 30 minutes. The line gives the [cause](../operations/alerts.md#kafkacompactionoverdue).',
     'cleaner-checkpoint-failed': '`cleaner-offset-checkpoint` could not be written.',
     'codec-substituted': 'The cleaner stored batches in gzip because their own codec could not be loaded.',
     'message-format-unsupported': 'A log contains message format 0 or 1. Copy or delete those records with Kafka.',

@@ -1,10 +1,11 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { MetricWriter } from '../../base/metrics/writer.ts'
 import { NO_UUID } from '../../base/units.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { apis } from '../../protocol/apis.ts'
 import { buildBatch } from '../../protocol/records/batch-builder.ts'
-import { ask, createTopic, fetchRaw, produceRaw } from '../../sim/cluster-requests.ts'
+import { ask, createTopic, fetchRaw, produceRaw, textsOf } from '../../sim/cluster-requests.ts'
 import { ClusterWorld } from '../../sim/cluster-world.ts'
 import { OFFSETS_TOPIC } from '../../protocol/internal-topics.ts'
 
@@ -130,4 +131,137 @@ test('committed offsets are compacted, and the next coordinator loads the same o
     offsets = await read()
   }
   assert.deepEqual(offsets, [40, 37, 38, 39])
+})
+
+const quickChecks = { 'log.cleaner.backoff.ms': '500', 'log.retention.check.interval.ms': '500' }
+const withLag = (ms: number) => ({ 'cleanup.policy': 'compact', 'max.compaction.lag.ms': String(ms) })
+const valuesOn = (world: ClusterWorld, node: number, topic = 't') => textsOf(world.recordsOf(node, topic, 0))
+const wallOf = (world: ClusterWorld) => Math.floor(world.clock.wall())
+
+async function startWith(configs: Record<string, string>, brokerConfigs: Record<string, string> = {}, nodes = 1) {
+  const world = new ClusterWorld(nodes, 1, { ...quickChecks, ...brokerConfigs })
+  await world.startAll()
+  await createTopic(world, 't', nodes, configs)
+  const write = async (records: readonly string[], timestamp = wallOf(world), topic = 't'): Promise<void> => {
+    const { errorCode } = await produceRaw(world, world.leaderOf(topic, 0), { topic, partition: 0 }, keyedAt(timestamp, records))
+    assert.equal(errorCode, ErrorCode.NONE)
+  }
+  return { world, write }
+}
+
+/** The seconds of each cause that has any. */
+async function overdueOf(world: ClusterWorld): Promise<Record<string, number>> {
+  const writer = new MetricWriter()
+  await world.run((world.node(1).incarnation ?? assert.fail('the node is down')).broker.collectMetrics(writer))
+  const series = [...writer.finish().matchAll(/^odradek_log_compaction_overdue_seconds\{cause="(.*)"\} (.*)$/gm)]
+  assert.ok(series.length > 0)
+  return Object.fromEntries(series.flatMap(([, cause = '', value]) => (value === '0' ? [] : [[cause, Number(value)]])))
+}
+
+test('every replica of a quiet partition keeps max.compaction.lag.ms, also after a restart', async () => {
+  const { world, write } = await startWith(withLag(20_000), {}, 3)
+  const dueAt = world.clock.mono() + 20_000
+  await write(['a=address', 'a'])
+  await world.clock.advance(10_000)
+  await world.stop(1)
+  world.kill(2)
+  for (const node of [1, 2]) world.start(node)
+  await world.untilAllServe()
+  await world.clock.advance(dueAt - 500 - world.clock.mono())
+  for (const node of [1, 2, 3]) assert.deepEqual(valuesOn(world, node), ['address', 'null'])
+  await world.clock.advance(1_500)
+  for (const node of [1, 2, 3]) assert.deepEqual(valuesOn(world, node), ['null'])
+  assert.deepEqual(await overdueOf(world), {})
+})
+
+test('the lag of records with a missing or future timestamp counts from their arrival', async () => {
+  const { world, write } = await startWith({ ...withLag(6_000), 'min.cleanable.dirty.ratio': '1' })
+  for (const timestamp of [-1, wallOf(world) + 600_000]) {
+    await write(['a=address', 'a'], timestamp)
+    await world.clock.advance(5_500)
+    assert.ok(valuesOn(world, 1).includes('address'))
+    await world.clock.advance(2_000)
+    assert.deepEqual(valuesOn(world, 1), ['null'])
+  }
+})
+
+test('old timestamps cause neither a roll at every check nor an overdue cleaning', async () => {
+  const { world, write } = await startWith(withLag(100_000))
+  for (let i = 0; i < 30; i++) {
+    await write([`a=${i}`], 1)
+    await world.clock.advance(500)
+  }
+  assert.equal(world.lines.filter((it) => it.includes('cleaned t-0')).length, 2)
+  assert.deepEqual(await overdueOf(world), {})
+})
+
+for (const deletion of ['retention', 'DeleteRecords'])
+  test(`a slow pass ends while ${deletion} deletes segments, and does not delay that`, async () => {
+    const retentionMs = 600_000
+    const configs = {
+      'cleanup.policy': 'compact,delete',
+      'segment.ms': '500',
+      'retention.ms': String(deletion === 'retention' ? retentionMs : -1),
+    }
+    const { world, write } = await startWith(configs, { 'log.cleaner.io.max.bytes.per.second': '20000' })
+    const first = wallOf(world) - retentionMs
+    for (let i = 0; i < 50; i++) await write([`a=${'x'.repeat(1_000)}`], first + 1_000 * i)
+    for (let offset = 1; offset <= 15; offset++) {
+      const topics = [{ name: 't', partitions: [{ partitionIndex: 0, offset }] }]
+      if (deletion === 'DeleteRecords') await ask(world, 1, apis.deleteRecords, { topics, timeoutMs: 100 })
+      await world.clock.advance(1_000)
+      if (offset !== 3) continue
+      assert.deepEqual(Object.keys(await overdueOf(world)), ['backlog'])
+      assert.ok(!world.node(1).disk.exists(`/data/1/t-0/${'2'.padStart(20, '0')}.log`))
+    }
+    assert.deepEqual(
+      world.recordsOf(1, 't', 0).map((it) => it.offset),
+      [48, 49],
+    )
+  })
+
+test('a log that is always dirtier does not keep the cleaner from an overdue one', async () => {
+  const { world, write } = await startWith(withLag(1_000), { 'log.cleaner.io.max.bytes.per.second': '20000' })
+  await createTopic(world, 'busy', 1, { 'cleanup.policy': 'compact', 'segment.ms': '1' })
+  for (let i = 0; i < 100; i++) {
+    await write([`a=${'x'.repeat(800)}`], wallOf(world), 'busy')
+    if (i === 10) await write(['a=address', 'a'])
+    await world.clock.advance(100)
+  }
+  assert.deepEqual(valuesOn(world, 1), ['null'])
+})
+
+test('an open transaction shows as the cause of an overdue cleaning, and adds no segments', async () => {
+  const { world, write } = await startWith(withLag(1_000), { 'transaction.partition.verification.enable': 'false' })
+  const [timestamp, producer] = [wallOf(world), { producerId: 7, producerEpoch: 0 }]
+  const records = buildBatch({ timestamp, ...producer, baseSequence: 0, isTransactional: true }, [{ key: Buffer.from('a'), value: null }])
+  const topicData = [{ name: 't', partitionData: [{ index: 0, records }] }]
+  await ask(world, 1, apis.produce, { transactionalId: 'tx', acks: -1, timeoutMs: 1_000, topicData }, 11)
+  for (let i = 0; i < 3; i++) {
+    await world.clock.advance(7_000)
+    await write([`a=${i}`], timestamp)
+  }
+  const { 'open-transaction': seconds = 0, ...others } = await overdueOf(world)
+  assert.ok(seconds > 19 && seconds < 21, String(seconds))
+  assert.deepEqual(others, {})
+  assert.equal(
+    world
+      .node(1)
+      .disk.list('/data/1/t-0')
+      .filter((it) => it.endsWith('.log')).length,
+    2,
+  )
+  const marker = { ...producer, coordinatorEpoch: 0, transactionResult: false, topics: [{ name: 't', partitionIndexes: [0] }] }
+  await ask(world, 1, apis.writeTxnMarkers, { markers: [marker] })
+  await world.clock.advance(2_000)
+  assert.deepEqual(await overdueOf(world), {})
+})
+
+test('a cleaner that is off reports a dirty log, and names it once', async () => {
+  const slow = { 'log.cleaner.backoff.ms': '15000', 'log.retention.check.interval.ms': '300000' }
+  const { world, write } = await startWith({ 'cleanup.policy': 'compact', 'segment.ms': '1' }, { ...slow, 'log.cleaner.enable': 'false' })
+  for (const timestamp of [1, 100]) await write(['a=1'], timestamp)
+  await world.clock.advance(31 * 60_000)
+  assert.deepEqual(Object.keys(await overdueOf(world)), ['disabled'])
+  assert.equal(world.lines.filter((it) => it.includes('t-0 has been due for 30 minutes. The cleaner is off')).length, 1)
 })

@@ -1,7 +1,9 @@
+import { LogRateLimiter } from '../../base/log-rate-limiter.ts'
 import { type Clock, DiskError, type Entropy, type Log, type Timer } from '../../base/ports.ts'
+import { yieldToEventLoop } from '../../base/time-slices.ts'
 import type { Millis } from '../../base/units.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
-import { type CleaningPlan, isDueForCleaning } from '../../log/compaction/cleaning-plan.ts'
+import { CleaningSchedule, type CleaningStep } from '../../log/compaction/cleaning-schedule.ts'
 import { type CleanerOptions, CleanerThrottle } from '../../log/compaction/cleaning-run.ts'
 import type { Cleaned, CleaningOutcome } from '../../log/compaction/cleaner.ts'
 import type { PartitionLog } from '../../log/partition-log.ts'
@@ -18,14 +20,38 @@ const dedupeBytesMax = 0x7fff_ffff
 /** `log.cleaner.io.buffer.load.factor` has no validator. Near zero, a round would allocate the whole buffer for a single key. */
 const loadFactorMin = 0.05
 const secretWords = 4
+/** A log is named in a warning once its cleaning has been overdue for this long. KafkaCompactionOverdue fires later. */
+const overdueWarningMs: Millis = 30 * 60_000
+const overdueLinesPerMinuteMax = 20
+
+const overdueCauses = {
+  disabled: 'The cleaner is off. Check log.cleaner.enable and log.cleaner.threads.',
+  uncleanable: 'The log is unreadable. See log-uncleanable.',
+  failing: 'The last attempt failed. See cleaning-failed, and check the free disk space.',
+  'open-transaction': 'An open transaction blocks it. Run "odradek health".',
+  blocked: 'The replica is moving to another directory, or its records are uncommitted or have future timestamps.',
+  backlog: 'The cleaner is too slow. Raise log.cleaner.io.max.bytes.per.second, log.cleaner.dedupe.buffer.size or log.cleaner.threads.',
+} as const
+
+type OverdueCause = keyof typeof overdueCauses
+
+/** The cleaner's view of one compacted log, as of its last check. */
+class LogState {
+  readonly schedule = new CleaningSchedule()
+  step: CleaningStep = 'wait'
+  dirtyRatio = 0
+  lastOutcome: CleaningOutcome['kind'] = 'cleaned'
+  lastAttemptAt: Millis = -Infinity
+  hasWarned = false
+}
 
 /**
- * Schedules log compaction: cleans the dirtiest eligible logs, `log.cleaner.threads` at a time
- * (org.apache.kafka.storage.internals.log.LogCleaner, LogCleanerManager).
+ * Schedules log compaction, `log.cleaner.threads` logs at a time (org.apache.kafka.storage.internals.log.LogCleaner, LogCleanerManager).
  *
- * After a successful cleaning it searches again immediately. It waits `log.cleaner.backoff.ms` when no log is eligible, and before retrying
- * a log whose cleaning failed. An unreadable log is uncleanable until the next restart. All settings except `log.cleaner.enable` are
- * dynamic.
+ * Every `log.cleaner.backoff.ms`, and when a successful cleaning has emptied the queue, it checks all logs and queues the due ones, the
+ * dirtiest first. Kafka always takes the dirtiest, so busy logs can starve the others. A log is rolled for `max.compaction.lag.ms` only when
+ * it leaves the queue, which spreads the rolls of many partitions. An unreadable log is uncleanable until the next restart. All settings
+ * except `log.cleaner.enable` are dynamic.
  */
 export class LogCleaner {
   private readonly clock: Clock
@@ -35,8 +61,9 @@ export class LogCleaner {
   private throttle: { readonly bytesPerSecond: number; readonly state: CleanerThrottle } | null = null
   private readonly hashSecret: Buffer
   private readonly running = new Map<PartitionLog, Promise<void>>()
-  private readonly failedAt = new WeakMap<PartitionLog, Millis>()
-  private readonly uncleanable = new WeakSet<PartitionLog>()
+  private readonly queue = new Set<HostedPartition>()
+  private readonly states = new WeakMap<PartitionLog, LogState>()
+  private readonly overdueLines = new LogRateLimiter(60_000, overdueLinesPerMinuteMax)
   private readonly failures: TaskFailures
   private timer: Timer | null = null
   private stopped = false
@@ -55,8 +82,9 @@ export class LogCleaner {
     for (let i = 0; i < secretWords; i++) this.hashSecret.writeUInt32LE(ports.entropy.uint32(), i * 4)
   }
 
+  /** A cleaner that is off still checks the logs, to report the overdue ones. */
   start(): void {
-    if (this.settings().logCleanerEnable) this.scheduleCleaning()
+    this.scheduleCleaning()
   }
 
   /** Aborts running cleanings and resolves when they have ended. */
@@ -68,8 +96,26 @@ export class LogCleaner {
 
   /** Searches without waiting for the backoff. Resolves when no cleaning is running. */
   async cleanNow(): Promise<void> {
-    if (this.settings().logCleanerEnable) this.cleanDirtyLogs()
+    this.cleanDirtyLogs()
     while (this.running.size > 0) await Promise.all(this.running.values())
+  }
+
+  /** For each cause, the longest time for which a log's cleaning has been due. */
+  overdueMs(): ReadonlyMap<string, Millis> {
+    const longest = new Map(Object.keys(overdueCauses).map((cause) => [cause, 0]))
+    const now = this.clock.mono()
+    for (const partition of this.hosted.all()) {
+      const state = this.states.get(partition.log)
+      if (state === undefined) continue
+      const cause = this.causeOf(partition, state)
+      longest.set(cause, Math.max(longest.get(cause) ?? 0, state.schedule.overdueMs(now)))
+    }
+    return longest
+  }
+
+  private get threads(): number {
+    const { logCleanerEnable, logCleanerThreads } = this.settings()
+    return logCleanerEnable ? logCleanerThreads : 0
   }
 
   private scheduleCleaning(waitedMs: Millis = 0): void {
@@ -82,83 +128,126 @@ export class LogCleaner {
   }
 
   private cleanDirtyLogs(): void {
+    if (this.stopped) return
     this.scheduleCleaning()
-    while (!this.stopped && this.running.size < this.settings().logCleanerThreads) {
-      const partition = this.dirtiest()
-      if (partition === null) return
+    const ready = new Map<HostedPartition, LogState>()
+    for (const partition of this.hosted.all()) {
+      const state = this.check(partition)
+      if (state !== null && this.isReady(partition, state)) ready.set(partition, state)
+    }
+    for (const partition of this.queue) if (!ready.has(partition)) this.queue.delete(partition)
+    for (const [partition] of [...ready].sort(([, a], [, b]) => b.dirtyRatio - a.dirtyRatio)) this.queue.add(partition)
+    this.startQueued()
+  }
+
+  private startQueued(): void {
+    for (const partition of this.queue) {
+      if (this.stopped || this.running.size >= this.threads) return
+      this.queue.delete(partition)
+      const state = this.check(partition)
+      if (state === null || !this.isReady(partition, state)) continue
       // Capture the log now: a move to another directory may replace `partition.log` before the cleaning ends.
       const { log } = partition
-      const work = this.cleanContained(partition).then((success) => {
+      const work = this.cleanContained(partition, state).then((outcome) => {
         this.running.delete(log)
-        if (success) this.cleanDirtyLogs()
-        else this.failedAt.set(log, this.clock.mono())
+        state.lastOutcome = outcome
+        state.lastAttemptAt = this.clock.mono()
+        if (outcome === 'cleaned' && this.queue.size === 0) this.cleanDirtyLogs()
+        // After a failure, such as a full disk, the next log waits for the backoff.
+        else if (outcome !== 'failed') this.startQueued()
       })
       this.running.set(log, work)
     }
   }
 
-  private dirtiest(): HostedPartition | null {
-    let best: HostedPartition | null = null
-    let bestRatio = -1
-    for (const partition of this.hosted.all()) {
-      const plan = this.planOf(partition)
-      if (plan === null || plan.dirtyRatio <= bestRatio) continue
-      best = partition
-      bestRatio = plan.dirtyRatio
-    }
-    return best
-  }
-
-  /** Returns null if the log is not eligible now. */
-  private planOf(partition: HostedPartition): CleaningPlan | null {
+  /** Updates the log's state. Returns null if the log is not compacted, or cannot be checked now. */
+  private check(partition: HostedPartition): LogState | null {
     const { log, replica, directory } = partition
-    if (!log.config.cleanupCompact) return null
-    // Cleaning pauses while a replica moves to another directory (LogManager.abortAndPauseCleaning).
-    if (directory.failure !== null || partition.move !== null || this.running.has(log) || this.uncleanable.has(log)) return null
-    if (
-      this.clock.mono() - (this.failedAt.get(log) ?? -Infinity) < this.settings().logCleanerBackoffMs ||
-      this.failures.isBackingOff(partition)
-    )
+    if (!log.config.cleanupCompact || directory.failure !== null) {
+      this.states.delete(log)
       return null
+    }
+    if (this.failures.isBackingOff(partition)) return null
     try {
-      const plan = log.planCleaning(replica.highWatermark, this.clock.wall())
-      return plan !== null && isDueForCleaning(plan, log.config.minCleanableDirtyRatio) ? plan : null
+      const now = { wall: this.clock.wall(), mono: this.clock.mono() }
+      const plan = log.planCleaning(replica.highWatermark, now.wall)
+      if (plan === null) return null
+      const state = this.states.get(log) ?? new LogState()
+      this.states.set(log, state)
+      state.step = state.schedule.check(log, plan, now)
+      state.dirtyRatio = plan.dirtyRatio
+      this.maybeWarn(partition, state, now.mono)
+      return state
     } catch (error) {
       if (!(error instanceof DiskError)) this.failures.onError(partition, error)
       return null
     }
   }
 
-  private async cleanContained(partition: HostedPartition): Promise<boolean> {
-    try {
-      const success = await this.clean(partition)
-      if (success) this.failures.onSuccess(partition)
-      return success
-    } catch (error) {
-      this.failures.onError(partition, error)
-      return false
+  private isReady({ log, move }: HostedPartition, { step, lastOutcome, lastAttemptAt }: LogState): boolean {
+    // Cleaning pauses while a replica moves to another directory (LogManager.abortAndPauseCleaning).
+    if (step === 'wait' || move !== null || this.running.has(log) || lastOutcome === 'uncleanable') return false
+    // After 'nothing', a segment that was just rolled only had to wait for the high watermark.
+    if (lastOutcome === 'cleaned' || lastOutcome === 'nothing') return true
+    return this.clock.mono() - lastAttemptAt >= this.settings().logCleanerBackoffMs
+  }
+
+  private causeOf({ log, replica, move }: HostedPartition, { step, lastOutcome }: LogState): OverdueCause {
+    if (this.threads === 0) return 'disabled'
+    if (lastOutcome === 'uncleanable') return 'uncleanable'
+    if (lastOutcome === 'failed') return 'failing'
+    if (step !== 'wait') return move === null ? 'backlog' : 'blocked'
+    const stableOffset = log.lastStableOffset(replica.highWatermark)
+    return stableOffset < Math.min(replica.highWatermark, log.activeBaseOffset) ? 'open-transaction' : 'blocked'
+  }
+
+  private maybeWarn(partition: HostedPartition, state: LogState, now: Millis): void {
+    const overdueMs = state.schedule.overdueMs(now)
+    if (overdueMs < overdueWarningMs) state.hasWarned = false
+    else if (!state.hasWarned && this.overdueLines.admit(now)) {
+      state.hasWarned = true
+      const cause = this.causeOf(partition, state)
+      const message = `Compaction of ${partition.name} has been due for ${Math.floor(overdueMs / 60_000)} minutes. ${overdueCauses[cause]}`
+      this.log.write('warn', 'compaction-overdue', message, { partition: partition.name, cause })
     }
   }
 
-  /** Returns true if the log was cleaned. */
-  private async clean(partition: HostedPartition): Promise<boolean> {
+  private async cleanContained(partition: HostedPartition, state: LogState): Promise<CleaningOutcome['kind']> {
+    try {
+      if (state.step === 'roll-and-clean') {
+        partition.log.roll(this.clock.wall())
+        state.schedule.onRolled(this.clock.wall())
+      }
+      const outcome = await this.clean(partition)
+      if (outcome === 'cleaned') this.failures.onSuccess(partition)
+      // A pass that finds nothing awaits no I/O, so the rolls of all queued logs would share one event-loop iteration.
+      if (outcome === 'nothing') await yieldToEventLoop(this.clock)
+      return outcome
+    } catch (error) {
+      if (error instanceof DiskError) this.logFailure(partition, { kind: 'failed', error })
+      else this.failures.onError(partition, error)
+      return 'failed'
+    }
+  }
+
+  private async clean(partition: HostedPartition): Promise<CleaningOutcome['kind']> {
     const { log, replica, directory } = partition
     const started = this.clock.mono()
     const options = { ...this.cleaningDeps(), removalLimit: () => partition.laggingFollowers.removalLimit() }
     const outcome = await log.clean(options, replica.highWatermark, this.clock.wall())
     if (outcome.kind !== 'cleaned') {
-      this.logFailure(partition, log, outcome)
-      return false
+      this.logFailure(partition, outcome)
+      return outcome.kind
     }
     try {
       await directory.checkpointCleanedOffset(log)
     } catch (error) {
       if (!(error instanceof DiskError)) throw error
       this.log.write('error', 'cleaner-checkpoint-failed', `Failed to write the cleaner checkpoint of ${partition.name}: ${error.message}`)
-      return false
+      return 'failed'
     }
     this.logSuccess(partition, outcome, this.clock.mono() - started)
-    return true
+    return 'cleaned'
   }
 
   private cleaningDeps(): CleanerOptions {
@@ -195,11 +284,10 @@ export class LogCleaner {
     )
   }
 
-  private logFailure(partition: HostedPartition, log: PartitionLog, outcome: Exclude<CleaningOutcome, Cleaned>): void {
+  private logFailure(partition: HostedPartition, outcome: Exclude<CleaningOutcome, Cleaned>): void {
     if (outcome.kind === 'failed')
       this.log.write('error', 'cleaning-failed', `Failed to clean ${partition.name}; will retry: ${outcome.error.message}`)
     if (outcome.kind !== 'uncleanable') return
-    this.uncleanable.add(log)
     this.log.write('error', 'log-uncleanable', `Marking ${partition.name} as uncleanable until the next restart: ${outcome.error.message}`)
   }
 }

@@ -24,11 +24,11 @@ export class LogDirManager {
   readonly logsToLoad = new Map<string, number>()
   /** Each monitor has its own instance, so that one's request in flight does not suppress another's. */
   readonly createWithdrawals: () => IsrWithdrawals
+  readonly cleaner: LogCleaner
   private readonly context: Context
   private readonly failures: DirectoryFailureHandler
   private readonly spaceMonitor: DiskSpaceMonitor
   private readonly scrubber: Scrubber
-  private readonly cleaner: LogCleaner
   private readonly tasks: BackgroundTasks
 
   constructor(

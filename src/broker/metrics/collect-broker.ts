@@ -67,6 +67,7 @@ function collectDirectories(writer: MetricWriter, context: Context, manager: Log
   writer.add(logFamilies.sendfileBytes, ports.pageCache?.sentBytes ?? 0)
   writer.add(logFamilies.tlsCachedBytes, ports.pageCache?.copiedBytes ?? 0)
   writer.addDistribution(logFamilies.flushTime, distributionOf(flushTimes, ports.clock.mono()))
+  for (const [cause, ms] of manager.cleaner.overdueMs()) writer.add(logFamilies.compactionOverdue, ms / 1000, labels({ cause }))
   for (const directory of online) {
     const pairs = labels({ dir: directory.path })
     const logsToLoad = directory.isOpened ? 0 : manager.logsToLoad.get(directory.path)

@@ -64,17 +64,27 @@ function incompleteBatch(segment: Segment, position: number): CorruptLogError {
  */
 export async function buildOffsetMap(run: CleaningRun, map: OffsetMap, ends: TransactionEnds, from: Offset, until: Offset): Promise<void> {
   for (const segment of segmentsBetween(run.log, from, until)) {
-    const start = segment.size === 0 || segment.baseOffset >= from ? 0 : positionOf(segment, from)
-    for await (const { header, batch } of readBatches(run, segment, start)) {
-      if (header.lastOffset < from) continue
-      if (!batchCrcIsValid(batch, 0, batch.length))
-        throw new CorruptLogError(segment.logPath, 0, header.baseOffset, 'CRC-32C does not match')
-      if (!header.isControl && !ends.isAborted(header) && !(await addBatch(run, map, header, batch, from))) return
-      map.advanceTo(header.lastOffset)
-      if (run.shouldYield) await run.yieldNow()
-    }
+    let hasSpace = true
+    // The keys of a deleted segment may stay in the map, because they replace no later record.
+    await run.unlessDeleted(segment, async () => {
+      hasSpace = await addSegment(run, map, ends, segment, from)
+    })
+    if (!hasSpace) return
   }
   map.advanceTo(until - 1)
+}
+
+/** Returns false when the map is full. */
+async function addSegment(run: CleaningRun, map: OffsetMap, ends: TransactionEnds, segment: Segment, from: Offset): Promise<boolean> {
+  const start = segment.size === 0 || segment.baseOffset >= from ? 0 : positionOf(segment, from)
+  for await (const { header, batch } of readBatches(run, segment, start)) {
+    if (header.lastOffset < from) continue
+    if (!batchCrcIsValid(batch, 0, batch.length)) throw new CorruptLogError(segment.logPath, 0, header.baseOffset, 'CRC-32C does not match')
+    if (!header.isControl && !ends.isAborted(header) && !(await addBatch(run, map, header, batch, from))) return false
+    map.advanceTo(header.lastOffset)
+    if (run.shouldYield) await run.yieldNow()
+  }
+  return true
 }
 
 /** Returns false when the map is full. */

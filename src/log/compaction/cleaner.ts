@@ -46,7 +46,7 @@ export async function cleanLog(log: LocalLog, options: CleanerOptions, highWater
   } catch (error) {
     if (error instanceof CleaningAborted) return { kind: 'aborted' }
     if (!(error instanceof DiskError) && !isUnreadable(error)) throw error
-    // A segment was deleted or truncated during the pass.
+    // The log was truncated or closed during the pass.
     if (run.isAborted && log.failure === null) return { kind: 'aborted' }
     return error instanceof DiskError ? { kind: 'failed', error } : { kind: 'uncleanable', error: log.reportIfCorrupt(error) }
   }
@@ -71,7 +71,9 @@ async function clean(run: CleaningRun, plan: CleaningPlan, highWatermark: Offset
   const size = { bytesMax: options.dedupeBytesMax, loadFactor: options.loadFactor, keysMax: until - from }
   const map = new OffsetMap(size, options.hashSecret)
   await buildOffsetMap(run, map, ends, from, until)
+  run.checkAborted()
   const cleanedOffset = map.latestOffset + 1
+  if (cleanedOffset <= log.logStartOffset) return { kind: 'nothing' }
   const cleaned = { cleanedBelow: cleanedOffset, cleanedEpoch: log.epochs.epochForOffset(cleanedOffset - 1) }
   await log.changeCompactionState(
     (compaction) => (compaction.cleanedBelow < cleanedOffset ? { ...compaction, ...cleaned } : compaction),
@@ -80,16 +82,26 @@ async function clean(run: CleaningRun, plan: CleaningPlan, highWatermark: Offset
   const { deleteRetentionMs } = log.config
   const rewriter = new SegmentRewriter(run, { map, ends, now, deleteRetentionMs, endOfPass: until, highWatermark })
   const segments = segmentsBetween(log, 0, cleanedOffset)
-  for (const group of groupSegments(segments, until, log.config)) {
-    const rewritten = await rewriter.rewrite(group)
-    if (rewritten !== null) await replaceGroup(run, rewriter, rewritten, group)
-  }
+  for (const group of groupSegments(segments, until, log.config)) await cleanGroup(run, rewriter, group)
   // The cleaned offset may rise only after the renames are durable. Otherwise a power failure could restore values whose tombstones a later
   // pass has already removed.
   if (log.hasUnsyncedReplacements) await log.syncReplacements(() => run.checkAborted())
   run.checkAborted()
   log.markCleaned(cleanedOffset)
   return { kind: 'cleaned', cleanedOffset, bytesRead: run.bytesRead, ...rewriter.stats }
+}
+
+/** If a deletion reaches the group, its other segments are cleaned one by one. A new group could be reached again and again. */
+async function cleanGroup(run: CleaningRun, rewriter: SegmentRewriter, group: readonly Segment[]): Promise<void> {
+  const [first, ...others] = group
+  if (first === undefined) return
+  const isDone = await run.unlessDeleted(first, async () => {
+    const rewritten = await rewriter.rewrite(group)
+    if (rewritten !== null) await replaceGroup(run, rewriter, rewritten, group)
+  })
+  if (isDone) return
+  rewriter.restart()
+  for (const segment of others) await cleanGroup(run, rewriter, [segment])
 }
 
 /** A removal changes the compaction state and the segments in one step, so that a follower's records always come with their compaction state. */

@@ -14,14 +14,14 @@ export interface CleaningPlan {
   readonly cleanableBytes: number
   /** cleanable / (clean + cleanable), from 0 to 1. */
   readonly dirtyRatio: number
-  /** A dirty segment is older than max.compaction.lag.ms. */
+  /** The value that `firstUncleanableOffset` would have without open transactions and uncommitted records. */
+  readonly eligibleEndOffset: Offset
+  /** Bytes of segments between `firstUncleanableOffset` and `eligibleEndOffset`. */
+  readonly blockedBytes: number
+  /** The first batch of a closed, dirty segment is older than max.compaction.lag.ms. */
   readonly isOverdue: boolean
-}
-
-/** Whether the log qualifies for cleaning (LogCleanerManager.grabFilthiestCompactedLog). */
-export function isDueForCleaning(plan: CleaningPlan, minCleanableDirtyRatio: number): boolean {
-  if (plan.cleanableBytes === 0) return false
-  return plan.isOverdue || plan.dirtyRatio > minCleanableDirtyRatio
+  /** The same for the active segment. */
+  readonly isActiveOverdue: boolean
 }
 
 /**
@@ -30,10 +30,8 @@ export function isDueForCleaning(plan: CleaningPlan, minCleanableDirtyRatio: num
  */
 export function planCleaning(log: LocalLog, highWatermark: Offset, now: Timestamp): CleaningPlan {
   const firstDirtyOffset = firstDirty(log)
-  const uncleanableFrom = Math.max(
-    firstDirtyOffset,
-    Math.min(log.active.baseOffset, log.lastStableOffset(highWatermark), tooYoungFrom(log, firstDirtyOffset, now)),
-  )
+  const eligibleEndOffset = Math.min(log.active.baseOffset, tooYoungFrom(log, firstDirtyOffset, now))
+  const uncleanableFrom = Math.max(firstDirtyOffset, Math.min(eligibleEndOffset, log.lastStableOffset(highWatermark)))
   const firstUncleanableOffset = segmentStart(log, uncleanableFrom)
   const cleanBytes = bytesBetween(log, 0, firstDirtyOffset)
   const cleanableBytes = bytesBetween(log, Math.min(firstDirtyOffset, firstUncleanableOffset), firstUncleanableOffset)
@@ -44,7 +42,10 @@ export function planCleaning(log: LocalLog, highWatermark: Offset, now: Timestam
     cleanBytes,
     cleanableBytes,
     dirtyRatio: total === 0 ? 0 : cleanableBytes / total,
-    isOverdue: isOverdue(log, firstDirtyOffset, now),
+    eligibleEndOffset,
+    blockedBytes: bytesBetween(log, firstUncleanableOffset, eligibleEndOffset),
+    isOverdue: isOverdue(log, dirtySegments(log, firstDirtyOffset), now),
+    isActiveOverdue: firstDirtyOffset < log.logEndOffset && isOverdue(log, [log.active], now),
   }
 }
 
@@ -67,10 +68,10 @@ function tooYoungFrom(log: LocalLog, firstDirtyOffset: Offset, now: Timestamp): 
   return dirtySegments(log, firstDirtyOffset).find((segment) => segment.retentionTimestamp() > now - lag)?.baseOffset ?? Infinity
 }
 
-function isOverdue(log: LocalLog, firstDirtyOffset: Offset, now: Timestamp): boolean {
+function isOverdue(log: LocalLog, segments: readonly Segment[], now: Timestamp): boolean {
   const lag: Millis = Math.max(log.config.maxCompactionLagMs, 0)
   if (now - lag <= 0) return false
-  return dirtySegments(log, firstDirtyOffset).some((segment) => {
+  return segments.some((segment) => {
     const first = segment.size === 0 ? -1 : segment.readFirstTimestamp()
     return first > 0 && first < now - lag
   })

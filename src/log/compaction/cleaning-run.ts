@@ -1,4 +1,4 @@
-import type { Clock } from '../../base/ports.ts'
+import { type Clock, DiskError } from '../../base/ports.ts'
 import { sleep } from '../../base/time-slices.ts'
 import type { Millis, Offset } from '../../base/units.ts'
 import { type Sliced, WorkBudget } from '../../protocol/compression/work-budget.ts'
@@ -8,10 +8,7 @@ import type { Scan, ScanEnd } from '../segments/scan.ts'
 import type { Segment } from '../segments/segment.ts'
 import { readSliceBytes, runInSlices } from '../run-in-slices.ts'
 
-/**
- * The cleaner was stopped, or the log was truncated, closed or had segments deleted during the pass. No data is lost, and the pass can be
- * retried.
- */
+/** The cleaner was stopped, or the log was truncated or closed during the pass. No data is lost, and the pass can be retried. */
 export class CleaningAborted extends Error {
   override readonly name = 'CleaningAborted'
 }
@@ -67,30 +64,56 @@ export class CleaningRun {
   private readonly clock: Clock
   private generation: number
   private sliceEnds: Millis
+  /** The oldest segment that the current step of `unlessDeleted` needs. */
+  private needed: Segment | null = null
   private window: Buffer = Buffer.alloc(0)
 
   constructor(log: LocalLog, options: CleanerOptions) {
     this.log = log
     this.options = options
     this.clock = log.ports.clock
-    this.generation = log.generation
+    this.generation = log.retainedGeneration
     this.sliceEnds = this.clock.mono() + sliceMs
   }
 
-  /** The pass was stopped, or the log has been closed, has failed or has lost batches since the pass began. */
+  /** The pass was stopped, or the log has been closed, has failed or has been truncated since the pass began. */
   get isAborted(): boolean {
     const { log } = this
-    return log.closed || log.failure !== null || log.generation !== this.generation || this.options.isStopped()
+    return log.closed || log.failure !== null || log.retainedGeneration !== this.generation || this.options.isStopped()
   }
 
   /** Call this before changing the log, and in the same event-loop iteration as opening a file by name. @throws CleaningAborted */
   checkAborted(): void {
-    if (this.isAborted) throw new CleaningAborted('the cleaner was stopped, or the log was truncated, closed or had segments deleted')
+    if (this.isAborted) throw new CleaningAborted('the cleaner was stopped, or the log was truncated or closed')
+    if (this.needed !== null && this.isDeleted(this.needed)) throw new CleaningAborted('the segment was deleted')
+  }
+
+  private isDeleted(segment: Segment): boolean {
+    return segment.baseOffset < (this.log.segments[0]?.baseOffset ?? 0)
+  }
+
+  /**
+   * Runs a step that needs `segment` and possibly later ones. Resolves with false if retention or DeleteRecords has deleted the segment
+   * before the step could end. All earlier segments are then gone too, so the pass can continue as if it had begun at the new log start.
+   */
+  async unlessDeleted(segment: Segment, step: () => Promise<void>): Promise<boolean> {
+    this.needed = segment
+    try {
+      this.checkAborted()
+      await step()
+      return true
+    } catch (error) {
+      const isInterrupted = error instanceof CleaningAborted || error instanceof DiskError
+      if (!isInterrupted || this.isAborted || !this.isDeleted(segment)) throw error
+      return false
+    } finally {
+      this.needed = null
+    }
   }
 
   /** Call this after the pass itself has replaced segments, so that the change does not abort it. */
   acceptOwnChanges(): void {
-    this.generation = this.log.generation
+    this.generation = this.log.retainedGeneration
   }
 
   get shouldYield(): boolean {

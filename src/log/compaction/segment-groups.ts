@@ -6,7 +6,7 @@ import { timeIndexEntryBytes } from '../segments/time-index.ts'
 
 /**
  * Groups adjacent segments for merging (Cleaner.groupSegmentsBySize). A group must fit within segment.bytes, segment.index.bytes and the
- * relative offset range of an index. `end` is the offset after the last segment.
+ * relative offset range of an index. `end` is the offset after the last segment. Throws DiskError.
  */
 export function groupSegments(segments: readonly Segment[], end: Offset, config: LogConfig): readonly (readonly Segment[])[] {
   const groups: Segment[][] = []
@@ -23,7 +23,7 @@ export function groupSegments(segments: readonly Segment[], end: Offset, config:
     const fits =
       joined.log <= config.segmentBytes && joined.index <= config.segmentIndexBytes && joined.timeIndex <= config.segmentIndexBytes
     const inRange = first !== undefined && (segment.size === 0 || lastOffset - first.baseOffset <= relativeOffsetMax)
-    if (group !== undefined && fits && inRange) {
+    if (group !== undefined && fits && inRange && !delaysRetention(group, segment, config)) {
       group.push(segment)
       sizes = joined
       continue
@@ -36,4 +36,14 @@ export function groupSegments(segments: readonly Segment[], end: Offset, config:
     }
   }
   return groups
+}
+
+/**
+ * A segment expires with its newest record. If every pass merged the oldest segment with new ones, retention.ms would never delete it.
+ * A merged segment therefore spans no more time than segment.ms and retention.ms.
+ */
+function delaysRetention(group: readonly Segment[], next: Segment, { cleanupDelete, retentionMs, segmentMs }: LogConfig): boolean {
+  if (!cleanupDelete || retentionMs < 0 || next.size === 0) return false
+  const oldest = group.find((it) => it.size > 0)?.readFirstTimestamp() ?? -1
+  return oldest >= 0 && next.retentionTimestamp() - oldest > Math.min(segmentMs, retentionMs)
 }

@@ -49,17 +49,23 @@ export class SegmentRewriter {
   private readonly rules: RewriteRules
   private readonly ends: TransactionEnds
   /** The transactions with batches in the input, even empty ones (CleanedTransactionMetadata). */
-  private readonly open = new OpenTransactions()
+  private open = new OpenTransactions()
   private output: { readonly header: BatchHeader; readonly batch: Buffer }[] = []
   private outputBytes = 0
   /** The leader epoch of the previous batch. The log's first epoch needs no batch: OffsetForLeaderEpoch ends it where the next begins. */
-  private epoch: Epoch
+  private epoch: Epoch = NO_EPOCH
 
   constructor(run: CleaningRun, rules: RewriteRules) {
     this.run = run
     this.rules = rules
     this.ends = rules.ends
-    this.epoch = run.log.epochs.list()[0]?.epoch ?? NO_EPOCH
+    this.restart()
+  }
+
+  /** Forgets the batches read so far. The next group must start with the log's first segment. */
+  restart(): void {
+    this.open = new OpenTransactions()
+    this.epoch = this.run.log.epochs.list()[0]?.epoch ?? NO_EPOCH
   }
 
   /**

@@ -48,7 +48,7 @@ export class TransactionEnds {
  * the high watermark. Rejects with DiskError, CorruptLogError, CleaningAborted.
  */
 export async function readTransactionEnds(run: CleaningRun, from: Offset, until: Offset, highWatermark: Offset): Promise<TransactionEnds> {
-  const ends = new TransactionEnds()
+  let ends = new TransactionEnds()
   const visit = (header: BatchHeader, _position: number, batch: Buffer | null): ScanVerdict => {
     if (header.baseOffset >= highWatermark || (header.baseOffset >= until && !ends.anyOpen)) return 'stop'
     if (header.isControl || header.baseOffset < until) ends.onBatch(header, batch)
@@ -56,10 +56,14 @@ export async function readTransactionEnds(run: CleaningRun, from: Offset, until:
   }
   for (const segment of segmentsBetween(run.log, from, Infinity)) {
     if (segment.baseOffset >= until && !ends.anyOpen) break
-    const start = segment.baseOffset >= from ? 0 : positionOf(segment, from)
-    const options = { from: start, until: segment.size, checkCrc: false, windowBytes: replayWindowBytes }
-    const end = segment.size === 0 ? null : await run.scan(segment, scanBatches(options, visit))
-    if (end !== null && end.problem !== null) throw new CorruptLogError(segment.logPath, end.position, segment.baseOffset, end.problem)
+    const isRead = await run.unlessDeleted(segment, async () => {
+      const start = segment.baseOffset >= from ? 0 : positionOf(segment, from)
+      const options = { from: start, until: segment.size, checkCrc: false, windowBytes: replayWindowBytes }
+      const end = segment.size === 0 ? null : await run.scan(segment, scanBatches(options, visit))
+      if (end !== null && end.problem !== null) throw new CorruptLogError(segment.logPath, end.position, segment.baseOffset, end.problem)
+    })
+    // The unread batches may have ended a transaction.
+    if (!isRead) ends = new TransactionEnds()
   }
   return ends
 }

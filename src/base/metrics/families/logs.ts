@@ -8,6 +8,11 @@ export const logFamilies = {
   endOffset: gauge('kafka_log_log_logendoffset', 'The log end offset.', partition),
   segments: gauge('kafka_log_log_numlogsegments', 'The number of segments.', partition),
   flushTime: quantiles('kafka_log_logflushstats_logflushrateandtimems', 'Milliseconds to flush a log to disk.'),
+  compactionOverdue: gauge(
+    'odradek_log_compaction_overdue_seconds',
+    'The longest time for which the compaction of a replica has been due and unfinished, or 0.',
+    ['cause'],
+  ),
   sendfileBytes: counter('odradek_sendfile_bytes_total', 'Bytes sent to consumers from the page cache, without a copy.'),
   tlsCachedBytes: counter(
     'odradek_tls_cached_bytes_total',
