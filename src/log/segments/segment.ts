@@ -337,7 +337,10 @@ export class Segment {
    */
   retentionTimestamp(): Timestamp {
     const { timestamp } = this.maxTimestampEntry()
-    return timestamp >= 0 ? Number(timestamp) : this.modifiedAt
+    if (timestamp >= 0) return Number(timestamp)
+    // A batch that the cleaner has emptied keeps its timestamp. Unlike `modifiedAt`, that survives a restart.
+    const first = this.size === 0 ? -1 : this.readFirstTimestamp()
+    return first >= 0 ? first : this.modifiedAt
   }
 
   /**
