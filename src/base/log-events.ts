@@ -192,6 +192,7 @@ export const logEvents = {
     'log-directory-incomplete':
       'A log directory is a copy, was attached again, or has lost records. Its replicas do not count as complete.',
     'running-mark-unwritten': '`.odradek_running` could not be written, so a crash will count as data loss.',
+    'flush-claim-failed': '`.odradek_flush_claim` could not be read or written. After a power loss, elections may report a possible loss.',
     'running-mark-stays': '`.odradek_running` could not be removed after an I/O error. Reboot before restarting the broker.',
     'checkpoint-unreadable': 'A checkpoint file is corrupt and is ignored.',
     'upkeep-failed': 'A checkpoint, flush or retention run failed with a storage error.',
@@ -339,6 +340,8 @@ export const logEvents = {
     'broker-leaving': 'A broker began its controlled shutdown.',
     'unclean-recovery':
       'No replica was known to be complete, and the most complete log is elected. The line gives the offset from which records may be lost.',
+    'logs-compared': 'The most complete log of a durable partition is elected, as after a power loss. The replicas show no loss.',
+    'logs-compared-partially': 'The same, without the log of one replica. That replica later sets aside any records that the leader lacks.',
     'unclean-recovery-waits': 'Partitions have no leader, and their logs cannot be compared yet. The line gives the cause.',
     'leaders-changed': 'Partitions got new leaders. The line gives the time without a leader.',
     'raft-peer-refuses': 'Another controller keeps returning errors. Compare the cluster ids and the `controller.quorum` settings.',

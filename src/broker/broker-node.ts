@@ -15,7 +15,7 @@ import type { TrafficSnapshot } from './context/traffic.ts'
 import type { Persister } from './coordinators/persister.ts'
 import { collectBroker } from './metrics/collect-broker.ts'
 import type { HostedPartition } from './replicas/hosted-partition.ts'
-import { verifyPreviousRun } from './replicas/previous-run.ts'
+import { verifyPreviousRun, withFlushClaim } from './replicas/previous-run.ts'
 import type { DeadLetterWriter } from './share/dead-letters/dead-letter-writer.ts'
 import type { SchemaRegistryService } from './schema-registry/registry-service.ts'
 import type { RemoteLogManager } from './tiered-storage/remote-log-manager.ts'
@@ -59,14 +59,12 @@ export class BrokerNode {
     const { nodeId } = this.config
     const startedAt = clock.mono()
     await parts.listeners.start(brokerTable(parts, () => this.tiering))
-    const { previousBrokerEpoch, incarnationId } = verifyPreviousRun(
-      parts.context.ports,
-      parts.context.directories,
-      await parts.logDirs.load(),
-    )
+    const { ports, directories } = parts.context
+    const verified = verifyPreviousRun(ports, directories, await parts.logDirs.load())
+    const { previousBrokerEpoch, incarnationId, flushClaim } = await withFlushClaim(verified, parts.replicas.flushClaim, directories)
     this.tiering = await parts.createTiering()
     // Starts `replicas` as soon as the metadata has caught up.
-    await parts.metadata.start(previousBrokerEpoch, incarnationId)
+    await parts.metadata.start(previousBrokerEpoch, incarnationId, flushClaim)
     parts.logDirs.start()
     parts.groups.start()
     parts.workarounds.start()
@@ -120,6 +118,7 @@ export class BrokerNode {
     const highWatermarks = parts.replicas.stop()
     await parts.listeners.stop()
     await parts.metadata.stop()
+    await parts.replicas.flushClaim.stop()
     parts.context.wakeQueue.stop()
     this.isClosingLogs = true
     await parts.logDirs.close(highWatermarks, parts.metadata.lifecycle.brokerEpoch)

@@ -115,7 +115,7 @@ export function createParts(nodePorts: Ports, config: ServerConfig, options: Bro
   const reports = {
     busyPartitions: () => busyPartitions(clock.mono(), view.image, hosted.all()),
     storageReport: () => storageReport(context, hosted.all()),
-    logEnds: (requested: RequestedLogs) => logEnds(requested, view.image, replicas),
+    logEnds: (requested: RequestedLogs) => logEnds(requested, context, replicas, onDiskError),
   }
   const verifierChannel = new BrokerChannel(context, 'transactionVerifier')
   const verifier = new PartitionVerifier({

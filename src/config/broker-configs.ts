@@ -18,7 +18,7 @@ import { securityRows } from './tables/security.ts'
 import { shareGroupsRows } from './tables/share-groups.ts'
 import { storageRows } from './tables/storage.ts'
 import { transactionsRows } from './tables/transactions.ts'
-import { uncleanRecoveryKey } from './tables/unclean-recovery.ts'
+import { replicaWaitKey, uncleanRecoveryKey } from './tables/unclean-recovery.ts'
 import { zookeeperRows } from './tables/zookeeper.ts'
 import { repairKeys, repairStateKey } from './tables/repair.ts'
 import { demotionKey } from './tables/demotion.ts'
@@ -43,6 +43,7 @@ export const brokerConfigs: ReadonlyMap<string, ConfigKey> = byName([
   ...zookeeperRows,
   ...odradekRows,
   uncleanRecoveryKey,
+  replicaWaitKey,
   demotionKey,
   topicProtectionKey,
   ...Object.values(repairKeys),

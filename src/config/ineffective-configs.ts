@@ -3,7 +3,7 @@ import { listenerOverride } from './broker-configs.ts'
 import { connectionRateKey } from './quota-configs.ts'
 import { isDynamicSaslKey } from './sasl-settings.ts'
 import { repairKeys } from './tables/repair.ts'
-import { uncleanRecoveryKey } from './tables/unclean-recovery.ts'
+import { replicaWaitKey, uncleanRecoveryKey } from './tables/unclean-recovery.ts'
 import { demotionKey } from './tables/demotion.ts'
 import { topicProtectionKey } from './tables/internal-topics.ts'
 
@@ -11,6 +11,7 @@ import { topicProtectionKey } from './tables/internal-topics.ts'
 const ignoredPerBroker: ReadonlySet<string> = new Set([
   'unclean.leader.election.enable',
   uncleanRecoveryKey.name,
+  replicaWaitKey.name,
   demotionKey.name,
   topicProtectionKey.name,
   ...Object.values(repairKeys).map((it) => it.name),

@@ -34,6 +34,7 @@ export function writeControllerMetrics(writer: MetricWriter, status: ControllerS
   writer.add(families.unreachableFailovers, status.unreachableFailovers)
   writer.add(families.ignoredZnodes, status.ignoredZnodes ?? 0)
   writer.add(families.uncleanElections, counts.uncleanElections)
+  writer.add(families.partialElections, counts.partialElections)
   writer.add(families.lastUncleanElection, counts.lastUncleanElectionAt / 1000)
   writer.add(families.electionsFromElr, counts.electionsFromElr)
   writer.addDistribution(families.leaderElectionMs, counts.leaderElectionMs)

@@ -1,6 +1,7 @@
 import { type Epoch, NO_EPOCH, type NodeId, type Uuid } from '../base/units.ts'
 import { PrivateField } from '../protocol/private-field.ts'
 import { int32, type Tagged } from '../protocol/schema.ts'
+import { type LastIsr, lastIsrIn, membersOf } from './last-isr.ts'
 import type { PartitionChangeRecord, PartitionRecord } from './records/topics.ts'
 
 /** The state of one partition, like Kafka's PartitionRegistration. Immutable, so callers can compare old and new states. */
@@ -23,15 +24,20 @@ export interface PartitionImage {
   readonly directories: readonly Uuid[]
   readonly eligibleLeaderReplicas: readonly NodeId[]
   readonly lastKnownElr: readonly NodeId[]
-  /** The last leader epoch in which the partition was RECOVERING, so that earlier epochs may have lost records. NO_EPOCH if none is known. */
+  readonly lastIsr: LastIsr
+  /** The later of `lossyEpoch` and the last epoch whose leader was elected without the log of a replica. Earlier epochs may have lost records. */
   readonly uncleanEpoch: Epoch
+  /** The last leader epoch in which the partition was RECOVERING. NO_EPOCH if none is known. */
+  readonly lossyEpoch: Epoch
 }
 
 export const uncleanEpochField = new PrivateField('UncleanEpoch', { epoch: int32('0+') })
+export const lossyEpochField = new PrivateField('LossyEpoch', { epoch: int32('0+') })
 
-/** To be spread into a PartitionRecord. Replay derives the epoch from the partition's changes, which a snapshot lacks. */
-export function uncleanEpochTag(epoch: Epoch): Tagged {
-  return epoch === NO_EPOCH ? {} : uncleanEpochField.write({ epoch })
+/** To be spread into a PartitionRecord. Replay derives the epochs from the partition's changes, which a snapshot lacks. */
+export function uncleanEpochTag(epoch: Epoch, lossyEpoch = epoch): Tagged {
+  if (epoch === NO_EPOCH) return {}
+  return uncleanEpochField.write({ epoch }, lossyEpoch === epoch ? {} : lossyEpochField.write({ epoch: lossyEpoch }))
 }
 
 /** LeaderRecoveryState. A partition is RECOVERING from an unclean election until the leader reports that it has recovered. */
@@ -94,6 +100,8 @@ export function intern<T extends Ids>(ids: T): T {
 export function partitionFromRecord(record: PartitionRecord, topicId: Uuid): PartitionImage {
   const directories =
     record.directories.length === record.replicas.length ? record.directories : record.replicas.map(() => DIRECTORY_MIGRATING)
+  const isRecovering = record.leaderRecoveryState === RECOVERING
+  const uncleanEpoch = isRecovering ? record.leaderEpoch : (uncleanEpochField.read(record)?.epoch ?? NO_EPOCH)
   return {
     topicId,
     partition: record.partitionId,
@@ -108,7 +116,9 @@ export function partitionFromRecord(record: PartitionRecord, topicId: Uuid): Par
     directories: intern(directories),
     eligibleLeaderReplicas: intern(record.eligibleLeaderReplicas ?? []),
     lastKnownElr: intern(record.lastKnownElr ?? []),
-    uncleanEpoch: record.leaderRecoveryState === RECOVERING ? record.leaderEpoch : (uncleanEpochField.read(record)?.epoch ?? NO_EPOCH),
+    lastIsr: lastIsrIn(record),
+    uncleanEpoch,
+    lossyEpoch: isRecovering ? uncleanEpoch : (lossyEpochField.read(record)?.epoch ?? uncleanEpoch),
   }
 }
 
@@ -131,7 +141,9 @@ export function partitionAfter(before: PartitionImage, change: PartitionChangeRe
     directories: directoriesAfter(before, change),
     eligibleLeaderReplicas: change.eligibleLeaderReplicas === null ? before.eligibleLeaderReplicas : intern(change.eligibleLeaderReplicas),
     lastKnownElr: change.lastKnownElr === null ? before.lastKnownElr : intern(change.lastKnownElr),
+    lastIsr: lastIsrIn(change),
     uncleanEpoch: recovery === RECOVERING ? leaderEpoch : before.uncleanEpoch,
+    lossyEpoch: recovery === RECOVERING ? leaderEpoch : before.lossyEpoch,
   }
 }
 
@@ -151,8 +163,13 @@ export function isInIsrOrElr({ isr, eligibleLeaderReplicas }: PartitionImage, re
  * Whether the partition has no leader, and no replica that is known to be complete. Without ELR the ISR cannot be empty, so a member that
  * may have lost data stays in it and is also listed in the last known ELR.
  */
-export function needsLogComparison({ leader, isr, eligibleLeaderReplicas, lastKnownElr }: PartitionImage): boolean {
-  return leader < 0 && eligibleLeaderReplicas.length === 0 && isr.every((it) => lastKnownElr.includes(it))
+export function needsLogComparison({ leader, isr, eligibleLeaderReplicas, lastKnownElr, lastIsr }: PartitionImage): boolean {
+  return leader < 0 && eligibleLeaderReplicas.length === 0 && (lastIsr.isInDoubt || isr.every((it) => lastKnownElr.includes(it)))
+}
+
+/** Also true if the eligible replicas are away, and another one was in sync. */
+export function allowsLogComparison(partition: PartitionImage): boolean {
+  return partition.leader < 0 && (needsLogComparison(partition) || membersOf(partition.lastIsr).some((it) => !isInIsrOrElr(partition, it)))
 }
 
 /** The replica's directory, or undefined if the broker has no replica of the partition. */

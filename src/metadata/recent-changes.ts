@@ -33,6 +33,8 @@ export interface PartitionTransition {
   readonly replicas: readonly NodeId[]
   /** The new leader was in neither the ISR nor the ELR. */
   readonly isUnclean?: true
+  /** The leader was elected without the log of a replica, because the other logs showed no loss. */
+  readonly isPartial?: true
 }
 
 /** A move that the controller has started by itself. */
@@ -98,6 +100,7 @@ export function partitionTransitions(changes: ClusterChanges): readonly Partitio
     const { leader, isr, replicas } = after
     if (before.leader === leader && sameList(before.isr, isr) && sameList(before.replicas, replicas)) continue
     const isUnclean = leader >= 0 && after.leaderRecoveryState === RECOVERING && !isInIsrOrElr(before, leader)
+    const isPartial = after.uncleanEpoch > Math.max(before.uncleanEpoch, after.lossyEpoch)
     transitions.push({
       topic: topic.name,
       partition,
@@ -107,6 +110,7 @@ export function partitionTransitions(changes: ClusterChanges): readonly Partitio
       isr,
       replicas,
       ...(isUnclean && { isUnclean }),
+      ...(isPartial && { isPartial }),
     })
   }
   return transitions

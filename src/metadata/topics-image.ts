@@ -1,6 +1,7 @@
 import { assert } from '../base/assert.ts'
 import type { Uuid } from '../base/units.ts'
 import type { ChangeLog, PartitionListener } from './changes.ts'
+import { lastIsrTag, noLastIsr } from './last-isr.ts'
 import { hasDirectories } from './metadata-version.ts'
 import { newRecord } from './new-record.ts'
 import { type PartitionImage, partitionAfter, partitionFromRecord, uncleanEpochTag } from './partition-image.ts'
@@ -100,7 +101,12 @@ export class TopicsImage {
       topic.partitions.forEach((partition) => {
         if (partition === undefined || (partition.eligibleLeaderReplicas.length === 0 && partition.lastKnownElr.length === 0)) return
         const partitionEpoch = partition.partitionEpoch + 1
-        this.put(topic, partition, { ...partition, eligibleLeaderReplicas: [], lastKnownElr: [], partitionEpoch }, changes)
+        this.put(
+          topic,
+          partition,
+          { ...partition, eligibleLeaderReplicas: [], lastKnownElr: [], lastIsr: noLastIsr, partitionEpoch },
+          changes,
+        )
       })
     }
   }
@@ -138,6 +144,6 @@ export function partitionToRecord(partition: PartitionImage, metadataVersion: nu
     directories: hasDirectories(metadataVersion) ? partition.directories : [],
     eligibleLeaderReplicas: elr.length === 0 ? null : elr,
     lastKnownElr: lastKnownElr.length === 0 ? null : lastKnownElr,
-    ...uncleanEpochTag(partition.uncleanEpoch),
+    ...lastIsrTag(partition.lastIsr, uncleanEpochTag(partition.uncleanEpoch, partition.lossyEpoch)),
   })
 }

@@ -1,10 +1,15 @@
 // The tagged fields of unclean recovery (decision 0013).
 import { PrivateField } from './private-field.ts'
-import { int32, int64, type Message, structs, uuid } from './schema.ts'
+import { array, bool, int32, int64, type Message, structs, uuid } from './schema.ts'
 
 /** In a BrokerHeartbeat response: the controller asks where the logs of these leaderless partitions end. */
 export const logEndsRequestField = new PrivateField('LogEndsRequest', {
-  partitions: structs('0+', { topicId: uuid('0+'), partition: int32('0+') }),
+  partitions: structs('0+', {
+    topicId: uuid('0+'),
+    partition: int32('0+'),
+    /** Another replica has deleted the records below this offset. The broker does the same before it reports. */
+    deleteBelow: int64('0+', { default: 0, tag: 0 }),
+  }),
 })
 export type RequestedLogs = Message<typeof logEndsRequestField.schema>['partitions']
 
@@ -21,6 +26,17 @@ export const logEndsField = new PrivateField('LogEnds', {
     lastEpoch: int32('0+'),
     /** The highest epoch in the leader epoch cache. It may have no records. */
     highestEpoch: int32('0+'),
+    /** The log is corrupt, or is an unfinished replacement of another one. */
+    isDamaged: bool('0+', { default: false, tag: 0 }),
+    /** The broker's `min.insync.replicas` for the topic; -1 from an earlier release. */
+    minIsr: int32('0+', { default: -1, tag: 1 }),
   }),
 })
 export type LogEnd = Message<typeof logEndsField.schema>['logs'][number]
+
+/** In a BrokerRegistration request: these incarnations of the broker acknowledged only fsynced records, except in the listed topics. */
+export const flushClaimField = new PrivateField('FlushClaim', {
+  incarnationIds: array('0+', 'uuid'),
+  unflushedTopicIds: array('0+', 'uuid'),
+})
+export type FlushClaim = Message<typeof flushClaimField.schema>

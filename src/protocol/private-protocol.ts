@@ -211,7 +211,22 @@ export const privateFields = {
   UncleanEpoch: {
     messages: ['PartitionRecord'],
     sender: 'controller',
-    meaning: 'The last leader epoch in which the partition was recovering.',
+    meaning: 'The last leader epoch in which the partition was recovering, or that began without the log of a replica.',
+  },
+  LossyEpoch: {
+    messages: ['PartitionRecord'],
+    sender: 'controller',
+    meaning: 'The last leader epoch in which the partition was recovering, if it differs from UncleanEpoch.',
+  },
+  LastIsr: {
+    messages: ['PartitionRecord', 'PartitionChangeRecord'],
+    sender: 'controller',
+    meaning: 'The replicas that were in sync when a durable partition could last commit.',
+  },
+  FlushClaim: {
+    messages: ['BrokerRegistrationRequest'],
+    sender: 'broker',
+    meaning: 'Which topics the broker fsynced before it acknowledged their records.',
   },
   ListSetAside: {
     messages: ['DescribeLogDirsRequest'],

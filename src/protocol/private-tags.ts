@@ -94,4 +94,7 @@ export const privateTags = {
   BrowserAddress: 23_721,
   LastBackups: 23_800,
   ForwardingBroker: 23_801,
+  LastIsr: 23_802,
+  LossyEpoch: 23_803,
+  FlushClaim: 23_804,
 } as const

@@ -3,7 +3,7 @@ import { PrivateField } from './private-field.ts'
 import { bool, bytes, int16, int32, int64, type Message, string, type StructOf, structs, uuid } from './schema.ts'
 
 /** A reason's index is stored in directory names, so new reasons go at the end. */
-export const setAsideReasons = ['stray', 'truncated', 'unknown-topic', 'unassigned', 'corrupt', 'duplicate'] as const
+export const setAsideReasons = ['stray', 'truncated', 'unknown-topic', 'unassigned', 'corrupt', 'duplicate', 'late'] as const
 export type SetAsideReason = (typeof setAsideReasons)[number]
 
 const reasonTexts: Readonly<Record<SetAsideReason, string>> = {
@@ -13,6 +13,12 @@ const reasonTexts: Readonly<Record<SetAsideReason, string>> = {
   unassigned: 'the replica is no longer assigned to the broker, and the other replicas may lack them',
   corrupt: 'the log was corrupt, and has not been replaced by a complete replica',
   duplicate: 'the log was a spare copy, and no complete replica is known to have its records',
+  late: 'the replica returned after an election, although the other replicas showed no loss of acknowledged records',
+}
+
+/** Kafka and older releases create stray logs routinely, and a former leader usually has records that it never acknowledged. */
+export function isRoutine(reason: string): boolean {
+  return reason === 'stray' || reason === 'late'
 }
 
 /** Completes the sentence "The records were set aside because ...". A newer broker may name a reason that the running release lacks. */

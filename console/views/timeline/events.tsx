@@ -14,6 +14,7 @@ const TONES: Readonly<Record<IncidentEvent['type'], Tone>> = {
   degraded: 'bad',
   offline: 'bad',
   uncleanElection: 'bad',
+  partialElection: 'warn',
   fenced: 'warn',
   excluded: 'warn',
   controlledShutdown: 'warn',

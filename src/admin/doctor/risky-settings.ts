@@ -99,4 +99,11 @@ function* topicRisks({ liveBrokers, topics }: ClusterSettings): Iterable<Finding
     'with unclean leader election can lose acknowledged records',
     'Set unclean.leader.election.enable=false on these topics.',
   )
+  const hasDurableTopic = topics.some((it) => !it.name.startsWith('_') && it.configs.get('flush.messages') === '1')
+  yield* risk(
+    'coordinator-not-durable',
+    (it) => hasDurableTopic && internalTopics.some(({ name }) => name === it.name) && Number(it.configs.get('flush.messages')) > 1,
+    'with the offsets, transactions or queue state of durable topics are not durable. After a power loss they can lose records, and wait for every replica',
+    'Set flush.messages=1 on these topics.',
+  )
 }

@@ -15,8 +15,15 @@ export const overlapMs: Millis = 300_000
 /** An election belongs to a failure or another election that follows within this time. */
 const sequelMs: Millis = 10_000
 
-type PartitionEvent = Extract<EventType, 'leaderElected' | 'uncleanElection' | 'offline' | 'isrShrunk' | 'isrExpanded'>
-const partitionEvents: readonly PartitionEvent[] = ['offline', 'leaderElected', 'uncleanElection', 'isrShrunk', 'isrExpanded']
+type PartitionEvent = Extract<EventType, 'leaderElected' | 'uncleanElection' | 'partialElection' | 'offline' | 'isrShrunk' | 'isrExpanded'>
+const partitionEvents: readonly PartitionEvent[] = [
+  'offline',
+  'leaderElected',
+  'uncleanElection',
+  'partialElection',
+  'isrShrunk',
+  'isrExpanded',
+]
 
 /**
  * Groups recent changes into incidents. It is pure: the same entries give the same incidents.
@@ -132,6 +139,7 @@ export class IncidentFold {
       state.electedUncleanly.add(key)
       this.note(state, 'uncleanElection', change)
     }
+    if (change.isPartial === true) this.note(open.find((it) => it.offline.has(key)) ?? this.current(entry), 'partialElection', change)
     for (const state of open) this.onRecovery(state, key, change)
     const left = isrBefore.filter((id) => !isr.includes(id) && replicas.includes(id))
     const hasLostLeader = leaderBefore !== NO_NODE && leader !== leaderBefore
@@ -274,6 +282,8 @@ function partitionEventText(type: PartitionEvent, changes: readonly PartitionTra
       return `${partitions} went offline`
     case 'leaderElected':
       return `${brokers((it) => [it.leader])} became leader of ${partitions}`
+    case 'partialElection':
+      return `The election for ${partitions} did not include the log of every replica. The other logs showed no loss`
     case 'uncleanElection':
       return `The election was unclean for ${partitions}: acknowledged records may be lost. "odradek set-aside list" shows those that brokers have kept`
     case 'isrShrunk':

@@ -31,6 +31,7 @@ export const eventTypes = [
   'unregistered',
   'leaderElected',
   'uncleanElection',
+  'partialElection',
   'offline',
   'isrShrunk',
   'isrExpanded',

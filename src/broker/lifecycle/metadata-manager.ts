@@ -20,6 +20,7 @@ import { positionOf } from '../../metadata/timeline.ts'
 import { timelinePositionField } from '../../protocol/timeline-fields.ts'
 import { type Degradation, degradationsOf, isSlowness } from '../../protocol/degradations.ts'
 import { excludedBrokersOf } from '../../protocol/excluded-brokers.ts'
+import { type FlushClaim, flushClaimField } from '../../protocol/log-end-fields.ts'
 import type { Tagged } from '../../protocol/schema.ts'
 
 type Context = Pick<BrokerContext, 'ports' | 'config' | 'options' | 'identity' | 'directories' | 'view' | 'recentChanges' | 'settings'>
@@ -39,6 +40,7 @@ export class MetadataManager {
   excludedBrokers: readonly NodeId[] = []
   /** The degraded brokers in the last heartbeat response. `LinkMonitor` reports broken links, with their direction and address. */
   degradations: readonly Degradation[] = []
+  incarnationId: Uuid = NO_UUID
   /** Carries all requests to the controller except registrations and heartbeats. */
   readonly channel: ControllerChannel
   readonly lifecycle: BrokerLifecycle
@@ -50,7 +52,7 @@ export class MetadataManager {
   private readonly heartbeatChannel: ControllerChannel
   private readonly publisher: MetadataPublisher
   private readonly timelineCheck: TimelineCheck
-  private incarnationId: Uuid = NO_UUID
+  private previousRunFields: Tagged = {}
 
   /** `subscribers` is first called after `start`, so it may return subsystems that are constructed later. */
   constructor(context: Context, subscribers: () => Subscribers) {
@@ -111,7 +113,8 @@ export class MetadataManager {
   }
 
   /** Resolves when the controller has unfenced the broker, which a conflict about the metadata postpones. @throws RegistrationRefusedError */
-  async start(previousBrokerEpoch: Offset, incarnationId: Uuid): Promise<void> {
+  async start(previousBrokerEpoch: Offset, incarnationId: Uuid, flushClaim: FlushClaim): Promise<void> {
+    this.previousRunFields = flushClaimField.write(flushClaim)
     this.incarnationId = incarnationId
     this.timelineCheck.load(previousBrokerEpoch)
     this.settingsBackup.load()
@@ -175,7 +178,7 @@ export class MetadataManager {
         ...registrationOf(config),
         logDirs: directories.flatMap((it) => (it.failure === null && it.identity !== null ? [it.identity.directoryId] : [])).sort(),
         previousBrokerEpoch,
-        ...this.timelineCheck.field(storedTopicsOf(config, directories)),
+        ...this.timelineCheck.field(storedTopicsOf(config, directories, this.previousRunFields)),
       }),
       metadataOffset: () => this.publisher.publishedOffset,
       isUnfencedInMetadata: () => isUnfenced(view.image, config.nodeId, this.lifecycle.brokerEpoch),

@@ -48,9 +48,9 @@ export function registrationOf(config: ServerConfig) {
 const storedTopicsMax = 1_000
 
 /** The tagged field with which the controller checks that these directories belong to its metadata. */
-export function storedTopicsOf(config: ServerConfig, directories: readonly LogDirectory[]): Tagged {
+export function storedTopicsOf(config: ServerConfig, directories: readonly LogDirectory[], others: Tagged): Tagged {
   const ids = new Set(directories.flatMap(({ logs }) => [...logs.values()].flatMap(({ topicId }) => topicId ?? [])))
-  return storedTopicsField.write({ topicIds: [...ids].slice(0, storedTopicsMax), acceptsLoss: !config.metadataLossCheckEnable })
+  return storedTopicsField.write({ topicIds: [...ids].slice(0, storedTopicsMax), acceptsLoss: !config.metadataLossCheckEnable }, others)
 }
 
 /** The broker's description for a registry outside the metadata log, such as its znode in ZooKeeper. */

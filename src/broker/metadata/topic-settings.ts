@@ -25,6 +25,8 @@ export interface TopicSettings {
 export class TopicSettingsCache {
   /** The rate of the controller's automatic moves. */
   repairBytesPerSecond = Infinity
+  /** Whether a topic that is not durable must still fsync every write. `FlushClaimKeeper` replaces this. */
+  mustFlush: (topic: string) => boolean = () => false
   private incomingMoves: readonly AutomaticMove[] = []
   private readonly currentImage: () => ClusterImage
   private readonly config: ServerConfig
@@ -41,9 +43,10 @@ export class TopicSettingsCache {
     let settings = this.byTopic.get(topic)
     if (settings === undefined) {
       const effective = topicConfigOf(this.currentImage().configs.ofTopic(topic), this.ofBroker())
+      const log = withAllowedCleanup(this.currentImage(), topic, logSettings(effective))
       settings = {
         topic: effective,
-        log: withAllowedCleanup(this.currentImage(), topic, logSettings(effective)),
+        log: log.flushMessages !== 1 && this.mustFlush(topic) ? { ...log, flushMessages: 1 } : log,
         compressionLevel: compressionLevelOf(effective),
         isLeaderThrottled: listedPartitions(effective.leaderThrottledReplicas, this.config.nodeId),
         isFollowerThrottled: listedPartitions(effective.followerThrottledReplicas, this.config.nodeId),

@@ -8,6 +8,7 @@ import type { PartitionLog } from '../../log/partition-log.ts'
 import { changedPartitions, type ClusterChanges } from '../../metadata/changes.ts'
 import { ResourceType } from '../../metadata/configs-image.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
+import { membersOf } from '../../metadata/last-isr.ts'
 import { mirrorOf } from '../../metadata/mirrors.ts'
 import { DIRECTORY_LOST, directoryOf, isInIsrOrElr, type PartitionImage, RECOVERING } from '../../metadata/partition-image.ts'
 import type { TopicImage } from '../../metadata/topics-image.ts'
@@ -180,18 +181,20 @@ export class HostedPartitions {
   }
 
   private applyConfigs(changes: ClusterChanges): void {
-    const { settings, image } = this.options
+    const { settings } = this.options
     if (changes.configs.some((it) => it.type === ResourceType.BROKER)) {
       settings.invalidateAll()
       for (const partition of this.all()) this.configure(partition)
       return
     }
-    for (const { type, name } of changes.configs) {
-      if (type !== ResourceType.TOPIC) continue
-      settings.invalidate(name)
-      const topic = image.topics.byName(name)
-      for (const partition of (topic === undefined ? undefined : this.byTopic.get(topic.id))?.values() ?? []) this.configure(partition)
-    }
+    for (const { name } of changes.topicsCreated.values()) settings.invalidate(name)
+    for (const { type, name } of changes.configs) if (type === ResourceType.TOPIC) this.reconfigure(name)
+  }
+
+  reconfigure(name: string): void {
+    this.options.settings.invalidate(name)
+    const topic = this.options.image.topics.byName(name)
+    for (const partition of (topic === undefined ? undefined : this.byTopic.get(topic.id))?.values() ?? []) this.configure(partition)
   }
 
   /** A mirror state can change without a change of the partitions. */
@@ -389,6 +392,7 @@ export class HostedPartitions {
       this.options.disposal.plan(directory, log, 'absence')()
       return
     }
+    log.config = this.options.settings.of(topic.name).log
     const hosted = new HostedPartition(topic.id, log, directory, this.options.replica, this.options.deps)
     let ofTopic = this.byTopic.get(topic.id)
     if (ofTopic === undefined) this.byTopic.set(topic.id, (ofTopic = new Map()))
@@ -414,18 +418,15 @@ export class HostedPartitions {
   /** A log with the same name but another topic id belongs to a topic that was deleted while this broker was down (REP-17). */
   private async openLog(directory: LogDirectory, topic: TopicImage, partition: number): Promise<PartitionLog> {
     const existing = directory.logs.get(partitionName(topic.name, partition))
-    if (existing !== undefined && existing.topicId === topic.id) {
-      existing.config = this.options.settings.of(topic.name).log
-      return existing
-    }
+    if (existing !== undefined && existing.topicId === topic.id) return existing
     const state = this.assignedState(topic.id, partition)
     const { brokerId } = this.options
-    const wasInSync = state !== undefined && (isInIsrOrElr(state, brokerId) || state.lastKnownElr.includes(brokerId))
+    const wasInSync =
+      state !== undefined && (isInIsrOrElr(state, brokerId) || [...state.lastKnownElr, ...membersOf(state.lastIsr)].includes(brokerId))
     if (existing?.topicId === null && (wasInSync || existing.logEndOffset === 0)) {
       // partition.metadata is missing or torn, as after a power loss. The replica can only have been in sync with the right log,
       // and an empty log suits any topic.
       existing.assignTopicId(topic.id)
-      existing.config = this.options.settings.of(topic.name).log
       return existing
     }
     if (existing !== undefined) directory.setAsideLog(topic.name, partition, existing.topicId === null ? 'corrupt' : 'unknown-topic')

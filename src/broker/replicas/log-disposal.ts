@@ -6,7 +6,7 @@ import type { SetAsideReason } from '../../protocol/set-aside.ts'
 import type { BrokerContext } from '../context/broker-context.ts'
 import type { DeletedLogs } from '../log-dirs/deleted-logs.ts'
 import type { MetadataView } from '../metadata/metadata-view.ts'
-import { mayHaveLostRecords } from './lost-records.ts'
+import { hasOnlyMissedElections, mayHaveLostRecords } from './lost-records.ts'
 
 type Context = Pick<BrokerContext, 'ports' | 'config' | 'directories' | 'view'>
 
@@ -116,6 +116,7 @@ export class LogDisposal {
     const state = image.partition(topicId, partition)
     // A topic never loses partitions.
     if (state === undefined) return 'unknown-topic'
+    if (this.isTraced(evidence) && hasOnlyMissedElections(image, topicId, partition, epoch)) return 'late'
     if (mayHaveLostRecords(image, topicId, partition, epoch)) return 'unassigned'
     // The next election may be unclean if the partition has no leader, or if this broker's crash or restore has hit the leader too.
     const hasCrashed = evidence === 'absence' && !directory.cleanShutdown

@@ -1,19 +1,58 @@
-import { NO_EPOCH, NO_NODE } from '../../base/units.ts'
-import type { ClusterImage } from '../../metadata/image.ts'
+import { DiskError } from '../../base/ports.ts'
+import { NO_EPOCH, NO_NODE, type Offset, partitionName } from '../../base/units.ts'
+import { isRefetched } from '../../log/set-aside/set-aside-logs.ts'
 import type { LogEnd, RequestedLogs } from '../../protocol/log-end-fields.ts'
+import type { BrokerContext } from '../context/broker-context.ts'
+import type { HostedPartition, OnDiskError } from './hosted-partition.ts'
 import type { ReplicaManager } from './replica-manager.ts'
 
-/** Describes logs for an unclean recovery. A replica without a leader neither appends nor truncates, so its log end stays as reported. */
-export function logEnds(requested: RequestedLogs, image: ClusterImage, { hosted, corruptReplicas }: ReplicaManager): readonly LogEnd[] {
-  return requested.flatMap(({ topicId, partition }) => {
-    const state = image.partition(topicId, partition)
+type Context = Pick<BrokerContext, 'view' | 'settings' | 'directories'>
+
+/** Describes logs for the controller's comparison. A replica without a leader neither appends nor truncates, so its log end stays as reported. */
+export function logEnds(
+  requested: RequestedLogs,
+  { view, settings, directories }: Context,
+  { hosted, corruptReplicas }: ReplicaManager,
+  onDiskError: OnDiskError,
+): readonly LogEnd[] {
+  const oldLogs = directories.flatMap((it) => it.setAside.all()).filter((it) => isRefetched(it.reason) && it.replacedAt === 0)
+  const refetched = new Set(oldLogs.map((it) => partitionName(it.topic, it.partition)))
+  return requested.flatMap(({ topicId, partition, deleteBelow }) => {
+    const state = view.image.partition(topicId, partition)
     const replica = hosted.get(topicId, partition)
     if (state?.leader !== NO_NODE || replica === undefined || replica.log.failure !== null) return []
+    const isCorrupt = corruptReplicas.isCorrupt(replica)
     // Corruption of unknown extent may include the offsets and epochs that the comparison relies on.
-    if (corruptReplicas.isCorrupt(replica) && state.replicas.length > 1 && (replica.log.corruption?.endOffset ?? null) === null) return []
-    const { logStartOffset: startOffset, validEndOffset: endOffset, latestEpoch: highestEpoch } = replica.log
+    if (isCorrupt && state.replicas.length > 1 && (replica.log.corruption?.endOffset ?? null) === null) return []
+    if (deleteBelow > 0) deleteRecords(replica, deleteBelow, onDiskError)
+    const { logStartOffset, validEndOffset: endOffset, latestEpoch: highestEpoch } = replica.log
+    // Until its checkpoint, a crash would undo the deletion.
+    const startOffset = deleteBelow > 0 ? replica.confirmLogStart() : logStartOffset
     // A log that retention has emptied keeps the epoch of its start offset.
-    const lastEpoch = endOffset === 0 ? NO_EPOCH : replica.log.epochForOffset(Math.max(startOffset, endOffset - 1))
-    return { topicId, partition, partitionEpoch: state.partitionEpoch, startOffset, endOffset, lastEpoch, highestEpoch }
+    const lastEpoch = endOffset === 0 ? NO_EPOCH : replica.log.epochForOffset(Math.max(logStartOffset, endOffset - 1))
+    const isDamaged = isCorrupt || refetched.has(replica.name)
+    const minIsr = settings.of(replica.topic).topic.minInsyncReplicas
+    return {
+      topicId,
+      partition,
+      partitionEpoch: state.partitionEpoch,
+      startOffset,
+      endOffset,
+      lastEpoch,
+      highestEpoch,
+      isDamaged,
+      minIsr,
+    }
   })
+}
+
+function deleteRecords(hosted: HostedPartition, offset: Offset, onDiskError: OnDiskError): void {
+  try {
+    // Another replica has deleted the records, so they were committed.
+    hosted.step({ type: 'leaderResponded', leaderEpoch: hosted.replica.leaderEpoch, highWatermark: offset })
+    hosted.moveLogStart(offset)
+  } catch (error) {
+    if (!(error instanceof DiskError)) throw error
+    onDiskError(hosted, error)
+  }
 }

@@ -25,6 +25,17 @@ export function hasUncleanChangeSince(image: ClusterImage, topicId: Uuid, partit
   return epoch < state.uncleanEpoch || hasRecoveryGap(epoch, state.leaderEpoch, mirrorOf(image, topic.name))
 }
 
+/**
+ * Whether only elections without this replica's log have followed `epoch`, in which other replicas showed that they had every committed
+ * record. Records that the leader lacks were then never acknowledged, unless those disks have lost fsynced data.
+ */
+export function hasOnlyMissedElections(image: ClusterImage, topicId: Uuid, partition: number, epoch: Epoch): boolean {
+  const topic = image.topics.byId(topicId)
+  const state = topic?.partitions[partition]
+  if (topic === undefined || state === undefined || recoveryOffsetOf(image) !== null) return false
+  return state.lossyEpoch <= epoch && epoch < state.uncleanEpoch && !hasRecoveryGap(epoch, state.leaderEpoch, mirrorOf(image, topic.name))
+}
+
 /** Whether the partition was created in `epoch`. False if that is no longer known. */
 export function isFirstEpoch(image: ClusterImage, { topic, topicId, partition }: HostedPartition, epoch: Epoch): boolean {
   if (epoch === 0) return true

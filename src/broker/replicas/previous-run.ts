@@ -1,8 +1,9 @@
 import { DiskError, type Ports } from '../../base/ports.ts'
-import { type Offset, type Uuid } from '../../base/units.ts'
+import { NO_OFFSET, type Offset, type Uuid } from '../../base/units.ts'
 import type { LogDirectory } from '../../log/log-directory.ts'
 import { writeSmall } from '../../log/small-file.ts'
 import { INCOMPLETE_DISK_EPOCH, randomPartOf, saltedLineage } from '../../metadata/incarnation.ts'
+import type { FlushClaimKeeper } from './flush-claim.ts'
 
 /** The evidence from which the controller concludes whether this broker still has all its records (decision 0013). */
 export interface PreviousRun {
@@ -52,6 +53,14 @@ export function verifyPreviousRun(deps: Deps, directories: readonly LogDirectory
     )
   if (isIncomplete) return { previousBrokerEpoch: INCOMPLETE_DISK_EPOCH, incarnationId: entropy.uuid() }
   return { previousBrokerEpoch, incarnationId: saltedLineage(claimed.incarnationId, salt) }
+}
+
+/** After a power loss, the controller of an earlier release trusts the topic's setting. A broker without a claim prevents that by its epoch. */
+export async function withFlushClaim(run: PreviousRun, keeper: FlushClaimKeeper, directories: readonly LogDirectory[]) {
+  const flushClaim = await keeper.load(run.incarnationId, run.previousBrokerEpoch === INCOMPLETE_DISK_EPOCH)
+  const isUnproven =
+    run.previousBrokerEpoch === NO_OFFSET && flushClaim.incarnationIds.length === 0 && directories.some((it) => it.logs.size > 0)
+  return { ...run, previousBrokerEpoch: isUnproven ? INCOMPLETE_DISK_EPOCH : run.previousBrokerEpoch, flushClaim }
 }
 
 /** After a clean shutdown, the marker's epoch shows whether a copy is current. */

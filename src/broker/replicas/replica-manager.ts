@@ -1,5 +1,5 @@
 import { DiskError } from '../../base/ports.ts'
-import type { Offset } from '../../base/units.ts'
+import type { Offset, Uuid } from '../../base/units.ts'
 import { replicaSelectorOf } from '../../config/replica-selector.ts'
 import type { LogDirectory } from '../../log/log-directory.ts'
 import type { PartitionLog } from '../../log/partition-log.ts'
@@ -22,6 +22,7 @@ import type { PrefixFinder } from './fetchers/leader-lookups.ts'
 import { FollowerThrottle } from './fetchers/follower-throttle.ts'
 import { LeaderThrottle } from './leader-throttle.ts'
 import { LogDisposal } from './log-disposal.ts'
+import { FlushClaimKeeper } from './flush-claim.ts'
 import { IsrChangeLogger } from './isr-change-logger.ts'
 import { fetcherOptions, ReplicaFetcherManager } from './fetchers/replica-fetcher-manager.ts'
 import { CorruptReplicas } from './corrupt-replicas.ts'
@@ -48,6 +49,7 @@ export class ReplicaManager {
   readonly deletedLogs: DeletedLogs
   readonly setAside: SetAsideManager
   readonly corruptReplicas: CorruptReplicas
+  readonly flushClaim: FlushClaimKeeper
   readonly proposals: AlterPartitionManager
   readonly isrChanges: IsrChangeLogger
   readonly longAppends: LongAppendOptions
@@ -56,8 +58,13 @@ export class ReplicaManager {
   /** Tiered storage replaces this when it starts. */
   findPrefix: PrefixFinder = () => Promise.resolve('tiered storage is not running on this broker')
   private readonly followerThrottle: FollowerThrottle
+  private readonly incarnationId: () => Uuid
 
-  constructor(context: BrokerContext, metadata: Pick<MetadataManager, 'channel' | 'lifecycle' | 'excludedBrokers'>, events: ReplicaEvents) {
+  constructor(
+    context: BrokerContext,
+    metadata: Pick<MetadataManager, 'channel' | 'lifecycle' | 'excludedBrokers' | 'incarnationId'>,
+    events: ReplicaEvents,
+  ) {
     const { ports, config, options, view, settings, directories } = context
     const brokerId = config.nodeId
     const brokerEpoch = (): number => metadata.lifecycle.brokerEpoch
@@ -111,6 +118,8 @@ export class ReplicaManager {
       onBurst: options.onBurst,
       assignmentsPerSlice: options.metadataPerSlice,
     })
+    this.flushClaim = new FlushClaimKeeper(context, (topic) => this.hosted.reconfigure(topic))
+    this.incarnationId = () => metadata.incarnationId
     this.leaderThrottle = new LeaderThrottle({
       clock: ports.clock,
       settings,
@@ -145,8 +154,10 @@ export class ReplicaManager {
   }
 
   /** Resolves when every replica that the metadata assigns to this broker is open. Called once the metadata has caught up. */
-  start(): Promise<void> {
-    return this.hosted.start()
+  async start(): Promise<void> {
+    const incarnationId = this.incarnationId()
+    await this.hosted.start()
+    await this.flushClaim.start(incarnationId)
   }
 
   /** Closes the replicas until the next `start`. Their logs stay open, and their high watermarks go to the checkpoints. */

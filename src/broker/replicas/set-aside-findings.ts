@@ -1,11 +1,11 @@
 import { grouped } from '../../base/grouped.ts'
 import { type NodeId, partitionName } from '../../base/units.ts'
 import type { NodeFinding } from '../../protocol/health-fields.ts'
-import { type ListedSetAside, reasonText } from '../../protocol/set-aside.ts'
+import { isRoutine, type ListedSetAside, reasonText } from '../../protocol/set-aside.ts'
 
 const rangesNamedMax = 5
 
-/** One finding for each reason. The stray logs of Kafka and older releases are a warning, because both create them routinely. */
+/** One finding for each reason. */
 export function setAsideFindings(broker: NodeId, undecided: readonly ListedSetAside[]): NodeFinding[] {
   return [...grouped(undecided, (it) => it.reason)].map(([reason, own]) => {
     const ranges = own.slice(0, rangesNamedMax).map(rangeText).join(', ')
@@ -17,7 +17,7 @@ export function setAsideFindings(broker: NodeId, undecided: readonly ListedSetAs
         'Run "odradek set-aside list", and recover or discard them.',
       nodes: [broker],
       partitions: [...new Set(own.map((it) => partitionName(it.topic, it.partition)))],
-      isWarning: reason === 'stray',
+      isWarning: isRoutine(reason),
     }
   })
 }

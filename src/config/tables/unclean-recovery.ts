@@ -1,8 +1,17 @@
-import { boolean } from '../config-key.ts'
+import { atLeast, boolean, int } from '../config-key.ts'
 
 export const uncleanRecoveryKey = boolean('odradek.unclean.recovery.enable', true, 'medium', {
   mode: 'cluster-wide',
   does:
     'Whether the controller [elects the most complete log](../operations/recovery.md#a-partition-without-a-leader) when all replicas of a ' +
-    'partition are back and all may have lost data. If false, the partition waits for an unclean election.',
+    'partition are back and all may have lost data. If false, the partition waits for an unclean election, unless its topic is ' +
+    'durable and its replicas show that nothing is lost.',
+})
+
+export const replicaWaitKey = int('odradek.unclean.recovery.wait.ms', 30_000, 'medium', {
+  mode: 'cluster-wide',
+  valid: atLeast(-1),
+  does:
+    'How long a partition with `flush.messages=1` and no leader [waits for a missing replica](recovery.md#a-partition-without-a-leader), ' +
+    'once two in-sync replicas have reported intact logs. With weaker evidence, it waits ten times as long. -1 waits without limit.',
 })

@@ -13,6 +13,7 @@ import { continueFailover, fenceBroker } from './brokers/fencing.ts'
 import { AT_ONCE, type SilentNode } from './brokers/fencing-deadline.ts'
 import { Sessions } from './brokers/sessions.ts'
 import { SlicedFailover } from './brokers/sliced-failover.ts'
+import { UnconfirmedShrinks } from './brokers/unconfirmed-shrinks.ts'
 import { unregisterBroker } from './brokers/unregister-broker.ts'
 import { activate } from './cluster/activation.ts'
 import { registerController, unregisterController } from './cluster/controllers.ts'
@@ -127,6 +128,7 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
       failover: new SlicedFailover(image, index, settings.failoverSliceSize),
       fitness: new Fitness(() => this.state, settings.stallExclusionMaxMs, observer),
       reportedLogs: new ReportedLogs(image),
+      shrinks: new UnconfirmedShrinks(),
       restores: new OpenRestores(image, entropy),
       timelineReports: new TimelineReports(image),
       topicRules: new Map(),
@@ -246,7 +248,8 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
     sessions.begin(now, this.image.brokers.all(), silent, replacedLeadsUntil, this.state.nextOffset - 1)
     this.state.failover.resume()
     this.state.fitness.beginTerm(now)
-    this.state.reportedLogs.clear()
+    this.recovery.reset()
+    this.state.shrinks.clear()
     this.state.timelineReports.begin(now)
     this.state.restores.clear()
     this.repair = new ReplicaRepair(this.state, now, this.observer?.log)

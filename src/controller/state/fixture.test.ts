@@ -12,6 +12,7 @@ import type { PartitionImage } from '../../metadata/partition-image.ts'
 import type { RegisteredFeature } from '../../metadata/session-times.ts'
 import { ELR_VERSION, METADATA_VERSION } from '../../metadata/supported-features.ts'
 import { apis } from '../../protocol/apis.ts'
+import { type FlushClaim, flushClaimField } from '../../protocol/log-end-fields.ts'
 import { decode, encode } from '../../protocol/codec.ts'
 import type { Draft, Message, Schema } from '../../protocol/schema.ts'
 import type { ControllerApi, ControllerCommand, ControllerReply, InternalCommand, RequestContext } from './commands.ts'
@@ -146,6 +147,7 @@ export class TestController {
       readonly groupVersion?: number | null
       /** The previous broker epoch, which a broker sends if it lost no data in the restart. */
       readonly previousEpoch?: number
+      readonly flushClaim?: FlushClaim
       /** Further features. Without them the broker registers as the first release of Odradek does. */
       readonly features?: readonly RegisteredFeature[]
     } = {},
@@ -166,6 +168,7 @@ export class TestController {
       rack: options.rack ?? null,
       logDirs: options.dirs ?? [directory(id)],
       previousBrokerEpoch: options.previousEpoch ?? -1,
+      ...(options.flushClaim && flushClaimField.write(options.flushClaim)),
     })
     if (response.errorCode === 0) this.epochs.set(id, response.brokerEpoch)
     return response

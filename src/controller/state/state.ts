@@ -15,6 +15,7 @@ import {
   directoryOf,
   type PartitionImage,
 } from '../../metadata/partition-image.ts'
+import { recoveryOffsetOf } from '../../metadata/quorum-recovery.ts'
 import type { MetadataRecord, RecordDraft, RecordType } from '../../metadata/record-types.ts'
 import { isOdradekBroker } from '../../metadata/session-times.ts'
 import { ELR_VERSION } from '../../metadata/supported-features.ts'
@@ -22,6 +23,7 @@ import type { TopicImage } from '../../metadata/topics-image.ts'
 import type { Fitness } from './fitness/fitness.ts'
 import type { Sessions } from './brokers/sessions.ts'
 import type { SlicedFailover } from './brokers/sliced-failover.ts'
+import type { UnconfirmedShrinks } from './brokers/unconfirmed-shrinks.ts'
 import type { TimelineReports } from './cluster/timeline-conflicts.ts'
 import type { ConfigRules } from './configs/config-rules.ts'
 import type { ChangeContext } from './partitions/partition-change.ts'
@@ -43,6 +45,7 @@ export interface ControllerState {
   readonly failover: SlicedFailover
   readonly fitness: Fitness
   readonly reportedLogs: ReportedLogs
+  readonly shrinks: UnconfirmedShrinks
   readonly timelineReports: TimelineReports
   readonly restores: OpenRestores
   /** A cache of topic configs by topic name, cleared for each decision. */
@@ -56,7 +59,7 @@ export interface TopicRules {
   readonly minIsr: number
   /** The effective `unclean.leader.election.enable`. */
   readonly uncleanElection: boolean
-  /** `flush.messages` is 1, so acknowledged records are on the disks of all in-sync replicas. */
+  /** `flush.messages` is 1. That does not show how the brokers wrote the existing records. */
   readonly durable: boolean
 }
 
@@ -85,7 +88,7 @@ export function changeContext(
   partition: PartitionImage,
   isActive: (broker: NodeId) => boolean = (broker) => state.image.brokers.isActive(broker),
 ): ChangeContext {
-  const { minIsr } = topicRules(state, topic)
+  const { minIsr, durable } = topicRules(state, topic)
   return {
     metadataVersion: state.image.metadataVersion,
     isActive,
@@ -96,6 +99,8 @@ export function changeContext(
     chooseLeader: (candidates) => chooseLeader(state, topic.name, candidates, partition.replicas, minIsr),
     minIsr,
     elrEnabled: isElrEnabled(state),
+    // Recovered metadata may have an outdated ISR.
+    tracksLastIsr: durable && partition.replicas.length > 1 && recoveryOffsetOf(state.image) === null,
     hasHeartbeat: (broker) => state.sessions.metadataOffset(broker) >= 0,
     comparesLogs: () => comparesLogs(state, partition),
     directoryFor: (broker) => directoryFor(state, broker),
@@ -177,8 +182,7 @@ export function uncleanElectionAllowed(state: ControllerState, topic: TopicImage
   return topicRules(state, topic).uncleanElection
 }
 
-/** Whether the partition's acknowledged records survive a power loss (`flush.messages=1`). */
-export function isDurable(state: ControllerState, { topicId }: PartitionKey): boolean {
+export function isDurable(state: ControllerState, topicId: Uuid): boolean {
   const topic = state.image.topics.byId(topicId)
   return topic !== undefined && topicRules(state, topic).durable
 }

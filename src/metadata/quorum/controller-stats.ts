@@ -3,7 +3,7 @@ import type { Epoch, Millis, Offset, Timestamp } from '../../base/units.ts'
 import { type WindowSummary, WindowedStat } from '../../base/windowed-stat.ts'
 import type { ControllerCommand } from '../../controller/state/commands.ts'
 import type { ClusterImage } from '../image.ts'
-import { RECOVERING } from '../partition-image.ts'
+import { RECOVERING, uncleanEpochField } from '../partition-image.ts'
 import type { MetadataRecord } from '../record-types.ts'
 import { type Distribution, distributionOf, Histogram } from '../../base/metrics/histogram.ts'
 import type { CommittedBatch, QuorumLeader } from './metadata-quorum.ts'
@@ -14,6 +14,7 @@ export interface ControllerCounts {
   /** 0 before the first. */
   readonly lastUncleanElectionAt: Timestamp
   readonly electionsFromElr: number
+  readonly partialElections: number
   readonly expiredSessions: number
   readonly brokerExclusions: number
   readonly newActiveControllers: number
@@ -33,6 +34,7 @@ interface Elections {
   all: number
   unclean: number
   fromElr: number
+  partial: number
 }
 
 interface Uncommitted {
@@ -46,7 +48,14 @@ export class ControllerStats {
   /** The append time of the latest committed batch. */
   lastAppendTime: Timestamp = -1
   private readonly clock: Clock
-  private readonly totals = { uncleanElections: 0, electionsFromElr: 0, expiredSessions: 0, brokerExclusions: 0, newActiveControllers: 0 }
+  private readonly totals = {
+    uncleanElections: 0,
+    electionsFromElr: 0,
+    partialElections: 0,
+    expiredSessions: 0,
+    brokerExclusions: 0,
+    newActiveControllers: 0,
+  }
   private readonly commitLatencyMs = new WindowedStat()
   private readonly electionLatencyMs = new WindowedStat()
   private readonly appendedRecords = new WindowedStat()
@@ -85,6 +94,7 @@ export class ControllerStats {
       this.totals.uncleanElections += first.elections.unclean
       if (first.elections.unclean > 0) this.lastUncleanElectionAt = this.clock.wall()
       this.totals.electionsFromElr += first.elections.fromElr
+      this.totals.partialElections += first.elections.partial
     }
   }
 
@@ -144,8 +154,11 @@ export class ControllerStats {
  * enough: one record can complete a reassignment by adding a replica to the ISR and electing it.
  */
 function electionsIn(records: readonly MetadataRecord[], image: ClusterImage): Elections {
-  const elections = { all: 0, unclean: 0, fromElr: 0 }
+  const elections = { all: 0, unclean: 0, fromElr: 0, partial: 0 }
   for (const record of records) {
+    // `electByLogs` names the next epoch in advance.
+    if (record.type === 'partition' && uncleanEpochField.read(record.message)?.epoch === record.message.leaderEpoch + 1)
+      elections.partial += 1
     if (record.type !== 'partitionChange' || record.message.leader < 0) continue
     const { topicId, partitionId, leader } = record.message
     const before = image.partition(topicId, partitionId)

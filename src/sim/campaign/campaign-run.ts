@@ -306,7 +306,7 @@ export class CampaignRun {
 
   private pickNodeToKeepDown(): NodeId | null {
     if (this.world.activeController() === null) return null
-    const found = dispensable(this.world, this.lossPolicy.suspect)
+    const found = dispensable(this.world, this.lossPolicy.suspect, this.lossPolicy.isUnlimited)
     return found.length === 0 ? null : this.prng.pick(found)
   }
 

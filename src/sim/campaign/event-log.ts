@@ -22,6 +22,8 @@ const majorEvents: ReadonlySet<string> = new Set([
   'broker-fenced',
   'truncated',
   'unclean-recovery',
+  'logs-compared',
+  'logs-compared-partially',
   'records-set-aside',
   'metadata-conflict-ended',
   'replica-moves-started',

@@ -43,14 +43,15 @@ function isMoving({ addingReplicas, removingReplicas }: PartitionImage): boolean
 
 /**
  * The nodes that can each stay down: the others keep a majority and a leader candidate for every partition. `suspect` may have lost data.
+ * If any nodes may have lost power, those that have not started again may leave the ELR too. The blackout simulation covers that wait.
  */
-export function dispensable(world: ClusterWorld, suspect: NodeId | null): readonly NodeId[] {
+export function dispensable(world: ClusterWorld, suspect: NodeId | null, mayHaveLostPower = false): readonly NodeId[] {
   const partitions = partitionsOf(world.image())
   return [...world.nodes.keys()].filter((id) => {
     // A node that has not finished starting leaves the ISRs when it registers.
     const serves = (it: NodeId): boolean => it !== id && world.node(it).incarnation?.started === true
     const hasLeaderCandidate = ({ isr, eligibleLeaderReplicas: elr }: PartitionImage): boolean =>
-      isr.some(serves) || elr.some((it) => it !== id)
+      isr.some(serves) || elr.some((it) => (mayHaveLostPower ? serves(it) : it !== id))
     return isCovered(world, id, suspect) && partitions.every(hasLeaderCandidate)
   })
 }

@@ -5,6 +5,7 @@ import { clusterMutants } from './mutants/cluster.mjs'
 import { dataSafetyMutants } from './mutants/data-safety.mjs'
 import { tieredStorageMutants } from './mutants/tiered-storage.mjs'
 import { durableMutants } from './mutants/durable.mjs'
+import { electionMutants } from './mutants/elections.mjs'
 import { eligibleMutants } from './mutants/eligible.mjs'
 import { ensembleMutants } from './mutants/ensemble.mjs'
 import { groupsMutants } from './mutants/groups.mjs'
@@ -37,6 +38,7 @@ const of = (subject, mutants) => mutants.map((mutant) => ({ subject, ...mutant }
 /** @type {readonly Mutant[]} */
 export const mutants = [
   ...of('Replication', [...replicationMutants, ...eligibleMutants]),
+  ...of('Elections', electionMutants),
   ...of('Quorum', quorumMutants),
   ...of('Storage', [...storageMutants, ...durableMutants, ...silentMutants]),
   ...of('Journal', journalMutants),

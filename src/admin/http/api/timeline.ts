@@ -24,6 +24,9 @@ const partitionChange = v.object({
   isr: nodeIds,
   replicas: nodeIds,
   isUnclean: v.optional(described(v.boolean(), 'The new leader was in neither the ISR nor the ELR.')),
+  isPartial: v.optional(
+    described(v.boolean(), 'The leader was elected without the log of a replica, because the other logs showed no loss.'),
+  ),
 })
 
 const event = v.object({

@@ -66,6 +66,10 @@ export const controllerFamilies = {
     'odradek_controller_last_unclean_election_timestamp_seconds',
     'Time of the last unclean election by this controller process, or 0.',
   ),
+  partialElections: counter(
+    'odradek_controller_partial_elections_total',
+    'Leaders of durable partitions that this controller elected without the log of a replica, because the other logs showed no loss.',
+  ),
   electionsFromElr: counter(
     'kafka_controller_controllerstats_electionfromeligibleleaderreplicas_total',
     'Partition leaders that this controller elected from the ELR.',

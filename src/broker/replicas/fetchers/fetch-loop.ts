@@ -29,7 +29,7 @@ import { inheritCompactionState } from './inherited-compaction.ts'
 import { LeaderLookups, type PrefixFinder, type Rebuild } from './leader-lookups.ts'
 import { findCommonEnd } from './reused-epochs.ts'
 import { leaderLog, leaderOffsets, type RequestOptions } from './leader-offsets.ts'
-import { mayBeCommitted, mayOutliveLeader } from '../lost-records.ts'
+import { hasOnlyMissedElections, mayBeCommitted, mayOutliveLeader } from '../lost-records.ts'
 import { followsSource } from '../mirror-rules.ts'
 
 const setAsideRetryMs: Millis = 10_000
@@ -427,11 +427,17 @@ export class FetchLoop {
     // Truncate even if no record is removed. An epoch in which this broker led but wrote nothing must leave the epoch cache, or the logs
     // would diverge forever.
     const keepFrom = mayBeCommitted(this.deps.hosted.image, partition, offset) ? offset : null
-    this.dropRecords(partition, action, truncatedFrom(keepFrom), () => partition.truncateTo(offset))
+    const isLate = offset >= replica.highWatermark && this.isLate(partition, log.epochForOffset(offset))
+    this.dropRecords(partition, action, truncatedFrom(keepFrom, isLate), () => partition.truncateTo(offset))
   }
 
   private dropAllRecords(partition: HostedPartition, action: FetchAction, drop: () => void, keepFrom: Offset | null = null): void {
-    this.dropRecords(partition, action, truncatedFrom(mayOutliveLeader(this.deps.hosted.image, partition) ? 0 : keepFrom), drop)
+    const from = mayOutliveLeader(this.deps.hosted.image, partition) ? 0 : keepFrom
+    this.dropRecords(partition, action, truncatedFrom(from, this.isLate(partition, partition.log.latestEpoch)), drop)
+  }
+
+  private isLate({ topicId, partition, matchedEpoch }: HostedPartition, epoch: Epoch): boolean {
+    return hasOnlyMissedElections(this.deps.hosted.image, topicId, partition, Math.max(matchedEpoch, epoch))
   }
 
   /** Every record that a follower drops to match its leader passes here. */
@@ -605,8 +611,8 @@ export class FetchLoop {
   }
 }
 
-function truncatedFrom(offset: Offset | null): Kept | null {
-  return offset === null ? null : { offset, reason: 'truncated' }
+function truncatedFrom(offset: Offset | null, isLate = false): Kept | null {
+  return offset === null ? null : { offset, reason: isLate ? 'late' : 'truncated' }
 }
 
 function recordBytesOf(actions: readonly FetchAction[]): number {

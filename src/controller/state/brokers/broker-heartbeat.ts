@@ -42,6 +42,7 @@ export function heartbeatOnThisTimeline(state: ControllerState, now: Millis, req
   if (broker === undefined || broker.epoch !== request.brokerEpoch || blockedBrokers(state.image).has(broker.id))
     return { errorCode: ErrorCode.STALE_BROKER_EPOCH, shouldShutDown: false }
   state.sessions.touch(now, broker, request.currentMetadataOffset)
+  state.shrinks.onHeartbeat(broker.id)
   const stored = storedPositionField.read(request)
   if (stored !== null) state.timelineReports.storedPositions.set(broker.id, { brokerEpoch: broker.epoch, offset: stored.offset })
   if (isFrozen(state.image))

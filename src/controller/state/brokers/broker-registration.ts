@@ -11,14 +11,16 @@ import { blockedBrokerRecord, blockedBrokers, timelineOf, verify } from '../../.
 import type { ErrorName } from '../../../protocol/errors.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { blockedBrokerField, timelinePositionField } from '../../../protocol/timeline-fields.ts'
+import { flushClaimField } from '../../../protocol/log-end-fields.ts'
 import { storedTopicsField } from '../../../protocol/metadata-loss-fields.ts'
 import { blockBroker } from '../cluster/timeline-conflicts.ts'
 import { skipProducerIds } from '../cluster/producer-ids.ts'
 import type { ControllerRequest, ControllerResponse, RequestContext } from '../commands.ts'
 import { supportsMirroring, usesMirroring } from '../mirrors/node-support.ts'
+import type { FlushEvidence } from '../partitions/partition-change.ts'
 import type { PartitionKey } from '../partitions/partition-index.ts'
 import { type ControllerState, isDurable, type RecordBatch } from '../state.ts'
-import { removeFromIsrs, removeAfterDataLoss, isrOrElrPartitions } from './fencing.ts'
+import { removeFromIsrs, removeAfterDataLoss, partitionsRelyingOn } from './fencing.ts'
 import { isRemoved } from './removed-brokers.ts'
 import { tieredTopics } from '../../../metadata/tiered-topics.ts'
 import { supportsTiering } from '../tiering/tiering-rules.ts'
@@ -61,11 +63,9 @@ export function registerBroker(state: ControllerState, now: Millis, request: Req
     cordonedLogDirs: same !== undefined && hasCordonedDirectories(version) ? same.cordonedLogDirs : null,
   })
   if (same === undefined) {
-    const kept = retainedPartitions(state, request, existing, context)
-    removeFromIsrs(state, request.brokerId, [...state.index.inIsrOf(request.brokerId)].filter(kept), out)
-    const lost = isrOrElrPartitions(state, request.brokerId).filter((it) => !kept(it))
-    removeAfterDataLoss(state, request.brokerId, lost, out)
-    if (existing !== undefined && !keptAllData(state, existing, request, context)) skipProducerIds(state, request.brokerId, epoch, out)
+    const hasAllData = existing !== undefined && keptAllData(state, existing, request, context)
+    removePreviousIncarnation(state, request, existing, hasAllData, out)
+    if (existing !== undefined && !hasAllData) skipProducerIds(state, request.brokerId, epoch, out)
   }
   if (blocked.has(request.brokerId)) out.add('config', blockedBrokerRecord(request.brokerId, null))
   state.sessions.touch(now, { id: request.brokerId, epoch, features: request.features }, NO_OFFSET)
@@ -104,21 +104,41 @@ function block(state: ControllerState, now: Millis, request: Request, isInConfli
 }
 
 /**
- * Returns a test for whether the broker still has a partition's data. The replica's directory must be registered again. After a power loss,
- * only durable topics qualify, because their acknowledged records were flushed. Kafka assumes data loss for all topics in that case, and
- * so does this controller if Kafka wrote the logs: its replicas expose a record before they have flushed it.
+ * A replica stays eligible if the broker has all its data, and registers the replica's directory again. After a power loss, a disk may lack
+ * even fsynced records, so the logs are compared. A sole replica has no other log, and stays eligible if it was fsynced.
  */
-function retainedPartitions(
+function removePreviousIncarnation(
   state: ControllerState,
   request: Request,
   existing: BrokerImage | undefined,
-  context: RequestContext,
-): (partition: PartitionKey) => boolean {
-  if (existing === undefined) return () => false
-  const all = keptAllData(state, existing, request, context)
-  // A broker that names another epoch was restored from a copy, which lacks records that it had flushed.
-  const flushesFirst = isOdradekBroker(existing.features) && request.previousBrokerEpoch === NO_OFFSET
-  return (partition) => hasDirectoryOf(state, request, existing, partition) && (all || (flushesFirst && isDurable(state, partition)))
+  hasAllData: boolean,
+  out: RecordBatch,
+): void {
+  const { brokerId } = request
+  const evidenceOf = flushEvidence(state, request, existing)
+  const hasDirectory = (key: PartitionKey): boolean => existing !== undefined && hasDirectoryOf(state, request, existing, key)
+  const flushed = (key: PartitionKey) => (hasDirectory(key) ? evidenceOf(key.topicId) : undefined)
+  const isSole = ({ topicId, partition }: PartitionKey): boolean => state.image.partition(topicId, partition)?.replicas.length === 1
+  const kept = (key: PartitionKey): boolean => (hasAllData ? hasDirectory(key) : isSole(key) && flushed(key) !== undefined)
+  removeFromIsrs(state, brokerId, [...state.index.inIsrOf(brokerId)].filter(kept), out)
+  const lost = partitionsRelyingOn(state, brokerId).filter((it) => !kept(it))
+  removeAfterDataLoss(state, brokerId, lost, flushed, out)
+  if (!hasAllData) state.shrinks.onDataLoss(brokerId, (topicId) => evidenceOf(topicId) === undefined)
+}
+
+/** Returns a test for whether the broker's previous incarnation fsynced a topic's records before it acknowledged them. */
+function flushEvidence(
+  state: ControllerState,
+  request: Request,
+  existing: BrokerImage | undefined,
+): (topicId: Uuid) => FlushEvidence | undefined {
+  // A broker that names another epoch has found damage, or was restored from a copy. Kafka exposes a record before it has flushed it.
+  if (existing === undefined || request.previousBrokerEpoch !== NO_OFFSET || !isOdradekBroker(existing.features)) return () => undefined
+  const claim = flushClaimField.read(request)
+  if (claim === null) return (topicId) => (isDurable(state, topicId) ? 'assumed' : undefined)
+  const isCurrent = claim.incarnationIds.includes(existing.incarnationId)
+  const unflushed = new Set(claim.unflushedTopicIds)
+  return (topicId) => (isCurrent && !unflushed.has(topicId) ? 'claimed' : undefined)
 }
 
 function hasDirectoryOf(

@@ -1,10 +1,10 @@
 import { assert } from '../../../base/assert.ts'
 import { type Millis, NO_NODE, type NodeId } from '../../../base/units.ts'
 import type { BrokerImage } from '../../../metadata/brokers-image.ts'
-import { directoryOf, type PartitionImage } from '../../../metadata/partition-image.ts'
-import { partitionChange, type PartitionTarget } from '../partitions/partition-change.ts'
+import { directoryOf, isInIsrOrElr, NO_LEADER_CHANGE, type PartitionImage } from '../../../metadata/partition-image.ts'
+import { type FlushEvidence, partitionChange, type PartitionTarget } from '../partitions/partition-change.ts'
 import type { PartitionKey } from '../partitions/partition-index.ts'
-import { changeContext, type ControllerState, type RecordBatch, uncleanElectionAllowed } from '../state.ts'
+import { changeContext, type ControllerState, partitionsAt, type RecordBatch, uncleanElectionAllowed } from '../state.ts'
 
 /**
  * Fencing is safe even if the broker is alive. The next leader comes from the committed ISR, so it has all acknowledged records. The old
@@ -73,15 +73,26 @@ export function removeFromIsrs(state: ControllerState, broker: NodeId, partition
  * ReplicationControlManager.handleBrokerShutdown). Without ELR the last ISR member stays in the ISR, but leads again only if its log
  * is the most complete.
  */
-export function removeAfterDataLoss(state: ControllerState, broker: NodeId, partitions: readonly PartitionKey[], out: RecordBatch): void {
+export function removeAfterDataLoss(
+  state: ControllerState,
+  broker: NodeId,
+  partitions: readonly PartitionKey[],
+  flushed: (partition: PartitionKey) => FlushEvidence | undefined,
+  out: RecordBatch,
+): void {
   const isActive = (id: NodeId): boolean => id !== broker && state.image.brokers.isActive(id)
-  const target = ({ isr }: PartitionImage): PartitionTarget => ({ isr: isr.filter((id) => id !== broker), lossy: [broker] })
+  const target = (it: PartitionImage): PartitionTarget => ({
+    isr: it.isr.filter((id) => id !== broker),
+    lossy: [broker],
+    flushed: flushed(it),
+  })
   for (const key of partitions) change(state, key, isActive, target, out)
 }
 
-/** The partitions that have the broker in their ISR or ELR. */
-export function isrOrElrPartitions(state: ControllerState, broker: NodeId): readonly PartitionKey[] {
-  return [...state.index.inIsrOf(broker), ...state.index.inElrOf(broker)]
+/** The partitions that have the broker in their ISR, ELR or `lastIsr`. */
+export function partitionsRelyingOn(state: ControllerState, broker: NodeId): readonly PartitionKey[] {
+  const others = [...partitionsAt(state, state.index.inLastIsrOf(broker))].filter((it) => !isInIsrOrElr(it.partition, broker))
+  return [...state.index.inIsrOf(broker), ...state.index.inElrOf(broker), ...others.map((it) => it.key)]
 }
 
 /**
@@ -121,6 +132,12 @@ function change(
   const partition = topic?.partitions[at]
   assert(topic !== undefined && partition !== undefined, `partition ${at} of ${topicId} is in the index, not in the image`)
   const election = uncleanElectionAllowed(state, topic) ? 'unclean' : 'online'
-  const draft = partitionChange(partition, { election, ...target(partition) }, changeContext(state, topic, partition, isActive))
-  if (draft !== null) out.add('partitionChange', draft)
+  const context = changeContext(state, topic, partition, isActive)
+  const recentlyInSync = state.shrinks.inSync(partition)
+  const draft = partitionChange(partition, { election, recentlyInSync, ...target(partition) }, context)
+  if (draft === null) return
+  out.add('partitionChange', draft)
+  const leader = draft.leader === NO_LEADER_CHANGE ? partition.leader : (draft.leader ?? NO_NODE)
+  if (context.tracksLastIsr && partition.leader !== NO_NODE && partition.isr.includes(leader))
+    state.shrinks.add(partition, leader, recentlyInSync)
 }

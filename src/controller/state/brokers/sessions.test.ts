@@ -85,7 +85,7 @@ test('a Kafka broker keeps its id between heartbeats, and is fenced at once when
   assert.equal(controller.register(2, { features: kafka }).errorCode, ErrorCode.NONE)
 })
 
-test('after a power loss, a durable topic keeps an Odradek broker in its ELR, but not a Kafka broker', () => {
+test('after a power loss, a durable topic presumes an earlier release to be in sync, but not a Kafka broker', () => {
   const controller = cluster(defaultSessionTimes, odradek(), odradek(), kafka)
   controller.createTopic('t', [[1, 2, 3]], { 'flush.messages': '1', 'min.insync.replicas': '3' })
   for (const [brokerId, features] of [
@@ -95,5 +95,5 @@ test('after a power loss, a durable topic keeps an Odradek broker in its ELR, bu
     controller.internal({ api: 'fence', brokerId, brokerEpoch: controller.epochs.get(brokerId) ?? -1, why: 'gone' })
     assert.equal(controller.register(brokerId, { features }).errorCode, ErrorCode.NONE)
   }
-  assert.deepEqual(controller.image.topics.byName('t')?.partitions[0]?.eligibleLeaderReplicas, [2])
+  assert.deepEqual(controller.image.topics.byName('t')?.partitions[0]?.lastIsr, { complete: [1], presumed: [2], isInDoubt: false })
 })

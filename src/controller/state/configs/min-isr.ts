@@ -1,4 +1,5 @@
 import { ResourceType, type ConfigResource } from '../../../metadata/configs-image.ts'
+import { isEmptyLastIsr } from '../../../metadata/last-isr.ts'
 import { needsLogComparison, type PartitionImage } from '../../../metadata/partition-image.ts'
 import type { TopicImage } from '../../../metadata/topics-image.ts'
 import { done, type Outcome, refused } from '../outcome.ts'
@@ -21,22 +22,33 @@ export function minIsrRefusal(state: ControllerState, { type, name }: ConfigReso
 /**
  * Clears the ELR after `min.insync.replicas` changes, because an ISR that was too small may now commit records that ELR members lack. A
  * partition with an empty ISR cannot commit, so it keeps its ELR, which it needs for a clean election, and its last known ELR. Kafka clears those too.
+ * `lastIsr` is cleared in the partitions that have a leader.
  */
 export function clearElr(state: ControllerState, { type, name }: ConfigResource, out: RecordBatch): void {
   const topicName = type === ResourceType.TOPIC ? name : ''
   const topics = topicName === '' ? [...state.image.topics.all()] : [state.image.topics.byName(topicName)]
   const withEligible = topics.flatMap((topic) => (topic === undefined ? [] : withElr(topic)))
-  const clearing = withEligible.filter((it) => it.isr.length > 0 && !needsLogComparison(it))
-  if (clearing.length === withEligible.length) {
+  const clearing = withEligible.filter(
+    (it) => it.isr.length > 0 && !needsLogComparison(it) && (it.leader >= 0 || isEmptyLastIsr(it.lastIsr)),
+  )
+  if (clearing.length === withEligible.length && clearing.every(hasElr)) {
     if (clearing.length > 0) out.add('clearElr', { topicName })
     return
   }
-  for (const { topicId, partition } of clearing)
-    out.add('partitionChange', { topicId, partitionId: partition, eligibleLeaderReplicas: [], lastKnownElr: [] })
+  for (const it of clearing)
+    out.add('partitionChange', {
+      topicId: it.topicId,
+      partitionId: it.partition,
+      ...(hasElr(it) && { eligibleLeaderReplicas: [], lastKnownElr: [] }),
+    })
 }
 
 function withElr({ partitions }: TopicImage): readonly PartitionImage[] {
-  return partitions.flatMap((it) => (it === undefined || it.eligibleLeaderReplicas.length + it.lastKnownElr.length === 0 ? [] : [it]))
+  return partitions.flatMap((it) => (it !== undefined && (hasElr(it) || !isEmptyLastIsr(it.lastIsr)) ? [it] : []))
+}
+
+function hasElr({ eligibleLeaderReplicas, lastKnownElr }: PartitionImage): boolean {
+  return eligibleLeaderReplicas.length + lastKnownElr.length > 0
 }
 
 /** Writes the configs that ELR requires (ConfigurationControlManager.maybeGenerateElrSafetyRecords). */

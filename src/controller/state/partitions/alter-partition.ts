@@ -94,7 +94,7 @@ function alterOne(
     isr: after.isr,
     leaderRecoveryState: after.leaderRecoveryState,
     partitionEpoch: after.partitionEpoch,
-    ...(after.eligibleLeaderReplicas.length > 0 && minIsrField.write({ minIsr: cluster.minIsr })),
+    ...(after.eligibleLeaderReplicas.length + after.lastIsr.complete.length > 0 && minIsrField.write({ minIsr: cluster.minIsr })),
   }
 }
 

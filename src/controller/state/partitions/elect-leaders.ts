@@ -8,7 +8,8 @@ import type { ControllerRequest, ControllerResponse, RequestContext } from '../c
 import { done, type Outcome, refused } from '../outcome.ts'
 import { electionsPerRoundMax, recordsPerRequestMax } from '../settings.ts'
 import { changeContext, type ControllerState, type RecordBatch, uncleanElectionAllowed } from '../state.ts'
-import { electByLogs } from '../unclean-recovery/elect-by-logs.ts'
+import { comparisonOf, electByLogs } from '../unclean-recovery/elect-by-logs.ts'
+import { awaitsActiveReplica } from '../unclean-recovery/obstacles.ts'
 import { partitionChange } from './partition-change.ts'
 
 type Request = ControllerRequest<'electLeaders'>
@@ -68,7 +69,11 @@ function electOne(state: ControllerState, kind: Kind, name: string, partitionId:
 function elect(state: ControllerState, topic: TopicImage, partitionId: number, kind: Kind | 'unclean', out: RecordBatch): Outcome {
   const partition = topic.partitions[partitionId]
   if (partition === undefined) return refused('UNKNOWN_TOPIC_OR_PARTITION')
-  if (kind === 'any' && electByLogs(state, topic, partition, out) !== null) return done
+  const comparison = kind === 'any' ? comparisonOf(state, topic, partition) : null
+  if (comparison !== null && !awaitsActiveReplica(state, partition)) {
+    electByLogs(state, topic, partition, comparison, out)
+    return done
+  }
   const draft = partitionChange(partition, { election: kind }, changeContext(state, topic, partition))
   if (draft !== null) {
     out.add('partitionChange', draft)

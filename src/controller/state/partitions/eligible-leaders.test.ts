@@ -108,14 +108,14 @@ test('an unclean restart removes a replica from the ELR and the ISR, even as the
   assert.deepEqual(lastKnown(controller), [3, 2])
 })
 
-test('a replica of a durable topic can lead after a power loss', () => {
+test('a replica of a durable topic is not eligible after a power loss', () => {
   const controller = cluster({ durable: true })
   dies(controller, 1, 2)
   returnsAfterPowerLoss(controller, 3)
-  assert.equal(formatPartition(controller.partition('t')), '3/4 [3] {2} (1,2,3)', 'the last leader is elected again')
+  assert.equal(formatPartition(controller.partition('t')), '-1/3 [] {2} (1,2,3)')
   dies(controller, 3)
   returnsAfterPowerLoss(controller, 2)
-  assert.equal(formatPartition(controller.partition('t')), '2/6 [2] {3} (1,2,3)')
+  assert.equal(formatPartition(controller.partition('t')), '-1/3 [] (1,2,3)')
 })
 
 test('a replica of a durable topic leaves the ELR if its directory was replaced', () => {
@@ -125,6 +125,7 @@ test('a replica of a durable topic leaves the ELR if its directory was replaced'
   controller.register(3, { dirs: [directory(3, 7)] })
   controller.heartbeat(3)
   assert.equal(formatPartition(controller.partition('t')), '-1/3 [] {2} (1,2,3)', 'the flushed data is not in the new directory')
+  assert.deepEqual(controller.partition('t').lastIsr, { complete: [2], presumed: [1], isInDoubt: false })
 })
 
 test('after one broker loses power and the others crash, a replica with all acknowledged records leads', () => {

@@ -1,6 +1,7 @@
 import { AssertionError } from '../../../base/assert.ts'
 import { sameList } from '../../../base/lists.ts'
 import { NO_NODE, type NodeId, type Uuid } from '../../../base/units.ts'
+import { isEmptyLastIsr, type LastIsr, lastIsrTag, membersOf, noLastIsr } from '../../../metadata/last-isr.ts'
 import { bumpsLeaderEpochOnIsrShrink, hasDirectories, hasEligibleLeaderReplicas } from '../../../metadata/metadata-version.ts'
 import {
   directoryOf,
@@ -20,6 +21,9 @@ import type { RecordDraft } from '../../../metadata/record-types.ts'
  */
 export type Election = 'preferred' | 'online' | 'unclean' | 'any'
 
+/** `claimed`: the broker's disk says so. `assumed`: only the topic's setting does, because the broker runs an earlier release. */
+export type FlushEvidence = 'claimed' | 'assumed'
+
 /** The requested state of a partition. Omitted fields keep their value. */
 export interface PartitionTarget {
   readonly isr?: readonly NodeId[]
@@ -28,10 +32,16 @@ export interface PartitionTarget {
   readonly removing?: readonly NodeId[]
   readonly leaderRecoveryState?: number
   readonly election?: Election
-  /** The replica with the most complete log. It is elected uncleanly if no clean election is possible. */
+  /** The replica with the most complete log. It becomes the only member of the ISR and ELR. */
   readonly mostComplete?: NodeId
+  /** The logs show that `mostComplete` has every committed record, so the partition does not become RECOVERING. */
+  readonly isLossless?: boolean
   /** Replicas that may have lost data, through a power loss or a failed directory. */
   readonly lossy?: readonly NodeId[]
+  /** The `lossy` replicas have only lost power, and had fsynced their acknowledged records. */
+  readonly flushed?: FlushEvidence | undefined
+  /** Replicas that left the ISR after the leader's last heartbeat (`UnconfirmedShrinks`). */
+  readonly recentlyInSync?: readonly NodeId[]
   /** The replica that leaves the ISR because its broker has registered again. */
   readonly restarted?: NodeId
   /** Bumps the leader epoch even if the leader stays, to invalidate fetches from the current epoch. */
@@ -57,6 +67,8 @@ export interface ChangeContext {
   readonly minIsr: number
   /** `eligible.leader.replicas.version` is 1 or higher. */
   readonly elrEnabled: boolean
+  /** Whether the partition keeps the lists of `LastIsr`. */
+  readonly tracksLastIsr: boolean
   /** Whether this controller has had a heartbeat from the broker's current registration. */
   readonly hasHeartbeat: (broker: NodeId) => boolean
   /** Whether `UncleanRecovery` will elect a leader if no replica is known to be complete. */
@@ -101,6 +113,8 @@ interface Goal {
  *  7. Any change that satisfies a reassignment also completes it.
  *  8. A reassignment never brings two brokers of one host into the ISR, so min ISR counts hosts. A move within a host completes by itself
  *     in the change that would (decision 0064).
+ *  9. While a durable partition cannot commit, `lastIsr` lists the replicas that were in sync. A replica leaves it by losing fsynced data.
+ *     An election that may lose records starts the lists again.
  */
 export function partitionChange(
   partition: PartitionImage,
@@ -110,9 +124,11 @@ export function partitionChange(
   const goal = completed(partition, target, context)
   const elected = elect(partition, goal, target, context)
   const isr = isrAfter(partition, goal, elected, context)
-  // An old metadata version has no last known ELR. The recovery state still makes followers keep the records that the next leader lacks.
-  const isUnrecorded = losesLastMember(partition, goal, target, context) && !hasEligibleLeaderReplicas(context.metadataVersion)
-  const recovery = elected.unclean || isUnrecorded ? RECOVERING : (target.leaderRecoveryState ?? partition.leaderRecoveryState)
+  const mayLose = elected.unclean && target.isLossless !== true
+  const lastIsr = lastIsrAfter(partition, goal, isr, { leader: elected.leader, unclean: mayLose }, target, context)
+  // Other controllers ignore `isInDoubt`. The recovery state still makes followers keep the records that their next leader lacks.
+  const isUnrecorded = lastIsr.isInDoubt && lastIsr.complete.length === 0
+  const recovery = mayLose || isUnrecorded ? RECOVERING : (target.leaderRecoveryState ?? partition.leaderRecoveryState)
   const namesLeader = elected.leader !== partition.leader || target.bumpEpoch === true || mustBumpEpoch(partition, goal, isr, context)
   const eligibles = eligibleChange(partition, goal, isr, elected, target, context)
   const replicas = replicaChange(partition, goal, joining(partition, isr, elected), context, target.directory)
@@ -137,7 +153,50 @@ export function partitionChange(
   if (isr.some((replica) => !goal.replicas.includes(replica)))
     throw new AssertionError(`ISR ${isr.join()} outside the replicas ${goal.replicas.join()}`)
   const isNoOp = change.isr === null && !namesLeader && change.leaderRecoveryState === -1 && isAllNull(eligibles) && isAllNull(replicas)
-  return isNoOp ? null : change
+  if (isNoOp && keepsAll(partition.lastIsr, lastIsr)) return null
+  return isEmptyLastIsr(lastIsr) ? change : { ...change, ...lastIsrTag(lastIsr) }
+}
+
+/** New members alone need no record, because the next change derives them again. */
+function keepsAll(before: LastIsr, after: LastIsr): boolean {
+  return (
+    before.isInDoubt === after.isInDoubt &&
+    before.complete.every((it) => after.complete.includes(it)) &&
+    before.presumed.every((it) => after.presumed.includes(it))
+  )
+}
+
+function lastIsrAfter(
+  partition: PartitionImage,
+  goal: Goal,
+  isr: readonly NodeId[],
+  { leader, unclean }: Elected,
+  target: PartitionTarget,
+  context: ChangeContext,
+): LastIsr {
+  if (unclean || (leader !== NO_NODE && canCommit(isr, goal.replicas, context))) return noLastIsr
+  const isUnlisted = leader === NO_NODE && (partition.lastIsr.isInDoubt || !hasEligibleLeaderReplicas(context.metadataVersion))
+  const { complete, presumed } = lastInSync(partition, goal.replicas, target, context)
+  return { complete, presumed, isInDoubt: isUnlisted && isInDoubt(partition, goal, target, context) }
+}
+
+/** The lists of `LastIsr` before the change, without the replicas that lose data in it. */
+function lastInSync(
+  partition: PartitionImage,
+  replicas: readonly NodeId[],
+  { lossy = [], flushed, recentlyInSync = [] }: PartitionTarget,
+  context: ChangeContext,
+): LastIsr {
+  if (!context.tracksLastIsr) return noLastIsr
+  const couldCommit = partition.leader !== NO_NODE && canCommit(partition.isr, partition.replicas, context)
+  const earlier = couldCommit ? { ...noLastIsr, presumed: recentlyInSync } : partition.lastIsr
+  const wasComplete = (id: NodeId): boolean =>
+    earlier.complete.includes(id) || (isInIsrOrElr(partition, id) && !needsLogComparison(partition))
+  const remaining = replicas.filter(
+    (id) => (wasComplete(id) || earlier.presumed.includes(id)) && (flushed !== undefined || !lossy.includes(id)),
+  )
+  const complete = remaining.filter((id) => wasComplete(id) && (flushed === 'claimed' || !lossy.includes(id)))
+  return { complete, presumed: remaining.filter((id) => !complete.includes(id)), isInDoubt: false }
 }
 
 /** A leader from outside the ISR was elected uncleanly or from the ELR, and becomes the only ISR member. */
@@ -229,11 +288,12 @@ function losesLastMember({ isr }: PartitionImage, goal: Goal, { lossy }: Partiti
 function isInDoubt(partition: PartitionImage, goal: Goal, target: PartitionTarget, context: ChangeContext): boolean {
   if (needsLogComparison(partition)) return true
   if (context.elrEnabled) return goal.isr.length + goal.elr.length === 0
-  return losesLastMember(partition, goal, target, context) && hasEligibleLeaderReplicas(context.metadataVersion)
+  return losesLastMember(partition, goal, target, context)
 }
 
 function elect(partition: PartitionImage, goal: Goal, target: PartitionTarget, context: ChangeContext): Elected {
   const { election = 'online', mostComplete } = target
+  if (mostComplete !== undefined) return { leader: mostComplete, unclean: true }
   const clean = (leader: NodeId) => ({ leader, unclean: false })
   // A replica that joins the ISR in this change has all the data, whatever happened to its old directory.
   const joins = (broker: NodeId): boolean => goal.isr.includes(broker) && !partition.isr.includes(broker)
@@ -244,13 +304,16 @@ function elect(partition: PartitionImage, goal: Goal, target: PartitionTarget, c
   const excludedLast = (a: NodeId, b: NodeId): number => Number(context.isExcluded(a)) - Number(context.isExcluded(b))
   const online = context.chooseLeader(goal.replicas.filter(isValid).sort(excludedLast))
   if (isInDoubt(partition, goal, target, context)) {
-    if (mostComplete !== undefined) return { leader: mostComplete, unclean: true }
-    if (election === 'preferred' || (election !== 'any' && context.comparesLogs())) return clean(NO_NODE)
+    const isCompared = context.comparesLogs() || lastInSync(partition, goal.replicas, target, context).complete.length > 0
+    if (election === 'preferred' || (election !== 'any' && isCompared)) return clean(NO_NODE)
     if (online !== undefined) return { leader: online, unclean: true }
   }
   if (election === 'preferred' && online === preferred && !context.isInMaintenance(preferred)) return clean(preferred)
   if (isValid(partition.leader)) return clean(partition.leader)
   if (online !== undefined) return clean(online)
+  // The logs of a durable partition are compared even while an eligible replica is away.
+  if (election === 'unclean' && membersOf(lastInSync(partition, goal.replicas, target, context)).some(canLead) && context.comparesLogs())
+    return clean(NO_NODE)
   const mayLose = election === 'unclean' || election === 'any'
   const lossy = mayLose ? uncleanLeader(partition, goal, election, context) : soleReplica(goal, context)
   return lossy === undefined ? clean(NO_NODE) : { leader: lossy, unclean: true }
@@ -304,7 +367,8 @@ function eligibleChange(
   let last: readonly NodeId[] = []
   if (elected.leader === NO_NODE && needsLogComparison(partition)) last = partition.lastKnownElr
   else if (context.elrEnabled) last = elected.unclean ? [] : lastKnownAfter(partition, { ...goal, isr, elr }, elected, target, context)
-  else if (elected.leader === NO_NODE && isInDoubt(partition, goal, target, context)) last = isr
+  else if (elected.leader === NO_NODE && hasEligibleLeaderReplicas(context.metadataVersion) && isInDoubt(partition, goal, target, context))
+    last = isr
   return {
     eligibleLeaderReplicas: sameList(elr, partition.eligibleLeaderReplicas) ? null : elr,
     lastKnownElr: sameList(last, partition.lastKnownElr) ? null : last,

@@ -1,6 +1,7 @@
 import type { NodeId, Uuid } from '../../../base/units.ts'
 import { changedPartitions, type ClusterChanges, type PartitionListener } from '../../../metadata/changes.ts'
-import { hasPreferredLeader, isReassigning, needsLogComparison, type PartitionImage } from '../../../metadata/partition-image.ts'
+import { membersOf, noLastIsr } from '../../../metadata/last-isr.ts'
+import { allowsLogComparison, hasPreferredLeader, isReassigning, type PartitionImage } from '../../../metadata/partition-image.ts'
 import type { TopicImage } from '../../../metadata/topics-image.ts'
 
 export interface PartitionKey {
@@ -73,12 +74,13 @@ class ReplicaSets {
 export class PartitionIndex implements PartitionListener {
   private readonly inIsr = new ReplicaSets()
   private readonly inElr = new ReplicaSets()
+  private readonly inLastIsr = new ReplicaSets()
   private readonly leaderCounts = new Map<NodeId, number>()
   /** Has only the brokers with replicas, registered or not. */
   readonly replicaCounts = new Map<NodeId, number>()
   /** Partitions without a leader. */
   readonly leaderless = new PartitionSet()
-  /** Leaderless partitions without a replica that is known to be complete. */
+  /** Leaderless partitions that a comparison of the logs may give a leader. */
   readonly withoutCandidates = new PartitionSet()
   /** Partitions whose leader is not the preferred replica, including leaderless ones. */
   readonly imbalanced = new PartitionSet()
@@ -92,6 +94,10 @@ export class PartitionIndex implements PartitionListener {
   /** Partitions that have the broker in their ELR. Disjoint from `inIsrOf`. */
   inElrOf(broker: NodeId): Iterable<PartitionKey> {
     return this.inElr.of(broker)?.all() ?? []
+  }
+
+  inLastIsrOf(broker: NodeId): Iterable<PartitionKey> {
+    return this.inLastIsr.of(broker)?.all() ?? []
   }
 
   inIsrCount(broker: NodeId): number {
@@ -118,6 +124,7 @@ export class PartitionIndex implements PartitionListener {
   private change(key: PartitionKey, before: PartitionImage | undefined, after: PartitionImage | undefined): void {
     this.inIsr.follow(key, before?.isr, after?.isr)
     this.inElr.follow(key, before?.eligibleLeaderReplicas, after?.eligibleLeaderReplicas)
+    this.inLastIsr.follow(key, membersOf(before?.lastIsr ?? noLastIsr), membersOf(after?.lastIsr ?? noLastIsr))
     if (before?.replicas !== after?.replicas) {
       this.countReplicas(after, 1)
       this.countReplicas(before, -1)
@@ -127,7 +134,7 @@ export class PartitionIndex implements PartitionListener {
       if (after !== undefined) this.countLeader(after.leader, 1)
     }
     this.leaderless.put(key, after !== undefined && after.leader < 0)
-    this.withoutCandidates.put(key, after !== undefined && needsLogComparison(after))
+    this.withoutCandidates.put(key, after !== undefined && allowsLogComparison(after))
     this.imbalanced.put(key, after !== undefined && !hasPreferredLeader(after))
     this.reassigning.put(key, after !== undefined && isReassigning(after))
   }

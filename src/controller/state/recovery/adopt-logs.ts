@@ -12,6 +12,7 @@ import {
   RECOVERED,
   targetReplicas,
 } from '../../../metadata/partition-image.ts'
+import { noLastIsr } from '../../../metadata/last-isr.ts'
 import { hasEligibleLeaderReplicas } from '../../../metadata/metadata-version.ts'
 import { recoveryGaps } from '../../../metadata/quorum-recovery.ts'
 import { remoteFolderOf } from '../../../metadata/tiered-topics.ts'
@@ -145,6 +146,7 @@ function newPartition(topicId: Uuid, partition: number, replicas: readonly NodeI
     lastKnownElr: [],
     leaderEpoch,
     uncleanEpoch: NO_EPOCH,
+    lossyEpoch: NO_EPOCH,
     partitionEpoch: 0,
   }
 }
@@ -154,6 +156,7 @@ const leaderless = {
   leaderRecoveryState: RECOVERED,
   isr: [],
   eligibleLeaderReplicas: [],
+  lastIsr: noLastIsr,
   addingReplicas: [],
   removingReplicas: [],
 } as const

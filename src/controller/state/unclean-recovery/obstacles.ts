@@ -21,6 +21,10 @@ export function awaitedReplicas(state: ControllerState, partition: PartitionImag
   })
 }
 
+export function awaitsActiveReplica(state: ControllerState, partition: PartitionImage): boolean {
+  return awaitedReplicas(state, partition).some((it) => state.image.brokers.isActive(it))
+}
+
 export function obstaclesOf(state: ControllerState, partition: PartitionImage, awaited: readonly NodeId[]): readonly Obstacle[] {
   const brokers = lastInSync(partition)
   if (!brokers.some((it) => hasOnlineDirectory(state, partition, it)))
@@ -37,8 +41,8 @@ export function adviceFor({ kind, brokers }: Obstacle): string {
   return `${names} does not report its log. The replica is offline or corrupt, or the broker runs Kafka or an earlier release. Repair or upgrade it`
 }
 
-/** An old metadata version records no last known ELR. Every replica that is not being added counts then. */
-function lastInSync({ replicas, addingReplicas, lastKnownElr }: PartitionImage): readonly NodeId[] {
-  const known = replicas.filter((it) => lastKnownElr.includes(it))
+/** If the metadata names none, every replica that is not being added counts. */
+function lastInSync({ replicas, addingReplicas, lastKnownElr, lastIsr, isr }: PartitionImage): readonly NodeId[] {
+  const known = replicas.filter((it) => lastKnownElr.includes(it) || lastIsr.complete.includes(it) || isr.includes(it))
   return known.length > 0 ? known : replicas.filter((it) => !addingReplicas.includes(it))
 }

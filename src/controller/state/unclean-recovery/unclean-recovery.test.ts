@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { RECOVERING } from '../../../metadata/partition-image.ts'
-import { type LogEnd, logEndsField, logEndsRequestField } from '../../../protocol/log-end-fields.ts'
+import { type FlushClaim, type LogEnd, logEndsField, logEndsRequestField } from '../../../protocol/log-end-fields.ts'
 import { directory, TestController } from '../fixture.test.ts'
 import { electionsPerRoundMax } from '../settings.ts'
 import { logsPerHeartbeatMax } from './unclean-recovery.ts'
@@ -160,3 +160,155 @@ test('requests and elections are bounded, and offline replicas do not hold up ot
   run(controller, secondIsLongest, logsPerHeartbeatMax)
   assert.equal(controller.image.topics.byName('t')?.partitions.filter((it) => it?.leader === 2).length, electionsPerRoundMax + 1)
 })
+
+/** A durable topic that waits two seconds for a replica, so that one `run` covers the short wait, and not the long one. */
+function durable({ elr = true, minIsr = 2, replicas = [1, 2, 3] } = {}): TestController {
+  const controller = new TestController({ elr }).up(...replicas)
+  controller.createTopic('t', [replicas], { 'min.insync.replicas': String(minIsr), 'flush.messages': '1' })
+  configure(controller, '', 'odradek.unclean.recovery.wait.ms', '2000')
+  return controller
+}
+
+function configure(controller: TestController, topic: string, name: string, value: string): void {
+  const resources = [{ resourceType: topic === '' ? 4 : 2, resourceName: topic, configs: [{ name, configOperation: 0, value }] }]
+  assert.equal(controller.call('incrementalAlterConfigs', { resources, validateOnly: false }).responses[0]?.errorCode, 0)
+}
+
+function fence(controller: TestController, ...ids: number[]): TestController {
+  for (const id of ids) controller.internal({ api: 'fence', brokerId: id, brokerEpoch: controller.epochs.get(id) ?? -1, why: 'gone' })
+  return controller
+}
+
+/** The brokers register after a power loss. */
+function boot(controller: TestController, ids: number[], claim: Partial<FlushClaim> = {}, previousEpoch = -1): TestController {
+  for (const id of ids) {
+    const incarnationIds = [controller.image.brokers.byId(id)?.incarnationId ?? '']
+    controller.internal({ api: 'brokerConnectionLost', brokerId: id, brokerEpoch: controller.epochs.get(id) ?? -1 })
+    assert.equal(controller.register(id, { previousEpoch, flushClaim: { incarnationIds, unflushedTopicIds: [], ...claim } }).errorCode, 0)
+  }
+  return controller
+}
+
+const blackout = (controller: TestController, returning = [1, 2, 3]) => boot(fence(controller, 1, 2, 3), returning)
+const withoutThird: Logs = { 1: at(0, 5), 2: at(0, 9) }
+
+/** The leader and the verdict, with `late` after the long wait; or `waits`. */
+function outcome(controller: TestController, reports: Logs): string {
+  for (let runs = 1; runs <= 9; runs += 1) {
+    if (run(controller, reports) < 0) continue
+    const { leader, leaderEpoch, uncleanEpoch, leaderRecoveryState } = controller.partition('t')
+    const lossless = uncleanEpoch === leaderEpoch ? 'partial' : 'complete'
+    return `${leader} ${leaderRecoveryState === RECOVERING ? 'lossy' : lossless}${runs > 6 ? ' late' : ''}`
+  }
+  return 'waits'
+}
+
+const orders = ['123', '132', '213', '231', '312', '321'].map((it) => Array.from(it, Number))
+for (const elr of [true, false]) {
+  const named = (text: string) => `durable, ${elr ? 'with' : 'without'} ELR: ${text}`
+
+  test(named('the longest log leads cleanly, in any order of failure and return'), () => {
+    for (const minIsr of [1, 2])
+      for (const order of orders) {
+        assert.equal(outcome(boot(durable({ elr, minIsr }), order), secondIsLongest), '2 complete')
+        assert.equal(outcome(blackout(durable({ elr, minIsr }), order), secondIsLongest), '2 complete')
+      }
+  })
+
+  test(named('two intact replicas elect without the third, also after a second power loss and under a new controller'), () => {
+    for (const order of orders) {
+      const controller = boot(fence(durable({ elr }), ...order), [1, 2])
+      controller.internal({ api: 'activate', bootstrap: null })
+      assert.equal(outcome(boot(controller, [2, 1]), withoutThird), '2 partial')
+      assert.deepEqual(controller.partition('t').eligibleLeaderReplicas, [])
+    }
+  })
+
+  test(named('one replica of three never decides, and one of two only after the long wait'), () => {
+    assert.equal(outcome(blackout(durable({ elr }), [2]), { 2: at(0, 9) }), 'waits')
+    for (const id of [1, 2])
+      assert.equal(outcome(blackout(durable({ elr, minIsr: 1, replicas: [1, 2] }), [id]), { [id]: at(0, 9) }), `${id} lossy late`)
+  })
+
+  test(named('a replica that left a running leader confirms nothing'), () => {
+    const controller = fence(durable({ elr }), 1)
+    controller.heartbeat(2)
+    assert.equal(outcome(blackout(controller, [1, 2]), withoutThird), '2 lossy late')
+  })
+
+  test(named('a leader that could commit alone is awaited, even if min ISR was raised again'), () => {
+    const alone = fence(durable({ elr, minIsr: 1 }), 1, 2)
+    alone.heartbeat(3)
+    assert.equal(outcome(blackout(alone, [1, 2]), withoutThird), 'waits')
+    const lowered = fence(durable({ elr }), 1, 2)
+    for (const value of ['1', '2']) configure(lowered, 't', 'min.insync.replicas', value)
+    assert.equal(outcome(blackout(lowered, [1, 2]), withoutThird), 'waits')
+  })
+
+  test(named('a replaced disk of the last leader needs no operator'), () => {
+    const controller = blackout(durable({ elr }), [1, 2])
+    restart(controller, 3, [directory(3, 1)])
+    assert.equal(outcome(controller, { ...withoutThird, 3: {} }), '2 partial')
+  })
+
+  test(named('neither setting for unclean elections prevents the comparison'), () => {
+    const [disabled, allowed] = [durable({ elr }), durable({ elr })]
+    configure(disabled, '', 'odradek.unclean.recovery.enable', 'false')
+    assert.equal(outcome(blackout(disabled), secondIsLongest), '2 complete')
+    configure(allowed, 't', 'unclean.leader.election.enable', 'true')
+    assert.equal(outcome(blackout(allowed, [1, 2]), withoutThird), '2 partial')
+  })
+}
+
+test('an outdated claim, an unflushed topic and damage are no evidence, also after another restart', () => {
+  const faults = [
+    (it: TestController) => boot(it, [1, 2], { incarnationIds: [it.prng.uuid()] }),
+    (it: TestController) => boot(it, [1, 2], { unflushedTopicIds: [it.partition('t').topicId] }),
+    (it: TestController) => boot(it, [1, 2], {}, -2),
+  ]
+  for (const fault of faults)
+    for (const fenced of [[], [1, 2, 3]]) assert.equal(outcome(blackout(fault(fence(durable(), ...fenced)), [1, 2]), withoutThird), 'waits')
+})
+
+test('brokers of an earlier release elect after the long wait, unless unclean recovery is disabled', () => {
+  const controller = fence(durable(), 1, 2, 3)
+  for (const id of [1, 2]) restart(controller, id)
+  configure(controller, '', 'odradek.unclean.recovery.enable', 'false')
+  assert.equal(outcome(controller, withoutThird), 'waits')
+  configure(controller, '', 'odradek.unclean.recovery.enable', 'true')
+  controller.internal({ api: 'activate', bootstrap: null })
+  assert.equal(outcome(controller, withoutThird), '2 lossy late')
+})
+
+test('a broker that is back with an unusable log is awaited only briefly', () => {
+  const controller = blackout(durable())
+  configure(controller, '', 'odradek.unclean.recovery.wait.ms', '60000')
+  assert.equal(outcome(controller, { ...withoutThird, 3: at(2 ** 30, 9) }), '2 partial')
+})
+
+test('a wait of -1 has no limit', () => {
+  const controller = blackout(durable(), [1, 2])
+  configure(controller, '', 'odradek.unclean.recovery.wait.ms', '-1')
+  assert.equal(outcome(controller, withoutThird), 'waits')
+})
+
+test('a broker that has registered and is still starting gets the long wait', () => {
+  const controller = blackout(durable())
+  const pass = controller.pass.bind(controller)
+  controller.pass = (ms) => {
+    controller.heartbeat(3, { offset: -1 })
+    pass(ms)
+  }
+  assert.equal(outcome(controller, withoutThird), '2 partial late')
+})
+
+const durableCases: readonly (readonly [string, Logs, string])[] = [
+  ['a damaged log loses a tie', { ...secondIsLongest, 1: { ...at(0, 9), isDamaged: true } }, '2 complete'],
+  ['a damaged log wins if it is the longest', { ...secondIsLongest, 1: { ...at(0, 10), isDamaged: true } }, '1 complete'],
+  ['a flipped epoch does not beat an intact log', { ...secondIsLongest, 1: at(64, 9) }, '2 partial'],
+  ['a replica that cannot report is not awaited for ever', { ...secondIsLongest, 1: null }, '2 partial'],
+  ['brokers with a lower min ISR prove nothing', { 1: { minIsr: 1 }, 2: { ...at(0, 9), minIsr: 1 }, 3: { minIsr: 1 } }, '2 lossy'],
+  ['a winner that cannot delete records still leads', { ...secondIsLongest, 1: { ...at(0, 5), startOffset: 3 } }, '2 complete'],
+]
+for (const [name, logs, expected] of durableCases)
+  test(`durable: ${name}`, () => assert.equal(outcome(blackout(durable()), logs), expected))

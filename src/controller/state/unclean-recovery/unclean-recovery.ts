@@ -1,20 +1,20 @@
 import { addTo } from '../../../base/grouped.ts'
 import type { Log } from '../../../base/ports.ts'
 import { type Millis, NEVER, type NodeId, type Offset, partitionName } from '../../../base/units.ts'
-import { uncleanRecoveryKey } from '../../../config/tables/unclean-recovery.ts'
+import { replicaWaitKey, uncleanRecoveryKey } from '../../../config/tables/unclean-recovery.ts'
 import type { PartitionImage } from '../../../metadata/partition-image.ts'
 import { isOdradekBroker } from '../../../metadata/session-times.ts'
 import type { TopicImage } from '../../../metadata/topics-image.ts'
 import { findingsField, healthRequestField, type NodeFinding } from '../../../protocol/health-fields.ts'
-import { logEndsField, logEndsRequestField } from '../../../protocol/log-end-fields.ts'
+import { logEndsField, logEndsRequestField, type RequestedLogs } from '../../../protocol/log-end-fields.ts'
 import type { ApiCommand, ApiReply } from '../commands.ts'
 import { partitionChange } from '../partitions/partition-change.ts'
 import type { PartitionKey } from '../partitions/partition-index.ts'
 import { electionsPerRoundMax } from '../settings.ts'
 import { changeContext, clusterSetting, type ControllerState, partitionsAt, type RecordBatch, uncleanElectionAllowed } from '../state.ts'
-import { electByLogs } from './elect-by-logs.ts'
-import { adviceFor, awaitedReplicas, type Obstacle, obstaclesOf } from './obstacles.ts'
-import type { ReportedLog } from './reported-logs.ts'
+import type { Comparison } from './compare-logs.ts'
+import { comparisonOf, electByLogs } from './elect-by-logs.ts'
+import { adviceFor, awaitedReplicas, awaitsActiveReplica, type Obstacle, obstaclesOf } from './obstacles.ts'
 
 /** A report of this many logs has 100 KB. */
 export const logsPerHeartbeatMax = 2_000
@@ -27,34 +27,51 @@ const firstWarningMs: Millis = 10_000
 const warningIntervalMs: Millis = 60_000
 /** How long a partition that may get a leader without all reports waits for them. */
 const reportWaitMs: Millis = 5_000
+/** Multiplies `odradek.unclean.recovery.wait.ms` if the election may lose records, or if a missing broker is starting. */
+const longWaitFactor = 10
 /** How long `health` warns of an election. */
 const electionReportedMs: Millis = 24 * 3_600_000
 
 interface Waiting {
   readonly obstacle: Obstacle
+  /** The latest election of these partitions; NEVER if they wait without limit. */
+  until: Millis
   readonly keys: PartitionKey[]
 }
+
+/** When the conditions of a partition's timeouts began to hold; NEVER while they do not. */
+interface Timers {
+  /** A replica can be asked for its log. */
+  askedAt: Millis
+  /** The reports suffice for an election without the other replicas. */
+  sufficientAt: Millis
+  /** The election waits only for its winner to delete records. */
+  decidedAt: Millis
+}
+
+type LogRequest = RequestedLogs[number] & { readonly state: PartitionImage }
 
 /**
  * Gives a leader to the partitions without a replica that is known to be complete (decision 0013). Heartbeats carry the requests and reports of log ends.
  * Invariants:
  *
- *  1. A partition with a replica that has all acknowledged records is never touched.
- *  2. An election needs a current report from every replica, however long that takes.
+ *  1. An eligible replica that returns leads without a comparison.
+ *  2. An election needs a current report from every replica.
  *  3. An election needs a replica that was last in sync and still has its directory. Otherwise the records may be on disks that are not mounted.
  *  4. A topic that allows unclean elections is exempt from 2 and 3 after `reportWaitMs`.
- *  5. Only the election is written to the metadata log. A new active controller asks for the reports again.
+ *  5. A durable topic is exempt after `odradek.unclean.recovery.wait.ms`, if half of the replicas have reported, and one of them is intact.
+ *  6. Only the election is written to the metadata log. A new active controller asks for the reports again, and restarts the timeouts.
  */
 export class UncleanRecovery {
   nextRoundAt: Millis = NEVER
   private readonly state: ControllerState
   private readonly log: Log | undefined
   /** The logs to ask each broker about. A queue is refilled only when it is empty, so offline replicas cannot starve the others. */
-  private readonly requests = new Map<NodeId, PartitionKey[]>()
+  private readonly requests = new Map<NodeId, LogRequest[]>()
   private nextWarningAt: Millis = NEVER
   /** The broker epochs in which brokers have shown that they can report. Earlier releases cannot. */
   private readonly reporters = new Map<NodeId, Offset>()
-  private waitingSince = new WeakMap<PartitionImage, Millis>()
+  private timers = new WeakMap<PartitionImage, Timers>()
   /** From the last round. */
   private waiting: readonly Waiting[] = []
   /** By partition name. */
@@ -68,7 +85,7 @@ export class UncleanRecovery {
   /** Takes the report from a heartbeat, and adds the next request to its response. Adds the findings to a request of `health`. */
   onDecided(now: Millis, command: ApiCommand, reply: ApiReply): ApiReply {
     if (command.api === 'listPartitionReassignments' && reply.api === command.api && healthRequestField.read(command.request) !== null) {
-      const findings = [...(findingsField.read(reply.response)?.findings ?? []), ...this.waitFindings(), ...this.electionFindings(now)]
+      const findings = [...(findingsField.read(reply.response)?.findings ?? []), ...this.waitFindings(now), ...this.electionFindings(now)]
       return findings.length === 0
         ? reply
         : { ...reply, response: { ...reply.response, ...findingsField.write({ findings }, reply.response) } }
@@ -81,38 +98,56 @@ export class UncleanRecovery {
     if (report !== null) this.reporters.set(broker, brokerEpoch)
     const usable = report?.logs.filter((it) => this.state.reportedLogs.add({ ...it, broker, brokerEpoch })) ?? []
     if (usable.length > 0 || this.nextRoundAt === NEVER) this.nextRoundAt = Math.min(this.nextRoundAt, now + busyRoundMs)
-    const partitions = this.requests.get(broker)?.splice(0, logsPerHeartbeatMax) ?? []
+    const queued = this.requests.get(broker)?.splice(0, logsPerHeartbeatMax) ?? []
+    // After an unclean election, the offsets to delete could belong to other records.
+    const partitions = queued.filter((it) => it.deleteBelow === 0 || this.state.image.partition(it.topicId, it.partition) === it.state)
     if (partitions.length === 0) return reply
     return { ...reply, response: { ...reply.response, ...logEndsRequestField.write({ partitions }, reply.response) } }
   }
 
   runRound(now: Millis, out: RecordBatch): void {
-    const { index, reportedLogs } = this.state
+    const { index } = this.state
     const isNeeded = index.withoutCandidates.size > 0
     this.nextRoundAt = isNeeded ? now + Math.max(idleRoundMs, index.withoutCandidates.size * idleMsPerPartition) : NEVER
-    if (isNeeded && clusterSetting(this.state, uncleanRecoveryKey) === true) return this.recover(now, out)
+    if (isNeeded) this.recover(now, out)
+    else this.reset()
+  }
+
+  reset(): void {
     this.nextWarningAt = NEVER
     this.waiting = []
-    this.waitingSince = new WeakMap()
+    this.timers = new WeakMap()
     this.requests.clear()
-    reportedLogs.clear()
+    this.state.reportedLogs.clear()
   }
 
   private recover(now: Millis, out: RecordBatch): void {
     const { state } = this
-    const unreported = new Map<NodeId, PartitionKey[]>()
+    const isEnabled = clusterSetting(state, uncleanRecoveryKey) === true
+    const waitMs = Number(clusterSetting(state, replicaWaitKey))
+    const unreported = new Map<NodeId, LogRequest[]>()
     const waiting = new Map<string, Waiting>()
     for (const { key, topic, partition } of partitionsAt(state, state.index.withoutCandidates.all())) {
+      if (!isEnabled && partition.lastIsr.complete.length === 0) continue
       const awaited = awaitedReplicas(state, partition)
-      for (const broker of awaited) addTo(unreported, broker, key)
+      for (const broker of awaited) addTo(unreported, broker, { ...key, state: partition, deleteBelow: 0 })
       const obstacles = obstaclesOf(state, partition, awaited)
-      if (obstacles.length === 0) this.logElection(now, key, electByLogs(state, topic, partition, out) ?? [])
-      else if (!this.maybeElectDespite(now, topic, partition, obstacles, out)) {
-        for (const obstacle of obstacles) {
-          const cause = `${obstacle.kind} ${obstacle.brokers.join()}`
-          if (!waiting.has(cause)) waiting.set(cause, { obstacle, keys: [] })
-          waiting.get(cause)?.keys.push(key)
-        }
+      const comparison = comparisonOf(state, topic, partition)
+      const mustDelete = comparison !== null && comparison.best.startOffset < comparison.startOffset
+      if (mustDelete) addTo(unreported, comparison.best.broker, { ...key, state: partition, deleteBelow: comparison.startOffset })
+      const timers = this.updateTimers(now, partition, comparison)
+      const isAllowed = comparison !== null && (isEnabled || comparison.verdict !== 'lossy')
+      const until = isAllowed && waitMs >= 0 ? timers.sufficientAt + this.waitFor(now, comparison, waitMs) : NEVER
+      const isOverdue = isEnabled && now >= timers.askedAt + reportWaitMs
+      const mayBeUnclean = isOverdue && uncleanElectionAllowed(state, topic)
+      if (isAllowed && (obstacles.length === 0 || now >= until || (mayBeUnclean && !awaitsActiveReplica(state, partition)))) {
+        timers.decidedAt = Math.min(timers.decidedAt, now)
+        // An earlier release deletes nothing, and a full disk cannot store the new log start offset.
+        if (mustDelete && now < timers.decidedAt + reportWaitMs) continue
+        electByLogs(state, topic, partition, comparison, out)
+        this.logElection(now, key, comparison)
+      } else if (!(isOverdue && until === NEVER && this.maybeElectWithoutLogs(now, topic, partition, obstacles, out))) {
+        for (const obstacle of obstacles) addWaiting(waiting, obstacle, key, until)
       }
       if (out.size >= electionsPerRoundMax) break
     }
@@ -125,11 +160,35 @@ export class UncleanRecovery {
     }
   }
 
+  private updateTimers(now: Millis, partition: PartitionImage, comparison: Comparison | null): Timers {
+    let timers = this.timers.get(partition)
+    if (timers === undefined) this.timers.set(partition, (timers = { askedAt: NEVER, sufficientAt: NEVER, decidedAt: NEVER }))
+    const canAsk = partition.replicas.some((it) => this.state.image.brokers.isActive(it))
+    const isSufficient = comparison !== null && comparison.intact.length > 0 && 2 * comparison.missing.length <= partition.replicas.length
+    timers.askedAt = canAsk ? Math.min(timers.askedAt, now) : NEVER
+    timers.sufficientAt = isSufficient ? Math.min(timers.sufficientAt, now) : NEVER
+    return timers
+  }
+
+  private waitFor(now: Millis, { verdict, missing }: Comparison, waitMs: Millis): Millis {
+    const isStarting = (id: NodeId): boolean => {
+      const broker = this.state.image.brokers.byId(id)
+      return broker?.fenced === true && this.state.sessions.isAlive(now, id, broker.epoch)
+    }
+    if (verdict === 'lossy' || missing.some(isStarting)) return longWaitFactor * waitMs
+    // These brokers are back, so their logs are corrupt or offline.
+    return missing.every((id) => this.isReporter(id) && this.state.image.brokers.isActive(id)) ? Math.min(waitMs, reportWaitMs) : waitMs
+  }
+
+  private isReporter(broker: NodeId): boolean {
+    return this.reporters.get(broker) === this.state.image.brokers.byId(broker)?.epoch
+  }
+
   /**
    * Stops waiting if the topic allows unclean elections, or if a broker of an earlier release keeps a sole replica, or the last ISR member
    * of a cluster without ELR, from leading. Returns whether it has elected a leader.
    */
-  private maybeElectDespite(
+  private maybeElectWithoutLogs(
     now: Millis,
     topic: TopicImage,
     partition: PartitionImage,
@@ -137,22 +196,12 @@ export class UncleanRecovery {
     out: RecordBatch,
   ): boolean {
     const { state } = this
-    const since = this.waitingSince.get(partition) ?? now
-    // The wait begins when a replica can be asked.
-    if (partition.replicas.some((it) => state.image.brokers.isActive(it))) this.waitingSince.set(partition, since)
-    else this.waitingSince.delete(partition)
-    if (now - since < reportWaitMs) return false
     const isAllowed = uncleanElectionAllowed(state, topic)
-    const logs = isAllowed ? electByLogs(state, topic, partition, out) : null
-    if (logs !== null) {
-      this.logElection(now, partition, logs)
-      return true
-    }
-    const cannotReport = (id: NodeId): boolean => this.reporters.get(id) !== state.image.brokers.byId(id)?.epoch
-    if (!isAllowed && !obstacles.some(({ kind, brokers }) => kind === 'no report' && brokers.every(cannotReport))) return false
-    const context = { ...changeContext(state, topic, partition), comparesLogs: () => false }
+    if (!isAllowed && !obstacles.some(({ kind, brokers }) => kind === 'no report' && !brokers.some((id) => this.isReporter(id))))
+      return false
+    const context = { ...changeContext(state, topic, partition), comparesLogs: () => false, tracksLastIsr: false }
     const change = partitionChange(partition, { election: isAllowed ? 'unclean' : 'online' }, context)
-    if (change === null) return false
+    if (change?.leader === undefined || change.leader < 0) return false
     out.add('partitionChange', change)
     const name = this.nameOf(partition)
     const message = `Unclean leader election for ${name}: electing broker ${change.leader} without comparing the logs. Acknowledged records may be lost.`
@@ -161,15 +210,21 @@ export class UncleanRecovery {
     return true
   }
 
-  private logElection(now: Millis, key: PartitionKey, logs: readonly ReportedLog[]): void {
-    const [best] = logs
-    if (best === undefined) return
+  private logElection(now: Millis, key: PartitionKey, { best, logs, missing, verdict }: Comparison): void {
     const partition = this.nameOf(key)
     const ends = logs.map((it) => `${it.endOffset} (epoch ${it.lastEpoch}) on broker ${it.broker}`).join(', ')
+    const fields = { partition, leader: best.broker, endOffset: best.endOffset }
+    if (verdict !== 'lossy') {
+      const without = missing.length === 0 ? '' : `, without the log of broker ${missing.join(' and ')}`
+      const text = `Electing broker ${best.broker} as leader of ${partition}${without}. The in-sync replicas fsynced their records, and show no loss. Log end offsets: ${ends}.`
+      if (verdict === 'complete') this.log?.write('info', 'logs-compared', text, fields)
+      else this.log?.write('warn', 'logs-compared-partially', text, fields)
+      return
+    }
     const message =
       `Unclean leader election for ${partition}: no replica is known to be complete, so electing broker ${best.broker}. ` +
       `Any records that were acknowledged from offset ${best.endOffset} on are lost. Log end offsets: ${ends}.`
-    this.log?.write('warn', 'unclean-recovery', message, { partition, leader: best.broker, endOffset: best.endOffset })
+    this.log?.write('warn', 'unclean-recovery', message, fields)
     this.electedAt.set(partition, now)
   }
 
@@ -177,16 +232,19 @@ export class UncleanRecovery {
     if (this.nextWarningAt === NEVER) this.nextWarningAt = now + firstWarningMs
     if (now < this.nextWarningAt) return
     this.nextWarningAt = now + warningIntervalMs
-    for (const { message, partitions } of this.waitFindings())
+    for (const { message, partitions } of this.waitFindings(now))
       this.log?.write('warn', 'unclean-recovery-waits', message, { partitions: partitions.length })
   }
 
-  private waitFindings(): readonly NodeFinding[] {
+  private waitFindings(now: Millis): readonly NodeFinding[] {
     const isWaiting = (key: PartitionKey): boolean => (this.state.image.partition(key.topicId, key.partition)?.leader ?? 0) < 0
-    return this.waiting.flatMap(({ obstacle, keys }) => {
+    return this.waiting.flatMap(({ obstacle, keys, until }) => {
       const partitions = keys.filter(isWaiting).map((it) => this.nameOf(it))
       if (partitions.length === 0) return []
-      const message = `Cannot elect a leader for ${firstOf(partitions)}: ${adviceFor(obstacle)}, or accept data loss with an unclean leader election.`
+      const seconds = Math.max(1, Math.ceil((until - now) / 1_000))
+      const otherwise =
+        until === NEVER ? 'accept data loss with an unclean leader election' : `wait ${seconds} s for an election among the other replicas`
+      const message = `Cannot elect a leader for ${firstOf(partitions)}: ${adviceFor(obstacle)}, or ${otherwise}.`
       return { kind: 'unclean-recovery-waits', message, nodes: obstacle.brokers, partitions, isWarning: false }
     })
   }
@@ -204,6 +262,14 @@ export class UncleanRecovery {
   private nameOf({ topicId, partition }: PartitionKey): string {
     return partitionName(this.state.image.topics.byId(topicId)?.name ?? topicId, partition)
   }
+}
+
+function addWaiting(byCause: Map<string, Waiting>, obstacle: Obstacle, key: PartitionKey, until: Millis): void {
+  const cause = `${obstacle.kind} ${obstacle.brokers.join()} ${until === NEVER}`
+  let waiting = byCause.get(cause)
+  if (waiting === undefined) byCause.set(cause, (waiting = { obstacle, until, keys: [] }))
+  waiting.until = Math.max(waiting.until, until)
+  waiting.keys.push(key)
 }
 
 function firstOf(names: readonly string[]): string {

@@ -56,6 +56,7 @@ function recoveredPartition(before: PartitionImage, excluded: readonly NodeId[],
     ...before,
     ...(hasElr ? { isr: [], eligibleLeaderReplicas: candidates, lastKnownElr } : { isr: candidates }),
     leader: NO_NODE,
+    lastIsr: { ...before.lastIsr, complete: [], presumed: [] },
     leaderEpoch: before.leaderEpoch + recoveryGaps.epochs,
     partitionEpoch: before.partitionEpoch + recoveryGaps.epochs,
   }

@@ -1,5 +1,6 @@
-import type { Epoch } from '../../../base/units.ts'
+import { type Epoch, NO_EPOCH } from '../../../base/units.ts'
 import type { ClusterImage } from '../../image.ts'
+import { isEmptyLastIsr, type LastIsr, lastIsrTag, noLastIsr } from '../../last-isr.ts'
 import { type PartitionImage, uncleanEpochTag } from '../../partition-image.ts'
 import type { MetadataRecord } from '../../record-types.ts'
 import type { TopicImage } from '../../topics-image.ts'
@@ -66,7 +67,7 @@ function stateFields({ leader, leaderEpoch, isr, leaderRecoveryState }: Partitio
 }
 
 function extrasText(partition: PartitionImage): string {
-  const { topicId, replicas, addingReplicas, removingReplicas } = partition
+  const { topicId, replicas, addingReplicas, removingReplicas, lastIsr } = partition
   return withChecksum(
     JSON.stringify({
       version: 1,
@@ -75,6 +76,10 @@ function extrasText(partition: PartitionImage): string {
       eligible_leader_replicas: partition.eligibleLeaderReplicas,
       last_known_elr: partition.lastKnownElr,
       ...(partition.uncleanEpoch >= 0 && { unclean_epoch: partition.uncleanEpoch }),
+      ...(partition.lossyEpoch !== partition.uncleanEpoch && { lossy_epoch: partition.lossyEpoch }),
+      ...(!isEmptyLastIsr(lastIsr) && {
+        last_isr: { complete: lastIsr.complete, presumed: lastIsr.presumed, in_doubt: lastIsr.isInDoubt },
+      }),
       copy: { topic_id: topicId, replicas, adding: addingReplicas, removing: removingReplicas, ...stateFields(partition) },
     }),
   )
@@ -129,12 +134,23 @@ function stateIn(path: string, state: JsonObject) {
 function extrasAt(tree: ZnodeTree, name: string, index: string) {
   const path = `${extrasPath(name)}/${index}`
   const extras = parseObject(path, textAt(tree, path))
+  const epochIn = (key: string) => (extras[key] === undefined ? undefined : numberIn(path, extras, key))
   return {
     partitionEpoch: numberIn(path, extras, 'partition_epoch'),
     directories: stringsIn(path, extras, 'directories'),
     eligibleLeaderReplicas: numbersIn(path, extras, 'eligible_leader_replicas'),
     lastKnownElr: numbersIn(path, extras, 'last_known_elr'),
-    ...(extras['unclean_epoch'] !== undefined && uncleanEpochTag(numberIn(path, extras, 'unclean_epoch'))),
+    ...lastIsrTag(storedLastIsr(path, extras), uncleanEpochTag(epochIn('unclean_epoch') ?? NO_EPOCH, epochIn('lossy_epoch'))),
+  }
+}
+
+function storedLastIsr(path: string, extras: JsonObject): LastIsr {
+  if (extras['last_isr'] === undefined) return noLastIsr
+  const stored = objectOf(path, extras['last_isr'])
+  return {
+    complete: numbersIn(path, stored, 'complete'),
+    presumed: numbersIn(path, stored, 'presumed'),
+    isInDoubt: stored['in_doubt'] === true,
   }
 }
 

@@ -76,8 +76,8 @@ export const durableMutants = [
     edits: [
       {
         file: 'controller/state/brokers/broker-registration.ts',
-        find: 'hasDirectoryOf(state, request, existing, partition) && (all || (flushesFirst && isDurable(state, partition)))',
-        replace: '(hasDirectoryOf(state, request, existing, partition) && all) || (flushesFirst && isDurable(state, partition))',
+        find: 'hasDirectory(key) ? evidenceOf(key.topicId) : undefined',
+        replace: 'evidenceOf(key.topicId)',
       },
     ],
     detectors: controller,

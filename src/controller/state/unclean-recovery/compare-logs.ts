@@ -1,0 +1,64 @@
+import type { NodeId, Offset } from '../../../base/units.ts'
+import { membersOf } from '../../../metadata/last-isr.ts'
+import { type PartitionImage, RECOVERING } from '../../../metadata/partition-image.ts'
+import type { ChangeContext } from '../partitions/partition-change.ts'
+import type { ReportedLog } from './reported-logs.ts'
+
+/**
+ * - `complete`: an intact replica had every committed record, and no log is ahead of the leader's. The election is clean.
+ * - `partial`: the same, but a replica's log was not considered. That replica sets aside any records that the leader lacks.
+ * - `lossy`: committed records may be lost. The election is unclean.
+ */
+export type Verdict = 'complete' | 'partial' | 'lossy'
+
+export interface Comparison {
+  readonly best: ReportedLog
+  readonly logs: readonly ReportedLog[]
+  /** The undamaged logs of the replicas in `lastIsr`. */
+  readonly intact: readonly ReportedLog[]
+  /** The replicas without a report, or without their directory. */
+  readonly missing: readonly NodeId[]
+  readonly verdict: Verdict
+  /** The records below this offset were deleted on a replica, so `best` must not serve them. */
+  readonly startOffset: Offset
+}
+
+/** Finds the most complete log: the one with the latest epoch, and then the highest end offset (KIP-966). Null if there is no report. */
+export function compareLogs(partition: PartitionImage, reports: readonly ReportedLog[], context: ChangeContext): Comparison | null {
+  const isIntact = (log: ReportedLog): boolean =>
+    wasInSync(partition, log, context) && !log.isDamaged && log.highestEpoch <= partition.leaderEpoch
+  // A log start offset was once committed, so a log that ends below one is behind, even if the other log is empty and has no epoch.
+  const committed = Math.max(...reports.map((it) => it.startOffset))
+  const preferred = context.chooseLeader(reports.map((it) => it.broker))
+  const logs = reports.toSorted(
+    (a, b) =>
+      Number(b.endOffset >= committed) - Number(a.endOffset >= committed) ||
+      b.lastEpoch - a.lastEpoch ||
+      b.endOffset - a.endOffset ||
+      Number(a.isDamaged) - Number(b.isDamaged) ||
+      Number(isIntact(b)) - Number(isIntact(a)) ||
+      Number(context.hasReplica(b.broker)) - Number(context.hasReplica(a.broker)) ||
+      Number(b.broker === preferred) - Number(a.broker === preferred),
+  )
+  const intact = logs.filter(isIntact)
+  const reference = intact.some((it) => partition.lastIsr.complete.includes(it.broker)) ? intact[0] : undefined
+  // No CRC covers a batch's epoch, so an epoch alone does not beat a log that has every committed record.
+  const best = logs.find((it) => reference === undefined || it === reference || it.endOffset > reference.endOffset)
+  if (best === undefined) return null
+  const missing = partition.replicas.filter((id) => !context.hasReplica(id) || !logs.some((it) => it.broker === id))
+  // One disk cannot show that it has kept what it fsynced.
+  const isUnconfirmed = intact.length < 2 && missing.some((id) => context.hasReplica(id) && membersOf(partition.lastIsr).includes(id))
+  const mayLose =
+    reference === undefined || isUnconfirmed || best.highestEpoch > partition.leaderEpoch || partition.leaderRecoveryState === RECOVERING
+  const lossless = missing.length === 0 && best === logs[0] ? 'complete' : 'partial'
+  // The offsets of another log may belong to records that an unclean election has replaced.
+  const related = context.tracksLastIsr ? logs.filter((it) => isIntact(it) || it.lastEpoch === best.lastEpoch) : [best]
+  const startOffset = Math.min(best.endOffset, Math.max(...related.map((it) => it.startOffset)))
+  return { best, logs, intact, missing, verdict: mayLose ? 'lossy' : lossless, startOffset }
+}
+
+/** Without ELR, brokers can have a lower `min.insync.replicas` than the controller, and then commit with an ISR that it considers too small. */
+function wasInSync({ lastIsr, replicas }: PartitionImage, { broker, minIsr }: ReportedLog, context: ChangeContext): boolean {
+  const agrees = minIsr < 0 || minIsr >= Math.min(context.minIsr, replicas.length)
+  return agrees && membersOf(lastIsr).includes(broker) && context.hasReplica(broker)
+}

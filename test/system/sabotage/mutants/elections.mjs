@@ -1,0 +1,91 @@
+// Bugs in the elections that follow a power loss (decision 0013).
+const controller = [{ test: 'controller/state/unclean-recovery/unclean-recovery.test.ts' }]
+const cluster = [{ test: 'broker/cluster-tests/durable-elections.test.ts' }]
+
+const registration = 'controller/state/brokers/broker-registration.ts'
+const compare = 'controller/state/unclean-recovery/compare-logs.ts'
+const recovery = 'controller/state/unclean-recovery/unclean-recovery.ts'
+const claim = 'broker/replicas/flush-claim.ts'
+
+/** @type {readonly import('../mutants.mjs').Mutant[]} */
+export const electionMutants = [
+  {
+    name: 'a durable replica leads after a power loss without a comparison',
+    history: 'One disk that drops its write cache truncates two intact replicas',
+    rule: 'D-1',
+    edits: [{ file: registration, find: 'isSole(key) && flushed(key)', replace: 'flushed(key)' }],
+    detectors: cluster,
+  },
+  {
+    name: "the topic's setting counts as evidence of fsyncs",
+    history: 'The setting can change between the write and the election',
+    rule: 'D-1',
+    edits: [{ file: registration, find: 'isCurrent && !unflushed.has(topicId)', replace: 'isDurable(state, topicId)' }],
+    detectors: controller,
+  },
+  {
+    name: 'the flush claim of an earlier incarnation counts',
+    history: 'A restored snapshot repeats the claim, and another release leaves it in place',
+    rule: 'D-1',
+    edits: [{ file: registration, find: 'isCurrent && !unflushed', replace: '!unflushed' }],
+    detectors: controller,
+  },
+  {
+    name: 'one intact log ends the wait for an in-sync replica',
+    history: 'A disk that has dropped its cache reports no damage',
+    rule: 'D-1',
+    edits: [{ file: compare, find: 'intact.length < 2', replace: 'intact.length < 1' }],
+    detectors: controller,
+  },
+  {
+    name: 'a minority of the replicas ends the wait',
+    history: 'Hosts take minutes longer to boot than others',
+    rule: 'D-1',
+    edits: [{ file: recovery, find: '2 * comparison.missing.length', replace: 'comparison.missing.length' }],
+    detectors: controller,
+  },
+  {
+    name: 'a replica that left a running leader counts as in sync',
+    history: 'It lacks the records that were committed afterwards',
+    rule: 'D-1',
+    edits: [{ file: 'controller/state/brokers/broker-heartbeat.ts', find: 'state.shrinks.onHeartbeat(broker.id)', replace: '' }],
+    detectors: controller,
+  },
+  {
+    name: 'a corrupt epoch beats an intact log',
+    history: 'No CRC covers the leader epoch of a batch',
+    rule: 'D-1',
+    edits: [{ file: compare, find: 'it.endOffset > reference.endOffset', replace: 'it.endOffset >= 0' }],
+    detectors: controller,
+  },
+  {
+    name: 'a late replica drops its surplus',
+    history: 'It cannot know that the records were never acknowledged',
+    rule: 'D-1',
+    edits: [
+      { file: 'controller/state/unclean-recovery/elect-by-logs.ts', find: '? leaderEpoch + 1 :', replace: '? partition.uncleanEpoch :' },
+    ],
+    detectors: cluster,
+  },
+  {
+    name: 'an election brings deleted records back',
+    history: 'The longest log can have missed a DeleteRecords',
+    rule: 'D-1',
+    edits: [{ file: recovery, find: 'comparison.best.startOffset < comparison.startOffset', replace: 'false' }],
+    detectors: cluster,
+  },
+  {
+    name: 'a topic stops its fsyncs before the flush claim lists it',
+    history: 'A power loss in between would go unreported',
+    rule: 'D-1',
+    edits: [{ file: 'broker/metadata/topic-settings.ts', find: '{ ...log, flushMessages: 1 }', replace: 'log' }],
+    detectors: cluster,
+  },
+  {
+    name: 'the flush claim covers records that are not flushed yet',
+    history: 'They were acknowledged before the topic became durable',
+    rule: 'D-1',
+    edits: [{ file: claim, find: 'return log.flushedOffset >= target', replace: 'return true' }],
+    detectors: cluster,
+  },
+]
