@@ -28,8 +28,8 @@ import { type BlackoutsOptions, hasTransactions, propertiesOf } from './options.
 import { Power } from './power.ts'
 import { SurvivalChecker } from './survival-checker.ts'
 
-/** The timeout lets a producer retry its batch across most blackouts. */
-const load: Load = { idempotentProducers: 3, pauseMsMax: 160, produceTimeoutMs: 5_000 }
+/** The timeout lets a producer retry its batch across most blackouts. Most batches fill a sector, which the next one does not rewrite. */
+const load: Load = { idempotentProducers: 3, pauseMsMax: 160, produceTimeoutMs: 5_000, paddingBytes: 250 }
 
 /** One seed's scenario. For each blackout: start the clients, cut and restore the power, and read every replica. */
 export class BlackoutsRun {
@@ -156,7 +156,7 @@ export class BlackoutsRun {
     const setAside = (await command(context, 'list the set-aside records', listSetAside))?.entries ?? []
     let isCommitted: IsCommitted | null = null
     for (const topic of topics) {
-      if (nodes.absent.size > 0 && !nodes.ids.includes(world.leaderOf(topic.topic, 0))) continue
+      if (topic.topic === 'sole' && nodes.absent.has(context.soleNode)) continue
       const reads = await readReplicas(world, topic.topic, false)
       for (const read of reads) checker.check(topic, read, (isCommitted ??= writers.outcomesFrom(read)), setAside)
       this.deleter.check(topic, Math.max(...reads.map((it) => it.logStartOffset)))

@@ -13,7 +13,7 @@ import { readJournal } from './stored-logs.ts'
 /** A batch's CRC does not cover its offset, length and leader epoch. */
 const uncheckedBytes = 16
 const slowSyncMs: Millis = 400
-const failingPaths = [/\/sole-0\/.*\.log$|journal$/, /\.log$/, /journal$/, /./]
+const failingPaths = [/\.log$/, /\.log$|journal$/, /./]
 
 /** The faults of disks and files. Each counts only if it has taken effect. */
 export class DiskFaults {
@@ -53,7 +53,7 @@ export class DiskFaults {
     const { world, nodes, prng, eventLog } = context
     const { disk } = world.node(id)
     const code = prng.pick(['EIO', 'ENOSPC'])
-    const paths = prng.pick(failingPaths)
+    const paths = id === context.soleNode && prng.chance(0.6) ? /\/sole-0\/.*\.log$/ : prng.pick(failingPaths)
     disk.fault = (action, path) => {
       if (action !== 'sync' || !paths.test(path) || this.mayExit.has(id)) return null
       this.mayExit.add(id)

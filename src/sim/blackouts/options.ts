@@ -16,7 +16,7 @@ export interface Blackout {
   readonly staggerMsMax: Millis
   /** The power fails again during the recovery. */
   readonly repeats: boolean
-  /** When the last host returns. `late` is within the controller's wait, and `veryLate` is after it. */
+  /** When the last host returns. `late` is within the controller's wait, and `veryLate` after it. `never` needs a cluster that serves. */
   readonly lastHost: 'soon' | 'late' | 'veryLate' | 'never'
 }
 
@@ -40,8 +40,10 @@ export interface BlackoutsOptions {
   readonly blackouts: readonly Blackout[]
 }
 
-/** A durable partition waits this long for a missing replica. */
-export const replicaWaitMs: Millis = 30_000
+/** A durable partition waits this long for a missing replica, if two in-sync replicas are intact. */
+export const shortWaitMs: Millis = 2_000
+/** The wait with one intact replica. Only this wait may leave records behind. */
+export const longWaitMs: Millis = 10 * shortWaitMs
 export const brokerFlushKey = 'log.flush.interval.messages'
 
 export function drawOptions(seed: number, overrides: Partial<BlackoutsOptions> = {}): BlackoutsOptions {
@@ -67,7 +69,7 @@ export function drawOptions(seed: number, overrides: Partial<BlackoutsOptions> =
     badNode: brokers > 1 && prng.chance(0.8) ? prng.between(1, brokers) : null,
     setting: prng.pick(['topic', 'cluster', 'static', 'static']),
     startsDurable: prng.chance(changesDurability ? 0.5 : 0.9),
-    journalBytes: prng.pick([0, 32_768, 32_768, 32_768, 262_144, 262_144]),
+    journalBytes: prng.pick([0, 0, 32_768, 32_768, 32_768, 262_144, 262_144]),
     diskDelayMs: prng.pick([0, 2, 8]),
     checkpointMs: prng.pick([500, 5_000, 60_000]),
     hasSmallSegments: prng.chance(0.4),
@@ -94,6 +96,7 @@ export function propertiesOf(options: BlackoutsOptions): Record<string, string> 
     'log.flush.start.offset.checkpoint.interval.ms': String(options.checkpointMs),
     // A segment rolls when its index is full, here after a few batches.
     ...(options.hasSmallSegments ? { 'log.index.interval.bytes': '0', 'log.index.size.max.bytes': '96' } : {}),
+    'odradek.unclean.recovery.wait.ms': String(shortWaitMs),
     'min.insync.replicas': minIsr,
     'transaction.state.log.min.isr': minIsr,
     'transaction.state.log.replication.factor': String(options.brokers),

@@ -8,7 +8,7 @@ import type { BlackoutsContext } from './context.ts'
 import type { Deleter } from './deleter.ts'
 import type { DiskFaults } from './disk-faults.ts'
 import type { Durability } from './durability.ts'
-import { type Blackout, type FaultAfter, type FaultBefore, replicaWaitMs } from './options.ts'
+import { type Blackout, type FaultAfter, type FaultBefore, hasTransactions, longWaitMs, shortWaitMs } from './options.ts'
 import type { SurvivalChecker } from './survival-checker.ts'
 
 /** The time for nodes to start, elect a controller and fence the missing broker, and for a follower to join the ISR. */
@@ -45,16 +45,19 @@ export class Power {
     const late = blackout.lastHost === 'soon' ? null : prng.pick(nodes.ids)
     const early = nodes.ids.filter((id) => id !== late)
     if (blackout.repeats) {
-      await this.restore(prng.chance(0.7) ? early : someOf(prng, early))
-      await sleep(world, prng.between(0, prng.pick([30, 500, 2_000])))
+      const isDuringStart = prng.chance(0.4)
+      await this.restore(isDuringStart ? someOf(prng, early) : early)
+      if (!isDuringStart) await this.untilControllerIsActive()
+      await sleep(world, prng.between(0, isDuringStart ? 30 : prng.pick([500, 1_500])))
       onFault('blackouts during a recovery', 'all nodes lose power again')
       await this.cut(0, [])
     }
     await this.restore(early)
     const hasBadDisk =
       early.some((id) => id === options.badNode) && [...blackout.before, ...blackout.after].some((it) => badDiskFaults.includes(it))
-    const mustServe = wasInSync && !hasBadDisk && this.deps.durability.isInEffect
-    await Promise.all([this.deps.durability.sendPending(), late === null ? null : this.keepAway(late, blackout.lastHost, mustServe)])
+    const doubts = Number(!wasInSync) + Number(hasBadDisk)
+    const waitMs = this.deps.durability.isInEffect ? ([shortWaitMs, longWaitMs][doubts] ?? null) : null
+    await Promise.all([this.deps.durability.sendPending(), late === null ? null : this.keepAway(late, blackout.lastHost, waitMs)])
   }
 
   private async injectBefore(fault: FaultBefore): Promise<void> {
@@ -113,29 +116,40 @@ export class Power {
     this.context.nodes.start(id)
   }
 
-  /** D-7. @throws Violation */
-  private async keepAway(id: NodeId, until: Blackout['lastHost'], mustServe: boolean): Promise<void> {
-    const { world, nodes, prng, onFault, count } = this.context
+  private async untilControllerIsActive(): Promise<void> {
+    await waitFor(this.context, () => this.context.world.activeController() !== null, startMsMax)
+  }
+
+  /** D-7. `waitMs` is the controller's documented wait, or null if it may wait without limit. @throws Violation */
+  private async keepAway(id: NodeId, until: Blackout['lastHost'], waitMs: Millis | null): Promise<void> {
+    const { world, nodes, prng, options, onFault } = this.context
     if (until === 'late') {
+      await this.untilControllerIsActive()
+      await sleep(world, prng.between(0, shortWaitMs))
       onFault('late hosts', `node ${id} returns within the wait`)
-      await sleep(world, prng.between(1_000, 3_000))
       return this.start(id)
     }
-    onFault(until === 'never' ? 'lost hosts' : 'very late hosts', `node ${id} stays away`)
-    const limitMs = replicaWaitMs + startMsMax
-    await sleep(world, replicaWaitMs)
-    this.deps.checker.onWaitEnded(id)
-    this.deps.deleter.onWaitEnded(id)
-    const serves = await waitFor(this.context, () => this.unserved(id).length === 0, mustServe ? startMsMax : 2_000)
+    const longWait = world.clock.after(longWaitMs, () => {
+      this.deps.checker.onWaitEnded(id)
+      this.deps.deleter.onWaitEnded(id)
+    })
+    // Records that are left behind would break transactions.
+    const limitMs = startMsMax + (waitMs ?? (hasTransactions(options) ? shortWaitMs : prng.pick([shortWaitMs, longWaitMs])))
+    const serves = await waitFor(this.context, () => this.unserved(id).length === 0, limitMs)
     checkRule(
-      serves || !mustServe,
+      serves || waitMs === null,
       'D-7',
       () => `after ${limitMs / 1000} s without node ${id}, these are unavailable: ${this.unserved(id).join(', ')}`,
     )
-    if (serves) count('recoveries without a host')
     await sleep(world, prng.between(0, 500))
-    if (until === 'never') nodes.absent.add(id)
-    else this.start(id)
+    longWait.cancel()
+    if (until === 'never' && serves) {
+      onFault('lost hosts', `node ${id} never returns`)
+      nodes.absent.add(id)
+    } else {
+      onFault('very late hosts', `node ${id} returns after the wait`)
+      this.start(id)
+    }
   }
 
   /** The topics that have replicas on other nodes than `away`, but accept no writes. */
@@ -150,6 +164,7 @@ export class Power {
         (present.every((id) => state.isr.includes(id)) && present.some((id) => replicaOn(world, id, topic)?.isLeader))
       )
     }
-    return topics.map((it) => it.topic).filter((it) => !isServed(it))
+    const names = new Set([...topics.map((it) => it.topic), ...Array.from(world.image().topics.all(), (it) => it.name)])
+    return [...names].filter((it) => !isServed(it))
   }
 }

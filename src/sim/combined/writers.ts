@@ -15,9 +15,11 @@ export interface Load {
   readonly pauseMsMax: Millis
   /** An idempotent producer retries a batch for this long. */
   readonly produceTimeoutMs: Millis
+  /** Each record of an idempotent producer gets a header of this size. */
+  readonly paddingBytes: number
 }
 
-const lightLoad: Load = { idempotentProducers: 1, pauseMsMax: 450, produceTimeoutMs: 1_500 }
+const lightLoad: Load = { idempotentProducers: 1, pauseMsMax: 450, produceTimeoutMs: 1_500, paddingBytes: 0 }
 const abortProbability = 0.35
 /** After each transaction. The abandoned id expires, which writes a tombstone to `__transaction_state`. */
 const newIdProbability = 0.25
@@ -76,11 +78,13 @@ export class Writers {
 
   private async runIdempotent(): Promise<void> {
     const client = this.world.client('idempotent')
+    const padding = this.load.paddingBytes === 0 ? [] : [{ key: 'padding', value: Buffer.alloc(this.load.paddingBytes, '.') }]
     while (!this.isStopped) {
       const topic = this.prng.pick(this.topics.others)
       const writes = this.newWrites(topic, null)
+      const records = writes.map(recordOf).map((it) => ({ ...it, headers: [...(it.headers ?? []), ...padding] }))
       try {
-        this.onAcknowledged(writes, await client.produce(topic, writes.map(recordOf), { timeoutMs: this.load.produceTimeoutMs }))
+        this.onAcknowledged(writes, await client.produce(topic, records, { timeoutMs: this.load.produceTimeoutMs }))
       } catch (error) {
         if (!(error instanceof AdminError)) throw error
       }
