@@ -83,7 +83,7 @@ export class DiskFaults {
         isSlow(path) ? new Promise((resolve) => void nodes.incarnationOf(id)?.process.after(slowSyncMs, resolve)) : disk.completion(),
     }
     const isFull = (): boolean => config.logDirs.some((it) => readJournal(disk, it)?.isFull === true)
-    if (await waitFor(this.context, isFull, 600)) onFault('full journals', `on node ${id}`)
+    if (await waitFor(this.context, isFull, 1_000)) onFault('full journals', `on node ${id}`)
   }
 
   /** Flips a bit in one of the last groups. In the very last one, that looks like a torn write. */

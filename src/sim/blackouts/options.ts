@@ -69,7 +69,7 @@ export function drawOptions(seed: number, overrides: Partial<BlackoutsOptions> =
     badNode: brokers > 1 && prng.chance(0.8) ? prng.between(1, brokers) : null,
     setting: prng.pick(['topic', 'cluster', 'static', 'static']),
     startsDurable: prng.chance(changesDurability ? 0.5 : 0.9),
-    journalBytes: prng.pick([0, 0, 32_768, 32_768, 32_768, 262_144, 262_144]),
+    journalBytes: prng.pick([0, 0, 16_384, 16_384, 32_768, 262_144, 262_144]),
     diskDelayMs: prng.pick([0, 2, 8]),
     checkpointMs: prng.pick([500, 5_000, 60_000]),
     hasSmallSegments: prng.chance(0.4),

@@ -11,8 +11,10 @@ import type { Durability } from './durability.ts'
 import { type Blackout, type FaultAfter, type FaultBefore, hasTransactions, longWaitMs, shortWaitMs } from './options.ts'
 import type { SurvivalChecker } from './survival-checker.ts'
 
-/** The time for nodes to start, elect a controller and fence the missing broker, and for a follower to join the ISR. */
-const startMsMax: Millis = 8_000
+/** Includes the 5 s for which rebooted voters wait for a missing one, and TCP's retransmissions. */
+const startMsMax: Millis = 15_000
+/** Beyond its wait, a new controller must fence the missing broker and collect the reports, and a follower must join the ISR. */
+const electionMsMax: Millis = 6_000
 const badDiskFaults: readonly string[] = ['lyingDisk', 'journalTail', 'segmentTail']
 
 interface PowerDeps {
@@ -123,8 +125,8 @@ export class Power {
   /** D-7. `waitMs` is the controller's documented wait, or null if it may wait without limit. @throws Violation */
   private async keepAway(id: NodeId, until: Blackout['lastHost'], waitMs: Millis | null): Promise<void> {
     const { world, nodes, prng, options, onFault } = this.context
+    await this.untilControllerIsActive()
     if (until === 'late') {
-      await this.untilControllerIsActive()
       await sleep(world, prng.between(0, shortWaitMs))
       onFault('late hosts', `node ${id} returns within the wait`)
       return this.start(id)
@@ -134,7 +136,7 @@ export class Power {
       this.deps.deleter.onWaitEnded(id)
     })
     // Records that are left behind would break transactions.
-    const limitMs = startMsMax + (waitMs ?? (hasTransactions(options) ? shortWaitMs : prng.pick([shortWaitMs, longWaitMs])))
+    const limitMs = electionMsMax + (waitMs ?? (hasTransactions(options) ? shortWaitMs : prng.pick([shortWaitMs, longWaitMs])))
     const serves = await waitFor(this.context, () => this.unserved(id).length === 0, limitMs)
     checkRule(
       serves || waitMs === null,
