@@ -25,7 +25,7 @@ export function addInitCommand(program: Command, mainPath: string, settings: Opt
     .addOption(
       new Option(
         '--durability <mode>',
-        `with fsync, acknowledged records survive a power loss on all hosts; the default is ${defaultDurability}`,
+        `with fsync, acknowledged records survive a power loss on all hosts; replication is faster; the default is ${defaultDurability}`,
       ).choices(durabilities),
     )
     .addOption(settings)

@@ -24,7 +24,7 @@ import {
   parseHost,
   rackPattern,
 } from './description.ts'
-import { type Durability, durabilitySettings } from './durability.ts'
+import { type Durability, durabilityNotice, durabilitySettings } from './durability.ts'
 import { createDirectory, updateFolder } from './files.ts'
 import { type Cluster, configName, generatedProperties } from './host-folder.ts'
 import { archiveName } from './install-script.ts'
@@ -179,7 +179,11 @@ function readArchive(path: string): Buffer {
   return bytes
 }
 
-function nextSteps({ clusterId, nodes, isSecure }: ClusterDescription, { out, plainUser = [] }: InitFlags, hasArchive: boolean): string {
+function nextSteps(
+  { clusterId, nodes, isSecure, settings }: ClusterDescription,
+  { out, plainUser = [] }: InitFlags,
+  hasArchive: boolean,
+): string {
   const steps = nodes.map(({ host }) => {
     const name = folderNameOf(host)
     const copy = `  scp -r ${shellQuoted(join(out, name))} ${shellQuoted(host.includes(':') ? `[${host}]:` : `${host}:`)}`
@@ -187,7 +191,7 @@ function nextSteps({ clusterId, nodes, isSecure }: ClusterDescription, { out, pl
     return `${copy}${process.platform === 'win32' ? '\n ' : ' &&'} ssh -t ${host} sudo ${name}/install`
   })
   const admin = join(out, adminFolderName)
-  const settings = shellQuoted(resolve(clientConfigOf(out)))
+  const clientConfig = shellQuoted(resolve(clientConfigOf(out)))
   return [
     `Wrote cluster ${clusterId} to ${out}.`,
     isSecure
@@ -196,6 +200,8 @@ function nextSteps({ clusterId, nodes, isSecure }: ClusterDescription, { out, pl
     ...plainUser.map(
       (it) => `${join(admin, plainFileNameOf(it))} has the login of ${it}, for "kcat -F". Give that user rights with "odradek acl create".`,
     ),
+    '',
+    ...durabilityNotice(settings),
     '',
     hasArchive
       ? 'Install and start the nodes over SSH:'
@@ -207,8 +213,8 @@ function nextSteps({ clusterId, nodes, isSecure }: ClusterDescription, { out, pl
     '',
     'Check the cluster:',
     ...(process.platform === 'win32'
-      ? [`  odradek health --wait --command-config ${settings}`]
-      : [`  export ODRADEK_COMMAND_CONFIG=${settings}`, '  odradek health --wait']),
+      ? [`  odradek health --wait --command-config ${clientConfig}`]
+      : [`  export ODRADEK_COMMAND_CONFIG=${clientConfig}`, '  odradek health --wait']),
     '',
   ].join('\n')
 }

@@ -1,11 +1,12 @@
 // @tier integration, full
-// "init --durability" and the chart's `durability` follow the same rules.
+// "init --durability" and the chart's `durability` follow the same rules, but have different defaults.
 import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
-import { defaultDurability } from '../../../dist/cli/deploy/durability.js'
-import { describeCluster } from '../../../dist/cli/deploy/init.js'
+import { describeCluster, init } from '../../../dist/cli/deploy/init.js'
 import { chartDirectory } from '../../../scripts/lib/helm.mjs'
-import { without } from '../../rig/peers.mjs'
+import { root, without } from '../../rig/peers.mjs'
+import { temporaryDirectory } from '../../rig/processes.mjs'
 import { runsAllVariants } from '../../rig/variants.mjs'
 import { needsHosts } from '../../system/chaos/hosts.mjs'
 import { render } from './charts.mjs'
@@ -14,8 +15,9 @@ import { startControlPlane } from './control-plane.mjs'
 const key = 'log.flush.interval.messages'
 const intervalOf = ({ spec }) => spec.template.spec.containers[0].env.find((it) => it.name === 'KAFKA_LOG_FLUSH_INTERVAL_MESSAGES')?.value
 
+const flags = { hosts: ['h1'], port: 1, controllerPort: 2, internalPort: 3, httpPort: 4, dataDir: '/data', insecure: true }
+
 function fromInit(durability, interval) {
-  const flags = { hosts: ['h1'], port: 1, controllerPort: 2, internalPort: 3, httpPort: 4, dataDir: '/data', insecure: true }
   return describeCluster({ ...flags, durability, set: interval === undefined ? [] : [`${key}=${interval}`] }, '').settings[key]
 }
 
@@ -23,17 +25,35 @@ function fromChart(durability, interval) {
   return intervalOf(render({ durability, config: { [key]: interval } }).find((it) => it.kind === 'StatefulSet'))
 }
 
-for (const { name, interval, skip } of [
-  { name: 'init', interval: fromInit, skip: false },
-  { name: 'the chart', interval: fromChart, skip: without('helm') },
+for (const { name, interval, byDefault, skip } of [
+  { name: 'init', interval: fromInit, byDefault: 'fsync', skip: false },
+  { name: 'the chart', interval: fromChart, byDefault: 'replication', skip: without('helm') },
 ])
   void test(`${name} sets the flush interval, and refuses one that contradicts the choice`, { skip }, () => {
     assert.deepEqual([interval('fsync'), interval('replication')], ['1', undefined])
-    assert.equal(interval(), interval(defaultDurability))
+    assert.equal(interval(), interval(byDefault))
     assert.deepEqual([interval(undefined, 5), interval('replication', 5), interval('fsync', '1')], ['5', '5', '1'])
     assert.throws(() => interval('fsync', 5), /contradicts/)
     assert.throws(() => interval('replication', 1), /contradicts/)
   })
+
+function runInit(changes) {
+  const out = `${temporaryDirectory('durability')}/cluster`
+  let printed = ''
+  const stream = { write: (text) => (printed += text) }
+  init({ stdout: stream, stderr: stream }, { ...flags, set: [], out, ...changes }, `${root}/dist/app/main.js`)
+  return { out, printed }
+}
+
+void test('plain init makes every host durable, and states the cost and the alternative', () => {
+  for (const hosts of [['h1'], ['h1', 'h2', 'h3'], ['h1', 'h2', 'h3', 'h4', 'h5']]) {
+    const { out, printed } = runInit({ hosts, insecure: hosts.length === 5 })
+    for (const host of hosts) assert.ok(readFileSync(`${out}/${host}/server.properties`, 'utf8').includes(`\n${key}=1\n`), host)
+    assert.match(printed, /Durability: fsync[^]*docs\/performance\.md[^]*--durability replication/)
+  }
+  for (const changes of [{ durability: 'replication' }, { set: [`${key}=5`] }])
+    assert.match(runInit(changes).printed, /can lose acknowledged records/)
+})
 
 if (runsAllVariants)
   void test('an upgrade without a value keeps the choice', { skip: without('kubernetes', 'helm') || needsHosts() }, async (t) => {

@@ -8,10 +8,11 @@ import { pages, timeoutMs } from './production-site.mjs'
 const { deploy, upgrade, byHand } = pages
 
 /** Needs h1 to h3. */
-export async function setUp(site, archive, initFlags = '') {
+export async function setUp(site, archive) {
   await site.upload(archive)
   await site.follow(deploy, 'Get the release')
-  await site.follow(deploy, 'Set up the cluster', { initFlags })
+  await site.follow(deploy, 'Set up the cluster')
+  await assertSetting(site, [1, 2, 3], 'log.flush.interval.messages', 1)
   const identity = await site.on('h1').run(`stat -c %U /proc/$(${mainPid}) /var/lib/odradek/meta.properties; id -u odradek`)
   assert.match(identity, /^odradek\nodradek\n[1-9]/)
   await site.addApplication()

@@ -2,7 +2,7 @@
 // @needs npm-registry
 // @alone three emulated hosts use every core
 // Follows docs/operations/deploy.md on emulated hosts with their own kernels and systemd. Then it reboots one and cuts their power, while
-// an application writes and reads a durable topic. The integration tier starts no host.
+// an application writes and reads. Neither "init" nor the topic has an option for durability. The integration tier starts no host.
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
@@ -63,6 +63,19 @@ async function cutActiveController(site) {
   })
 }
 
+/** The application sends without a pause, so that the cut meets writes in progress, which it must retry. */
+async function cutAllUnderLoad(site, hosts) {
+  const { application } = site
+  const { options } = application
+  await application.stop()
+  application.options = { ...options, pauseMs: 0 }
+  await application.start()
+  await cutAllWithJournals(site, hosts)
+  await site.assertStoredOnce()
+  application.options = options
+  await application.start()
+}
+
 /** A journal starts once enough commits have overlapped, which takes a while under this load. */
 async function cutAllWithJournals(site, hosts) {
   const haveJournals = async () => (await site.onEach('cat /var/lib/odradek/meta.properties')).every((it) => /^version=J$/m.test(it))
@@ -98,11 +111,11 @@ async function followPageThroughFaults(t) {
   application.prefix = withClockRate(clockRate)
   application.options = { pauseMs: 2000, timeoutMs: 120_000, sendTimeoutMs: recoveryMsMax }
   await site.onEach(prepareHost)
-  await setUp(site, archive, '--durability fsync')
+  await setUp(site, archive)
   await site.step('The sandbox', () => assertSandbox(site))
   await site.step("A reboot of the active controller's host", () => reboot(site))
   await site.step("A power cut of the active controller's host", () => cutActiveController(site))
-  await site.step('A power cut of all hosts', () => cutAllWithJournals(site, hosts))
+  await site.step('A power cut of all hosts', () => cutAllUnderLoad(site, hosts))
   await changeSetting(site)
   await site.step('The records', () => site.assertStoredOnce())
   await site.step('The installations', () => checkInstallations(site))

@@ -24,7 +24,6 @@ export const currentArchive = () => process.env.ODRADEK_ARCHIVE ?? buildArchive(
 const confirming = `odradek() {
   case $1 in
     apply) echo y | script --quiet --return --command "env odradek \${*@Q}" /dev/null ;;
-    init) command odradek "$@" $initFlags ;;
     recover) command odradek "$@" --yes ;;
     *) command odradek "$@" ;;
   esac
@@ -127,7 +126,7 @@ export class Site {
   }
 
   /** Runs the commands under a heading, and compares their output. `afterBlock` is the reader's work between two blocks. */
-  follow(page, heading, { on = 'admin', input = '', initFlags = '', afterBlock = async () => {} } = {}) {
+  follow(page, heading, { on = 'admin', input = '', afterBlock = async () => {} } = {}) {
     const blocks = blocksOf(page).filter((it) => it.heading === heading)
     assert.ok(blocks.length > 0, `${page} has no commands under "${heading}"`)
     this.followed.add(`${page}#${heading}`)
@@ -136,7 +135,7 @@ export class Site {
       for (const { language, code } of blocks) {
         if (language === 'text') assertPrinted(stripVTControlCharacters(output), code)
         if (language !== 'sh') continue
-        output = await this.on(on).run(`initFlags='${initFlags}'\n${confirming}\n${code}\nunset -f odradek`, input)
+        output = await this.on(on).run(`${confirming}\n${code}\nunset -f odradek`, input)
         await afterBlock()
       }
     })

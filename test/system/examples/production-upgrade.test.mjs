@@ -3,6 +3,7 @@
 // @seconds 150
 // Follows docs/operations/upgrade.md over ssh, while an application writes and reads.
 // The full tier adds the rollback, and failed and killed runs, which the quick tier simulates.
+import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { releasedArchive, releases, withoutHistory } from '../../rig/released.mjs'
 import { needsMachines, startMachines } from './machines.mjs'
@@ -14,5 +15,7 @@ const skip = needsMachines() ?? withoutHistory(releases['0.5.0'])
 test('apply upgrades a cluster that 0.5.0 set up', { skip, timeout: 1_200_000 }, async (t) => {
   const site = new Site(t, await startMachines(3))
   await followUpgradePage(site, releasedArchive('0.5.0'), currentArchive())
+  for (const config of await site.onEach('cat /etc/odradek/server.properties'))
+    assert.doesNotMatch(config, /flush/, 'the durability has changed')
   await site.assertStoredOnce()
 })

@@ -49,12 +49,12 @@ odradek.schema.registry.security.listener.name: {{ first (first $listeners) }}
 {{- end }}
 {{- end -}}
 
-{{/* For new clusters. `odradek init` has the same default. */}}
-{{- define "odradek.defaultDurability" }}replication{{ end -}}
-
-{{/* Without a value, a running cluster keeps its choice. */}}
+{{/*
+Without a value, a running cluster keeps its choice. Unlike that of `odradek init`, the default is not fsync: `lookup` finds nothing under
+Argo CD and `helm template`, so that default would switch existing releases.
+*/}}
 {{- define "odradek.durability" -}}
-{{- $choice := include "odradek.defaultDurability" . -}}
+{{- $choice := "replication" -}}
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (include "odradek.name" .) -}}
 {{- $choice = dig "annotations" "odradek.io/durability" "replication" .metadata -}}
 {{- end -}}
