@@ -55,22 +55,6 @@ tests:
               summary: 3 partitions of a lost broker cannot be repaired (no-space)
               runbook: docs/operations/alerts.md#kafkareplicarepairblocked
 
-  - name: KafkaCompactionOverdue fires after an hour, and not for passes that end in time
-    interval: 1m
-    input_series:
-      - { series: 'odradek_log_compaction_overdue_seconds{job="odradek",instance="n1",cause="open-transaction"}', values: '0+60x70 0x5' }
-      - { series: 'odradek_log_compaction_overdue_seconds{job="odradek",instance="n2",cause="backlog"}', values: '0+60x40 0+60x40' }
-    alert_rule_test:
-      - { eval_time: 59m, alertname: KafkaCompactionOverdue, exp_alerts: [] }
-      - eval_time: 65m
-        alertname: KafkaCompactionOverdue
-        exp_alerts:
-          - exp_labels: { job: odradek, instance: n1, cause: open-transaction, severity: warning }
-            exp_annotations:
-              summary: Compaction on n1 has been due for 1h 5m 0s (open-transaction)
-              runbook: docs/operations/alerts.md#kafkacompactionoverdue
-      - { eval_time: 73m, alertname: KafkaCompactionOverdue, exp_alerts: [] }
-
   - name: KafkaZnodeIgnored counts the znodes of the active controller
     interval: 1m
     input_series:
@@ -352,6 +336,22 @@ tests:
             exp_annotations:
               summary: /d on n1 is full and rejects writes
               runbook: docs/operations/alerts.md#kafkadiskfull
+
+  - name: KafkaCompactionOverdue fires after an hour, and not for passes that end in time
+    interval: 1m
+    input_series:
+      - { series: 'odradek_log_compaction_overdue_seconds{job="odradek",instance="n1",cause="open-transaction"}', values: '0+60x70 0x5' }
+      - { series: 'odradek_log_compaction_overdue_seconds{job="odradek",instance="n2",cause="backlog"}', values: '0+60x40 0+60x40' }
+    alert_rule_test:
+      - { eval_time: 59m, alertname: KafkaCompactionOverdue, exp_alerts: [] }
+      - eval_time: 65m
+        alertname: KafkaCompactionOverdue
+        exp_alerts:
+          - exp_labels: { job: odradek, instance: n1, cause: open-transaction, severity: warning }
+            exp_annotations:
+              summary: Compaction on n1 has been due for 1h 5m 0s (open-transaction)
+              runbook: docs/operations/alerts.md#kafkacompactionoverdue
+      - { eval_time: 73m, alertname: KafkaCompactionOverdue, exp_alerts: [] }
 
   - name: KafkaTooManyProducerIds fires after one eviction
     interval: 1m
