@@ -63,6 +63,14 @@ test('a kernel that reports every page as cached confirms nothing', () => {
   assert.equal(fakeKernel(['mincore'], () => true).holds(), false)
 })
 
+test('a file that loses its write permission is no longer confirmed', () => {
+  let isWritable = true
+  const { holds } = fakeKernel(['mincore'], (page) => !isWritable || page < filePages)
+  assert.equal(holds(), true)
+  isWritable = false
+  assert.equal(holds(), false)
+})
+
 test('a failed call is a miss, and leaves no mapping', () => {
   const { kernel, holds } = fakeKernel(['mincore'])
   for (const failing of ['mmap', '', 'mmap', 'mincore', '']) {

@@ -64,11 +64,9 @@ function mincoreCounter(libc: Libc, pageBytes: number): PageCounter | null {
     return cached
   }
   if (libc.functions.mincore(0n, 0n, states) !== 0) return null
-  let reportsMisses = false
   return (file, first, pages) => {
-    // A sandbox's kernel may report every page as cached. Linux does so only for a file that the process may not write.
-    reportsMisses ||= countMapping(file, beyondEndPosition / pageBytes, 1) === 0
-    if (!reportsMisses) return null
+    // A sandbox's kernel may report every page as cached. Linux does so for a file that the process may not write, which can change.
+    if (countMapping(file, beyondEndPosition / pageBytes, 1) !== 0) return null
     let total = 0
     for (let done = 0; done < pages; done += states.length) {
       const cached = countMapping(file, first + done, Math.min(pages - done, states.length))
