@@ -219,7 +219,9 @@ export const logEvents = {
     'journal-started': 'The durable writes of a log directory now share one journal.',
     'journal-enlarged': 'A journal filled quickly, and a larger one has replaced it. A fixed `odradek.log.journal.bytes` prevents that.',
     'journal-replayed': 'After an unclean shutdown, the journal has written its records back to their segments.',
-    'journal-discarded': 'A journal was deleted without a replay, because `meta.properties` does not say `version=J`.',
+    'journal-discarded': 'A journal was deleted without a replay: no segment needs it, or it was set aside seven days ago.',
+    'journal-set-aside':
+      'A journal is kept, because some of its segments are missing. See [a missing journal or partition](../operations/recovery.md#a-missing-journal-or-partition).',
     'journal-corrupt': 'A journal is damaged or missing. See [a corrupt journal](../operations/recovery.md#a-corrupt-journal).',
     'journal-unavailable': 'A log directory lacks space, descriptors or permission for its journal. Durable writes are safe, but slower.',
     'log-cleaned': 'A log was compacted.',

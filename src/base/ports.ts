@@ -112,8 +112,11 @@ export class DiskError extends Error {
   override readonly name = 'DiskError'
   readonly code: string
   readonly path: string
+  /** Whatever the code, the kernel may then have dropped earlier writes. */
+  readonly isFailedSync: boolean
   constructor(code: string, path: string, action: string) {
     super(`${action} ${path}: ${code}`)
+    this.isFailedSync = action === 'sync' || action === 'fdatasync'
     this.code = code
     this.path = path
   }

@@ -190,11 +190,16 @@ function addStorageCommands(program: Command): void {
   storage
     .command('replay-journal')
     .description('complete the logs of a node that stopped uncleanly, so that Kafka or an earlier release can open them (offline)')
-    .requiredOption('-c, --config <server.properties>', "the node's configuration file")
-    .action(async (options: { readonly config: string }) => {
-      const { replayJournal } = await import('./storage-command.ts')
-      await replayJournal(options.config)
-    })
+    .argument('[directory...]', 'log directories, instead of --config')
+    .option('-c, --config <server.properties>', "the node's configuration file")
+    .option('--accept-data-loss', 'let the node start although its journal is missing or cannot be replayed', false)
+    .action(
+      async (directories: readonly string[], options: { readonly config?: string; readonly acceptDataLoss: boolean }, command: Command) => {
+        if ((options.config === undefined) === (directories.length === 0)) command.error('error: name either log directories or --config')
+        const { replayJournal } = await import('./storage-command.ts')
+        await replayJournal(options.config, directories, options.acceptDataLoss)
+      },
+    )
 
   storage
     .command('info')

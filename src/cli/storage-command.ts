@@ -4,7 +4,7 @@ import { featureDependencies, versionMapping } from '../node/feature-arguments.t
 import { downgradeBootstrap } from '../node/feature-check.ts'
 import type { InitialControllers } from '../node/initial-controllers.ts'
 import { checkDirectories, directoriesOf, lockDirectories } from '../node/log-directories.ts'
-import { replayNodeJournals } from '../node/replay-journals.ts'
+import { namedDirectories, replayNodeJournals } from '../node/replay-journals.ts'
 import { logLinesFromEnvironment } from '../node/system/log-lines.ts'
 import { systemPorts } from '../node/system/ports.ts'
 import { loadServerConfig } from '../node/server-properties.ts'
@@ -99,11 +99,12 @@ export function downgrade(configFile: string, features: readonly string[]): void
 }
 
 /** Completes the segments of a node that stopped uncleanly, so that Kafka and earlier releases can open its directories. */
-export async function replayJournal(configFile: string): Promise<void> {
+export async function replayJournal(configFile: string | undefined, directories: readonly string[], acceptsLoss: boolean): Promise<void> {
   try {
     const log = logLinesFromEnvironment()
-    const config = loadServerConfig(configFile, [], log)
-    await replayNodeJournals(systemPorts(log), config, (line) => process.stdout.write(`${line}\n`))
+    const ports = systemPorts(log)
+    const config = configFile === undefined ? namedDirectories(ports.disk, directories) : loadServerConfig(configFile, [], log)
+    await replayNodeJournals(ports, config, (line) => process.stdout.write(`${line}\n`), acceptsLoss)
   } catch (error) {
     exitWith(error)
   }

@@ -11,7 +11,7 @@ import { formatEpochs, formatPartitionMetadata } from './checkpoints.ts'
 import type { Committer, JournalEntry } from './committer.ts'
 import { encodeCompactionState, compactionFileName, neverCompacted } from './compaction/compaction-state.ts'
 import { CorruptRanges } from './corrupt-ranges.ts'
-import { ignoreMissing, syncExisting } from './journal/markers.ts'
+import { ignoreMissing, originName, syncExisting } from './journal/markers.ts'
 import type { Journal } from './journal/types.ts'
 import { type EpochStart, LeaderEpochCache } from './leader-epoch-cache.ts'
 import type { LogConfig } from './log-config.ts'
@@ -133,6 +133,8 @@ export class LocalLog {
   private chunked: ChunkedAppend | null = null
   /** The entries of `epochs` in the checkpoint file. */
   private savedEpochs: readonly EpochStart[]
+  /** Set once the log has a marker. See `originName`. */
+  private originPath: string | null = null
   private hasWarnedOfOldFormat = false
 
   constructor(ports: LogPorts, options: PartitionLogOptions, loaded: LoadedLog) {
@@ -153,13 +155,14 @@ export class LocalLog {
     this.savedEpochs = this.epochs.checkpointEntries(this.end)
     this.directoryUnsynced = !loaded.isDirectoryDurable && !loaded.isDurablyEmpty
     this.creationUnsynced = loaded.isDurablyEmpty
-    this.topicIdUnsynced = loaded.recoveryPoint <= this.start
+    this.topicIdUnsynced = loaded.recoveryPoint <= this.start && this.active.durableBytes === 0
     this.nameUnsynced = !loaded.isDirectoryDurable
     this.storedCompaction = loaded.compaction
     this.cleanedUpTo = options.cleanedOffset ?? (loaded.compaction.cleanedBelow > 0 ? 0 : null)
     for (const [i, segment] of this.segments.entries()) {
       segment.indexesUnsynced = this.segmentEnd(i) > this.flushed
-      segment.unsynced = segment.indexesUnsynced
+      // A replay of the journal may have fsynced the whole file.
+      segment.unsynced = segment.indexesUnsynced && (segment.size === 0 || segment.durableBytes < segment.size)
       if (!segment.unsynced) segment.durableBytes = segment.size
     }
   }
@@ -1090,7 +1093,10 @@ export class LocalLog {
     if (active.marker !== null || active.size === 0) return active.marker !== null
     try {
       this.directoryUnsynced = true
-      active.createMarker(this.ports.disk, journal.nextId())
+      const originPath = `${this.directory}/${originName(journal.directoryId)}`
+      if (this.originPath === null) this.ports.disk.open(originPath, { create: true }).close()
+      this.originPath = originPath
+      active.createMarker(this.ports.disk, journal)
       return true
     } catch (error) {
       return isOutOfFiles(error) || isOutOfSpace(error) ? false : this.failWith(error)
@@ -1129,6 +1135,7 @@ export class LocalLog {
     for (const segment of this.segments) {
       if (segment.marker !== null && !segment.unsynced && (scope === 'close' || segment !== this.active)) segment.removeMarker()
     }
+    if (scope === 'close' && this.originPath !== null) this.ports.disk.remove(this.originPath)
   }
 
   /** Makes the log independent of its entries in the journal, even if it is closed: a deleted log can be restored. Rejects with DiskError. */

@@ -2,7 +2,7 @@ import { assert } from '../base/assert.ts'
 import { type Disk, DiskError, isOutOfFiles, isOutOfSpace } from '../base/ports.ts'
 import { sharedRuns } from '../base/shared-runs.ts'
 import { sleep, TimeSlices, yieldToEventLoop } from '../base/time-slices.ts'
-import { type Millis, type Offset, partitionName, type TopicPartition, type Uuid } from '../base/units.ts'
+import { type Millis, NO_UUID, type Offset, partitionName, type TopicPartition, type Uuid } from '../base/units.ts'
 import type { SetAsideReason } from '../protocol/set-aside.ts'
 import {
   CheckpointError,
@@ -24,6 +24,7 @@ import { ShutdownMarkers } from './directory/shutdown-markers.ts'
 import { type CorruptLog, findPartitions, type FoundLog, UnopenedLogs, type UnopenedLog } from './directory/unopened-logs.ts'
 import { forEachConcurrently } from './for-each-concurrently.ts'
 import { DirectoryJournal } from './journal/directory-journal.ts'
+import { MarkedLogs } from './journal/marked-logs.ts'
 import { JournalRecovery } from './journal/recovery.ts'
 import { type JournalCounts, type JournalLimits, journalLimitsOf } from './journal/types.ts'
 import { hasFlushLimit, type LogConfig } from './log-config.ts'
@@ -109,6 +110,8 @@ export class LogDirectory {
   private abandoned = false
   private readonly journal: DirectoryJournal
   private readonly journalRecovery: JournalRecovery
+  /** Null until the journal is replayed. */
+  private replayed: NonNullable<PartitionLogOptions['replayed']> | null = null
   private readonly checkpoints: DirectoryCheckpoints
   private readonly checkpointMarker: CheckpointMarker
   private brokerEpoch = -1
@@ -143,6 +146,7 @@ export class LogDirectory {
     const isServing = (): boolean => this.opened && this.identity !== null && this.journalDamage === null && !this.isClosing
     return new DirectoryJournal(this.ports, {
       directory: this.path,
+      directoryId: () => this.identity?.directoryId ?? NO_UUID,
       limits,
       mayAllocate: (bytes) => isServing() && !this.isFull && this.options.hasSpaceForJournal?.(bytes) !== false,
       onFailure: (error) => this.goOffline(error),
@@ -262,16 +266,27 @@ export class LogDirectory {
     return this.opened
   }
 
+  /** Replays the journals of one broker, each into all of `directories`. One that fails goes offline. Rejects with DirectoryProblem. */
+  static async replayJournals(disk: Disk, directories: readonly LogDirectory[]): Promise<void> {
+    const logs = new MarkedLogs(
+      disk,
+      directories.map(({ path }) => path),
+    )
+    await forEachConcurrently(directories, directories.length, (it) => it.journalRecovery.replay(logs).catch(it.onJournalError))
+    const directoryIds = directories.flatMap(({ failure, identity }) => (failure === null && identity !== null ? identity.directoryId : []))
+    for (const it of directories) it.replayed = { directoryIds, durableBytes: logs.durableBytes }
+  }
+
   /**
-   * Replays the journal, opens every partition, queues leftover `-delete` directories for deletion, and removes the clean shutdown file.
-   * `onOpened` reports progress. Returns early if the directory is abandoned. Rejects with DiskError.
+   * Replays the journal if necessary, opens every partition, queues leftover `-delete` directories for deletion, and removes the clean shutdown file.
+   * `onOpened` reports progress. Returns early if the directory is abandoned. Rejects with DiskError or DirectoryProblem.
    */
   async openAll(
     configOf: (topic: string) => LogConfig,
     onOpened: (done: number, all: number) => void = () => undefined,
   ): Promise<OpenedLogs> {
     const { descriptors } = this.ports.disk
-    await this.journalRecovery.replay().catch(this.onJournalError)
+    if (this.replayed === null) await LogDirectory.replayJournals(this.ports.disk, [this])
     this.checkOnline()
     if (this.abandoned) return { logs: [], failed: [] }
     await this.guard(this.loadCheckpointsAndMarkers())
@@ -283,6 +298,7 @@ export class LogDirectory {
     this.unopened.add(unopened)
     this.opened = !this.abandoned
     if (this.opened) this.guardNow(() => this.checkpoints.markCorrupt([...this.corrupt.values()]))
+    if (this.opened && this.closed.size === 0) this.guardNow(() => this.markers.onLogsRewritten())
     return { logs: [...this.open.values()], failed: unopened }
   }
 
@@ -567,6 +583,7 @@ export class LogDirectory {
   /** Deletes one queued directory, and its records in the journal. Returns false if there is none. Calls must not overlap. Rejects with DiskError. */
   async removeDeleted(): Promise<boolean> {
     if (this.pendingDeletions.length === 0) for (const name of this.pendingRenames.keys()) this.renameOrPostpone(name)
+    this.journalRecovery.removeExpired()
     // Freeing space must not need space. A full directory deletes its journal anyway.
     if (!this.isFull) await this.checkpointDeletions()
     const path = this.pendingDeletions[0]
@@ -586,6 +603,12 @@ export class LogDirectory {
     await this.journal.checkpoint('erase')
     await this.guard(this.committer.syncDirectory())
     this.erasedFromJournal = length
+    for (const { path } of this.journalRecovery.setAside.filter((it) => this.ports.disk.exists(it.path)))
+      this.ports.log.write(
+        'warn',
+        'journal-set-aside',
+        `${path} may still hold records of the logs that are being erased. Delete it if no partition is missing.`,
+      )
   }
 
   /** The log start offset that a deletion may be acknowledged with. For a durable topic, it rises only with a checkpoint. */
@@ -697,10 +720,11 @@ export class LogDirectory {
 
   private async openFound(found: FoundLog, config: LogConfig): Promise<void> {
     const { topic, partition, path, isFuture } = found
-    const { cleanShutdown, isCheckpointCurrent } = this
+    const { cleanShutdown, isCheckpointCurrent, replayed } = this
     const copiedLogStart = this.checkpoints.copiedLogStart(partitionName(topic, partition))
     const how = isFuture ? { onCorruption: this.options.onCorruption } : { copiedLogStart, isCheckpointCurrent }
-    const open = (): Promise<PartitionLog> => this.openLog(() => path, topic, partition, null, config, { cleanShutdown, ...how })
+    const open = (): Promise<PartitionLog> =>
+      this.openLog(() => path, topic, partition, null, config, { cleanShutdown, ...how, ...(replayed && { replayed }) })
     if (isFuture) await this.futureLogs.addFound(partitionName(topic, partition), path, open)
     else this.keep(await open())
   }
@@ -719,7 +743,7 @@ export class LogDirectory {
     partition: number,
     topicId: Uuid | null,
     config: LogConfig,
-    overrides: Partial<Pick<PartitionLogOptions, 'cleanShutdown' | 'onCorruption' | 'copiedLogStart' | 'isCheckpointCurrent'>>,
+    overrides: Partial<Pick<PartitionLogOptions, 'cleanShutdown' | 'onCorruption' | 'copiedLogStart' | 'isCheckpointCurrent' | 'replayed'>>,
   ): Promise<PartitionLog> {
     const name = partitionName(topic, partition)
     const options: Omit<PartitionLogOptions, 'directory'> = {
@@ -731,6 +755,7 @@ export class LogDirectory {
       logStartOffset: this.checkpoints.offsetOf('logStarts', name) ?? 0,
       cleanShutdown: false,
       pageCacheSurvived: this.markers.previousRun.brokerEpoch >= 0,
+      rewritesUnflushed: this.mayFollowFailedSync(name),
       onLeftOpenByKafka: () => this.markers.onKafkaCrash(),
       shared: this.options.shared,
       onAppended: this.onAppended,
@@ -750,6 +775,18 @@ export class LogDirectory {
     const log = await this.guard(this.openWithRetries(pathOf, options))
     if (this.abandoned) log.abandon()
     return log
+  }
+
+  /**
+   * A kill can hide a failed fsync, as when a supervisor ends a process whose disk hangs. That matters for a log that is flushed all the
+   * time. Its recovery point was at its high watermark, so it has only the writes since the last checkpoint to repeat.
+   */
+  private mayFollowFailedSync(name: string): boolean {
+    const { checkpoints, markers } = this
+    if (markers.followsFailure || this.cleanShutdown) return markers.followsFailure
+    const recoveryPoint = checkpoints.offsetOf('recoveryPoints', name)
+    if (recoveryPoint === undefined) return this.previousBrokerEpoch >= 0
+    return recoveryPoint >= (checkpoints.offsetOf('highWatermarks', name) ?? 0) - 1
   }
 
   /** An attempt that ran out of descriptors leaves the files as a crash during recovery would, so the next one does not assume a clean shutdown. */

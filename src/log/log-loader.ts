@@ -11,7 +11,7 @@ import { producerAppendOf } from './producers/producer-append.ts'
 import { LeaderEpochCache, type EpochStart } from './leader-epoch-cache.ts'
 import { type LogPrefix, prefixFileName, prefixMarkerName } from './log-prefix.ts'
 import { loadPrefix, withPrefixEpochs } from './prefix-loader.ts'
-import { markedLogNames, syncExisting } from './journal/markers.ts'
+import { checkOrigin, markedLogNames, syncExisting } from './journal/markers.ts'
 import { segmentBases, cleanUpLeftovers } from './segments/leftovers.ts'
 import { explainUnreadable, OldFormatError } from './old-format.ts'
 import { CorruptLogError } from './outcomes.ts'
@@ -19,6 +19,7 @@ import { type LogPorts, NONE_STORED, type PartitionLogOptions } from './options.
 import { ProducerSnapshots } from './producers/producer-snapshots.ts'
 import { ProducerState } from './producers/producer-state.ts'
 import { replayProducers, replayError } from './producers/replay.ts'
+import { rewriteBatches } from './segments/rewrite.ts'
 import { lookupWindowBytes, recoveryWindowBytes, run, scanBatches, type ScanEnd, type ScanVisit } from './segments/scan.ts'
 import { relativeOffsetMax, Segment } from './segments/segment.ts'
 import { writeSmall } from './small-file.ts'
@@ -101,6 +102,7 @@ async function loadInto(producers: ProducerState, ports: LogPorts, stored: Parti
   const now = ports.clock.wall()
   const listed = isNew && !stored.cleanShutdown ? [] : disk.list(directory)
   const namesBefore = stored.cleanShutdown ? listed.join() : null
+  if (stored.replayed !== undefined) checkOrigin(directory, listed, stored.replayed.directoryIds)
   // A log that this process closed without a flush, such as a deleted topic's, may still depend on the journal.
   const marked = markedLogNames(listed)
   if (marked.length > 0) await syncExisting(disk, directory, marked)
@@ -397,6 +399,9 @@ async function recoverSegment(recovery: Recovery, segment: Segment, nextBase: Of
   let afterGap: number | null = null
   /** The position of the previous batch, if it began an epoch that the checkpoint lacks. */
   let unknownEpochAt: number | null = null
+  const replayedBytes = options.replayed?.durableBytes.get(segment.logPath) ?? 0
+  /** The position of this scan's first batch that no fsync is known to cover. */
+  let unflushedAt = Infinity
   const visit: ScanVisit = (header, position, batch) => {
     if (recovery.logEndOffset === nextBase) return 'stop'
     if (position === misplacedAt) {
@@ -429,6 +434,7 @@ async function recoverSegment(recovery: Recovery, segment: Segment, nextBase: Of
     if (header.isTransactional) segment.txnIndex.add(completed)
     segment.noteBatch(header, position, options.config.indexIntervalBytes)
     recovery.logEndOffset = header.lastOffset + 1
+    if (header.lastOffset >= options.recoveryPoint && position >= replayedBytes) unflushedAt = Math.min(unflushedAt, position)
     return 'continue'
   }
   let continues = true
@@ -445,6 +451,9 @@ async function recoverSegment(recovery: Recovery, segment: Segment, nextBase: Of
       await rewindTo(recovery, startOffset)
       return recoverSegment(recovery, segment, nextBase, suspectAt)
     }
+    if (options.rewritesUnflushed === true && unflushedAt < end.position)
+      await options.shared.files.pinned(segment.logPath, (file) => rewriteBatches(file, unflushedAt, end.position))
+    unflushedAt = Infinity
     if (end.position === size) break
     const problem = end.problem ?? 'found batches that an earlier truncation had removed'
     const superseded = recovery.logEndOffset === nextBase
@@ -458,6 +467,7 @@ async function recoverSegment(recovery: Recovery, segment: Segment, nextBase: Of
     if (options.onCorruption !== 'keep') throw corruption
     from = await skipCorruption(recovery, segment, corruption, nextBase)
   }
+  segment.durableBytes = Math.min(replayedBytes, segment.size)
   segment.seal(Math.min(recovery.logEndOffset, producers.firstOpenTransaction))
   return continues
 }

@@ -70,6 +70,10 @@ export interface PartitionLogOptions {
    * (`isTornWrite`).
    */
   readonly pageCacheSurvived?: boolean
+  /** An fsync may have failed, so recovery writes the batches from the recovery point on again (`rewriteBatches`). */
+  readonly rewritesUnflushed?: boolean
+  /** The journals that were replayed at startup: the ids of their log directories, and `MarkedLogs.durableBytes`. */
+  readonly replayed?: { readonly directoryIds: readonly Uuid[]; readonly durableBytes: ReadonlyMap<string, number> }
   /** Called before any recovery if Kafka had the log open last and did not close it. `pageCacheSurvived` is then ignored. */
   readonly onLeftOpenByKafka?: () => void
   /** From cleaner-offset-checkpoint: the log is clean below this offset. */

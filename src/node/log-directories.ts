@@ -10,7 +10,7 @@ import { metaPropertiesName } from './meta-properties-name.ts'
 const lockName = '.lock'
 
 /** All data directories of a node, without duplicates, starting with the metadata log directory. */
-export function directoriesOf(config: ServerConfig): readonly string[] {
+export function directoriesOf(config: Pick<ServerConfig, 'logDirs' | 'metadataLogDir'>): readonly string[] {
   return [...new Set([config.metadataLogDir, ...config.logDirs])]
 }
 
@@ -100,7 +100,7 @@ function notFormatted(directory: string, propertiesPath: string): string {
 }
 
 /** Locks all directories of a node. Call it before reading or writing their logs. @throws StartProblem */
-export function lockDirectories(lock: (path: string) => void, config: ServerConfig): void {
+export function lockDirectories(lock: (path: string) => void, config: Pick<ServerConfig, 'logDirs' | 'metadataLogDir'>): void {
   for (const directory of directoriesOf(config)) {
     try {
       lock(join(directory, lockName))
@@ -141,7 +141,7 @@ export function isLargeCleanStart(disk: Disk, { logDirs }: ServerConfig): boolea
 }
 
 /** Locks the existing directories, and returns the function that unlocks them. @throws StartProblem if one is in use */
-export function lockExistingDirectories(disk: Disk, config: ServerConfig): () => void {
+export function lockExistingDirectories(disk: Disk, config: Pick<ServerConfig, 'logDirs' | 'metadataLogDir'>): () => void {
   const held: { release(): void }[] = []
   const release = (): void => {
     for (const lock of held) lock.release()

@@ -6,13 +6,14 @@ import { ballastFileName } from '../log/ballast/ballast.ts'
 import { formatMetaProperties } from '../log/checkpoints.ts'
 import { World } from '../log/directory/fixture.test.ts'
 import { blockBytes, encodeHeader } from '../log/journal/format.ts'
-import { journalFileName } from '../log/journal/types.ts'
+import { journalFileName } from '../log/journal/files.ts'
 import { needsReplay, requireReplay } from '../log/journal/version-guard.ts'
 import { INCOMPLETE_DISK_EPOCH } from '../metadata/incarnation.ts'
 import { silentLog as log } from '../sim/log-world.ts'
 import { MemoryDisk } from '../sim/memory-disk.ts'
-import { replayNodeJournals } from './replay-journals.ts'
+import { namedDirectories, replayNodeJournals } from './replay-journals.ts'
 import { clock, configOf, entropy, staticBroker } from './storage-fixture.test.ts'
+import { describeStorage } from './storage-format.ts'
 
 const directories = ['/a', '/a/node.1001', '/b']
 
@@ -65,9 +66,26 @@ void test('an offline replay on a full disk uses the ballast, or says what to do
 void test('a broker registers with an incomplete disk only if its journal is lost', async () => {
   for (const isLost of [false, true]) {
     const disk = await diskWithJournals(['data'])
-    if (isLost) disk.remove(`data/${journalFileName}`)
+    if (isLost) {
+      disk.remove(`data/${journalFileName}`)
+      const config = { logDirs: ['data'], metadataLogDir: 'data', metadataBallastBytes: 0 }
+      await assert.rejects(
+        replayNodeJournals({ clock, disk, log }, config, () => undefined),
+        /is missing.*--accept-data-loss/,
+      )
+      for (let run = 0; run < 2; run++) await replayNodeJournals({ clock, disk, log }, config, () => undefined, true)
+    }
     const claimed = { previousBrokerEpoch: -1, incarnationId: entropy.uuid() }
     const { previousBrokerEpoch } = verifyPreviousRun({ disk, entropy, log }, [await new World(disk).opened()], claimed)
     assert.equal(previousBrokerEpoch, isLost ? INCOMPLETE_DISK_EPOCH : -1)
   }
+})
+
+void test('an offline replay takes directories without a configuration, and storage info shows that one is pending', async () => {
+  const disk = await diskWithJournals(directories)
+  const pending = () => describeStorage(disk, configOf(staticBroker)).lines.filter((it) => it.includes('replay-journal')).length
+  assert.equal(pending(), 2)
+  assert.throws(() => namedDirectories(disk, ['/']), /is not a log directory/)
+  await replayNodeJournals({ clock, disk, log }, { logDirs: ['/a'], metadataLogDir: '/a', metadataBallastBytes: 0 }, () => undefined)
+  assert.deepEqual([unreplayed(disk), pending()], [['/b'], 1])
 })

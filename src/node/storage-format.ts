@@ -2,6 +2,8 @@ import { dirname, join } from 'node:path'
 import type { Ports } from '../base/ports.ts'
 import type { ServerConfig } from '../config/server-config.ts'
 import { formatMetaProperties } from '../log/checkpoints.ts'
+import { findJournal, setAsideJournals } from '../log/journal/files.ts'
+import { needsReplay } from '../log/journal/version-guard.ts'
 import { featureLevelRecords } from '../metadata/bootstrap-records.ts'
 import { newRecord } from '../metadata/new-record.ts'
 import { bootstrapSnapshotName, encodeBootstrapSnapshot, type InitialVoter } from '../metadata/quorum/bootstrap-snapshot.ts'
@@ -155,6 +157,15 @@ export function describeStorage(disk: Ports['disk'], config: ServerConfig): { re
     )
     if (identity !== null && identity.nodeId !== config.nodeId)
       lines.push(`  belongs to another node: this configuration sets node.id=${config.nodeId}`)
+    if (identity !== null) lines.push(...describeJournals(disk, directory).map((it) => `  ${it}`))
   }
   return { lines, ok }
+}
+
+function describeJournals(disk: Ports['disk'], directory: string): readonly string[] {
+  const setAside = setAsideJournals(disk, directory).map(({ path }) => `has a set-aside journal: ${path}`)
+  if (!needsReplay(disk, directory)) return setAside
+  if (findJournal(disk, directory) === undefined)
+    return ['its journal is missing or corrupt, so it may lack acknowledged records', ...setAside]
+  return ["has a journal: if the node is stopped, its next start or 'odradek storage replay-journal' must replay it", ...setAside]
 }

@@ -38,3 +38,14 @@ test('a deposed leader truncates its durable, uncommitted records without an fsy
   assert.deepEqual(textsOf(world.recordsOf(deposed, 't', 0)), ['first', 'second', 'third', 'new'])
   assert.deepEqual(blocking, [])
 })
+
+test('the return of a killed broker fsyncs each segment once', async () => {
+  const { world } = await durableCluster(1, partitions)
+  world.kill(1)
+  const { pooled } = watchSyncs(world, 1)
+  world.start(1)
+  await untilInSync(world, 1)
+  await produceToAll(world, 'after the restart')
+  assert.equal(ofTopic(pooled).filter((it) => it.endsWith('.log')).length, partitions)
+  assert.ok(ofTopic(pooled).length <= 3 * partitions, pooled.join())
+})

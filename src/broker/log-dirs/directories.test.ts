@@ -4,7 +4,7 @@ import { bootstrapRecords } from '../../metadata/bootstrap-records.ts'
 import { writeBootstrap } from '../../metadata/quorum/bootstrap.ts'
 import { batchOf, createTopic, produceRaw, requestMs, textsOf } from '../../sim/cluster-requests.ts'
 import { ClusterWorld } from '../../sim/cluster-world.ts'
-import { DirectoryProblem } from './directories.ts'
+import { DirectoryProblem } from '../../log/directory/directory-problem.ts'
 
 const limit = { timeoutMs: requestMs }
 const partitions = 4

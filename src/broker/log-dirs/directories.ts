@@ -3,17 +3,13 @@ import type { Offset, Uuid } from '../../base/units.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import { Ballast } from '../../log/ballast/ballast.ts'
 import { BallastedDisk } from '../../log/ballast/ballasted-disk.ts'
+import { DirectoryProblem } from '../../log/directory/directory-problem.ts'
 import { type JournalLimits, journalLimitsOf } from '../../log/journal/types.ts'
 import { type DirectoryIdentity, LogDirectory } from '../../log/log-directory.ts'
 import type { CorruptLogError } from '../../log/outcomes.ts'
 import type { LogPorts, LogShared } from '../../log/partition-log.ts'
 import { incarnationAfter } from '../../metadata/incarnation.ts'
 import { lowWatermark } from './free-space-state.ts'
-
-/** The log directories prevent startup. The message includes the remedy. */
-export class DirectoryProblem extends Error {
-  override readonly name = 'DirectoryProblem'
-}
 
 export interface OpenedDirectories {
   readonly directories: readonly LogDirectory[]

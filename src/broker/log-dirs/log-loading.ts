@@ -3,7 +3,7 @@ import { DiskError, isOutOfSpace, type Log, type Ports } from '../../base/ports.
 import { type Millis, type Offset, partitionName } from '../../base/units.ts'
 import type { LogConfig } from '../../log/log-config.ts'
 import { holdAnyPartition } from '../../log/directory/unopened-logs.ts'
-import type { LogDirectory } from '../../log/log-directory.ts'
+import { LogDirectory } from '../../log/log-directory.ts'
 
 /** Interval between progress lines while logs are loading. */
 const progressEveryMs: Millis = 1_000
@@ -11,7 +11,8 @@ const progressEveryMs: Millis = 1_000
 /**
  * Loads the logs of all directories in parallel. A directory that fails meanwhile goes offline, unless it is the last one.
  *
- * Resolves with the previous broker epoch if no data can have been lost since that epoch, and with -1 otherwise. Rejects with DiskError.
+ * Resolves with the previous broker epoch if no data can have been lost since that epoch, and with -1 otherwise. Rejects with DiskError
+ * or DirectoryProblem.
  */
 export async function openAllLogs(
   { clock, disk, log }: Pick<Ports, 'clock' | 'disk' | 'log'>,
@@ -30,6 +31,7 @@ export async function openAllLogs(
       all,
     })
   }
+  await LogDirectory.replayJournals(disk, directories)
   const allOpen = await Promise.all(
     directories.map((directory) => openOne(directory, directories, configOf, log, onOpened(directory.path))),
   )

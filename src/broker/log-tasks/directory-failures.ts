@@ -1,4 +1,4 @@
-import type { Clock, DiskError, Log, Timer } from '../../base/ports.ts'
+import { type Clock, type DiskError, isOutOfSpace, type Log, type Timer } from '../../base/ports.ts'
 import type { Millis, Uuid } from '../../base/units.ts'
 import type { LogDirectory } from '../../log/log-directory.ts'
 import type { BrokerLifecycle } from '../lifecycle/lifecycle.ts'
@@ -42,10 +42,11 @@ export class DirectoryFailureHandler {
 
   onOffline(path: string, error: DiskError): void {
     const { clock, log, directories, hosted, lifecycle, timeoutMs, onFatal, holdsMetadata } = this.deps
+    const remedy = isOutOfSpace(error) ? 'Free disk space without deleting the journal or any segment' : 'Repair the disk'
     log.write(
       'error',
       'log-directory-failed',
-      `Stopping serving replicas in log directory ${path}, which has failed: ${error.message}. Repair the disk, then restart this node while the other nodes are running.`,
+      `Stopping serving replicas in log directory ${path}, which has failed: ${error.message}. ${remedy}, then restart this node while the other nodes are running.`,
     )
     if (directories.every((it) => it.failure !== null)) onFatal(`the last log directory has failed: ${error.message}`)
     else if (holdsMetadata(path)) onFatal(`the metadata log directory ${path} has failed: ${error.message}`)

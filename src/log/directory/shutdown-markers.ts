@@ -1,4 +1,4 @@
-import { DiskError } from '../../base/ports.ts'
+import { DiskError, isOutOfSpace } from '../../base/ports.ts'
 import { cleanShutdownName, formatCleanShutdown, formatRunning, parseCleanShutdown, parseRunning } from '../checkpoints.ts'
 import type { LogPorts } from '../options.ts'
 import { isSameBoot } from './boot-ids.ts'
@@ -18,12 +18,15 @@ export interface PreviousRun {
  * - `.odradek_running` is written when the broker has registered. It is valid only until the machine reboots: until then, the page cache
  *   preserves everything that a crashed broker wrote. (Kafka assumes possible data loss after every unclean shutdown.)
  *
- * After an I/O error the content of the page cache is unknown, so `.odradek_running` is deleted. A full disk does not count as such an
- * error, because it loses no completed write. Kafka leaves `.odradek_running` in place, so the file is also deleted when a log shows that
- * Kafka has run since.
+ * After an I/O error the content of the page cache is unknown, so `.odradek_failed` replaces `.odradek_running`. A full disk counts only if
+ * an fsync reports it, because it otherwise loses no completed write. Kafka leaves `.odradek_running` in place, so the file is also deleted
+ * when a log shows that Kafka has run since.
  */
 export class ShutdownMarkers {
+  /** An earlier process saw an I/O error, and no start has loaded all logs since. Valid after `consume`. */
+  followsFailure = false
   private readonly ports: LogPorts
+  private readonly failedPath: string
   private readonly cleanPath: string
   private readonly runningPath: string
   private previous: PreviousRun = { clean: false, brokerEpoch: -1 }
@@ -33,6 +36,7 @@ export class ShutdownMarkers {
     this.ports = ports
     this.cleanPath = `${directory}/${cleanShutdownName}`
     this.runningPath = `${directory}/.odradek_running`
+    this.failedPath = `${directory}/.odradek_failed`
   }
 
   /** The result of the last `consume`. */
@@ -47,6 +51,7 @@ export class ShutdownMarkers {
   async consume(): Promise<PreviousRun> {
     const { disk } = this.ports
     const clean = disk.exists(this.cleanPath)
+    this.followsFailure = disk.exists(this.failedPath)
     const readEpoch = (): number => (clean ? parseCleanShutdown(disk.readSmall(this.cleanPath).toString()) : this.runningEpoch())
     this.previous = { clean, brokerEpoch: disk.descriptors.waitingIfShort(readEpoch) }
     // A broker that crashes before it registers again has lost nothing either.
@@ -91,10 +96,27 @@ export class ShutdownMarkers {
   }
 
   /** Call this when the directory goes offline. */
-  onFailure({ code }: DiskError): void {
-    if (code === 'ENOSPC' || code === 'EDQUOT') return
+  onFailure(error: DiskError): void {
+    if (!error.isFailedSync && isOutOfSpace(error)) return
+    const { disk, log } = this.ports
     this.isInvalidated = true
     this.removeRunning()
+    try {
+      disk.descriptors.waitingIfShort(() => disk.open(this.failedPath, { create: true })).close()
+    } catch (cause) {
+      if (!(cause instanceof DiskError)) throw cause
+      log.write(
+        'warn',
+        'running-mark-unwritten',
+        `Cannot write ${this.failedPath}: ${cause.message}. Mount the disk again before the next start.`,
+      )
+    }
+  }
+
+  /** Call this when every log has written its unflushed bytes again. Throws DiskError. */
+  onLogsRewritten(): void {
+    if (this.followsFailure && !this.isInvalidated) this.ports.disk.remove(this.failedPath)
+    this.followsFailure = false
   }
 
   private removeRunning(): void {

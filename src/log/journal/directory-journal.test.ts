@@ -8,7 +8,8 @@ import { FixedClock, silentLog } from '../../sim/log-world.ts'
 import { type DiskAction, MemoryDisk } from '../../sim/memory-disk.ts'
 import { DirectoryJournal } from './directory-journal.ts'
 import { blockBytes, encodeHeader, ringPosition, scanJournal } from './format.ts'
-import { journalFileName, type JournalLimits, journalLimitsOf } from './types.ts'
+import { journalFileName } from './files.ts'
+import { type JournalLimits, journalLimitsOf } from './types.ts'
 import { needsReplay } from './version-guard.ts'
 
 const path = `data/${journalFileName}`
@@ -36,6 +37,7 @@ class World {
       { clock: this.clock, disk: this.disk, log: silentLog },
       {
         directory: 'data',
+        directoryId: () => 'id',
         limits: { ...journalLimitsOf(capacityBytes), activationCommits: 0, ...limits },
         mayAllocate: () => true,
         onFailure: ({ code }) => void this.failures.push(code),

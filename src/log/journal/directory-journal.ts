@@ -1,19 +1,12 @@
 import { assert } from '../../base/assert.ts'
 import { DiskError, type File, isOutOfFiles, isOutOfSpace, type Timer } from '../../base/ports.ts'
-import type { Millis } from '../../base/units.ts'
+import type { Millis, Uuid } from '../../base/units.ts'
 import { crc32c } from '../../protocol/records/crc32c.ts'
 import type { LogPorts } from '../options.ts'
 import { blockBytes } from './format.ts'
-import {
-  type Journal,
-  type JournalCounts,
-  type JournaledLog,
-  journalFileName,
-  type JournalLimits,
-  type SegmentId,
-  successorFileName,
-} from './types.ts'
-import { needsReplay, removeJournal, requireReplay } from './version-guard.ts'
+import { addVisibleName, journalFileName, removeJournalFiles, removeVisibleName, successorFileName } from './files.ts'
+import type { Journal, JournalCounts, JournaledLog, JournalLimits, SegmentId } from './types.ts'
+import { clearReplay, needsReplay, requireReplay } from './version-guard.ts'
 import { JournalWriter } from './writer.ts'
 
 const entryAgeMsMax: Millis = 60_000
@@ -27,6 +20,7 @@ const diskShareMax = 0.01
 
 export interface JournalOptions {
   readonly directory: string
+  readonly directoryId: () => Uuid
   readonly limits: JournalLimits
   /** False while the directory is loading, damaged or closing, or if it cannot spare the bytes. */
   readonly mayAllocate: (bytes: number) => boolean
@@ -113,6 +107,14 @@ export class DirectoryJournal implements Journal {
     if (this.ports.clock.mono() >= this.mayAllocateAt) void this.enqueue(() => this.maybeAllocate(inWholeBlocks(capacityBytes)))
   }
 
+  get directoryId(): Uuid {
+    return this.options.directoryId()
+  }
+
+  release(id: SegmentId): void {
+    if ('writer' in this.state) this.state.writer.release(id.number)
+  }
+
   nextId(): SegmentId {
     return { salt: this.salt, number: ++this.lastNumber }
   }
@@ -159,6 +161,7 @@ export class DirectoryJournal implements Journal {
       this.state = { kind: 'allocating', writer }
       await writer.allocate()
       this.checkNotFailed()
+      addVisibleName(disk, directory)
       await disk.syncDirectory(directory)
       this.checkNotFailed()
       await requireReplay(disk, directory)
@@ -200,8 +203,10 @@ export class DirectoryJournal implements Journal {
     // Windows cannot rename an open file.
     await successor.close()
     this.checkNotFailed()
+    removeVisibleName(disk, directory)
     disk.rename(this.successorPath, this.path)
     this.successor = null
+    addVisibleName(disk, directory)
     await disk.syncDirectory(directory)
     this.checkNotFailed()
     this.state = { kind: 'active', writer: this.openWriter(this.path, limits.capacityBytes) }
@@ -268,10 +273,13 @@ export class DirectoryJournal implements Journal {
     if (!('writer' in this.state)) return
     const { kind, writer } = this.state
     const { disk } = this.ports
+    const { directory } = this.options
     await this.drain(writer)
     // The allocation may have failed because meta.properties is read-only.
-    if (kind === 'allocating' && !needsReplay(disk, this.options.directory)) disk.remove(this.path)
-    else await removeJournal(disk, this.options.directory)
+    if (kind !== 'allocating' || needsReplay(disk, directory)) await clearReplay(disk, directory)
+    this.checkNotFailed()
+    removeJournalFiles(disk, directory)
+    await disk.syncDirectory(directory)
     this.checkNotFailed()
     this.state = { kind: 'off' }
     this.overlaps = 0

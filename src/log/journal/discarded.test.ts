@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { FixedClock, silentLog } from '../../sim/log-world.ts'
 import { MemoryDisk } from '../../sim/memory-disk.ts'
 import { replayJournal } from './replay.ts'
-import { journalFileName } from './types.ts'
+import { journalFileName } from './files.ts'
 
 void test('a journal that is deleted without a replay is reported once', async () => {
   const disk = new MemoryDisk()

@@ -55,6 +55,11 @@ function readHeader(file: File, position: number): JournalHeader | null {
   }
 }
 
+/** Undefined if both are invalid. Throws DiskError. */
+export function newestHeader(file: File): JournalHeader | undefined {
+  return headerPositions.flatMap((at) => readHeader(file, at) ?? []).sort((a, b) => b.start - a.start)[0]
+}
+
 /** The file positions of `bytes` at a logical position: one part, or two at the end of the ring. */
 export function ringParts(capacityBytes: number, position: number, bytes: Buffer): (readonly [number, Buffer])[] {
   const offset = position % capacityBytes
@@ -79,7 +84,7 @@ export class GroupBuilder {
     const size = this.sizeWith(length)
     if (size > this.buffer.length) this.buffer = Buffer.concat([this.buffer], 2 ** Math.ceil(Math.log2(size)))
     const from = this.length + entryAt.bytes
-    if (file.read(position, this.buffer.subarray(from, from + length)) < length) return false
+    if (length > 0 && file.read(position, this.buffer.subarray(from, from + length)) < length) return false
     this.buffer.writeUInt32BE(segment, this.length + entryAt.segment)
     this.buffer.writeUInt32BE(position, this.length + entryAt.position)
     this.buffer.writeUInt32BE(length, this.length + entryAt.length)
@@ -142,7 +147,7 @@ export async function scanJournal(
   file: File,
   onEntry: (id: SegmentId, position: number, bytes: Buffer) => void,
 ): Promise<{ readonly damage: string | null }> {
-  const [header] = headerPositions.flatMap((at) => readHeader(file, at) ?? []).sort((a, b) => b.start - a.start)
+  const header = newestHeader(file)
   if (header === undefined) return { damage: 'both headers are invalid' }
   const { salt, capacityBytes, start } = header
   const fileBytes = ringPosition + capacityBytes

@@ -21,6 +21,8 @@ class RecordingJournal implements Journal {
 
   readonly fitsGroup = (): boolean => true
   readonly onFallback = (): void => undefined
+  readonly directoryId = 'id'
+  readonly release = (): void => undefined
   readonly onBacklog = (): void => undefined
 
   accepts(length: number): boolean {

@@ -1,6 +1,7 @@
 import { type Disk, DiskError } from '../../base/ports.ts'
-import type { Offset } from '../../base/units.ts'
-import type { SegmentId } from './types.ts'
+import type { Offset, Uuid } from '../../base/units.ts'
+import { DirectoryProblem } from '../directory/directory-problem.ts'
+import type { Journal, SegmentId } from './types.ts'
 
 const markerName = /^(\d{20})\.([0-9a-f]+)-(\d+)(?:\.(\d+))?\.journaled$/
 
@@ -27,12 +28,15 @@ export class JournalMarker {
   /** The marker, its segment's directory entry and all earlier segments are durable, so the segment may have entries. */
   isDurable = false
   private readonly disk: Disk
+  private readonly journal: Pick<Journal, 'release'>
   private readonly stem: string
   private path: string
 
   /** Creates the file. `segmentStem` is the segment's path without a suffix. */
-  constructor(disk: Disk, segmentStem: string, id: SegmentId) {
+  constructor(disk: Disk, segmentStem: string, journal: Pick<Journal, 'nextId' | 'release'>) {
+    const id = journal.nextId()
     this.id = id
+    this.journal = journal
     this.disk = disk
     this.stem = `${segmentStem}.${id.salt}-${id.number}`
     this.path = `${this.stem}.journaled`
@@ -49,7 +53,29 @@ export class JournalMarker {
   /** The segment's file must be fsynced or deleted. Otherwise a power failure could leave it with a hole. */
   remove(): void {
     this.disk.remove(this.path)
+    this.journal.release(this.id)
   }
+}
+
+const originPrefix = 'odradek-journal-in.'
+
+/** An empty file beside a log's markers, which names the log directory whose journal has their entries. */
+export function originName(directoryId: Uuid): string {
+  return originPrefix + directoryId
+}
+
+export function isOriginName(name: string): boolean {
+  return name.startsWith(originPrefix)
+}
+
+/** Loading deletes the markers, so it must not follow a move that has left their journal behind. Throws DirectoryProblem. */
+export function checkOrigin(directory: string, names: readonly string[], replayedIds: readonly Uuid[]): void {
+  const foreign = names.find((name) => isOriginName(name) && !replayedIds.some((id) => name === originName(id)))
+  if (foreign === undefined || markedLogNames(names).length === 0) return
+  throw new DirectoryProblem(
+    `${directory} was moved here after a crash, and its last records may be only in the journal of the log directory with directory.id=${foreign.slice(originPrefix.length)}. ` +
+      `Run 'odradek storage replay-journal' with both log directories. To continue without those records, delete ${directory}/${foreign}.`,
+  )
 }
 
 /** The segment files that have a marker among the file `names` of one directory. */

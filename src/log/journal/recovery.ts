@@ -3,16 +3,20 @@ import { sleep } from '../../base/time-slices.ts'
 import type { Millis } from '../../base/units.ts'
 import type { LogPorts } from '../options.ts'
 import { replayJournal } from './replay.ts'
-import { journalFileName } from './types.ts'
-import { removeJournal } from './version-guard.ts'
+import { corruptFileName, findJournal, renameJournal, type SetAsideJournal, setAsideJournals, setJournalAside } from './files.ts'
+import type { MarkedLogs } from './marked-logs.ts'
+import { clearReplay } from './version-guard.ts'
 
 const retryMs: Millis = 200
+const setAsideMs: Millis = 7 * 24 * 3_600_000
 
 /**
  * A broker's replay of one log directory. Damage must reach the controller, however often the broker restarts before it registers. Until
- * then the directory keeps `version=J` without a journal, which every start takes for damage.
+ * then the directory keeps `version=J`, and the journal has a name that every start takes for damage.
  */
 export class JournalRecovery {
+  /** Valid after `replay`. */
+  setAside: readonly SetAsideJournal[] = []
   private readonly ports: LogPorts
   private readonly directory: string
   private readonly isAbandoned: () => boolean
@@ -30,31 +34,55 @@ export class JournalRecovery {
     return this.unreported
   }
 
-  /** Rejects with DiskError. No log may be loaded then. */
-  replay(): Promise<void> {
+  /** Rejects with DiskError or DirectoryProblem. No log may be loaded then. */
+  replay(logs: MarkedLogs): Promise<void> {
     const { ports, directory } = this
+    const { disk } = ports
     return this.withRetries(async () => {
-      const { damage } = await replayJournal(ports, directory, this.isAbandoned)
+      const { damage } = await replayJournal(ports, directory, this.isAbandoned, logs)
+      this.setAside = setAsideJournals(disk, directory)
       if (damage === null || this.isAbandoned()) return
       this.unreported = damage
-      const path = `${directory}/${journalFileName}`
       ports.log.write(
         'error',
         'journal-corrupt',
-        `The journal ${path} is corrupt: ${damage}. Acknowledged records may be missing here, and a partition without another replica can lose them. Check the disk, or whether this directory is an incomplete copy.`,
+        `The journal of ${directory} is corrupt: ${damage}. Acknowledged records may be missing here, and a partition without another replica can lose them. Check the disk, or whether this directory is an incomplete copy.`,
       )
-      // Loading changes the segments, so the entries must never be applied again.
-      ports.disk.remove(path)
-      await ports.disk.syncDirectory(directory)
+      // Loading changes the segments, so the entries must never overwrite them again.
+      const path = findJournal(disk, directory)
+      if (path !== undefined) renameJournal(disk, directory, path, corruptFileName)
+      await disk.syncDirectory(directory)
     })
   }
 
   /** Rejects with DiskError. */
   async onRegistered(): Promise<void> {
     if (this.unreported === null) return
-    this.clearing ??= this.withRetries(() => removeJournal(this.ports.disk, this.directory))
+    this.clearing ??= this.withRetries(() => this.setDamagedAside())
     await this.clearing
     this.unreported = null
+  }
+
+  private async setDamagedAside(): Promise<void> {
+    const { directory } = this
+    const { clock, disk } = this.ports
+    const path = `${directory}/${corruptFileName}`
+    await clearReplay(disk, directory)
+    if (this.isAbandoned() || !disk.exists(path)) return
+    const since = clock.wall()
+    if (disk.sizeOf(path) === 0) disk.remove(path)
+    else this.setAside = [...this.setAside, { path: setJournalAside(disk, directory, path, since), since }]
+    await disk.syncDirectory(directory)
+  }
+
+  /** Throws DiskError. */
+  removeExpired(): void {
+    const { clock, disk, log } = this.ports
+    for (const expired of this.setAside.filter((it) => clock.wall() - it.since > setAsideMs)) {
+      disk.remove(expired.path)
+      this.setAside = this.setAside.filter((it) => it !== expired)
+      log.write('info', 'journal-discarded', `Deleted ${expired.path}, seven days after it was set aside.`)
+    }
   }
 
   /** Waits for the write of `onRegistered`, if there is one. Rejects with DiskError. */

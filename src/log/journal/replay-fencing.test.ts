@@ -7,9 +7,10 @@ import { segmentName } from '../segments/segment.ts'
 import { blockBytes, encodeHeader, GroupBuilder } from './format.ts'
 import { JournalMarker } from './markers.ts'
 import { replayJournal } from './replay.ts'
-import { journalFileName } from './types.ts'
+import { journalFileName } from './files.ts'
 
 const id = { salt: '0123456789abcdef', number: 1 }
+const journalWith = (next: typeof id) => ({ nextId: () => next, release: () => undefined })
 const stem = `data/t-0/${segmentName(0)}`
 
 /** Returns the content of an empty segment after the replay of one entry, `abcdef`. */
@@ -32,15 +33,15 @@ async function replayed(mark: (disk: MemoryDisk) => unknown, name = 't-0'): Prom
 }
 
 test('a replay writes exactly the part of an entry below the limit', async () => {
-  assert.equal(await replayed((disk) => new JournalMarker(disk, stem, id).limitTo(4)), 'abcd')
+  assert.equal(await replayed((disk) => new JournalMarker(disk, stem, journalWith(id)).limitTo(4)), 'abcd')
 })
 
 test('a replay writes only to a segment with a marker of this journal', async () => {
-  assert.equal(await replayed((disk) => new JournalMarker(disk, stem, id)), 'abcdef')
-  assert.equal(await replayed((disk) => new JournalMarker(disk, stem, { ...id, salt: 'fedcba9876543210' })), '')
+  assert.equal(await replayed((disk) => new JournalMarker(disk, stem, journalWith(id))), 'abcdef')
+  assert.equal(await replayed((disk) => new JournalMarker(disk, stem, journalWith({ ...id, salt: 'fedcba9876543210' }))), '')
   assert.equal(await replayed(() => undefined), '')
 })
 
 test('a replay completes a deleted log, from which its topic can be restored', async () => {
-  assert.equal(await replayed((disk) => new JournalMarker(disk, stem, id), `t-0.${'a'.repeat(32)}-delete`), 'abcdef')
+  assert.equal(await replayed((disk) => new JournalMarker(disk, stem, journalWith(id)), `t-0.${'a'.repeat(32)}-delete`), 'abcdef')
 })

@@ -11,8 +11,9 @@ import { OpenFiles } from '../open-files.ts'
 import type { PartitionLog } from '../partition-log.ts'
 import { TailBudget } from '../tail.ts'
 import { blockBytes, ringPosition } from './format.ts'
-import { journalFileName, journalLimitsOf } from './types.ts'
-import { needsReplay, removeJournal, requireReplay } from './version-guard.ts'
+import { journalFileName, setAsideJournals, visibleFileName } from './files.ts'
+import { journalLimitsOf } from './types.ts'
+import { clearReplay, needsReplay, requireReplay } from './version-guard.ts'
 
 const journalPath = `data/${journalFileName}`
 const segmentFile = '00000000000000000000.log'
@@ -21,15 +22,14 @@ const batchBytes = buildTestBatch().length
 const flushedRecords = 1
 const allRecords = 5
 
-function open(disk: MemoryDisk): LogDirectory {
-  const clock = new FixedClock()
+function open(disk: MemoryDisk, path = 'data', clock = new FixedClock()): LogDirectory {
   const after = clock.after.bind(clock)
   // No checkpoint may start because of an entry's age.
   clock.after = (delay, run) => after(delay, delay < 60_000 ? run : () => undefined)
   return LogDirectory.open(
     { clock, disk, log: silentLog },
     {
-      path: 'data',
+      path,
       shared: { files: new OpenFiles(disk, 50), tail: new TailBudget({ tailBytesMax: 1 << 20, tailBytesPerLogMax: 1 << 18 }, disk) },
       producerIdExpirationMs: 86_400_000,
       onCorruption: 'refuse',
@@ -79,7 +79,7 @@ const stop = (directory: LogDirectory): Promise<void> => directory.closeCleanly(
 
 function assertHasNoJournal(disk: MemoryDisk): void {
   assert.match(disk.readSmall('data/meta.properties').toString(), /^version=1$/m)
-  assert.equal(disk.exists(journalPath), false)
+  assert.deepEqual([disk.exists(journalPath), disk.exists(`data/${visibleFileName}`)], [false, false])
 }
 
 void test('a power loss at any point of a replay only repeats it', async () => {
@@ -153,6 +153,7 @@ void test('damage outlasts restarts until the broker has registered', async () =
   assert.equal(second.journalDamage, null)
   disk.crash(new Prng(1))
   assertHasNoJournal(disk)
+  assert.equal(setAsideJournals(disk, 'data').length, 1)
 })
 
 for (const [action, code] of [
@@ -195,6 +196,110 @@ void test('the version changes in place, whatever the layout of meta.properties'
   const stamp = disk.stampOf(path)
   await requireReplay(disk, 'data')
   assert.equal(disk.readSmall(path).toString(), text('J'))
-  await removeJournal(disk, 'data')
+  await clearReplay(disk, 'data')
   assert.deepEqual([disk.readSmall(path).toString(), disk.stampOf(path)], [text('1'), stamp])
+})
+
+async function afterPowerLoss(): Promise<MemoryDisk> {
+  const { disk } = await journaled()
+  loseJournaledBytes(disk)
+  return disk
+}
+
+function move(disk: MemoryDisk, from: string, to: string): void {
+  disk.makeDirectory(to)
+  for (const name of disk.list(from)) disk.link(`${from}/${name}`, `${to}/${name}`)
+  disk.removeTree(from)
+}
+
+void test('the visible name suffices for a replay', async () => {
+  const disk = await afterPowerLoss()
+  disk.remove(journalPath)
+  assert.equal(endOf(await start(disk)), allRecords)
+  assertHasNoJournal(disk)
+})
+
+void test('a start without the journal is refused, and changes nothing', async () => {
+  const disk = await afterPowerLoss()
+  disk.remove(`data/${visibleFileName}`)
+  disk.rename(journalPath, 'data/elsewhere')
+  const { changes } = disk
+  await assert.rejects(start(disk), {
+    name: 'DirectoryProblem',
+    message: /journal of data is missing.*replay-journal data --accept-data-loss/,
+  })
+  assert.equal(disk.changes, changes)
+  disk.kill()
+  disk.rename('data/elsewhere', journalPath)
+  assert.equal(endOf(await start(disk)), allRecords)
+})
+
+void test('a journal beside version=1 is deleted only if no segment lacks its records', async () => {
+  const disk = await afterPowerLoss()
+  await clearReplay(disk, 'data')
+  await assert.rejects(start(disk), /has records that the segments lack/)
+  disk.kill()
+  await requireReplay(disk, 'data')
+  assert.equal(endOf(await start(disk)), allRecords)
+  const complete = (await journaled()).disk
+  complete.reboot()
+  await clearReplay(complete, 'data')
+  assert.equal(endOf(await start(complete)), allRecords)
+  assert.deepEqual(
+    complete.list('data').filter((it) => it.includes('journal')),
+    [],
+  )
+})
+
+void test('a moved partition opens only together with the log directory of its journal', async () => {
+  const disk = await afterPowerLoss()
+  move(disk, 'data/t-0', 'other/t-0')
+  await assert.rejects(
+    open(disk, 'other').openAll(() => config),
+    { message: new RegExp(`other/t-0 was moved.*directory.id=${topicId}`) },
+  )
+  disk.kill()
+  const other = open(disk, 'other')
+  await LogDirectory.replayJournals(disk, [other, open(disk)])
+  await other.openAll(() => config)
+  assert.deepEqual([endOf(other), setAsideJournals(disk, 'data')], [allRecords, []])
+})
+
+for (const hasGrown of [false, true]) {
+  void test(`a journal whose partition is missing is kept, and later ${hasGrown ? 'spares newer records' : 'completes it'}`, async () => {
+    const disk = await afterPowerLoss()
+    move(disk, 'data/t-0', 'away')
+    await stop(await start(disk))
+    assertHasNoJournal(disk)
+    move(disk, 'away', 'data/t-0')
+    const newer = Buffer.from(buildTestBatch({ records: 2 }))
+    newer.writeBigInt64BE(BigInt(flushedRecords))
+    newer.writeInt32BE(2, 12)
+    if (hasGrown) withFile(disk, segmentPath, { create: false }, (file) => file.write(file.size(), [newer]))
+    const clock = new FixedClock()
+    const directory = open(disk, 'data', clock)
+    await directory.openAll(() => config)
+    assert.equal(endOf(directory), hasGrown ? flushedRecords + 2 : allRecords)
+    for (const kept of [1, 0]) {
+      clock.now += 4 * 86_400_000
+      await directory.removeDeleted()
+      assert.equal(setAsideJournals(disk, 'data').length, kept)
+    }
+  })
+}
+
+void test("the broker's own rolls, truncations and deletions keep no journal", async () => {
+  const removals: ((log: PartitionLog, directory: LogDirectory) => unknown)[] = [
+    (log) => (log.roll(0), log.flushRolled()),
+    (log) => log.truncateFullyAndStartAt(9),
+    (_log, directory) => (directory.remove('t', 0), directory.removeDeleted()),
+  ]
+  for (const remove of removals) {
+    const { disk, directory, log } = await journaled()
+    await remove(log, directory)
+    await setImmediate()
+    disk.kill()
+    await start(disk)
+    assert.deepEqual(setAsideJournals(disk, 'data'), [])
+  }
 })

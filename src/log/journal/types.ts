@@ -1,9 +1,5 @@
 import type { File } from '../../base/ports.ts'
-
-/** A plain file, because Kafka rejects unknown directories in a log directory. */
-export const journalFileName = '.odradek_journal'
-/** A larger ring, while it is allocated. It has no entries. */
-export const successorFileName = `${journalFileName}.tmp`
+import type { Uuid } from '../../base/units.ts'
 
 /** Names one segment file, and is never reused. `salt` is 16 hexadecimal digits, and identifies one log directory in one process. */
 export interface SegmentId {
@@ -53,7 +49,11 @@ export interface Journal {
   onFallback(isOverlapping: boolean): void
   /** Reports the number of logs that are about to need a flush of their own. */
   onBacklog(logs: number): void
+  /** The id of the journal's log directory. */
+  readonly directoryId: Uuid
   nextId(): SegmentId
+  /** Records that a segment's marker is gone on purpose, so that a replay does not keep the journal for its entries. Nothing waits for it. */
+  release(id: SegmentId): void
   /**
    * Copies a range of `file` into the open group, which is written in a microtask. Resolves with true once the copy is durable. After false,
    * the caller must flush the segment instead. Throws or rejects with DiskError.

@@ -4,7 +4,6 @@
  */
 import { type Disk, DiskError } from '../../base/ports.ts'
 import { journaledVersion } from '../checkpoints.ts'
-import { journalFileName } from './types.ts'
 
 const versionPattern = new RegExp(String.raw`(?<=^\s*version\s*[:=]\s*)[1${journaledVersion}](?=\s*$)`, 'gm')
 
@@ -19,10 +18,9 @@ export function requireReplay(disk: Disk, directory: string): Promise<void> {
   return writeVersion(disk, directory, journaledVersion)
 }
 
-/** Durably sets `version=1`, and then deletes the journal. Rejects with DiskError. */
-export async function removeJournal(disk: Disk, directory: string): Promise<void> {
-  await writeVersion(disk, directory, '1')
-  disk.remove(`${directory}/${journalFileName}`)
+/** Durably sets `version=1`. Only then may the journal be deleted. Rejects with DiskError. */
+export function clearReplay(disk: Disk, directory: string): Promise<void> {
+  return writeVersion(disk, directory, '1')
 }
 
 /** The last of repeated keys counts. In Latin-1, the index of the match is its byte position. */

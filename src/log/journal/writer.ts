@@ -19,6 +19,11 @@ export interface WriterEvents {
   onFailure(error: DiskError): void
 }
 
+interface OpenGroup {
+  readonly logs: JournaledLog[]
+  readonly isDurable: Promise<boolean>
+}
+
 /** Writes one allocation of the journal file. */
 export class JournalWriter {
   readonly limits: JournalLimits
@@ -32,7 +37,7 @@ export class JournalWriter {
   private start = 0
   private durableEnd = 0
   private writtenEnd = 0
-  private nextGroup: { readonly logs: JournaledLog[]; readonly isDurable: Promise<boolean> } | null = null
+  private nextGroup: OpenGroup | null = null
   /** The logs that depend on the journal, each with the end of its last durable group. */
   private readonly dependents = new Map<JournaledLog, number>()
   private lastWrite: Promise<unknown> = Promise.resolve()
@@ -89,8 +94,11 @@ export class JournalWriter {
   }
 
   accepts(length: number): boolean {
-    const { capacityBytes, entryBytesMax } = this.limits
-    return length > 0 && length <= entryBytesMax && this.writtenEnd + this.builder.sizeWith(length) <= this.start + capacityBytes
+    return length > 0 && length <= this.limits.entryBytesMax && this.fitsRing(length)
+  }
+
+  private fitsRing(length: number): boolean {
+    return this.writtenEnd + this.builder.sizeWith(length) <= this.start + this.limits.capacityBytes
   }
 
   fitsGroup(length: number): boolean {
@@ -101,12 +109,23 @@ export class JournalWriter {
   append(log: JournaledLog, segment: number, file: File, position: number, length: number): Promise<boolean> | false {
     if (!this.accepts(length) || !this.fitsGroup(length)) return false
     if (!this.builder.add(segment, file, position, length)) return false
-    if (this.nextGroup === null) {
-      const logs: JournaledLog[] = []
-      this.nextGroup = { logs, isDurable: this.serially(() => this.writeGroup(logs)) }
-    }
-    this.nextGroup.logs.push(log)
-    return this.nextGroup.isDurable
+    const { logs, isDurable } = this.openGroup()
+    logs.push(log)
+    return isDurable
+  }
+
+  /** Adds an entry without bytes, which release 0.6.0 skips. See `Journal.release`. */
+  release(segment: number): void {
+    const isEmpty = this.writtenEnd === this.start && this.nextGroup === null
+    if (isEmpty || this.isClosed || !this.fitsRing(0)) return
+    this.builder.add(segment, this.file, 0, 0)
+    this.openGroup()
+  }
+
+  private openGroup(): OpenGroup {
+    if (this.nextGroup !== null) return this.nextGroup
+    const logs: JournaledLog[] = []
+    return (this.nextGroup = { logs, isDurable: this.serially(() => this.writeGroup(logs)) })
   }
 
   /** Makes all entries accepted so far durable in their segments. Returns the position below which no group is needed. */

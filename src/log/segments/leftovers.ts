@@ -1,6 +1,6 @@
 import type { Disk } from '../../base/ports.ts'
 import type { Offset } from '../../base/units.ts'
-import { parseMarkerName } from '../journal/markers.ts'
+import { isOriginName, parseMarkerName } from '../journal/markers.ts'
 import type { OpenFiles } from '../open-files.ts'
 import { lookupWindowBytes, runNow, scanBatches } from './scan.ts'
 import { segmentName, segmentSuffix } from './segment.ts'
@@ -34,7 +34,7 @@ export function cleanUpLeftovers(disk: Disk, files: OpenFiles, directory: string
     if (name.endsWith('.deleted') || name.endsWith('.cleaned') || name.endsWith('.tmp') || unfinished) remove(name)
   }
   // A marker must not outlast its file, whose name a swap reuses.
-  for (const name of [...names]) if (parseMarkerName(name) !== null) remove(name)
+  for (const name of [...names]) if (parseMarkerName(name) !== null || isOriginName(name)) remove(name)
   completeSwaps(disk, files, directory, names, remove)
   for (const name of [...names]) {
     const base = indexFile.exec(name)?.[1]

@@ -6,7 +6,7 @@ import { crc32c } from '../../protocol/records/crc32c.ts'
 import type { BatchHeader } from '../../protocol/records/batch-header.ts'
 import { batchHeaderBytes, maxTimestampAtByte } from '../../protocol/records/batch-header.ts'
 import { JournalMarker } from '../journal/markers.ts'
-import type { SegmentId } from '../journal/types.ts'
+import type { Journal } from '../journal/types.ts'
 import { type LogConfig, maxSegmentMs } from '../log-config.ts'
 import { OffsetIndex, offsetIndexEntryBytes } from './offset-index.ts'
 import type { OpenFiles } from '../open-files.ts'
@@ -457,9 +457,9 @@ export class Segment {
   }
 
   /** Throws DiskError. */
-  createMarker(disk: Disk, id: SegmentId): void {
+  createMarker(disk: Disk, journal: Journal): void {
     assert(this.marker === null, 'a segment has one marker')
-    this.marker = new JournalMarker(disk, `${this.directory}/${segmentName(this.baseOffset)}`, id)
+    this.marker = new JournalMarker(disk, `${this.directory}/${segmentName(this.baseOffset)}`, journal)
   }
 
   removeMarker(): void {

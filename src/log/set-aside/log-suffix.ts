@@ -1,5 +1,6 @@
 // The batches that a truncation would remove, and how they are stored in another directory.
 import { type Disk, DiskError, type File } from '../../base/ports.ts'
+import { tryLink } from '../try-link.ts'
 import type { Offset } from '../../base/units.ts'
 import { baseOffsetAt, batchHeaderBytes } from '../../protocol/records/batch-header.ts'
 import type { LocalLog } from '../local-log.ts'
@@ -58,17 +59,6 @@ export async function storeSuffix(disk: Disk, { parts }: LogSuffix, directory: s
     } finally {
       target.close()
     }
-  }
-}
-
-/** Some file systems have no hard links, and they report that with many different codes. A failed disk fails the copy too. */
-function tryLink(disk: Disk, from: string, to: string): boolean {
-  try {
-    disk.link?.(from, to)
-    return disk.exists(to)
-  } catch (error) {
-    if (error instanceof DiskError) return false
-    throw error
   }
 }
 

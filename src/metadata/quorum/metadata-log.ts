@@ -110,6 +110,7 @@ export class MetadataLog {
       producerIdExpirationMs: 0,
       onCorruption: 'refuse',
       verifyAll: true,
+      rewritesUnflushed: true,
       beforeLoweringRecoveryPoint: (offset) => point.lower(offset),
     })
     const log = new MetadataLog(ports, directory, disk, point)

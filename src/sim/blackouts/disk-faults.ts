@@ -1,6 +1,6 @@
 import type { Millis, NodeId } from '../../base/units.ts'
 import { parsePartitionName } from '../../log/directory-names.ts'
-import { journalFileName } from '../../log/journal/types.ts'
+import { journalFileName } from '../../log/journal/files.ts'
 import { metadataTopic } from '../../metadata/quorum/metadata-log.ts'
 import { sleep } from '../campaign/clients/client.ts'
 import { imageOf, restoreImage } from '../disk-image.ts'

@@ -1,7 +1,7 @@
 // Reads a node's logs and journals without the product's replay, which is under test. Decision 0189 describes the journal's format.
 import { blockBytes, headerPositions, ringPosition } from '../../log/journal/format.ts'
 import { parseMarkerName } from '../../log/journal/markers.ts'
-import { journalFileName } from '../../log/journal/types.ts'
+import { journalFileName } from '../../log/journal/files.ts'
 import { segmentName } from '../../log/segments/segment.ts'
 import { crc32c } from '../../protocol/records/crc32c.ts'
 import type { WorldNode } from '../cluster-world.ts'

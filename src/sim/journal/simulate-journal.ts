@@ -1,6 +1,7 @@
 import { Prng } from '../../base/prng.ts'
 import { ringPosition } from '../../log/journal/format.ts'
-import { journalFileName, type JournalLimits } from '../../log/journal/types.ts'
+import { journalFileName } from '../../log/journal/files.ts'
+import type { JournalLimits } from '../../log/journal/types.ts'
 import { defaultLogConfig, type LogConfig } from '../../log/log-config.ts'
 import { MemoryDisk } from '../memory-disk.ts'
 import { newPartition, type Operation, operations, type Partition, PartitionWorkload } from './partition-workload.ts'

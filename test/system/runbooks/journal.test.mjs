@@ -1,8 +1,8 @@
 // @tier integration
-// @seconds 20
-// The runbook for a corrupt journal, on a cluster whose topics are all durable.
+// @seconds 30
+// The runbooks for a corrupt and a missing journal, on a cluster whose topics are all durable.
 import assert from 'node:assert/strict'
-import { readFileSync, statSync, truncateSync, writeFileSync } from 'node:fs'
+import { readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs'
 import { ringPosition } from '../../../dist/log/journal/format.js'
 import { buildBatch } from '../../rig/build.mjs'
 import { until } from '../../rig/cluster.mjs'
@@ -15,16 +15,16 @@ const properties = { 'log.flush.interval.messages': 1, 'odradek.log.journal.byte
 const durable = shared(() => Deployment.start({ properties }))
 
 /** A journal starts after enough commits have overlapped. Those of one request overlap on a disk of any speed. */
-async function startJournal(deployment, node) {
+async function startJournal(deployment, node, name) {
   const { cli, cluster } = deployment
   const records = buildBatch({ timestamp: Date.now() }, [{ value: Buffer.from('load') }])
   const partitionData = Array.from({ length: 8 }, (_, index) => ({ index, records }))
   const replicas = [node, ...deployment.nodes.filter((it) => it !== node)].map(({ id }) => id).join(':')
-  await cli.ok(`topic create load --replica-assignment ${partitionData.map(() => replicas).join()}`)
+  await cli.ok(`topic create ${name} --replica-assignment ${partitionData.map(() => replicas).join()}`)
   const produceAndCheck = async () => {
-    const { port } = await cluster.leaderOf('load')
-    await ask(port, 'produce', 12, { transactionalId: null, acks: -1, timeoutMs, topicData: [{ name: 'load', partitionData }] })
-    return deployment.logOf(node).includes('(journal-started)')
+    const { port } = await cluster.leaderOf(name)
+    await ask(port, 'produce', 12, { transactionalId: null, acks: -1, timeoutMs, topicData: [{ name, partitionData }] })
+    return readFileSync(deployment.pathOf(node, 'meta.properties')).includes('version=J')
   }
   await until('the journal has started', produceAndCheck, { timeoutMs })
 }
@@ -35,7 +35,7 @@ runbook('A corrupt journal', durable, async (book, deployment) => {
   const segments = partitions.map((it) => deployment.pathOf(node, `orders-${it}`, `${'0'.repeat(20)}.log`))
   const hasAllRecords = (partition) => acknowledged[partition].every((value) => readFileSync(segments[partition]).includes(value))
   const untilComplete = () => until(`broker ${node.id} has every record`, () => partitions.every(hasAllRecords), { timeoutMs })
-  await startJournal(deployment, node)
+  await startJournal(deployment, node, 'load')
   await untilComplete()
   const sizes = segments.map((path) => statSync(path).size)
   await deployment.produce()
@@ -46,7 +46,7 @@ runbook('A corrupt journal', durable, async (book, deployment) => {
   for (const it of partitions) truncateSync(segments[it], sizes[it])
   assert.ok(!partitions.some(hasAllRecords))
   // Damage to both headers is always detected. A group might be the last one, or a checkpoint might have freed it.
-  writeFileSync(deployment.pathOf(node, book.quote('.odradek_journal')), Buffer.alloc(ringPosition), { flag: 'r+' })
+  writeFileSync(deployment.pathOf(node, '.odradek_journal'), Buffer.alloc(ringPosition), { flag: 'r+' })
 
   const startOthers = async () => {
     assert.match(await book.untilLogged(node, 'journal-corrupt'), /both headers are invalid/)
@@ -55,5 +55,19 @@ runbook('A corrupt journal', durable, async (book, deployment) => {
   await Promise.all([deployment.start([node]), startOthers()])
   await deployment.untilLogged(node, /has a corrupt journal.*\(log-directory-incomplete\)/)
   await untilComplete()
+  assert.match(await book.run('odradek health', { add: ['--wait'] }), /is healthy/)
+})
+
+runbook('A missing journal or partition', durable, async (book, deployment) => {
+  const node = await deployment.cluster.leaderOf('orders')
+  await startJournal(deployment, node, 'more-load')
+  await deployment.produce()
+  await deployment.stop([node], 'SIGKILL')
+  for (const name of ['odradek-journal', '.odradek_journal']) rmSync(deployment.pathOf(node, book.quote(name)))
+  await assert.rejects(deployment.start([node]))
+  await deployment.untilLogged(node, /The journal of \S+ is missing.*--accept-data-loss/)
+  assert.match(await book.run('--accept-data-loss', { on: node }), /may lack acknowledged records/)
+  await deployment.start([node])
+  await deployment.untilLogged(node, /has a corrupt journal.*\(log-directory-incomplete\)/)
   assert.match(await book.run('odradek health', { add: ['--wait'] }), /is healthy/)
 })
