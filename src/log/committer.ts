@@ -1,6 +1,6 @@
 import { assert } from '../base/assert.ts'
 import { DiskError, type Ports, type Timer } from '../base/ports.ts'
-import { sharedRuns } from '../base/shared-runs.ts'
+import { sharedRuns } from './shared-runs.ts'
 import { TurnoverMap } from '../base/turnover-map.ts'
 import { type Millis, NEVER, type Offset } from '../base/units.ts'
 import type { Journal } from './journal/types.ts'

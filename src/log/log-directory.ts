@@ -1,6 +1,6 @@
 import { assert } from '../base/assert.ts'
 import { type Disk, DiskError, isOutOfFiles, isOutOfSpace } from '../base/ports.ts'
-import { sharedRuns } from '../base/shared-runs.ts'
+import { sharedRuns } from './shared-runs.ts'
 import { sleep, TimeSlices, yieldToEventLoop } from '../base/time-slices.ts'
 import { type Millis, NO_UUID, type Offset, partitionName, type TopicPartition, type Uuid } from '../base/units.ts'
 import type { SetAsideReason } from '../protocol/set-aside.ts'

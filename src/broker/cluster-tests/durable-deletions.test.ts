@@ -80,7 +80,7 @@ test("a deleted topic's manifests survive a power loss, and so does its purge", 
   world.kill(1, true)
   assert.deepEqual(
     deletedLogs(world).map((it) => readManifest(world.node(1).disk, it)?.logEndOffset),
-    new Array(8).fill(3),
+    Array.from({ length: 8 }, () => 3),
   )
   await world.startAll()
   for (const topic of await deletedTopics(world)) await world.run(purgeDeletedTopic(world.admin(), topic))

@@ -1,4 +1,4 @@
-import { sharedRuns } from '../../base/shared-runs.ts'
+import { sharedRuns } from '../shared-runs.ts'
 import { type Millis, NO_UUID, partitionName, type Uuid } from '../../base/units.ts'
 import type { Reservation, ReservedReplica } from '../../protocol/deleted-topics.ts'
 import { endTransactionBatch } from '../../protocol/records/control-batches.ts'

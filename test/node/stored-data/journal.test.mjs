@@ -11,7 +11,8 @@ const { fetchRaw, textsOf } = await load('sim/cluster-requests.js')
 
 test('the journals of format version 6 are replayed and deleted', async () => {
   const archive = readArchive(6, 'journal')
-  const world = new ClusterWorld(3, 1, {}, { quorum: 'kraft' })
+  // The fixture's seed would repeat its random ids.
+  const world = new ClusterWorld(3, 2, {}, { quorum: 'kraft' })
   await restore(world, null, archive)
   for (const { id, disk } of world.nodes.values()) {
     disk.reboot()

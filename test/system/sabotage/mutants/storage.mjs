@@ -130,8 +130,8 @@ export const storageMutants = [
     edits: [
       {
         file: localLog,
-        find: '    this.reloadProducers()\n    this.rollAfterTruncation()',
-        replace: '    this.rollAfterTruncation()',
+        find: '    this.reloadProducers()\n    if (isAtBase)',
+        replace: '    if (isAtBase)',
       },
     ],
     detectors: [log(200)],
