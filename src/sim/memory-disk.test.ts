@@ -9,7 +9,6 @@ const sectors = (letters: string): Buffer[] => letters.split('').map((letter) =>
 
 function diskWith(letters: string) {
   const disk = new MemoryDisk()
-  disk.dropsPagesOnFailedSync = true
   disk.replaceSmallSync('/file', Buffer.concat(sectors(letters)))
   const file = disk.open('/file', { create: false })
   const failSync = (): void => {

@@ -21,7 +21,7 @@ export interface SlowSyncs {
 export interface MemoryDiskOptions {
   /** The disk's capacity. A write beyond it is partial and throws ENOSPC. */
   readonly spaceBytes?: number
-  /** Called before every change. A returned error code fails the change. */
+  /** Called before every change. A returned error code fails the change. For a file's fsync, see `MemoryFile.failSync`. */
   readonly fault?: (action: DiskAction, path: string) => string | null
   /** Resolves when an asynchronous call should complete. Default: in a microtask. */
   readonly completion?: () => Promise<void>
@@ -63,8 +63,6 @@ export class MemoryDisk implements Disk {
   completion: () => Promise<void>
   /** If true, an fsync takes effect only when it completes, so an earlier power loss discards it. */
   syncsLate = false
-  /** If true, an fsync that `fault` fails leaves the file's dirty sectors unwritten: see `MemoryFile.failSync`. */
-  dropsPagesOnFailedSync = false
   /** Called for every change. `sectors` is the number of sectors that a write touches, or 1 for other changes. */
   onChange: (action: DiskAction, path: string, sectors: number) => void = () => undefined
   /** The latency of fsyncs, instead of `completion`. Null on a fast disk. */
@@ -369,7 +367,7 @@ export class MemoryDisk implements Disk {
       check()
       const code = this.faultOfChange('sync', path)
       if (code === null) return
-      if (this.dropsPagesOnFailedSync) node.failSync()
+      node.failSync()
       throw new DiskError(code, path, 'sync')
     }
     const syncNow = (): void => {

@@ -23,7 +23,6 @@ for (const [code, isDurable, isNoticed] of [
   const ending = isNoticed ? 'fails the directory' : 'is hidden by a kill'
   test(`a restart writes the pages of a ${isDurable ? 'durable' : 'default'} log again if an fsync's ${code} ${ending}`, async () => {
     const disk = new MemoryDisk()
-    disk.dropsPagesOnFailedSync = true
     const first = await start(disk)
     for (let i = 0; i < 2; i++) append(first.log)
     if (isDurable) await first.log.commit()

@@ -88,7 +88,6 @@ export class BlackoutsRun {
     })
     for (const node of world.nodes.values()) {
       node.disk.syncsLate = true
-      node.disk.dropsPagesOnFailedSync = true
       node.diskDelayMs = () => prng.fraction() * options.diskDelayMs
     }
     world.network.onDelivered = (from, to, bytes) => this.digest.add(world.clock.mono(), `${from}>${to}`, bytes)
