@@ -75,8 +75,11 @@ export class BlackoutsRun {
     const deps = { diskFaults, durability: this.durability, deleter: this.deleter }
     this.checker = new SurvivalChecker(context, deps)
     this.power = new Power(context, { ...deps, checker: this.checker })
-    this.driver = new Driver(world.clock, () => nodes.reapExited())
-    nodes.excusesExit = (id, reason) => diskFaults.mayExit.has(id) && /EIO|ENOSPC|log director|journal/.test(reason.split('\n')[0] ?? '')
+    this.driver = new Driver(world.clock, () => {
+      nodes.reapExited()
+      return diskFaults.maybeAcceptJournalLoss()
+    })
+    nodes.excusesExit = (id, reason) => diskFaults.excusesExit(id, reason)
   }
 
   private createWorld(options: BlackoutsOptions, prng: Prng): ClusterWorld {

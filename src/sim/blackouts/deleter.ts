@@ -50,9 +50,9 @@ export class Deleter {
     return this.deletions.some((it) => it.topic === topic && (offset ?? Infinity) < it.offset && sentAt <= it.endedAt)
   }
 
-  /** The cluster may now elect leaders without this node. */
-  onWaitEnded(away: NodeId): void {
-    for (const deletion of this.deletions) deletion.holders = deletion.holders.filter((id) => id !== away)
+  /** The cluster can no longer learn the log start offsets from this node. */
+  removeHolder(node: NodeId): void {
+    for (const deletion of this.deletions) deletion.holders = deletion.holders.filter((id) => id !== node)
   }
 
   /** Call with a log start offset that the leader has returned. @throws Violation */

@@ -1,6 +1,7 @@
 import type { Millis, NodeId } from '../../base/units.ts'
 import { parsePartitionName } from '../../log/directory-names.ts'
 import { journalFileName } from '../../log/journal/files.ts'
+import { acceptJournalLoss } from '../../log/journal/replay.ts'
 import { metadataTopic } from '../../metadata/quorum/metadata-log.ts'
 import { sleep } from '../campaign/clients/client.ts'
 import { imageOf, restoreImage } from '../disk-image.ts'
@@ -18,9 +19,12 @@ const failingPaths = [/\.log$/, /\.log$|journal$/, /./]
 /** The faults of disks and files. Each counts only if it has taken effect. */
 export class DiskFaults {
   /** Nodes whose process may exit, because of a fault that is in progress. */
-  readonly mayExit = new Set<NodeId>()
+  private readonly mayExit = new Set<NodeId>()
   private readonly context: BlackoutsContext
   private readonly damagedBatches: Buffer[] = []
+  private hasLied = false
+  /** The bad node's log directory that needs `--accept-data-loss`. */
+  private refusedDirectory: string | null = null
 
   constructor(context: BlackoutsContext) {
     this.context = context
@@ -31,6 +35,26 @@ export class DiskFaults {
     return this.damagedBatches.some((it) => it.equals(batch))
   }
 
+  /** A disk that lies can lose its journal, and the node then refuses to start. */
+  excusesExit(id: NodeId, reason: string): boolean {
+    const [message = ''] = reason.split('\n')
+    if (this.mayExit.has(id)) return /EIO|ENOSPC|log director|journal/.test(message)
+    if (id !== this.context.options.badNode || !this.hasLied) return false
+    this.refusedDirectory = /replay-journal (\S+) --accept-data-loss/.exec(message)?.[1] ?? null
+    return this.refusedDirectory !== null
+  }
+
+  /** Applies the remedy that a refused start has named. No simulated time passes. */
+  async maybeAcceptJournalLoss(): Promise<void> {
+    const { world, options, count } = this.context
+    if (this.refusedDirectory === null || options.badNode === null) return
+    const { disk } = world.node(options.badNode)
+    disk.completion = () => Promise.resolve()
+    await acceptJournalLoss(disk, this.refusedDirectory)
+    this.refusedDirectory = null
+    count('accepted journal losses')
+  }
+
   /** Ends the faults that last until the power fails. */
   onPowerLoss(id: NodeId): void {
     const { disk } = this.context.world.node(id)
@@ -39,11 +63,12 @@ export class DiskFaults {
   }
 
   startLying(id: NodeId): void {
-    let hasLied = false
+    let isCounted = false
     this.context.world.node(id).disk.ignoresSync = (path) => {
       if (!/^\/?data\//.test(path)) return false
-      if (!hasLied) this.context.onFault('lying disks', `the data disk of node ${id} ignores fsyncs from now on`)
-      return (hasLied = true)
+      if (!isCounted) this.context.onFault('lying disks', `the data disk of node ${id} ignores fsyncs from now on`)
+      isCounted = this.hasLied = true
+      return true
     }
   }
 

@@ -101,7 +101,11 @@ export class Power {
     if (faults.includes('durabilityChange')) durability.changeAfterPowerLoss()
     for (const id of nodes.ids) durability.configure(id)
     world.ensemble?.launchAll()
-    if (faults.includes('movedPartitions')) diskFaults.movePartitions(soleNode)
+    if (faults.includes('movedPartitions') && options.logDirs > 1) {
+      diskFaults.movePartitions(soleNode)
+      // The log start offsets stay behind, in the checkpoint of the old log directory.
+      this.deps.deleter.removeHolder(soleNode)
+    }
     if (faults.includes('missingJournal')) await diskFaults.startWithoutJournals(soleNode)
   }
 
@@ -133,7 +137,7 @@ export class Power {
     }
     const longWait = world.clock.after(longWaitMs, () => {
       this.deps.checker.onWaitEnded(id)
-      this.deps.deleter.onWaitEnded(id)
+      this.deps.deleter.removeHolder(id)
     })
     // Records that are left behind would break transactions.
     const limitMs = electionMsMax + (waitMs ?? (hasTransactions(options) ? shortWaitMs : prng.pick([shortWaitMs, longWaitMs])))

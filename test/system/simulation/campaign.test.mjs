@@ -52,6 +52,18 @@ for (const [quorum, count] of [
   })
 }
 
+// In the integration tier, src/sim/blackouts/simulation.test.ts runs the only seeds.
+for (const [quorum, count] of [
+  ['kraft', 4 * Math.floor(seeds / 16)],
+  ['zookeeper', 2 * Math.floor(seeds / 16)],
+].filter(([, runs]) => runs > 0)) {
+  test(`${count} ${quorum} clusters serve every record that a replica has kept through a blackout`, async (t) => {
+    const { status, out } = await simulate('--workload', 'blackouts', '--quorum', quorum, '--seeds', String(count))
+    t.diagnostic(out.trimEnd().split('\n').at(-1) ?? '')
+    assert.equal(status, 0, out)
+  })
+}
+
 // In the integration tier, src/sim/combined/simulation.test.ts runs the only seeds.
 for (const [quorum, count] of [
   ['kraft', Math.floor(seeds / 16)],

@@ -1,0 +1,89 @@
+// @tier integration
+// @needs only-cpu
+// @seconds 20
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { describeFailure } from '../campaign/run-seed.ts'
+import type { Blackout, BlackoutsOptions } from './options.ts'
+import { runSeed } from './run-seed.ts'
+
+/** Whether a fault takes effect depends on the timing, so a scenario may need several seeds. */
+const seedsMax = 12
+const plain: Blackout = { before: [], after: [], staggerMsMax: 0, repeats: false, lastHost: 'soon' }
+const cluster: Partial<BlackoutsOptions> = {
+  brokers: 3,
+  badNode: 1,
+  logDirs: 1,
+  setting: 'static',
+  startsDurable: true,
+  journalBytes: 262_144,
+  deletesRecords: false,
+}
+const single: Partial<BlackoutsOptions> = { brokers: 1, badNode: null }
+
+interface Scenario {
+  readonly options: Partial<BlackoutsOptions>
+  readonly blackouts: readonly Partial<Blackout>[]
+  readonly outcomes: readonly string[]
+}
+
+async function reportOf(seed: number, { options, blackouts }: Omit<Scenario, 'outcomes'>) {
+  const { report, failure } = await runSeed(seed, {
+    overrides: { ...cluster, ...options, blackouts: blackouts.map((it) => ({ ...plain, ...it })) },
+  })
+  if (failure !== null) assert.fail(describeFailure(failure))
+  assert.ok(report !== null && report.acknowledged > 0)
+  return report
+}
+
+const scenarios: Record<string, Scenario> = {
+  'a disk that lies or has damaged tails loses no record': {
+    options: {},
+    blackouts: [
+      { before: ['lyingDisk'] },
+      { before: ['lyingDisk'], after: ['segmentTail'], repeats: true },
+      { after: ['journalTail', 'segmentTail'], lastHost: 'late' },
+    ],
+    outcomes: ['lying disks', 'damaged journal tails', 'damaged segment tails', 'blackouts during a recovery', 'late hosts'],
+  },
+  'durable topics serve without a host, and keep their deletions': {
+    options: { quorum: 'zookeeper', deletesRecords: true },
+    blackouts: [{ before: ['staleReplica'], lastHost: 'veryLate' }, { lastHost: 'never' }],
+    outcomes: ['stale replicas', 'very late hosts', 'lost hosts', 'durable deletions'],
+  },
+  'the longest log leads after changes of the properties': {
+    options: {},
+    blackouts: [{ before: ['durabilityChange'] }, { after: ['durabilityChange'] }],
+    outcomes: ['rolling changes before a blackout', 'static changes after a blackout', 'unflushed records destroyed'],
+  },
+  'the longest log leads after dynamic changes': {
+    options: { quorum: 'zookeeper', setting: 'cluster' },
+    blackouts: [{ before: ['durabilityChange'], after: ['durabilityChange'] }],
+    outcomes: ['dynamic changes before a blackout', 'dynamic changes after a blackout'],
+  },
+  'a restart does not trust the pages of a failed fsync': {
+    options: { ...single, journalBytes: 0 },
+    blackouts: [{ before: ['failedFsync', 'failedFsync', 'failedFsync'] }],
+    outcomes: ['fsyncs that failed with EIO', 'fsyncs that failed with ENOSPC'],
+  },
+  'a journal that is full, missing or left behind loses no record': {
+    options: { ...single, logDirs: 2, journalBytes: 16_384 },
+    blackouts: [{ before: ['fullJournal'], after: ['missingJournal'] }, { after: ['movedPartitions'] }],
+    outcomes: ['full journals', 'missing journals', 'moved partitions'],
+  },
+}
+
+for (const [name, scenario] of Object.entries(scenarios))
+  test(name, async () => {
+    const missing = new Set(scenario.outcomes)
+    for (let seed = 1; seed <= seedsMax && missing.size > 0; seed += 1)
+      for (const outcome of (await reportOf(seed, scenario)).outcomes?.keys() ?? []) missing.delete(outcome)
+    assert.deepEqual([...missing], [])
+  })
+
+test('transactions commit, and a seed determines every byte', async () => {
+  const scenario = { options: {}, blackouts: [{ before: ['lyingDisk', 'failedFsync'] }] } as const
+  const { commits, digest } = await reportOf(1, scenario)
+  assert.ok(commits > 0)
+  assert.equal((await reportOf(1, scenario)).digest, digest)
+})
