@@ -1,7 +1,7 @@
 import { bufferToSend, watchSent } from './sent-memory.ts'
 import { assert } from '../base/assert.ts'
 import type { Disk, File } from '../base/ports.ts'
-import { DiskError } from '../base/ports.ts'
+import { DiskError, isOutOfFiles } from '../base/ports.ts'
 import type { Prng } from '../base/prng.ts'
 import { DescriptorShortage } from '../log/descriptors/descriptor-shortage.ts'
 import { MemoryDirectory, type Node } from './memory-directory.ts'
@@ -367,8 +367,10 @@ export class MemoryDisk implements Disk {
       check()
       const code = this.faultOfChange('sync', path)
       if (code === null) return
-      node.failSync()
-      throw new DiskError(code, path, 'sync')
+      const error = new DiskError(code, path, 'sync')
+      // Without a descriptor, no write-back has begun.
+      if (!isOutOfFiles(error)) node.failSync()
+      throw error
     }
     const syncNow = (): void => {
       beforeSync()

@@ -12,7 +12,7 @@ const seedsMax = 12
 const plain: Blackout = { before: [], after: [], staggerMsMax: 0, repeats: false, lastHost: 'soon' }
 const cluster: Partial<BlackoutsOptions> = {
   brokers: 3,
-  badNode: 1,
+  badNode: 3,
   logDirs: 1,
   setting: 'static',
   startsDurable: true,
