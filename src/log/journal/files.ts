@@ -13,7 +13,6 @@ export const corruptFileName = `${visibleFileName}.corrupt`
 
 const setAsideName = /^odradek-journal\.(\d+)\.set-aside$/
 
-/** The hidden name comes first, because release 0.6.0 leaves an outdated link behind. */
 export function findJournal(disk: Disk, directory: string): string | undefined {
   return [journalFileName, visibleFileName].map((it) => `${directory}/${it}`).find((it) => disk.exists(it))
 }

@@ -10,7 +10,7 @@ import { LogDirectory } from '../log-directory.ts'
 import { OpenFiles } from '../open-files.ts'
 import type { PartitionLog } from '../partition-log.ts'
 import { TailBudget } from '../tail.ts'
-import { blockBytes, ringPosition } from './format.ts'
+import { blockBytes, encodeHeader, ringPosition } from './format.ts'
 import { journalFileName, setAsideJournals, visibleFileName } from './files.ts'
 import { journalLimitsOf } from './types.ts'
 import { clearReplay, needsReplay, requireReplay } from './version-guard.ts'
@@ -217,6 +217,16 @@ void test('the visible name suffices for a replay', async () => {
   disk.remove(journalPath)
   assert.equal(endOf(await start(disk)), allRecords)
   assertHasNoJournal(disk)
+})
+
+void test('an outdated journal under either name does not hide the current one', async () => {
+  for (const name of [journalFileName, visibleFileName]) {
+    const disk = await afterPowerLoss()
+    const header = encodeHeader({ salt: '1'.repeat(16), capacityBytes: blockBytes, start: 0 })
+    disk.replaceSmallSync(`data/${name}`, Buffer.concat([header, header, Buffer.alloc(blockBytes)]))
+    assert.equal(endOf(await start(disk)), allRecords)
+    assertHasNoJournal(disk)
+  }
 })
 
 void test('a start without the journal is refused, and changes nothing', async () => {

@@ -4,6 +4,7 @@
  */
 import type { Disk } from '../../base/ports.ts'
 import { shellQuoted } from '../../base/shell-quoted.ts'
+import { withFile } from '../../base/with-file.ts'
 import { DirectoryProblem } from '../directory/directory-problem.ts'
 import type { LogPorts } from '../options.ts'
 import {
@@ -16,6 +17,7 @@ import {
   successorFileName,
   visibleFileName,
 } from './files.ts'
+import { newestHeader } from './format.ts'
 import { MarkedLogs } from './marked-logs.ts'
 import { type ReplayMode, SegmentReplay } from './segment-replay.ts'
 import { clearReplay, needsReplay, requireReplay } from './version-guard.ts'
@@ -54,6 +56,7 @@ export async function replayJournal(
   const wasDamaged = disk.exists(corruptPath)
   if (isNeeded && path === undefined && !wasDamaged) throw missingJournal(directory)
   if (disk.exists(`${directory}/${successorFileName}`)) disk.remove(`${directory}/${successorFileName}`)
+  if (path !== undefined) setSecondJournalAside(ports, directory, path)
   for (const late of setAsideJournals(disk, directory)) {
     const { markers } = await run(late.path, 'late')
     if (isAbandoned()) return totals
@@ -80,6 +83,19 @@ export async function replayJournal(
   await disk.syncDirectory(directory)
   if (!isAbandoned()) logs.remove(replay.markers)
   return replayed
+}
+
+/** The two names hold different journals if files were moved there and back, or if release 0.6.0 ran in between. Either may be the newer. */
+function setSecondJournalAside({ clock, disk, log }: LogPorts, directory: string, path: string): void {
+  const visible = `${directory}/${visibleFileName}`
+  const saltOf = (it: string): string | undefined => withFile(disk, it, { create: false }, newestHeader)?.salt
+  if (!disk.exists(visible) || saltOf(visible) === saltOf(path)) return
+  const kept = setJournalAside(disk, directory, visible, clock.wall())
+  log.write(
+    'warn',
+    'journal-set-aside',
+    `${directory} has two different journals. Replaying both, and keeping one for seven days as ${kept}.`,
+  )
 }
 
 /** Lets a directory open that `replayJournal` has refused. The broker then reports possible data loss. Rejects with DiskError. */
