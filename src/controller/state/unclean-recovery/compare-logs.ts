@@ -23,8 +23,16 @@ export interface Comparison {
   readonly startOffset: Offset
 }
 
-/** Finds the most complete log: the one with the latest epoch, and then the highest end offset (KIP-966). Null if there is no report. */
-export function compareLogs(partition: PartitionImage, reports: readonly ReportedLog[], context: ChangeContext): Comparison | null {
+/**
+ * Finds the most complete log: the one with the latest epoch, and then the highest end offset (KIP-966). Null if there is no report.
+ * The `finished` brokers have reported every log that they can read.
+ */
+export function compareLogs(
+  partition: PartitionImage,
+  reports: readonly ReportedLog[],
+  context: ChangeContext,
+  finished: readonly NodeId[],
+): Comparison | null {
   const isIntact = (log: ReportedLog): boolean =>
     wasInSync(partition, log, context) && !log.isDamaged && log.highestEpoch <= partition.leaderEpoch
   // A log start offset was once committed, so a log that ends below one is behind, even if the other log is empty and has no epoch.
@@ -42,12 +50,13 @@ export function compareLogs(partition: PartitionImage, reports: readonly Reporte
   )
   const intact = logs.filter(isIntact)
   const reference = intact.some((it) => partition.lastIsr.complete.includes(it.broker)) ? intact[0] : undefined
-  // No CRC covers a batch's epoch, so an epoch alone does not beat a log that has every committed record.
-  const best = logs.find((it) => reference === undefined || it === reference || it.endOffset > reference.endOffset)
+  // Only a longer, undamaged log beats one with every committed record. No CRC covers an epoch, and followers cannot fetch past corruption.
+  const best = logs.find((it) => reference === undefined || it === reference || (it.endOffset > reference.endOffset && !it.isDamaged))
   if (best === undefined) return null
   const missing = partition.replicas.filter((id) => !context.hasReplica(id) || !logs.some((it) => it.broker === id))
   // One disk cannot show that it has kept what it fsynced.
-  const isUnconfirmed = intact.length < 2 && missing.some((id) => context.hasReplica(id) && membersOf(partition.lastIsr).includes(id))
+  const isUnconfirmed =
+    intact.length < 2 && missing.some((id) => context.hasReplica(id) && !finished.includes(id) && membersOf(partition.lastIsr).includes(id))
   const mayLose =
     reference === undefined || isUnconfirmed || best.highestEpoch > partition.leaderEpoch || partition.leaderRecoveryState === RECOVERING
   const lossless = missing.length === 0 && best === logs[0] ? 'complete' : 'partial'

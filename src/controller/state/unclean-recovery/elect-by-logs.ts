@@ -1,4 +1,5 @@
 import { assert } from '../../../base/assert.ts'
+import type { NodeId } from '../../../base/units.ts'
 import { allowsLogComparison, type PartitionImage } from '../../../metadata/partition-image.ts'
 import { partitionToRecord, type TopicImage } from '../../../metadata/topics-image.ts'
 import { partitionChange } from '../partitions/partition-change.ts'
@@ -6,10 +7,15 @@ import { changeContext, type ControllerState, type RecordBatch } from '../state.
 import { compareLogs, type Comparison } from './compare-logs.ts'
 
 /** Compares the logs that the active replicas have reported. */
-export function comparisonOf(state: ControllerState, topic: TopicImage, partition: PartitionImage): Comparison | null {
+export function comparisonOf(
+  state: ControllerState,
+  topic: TopicImage,
+  partition: PartitionImage,
+  finished: readonly NodeId[] = [],
+): Comparison | null {
   if (!allowsLogComparison(partition)) return null
   const reports = partition.replicas.flatMap((broker) => state.reportedLogs.of(partition, broker) ?? [])
-  return compareLogs(partition, reports, changeContext(state, topic, partition))
+  return compareLogs(partition, reports, changeContext(state, topic, partition), finished)
 }
 
 export function electByLogs(

@@ -280,8 +280,10 @@ test('brokers of an earlier release elect after the long wait, unless unclean re
   assert.equal(outcome(controller, withoutThird), '2 lossy late')
 })
 
-test('a broker that is back with an unusable log is awaited only briefly', () => {
-  const controller = blackout(durable())
+test('a broker that is back with an unusable log is awaited only briefly, even if it was one of two in sync', () => {
+  const controller = fence(durable(), 1)
+  controller.heartbeat(2)
+  blackout(controller)
   configure(controller, '', 'odradek.unclean.recovery.wait.ms', '60000')
   assert.equal(outcome(controller, { ...withoutThird, 3: at(2 ** 30, 9) }), '2 partial')
 })
@@ -304,7 +306,7 @@ test('a broker that has registered and is still starting gets the long wait', ()
 
 const durableCases: readonly (readonly [string, Logs, string])[] = [
   ['a damaged log loses a tie', { ...secondIsLongest, 1: { ...at(0, 9), isDamaged: true } }, '2 complete'],
-  ['a damaged log wins if it is the longest', { ...secondIsLongest, 1: { ...at(0, 10), isDamaged: true } }, '1 complete'],
+  ['a damaged log does not beat an intact one', { ...secondIsLongest, 1: { ...at(0, 10), isDamaged: true } }, '2 partial'],
   ['a flipped epoch does not beat an intact log', { ...secondIsLongest, 1: at(64, 9) }, '2 partial'],
   ['a replica that cannot report is not awaited for ever', { ...secondIsLongest, 1: null }, '2 partial'],
   ['brokers with a lower min ISR prove nothing', { 1: { minIsr: 1 }, 2: { ...at(0, 9), minIsr: 1 }, 3: { minIsr: 1 } }, '2 lossy'],

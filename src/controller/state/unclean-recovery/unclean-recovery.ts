@@ -69,8 +69,8 @@ export class UncleanRecovery {
   /** The logs to ask each broker about. A queue is refilled only when it is empty, so offline replicas cannot starve the others. */
   private readonly requests = new Map<NodeId, LogRequest[]>()
   private nextWarningAt: Millis = NEVER
-  /** The broker epochs in which brokers have shown that they can report. Earlier releases cannot. */
-  private readonly reporters = new Map<NodeId, Offset>()
+  /** The active brokers that have shown that they can report, with the time of their first report. Earlier releases cannot. */
+  private readonly reporters = new Map<NodeId, { readonly brokerEpoch: Offset; readonly since: Millis }>()
   private timers = new WeakMap<PartitionImage, Timers>()
   /** From the last round. */
   private waiting: readonly Waiting[] = []
@@ -95,7 +95,7 @@ export class UncleanRecovery {
     // The backup heartbeat thread sends no offset, and cannot read the logs.
     if (reply.response.isFenced !== false || currentMetadataOffset < 0) return reply
     const report = logEndsField.read(command.request)
-    if (report !== null) this.reporters.set(broker, brokerEpoch)
+    if (report !== null && this.reporters.get(broker)?.brokerEpoch !== brokerEpoch) this.reporters.set(broker, { brokerEpoch, since: now })
     const usable = report?.logs.filter((it) => this.state.reportedLogs.add({ ...it, broker, brokerEpoch })) ?? []
     if (usable.length > 0 || this.nextRoundAt === NEVER) this.nextRoundAt = Math.min(this.nextRoundAt, now + busyRoundMs)
     const queued = this.requests.get(broker)?.splice(0, logsPerHeartbeatMax) ?? []
@@ -118,6 +118,7 @@ export class UncleanRecovery {
     this.waiting = []
     this.timers = new WeakMap()
     this.requests.clear()
+    this.reporters.clear()
     this.state.reportedLogs.clear()
   }
 
@@ -125,6 +126,7 @@ export class UncleanRecovery {
     const { state } = this
     const isEnabled = clusterSetting(state, uncleanRecoveryKey) === true
     const waitMs = Number(clusterSetting(state, replicaWaitKey))
+    const finished = this.finishedReporters(now)
     const unreported = new Map<NodeId, LogRequest[]>()
     const waiting = new Map<string, Waiting>()
     for (const { key, topic, partition } of partitionsAt(state, state.index.withoutCandidates.all())) {
@@ -132,12 +134,12 @@ export class UncleanRecovery {
       const awaited = awaitedReplicas(state, partition)
       for (const broker of awaited) addTo(unreported, broker, { ...key, state: partition, deleteBelow: 0 })
       const obstacles = obstaclesOf(state, partition, awaited)
-      const comparison = comparisonOf(state, topic, partition)
+      const comparison = comparisonOf(state, topic, partition, finished)
       const mustDelete = comparison !== null && comparison.best.startOffset < comparison.startOffset
       if (mustDelete) addTo(unreported, comparison.best.broker, { ...key, state: partition, deleteBelow: comparison.startOffset })
       const timers = this.updateTimers(now, partition, comparison)
       const isAllowed = comparison !== null && (isEnabled || comparison.verdict !== 'lossy')
-      const until = isAllowed && waitMs >= 0 ? timers.sufficientAt + this.waitFor(now, comparison, waitMs) : NEVER
+      const until = isAllowed && waitMs >= 0 ? timers.sufficientAt + this.waitFor(now, comparison, finished, waitMs) : NEVER
       const isOverdue = isEnabled && now >= timers.askedAt + reportWaitMs
       const mayBeUnclean = isOverdue && uncleanElectionAllowed(state, topic)
       if (isAllowed && (obstacles.length === 0 || now >= until || (mayBeUnclean && !awaitsActiveReplica(state, partition)))) {
@@ -170,18 +172,21 @@ export class UncleanRecovery {
     return timers
   }
 
-  private waitFor(now: Millis, { verdict, missing }: Comparison, waitMs: Millis): Millis {
+  private waitFor(now: Millis, { verdict, missing }: Comparison, finished: readonly NodeId[], waitMs: Millis): Millis {
     const isStarting = (id: NodeId): boolean => {
       const broker = this.state.image.brokers.byId(id)
       return broker?.fenced === true && this.state.sessions.isAlive(now, id, broker.epoch)
     }
     if (verdict === 'lossy' || missing.some(isStarting)) return longWaitFactor * waitMs
-    // These brokers are back, so their logs are corrupt or offline.
-    return missing.every((id) => this.isReporter(id) && this.state.image.brokers.isActive(id)) ? Math.min(waitMs, reportWaitMs) : waitMs
+    return missing.every((id) => finished.includes(id)) ? Math.min(waitMs, reportWaitMs) : waitMs
   }
 
-  private isReporter(broker: NodeId): boolean {
-    return this.reporters.get(broker) === this.state.image.brokers.byId(broker)?.epoch
+  /** The brokers that have had the time to report, so that their other logs are corrupt or offline. */
+  private finishedReporters(now: Millis): readonly NodeId[] {
+    const { brokers } = this.state.image
+    for (const [id, it] of this.reporters)
+      if (!brokers.isActive(id) || brokers.byId(id)?.epoch !== it.brokerEpoch) this.reporters.delete(id)
+    return [...this.reporters].flatMap(([id, { since }]) => (now >= since + reportWaitMs ? id : []))
   }
 
   /**
@@ -197,7 +202,7 @@ export class UncleanRecovery {
   ): boolean {
     const { state } = this
     const isAllowed = uncleanElectionAllowed(state, topic)
-    if (!isAllowed && !obstacles.some(({ kind, brokers }) => kind === 'no report' && !brokers.some((id) => this.isReporter(id))))
+    if (!isAllowed && !obstacles.some(({ kind, brokers }) => kind === 'no report' && !brokers.some((id) => this.reporters.has(id))))
       return false
     const context = { ...changeContext(state, topic, partition), comparesLogs: () => false, tracksLastIsr: false }
     const change = partitionChange(partition, { election: isAllowed ? 'unclean' : 'online' }, context)
