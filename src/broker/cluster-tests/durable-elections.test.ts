@@ -98,15 +98,17 @@ for (const [name, options] of Object.entries(variants)) {
   test(`${name}: one disk that drops fsynced records loses nothing, and raises no alarm`, async () => {
     const cluster = await setUp(options)
     let written = 'a'
-    for (const bad of [1, 2, 3]) {
+    for (const order of ['123', '213', '132', '312', '231', '321']) {
+      const [bad = -1, second = -1, third = -1] = Array.from(order, Number)
       const dropCache = cluster.snapshot(bad)
       await cluster.write(String(bad))
       written += String(bad)
       cluster.cutPower()
       dropCache()
-      cluster.world.start(bad)
-      await cluster.world.clock.advance(2 * waitMs)
-      await cluster.start(...[1, 2, 3].filter((id) => id !== bad))
+      const early = [bad, second].map((id) => cluster.world.start(id))
+      await cluster.world.until(() => early.every((it) => it.started), 30_000)
+      await cluster.world.clock.advance(waitMs / 2)
+      await cluster.start(third)
       assert.deepEqual([1, 2, 3].map(cluster.texts), [written, written, written])
     }
     assert.equal(cluster.world.partition('t', 0)?.uncleanEpoch, -1)

@@ -161,7 +161,13 @@ export class SetAsideLogs {
     const message =
       `${partitionName(topic, partition)}: set aside the records from offset ${startOffset} to ${endOffset - 1} in ${path}, because ` +
       `${reasonText(reason)}. Recover or discard them with "odradek set-aside".`
-    this.ports.log.write('error', 'records-set-aside', message, { topic, partition, startOffset, endOffset, reason })
+    this.ports.log.write(reason === 'late' ? 'warn' : 'error', 'records-set-aside', message, {
+      topic,
+      partition,
+      startOffset,
+      endOffset,
+      reason,
+    })
   }
 
   private describe(path: string): SetAsideLog | undefined {
