@@ -1,6 +1,5 @@
 import { DiskError } from '../../base/ports.ts'
 import { NO_EPOCH, NO_NODE, type Offset, partitionName } from '../../base/units.ts'
-import { isRefetched } from '../../log/set-aside/set-aside-logs.ts'
 import type { LogEnd, RequestedLogs } from '../../protocol/log-end-fields.ts'
 import type { BrokerContext } from '../context/broker-context.ts'
 import type { HostedPartition, OnDiskError } from './hosted-partition.ts'
@@ -15,7 +14,7 @@ export function logEnds(
   { hosted, corruptReplicas }: ReplicaManager,
   onDiskError: OnDiskError,
 ): readonly LogEnd[] {
-  const oldLogs = directories.flatMap((it) => it.setAside.all()).filter((it) => isRefetched(it.reason) && it.replacedAt === 0)
+  const oldLogs = directories.flatMap((it) => it.setAside.all()).filter((it) => it.reason === 'corrupt' && it.replacedAt === 0)
   const refetched = new Set(oldLogs.map((it) => partitionName(it.topic, it.partition)))
   return requested.flatMap(({ topicId, partition, deleteBelow }) => {
     const state = view.image.partition(topicId, partition)
