@@ -49,21 +49,32 @@ export function compareLogs(
       Number(b.broker === preferred) - Number(a.broker === preferred),
   )
   const intact = logs.filter(isIntact)
-  const reference = intact.some((it) => partition.lastIsr.complete.includes(it.broker)) ? intact[0] : undefined
+  const isComplete = (log: ReportedLog): boolean => partition.lastIsr.complete.includes(log.broker)
+  const rivals = rivalsOfFirst(intact, logs)
+  const isOutvoted = rivals.length > 1 && rivals.some(isComplete)
+  const reference = intact.some(isComplete) ? (isOutvoted ? rivals : intact)[0] : undefined
   // Only a longer, undamaged log beats one with every committed record. No CRC covers an epoch, and followers cannot fetch past corruption.
   const best = logs.find((it) => reference === undefined || it === reference || (it.endOffset > reference.endOffset && !it.isDamaged))
   if (best === undefined) return null
   const missing = partition.replicas.filter((id) => !context.hasReplica(id) || !logs.some((it) => it.broker === id))
   // One disk cannot show that it has kept what it fsynced.
   const isUnconfirmed =
-    intact.length < 2 && missing.some((id) => context.hasReplica(id) && !finished.includes(id) && membersOf(partition.lastIsr).includes(id))
+    (intact.length < 2 || (rivals.length > 0 && !isOutvoted)) &&
+    missing.some((id) => context.hasReplica(id) && !finished.includes(id) && membersOf(partition.lastIsr).includes(id))
   const mayLose =
     reference === undefined || isUnconfirmed || best.highestEpoch > partition.leaderEpoch || partition.leaderRecoveryState === RECOVERING
-  const lossless = missing.length === 0 && best === logs[0] ? 'complete' : 'partial'
+  const lossless = missing.length + rivals.length === 0 && best === logs[0] ? 'complete' : 'partial'
   // The offsets of another log may belong to records that an unclean election has replaced.
   const related = context.tracksLastIsr ? logs.filter((it) => isIntact(it) || it.lastEpoch === best.lastEpoch) : [best]
   const startOffset = Math.min(best.endOffset, Math.max(...related.map((it) => it.startOffset)))
   return { best, logs, intact, missing, verdict: mayLose ? 'lossy' : lossless, startOffset }
+}
+
+/** The intact logs that are longer than the first one, if no other log confirms that one's later epoch. A flipped bit may have raised it. */
+function rivalsOfFirst(intact: readonly ReportedLog[], all: readonly ReportedLog[]): readonly ReportedLog[] {
+  const [first] = intact
+  if (first === undefined || all.some((it) => it !== first && it.lastEpoch === first.lastEpoch)) return []
+  return intact.filter((it) => it.endOffset > first.endOffset)
 }
 
 /** Without ELR, brokers can have a lower `min.insync.replicas` than the controller, and then commit with an ISR that it considers too small. */
