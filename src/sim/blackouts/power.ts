@@ -1,6 +1,6 @@
 import type { Millis, NodeId } from '../../base/units.ts'
 import { sleep } from '../campaign/clients/client.ts'
-import { obstacles } from '../campaign/progress.ts'
+import { partitionsOf } from '../campaign/progress.ts'
 import { replicaOn } from '../combined/context.ts'
 import { shuffled, someOf, stopNode, waitFor } from '../restores/context.ts'
 import { checkRule } from '../violation.ts'
@@ -41,7 +41,10 @@ export class Power {
       await this.injectBefore(fault)
       await sleep(world, prng.between(0, 400))
     }
-    const wasInSync = obstacles(world, nodes.ids).length === 0 && blackout.staggerMsMax < 100
+    const hasBadDisk = [...blackout.before, ...blackout.after].some((it) => badDiskFaults.includes(it))
+    const intact = this.inSync().filter((id) => !(hasBadDisk && id === options.badNode))
+    // The first host to lose power may leave the ISRs.
+    let mayShrink = blackout.staggerMsMax > 100
     onFault('blackouts', 'all nodes lose power')
     await this.cut(blackout.staggerMsMax, blackout.after)
     const late = blackout.lastHost === 'soon' ? null : prng.pick(nodes.ids)
@@ -51,15 +54,23 @@ export class Power {
       await this.restore(isDuringStart ? someOf(prng, early) : early)
       if (!isDuringStart) await this.untilControllerIsActive()
       await sleep(world, prng.between(0, isDuringStart ? 30 : prng.pick([500, 1_500])))
+      // So does the first broker to register, and only that controller remembers that it was in sync.
+      mayShrink ||= !isDuringStart && early.some((id) => nodes.incarnationOf(id)?.started !== true)
       onFault('blackouts during a recovery', 'all nodes lose power again')
       await this.cut(0, [])
     }
     await this.restore(early)
-    const hasBadDisk =
-      early.some((id) => id === options.badNode) && [...blackout.before, ...blackout.after].some((it) => badDiskFaults.includes(it))
-    const doubts = Number(!wasInSync) + Number(hasBadDisk)
-    const waitMs = this.deps.durability.isInEffect ? ([shortWaitMs, longWaitMs][doubts] ?? null) : null
+    const intactReports = intact.filter((id) => id !== late).length - Number(mayShrink)
+    const waitMs = this.deps.durability.isInEffect ? ([null, longWaitMs, shortWaitMs][intactReports] ?? null) : null
     await Promise.all([this.deps.durability.sendPending(), late === null ? null : this.keepAway(late, blackout.lastHost, waitMs)])
+  }
+
+  /** The running nodes that are in the ISR of every replicated partition. */
+  private inSync(): readonly NodeId[] {
+    const { world, nodes } = this.context
+    if (world.activeController() === null) return []
+    const replicated = partitionsOf(world.image()).filter((it) => it.replicas.length > 1)
+    return nodes.ids.filter((id) => nodes.incarnationOf(id)?.started === true && replicated.every((it) => it.isr.includes(id)))
   }
 
   private async injectBefore(fault: FaultBefore): Promise<void> {
