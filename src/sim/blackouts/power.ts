@@ -172,6 +172,8 @@ export class Power {
   /** The topics that have replicas on other nodes than `away`, but accept no writes. */
   private unserved(away: NodeId): string[] {
     const { world, topics } = this.context
+    // Nodes exit if ZooKeeper starts too late, and their supervisors restart them.
+    if (world.activeController() === null) return topics.map((it) => it.topic)
     const isServed = (topic: string): boolean => {
       const state = world.partition(topic, 0)
       if (state === undefined) return false

@@ -2,8 +2,10 @@ import type { SetAsideEntry } from '../../admin/set-aside/list.ts'
 import { addTo } from '../../base/grouped.ts'
 import type { NodeId } from '../../base/units.ts'
 import { isStrayName, parsePartitionName } from '../../log/directory-names.ts'
+import { partitionMetadataName } from '../../log/options.ts'
 import { decodeRecords } from '../../protocol/records/records.ts'
 import { describe, idOf, type IsCommitted, type ReadResult, type TopicModel, type Write } from '../combined/topic-model.ts'
+import type { DirectoryImage } from '../disk-image.ts'
 import { batchesIn } from '../restores/stored-records.ts'
 import { checkRule } from '../violation.ts'
 import type { BlackoutsContext } from './context.ts'
@@ -20,6 +22,11 @@ interface CheckerDeps {
 
 const isReplica = (name: string): boolean => parsePartitionName(name) !== null
 
+function isReplicaWithTopicId(name: string, log: DirectoryImage): boolean {
+  const file = log.get(partitionMetadataName)
+  return isReplica(name) && Buffer.isBuffer(file) && /topic_id: [\w-]{22}/.test(file.toString())
+}
+
 /**
  * D-4 and D-5. Reads the disks before and after each power loss. It excuses a record only if the power loss or the damage removed its last
  * copy, and never a record that was acknowledged as durable. A record that a node drops is never excused.
@@ -32,7 +39,7 @@ export class SurvivalChecker {
   /** By record id: the nodes that had the record after the last power loss. */
   private holders = new Map<string, NodeId[]>()
   private acknowledged: readonly Write[] = []
-  /** Records whose only holder was away for longer than the controller waits. */
+  /** Records whose only holder was away for longer than the controller waits, or cannot show their topic. They may be set aside. */
   private readonly leftBehind = new Map<Write, NodeId>()
 
   constructor(context: BlackoutsContext, deps: CheckerDeps) {
@@ -50,7 +57,10 @@ export class SurvivalChecker {
     this.holders = new Map()
     for (const node of world.nodes.keys()) for (const id of this.recordsOn(node, isReplica)) addTo(this.holders, id, node)
     this.acknowledged = topics.flatMap((it) => it.writes).filter((it) => it.offset !== null && !it.mayBeLost)
+    const identified = new Set([...world.nodes.keys()].flatMap((node) => [...this.recordsOn(node, isReplicaWithTopicId)]))
     for (const write of this.acknowledged) {
+      const [holder] = this.holders.get(write.id) ?? []
+      if (holder !== undefined && !identified.has(write.id) && !this.isDurable(write)) this.leftBehind.set(write, holder)
       if (!this.cached.has(write.id) || this.holders.has(write.id) || this.isDurable(write)) continue
       write.mayBeLost = true
       count('unflushed records destroyed')
@@ -78,7 +88,7 @@ export class SurvivalChecker {
         return `${read.place} lacks ${describe(write)} at ${(write.acknowledgedAt / 1000).toFixed(3)} s. After the last power loss, ${copies}.`
       })
       write.mayBeLost = true
-      count('records left on a late host')
+      count('records set aside or left on a lost host')
     }
     topic.copyWith(topic.writes, { content: 'D-4', removal: 'D-4' }).check(read, isCommitted, world.clock.mono())
   }
@@ -102,9 +112,9 @@ export class SurvivalChecker {
     return this.deps.durability.covers(sentAt, acknowledgedAt)
   }
 
-  private *recordsOn(node: NodeId, isWanted: (directory: string) => boolean): Generator<string> {
+  private *recordsOn(node: NodeId, isWanted: (directory: string, log: DirectoryImage) => boolean): Generator<string> {
     for (const [name, log] of storedLogs(this.context.world.node(node))) {
-      if (name.startsWith('__') || !isWanted(name)) continue
+      if (name.startsWith('__') || !isWanted(name, log)) continue
       for (const batch of batchesIn(log)) {
         if (this.deps.diskFaults.isDamaged(batch)) break
         yield* decodeRecords(batch, 0).map(idOf)
