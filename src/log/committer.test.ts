@@ -59,6 +59,18 @@ for (const [count, syncMs, flushMs, hasJournal] of [
   })
 }
 
+test('flush.ms holds for logs that fit the journal one by one, but not together', async () => {
+  const { clock, logs } = await setUp(400, 80, journalLimitsOf(1 << 18))
+  for (const log of logs) void log.flush()
+  await clock.advance(30_000)
+  for (const records of [1, 100]) {
+    for (const log of logs) log.appendAsLeader(buildTestBatch({ records }), 1, 0)
+    assert.ok(logs.every((it) => it.commitWithin(20_000)))
+    await clock.advance(22_000)
+    assert.equal(logs.filter((it) => it.flushedOffset < it.logEndOffset).length, 0, `${records} records each`)
+  }
+})
+
 test('the deadlines of a few logs start no journal, and no flush long before its time', async () => {
   const { clock, directory, logs, append } = await setUp(10, 1)
   for (let round = 0; round < 10; round++) {

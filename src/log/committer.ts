@@ -116,7 +116,7 @@ export class Committer {
     this.deadlines.set(log, deadline)
     this.timer ??= clock.after(deadlineCheckMs, this.checkDeadlines)
     if (now > Math.min(deadline, this.running.get(log)?.deadline ?? NEVER) + graceMs) return false
-    if (this.fitsJournal(log)) return true
+    if (this.fitsJournal(log) && !this.comingFlushes.has(log)) return true
     if (!this.waiting.has(log)) this.comingFlushes.add(log)
     if (this.backlogMs <= delayMs + graceMs) return true
     // The records that are already acknowledged go first.
@@ -147,7 +147,11 @@ export class Committer {
     this.timer = this.deadlines.size === 0 ? null : clock.after(deadlineCheckMs, this.checkDeadlines)
     const logs = [...this.deadlines].filter(([log]) => !this.waiting.has(log))
     this.comingFlushes.clear()
-    for (const [log] of logs) if (!this.fitsJournal(log)) this.comingFlushes.add(log)
+    let { freeBytes } = this.journal
+    for (const [log] of logs) {
+      if (this.fitsJournal(log) && log.uncommittedBytes <= freeBytes) freeBytes -= log.uncommittedBytes
+      else this.comingFlushes.add(log)
+    }
     this.journal.onBacklog(this.backlog)
     const now = clock.mono()
     const { backlogMs } = this

@@ -87,6 +87,10 @@ export class DirectoryJournal implements Journal {
     return this.state.kind === 'allocating' || this.state.kind === 'active'
   }
 
+  get freeBytes(): number {
+    return this.state.kind === 'active' ? this.state.writer.limits.capacityBytes - this.state.writer.usedBytes : 0
+  }
+
   accepts(length: number): boolean {
     return this.state.kind === 'active' && this.state.writer.accepts(length)
   }

@@ -13,6 +13,7 @@ const firstLog = '00000000000000000000.log'
 /** Records each entry as its segment number, position and length, the last two in batches. */
 class RecordingJournal implements Journal {
   readonly isExpected = true
+  readonly freeBytes = Infinity
   isActive = false
   readonly entries: number[][] = []
   outcome = (): Promise<boolean> => Promise.resolve(true)

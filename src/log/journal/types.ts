@@ -41,6 +41,8 @@ export function journalLimitsOf(configuredBytes: number): JournalLimits {
 export interface Journal {
   /** The journal accepts entries, or soon will, so a segment's marker is worth its fsync. */
   readonly isExpected: boolean
+  /** The space that is left until the next checkpoint. Zero unless the journal is active. */
+  readonly freeBytes: number
   /** Whether the journal is active, and has space for an entry of this length. */
   accepts(length: number): boolean
   /** Whether the open group has space for it too. */
