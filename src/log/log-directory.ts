@@ -199,7 +199,8 @@ export class LogDirectory {
 
   /** The logs that the previous process left in this directory, and that are gone. Valid after `openAll`, until the first checkpoint. */
   get missingLogs(): readonly string[] {
-    return this.cleanShutdown || this.isCheckpointCurrent ? this.checkpoints.missingLogs() : []
+    // An older checkpoint also names logs that the broker has deleted since, but such a deletion sets no journal aside.
+    return this.cleanShutdown || this.isCheckpointCurrent || this.journalRecovery.setAside.length > 0 ? this.checkpoints.missingLogs() : []
   }
 
   /** Whether the log has lost its last records since the previous process wrote them. Valid after `openAll`, until the first checkpoint. */

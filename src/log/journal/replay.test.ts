@@ -22,12 +22,12 @@ const batchBytes = buildTestBatch().length
 const flushedRecords = 1
 const allRecords = 5
 
-function open(disk: MemoryDisk, path = 'data', clock = new FixedClock()): LogDirectory {
+function open(disk: MemoryDisk, path = 'data', clock = new FixedClock(), log = silentLog): LogDirectory {
   const after = clock.after.bind(clock)
   // No checkpoint may start because of an entry's age.
   clock.after = (delay, run) => after(delay, delay < 60_000 ? run : () => undefined)
   return LogDirectory.open(
-    { clock, disk, log: silentLog },
+    { clock, disk, log },
     {
       path,
       shared: { files: new OpenFiles(disk, 50), tail: new TailBudget({ tailBytesMax: 1 << 20, tailBytesPerLogMax: 1 << 18 }, disk) },
@@ -273,6 +273,30 @@ void test('a moved partition opens only together with the log directory of its j
   await LogDirectory.replayJournals(disk, [other, open(disk)])
   await other.openAll(() => config)
   assert.deepEqual([endOf(other), setAsideJournals(disk, 'data')], [allRecords, []])
+})
+
+void test('a log that is missing after a power loss is reported, unless the broker has deleted it', async () => {
+  for (const isDeleted of [false, true]) {
+    const { disk, directory } = await journaled()
+    await directory.writeCheckpoints((log) => log.logEndOffset)
+    if (isDeleted) directory.remove('t', 0)
+    else move(disk, 'data/t-0', 'away')
+    disk.reboot()
+    assert.deepEqual((await start(disk)).missingLogs.includes('t-0'), !isDeleted)
+  }
+})
+
+void test('the visible name that release 0.6.0 leaves after its replay is not reported as missing segments', async () => {
+  const { disk } = await journaled()
+  disk.reboot()
+  await clearReplay(disk, 'data')
+  disk.remove(journalPath)
+  for (const name of disk.list('data/t-0')) if (name.endsWith('.journaled')) disk.remove(`data/t-0/${name}`)
+  const lines: string[] = []
+  const directory = open(disk, 'data', new FixedClock(), { ...silentLog, write: (_level, _event, line) => void lines.push(line) })
+  await directory.openAll(() => config)
+  assert.equal(endOf(directory), allRecords)
+  assert.match(lines.join(), /was already replayed/)
 })
 
 for (const hasGrown of [false, true]) {

@@ -72,7 +72,10 @@ export async function replayJournal(
   if (isAbandoned()) return replayed
   if (replay.unapplied.size > 0) {
     const kept = setJournalAside(disk, directory, path, clock.wall())
-    const message = `The journal of ${directory} has records of ${replay.unapplied.size} segment(s) that are missing. Keeping it for seven days as ${kept}. If you have moved a partition's directory away, stop the node and put it back; the next start completes it.`
+    const finding = isNeeded
+      ? `has records of ${replay.unapplied.size} segment(s) that are missing`
+      : 'was already replayed, for example by release 0.6.0'
+    const message = `The journal of ${directory} ${finding}. Keeping it for seven days as ${kept}. If you have moved a partition's directory away, stop the node and put it back; the next start completes it.`
     log.write('warn', 'journal-set-aside', message)
   } else {
     removeJournalFiles(disk, directory)
