@@ -160,6 +160,21 @@ for (const [pace, pauseMs, diskBlocks, blocks] of [
   })
 }
 
+test('a larger ring takes no entry until its name is durable', async () => {
+  const world = await new World({ capacityBytesMax: 32 * blockBytes }).fallBack()
+  const changes: string[] = []
+  world.disk.onChange = (action, at) => void changes.push(`${action} ${at}`)
+  for (const letter of 'abcdefghi') {
+    await world.append(letter)
+    await settle()
+  }
+  const afterRename = changes.slice(changes.findIndex((it) => it.startsWith('rename')))
+  assert.deepEqual(
+    afterRename.filter((it) => it.startsWith('sync')),
+    ['sync data', `sync ${path}`],
+  )
+})
+
 test('a ring that cannot grow keeps working, and leaves no second file', async () => {
   const world = await new World({ capacityBytesMax: 32 * blockBytes }).fallBack()
   world.failOn('write', 'ENOSPC', `${path}.tmp`)

@@ -121,6 +121,14 @@ test('a rolled segment is fsynced before the next entry if the journal lacks som
   assert.deepEqual(syncsIn(changes), [`sync ${firstLog}`, 'sync logs/t-0'])
 })
 
+test('a truncated segment is fsynced before an entry that follows an offset gap', async () => {
+  const { log, changes } = await setUp()
+  log.truncateTo(1)
+  log.appendAsFollower(buildTestBatch({ baseOffset: 2 ** 32, leaderEpoch: 2 }), 2)
+  await log.commit()
+  assert.deepEqual(syncsIn(changes), [`sync ${firstLog}`, 'sync logs/t-0'])
+})
+
 test('a roll and a truncation each cost one fsync of the directory', async () => {
   const { journal, log, commit, changes, markers } = await setUp()
   for (const change of [() => log.roll(0), () => log.truncateTo(3), () => log.truncateTo(3)]) {

@@ -337,3 +337,17 @@ void test("the broker's own rolls, truncations and deletions keep no journal", a
     assert.deepEqual(setAsideJournals(disk, 'data'), [])
   }
 })
+
+void test('every erased log leaves the journal, also one that is deleted during the erasure of another', async () => {
+  const { disk, directory } = await journaled()
+  await directory.create('t', 1, topicId, config)
+  const later = await directory.create('t', 2, topicId, config)
+  for (const partition of [0, 1]) directory.remove('t', partition)
+  await directory.removeDeleted()
+  await commit(later)
+  const batch = disk.readSmall(later.activeLogPath)
+  assert.ok(disk.readSmall(journalPath).includes(batch))
+  directory.remove('t', 2)
+  while (await directory.removeDeleted());
+  assert.ok(!disk.readSmall(journalPath).includes(batch))
+})

@@ -111,6 +111,7 @@ class JournalSimulation {
       if (prng.chance(0.05)) await directory.flushRolled()
       if (prng.chance(0.05)) await directory.writeCheckpoints(() => null)
       if (prng.chance(0.05)) await directory.removeDeleted()
+      if (prng.chance(0.01)) directory.retireJournal()
       await process.pause()
     }
   }

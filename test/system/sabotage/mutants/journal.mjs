@@ -145,4 +145,40 @@ export const journalMutants = [
     edits: [edit('log-directory', "checkpoint('erase')", "checkpoint('keep')")],
     detectors: [{ test: 'broker/cluster-tests/durable-deletions.test.ts' }],
   },
+  {
+    name: 'a larger journal is used before its name is durable',
+    history: 'A power loss brings the smaller ring back, without the last records',
+    ...tested(
+      'directory-journal',
+      edit(
+        'journal/directory-journal',
+        'null\n    addVisibleName(disk, directory)\n    await disk.syncDirectory(directory)',
+        'null\n    addVisibleName(disk, directory)',
+      ),
+    ),
+  },
+  {
+    name: 'the journal stands in for a truncated segment before an offset gap',
+    history: 'Truncated records return',
+    ...tested('log-commit', edit('local-log', 'if (baseOffset > this.end) for', 'if (false) for')),
+  },
+  {
+    name: 'only the first purge erases the journal',
+    history: 'Erased personal data stays readable',
+    ...tested('replay', edit('log-directory', 'this.erasedFromJournal = length', 'this.erasedFromJournal = Infinity')),
+  },
+  {
+    name: 'a new log joins a running fsync before it uses the journal',
+    history: "The fsync began before the log's directory existed",
+    rule: 'S-11',
+    edits: [edit('shared-runs', 'next = null\n      return work()', 'return work().finally(() => (next = null))')],
+    detectors: [{ test: 'log/shared-runs.test.ts' }],
+  },
+  {
+    name: 'bytes outside the journal are rewritten without a second check',
+    history: 'The kernel evicts an unwritten page, and its old content counts as verified',
+    rule: 'S-11',
+    edits: [edit('segments/rewrite', '(await run(scan, file)).problem !== null', 'false')],
+    detectors: [{ test: 'log/segments/rewrite.test.ts' }],
+  },
 ]
