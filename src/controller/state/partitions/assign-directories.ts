@@ -73,6 +73,12 @@ function assign(
   const bumpEpoch = !online && (directory === DIRECTORY_LOST || directoryOf(partition, broker) !== directory)
   const lossy = online || isLast ? [] : [broker]
   const draft = partitionChange(partition, { isr, lossy, election, bumpEpoch, directory: { broker, id: directory } }, context)
-  if (draft !== null) out.add('partitionChange', draft)
+  if (draft === null) return ErrorCode.NONE
+  out.add('partitionChange', draft)
+  // The new partition epoch does not show that the leader runs.
+  if (context.tracksLastIsr && partition.leader >= 0) {
+    const inSync = state.shrinks.inSync(partition).filter((id) => online || id !== broker)
+    state.shrinks.add(partition, partition.leader, inSync)
+  }
   return ErrorCode.NONE
 }

@@ -36,7 +36,8 @@ export function compareLogs(
   const isIntact = (log: ReportedLog): boolean =>
     wasInSync(partition, log, context) && !log.isDamaged && log.highestEpoch <= partition.leaderEpoch
   // A log start offset was once committed, so a log that ends below one is behind, even if the other log is empty and has no epoch.
-  const committed = Math.max(...reports.map((it) => it.startOffset))
+  // That does not hold for a log from before an unclean election, whose offsets may have been used again.
+  const committed = Math.max(...reports.map((it) => (it.lastEpoch >= 0 && it.lastEpoch < partition.lossyEpoch ? 0 : it.startOffset)))
   const preferred = context.chooseLeader(reports.map((it) => it.broker))
   const logs = reports.toSorted(
     (a, b) =>
@@ -46,6 +47,7 @@ export function compareLogs(
       Number(a.isDamaged) - Number(b.isDamaged) ||
       Number(isIntact(b)) - Number(isIntact(a)) ||
       Number(context.hasReplica(b.broker)) - Number(context.hasReplica(a.broker)) ||
+      b.startOffset - a.startOffset ||
       Number(b.broker === preferred) - Number(a.broker === preferred),
   )
   const intact = logs.filter(isIntact)
@@ -65,7 +67,7 @@ export function compareLogs(
     reference === undefined || isUnconfirmed || best.highestEpoch > partition.leaderEpoch || partition.leaderRecoveryState === RECOVERING
   const lossless = missing.length + rivals.length === 0 && best === logs[0] ? 'complete' : 'partial'
   // The offsets of another log may belong to records that an unclean election has replaced.
-  const related = context.tracksLastIsr ? logs.filter((it) => isIntact(it) || it.lastEpoch === best.lastEpoch) : [best]
+  const related = logs.filter((it) => it === best || isIntact(it) || (context.tracksLastIsr && it.lastEpoch === best.lastEpoch))
   const startOffset = Math.min(best.endOffset, Math.max(...related.map((it) => it.startOffset)))
   return { best, logs, intact, missing, verdict: mayLose ? 'lossy' : lossless, startOffset }
 }

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { RECOVERING } from '../../../metadata/partition-image.ts'
+import { DIRECTORY_LOST, DIRECTORY_UNASSIGNED, RECOVERING } from '../../../metadata/partition-image.ts'
 import { type FlushClaim, type LogEnd, logEndsField, logEndsRequestField } from '../../../protocol/log-end-fields.ts'
 import { directory, TestController } from '../fixture.test.ts'
 import { electionsPerRoundMax } from '../settings.ts'
@@ -75,6 +75,7 @@ const cases: readonly (readonly [string, Logs, number])[] = [
   ['a later epoch beats a longer log', { 1: at(0, 9), 2: at(1, 4), 3: at(1, 5) }, 3],
   ['an epoch without records does not count', { ...secondIsLongest, 1: { ...at(0, 5), highestEpoch: 2 } }, 2],
   ['the preferred replica wins a tie', { 1: at(0, 5), 2: at(0, 5), 3: at(0, 5) }, 1],
+  ['a log that has deleted more wins a tie', { 1: at(0, 5), 2: { ...at(0, 5), startOffset: 3 }, 3: at(0, 5) }, 2],
   ['a log that retention emptied beats those that end before it', { ...secondIsLongest, 3: { startOffset: 20, endOffset: 20 } }, 3],
   ['a broker that cannot report prevents the election', { ...secondIsLongest, 1: null }, -1],
   ['a report about an earlier state is ignored', { ...secondIsLongest, 1: { partitionEpoch: 0 } }, -1],
@@ -286,6 +287,42 @@ test('a broker that is back with an unusable log is awaited only briefly, even i
   blackout(controller)
   configure(controller, '', 'odradek.unclean.recovery.wait.ms', '60000')
   assert.equal(outcome(controller, { ...withoutThird, 3: at(2 ** 30, 9) }), '2 partial')
+})
+
+function assignDirectory(controller: TestController, brokerId: number, id: string): TestController {
+  const { topicId, partitionEpoch } = controller.partition('t')
+  const directories = [{ id, topics: [{ topicId, partitions: [{ partitionIndex: 0 }] }] }]
+  controller.call('assignReplicasToDirs', { brokerId, brokerEpoch: controller.epochs.get(brokerId) ?? -1, directories })
+  assert.ok(controller.partition('t').partitionEpoch > partitionEpoch)
+  return controller
+}
+
+test('one bad disk and one lost host end in the long wait, and so do two bad disks', () => {
+  const unusable = at(2 ** 30, 9)
+  assert.equal(outcome(blackout(durable(), [1, 2]), { 1: unusable, 2: at(0, 9) }), '2 lossy late')
+  assert.equal(outcome(assignDirectory(blackout(durable(), [1, 2]), 1, DIRECTORY_LOST), { 1: {}, 2: at(0, 9) }), '2 lossy late')
+  assert.equal(outcome(blackout(durable()), { 1: unusable, 2: at(0, 9), 3: unusable }), '2 partial late')
+})
+
+test('a directory assignment between two registrations keeps the short wait', () => {
+  const controller = assignDirectory(boot(durable(), [1]), 1, DIRECTORY_UNASSIGNED)
+  assert.equal(outcome(boot(controller, [2]), withoutThird), '2 partial')
+})
+
+test('the log start offset of a replica that missed an unclean election does not beat later records', () => {
+  const controller = blackout(durable(), [1, 2])
+  assert.equal(outcome(controller, { 1: { isDamaged: true }, 2: at(0, 2) }), '2 lossy late')
+  const current = at(controller.partition('t').leaderEpoch, 5)
+  assert.equal(run(blackout(controller), { 1: current, 2: current, 3: { ...at(0, 20), startOffset: 10 } }), 2)
+})
+
+test('the winner must delete records even if the topic is no longer durable', () => {
+  const controller = blackout(durable())
+  run(controller, { 1: null, 2: null, 3: null })
+  configure(controller, 't', 'flush.messages', '1000')
+  const reports = { ...secondIsLongest, 3: { ...at(0, 7), startOffset: 3 } }
+  assert.equal(run(controller, reports), -1)
+  assert.equal(run(controller, { ...reports, 2: { ...at(0, 9), startOffset: 3 } }), 2)
 })
 
 test('a wait of -1 has no limit', () => {

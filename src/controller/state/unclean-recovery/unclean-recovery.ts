@@ -27,7 +27,7 @@ const firstWarningMs: Millis = 10_000
 const warningIntervalMs: Millis = 60_000
 /** How long a partition that may get a leader without all reports waits for them. */
 const reportWaitMs: Millis = 5_000
-/** Multiplies `odradek.unclean.recovery.wait.ms` if the election may lose records, or if a missing broker is starting. */
+/** Multiplies `odradek.unclean.recovery.wait.ms` if the election may lose records, if most logs are missing, or if a missing broker is starting. */
 const longWaitFactor = 10
 /** How long `health` warns of an election. */
 const electionReportedMs: Millis = 24 * 3_600_000
@@ -59,7 +59,7 @@ type LogRequest = RequestedLogs[number] & { readonly state: PartitionImage }
  *  2. An election needs a current report from every replica.
  *  3. An election needs a replica that was last in sync and still has its directory. Otherwise the records may be on disks that are not mounted.
  *  4. A topic that allows unclean elections is exempt from 2 and 3 after `reportWaitMs`.
- *  5. A durable topic is exempt after `odradek.unclean.recovery.wait.ms`, if half of the replicas have reported, and one of them is intact.
+ *  5. A durable topic is exempt after `odradek.unclean.recovery.wait.ms`, if half of the replicas are back, and one of them is intact.
  *  6. Only the election is written to the metadata log. A new active controller asks for the reports again, and restarts the timeouts.
  */
 export class UncleanRecovery {
@@ -137,7 +137,7 @@ export class UncleanRecovery {
       const comparison = comparisonOf(state, topic, partition, finished)
       const mustDelete = comparison !== null && comparison.best.startOffset < comparison.startOffset
       if (mustDelete) addTo(unreported, comparison.best.broker, { ...key, state: partition, deleteBelow: comparison.startOffset })
-      const timers = this.updateTimers(now, partition, comparison)
+      const timers = this.updateTimers(now, partition, comparison, finished)
       const isAllowed = comparison !== null && (isEnabled || comparison.verdict !== 'lossy')
       const until = isAllowed && waitMs >= 0 ? timers.sufficientAt + this.waitFor(now, comparison, finished, waitMs) : NEVER
       const isOverdue = isEnabled && now >= timers.askedAt + reportWaitMs
@@ -162,22 +162,24 @@ export class UncleanRecovery {
     }
   }
 
-  private updateTimers(now: Millis, partition: PartitionImage, comparison: Comparison | null): Timers {
+  private updateTimers(now: Millis, partition: PartitionImage, comparison: Comparison | null, finished: readonly NodeId[]): Timers {
     let timers = this.timers.get(partition)
     if (timers === undefined) this.timers.set(partition, (timers = { askedAt: NEVER, sufficientAt: NEVER, decidedAt: NEVER }))
     const canAsk = partition.replicas.some((it) => this.state.image.brokers.isActive(it))
-    const isSufficient = comparison !== null && comparison.intact.length > 0 && 2 * comparison.missing.length <= partition.replicas.length
+    const away = (comparison?.missing ?? []).filter((id) => !finished.includes(id))
+    const isSufficient = comparison !== null && comparison.intact.length > 0 && 2 * away.length <= partition.replicas.length
     timers.askedAt = canAsk ? Math.min(timers.askedAt, now) : NEVER
     timers.sufficientAt = isSufficient ? Math.min(timers.sufficientAt, now) : NEVER
     return timers
   }
 
-  private waitFor(now: Millis, { verdict, missing }: Comparison, finished: readonly NodeId[], waitMs: Millis): Millis {
+  private waitFor(now: Millis, { verdict, missing, logs }: Comparison, finished: readonly NodeId[], waitMs: Millis): Millis {
     const isStarting = (id: NodeId): boolean => {
       const broker = this.state.image.brokers.byId(id)
       return broker?.fenced === true && this.state.sessions.isAlive(now, id, broker.epoch)
     }
-    if (verdict === 'lossy' || missing.some(isStarting)) return longWaitFactor * waitMs
+    const isMinority = logs.filter((it) => !missing.includes(it.broker)).length < missing.length
+    if (verdict === 'lossy' || isMinority || missing.some(isStarting)) return longWaitFactor * waitMs
     return missing.every((id) => finished.includes(id)) ? Math.min(waitMs, reportWaitMs) : waitMs
   }
 

@@ -41,7 +41,7 @@ export const electionMutants = [
     name: 'a minority of the replicas ends the wait',
     history: 'Hosts take minutes longer to boot than others',
     rule: 'D-1',
-    edits: [{ file: recovery, find: '2 * comparison.missing.length', replace: 'comparison.missing.length' }],
+    edits: [{ file: recovery, find: '2 * away.length', replace: 'away.length' }],
     detectors: controller,
   },
   {
