@@ -92,6 +92,8 @@ export class HostedPartition implements Sleeper {
   copiesFromStartIn: Epoch = NO_EPOCH
   /** The monotonic time of the last append, as leader or follower. */
   lastAppendAt: Millis = -Infinity
+  /** When this follower last skipped records that its leader had deleted, in monotonic time. It has no state for their producers. */
+  lastSkip: { readonly at: Millis; readonly leaderEpoch: Epoch } | null = null
   /** The running move to another log directory, if any. */
   move: { readonly future: PartitionLog | null; truncated(): void } | null = null
   /** Null unless the topic is tiered. */
@@ -468,6 +470,7 @@ export class HostedPartition implements Sleeper {
   truncateFullyAndStartAt(offset: Offset): void {
     this.directory.requireFreeSpace(truncationBytes)
     this.restartLogAt(offset)
+    this.lastSkip = offset > 0 ? { at: this.deps.clock.mono(), leaderEpoch: this.replica.leaderEpoch } : null
     this.onLogRestarted()
   }
 

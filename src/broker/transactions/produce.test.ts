@@ -3,6 +3,7 @@ import { test } from 'node:test'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { ask, batchOf } from '../../sim/cluster-requests.ts'
+import type { ClusterWorld } from '../../sim/cluster-world.ts'
 import { follower, leader, limit, send, transactional, transactionCluster } from './fixture.test.ts'
 
 const codes = (results: readonly { readonly errorCode: number }[]) => results.map((it) => it.errorCode)
@@ -223,29 +224,39 @@ test('with acks=0, a verified batch is appended and a refused one closes the con
   assert.deepEqual(content(), ['a'])
 })
 
-test('a transaction continues on a new replica that never saw its deleted batches', async () => {
-  const { world, produce, content, hosted } = await transactionCluster()
-  const batch = (text: string, baseSequence: number, producerId = 7) =>
-    transactional(text, { producerId, baseSequence, timestamp: Math.floor(world.clock.wall()) })
-  assert.equal(await produce(batch('a', 0), { version: 12 }), NONE)
-  await produce(batch('other', 0, 8), { version: 12 })
+const recent = (world: ClusterWorld, text: string, baseSequence: number, producerId = 7) =>
+  transactional(text, { producerId, baseSequence, timestamp: Math.floor(world.clock.wall()) })
+
+/** Deletes the first batch of producer 7, and then gives the partition to each of the brokers in turn. */
+async function afterDeletion(owners: readonly number[]) {
+  const cluster = await transactionCluster({ properties: { 'transaction.max.timeout.ms': '20000' } })
+  const { world, produce } = cluster
+  assert.equal(await produce(recent(world, 'a', 0), { version: 12 }), NONE)
+  await produce(recent(world, 'other', 0, 8), { version: 12 })
   await ask(world, leader, apis.deleteRecords, { ...limit, topics: [{ name: 't', partitions: [{ partitionIndex: 0, offset: 1 }] }] })
-  for (const id of [leader, follower]) {
+  for (const id of owners) {
     await ask(world, 1, apis.alterPartitionReassignments, {
       ...limit,
       topics: [{ name: 't', partitions: [{ partitionIndex: 0, replicas: [id] }] }],
     })
     await world.clock.advance(2_000)
   }
+  const toNewLeader = async (text: string, sequence: number, producerId: number) =>
+    codes(await world.run(send(world.peer(follower), [recent(world, text, sequence, producerId)], { version: 12 })))[0]
+  return { ...cluster, toNewLeader }
+}
+
+test('a transaction continues on a new replica that never saw its deleted batches, until it must have timed out', async () => {
+  const { world, content, hosted, toNewLeader } = await afterDeletion([leader, follower])
   assert.equal(hosted(follower).log.hasProducer(7), false)
-  assert.deepEqual(codes(await world.run(send(world.peer(follower), [batch('b', 1)], { version: 12 }))), [NONE])
+  assert.equal(await toNewLeader('b', 1, 7), NONE)
   assert.deepEqual(content(0, follower), ['other', 'b'])
+  await world.clock.advance(20_000)
+  assert.equal(await toNewLeader('second', 1, 9), ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER)
 })
 
-test('a transaction must start at sequence 0 if the deleted records are older than any transaction', async () => {
-  const { world, produce } = await transactionCluster()
-  const timestamp = Math.floor(world.clock.wall()) - 3_600_000
-  for (const baseSequence of [0, 1]) await produce(transactional('old', { producerId: 8, baseSequence, timestamp }))
-  await ask(world, leader, apis.deleteRecords, { ...limit, topics: [{ name: 't', partitions: [{ partitionIndex: 0, offset: 1 }] }] })
-  assert.equal(await produce(transactional('b', { baseSequence: 1 }), { version: 12 }), ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER)
+test('a second batch does not overtake the first at a new leader that saw the deleted records', async () => {
+  const { content, toNewLeader } = await afterDeletion([follower])
+  for (const sequence of [1, 0, 1]) await toNewLeader(`batch ${sequence}`, sequence, 9)
+  assert.deepEqual(content(0, follower).slice(-2), ['batch 0', 'batch 1'])
 })

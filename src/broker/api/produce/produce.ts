@@ -116,7 +116,7 @@ export function produceHandler(deps: ProduceDeps): Handler<'produce'> {
   const shared = {
     firstBatches: new FirstBatchOrder(deps.clock, deps.deletedTopics),
     sharedIds: new SharedProducerIds(),
-    transactions: new TransactionalAppends(deps.clock, deps.verifier, deps.view.config.transactionMaxTimeoutMs),
+    transactions: new TransactionalAppends(deps),
   }
   // Shared by all requests, so that many small requests that decompress to a lot cannot block the event loop either.
   const budget = new WorkBudget(long.fromBytes)

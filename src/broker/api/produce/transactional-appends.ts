@@ -1,11 +1,13 @@
-import { type Clock, DiskError } from '../../../base/ports.ts'
+import type { Clock } from '../../../base/ports.ts'
 import { TurnoverMap } from '../../../base/turnover-map.ts'
 import type { Millis } from '../../../base/units.ts'
 import { mustAbort } from '../../../coordinators/transactions/replies.ts'
+import type { ClusterImage } from '../../../metadata/image.ts'
 import { ErrorCode, errorName } from '../../../protocol/errors.ts'
 import type { BatchHeader } from '../../../protocol/records/batch-header.ts'
 import type { RequestContext } from '../../../network/server/handlers.ts'
 import type { HostedPartition } from '../../replicas/hosted-partition.ts'
+import { hasUncleanChangeSince } from '../../replicas/lost-records.ts'
 import type { VerificationGuard } from '../../replicas/verification-guard.ts'
 import { forClient } from '../../transactions/abort-errors.ts'
 import type { PartitionVerifier, VerificationOperation, VerificationRequest } from '../../transactions/partition-verifier.ts'
@@ -34,6 +36,13 @@ export interface TransactionRefusal {
 /** Returns null if the batch may be appended now. */
 export type AppendCheck = () => TransactionRefusal | null
 
+interface Deps {
+  readonly clock: Clock
+  readonly verifier: PartitionVerifier
+  readonly image: ClusterImage
+  readonly view: { readonly config: { readonly transactionMaxTimeoutMs: Millis } }
+}
+
 const firstVersionWithAbortable = 11
 const firstVersionThatAdds = 12
 
@@ -54,18 +63,16 @@ const noCheck: AppendCheck = () => null
  *  2. The connection's other partitions do not wait, and neither do other connections.
  */
 export class TransactionalAppends {
-  private readonly clock: Clock
+  private readonly deps: Deps
   private readonly verifier: PartitionVerifier
-  private readonly transactionTimeoutMaxMs: Millis
   private readonly sequences: TentativeSequences
   /** By connection id, only while a batch of the connection waits. */
   private readonly waiting = new TurnoverMap<number, AppendQueues>()
 
-  constructor(clock: Clock, verifier: PartitionVerifier, transactionTimeoutMaxMs: Millis) {
-    this.clock = clock
-    this.transactionTimeoutMaxMs = transactionTimeoutMaxMs
-    this.verifier = verifier
-    this.sequences = new TentativeSequences(clock)
+  constructor(deps: Deps) {
+    this.deps = deps
+    this.verifier = deps.verifier
+    this.sequences = new TentativeSequences(deps.clock)
   }
 
   /** False if the batch may be appended at once, without `runInOrder`. */
@@ -121,18 +128,13 @@ export class TransactionalAppends {
   }
 
   /**
-   * A replica that began to copy after a deletion has never seen the deleted batches. They cannot belong to an open transaction if even the
-   * next batch is older than any transaction. Such logs keep the strict rule, which also orders batches that went to different leaders.
+   * A replica that began to copy after a deletion has never seen the deleted batches, whose transactions may still be open. All others keep
+   * the strict rule. It orders batches that went to different leaders, and fails a transaction whose first batches an unclean election has lost.
    */
-  private mayLackOpenTransactions({ log }: HostedPartition): boolean {
-    if (log.logStartOffset === 0) return false
-    try {
-      const oldest = log.firstBatchTimestamp()
-      return oldest < 0 || this.clock.wall() - oldest <= this.transactionTimeoutMaxMs
-    } catch (error) {
-      if (error instanceof DiskError) return false
-      throw error
-    }
+  private mayLackOpenTransactions({ lastSkip, topicId, partition }: HostedPartition): boolean {
+    const { clock, image, view } = this.deps
+    if (lastSkip === null || clock.mono() - lastSkip.at > view.config.transactionMaxTimeoutMs) return false
+    return !hasUncleanChangeSince(image, topicId, partition, lastSkip.leaderEpoch - 1)
   }
 }
 
