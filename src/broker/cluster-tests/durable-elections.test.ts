@@ -223,3 +223,30 @@ test('a topic that becomes durable is claimed only when its earlier records are 
     assert.deepEqual(await cluster.findings(), isFlushed ? [] : ['warning unclean-recovery'])
   }
 })
+
+/** Broker 3 has `ab` and a corrupt `c`, and returns while the metadata names a leader that has only `a` left. */
+async function afterCorruptTail(corrupt: (segment: Buffer) => Buffer) {
+  const cluster = await setUp({ isDurable: false })
+  const { world } = cluster
+  const short = [cluster.snapshot(1), cluster.snapshot(2)]
+  for (const value of ['b', 'c']) await cluster.write(value)
+  await world.stop(3)
+  const { disk } = world.node(3)
+  const segment = `/data/t-0/${'0'.repeat(20)}.log`
+  disk.replaceSmallSync(segment, corrupt(Buffer.from(disk.readSmall(segment))))
+  world.freeze(1)
+  const first = world.start(3)
+  await world.until(() => first.started, 30_000)
+  await world.clock.advance(100)
+  assert.equal(world.leaderOf('t', 0), 1)
+  for (const id of [1, 2]) world.kill(id, true)
+  for (const restore of short) restore()
+  return cluster
+}
+
+test('a log with a corrupt end is compared, and not replaced for a leader that is down', async () => {
+  const { world, logOf } = await afterCorruptTail((it) => it.fill(0x55, it.length - 1))
+  for (const id of [1, 2]) world.start(id)
+  await world.until(() => (world.partition('t', 0)?.uncleanEpoch ?? -1) >= 0, 30_000)
+  assert.deepEqual([world.leaderOf('t', 0), logOf(3)?.validEndOffset], [3, 2])
+})

@@ -1,5 +1,6 @@
 import { assert } from '../../base/assert.ts'
 import { DiskError, isOutOfSpace, type Log, type OnBurst, type Timer } from '../../base/ports.ts'
+import { sleep } from '../../base/time-slices.ts'
 import { type Millis, NO_NODE, type NodeId, type Offset, partitionName, type TopicPartition, type Uuid } from '../../base/units.ts'
 import { lowersRetention } from '../../log/log-config.ts'
 import type { LogDirectory } from '../../log/log-directory.ts'
@@ -29,6 +30,7 @@ import type { DeletedLogs } from '../log-dirs/deleted-logs.ts'
 import type { TopicSettingsCache } from '../metadata/topic-settings.ts'
 
 const corruptionCheckIntervalMs: Millis = 5_000
+const probeRetryMs: Millis = 500
 
 export interface HostedPartitionsOptions {
   readonly brokerId: NodeId
@@ -43,6 +45,7 @@ export interface HostedPartitionsOptions {
   readonly deps: PartitionDeps
   readonly assignments: Pick<DirectoryAssignments, 'report' | 'forget'>
   readonly corruptReplicas: CorruptReplicas
+  readonly probeLeader: (partition: HostedPartition, state: PartitionImage) => Promise<boolean>
   readonly moves: ReplicaMoves
   readonly deletedLogs: DeletedLogs
   readonly disposal: LogDisposal
@@ -65,6 +68,7 @@ export class HostedPartitions {
   private readonly byTopic = new Map<Uuid, Map<number, HostedPartition>>()
   /** The replicas whose next assignment follows a snapshot. */
   private readonly resynced = new WeakSet<HostedPartition>()
+  private readonly leaderProbes = new WeakMap<HostedPartition, 'running' | 'confirmed'>()
   private started = false
   private stopped = false
   private corruptionTimer: Timer | null = null
@@ -260,18 +264,42 @@ export class HostedPartitions {
   /** A reported replica is checked again periodically, because a Kafka controller may write no further change for its partition. */
   private corruptionStep(hosted: HostedPartition, state: PartitionImage): CorruptionStep {
     const { clock } = this.options.deps
+    if (this.mustProbeLeader(hosted, state)) {
+      if (!this.leaderProbes.has(hosted)) void this.probeLeader(hosted, state)
+      return 'wait'
+    }
     const step = this.options.corruptReplicas.nextStep(clock.mono(), hosted, state)
     if (step === 'report-lost' && !this.stopped)
       this.corruptionTimer ??= clock.after(corruptionCheckIntervalMs, () => this.checkCorruptReplicas())
     return step
   }
 
+  /** After a power loss, the metadata can name a leader that is down and has lost more than this log. The valid batches must then be compared. */
+  private mustProbeLeader(hosted: HostedPartition, state: PartitionImage): boolean {
+    const { corruptReplicas, brokerId } = this.options
+    if (!corruptReplicas.isCorrupt(hosted) || this.leaderProbes.get(hosted) === 'confirmed') return false
+    const canBeCompared = (hosted.log.corruption?.endOffset ?? null) !== null
+    return canBeCompared && state.leader >= 0 && !state.isr.includes(brokerId)
+  }
+
+  private async probeLeader(hosted: HostedPartition, state: PartitionImage): Promise<void> {
+    this.leaderProbes.set(hosted, 'running')
+    if (await this.options.probeLeader(hosted, state)) this.leaderProbes.set(hosted, 'confirmed')
+    else {
+      await sleep(this.options.deps.clock, probeRetryMs)
+      this.leaderProbes.delete(hosted)
+    }
+    if (this.peek(hosted.topicId, hosted.partition) === hosted) this.checkCorruptReplica(hosted)
+  }
+
   private checkCorruptReplicas(): void {
     this.corruptionTimer = null
-    for (const hosted of [...this.all()].filter((it) => this.options.corruptReplicas.isCorrupt(it))) {
-      const state = this.assignedState(hosted.topicId, hosted.partition)
-      if (state !== undefined && this.corruptionStep(hosted, state) === 'set-aside') this.replaceLog(hosted, state)
-    }
+    for (const hosted of [...this.all()].filter((it) => this.options.corruptReplicas.isCorrupt(it))) this.checkCorruptReplica(hosted)
+  }
+
+  private checkCorruptReplica(hosted: HostedPartition): void {
+    const state = this.assignedState(hosted.topicId, hosted.partition)
+    if (state !== undefined && this.corruptionStep(hosted, state) === 'set-aside') this.replaceLog(hosted, state)
   }
 
   /** Lets a replica that has waited for the bucket lead. The bucket has its records below `uploadedOffset`. */

@@ -110,6 +110,7 @@ export class ReplicaManager {
       deps: this.createPartitionDeps(context, events),
       assignments: this.assignments,
       corruptReplicas,
+      probeLeader: (partition, { leader, leaderEpoch }) => this.fetchers.probeLeader(partition, leader, leaderEpoch),
       moves: this.moves,
       deletedLogs: this.deletedLogs,
       disposal: new LogDisposal(context, this.deletedLogs),

@@ -234,9 +234,7 @@ export class FetchLoop {
 
   private peerOptions(): { readonly host: string; readonly port: number; readonly clientId: string } {
     if (this.stopped) throw new PeerError('ECLOSED', `the fetcher for broker ${this.leader} has stopped`)
-    const endpoint = this.deps.endpointOf(this.leader)
-    if (endpoint === undefined) throw new PeerError('EUNREACHABLE', `broker ${this.leader} has no inter-broker endpoint`)
-    return { ...endpoint, clientId: clientIdOf('fetcher', this.options.replicaId) }
+    return leaderPeerOptions(this.deps, this.leader, this.options.replicaId)
   }
 
   private connected(): Peer {
@@ -638,4 +636,11 @@ function positionOf(partition: HostedPartition): LogPosition {
 function hasDeletedTransaction({ log, mirror }: HostedPartition, leaderStart: Offset): boolean {
   if (leaderStart <= log.logStartOffset || leaderStart < log.logEndOffset || !followsSource(mirror)) return false
   return log.describeProducers().some((it) => it.currentTxnStartOffset >= 0)
+}
+
+/** @throws PeerError */
+export function leaderPeerOptions(deps: FetchLoopDeps, leader: NodeId, replicaId: NodeId) {
+  const endpoint = deps.endpointOf(leader)
+  if (endpoint === undefined) throw new PeerError('EUNREACHABLE', `broker ${leader} has no inter-broker endpoint`)
+  return { ...endpoint, clientId: clientIdOf('fetcher', replicaId) }
 }

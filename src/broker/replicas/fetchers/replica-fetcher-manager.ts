@@ -1,9 +1,11 @@
 import type { Epoch, Millis, NodeId } from '../../../base/units.ts'
 import { intMax } from '../../../config/config-key.ts'
 import type { ServerConfig } from '../../../config/server-config.ts'
+import { Peer } from '../../../network/client/peer.ts'
 import type { HostedPartition } from '../hosted-partition.ts'
 import { AppendQueues } from '../long-appends.ts'
-import { FetchLoop, type FetchLoopOptions, type FetchLoopDeps } from './fetch-loop.ts'
+import { FetchLoop, type FetchLoopOptions, type FetchLoopDeps, leaderPeerOptions } from './fetch-loop.ts'
+import { LeaderLookups } from './leader-lookups.ts'
 
 const additionsMaxDefault = 1_000
 
@@ -54,6 +56,7 @@ export class ReplicaFetcherManager {
   private readonly options: FetchLoopOptions
   private readonly byLeader = new Map<NodeId, LeaderLoops>()
   private readonly leaderOf = new Map<HostedPartition, NodeId>()
+  private readonly probes = new Map<NodeId, LeaderLookups>()
   private readonly queues = new AppendQueues()
 
   constructor(deps: FetchLoopDeps, options: FetchLoopOptions) {
@@ -91,6 +94,16 @@ export class ReplicaFetcherManager {
     if (loops.main.isIdle && (loops.throttled?.isIdle ?? true)) this.stopLoops(leader, loops)
   }
 
+  /** Whether the broker responds as the leader of `epoch`. For a replica that does not fetch. */
+  async probeLeader(partition: HostedPartition, leader: NodeId, epoch: Epoch): Promise<boolean> {
+    const { replicaId, requestTimeoutMs: timeoutMs } = this.options
+    const connect = (): Peer => new Peer(this.deps.ports, leaderPeerOptions(this.deps, leader, replicaId))
+    const lookups = this.probes.get(leader) ?? new LeaderLookups(connect, { replicaId, timeoutMs })
+    this.probes.set(leader, lookups)
+    const outcome = await lookups.run(partition, epoch, async (_partition, log) => ({ end: await log.endOffsetForEpoch(epoch) }))
+    return outcome.kind === 'found' && outcome.result.end !== null
+  }
+
   /** A broker's registration changed. Its fetchers reconnect if the endpoint is different. */
   onBrokerChanged(leader: NodeId): void {
     const loops = this.byLeader.get(leader)
@@ -100,6 +113,7 @@ export class ReplicaFetcherManager {
 
   stop(): void {
     for (const [leader, loops] of this.byLeader) this.stopLoops(leader, loops)
+    for (const lookups of this.probes.values()) lookups.disconnect()
     this.leaderOf.clear()
   }
 
