@@ -51,7 +51,11 @@ export async function deleteRecords(client: AdminClient, plan: readonly Deletion
   if (failed === undefined) return
   const doneCount = results.filter((it) => it.errorCode === ErrorCode.NONE).length
   const others = doneCount === 0 ? '' : ` (${doneCount} of ${results.length} partitions are done)`
-  const detail =
-    failed.errorCode === ErrorCode.POLICY_VIOLATION ? 'the topic must have delete in its cleanup.policy, and must not be a mirror' : null
+  const detail = failureDetails.get(failed.errorCode) ?? null
   throw brokerError(failed.errorCode, `delete records of ${partitionName(failed.topic, failed.partition)}${others}`, detail)
 }
+
+const failureDetails: ReadonlyMap<number, string> = new Map([
+  [ErrorCode.POLICY_VIOLATION, 'the topic must have delete in its cleanup.policy, and must not be a mirror'],
+  [ErrorCode.NOT_ENOUGH_REPLICAS_AFTER_APPEND, 'the leader has deleted them, but a replica that is down could bring them back. Start it'],
+])

@@ -37,7 +37,7 @@ export interface ServedPartition {
     offsetForTimestamp(timestamp: Int64): Promise<TimestampedOffset | null>
     offsetOfMaxTimestamp(): Promise<TimestampedOffset | null>
     describeProducers(): readonly ProducerDescription[]
-    readonly config: { readonly cleanupDelete: boolean; readonly cleanupCompact: boolean }
+    readonly config: { readonly cleanupDelete: boolean; readonly cleanupCompact: boolean; readonly flushMessages?: number }
   }
   readonly replica: {
     readonly highWatermark: Offset

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { deleteRecords as deleteAsAdmin, planDeletion } from '../../admin/records/delete-records.ts'
 import { listDeletedTopics, purgeDeletedTopic } from '../../admin/restore/deleted-topics.ts'
 import { restoreTopic } from '../../admin/restore/restore-topic.ts'
 import { deleteTopic } from '../../admin/topic-changes.ts'
@@ -40,6 +41,17 @@ for (const role of ['leader', 'follower']) {
       assert.match(disk.readSmall(`/data/${id}/log-start-offset-checkpoint`).toString(), /^t 0 2$/m)
   })
 }
+
+test('a deletion is not acknowledged while a replica that could lead is down', async () => {
+  const { world } = await durableCluster(3, 1, { 'min.insync.replicas': '3' })
+  const follower = (world.leaderOf('t', 0) % 3) + 1
+  await world.stop(follower)
+  const plan = await world.run(planDeletion(world.admin(), { topic: 't' }, { type: 'end' }))
+  await assert.rejects(world.run(deleteAsAdmin(world.admin(), plan), 120_000), /could bring them back/)
+  world.start(follower)
+  await untilInSync(world, 3)
+  assert.equal(await deleteRecords(world), 0)
+})
 
 test('deleted records stay deleted after a move to another directory and a power loss', async () => {
   const { world, topicId } = await durableCluster(1, 1, { 'log.dirs': '/data/1/a,/data/1/b' })

@@ -19,7 +19,8 @@ const noWatermark: Offset = -1
 
 /**
  * DeleteRecords (21), versions 0–2. The leader advances its log start offset immediately, and responds when the live replicas have done the
- * same (the low watermark). Each replica of a durable topic checkpoints the offset first. REQUEST_TIMED_OUT does not undo the deletion.
+ * same (the low watermark). Each replica of a durable topic checkpoints the offset first, and no eligible leader may be away.
+ * Neither REQUEST_TIMED_OUT nor NOT_ENOUGH_REPLICAS_AFTER_APPEND undoes the deletion.
  */
 export function deleteRecordsHandler(broker: HandlerContext, beforeDeletion?: DeletionListener): Handler<'deleteRecords'> {
   return async (request) => {
@@ -67,7 +68,14 @@ function deleteFrom(
     broker.log.write('error', 'delete-records-failed', `Failed to delete records from ${topic}-${request.partitionIndex}: ${error.message}`)
     return failed(request, ErrorCode.KAFKA_STORAGE_ERROR)
   }
-  return lowWatermarkReached(broker, partition, target, deadline)
+  // Followers cannot join the ISR before the corruption is deleted.
+  const mustLast = partition.log.config.flushMessages === 1 && !deletesCorruption
+  return lowWatermarkReached(broker, partition, target, deadline, mustLast)
+}
+
+/** Such a replica misses the deletion, and would bring the records back in a clean election. */
+function isEligibleLeaderAway({ image }: HandlerContext, { topicId, partition }: ServedPartition): boolean {
+  return image.partition(topicId, partition)?.eligibleLeaderReplicas.some((id) => !image.brokers.isActive(id)) === true
 }
 
 /** Whether a truncation has replaced records below `target` since the sender read them (KIP-279). */
@@ -83,6 +91,7 @@ function lowWatermarkReached(
   partition: ServedPartition,
   target: Offset,
   deadline: Millis,
+  mustLast: boolean,
 ): Result | Promise<Result> {
   const result = (errorCode: ErrorCode): Result => ({
     partitionIndex: partition.partition,
@@ -91,7 +100,8 @@ function lowWatermarkReached(
   })
   const tryComplete = (): Result | undefined => {
     if (!partition.isLeader) return result(ErrorCode.NOT_LEADER_OR_FOLLOWER)
-    return Math.min(partition.confirmLogStart(), partition.replica.lowWatermark) >= target ? result(ErrorCode.NONE) : undefined
+    if (Math.min(partition.confirmLogStart(), partition.replica.lowWatermark) < target) return undefined
+    return result(mustLast && isEligibleLeaderAway(broker, partition) ? ErrorCode.NOT_ENOUGH_REPLICAS_AFTER_APPEND : ErrorCode.NONE)
   }
   const atOnce = tryComplete()
   if (atOnce !== undefined) return atOnce
