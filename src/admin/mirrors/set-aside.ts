@@ -11,6 +11,7 @@ import { copyOf, createCopyTopic } from '../set-aside/copy-topic.ts'
 import { describeTopics } from '../topics.ts'
 import { awaitMirrors, type WaitOptions } from './await-mirrors.ts'
 import { isDiverging, type TopicDivergence } from './divergence.ts'
+import { targetReplicationFactor } from '../rebalance/reassignments.ts'
 
 export const offsetHeader = 'odradek.mirror.offset'
 const offsetHeaderKey = Buffer.from(offsetHeader)
@@ -71,7 +72,7 @@ function copyWithOffset(record: ConsumedRecord): RecordToProduce {
 
 async function createTarget(client: AdminClient, original: TopicDivergence, name: string): Promise<void> {
   const [described] = await describeTopics(client, [original.name])
-  const replicationFactor = described?.partitions[0]?.replicas.length
+  const replicationFactor = await targetReplicationFactor(client, described)
   await createCopyTopic(client, { name, partitions: original.partitions.length, replicationFactor })
 }
 

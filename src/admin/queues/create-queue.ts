@@ -21,6 +21,7 @@ import { createTopic, type NewTopic } from '../topic-changes.ts'
 import { describeTopic } from '../topics.ts'
 import { findTopic, keepsRecords, type NewQueue, type Queue, queueKeys, Settings } from './queue.ts'
 import { inheritedJobsWarning, lookUpTimerTopic, newTimerTopic, timerObstacle, transactionReplicasKey } from './timer-topic.ts'
+import { targetReplicationFactor } from '../rebalance/reassignments.ts'
 
 export interface CreatedQueue extends Queue {
   /** Null if single jobs cannot be delayed. */
@@ -282,7 +283,7 @@ async function existingTopic(client: AdminClient, name: string) {
   const topic = await findTopic(client, name)
   if (topic === null) return null
   const settings = await Settings.of(client, 'topic', name)
-  return { partitions: topic.partitions.length, replicationFactor: topic.partitions[0]?.replicas.length, settings }
+  return { partitions: topic.partitions.length, replicationFactor: await targetReplicationFactor(client, topic), settings }
 }
 
 function layoutDifferences(wanted: NewQueue, topic: Pick<NewQueue, 'partitions' | 'replicationFactor'>): string[] {

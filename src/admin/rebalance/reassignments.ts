@@ -4,8 +4,9 @@ import { byTopicAndPartition, type NodeId, partitionName, type TopicPartition } 
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { AdminClient, RetryOptions } from '../../network/client/admin-client.ts'
-import { type AdminError, brokerError, check } from '../../network/client/admin-error.ts'
+import { type AdminError, brokerError, check, hasCode } from '../../network/client/admin-error.ts'
 import { electLeaders } from '../elections.ts'
+import type { TopicDescription } from '../topics.ts'
 
 export interface Reassignment extends TopicPartition {
   /** The target replicas, and those that are being removed. */
@@ -38,6 +39,21 @@ export async function listReassignments(client: AdminClient, options: RetryOptio
       })),
     )
     .sort(byTopicAndPartition)
+}
+
+/** Counts the first partition's replicas, without those that a reassignment is removing. That needs DESCRIBE on the cluster. */
+export async function targetReplicationFactor(client: AdminClient, topic: TopicDescription | undefined): Promise<number | undefined> {
+  const first = topic?.partitions[0]
+  if (topic === undefined || first === undefined) return undefined
+  // A reassignment completes when its new replicas are in sync.
+  if (first.isr.length === first.replicas.length) return first.replicas.length
+  try {
+    const moving = (await listReassignments(client)).find((it) => it.topic === topic.name && it.partition === 0)
+    return moving === undefined ? first.replicas.length : moving.replicas.length - moving.removing.length
+  } catch (error) {
+    if (hasCode(error, 'CLUSTER_AUTHORIZATION_FAILED')) return first.replicas.length
+    throw error
+  }
 }
 
 /** Returns the errors by partition name. A partition that was deleted, or has nothing left to cancel, is not an error. */

@@ -13,6 +13,7 @@ import { copyOf, createCopyTopic } from './copy-topic.ts'
 import { discardSetAside } from './discard.ts'
 import type { SetAsideCopy, SetAsideEntry } from './list.ts'
 import { readSetAside, TransactionOutcomes } from './read.ts'
+import { targetReplicationFactor } from '../rebalance/reassignments.ts'
 
 /** `topic-partition topicId batch offset`, where `batch` tells apart the records that two histories have at one offset. */
 export const originHeader = 'odradek.set-aside.origin'
@@ -79,10 +80,10 @@ async function prepareTarget(client: AdminClient, entries: readonly SetAsideEntr
   const topics = await describeTopics(client, null)
   const existing = topics.find((it) => it.name === name)
   if (existing !== undefined) return existing.partitions.length
-  const original = topics.find((it) => it.name === entries[0]?.topic)?.partitions ?? []
+  const original = topics.find((it) => it.name === entries[0]?.topic)
   const brokersUp = (await describeCluster(client)).brokers.filter((it) => !it.isFenced).length
-  const partitions = entries.reduce((count, it) => Math.max(count, it.partition + 1), original.length)
-  const replicationFactor = Math.min(brokersUp, original[0]?.replicas.length ?? replicationFactorDefault)
+  const partitions = entries.reduce((count, it) => Math.max(count, it.partition + 1), original?.partitions.length ?? 0)
+  const replicationFactor = Math.min(brokersUp, (await targetReplicationFactor(client, original)) ?? replicationFactorDefault)
   await createCopyTopic(client, { name, partitions, replicationFactor })
   return partitions
 }
