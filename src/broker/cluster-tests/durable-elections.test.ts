@@ -203,6 +203,19 @@ test('a topic stays durable until the claim lists it, and a power loss is then r
   assert.deepEqual(await cluster.findings(), ['warning unclean-recovery'])
 })
 
+test('a start that finds damage removes the claim before it registers', async () => {
+  for (const isDamaged of [false, true]) {
+    const { world, cutPower } = await setUp()
+    const { disk } = world.node(1)
+    cutPower()
+    if (isDamaged) disk.remove('/data/.odradek_running')
+    world.start(1)
+    await world.clock.advance(500)
+    cutPower()
+    assert.equal(disk.exists(`/data/${flushClaimFileName}`), !isDamaged)
+  }
+})
+
 test('a claim that cannot be updated is removed', async () => {
   const cluster = await setUp({ nodes: 1 })
   const { disk } = cluster.world.node(1)

@@ -56,7 +56,7 @@ export function verifyPreviousRun(deps: Deps, directories: readonly LogDirectory
 }
 
 /** After a power loss, the controller of an earlier release trusts the topic's setting. A broker without a claim prevents that by its epoch. */
-export async function withFlushClaim(run: PreviousRun, keeper: FlushClaimKeeper, directories: readonly LogDirectory[]) {
+export async function withFlushClaim(run: PreviousRun, keeper: Pick<FlushClaimKeeper, 'load'>, directories: readonly LogDirectory[]) {
   const flushClaim = await keeper.load(run.incarnationId, run.previousBrokerEpoch === INCOMPLETE_DISK_EPOCH)
   const isUnproven =
     run.previousBrokerEpoch === NO_OFFSET && flushClaim.incarnationIds.length === 0 && directories.some((it) => it.logs.size > 0)

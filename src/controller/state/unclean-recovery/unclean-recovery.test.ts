@@ -325,6 +325,15 @@ test('the winner must delete records even if the topic is no longer durable', ()
   assert.equal(run(controller, { ...reports, 2: { ...at(0, 9), startOffset: 3 } }), 2)
 })
 
+test('a request to delete records is dropped when its partition changes', () => {
+  for (const isChanged of [false, true]) {
+    const controller = blackout(durable())
+    run(controller, { ...secondIsLongest, 3: { ...at(0, 7), startOffset: 3 } })
+    if (isChanged) assignDirectory(controller, 1, DIRECTORY_LOST)
+    assert.equal(logEndsRequestField.read(controller.heartbeat(2))?.partitions[0]?.deleteBelow, isChanged ? undefined : 3)
+  }
+})
+
 test('a wait of -1 has no limit', () => {
   const controller = blackout(durable(), [1, 2])
   configure(controller, '', 'odradek.unclean.recovery.wait.ms', '-1')
@@ -345,6 +354,7 @@ const durableCases: readonly (readonly [string, Logs, string])[] = [
   ['a damaged log loses a tie', { ...secondIsLongest, 1: { ...at(0, 9), isDamaged: true } }, '2 complete'],
   ['a damaged log does not beat an intact one', { ...secondIsLongest, 1: { ...at(0, 10), isDamaged: true } }, '2 partial'],
   ['a flipped epoch does not beat an intact log', { ...secondIsLongest, 1: at(64, 9) }, '2 partial'],
+  ['a longer log with an epoch above the metadata shows that it is outdated', { ...secondIsLongest, 1: at(64, 10) }, '1 lossy'],
   ['two longer logs beat an epoch that only one log has', { ...secondIsLongest, 1: at(1, 5) }, '2 partial'],
   ['one longer log makes that epoch wait for the third replica', { 1: at(1, 5), 2: at(0, 9) }, '1 lossy late'],
   ['an epoch that two logs have beats a longer log', { 1: at(0, 9), 2: at(1, 5), 3: at(1, 4) }, '2 complete'],
