@@ -33,7 +33,7 @@ export function markCorrupt(disk: Disk, logPath: string): void {
 
 /** The known corruption of one log. A finding stops counting when the log start offset passes it. */
 export class CorruptRanges {
-  private readonly ranges: readonly CorruptRange[]
+  private ranges: readonly CorruptRange[]
   /** The highest offset at which a read has failed outside `ranges`. */
   private failedRead: { readonly path: string; readonly offset: Offset } | null = null
 
@@ -52,6 +52,10 @@ export class CorruptRanges {
     } catch (failure) {
       if (!(failure instanceof DiskError)) throw failure
     }
+  }
+
+  truncateTo(offset: Offset): void {
+    this.ranges = this.ranges.filter((it) => it.error.validUntil < offset)
   }
 
   /** The range that holds `offset`, or else the next one. */

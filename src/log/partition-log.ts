@@ -369,6 +369,7 @@ export class PartitionLog {
   truncateTo(offset: Offset): void {
     if (offset < this.logEndOffset) this.local.ports.disk.descriptors.checkAvailable(this.directory)
     this.truncate(() => this.local.truncateTo(offset))
+    this.local.corruptRanges.truncateTo(offset)
   }
 
   /** Deletes all data, and starts an empty log at `offset`. A DiskError during the truncation fails the log. */

@@ -263,3 +263,18 @@ test('a log with a corrupt end is compared, and not replaced for a leader that i
   await world.until(() => (world.partition('t', 0)?.uncleanEpoch ?? -1) >= 0, 30_000)
   assert.deepEqual([world.leaderOf('t', 0), logOf(3)?.validEndOffset], [3, 2])
 })
+
+const corruptEnds: Readonly<Record<string, (segment: Buffer) => Buffer>> = {
+  'a changed record': (it) => it.fill(0x55, it.length - 1),
+  'an unreadable header': (it) => it.fill(0xff, (2 * it.length) / 3),
+  'half a batch': (it) => it.subarray(0, -40),
+  'a missing batch': (it) => it.subarray(0, (2 * it.length) / 3),
+}
+for (const [name, corrupt] of Object.entries(corruptEnds))
+  test(`an elected log that ended with ${name} gets followers`, async () => {
+    const cluster = await afterCorruptTail(corrupt)
+    await cluster.start(1, 2)
+    await cluster.world.clock.advance(2_000)
+    await cluster.write('d')
+    assert.deepEqual([1, 2, 3].map(cluster.texts), ['abd', 'abd', 'abd'])
+  })

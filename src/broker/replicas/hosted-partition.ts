@@ -94,6 +94,8 @@ export class HostedPartition implements Sleeper {
   lastAppendAt: Millis = -Infinity
   /** When this follower last skipped records that its leader had deleted, in monotonic time. It has no state for their producers. */
   lastSkip: { readonly at: Millis; readonly leaderEpoch: Epoch } | null = null
+  /** The progress of setting aside the log's corrupt end before a comparison of logs. */
+  endRemoval: 'none' | 'running' | 'done' | 'failed' = 'none'
   /** The running move to another log directory, if any. */
   move: { readonly future: PartitionLog | null; truncated(): void } | null = null
   /** Null unless the topic is tiered. */

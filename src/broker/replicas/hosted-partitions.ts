@@ -278,7 +278,7 @@ export class HostedPartitions {
   private mustProbeLeader(hosted: HostedPartition, state: PartitionImage): boolean {
     const { corruptReplicas, brokerId } = this.options
     if (!corruptReplicas.isCorrupt(hosted) || this.leaderProbes.get(hosted) === 'confirmed') return false
-    const canBeCompared = (hosted.log.corruption?.endOffset ?? null) !== null
+    const canBeCompared = hosted.endRemoval === 'done' || (hosted.log.corruption?.endOffset ?? null) !== null
     return canBeCompared && state.leader >= 0 && !state.isr.includes(brokerId)
   }
 

@@ -1,5 +1,6 @@
 import { DiskError } from '../../base/ports.ts'
 import { NO_EPOCH, NO_NODE, type Offset, partitionName } from '../../base/units.ts'
+import { CorruptLogError } from '../../log/outcomes.ts'
 import type { LogEnd, RequestedLogs } from '../../protocol/log-end-fields.ts'
 import type { BrokerContext } from '../context/broker-context.ts'
 import type { HostedPartition, OnDiskError } from './hosted-partition.ts'
@@ -22,7 +23,16 @@ export function logEnds(
     if (state?.leader !== NO_NODE || replica === undefined || replica.log.failure !== null) return []
     const isCorrupt = corruptReplicas.isCorrupt(replica)
     // Corruption of unknown extent may include the offsets and epochs that the comparison relies on.
-    if (isCorrupt && state.replicas.length > 1 && (replica.log.corruption?.endOffset ?? null) === null) return []
+    const { corruption, validEndOffset, logEndOffset } = replica.log
+    const isExtentKnown = corruption === null ? replica.endRemoval === 'done' : corruption.endOffset !== null
+    if (isCorrupt && state.replicas.length > 1 && !isExtentKnown) return []
+    const mayGetFollowers = state.replicas.length > 1 && state.lastIsr.complete.length === 0
+    if (mayGetFollowers && validEndOffset < logEndOffset && replica.endRemoval === 'none') {
+      const isWanted = (): boolean =>
+        hosted.peek(topicId, partition) === replica && view.image.partition(topicId, partition)?.leader === NO_NODE
+      void removeCorruptEnd(replica, () => isWanted() && !replica.isLeader, onDiskError)
+    }
+    if (replica.endRemoval === 'running') return []
     if (deleteBelow > 0) deleteRecords(replica, deleteBelow, onDiskError)
     const { logStartOffset, validEndOffset: endOffset, latestEpoch: highestEpoch } = replica.log
     // Until its checkpoint, a crash would undo the deletion.
@@ -43,6 +53,21 @@ export function logEnds(
       minIsr,
     }
   })
+}
+
+/** If the log wins, its followers could not fetch past the corrupt batches. After a failure, it is compared as it is. */
+async function removeCorruptEnd(hosted: HostedPartition, isWanted: () => boolean, onDiskError: OnDiskError): Promise<void> {
+  const { log, directory } = hosted
+  const offset = log.validEndOffset
+  hosted.endRemoval = 'running'
+  try {
+    const isRemoved = await directory.setAside.addSuffix(log, offset, isWanted, () => hosted.truncateTo(offset), 'corrupt')
+    hosted.endRemoval = isRemoved ? 'done' : 'none'
+  } catch (error) {
+    if (!(error instanceof DiskError || error instanceof CorruptLogError)) throw error
+    hosted.endRemoval = 'failed'
+    if (error instanceof DiskError && isWanted()) onDiskError(hosted, error)
+  }
 }
 
 function deleteRecords(hosted: HostedPartition, offset: Offset, onDiskError: OnDiskError): void {

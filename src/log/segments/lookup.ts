@@ -40,7 +40,9 @@ interface Walked {
 
 function walkFromStart(segment: Segment, offset: Offset): Walked {
   const walked = walkTo(segment, offset, 0)
-  if (walked.problem !== null) throw new CorruptLogError(segment.logPath, walked.position, segment.baseOffset, walked.problem)
+  // The position of `offset` is known even if its own batch is unreadable.
+  if (walked.problem !== null && walked.end !== offset)
+    throw new CorruptLogError(segment.logPath, walked.position, segment.baseOffset, walked.problem)
   return walked
 }
 

@@ -34,6 +34,8 @@ export function suffixOf(log: LocalLog, offset: Offset): LogSuffix {
     if (baseOffset >= offset) return [{ path, baseOffset, position: 0, bytes: size, isWhole: log.ports.disk.sizeOf(path) === size }]
     const position = positionOf(segment, offset)
     if (position === size) return []
+    const isCorrupt = log.corruptRanges.atOrAfter(offset)?.error.validUntil === offset
+    if (isCorrupt) return [{ path, baseOffset: offset, position, bytes: size - position, isWhole: false }]
     const header = Buffer.alloc(batchHeaderBytes)
     segment.file().read(position, header)
     return [{ path, baseOffset: baseOffsetAt(header, 0), position, bytes: size - position, isWhole: false }]
