@@ -118,3 +118,34 @@ test('flushed data survives a power failure at any disk operation, across rolls 
   }
   assert.ok(points > 200 && survived > 1_000, `${points} points, ${survived} batches durable`)
 })
+
+test('unflushed records below the log start offset do not count as flushed after a process crash', async () => {
+  for (let seed = 1; seed <= 20; seed++) {
+    const world = new LogWorld()
+    const log = await world.open()
+    for (let i = 0; i < 5; i++) log.appendAsLeader(buildTestBatch(), 1, 0)
+    world.disk.kill()
+    world.recoveryPoint = (await world.open({ logStartOffset: 4 })).recoveryPoint
+    world.disk.crash(new Prng(seed))
+    await assert.doesNotReject(world.open({ logStartOffset: 4 }), `seed ${seed}`)
+    assert.equal(world.recoveryPoint, 0)
+  }
+})
+
+test('a segment that a recovery has deleted does not return after a power loss', async () => {
+  const segment = (base: Offset) => `logs/t-0/${String(base).padStart(20, '0')}.log`
+  for (let seed = 1; seed <= 20; seed++) {
+    const world = new LogWorld()
+    const log = await world.open()
+    log.appendAsLeader(buildTestBatch(), 1, 0)
+    const shorter = Buffer.from(world.disk.readSmall(segment(0)))
+    log.appendAsLeader(buildTestBatch(), 1, 0)
+    log.roll(0)
+    log.appendAsLeader(buildTestBatch(), 1, 0)
+    await log.close()
+    world.disk.replaceSmallSync(segment(0), shorter)
+    assert.equal((await world.open()).logEndOffset, 1)
+    world.disk.crash(new Prng(seed))
+    assert.equal(world.disk.exists(segment(2)), false, `seed ${seed}`)
+  }
+})

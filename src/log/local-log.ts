@@ -151,7 +151,7 @@ export class LocalLog {
     this.storedPrefix = loaded.prefix
     this.start = loaded.logStartOffset
     this.end = loaded.logEndOffset
-    this.flushed = Math.min(Math.max(loaded.recoveryPoint, this.localLogStartOffset), this.end)
+    this.flushed = Math.min(Math.max(loaded.recoveryPoint, this.segments[0]?.baseOffset ?? 0), this.end)
     this.savedEpochs = this.epochs.checkpointEntries(this.end)
     this.directoryUnsynced = !loaded.isDirectoryDurable && !loaded.isDurablyEmpty
     this.creationUnsynced = loaded.isDurablyEmpty

@@ -157,7 +157,7 @@ async function loadInto(producers: ProducerState, ports: LogPorts, stored: Parti
   checkRecoveryPoint(recovery)
   finishCorruptRanges(recovery)
   if (recovery.hasAllWrites) recovery.suspectedCorruption ??= findEpochMismatch(recovery, knownEpochs)
-  startAtLogStart(recovery)
+  await startAtLogStart(recovery)
   await completeEpochs(recovery)
   reconcileEpochs(recovery, epochs)
   const hasSameFiles = namesBefore !== null && disk.list(directory).join() === namesBefore
@@ -301,13 +301,13 @@ async function findEnd(recovery: Recovery, first: number): Promise<void> {
       const error = new CorruptLogError(previous.logPath, previous.size, recovery.logEndOffset, reason)
       if (isContiguous(recovery)) keepRange(recovery, error, segment.baseOffset)
     } else if (previous !== undefined && !mayFollowGap(recovery, segment)) {
-      dropFrom(recovery, i)
+      await dropFrom(recovery, i)
       break
     }
     if (i > first) recovery.snapshots.write(segment.baseOffset, recovery.producers.list())
     const nextBase = segments[i + 1]?.baseOffset ?? Infinity
     if (!(await recoverSegment(recovery, segment, nextBase).catch((error: unknown) => markUnrecovered(recovery, segment, error)))) {
-      dropFrom(recovery, i + 1)
+      await dropFrom(recovery, i + 1)
       break
     }
   }
@@ -595,8 +595,9 @@ async function truncateInvalidBytes(recovery: Recovery, segment: Segment, positi
 }
 
 /** Deletes segments from the last one backwards, so that a crash leaves no hole in the log. */
-function dropFrom(recovery: Recovery, first: number): void {
-  const { segments, ports } = recovery
+async function dropFrom(recovery: Recovery, first: number): Promise<void> {
+  const { segments, ports, options } = recovery
+  if (first >= segments.length) return
   for (const segment of segments.splice(first).reverse()) {
     ports.log.write(
       'warn',
@@ -605,6 +606,8 @@ function dropFrom(recovery: Recovery, first: number): void {
     )
     segment.remove(ports.disk)
   }
+  // A segment that returned after a power loss would replace the records that have reused its offsets.
+  await ports.disk.syncDirectory(options.directory)
 }
 
 /** A log that ends below its recovery point has lost durable data. */
@@ -646,11 +649,11 @@ function findEpochMismatch(
 }
 
 /** Empties a log that ends below its start offset, and creates a segment if there is none. */
-function startAtLogStart(recovery: Recovery): void {
+async function startAtLogStart(recovery: Recovery): Promise<void> {
   const { segments, options, now } = recovery
   const files = options.shared.files
   if (recovery.logEndOffset < recovery.logStartOffset) {
-    dropFrom(recovery, 0)
+    await dropFrom(recovery, 0)
     recovery.logEndOffset = recovery.logStartOffset
     recovery.epochs.clear()
     recovery.producers.clear()
