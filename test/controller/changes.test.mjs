@@ -86,6 +86,7 @@ function oursOf(partitionChange, { partition, target, active, minIsr, elrEnabled
     partitionEpoch: 9,
     directories: partition.replicas.map(() => unassigned),
     eligibleLeaderReplicas: elr,
+    lastIsr: { complete: [], presumed: [], isInDoubt: false },
   }
   const { isr, ...others } = target
   const change = partitionChange(image, isr === undefined ? others : target, {
@@ -99,6 +100,7 @@ function oursOf(partitionChange, { partition, target, active, minIsr, elrEnabled
     elrEnabled,
     hasHeartbeat: () => true,
     comparesLogs: () => false,
+    tracksLastIsr: false,
     directoryFor: () => unassigned,
   })
   if (change === null) return '-'
