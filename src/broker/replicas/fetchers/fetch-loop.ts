@@ -639,7 +639,11 @@ function hasDeletedTransaction({ log, mirror }: HostedPartition, leaderStart: Of
 }
 
 /** @throws PeerError */
-export function leaderPeerOptions(deps: FetchLoopDeps, leader: NodeId, replicaId: NodeId) {
+export function connectToLeader(deps: FetchLoopDeps, leader: NodeId, replicaId: NodeId): Peer {
+  return new Peer(deps.ports, leaderPeerOptions(deps, leader, replicaId))
+}
+
+function leaderPeerOptions(deps: FetchLoopDeps, leader: NodeId, replicaId: NodeId) {
   const endpoint = deps.endpointOf(leader)
   if (endpoint === undefined) throw new PeerError('EUNREACHABLE', `broker ${leader} has no inter-broker endpoint`)
   return { ...endpoint, clientId: clientIdOf('fetcher', replicaId) }

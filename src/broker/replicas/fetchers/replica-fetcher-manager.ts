@@ -1,10 +1,9 @@
 import type { Epoch, Millis, NodeId } from '../../../base/units.ts'
 import { intMax } from '../../../config/config-key.ts'
 import type { ServerConfig } from '../../../config/server-config.ts'
-import { Peer } from '../../../network/client/peer.ts'
 import type { HostedPartition } from '../hosted-partition.ts'
 import { AppendQueues } from '../long-appends.ts'
-import { FetchLoop, type FetchLoopOptions, type FetchLoopDeps, leaderPeerOptions } from './fetch-loop.ts'
+import { connectToLeader, FetchLoop, type FetchLoopOptions, type FetchLoopDeps } from './fetch-loop.ts'
 import { LeaderLookups } from './leader-lookups.ts'
 
 const additionsMaxDefault = 1_000
@@ -97,7 +96,7 @@ export class ReplicaFetcherManager {
   /** Whether the broker responds as the leader of `epoch`. For a replica that does not fetch. */
   async probeLeader(partition: HostedPartition, leader: NodeId, epoch: Epoch): Promise<boolean> {
     const { replicaId, requestTimeoutMs: timeoutMs } = this.options
-    const connect = (): Peer => new Peer(this.deps.ports, leaderPeerOptions(this.deps, leader, replicaId))
+    const connect = () => connectToLeader(this.deps, leader, replicaId)
     const lookups = this.probes.get(leader) ?? new LeaderLookups(connect, { replicaId, timeoutMs })
     this.probes.set(leader, lookups)
     const outcome = await lookups.run(partition, epoch, async (_partition, log) => ({ end: await log.endOffsetForEpoch(epoch) }))
