@@ -55,8 +55,11 @@ export function compareLogs(
   const rivals = rivalsOfFirst(intact, logs)
   const isOutvoted = rivals.length > 1 && rivals.some(isComplete)
   const reference = intact.some(isComplete) ? (isOutvoted ? rivals : intact)[0] : undefined
+  // An epoch that the controller never issued comes from older metadata, or from a flipped bit.
+  const isFirstRefuted = (logs[0]?.lastEpoch ?? 0) > partition.leaderEpoch && rivalsOfFirst(logs, logs).length > 1
+  const candidates = isFirstRefuted ? logs.slice(1) : logs
   // Only a longer, undamaged log beats one with every committed record. No CRC covers an epoch, and followers cannot fetch past corruption.
-  const best = logs.find((it) => reference === undefined || it === reference || (it.endOffset > reference.endOffset && !it.isDamaged))
+  const best = candidates.find((it) => reference === undefined || it === reference || (it.endOffset > reference.endOffset && !it.isDamaged))
   if (best === undefined) return null
   const missing = partition.replicas.filter((id) => !context.hasReplica(id) || !logs.some((it) => it.broker === id))
   // One disk cannot show that it has kept what it fsynced.
@@ -72,11 +75,11 @@ export function compareLogs(
   return { best, logs, intact, missing, verdict: mayLose ? 'lossy' : lossless, startOffset }
 }
 
-/** The intact logs that are longer than the first one, if no other log confirms that one's later epoch. A flipped bit may have raised it. */
-function rivalsOfFirst(intact: readonly ReportedLog[], all: readonly ReportedLog[]): readonly ReportedLog[] {
-  const [first] = intact
+/** The logs that are longer than the first one, if no other log confirms that one's later epoch. A flipped bit may have raised it. */
+function rivalsOfFirst(logs: readonly ReportedLog[], all: readonly ReportedLog[]): readonly ReportedLog[] {
+  const [first] = logs
   if (first === undefined || all.some((it) => it !== first && it.lastEpoch === first.lastEpoch)) return []
-  return intact.filter((it) => it.endOffset > first.endOffset)
+  return logs.filter((it) => it.endOffset > first.endOffset)
 }
 
 /** Without ELR, brokers can have a lower `min.insync.replicas` than the controller, and then commit with an ISR that it considers too small. */

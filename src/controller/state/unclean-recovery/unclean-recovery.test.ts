@@ -73,6 +73,8 @@ function electManually(controller: TestController): number {
 const cases: readonly (readonly [string, Logs, number])[] = [
   ['the longest log wins', secondIsLongest, 2],
   ['a later epoch beats a longer log', { 1: at(0, 9), 2: at(1, 4), 3: at(1, 5) }, 3],
+  ['two longer logs beat an epoch that the controller never issued', { ...secondIsLongest, 1: at(2048, 5) }, 2],
+  ['such an epoch wins if two logs have it', { 1: at(2048, 5), 2: at(0, 9), 3: at(2048, 4) }, 1],
   ['an epoch without records does not count', { ...secondIsLongest, 1: { ...at(0, 5), highestEpoch: 2 } }, 2],
   ['the preferred replica wins a tie', { 1: at(0, 5), 2: at(0, 5), 3: at(0, 5) }, 1],
   ['a log that has deleted more wins a tie', { 1: at(0, 5), 2: { ...at(0, 5), startOffset: 3 }, 3: at(0, 5) }, 2],
@@ -302,6 +304,12 @@ test('one bad disk and one lost host end in the long wait, and so do two bad dis
   assert.equal(outcome(blackout(durable(), [1, 2]), { 1: unusable, 2: at(0, 9) }), '2 lossy late')
   assert.equal(outcome(assignDirectory(blackout(durable(), [1, 2]), 1, DIRECTORY_LOST), { 1: {}, 2: at(0, 9) }), '2 lossy late')
   assert.equal(outcome(blackout(durable()), { 1: unusable, 2: at(0, 9), 3: unusable }), '2 partial late')
+})
+
+test('an unreadable log does not delay the start of the wait', () => {
+  const controller = blackout(durable(), [1, 2])
+  configure(controller, '', 'odradek.unclean.recovery.wait.ms', '100')
+  assert.equal(run(controller, { 1: at(2 ** 30, 9), 2: at(0, 9) }), 2)
 })
 
 test('a directory assignment between two registrations keeps the short wait', () => {

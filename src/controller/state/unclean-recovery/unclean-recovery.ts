@@ -137,7 +137,7 @@ export class UncleanRecovery {
       const comparison = comparisonOf(state, topic, partition, finished)
       const mustDelete = comparison !== null && comparison.best.startOffset < comparison.startOffset
       if (mustDelete) addTo(unreported, comparison.best.broker, { ...key, state: partition, deleteBelow: comparison.startOffset })
-      const timers = this.updateTimers(now, partition, comparison, finished)
+      const timers = this.updateTimers(now, partition, comparison)
       const isAllowed = comparison !== null && (isEnabled || comparison.verdict !== 'lossy')
       const until = isAllowed && waitMs >= 0 ? timers.sufficientAt + this.waitFor(now, comparison, finished, waitMs) : NEVER
       const isOverdue = isEnabled && now >= timers.askedAt + reportWaitMs
@@ -162,11 +162,11 @@ export class UncleanRecovery {
     }
   }
 
-  private updateTimers(now: Millis, partition: PartitionImage, comparison: Comparison | null, finished: readonly NodeId[]): Timers {
+  private updateTimers(now: Millis, partition: PartitionImage, comparison: Comparison | null): Timers {
     let timers = this.timers.get(partition)
     if (timers === undefined) this.timers.set(partition, (timers = { askedAt: NEVER, sufficientAt: NEVER, decidedAt: NEVER }))
     const canAsk = partition.replicas.some((it) => this.state.image.brokers.isActive(it))
-    const away = (comparison?.missing ?? []).filter((id) => !finished.includes(id))
+    const away = (comparison?.missing ?? []).filter((id) => !this.reporters.has(id))
     const isSufficient = comparison !== null && comparison.intact.length > 0 && 2 * away.length <= partition.replicas.length
     timers.askedAt = canAsk ? Math.min(timers.askedAt, now) : NEVER
     timers.sufficientAt = isSufficient ? Math.min(timers.sufficientAt, now) : NEVER
