@@ -1,4 +1,7 @@
 import type { Millis, NodeId } from '../../base/units.ts'
+import { flushClaimFileName } from '../../broker/replicas/flush-claim.ts'
+import { readChecked } from '../../log/directory/checked-file.ts'
+import { flushClaimField } from '../../protocol/log-end-fields.ts'
 import { sleep } from '../campaign/clients/client.ts'
 import { partitionsOf } from '../campaign/progress.ts'
 import { replicaOn } from '../combined/context.ts'
@@ -42,11 +45,13 @@ export class Power {
       await sleep(world, prng.between(0, 400))
     }
     const hasBadDisk = [...blackout.before, ...blackout.after].some((it) => badDiskFaults.includes(it))
-    const intact = this.inSync().filter((id) => !(hasBadDisk && id === options.badNode))
+    const inSync = this.inSync().filter((id) => !(hasBadDisk && id === options.badNode))
     // The first host to lose power may leave the ISRs.
     let mayShrink = blackout.staggerMsMax > 100
     onFault('blackouts', 'all nodes lose power')
     await this.cut(blackout.staggerMsMax, blackout.after)
+    // After a failed fsync, a node is intact again only when its new claim covers every topic.
+    const intact = inSync.filter((id) => !blackout.before.includes('failedFsync') || this.hasClaim(id))
     const late = blackout.lastHost === 'soon' ? null : prng.pick(nodes.ids)
     const early = nodes.ids.filter((id) => id !== late)
     if (blackout.repeats) {
@@ -71,6 +76,13 @@ export class Power {
     if (world.activeController() === null) return []
     const replicated = partitionsOf(world.image()).filter((it) => it.replicas.length > 1)
     return nodes.ids.filter((id) => nodes.incarnationOf(id)?.started === true && replicated.every((it) => it.isr.includes(id)))
+  }
+
+  private hasClaim(id: NodeId): boolean {
+    const { disk, config } = this.context.world.node(id)
+    return config.logDirs.every(
+      (it) => readChecked(disk, `${it}/${flushClaimFileName}`, flushClaimField.schema)?.unflushedTopicIds.length === 0,
+    )
   }
 
   private async injectBefore(fault: FaultBefore): Promise<void> {
