@@ -8,7 +8,9 @@ root=$directory/root
 mkdir "$root"
 mount -t tmpfs -o mode=755 tmpfs "$root"
 debootstrap --variant=minbase bookworm "$root"
-micromamba create --yes --quiet --always-copy --prefix "$root/opt/node" --override-channels --channel conda-forge nodejs=26
+# OpenSSL stores its prefix, and Node exits if the service may not read that path.
+micromamba create --yes --quiet --always-copy --prefix "$root/opt/node" --relocate-prefix /opt/node \
+  --override-channels --channel conda-forge nodejs=26
 ln -s /opt/node/bin/node "$root/usr/local/bin/node"
 
 mount -t proc proc "$root/proc"
