@@ -3,7 +3,7 @@ import { NO_OFFSET, type Offset, type Uuid } from '../../base/units.ts'
 import type { LogDirectory } from '../../log/log-directory.ts'
 import { writeSmall } from '../../log/small-file.ts'
 import { INCOMPLETE_DISK_EPOCH, randomPartOf, saltedLineage } from '../../metadata/incarnation.ts'
-import type { FlushClaimKeeper } from './flush-claim.ts'
+import { flushClaimFileName, type FlushClaimKeeper } from './flush-claim.ts'
 
 /** The evidence from which the controller concludes whether this broker still has all its records (decision 0013). */
 export interface PreviousRun {
@@ -65,8 +65,10 @@ export async function withFlushClaim(run: PreviousRun, keeper: Pick<FlushClaimKe
 
 /** After a clean shutdown, the marker's epoch shows whether a copy is current. */
 function replacement({ disk }: Deps, directory: LogDirectory, last: Start | null, stamp: string): string | null {
-  if (directory.cleanShutdown || last === null) return null
-  if (differ(last.stamp, stamp, directory.previousBrokerEpoch >= 0)) return 'was copied or attached again after an unclean shutdown'
+  if (directory.cleanShutdown) return null
+  // A power loss can empty `.odradek_start`, but the flush claim is fsynced.
+  if (last === null && readIfPresent({ disk }, `${directory.path}/${flushClaimFileName}`) === null) return null
+  if (differ(last?.stamp ?? '', stamp, directory.previousBrokerEpoch >= 0)) return 'was copied or attached again after an unclean shutdown'
   // A power loss leaves the marker. The restore runbook removes it, and so does an I/O error.
   const hasMarker =
     disk.bootId() === null || directory.logs.size === 0 || readIfPresent({ disk }, `${directory.path}/.odradek_running`) !== null
