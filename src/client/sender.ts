@@ -1,7 +1,7 @@
 import { OdradekError } from '../base/odradek-error.ts'
 import type { Clock } from '../base/ports.ts'
 import type { Millis } from '../base/units.ts'
-import { timerTopicOf } from '../protocol/job-timers.ts'
+import { timerTopicOf } from '../protocol/queues/job-timers.ts'
 import { isDelayed, type JobDelays, routed, type RoutedRecord, type Schedule } from './job-delays.ts'
 import { arrayError } from './records/delivery.ts'
 import { SendError } from './records/send-error.ts'

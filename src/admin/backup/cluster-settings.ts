@@ -9,7 +9,7 @@ import { AdminError, check, hasCode, isRetriableError } from '../../network/clie
 import { describeConfigs, ownSource, type ResourceConfigs } from '../../network/client/configs.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
-import { moverGroupSuffix, pausedKey } from '../../protocol/job-timers.ts'
+import { moverGroupSuffix, pausedKey } from '../../protocol/queues/job-timers.ts'
 import { listAcls } from '../acls.ts'
 import { liveBrokers } from '../broker-settings.ts'
 import { listGroups } from '../groups/list-groups.ts'

@@ -1,6 +1,6 @@
 // Keeps the delayed jobs of a queue with that queue in a restore.
 import { deadLetterKeys } from '../../config/dead-letter-configs.ts'
-import { moverGroupOf, timersKey, timerTopicOf } from '../../protocol/job-timers.ts'
+import { moverGroupOf, timersKey, timerTopicOf } from '../../protocol/queues/job-timers.ts'
 import { holesOf } from './holes.ts'
 import type { BackupGroupOffset, BackupTopic, Manifest } from './manifest.ts'
 

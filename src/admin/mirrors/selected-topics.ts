@@ -5,7 +5,7 @@ import { hasCode } from '../../network/client/admin-error.ts'
 import { timerTopicsAmong } from '../../network/client/timer-topics.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
-import { timerTopicOf } from '../../protocol/job-timers.ts'
+import { timerTopicOf } from '../../protocol/queues/job-timers.ts'
 import { withDeadLetterTopics } from '../queues/queue.ts'
 import { describeMirrors } from './describe-mirrors.ts'
 

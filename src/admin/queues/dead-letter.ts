@@ -2,7 +2,7 @@
 import type { Offset } from '../../base/units.ts'
 import type { ConsumedRecord, RawHeader, RecordToProduce } from '../../client/records/topic-record.ts'
 import { deadLetterHeaderPrefix } from '../../protocol/dead-letter-headers.ts'
-import { jobHeaders, moverGroupOf, timerTopicOf } from '../../protocol/job-timers.ts'
+import { jobHeaders, moverGroupOf, timerTopicOf } from '../../protocol/queues/job-timers.ts'
 import { crc32c } from '../../protocol/records/crc32c.ts'
 
 /** `match` is a case-sensitive part of the error message, the key or the value. */

@@ -1,6 +1,6 @@
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError, hasCode } from '../../network/client/admin-error.ts'
-import { moverGroupOf, timerTopicOf } from '../../protocol/job-timers.ts'
+import { moverGroupOf, timerTopicOf } from '../../protocol/queues/job-timers.ts'
 import { deleteGroup } from '../groups/delete-group.ts'
 import { findGroup } from '../groups/describe-group.ts'
 import { fetchOffsets } from '../groups/group-lag.ts'

@@ -1,7 +1,7 @@
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError, hasCode } from '../../network/client/admin-error.ts'
 import { describeConfigs } from '../../network/client/configs.ts'
-import { moverGroupOf, pausedKey } from '../../protocol/job-timers.ts'
+import { moverGroupOf, pausedKey } from '../../protocol/queues/job-timers.ts'
 import { changeConfigs } from '../propagation.ts'
 import { findQueue } from './queue.ts'
 

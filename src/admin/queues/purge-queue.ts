@@ -2,7 +2,7 @@
 import type { Millis } from '../../base/units.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
-import { moverGroupOf } from '../../protocol/job-timers.ts'
+import { moverGroupOf } from '../../protocol/queues/job-timers.ts'
 import { findGroup } from '../groups/describe-group.ts'
 import { fetchOffsets } from '../groups/group-lag.ts'
 import { applyReset } from '../groups/reset-offsets.ts'

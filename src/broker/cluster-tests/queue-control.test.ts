@@ -18,7 +18,7 @@ import { planDeletion } from '../../admin/records/delete-records.ts'
 import { createTopic, deleteTopic } from '../../admin/topic-changes.ts'
 import { describeTopic, describeTopics } from '../../admin/topics.ts'
 import { openClient } from '../../client/client.ts'
-import { pausedKey, timersKey } from '../../protocol/job-timers.ts'
+import { pausedKey, timersKey } from '../../protocol/queues/job-timers.ts'
 import { ClusterWorld } from '../../sim/cluster-world.ts'
 
 const name = 'jobs'

@@ -12,7 +12,7 @@ import type { TopicSettingsCache } from '../metadata/topic-settings.ts'
 import { consumerGroupConfigOf, groupSettingsOf, moverGroupConfig, shareGroupConfigOf, streamsGroupConfigOf } from './group-settings.ts'
 import { movedGroups } from './moved-groups.ts'
 import { queueOfMoverGroup } from '../metadata/queues.ts'
-import { timerTopicOf } from '../../protocol/job-timers.ts'
+import { timerTopicOf } from '../../protocol/queues/job-timers.ts'
 
 export interface BrokerView {
   readonly image: ClusterImage

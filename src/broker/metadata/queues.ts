@@ -2,7 +2,7 @@
 import { deadLetterTopicOf } from '../../config/dead-letter-configs.ts'
 import { ResourceType } from '../../metadata/configs-image.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
-import { moverGroupSuffix, timersKey, timerTopicOf, timerTopicSuffix } from '../../protocol/job-timers.ts'
+import { moverGroupSuffix, timersKey, timerTopicOf, timerTopicSuffix } from '../../protocol/queues/job-timers.ts'
 
 /** Null if there is no queue of that name. */
 export function deadLetterTopicOfQueue({ configs, topics }: ClusterImage, name: string): string | null {

@@ -7,7 +7,7 @@ import { groupConfigs } from '../../config/topic-configs.ts'
 import { keyOf } from '../../config/config-key.ts'
 import type { SharePartitionSettings } from '../../coordinators/share/partition/types.ts'
 import { clamped } from '../coordinators/group-settings.ts'
-import { pausedKey } from '../../protocol/job-timers.ts'
+import { pausedKey } from '../../protocol/queues/job-timers.ts'
 
 /** The effective configuration of one share group on the leaders of its partitions. */
 export interface ShareSettings extends SharePartitionSettings {

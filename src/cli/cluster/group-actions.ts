@@ -6,7 +6,7 @@ import { listGroups } from '../../admin/groups/list-groups.ts'
 import { applyReset, planReset, type ResetTarget, type TopicSelection } from '../../admin/groups/reset-offsets.ts'
 import { findVisibleTimerTopic } from '../../admin/queues/timer-topic.ts'
 import type { Position } from '../../client/records/positions.ts'
-import { moverGroupSuffix } from '../../protocol/job-timers.ts'
+import { moverGroupSuffix } from '../../protocol/queues/job-timers.ts'
 import { type Context, usageError } from './context.ts'
 import { counted, table } from './output.ts'
 

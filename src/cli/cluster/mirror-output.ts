@@ -5,7 +5,7 @@ import type { FailoverReport } from '../../admin/mirrors/switch-over.ts'
 import { grouped } from '../../base/grouped.ts'
 import type { Millis } from '../../base/units.ts'
 import type { Finding } from '../../metadata/promotions.ts'
-import { timerTopicOf } from '../../protocol/job-timers.ts'
+import { timerTopicOf } from '../../protocol/queues/job-timers.ts'
 import type { Context } from './context.ts'
 import { type Cell, counted, formatBytes, table } from './output.ts'
 

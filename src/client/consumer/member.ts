@@ -7,7 +7,7 @@ import { check, hasCode, isRetriableError } from '../../network/client/admin-err
 import type { ClusterView } from '../../network/client/cluster-view.ts'
 import { clientApis } from '../../protocol/client-apis.ts'
 import { ErrorCode, isRetriable } from '../../protocol/errors.ts'
-import { brokerTimeField } from '../../protocol/queue-fields.ts'
+import { brokerTimeField } from '../../protocol/queues/queue-fields.ts'
 import type { Reporter } from '../events.ts'
 import { ClassicProtocol } from './classic/classic-protocol.ts'
 import { Retries } from './retries.ts'

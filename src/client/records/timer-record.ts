@@ -1,6 +1,6 @@
 // The headers of a job while it waits in its queue's timer topic.
 import type { Timestamp } from '../../base/units.ts'
-import { jobHeaders } from '../../protocol/job-timers.ts'
+import { jobHeaders } from '../../protocol/queues/job-timers.ts'
 import type { ConsumedRecord, RawHeader } from './topic-record.ts'
 
 const keys = { delay: Buffer.from(jobHeaders.delay), due: Buffer.from(jobHeaders.due), partition: Buffer.from(jobHeaders.partition) }

@@ -1,6 +1,6 @@
 // A job that runs again much later leaves the share group's state, and waits as a copy in the timer topic (decision 0188).
 import type { Millis } from '../../base/units.ts'
-import { jobHeaders, timerPartitionFor } from '../../protocol/job-timers.ts'
+import { jobHeaders, timerPartitionFor } from '../../protocol/queues/job-timers.ts'
 import { backoffOf, type RetryBackoff } from '../../protocol/retry-backoff.ts'
 import { timerHeader } from '../records/timer-record.ts'
 import type { ConsumedRecord, RawHeader, RecordToProduce } from '../records/topic-record.ts'

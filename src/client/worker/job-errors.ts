@@ -1,6 +1,6 @@
 // The errors of dead jobs, for their dead letters and for `onError`.
 import { OdradekError } from '../../base/odradek-error.ts'
-import { boundedJobError, type JobError, jobErrorsField } from '../../protocol/queue-fields.ts'
+import { boundedJobError, type JobError, jobErrorsField } from '../../protocol/queues/queue-fields.ts'
 import type { Tagged } from '../../protocol/schema.ts'
 import { fieldOf, messageOf } from '../thrown-values.ts'
 import type { HeldJob } from './held-job.ts'

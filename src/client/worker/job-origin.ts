@@ -1,5 +1,5 @@
 // The copies of a job have new offsets, so each names the job's first record in a header (decision 0188).
-import { jobHeaders } from '../../protocol/job-timers.ts'
+import { jobHeaders } from '../../protocol/queues/job-timers.ts'
 import { crc32c } from '../../protocol/records/crc32c.ts'
 import type { ConsumedRecord, RawHeader } from '../records/topic-record.ts'
 

@@ -5,7 +5,7 @@ import type { AdminClient } from '../../network/client/admin-client.ts'
 import { check, onlyResult } from '../../network/client/admin-error.ts'
 import { listOffsets } from '../../network/client/offsets.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
-import { moverGroupOf, timerDelayMs } from '../../protocol/job-timers.ts'
+import { moverGroupOf, timerDelayMs } from '../../protocol/queues/job-timers.ts'
 import type { ReleaseGate } from '../consumer/release-gate.ts'
 import type { Reporter } from '../events.ts'
 

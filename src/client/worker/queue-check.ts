@@ -7,7 +7,7 @@ import { wireResource } from '../../network/client/configs.ts'
 import type { ClusterView } from '../../network/client/cluster-view.ts'
 import { clientApis } from '../../protocol/client-apis.ts'
 import { ErrorCode, isRetriable } from '../../protocol/errors.ts'
-import { queueQueryField, queueStatusField, queueTimersField } from '../../protocol/queue-fields.ts'
+import { queueQueryField, queueStatusField, queueTimersField } from '../../protocol/queues/queue-fields.ts'
 import type { Tagged } from '../../protocol/schema.ts'
 import { queueFeaturesField } from '../../protocol/share-returns.ts'
 

@@ -1,7 +1,7 @@
 import { OdradekError } from '../../base/odradek-error.ts'
 import type { Millis } from '../../base/units.ts'
 import { millisOf } from '../../config/value-units.ts'
-import { jobDelayMsMax } from '../../protocol/job-timers.ts'
+import { jobDelayMsMax } from '../../protocol/queues/job-timers.ts'
 import { fieldOf } from '../thrown-values.ts'
 import type { Duration } from '../types.ts'
 

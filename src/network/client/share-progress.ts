@@ -17,7 +17,7 @@ import {
   timerTopicField,
   validStartOffsetField,
 } from '../../protocol/finished-ranges.ts'
-import { timerTopicOf } from '../../protocol/job-timers.ts'
+import { timerTopicOf } from '../../protocol/queues/job-timers.ts'
 import type { AdminClient, RetryOptions } from './admin-client.ts'
 import { hasCode } from './admin-error.ts'
 

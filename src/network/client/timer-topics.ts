@@ -1,4 +1,4 @@
-import { timersKey } from '../../protocol/job-timers.ts'
+import { timersKey } from '../../protocol/queues/job-timers.ts'
 import { isValidTopicName } from '../../protocol/topic-names.ts'
 import type { AdminClient } from './admin-client.ts'
 import { describeConfigs, ownSource } from './configs.ts'

@@ -3,7 +3,7 @@ import { topicConfigs } from '../../../config/topic-configs.ts'
 import { topicText } from '../../../config/layers.ts'
 import type { ConfigLayer } from '../../../config/primitives.ts'
 import { linkOwnedKeys } from '../../../metadata/mirror-settings.ts'
-import { timersKey } from '../../../protocol/job-timers.ts'
+import { timersKey } from '../../../protocol/queues/job-timers.ts'
 
 export interface SourceSetting {
   readonly name: string

@@ -2,7 +2,7 @@ import type { Offset } from '../../../base/units.ts'
 import type { ArchivingRecords, DeadLetterCause } from '../../../coordinators/share/partition/types.ts'
 import type { SharePartitionKey } from '../../../coordinators/share/state/share-state.ts'
 import { deadLetterHeaderPrefix } from '../../../protocol/dead-letter-headers.ts'
-import type { JobError } from '../../../protocol/queue-fields.ts'
+import type { JobError } from '../../../protocol/queues/queue-fields.ts'
 import type { NewRecord } from '../../../protocol/records/batch-builder.ts'
 import type { ErrorMemory } from './last-errors.ts'
 

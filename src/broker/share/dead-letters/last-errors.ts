@@ -1,6 +1,6 @@
 import type { Offset } from '../../../base/units.ts'
 import type { OffsetRange } from '../../../coordinators/share/partition/types.ts'
-import { boundedJobError, type JobError } from '../../../protocol/queue-fields.ts'
+import { boundedJobError, type JobError } from '../../../protocol/queues/queue-fields.ts'
 
 export type ReportedErrors = ReadonlyMap<Offset, JobError>
 

@@ -21,7 +21,7 @@ import { countRecords, isReadFailure, remoteReadMsMax } from './count-records.ts
 import { findShareGroups, type GroupDirectoryDeps } from './group-directory.ts'
 import type { LostOffsets } from './lost-offsets.ts'
 import type { Progress, ShareProgress } from './share-progress.ts'
-import { timerDelayMs } from '../../../protocol/job-timers.ts'
+import { timerDelayMs } from '../../../protocol/queues/job-timers.ts'
 import { queueOfTimerTopic } from '../../metadata/queues.ts'
 import type { TimerPosition, TimerProgress } from './timer-progress.ts'
 

@@ -5,7 +5,7 @@ import { type Epoch, type Millis, NO_EPOCH, type Offset } from '../../../base/un
 import { ResourceType } from '../../../metadata/configs-image.ts'
 import { isWritable } from '../../../metadata/mirrors.ts'
 import { lacksQueueControl } from '../../../metadata/supported-features.ts'
-import { moverGroupOf, timerDelayMs, timerTopicOf } from '../../../protocol/job-timers.ts'
+import { moverGroupOf, timerDelayMs, timerTopicOf } from '../../../protocol/queues/job-timers.ts'
 import { BrokerChannel } from '../../channels/broker-channel.ts'
 import type { BrokerContext } from '../../context/broker-context.ts'
 import type { HostedPartition } from '../../replicas/hosted-partition.ts'

@@ -4,7 +4,7 @@ import { ResourceType } from '../../../metadata/configs-image.ts'
 import { queueControlFeature, supportedFeatures } from '../../../metadata/supported-features.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { clusterId, directory, TestController } from '../fixture.test.ts'
-import { pausedKey, timersKey } from '../../../protocol/job-timers.ts'
+import { pausedKey, timersKey } from '../../../protocol/queues/job-timers.ts'
 
 const topicKey = 'errors.deadletterqueue.group.enable'
 const groupKey = 'errors.deadletterqueue.topic.name'

@@ -4,7 +4,7 @@ import { isOdradekBroker } from '../../../metadata/session-times.ts'
 import { lacksQueueControl, SHARE_VERSION } from '../../../metadata/supported-features.ts'
 import { done, type Outcome, refused } from '../outcome.ts'
 import type { ControllerState } from '../state.ts'
-import { pausedKey, timersKey } from '../../../protocol/job-timers.ts'
+import { pausedKey, timersKey } from '../../../protocol/queues/job-timers.ts'
 
 const deadLetterPrefix = 'errors.deadletterqueue.'
 /** The level of `share.version` with which Kafka 4.4.0 adds dead-letter topics. */

@@ -1,6 +1,6 @@
 import type { Offset } from '../../../base/units.ts'
 import { deadLetterHeaderPrefix } from '../../../protocol/dead-letter-headers.ts'
-import { timerPartitionFor } from '../../../protocol/job-timers.ts'
+import { timerPartitionFor } from '../../../protocol/queues/job-timers.ts'
 import { batchHeaders } from '../../../protocol/records/batch-header.ts'
 import { decodeRecords } from '../../../protocol/records/records.ts'
 import type { ClusterWorld } from '../../cluster-world.ts'

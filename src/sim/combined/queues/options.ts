@@ -1,5 +1,5 @@
 import type { Millis } from '../../../base/units.ts'
-import { timerTopicOf } from '../../../protocol/job-timers.ts'
+import { timerTopicOf } from '../../../protocol/queues/job-timers.ts'
 import { prngFor } from '../../campaign/clients/client.ts'
 import { sourceProperties } from '../options.ts'
 

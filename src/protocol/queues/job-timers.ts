@@ -1,5 +1,5 @@
 // The names and the layout of the topic in which a queue's delayed jobs wait (decision 0188). Stored data depends on all of them.
-import type { Millis } from '../base/units.ts'
+import type { Millis } from '../../base/units.ts'
 
 export const timerPartitionCount = 26
 export const jobDelayMsMax: Millis = 366 * 86_400_000

@@ -1,6 +1,6 @@
 // The private fields through which a worker learns about its queue, and says why a job failed.
-import { PrivateField } from './private-field.ts'
-import { array, bool, int16, int32, int64, string, structs, uuid } from './schema.ts'
+import { PrivateField } from '../private-field.ts'
+import { array, bool, int16, int32, int64, string, structs, uuid } from '../schema.ts'
 
 /** In ShareFetch and ShareAcknowledge: asks for `queueStatusField`. */
 export const queueQueryField = new PrivateField('QueueQuery', {

@@ -1,5 +1,5 @@
-import { privateTags } from './private-tags.ts'
-import type { Tagged } from './schema.ts'
+import { privateTags } from '../private-tags.ts'
+import type { Tagged } from '../schema.ts'
 
 const tag = privateTags.HoldsTimers
 
