@@ -16,6 +16,7 @@ import { versionProblems } from './lib/release-checks.mjs'
  */
 const DIRECTORIES = {
   base: { layer: 0, ioClass: 'pure' },
+  'base/concurrency': { layer: 0, ioClass: 'ported', mayImport: ['base'] },
   'base/metrics': { layer: 1, ioClass: 'pure' },
   'base/state-machine': { layer: 1, ioClass: 'pure', mayImport: ['protocol'] },
   protocol: { layer: 1, ioClass: 'pure' },

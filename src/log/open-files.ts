@@ -1,6 +1,6 @@
 import type { Disk, File } from '../base/ports.ts'
 import { TurnoverMap } from '../base/turnover-map.ts'
-import { Slots } from './descriptors/slots.ts'
+import { Slots } from '../base/concurrency/slots.ts'
 
 interface OpenFile {
   readonly file: File

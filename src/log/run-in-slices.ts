@@ -2,7 +2,7 @@ import type { Clock } from '../base/ports.ts'
 import { yieldToEventLoop } from '../base/time-slices.ts'
 import { abandon, type Sliced } from '../protocol/compression/work-budget.ts'
 import { singlePassBytesMax } from '../protocol/compression/compression.ts'
-import { Slots } from './descriptors/slots.ts'
+import { Slots } from '../base/concurrency/slots.ts'
 
 /** Bytes of decompression work between two pauses when a stored batch is read. */
 export const readSliceBytes = 1_048_576

@@ -5,7 +5,7 @@
 //  3. Each topic gets its records, and becomes writable. It has had its group offsets since step 1.
 //  4. Users, ACLs and quotas come last, because they can take away the rights of this client. They do not depend on steps 1 to 3.
 import type { ObjectStore } from '../../base/object-store.ts'
-import { Slots } from '../../log/descriptors/slots.ts'
+import { Slots } from '../../base/concurrency/slots.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError, hasCode } from '../../network/client/admin-error.ts'
 import { SCHEMAS_TOPIC } from '../../protocol/internal-topics.ts'

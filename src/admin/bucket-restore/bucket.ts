@@ -1,6 +1,6 @@
 import { type ObjectPage, type ObjectStore, StoreError } from '../../base/object-store.ts'
 import type { Epoch, Uuid } from '../../base/units.ts'
-import { Slots } from '../../log/descriptors/slots.ts'
+import { Slots } from '../../base/concurrency/slots.ts'
 import { chainOf, type History, needsEpochs } from '../../log/remote/chain.ts'
 import { listClaims, loadLineage, stampOf } from '../../log/remote/claims.ts'
 import { decidingElection, type Election, electionsIn, hasWholeSegment, loadElection, newestFirst } from '../../log/remote/elections.ts'

@@ -2,7 +2,7 @@
 import { formatBytes } from '../../base/format-bytes.ts'
 import { sum } from '../../base/lists.ts'
 import { type Millis, type NodeId, partitionName, type TopicPartition } from '../../base/units.ts'
-import { Slots } from '../../log/descriptors/slots.ts'
+import { Slots } from '../../base/concurrency/slots.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError, isBrokerUnavailable } from '../../network/client/admin-error.ts'
 import { apis } from '../../protocol/apis.ts'

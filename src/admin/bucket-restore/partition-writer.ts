@@ -8,7 +8,7 @@ import {
   type TopicPartition,
   type Uuid,
 } from '../../base/units.ts'
-import { Slots } from '../../log/descriptors/slots.ts'
+import { Slots } from '../../base/concurrency/slots.ts'
 import { producerIdRangeSize, producerIdRangeStart } from '../../metadata/producer-id-ranges.ts'
 import { type AdminClient, isTransient } from '../../network/client/admin-client.ts'
 import { brokerError } from '../../network/client/admin-error.ts'

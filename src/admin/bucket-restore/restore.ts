@@ -1,7 +1,7 @@
 // Carries out a plan. The logs of the new cluster are the only record of progress, so a repeated restore continues where it stopped.
 import type { ObjectStore } from '../../base/object-store.ts'
 import { NO_EPOCH, type Offset, partitionName } from '../../base/units.ts'
-import { Slots } from '../../log/descriptors/slots.ts'
+import { Slots } from '../../base/concurrency/slots.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
 import { Bucket } from './bucket.ts'

@@ -8,7 +8,7 @@ import type { Message } from '../../protocol/schema.ts'
 import type { RequestContext, RequestOf } from '../../network/server/handlers.ts'
 import { OFFSETS_TOPIC, SCHEMAS_TOPIC, SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC, isInternalTopic } from '../../protocol/internal-topics.ts'
 import { isValidTopicName } from '../../protocol/topic-names.ts'
-import { waitAtMost, waitUntil } from '../scheduling/bounded-waits.ts'
+import { waitAtMost, waitUntil } from '../../base/concurrency/bounded-waits.ts'
 import { forward, type ForwardingContext } from './forwarding.ts'
 
 /** Limits on auto-created topics per request and in flight. Topics beyond them are created when the client retries. */

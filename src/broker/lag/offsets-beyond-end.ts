@@ -5,7 +5,7 @@ import { type Millis, type Offset, partitionName, type Uuid } from '../../base/u
 import type { GroupView } from '../../coordinators/groups/group-state-machine.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
 import type { ClientFinding } from '../../protocol/client-findings.ts'
-import { waitAtMost } from '../scheduling/bounded-waits.ts'
+import { waitAtMost } from '../../base/concurrency/bounded-waits.ts'
 import { findingPartitionsMax } from '../client-state/recent-findings.ts'
 import type { EndOffsets } from './end-offsets.ts'
 import { commitsOf } from './group-metrics.ts'

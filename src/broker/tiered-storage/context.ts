@@ -1,7 +1,7 @@
 import { type ObjectStore, uploadMaxMs } from '../../base/object-store.ts'
 import type { Millis } from '../../base/units.ts'
 import type { TieredStorageConfigs } from '../../config/tiered-storage-configs.ts'
-import type { Slots } from '../../log/descriptors/slots.ts'
+import type { Slots } from '../../base/concurrency/slots.ts'
 import type { BrokerContext } from '../context/broker-context.ts'
 import type { HostedPartition, OnDiskError } from '../replicas/hosted-partition.ts'
 import type { HostedPartitions } from '../replicas/hosted-partitions.ts'

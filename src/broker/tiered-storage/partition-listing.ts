@@ -1,6 +1,6 @@
 import { type ObjectPage, type ObjectStore, StoreError } from '../../base/object-store.ts'
 import type { Offset, Timestamp, Uuid } from '../../base/units.ts'
-import { Slots } from '../../log/descriptors/slots.ts'
+import { Slots } from '../../base/concurrency/slots.ts'
 import { type Chain, chainOf, type History, needsEpochs } from '../../log/remote/chain.ts'
 import { type Damage, parseDamageKey } from '../../log/remote/damage.ts'
 import { type Election, electionsIn } from '../../log/remote/elections.ts'

@@ -2,7 +2,7 @@ import type { Clock } from '../../base/ports.ts'
 import { sleep } from '../../base/time-slices.ts'
 import type { Millis } from '../../base/units.ts'
 import type { TieredStorageConfigs } from '../../config/tiered-storage-configs.ts'
-import { Slots } from '../../log/descriptors/slots.ts'
+import { Slots } from '../../base/concurrency/slots.ts'
 
 type Limits = Pick<TieredStorageConfigs, 'uploadsMax' | 'copyMaxBytesPerSecond'>
 

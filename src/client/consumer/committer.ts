@@ -18,7 +18,7 @@ import { quietMsMax, Retries } from './retries.ts'
 import { bytesOf, positionOf, type StagedCall, StagedCalls } from './staged-calls.ts'
 import { TransactionLimits, type TransactionSample } from '../records/transaction-limits.ts'
 import type { AssignedPartition, Output } from './types.ts'
-import { Wakeup } from './wakeup.ts'
+import { Wakeup } from '../../base/concurrency/wakeup.ts'
 
 export interface CommitterDeps {
   readonly view: ClusterView

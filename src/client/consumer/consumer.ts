@@ -23,7 +23,7 @@ import { Starts } from './starts.ts'
 import { SubscribedTopics } from './subscribed-topics.ts'
 import { watchTopics } from './topic-watch.ts'
 import type { AssignedPartition, ConsumerOptions, RawHandler } from './types.ts'
-import { Wakeup } from './wakeup.ts'
+import { Wakeup } from '../../base/concurrency/wakeup.ts'
 
 export interface ConsumerDeps {
   readonly view: ClusterView

@@ -7,7 +7,7 @@ import { fetchOffsets } from './offsets.ts'
 import type { PartitionRunner } from './partition-runner.ts'
 import { Retries } from './retries.ts'
 import type { AssignedPartition } from './types.ts'
-import type { Wakeup } from './wakeup.ts'
+import type { Wakeup } from '../../base/concurrency/wakeup.ts'
 
 export interface EndsDeps {
   readonly view: ClusterView

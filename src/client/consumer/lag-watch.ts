@@ -2,7 +2,7 @@ import type { Millis } from '../../base/units.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { latestTimestamp, listOffsets } from '../../network/client/offsets.ts'
 import type { PartitionRunner } from './partition-runner.ts'
-import type { Wakeup } from './wakeup.ts'
+import type { Wakeup } from '../../base/concurrency/wakeup.ts'
 
 const refreshMs: Millis = 5_000
 

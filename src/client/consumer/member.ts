@@ -11,7 +11,7 @@ import { brokerTimeField } from '../../protocol/queues/queue-fields.ts'
 import type { Reporter } from '../events.ts'
 import { ClassicProtocol } from './classic/classic-protocol.ts'
 import { Retries } from './retries.ts'
-import { Wakeup } from './wakeup.ts'
+import { Wakeup } from '../../base/concurrency/wakeup.ts'
 
 export interface PartitionId {
   readonly topicId: Uuid

@@ -7,7 +7,7 @@ import { messageOf } from '../thrown-values.ts'
 import type { PartitionRunner, Start } from './partition-runner.ts'
 import { quietMsMax, Retries } from './retries.ts'
 import type { ConsumerOptions } from './types.ts'
-import { Wakeup } from './wakeup.ts'
+import { Wakeup } from '../../base/concurrency/wakeup.ts'
 
 function nameOf({ topic, partition }: PartitionRunner): string {
   return partitionName(topic, partition)

@@ -16,7 +16,7 @@ import type { Failure, Failures } from './failures.ts'
 import { releasedEnd } from './release-gate.ts'
 import { Retries } from './retries.ts'
 import type { AssignedPartition, ConsumerOptions, OffsetSpan, Output, RawContext, RawHandler } from './types.ts'
-import { Wakeup } from './wakeup.ts'
+import { Wakeup } from '../../base/concurrency/wakeup.ts'
 
 export interface RunnerDeps {
   readonly clock: Clock

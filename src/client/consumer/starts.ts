@@ -13,7 +13,7 @@ import { type Committed, fetchOffsets } from './offsets.ts'
 import { type PartitionRunner, reportReset, type Start } from './partition-runner.ts'
 import { Retries } from './retries.ts'
 import type { AssignedPartition, ConsumerOptions } from './types.ts'
-import { Wakeup } from './wakeup.ts'
+import { Wakeup } from '../../base/concurrency/wakeup.ts'
 
 interface Known extends Start {
   readonly topicId: string

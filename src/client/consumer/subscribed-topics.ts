@@ -4,7 +4,7 @@ import { clientApis } from '../../protocol/client-apis.ts'
 import type { Reporter } from '../events.ts'
 import { Retries } from './retries.ts'
 import type { ConsumerOptions } from './types.ts'
-import type { Wakeup } from './wakeup.ts'
+import type { Wakeup } from '../../base/concurrency/wakeup.ts'
 
 /** Each listing has every partition of the cluster. */
 const listingIntervalMs: Millis = 10_000

@@ -4,7 +4,7 @@ import type { ClusterView } from '../../network/client/cluster-view.ts'
 import { ErrorCode, isRetriable } from '../../protocol/errors.ts'
 import type { Reporter } from '../events.ts'
 import { Retries } from './retries.ts'
-import type { Wakeup } from './wakeup.ts'
+import type { Wakeup } from '../../base/concurrency/wakeup.ts'
 
 const refreshMs = { missingTopic: 500, otherwise: 5_000 }
 const missingTopicQuietMs: Millis = 10_000

@@ -7,7 +7,7 @@ import type { Reporter } from '../events.ts'
 import { shareGroupNeeds } from '../consumer/member.ts'
 import { Retries } from '../consumer/retries.ts'
 import type { AssignedPartition } from '../consumer/types.ts'
-import { Wakeup } from '../consumer/wakeup.ts'
+import { Wakeup } from '../../base/concurrency/wakeup.ts'
 
 type PartitionId = Pick<AssignedPartition, 'topicId' | 'partition'>
 

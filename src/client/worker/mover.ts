@@ -9,7 +9,7 @@ import { moverGroupOf, timerDelayMs, timerPartitionFor, timerTopicOf } from '../
 import { Consumer } from '../consumer/consumer.ts'
 import type { ReleaseGate } from '../consumer/release-gate.ts'
 import type { RawHandler } from '../consumer/types.ts'
-import { Wakeup } from '../consumer/wakeup.ts'
+import { Wakeup } from '../../base/concurrency/wakeup.ts'
 import type { Reporter } from '../events.ts'
 import { HandlerBudget } from '../handler-budget.ts'
 import { HandlerScope } from '../handler-scope.ts'

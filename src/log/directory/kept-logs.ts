@@ -3,7 +3,7 @@ import { type Millis, NO_UUID, partitionName, type Uuid } from '../../base/units
 import type { Reservation, ReservedReplica } from '../../protocol/deleted-topics.ts'
 import { endTransactionBatch } from '../../protocol/records/control-batches.ts'
 import { isStrayName } from '../directory-names.ts'
-import { forEachConcurrently } from '../for-each-concurrently.ts'
+import { forEachConcurrently } from '../../base/concurrency/for-each-concurrently.ts'
 import { ignoreMissing, syncExisting } from '../journal/markers.ts'
 import type { LogConfig } from '../log-config.ts'
 import { readEpochs } from '../log-loader.ts'

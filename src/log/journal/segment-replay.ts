@@ -1,6 +1,6 @@
 import { addTo } from '../../base/grouped.ts'
 import type { Disk } from '../../base/ports.ts'
-import { forEachConcurrently } from '../for-each-concurrently.ts'
+import { forEachConcurrently } from '../../base/concurrency/for-each-concurrently.ts'
 import { OpenFiles } from '../open-files.ts'
 import { newestHeader, scanJournal } from './format.ts'
 import type { FoundMarker, MarkedLogs } from './marked-logs.ts'

@@ -1,7 +1,7 @@
 import { assert } from '../../base/assert.ts'
 import { type Clock, DiskError, type File, isOutOfSpace } from '../../base/ports.ts'
 import { TimeSlices } from '../../base/time-slices.ts'
-import { forEachConcurrently } from '../for-each-concurrently.ts'
+import { forEachConcurrently } from '../../base/concurrency/for-each-concurrently.ts'
 import { blockBytes, encodeHeader, GroupBuilder, headerPositions, ringParts, ringPosition } from './format.ts'
 import type { JournaledLog, JournalLimits } from './types.ts'
 

@@ -1,5 +1,5 @@
 import { resolve, sep } from 'node:path'
-import { Slots } from '../../log/descriptors/slots.ts'
+import { Slots } from '../../base/concurrency/slots.ts'
 import { nodeDefaultPoolSize } from './thread-pool.ts'
 
 /**

@@ -2,7 +2,7 @@ import type { Millis } from '../../../base/units.ts'
 import { apiVersionsVersion, software } from '../../../network/client/negotiation.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { NoControllerError } from '../../channels/controller-channel.ts'
-import { waitAtMost } from '../../scheduling/bounded-waits.ts'
+import { waitAtMost } from '../../../base/concurrency/bounded-waits.ts'
 import type { ForwardingContext } from '../../channels/forwarding.ts'
 
 /** Counts from the start of a round, so an unreachable controller delays only the requests that arrive in this time. */

@@ -1,7 +1,7 @@
-import { type Backoff, backoffMs } from '../../base/backoff.ts'
-import type { Clock } from '../../base/ports.ts'
-import { sleep } from '../../base/time-slices.ts'
-import type { Millis } from '../../base/units.ts'
+import { type Backoff, backoffMs } from '../backoff.ts'
+import type { Clock } from '../ports.ts'
+import { sleep } from '../time-slices.ts'
+import type { Millis } from '../units.ts'
 
 const pollBackoff: Backoff = { firstMs: 1, maxMs: 16 }
 

@@ -1,5 +1,5 @@
-import type { Clock } from '../../base/ports.ts'
-import type { Millis } from '../../base/units.ts'
+import type { Clock } from '../ports.ts'
+import type { Millis } from '../units.ts'
 
 /** A condition variable. */
 export class Wakeup {
