@@ -18,6 +18,7 @@ const lazySources = [
   'dist/admin/bucket-restore/',
   'dist/admin/http/console.js',
   'dist/admin/http/schema-registry/',
+  'dist/admin/restore-engine/',
   'dist/admin/schema-registry/',
   'dist/api/',
   'dist/broker/mirroring/mirror-manager.js',

@@ -3,7 +3,7 @@ import { isControllerKey } from '../../metadata/controller-keys.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { hasCode } from '../../network/client/admin-error.ts'
 import type { RestoredTopic } from '../../protocol/messages/mirrors.ts'
-import { isRestorableKey, type NewCluster } from '../bucket-restore/plan.ts'
+import { isRestorableKey, type NewCluster } from '../restore-engine/new-cluster.ts'
 import { sendCreation } from '../topic-changes.ts'
 import type { BackupTopic } from './manifest.ts'
 

@@ -9,7 +9,7 @@ import { abbreviated } from '../abbreviated.ts'
 import type { AclBinding } from '../acl-bindings.ts'
 import { listAcls } from '../acls.ts'
 import { liveBrokers } from '../broker-settings.ts'
-import { type Finding, warnIfUnchecked } from '../bucket-restore/findings.ts'
+import { type Finding, warnIfUnchecked } from '../restore-engine/findings.ts'
 
 export function nodeRightsFindings(client: AdminClient, added: readonly AclBinding[]): Promise<Finding[]> {
   return warnIfUnchecked(

@@ -1,20 +1,16 @@
 // Compares the bucket with the new cluster, and changes neither.
 import type { ObjectStore } from '../../base/object-store.ts'
-import type { Epoch, Timestamp, Uuid } from '../../base/units.ts'
-import { version } from '../../base/version.ts'
+import type { Epoch } from '../../base/units.ts'
 import { stillLostOffsets, type TopicObject } from '../../log/remote/topic-object.ts'
-import { isRestoring, restoreLink } from '../../metadata/mirrors.ts'
+import { isRestoring } from '../../metadata/mirrors.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
-import { AdminError, hasCode } from '../../network/client/admin-error.ts'
-import { describeConfigs } from '../../network/client/configs.ts'
-import { apis } from '../../protocol/apis.ts'
 import type { RestoredTopic } from '../../protocol/messages/mirrors.ts'
-import { describeMirrors, type MirrorTopic } from '../mirrors/describe-mirrors.ts'
+import { type CheckOptions, checkTopics } from '../restore-engine/checks.ts'
+import type { Finding } from '../restore-engine/findings.ts'
+import { isRestorableKey, type NewCluster, readCluster, type TopicState } from '../restore-engine/new-cluster.ts'
+import { configsWith, type Expiry, expiryWarnings, retentionKey } from '../restore-engine/retention.ts'
 import { Bucket, type BucketTopic } from './bucket.ts'
-import { type CheckOptions, checkTopics } from './checks.ts'
-import type { Finding } from './findings.ts'
 import { holesText, type PartitionHistory } from './history.ts'
-import { configsWith, type Expiry, expiryWarnings, retentionKey } from './retention.ts'
 import { type Selection, selectTopics } from './selection.ts'
 
 export interface PlanOptions extends Selection, CheckOptions {
@@ -26,8 +22,7 @@ export interface PlanOptions extends Selection, CheckOptions {
 }
 
 export interface PlannedTopic extends RestoredTopic {
-  /** `exists` means that another topic has the name. */
-  readonly state: 'new' | 'interrupted' | 'restored' | 'exists'
+  readonly state: TopicState
   readonly partitions: readonly PartitionHistory[]
   readonly groupOffsets: TopicObject['groupOffsets']
   readonly warnings: readonly string[]
@@ -39,31 +34,9 @@ export interface RestorePlan {
   readonly findings: readonly Finding[]
 }
 
-export interface NewCluster {
-  readonly clusterId: string | null
-  readonly brokerCount: number
-  readonly hasTiering: boolean
-  readonly topicIds: ReadonlyMap<string | null, Uuid>
-  /** The topics that a restore has created. */
-  readonly restores: ReadonlyMap<string, MirrorTopic>
-  readonly now: Timestamp
-}
-
-const systemKey = 'remote.log.storage.system.enable'
-/** These describe the old cluster's brokers, or would keep the whole history on the new disks. */
-const droppedKey = /\.replication\.throttled\.replicas$|^remote\.log\.copy\.disable$|^odradek\.remote\.recovery\.enable$/
-const tieringKey = /^(?:odradek\.)?remote\.|^local\.retention\./
 const lostSettings = Object.entries({ 'remote.storage.enable': 'true', 'retention.ms': '-1', 'retention.bytes': '-1' }).map(
   ([name, value]) => ({ name, value }),
 )
-
-export function isPending({ state }: Pick<PlannedTopic, 'state'>): boolean {
-  return state === 'new' || state === 'interrupted'
-}
-
-export function isRestorableKey(name: string, { hasTiering }: NewCluster): boolean {
-  return !droppedKey.test(name) && (hasTiering || !tieringKey.test(name))
-}
 
 /** Rejects with AdminError or StoreError. */
 export async function planRestore(client: AdminClient, store: ObjectStore, options: PlanOptions = {}): Promise<RestorePlan> {
@@ -89,38 +62,6 @@ export async function planRestore(client: AdminClient, store: ObjectStore, optio
   return { clusterId, topics: plans, findings: await checkTopics(client, checked, options) }
 }
 
-export async function readCluster(client: AdminClient, what: string): Promise<NewCluster> {
-  if ((await client.version(apis.appendRestored)) === undefined)
-    throw new AdminError('UNSUPPORTED_VERSION', `These nodes cannot restore ${what}. Connect to brokers of Odradek ${version}.`)
-  const { clusterId, brokers, topics, described } = await readBrokers(client)
-  const mirrors = await describeMirrors(client)
-  return {
-    clusterId,
-    brokerCount: brokers.length,
-    hasTiering: described.every(({ configs }) => configs.some((it) => it.name === systemKey && it.value === 'true')),
-    topicIds: new Map(topics.map((it) => [it.name, it.topicId])),
-    restores: new Map(mirrors.topics.filter((it) => it.link === restoreLink).map((it) => [it.name, it])),
-    now: client.ports.clock.wall(),
-  }
-}
-
-/** Starts again if a broker is fenced between the two requests. */
-async function readBrokers(client: AdminClient) {
-  const read = async () => {
-    const metadata = await client.metadata(null)
-    const resources = metadata.brokers.map((it) => ({ type: 'broker', name: String(it.nodeId) }) as const)
-    try {
-      return { ...metadata, described: await describeConfigs(client, resources, { keys: [systemKey] }) }
-    } catch (error) {
-      if (hasCode(error, 'BROKER_NOT_AVAILABLE')) return error
-      throw error
-    }
-  }
-  const outcome = await client.retrying({}, read, (it) => it instanceof AdminError)
-  if (outcome instanceof AdminError) throw outcome
-  return outcome
-}
-
 function planTopic(
   topic: BucketTopic,
   partitions: readonly PartitionHistory[],
@@ -143,7 +84,7 @@ function planTopic(
   }
 }
 
-function stateOf({ name, sourceId }: BucketTopic, { restores, topicIds }: NewCluster): PlannedTopic['state'] {
+function stateOf({ name, sourceId }: BucketTopic, { restores, topicIds }: NewCluster): TopicState {
   const earlier = restores.get(name)
   if (earlier?.sourceTopicId === sourceId) return isRestoring(earlier) ? 'interrupted' : 'restored'
   return topicIds.has(name) ? 'exists' : 'new'

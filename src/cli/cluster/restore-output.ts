@@ -1,6 +1,6 @@
 import { ageText } from '../../admin/age-text.ts'
 import { abbreviated } from '../../admin/abbreviated.ts'
-import { type Finding, findingText } from '../../admin/bucket-restore/findings.ts'
+import { type Finding, findingText } from '../../admin/restore-engine/findings.ts'
 import { holesText } from '../../admin/bucket-restore/history.ts'
 import type { PlannedTopic, RestorePlan } from '../../admin/bucket-restore/plan.ts'
 import type { CompletedTopic } from '../../admin/bucket-restore/restore.ts'

@@ -11,6 +11,7 @@ import { subscriptionOf } from '../groups/subscription.ts'
 import { checkOwnsRemoteStore } from '../remote-history.ts'
 import { diskFindings, type SpaceOptions } from './disk-space.ts'
 import { type Finding, warnIfUnchecked } from './findings.ts'
+import type { TopicState } from './new-cluster.ts'
 import { type Expiry, retentionFindings, type RetentionOptions } from './retention.ts'
 
 export interface CheckOptions extends SpaceOptions, RetentionOptions {
@@ -18,7 +19,7 @@ export interface CheckOptions extends SpaceOptions, RetentionOptions {
 }
 
 export interface CheckedTopic extends Pick<RestoredTopic, 'name' | 'replicationFactor' | 'configs'> {
-  readonly state: 'new' | 'interrupted' | 'restored' | 'exists'
+  readonly state: TopicState
   /** By partition number. */
   readonly partitionBytes: readonly number[]
   readonly groupOffsets: readonly { readonly group: string }[]
