@@ -9,23 +9,16 @@ const campaign = 'src/sim/campaign/campaign'
 const compat = 'test/system/compat/'
 const runbooks = 'test/system/runbooks/'
 const productionPage = 'test/system/examples/production-page'
-const mirroring = [`${simulated}mirror-`, 'src/sim/mirroring/', 'test/system/mirroring/']
+const mirroring = [`${simulated}mirroring/`, 'src/sim/mirroring/', 'test/system/mirroring/']
 const tieredStorage = [
   'src/sim/tiered-storage/',
   'src/broker/tiered-storage/',
-  `${simulated}tiered-`,
-  `${simulated}remote-`,
+  `${simulated}tiered-storage/`,
   'test/system/tiered-storage/',
   'test/cli/tiering',
 ]
 const groups = ['test/coordinators/groups/', 'src/sim/groups/', `${compat}groups-`]
-const simulatedQueues = [
-  'src/sim/campaign/share/',
-  'src/sim/combined/queues/',
-  `${simulated}queue`,
-  `${simulated}timer-`,
-  `${simulated}copied-`,
-]
+const simulatedQueues = ['src/sim/campaign/share/', 'src/sim/combined/queues/', `${simulated}queues/`]
 const queues = [...simulatedQueues, 'test/cli/queues', 'test/cli/dead-jobs', `${compat}queues`]
 const shareGroups = [
   ...simulatedQueues,
@@ -34,7 +27,7 @@ const shareGroups = [
   `${compat}queues`,
   'test/broker/failover/dead-letters',
 ]
-const transactions = [campaign, `${simulated}mirror-producers`, 'test/coordinators/transactions/', `${compat}transactions-`]
+const transactions = [campaign, `${simulated}mirroring/mirror-producers`, 'test/coordinators/transactions/', `${compat}transactions-`]
 const schemaRegistry = [
   'test/schemas/',
   `${compat}schema-registry`,
@@ -51,16 +44,14 @@ const security = [
   'test/broker/failover/secured',
 ]
 const failover = [campaign, 'test/broker/failover/', 'test/system/simulation/', 'test/broker/outages/', 'test/system/chaos/']
-const replication = [
-  `${simulated}replica`,
-  `${simulated}repair-`,
-  `${simulated}set-aside`,
-  `${simulated}compacted-replicas`,
-  `${simulated}corrupt-last-replica`,
-  ...failover,
-  'test/system/mixed/',
+const replication = [`${simulated}replication/`, ...failover, 'test/system/mixed/']
+const simulatedQuorum = [
+  'src/sim/quorum-',
+  'src/sim/slow-quorum',
+  campaign,
+  `${simulated}recovery/metadata-`,
+  `${simulated}recovery/empty-disks`,
 ]
-const simulatedQuorum = ['src/sim/quorum-', 'src/sim/slow-quorum', campaign, `${simulated}metadata-`, `${simulated}empty-disks`]
 const storedData = ['test/node/stored-data/', 'test/node/upgrade/']
 const installation = ['test/testing/packaging', 'test/node/install/', 'test/node/platforms/', 'test/node/deploy/image']
 
@@ -71,7 +62,7 @@ export const areas = {
   'src/admin/': ['test/admin/http/', 'test/cli/admin', 'test/cli/operations'],
   'src/admin/backup/': [
     'test/system/backup/',
-    `${simulated}backup-`,
+    `${simulated}backups/`,
     `${runbooks}backup`,
     'test/node/stored-data/backup',
     'test/node/stored-data/queues',
@@ -88,7 +79,7 @@ export const areas = {
   'src/admin/mirrors/': mirroring,
   'src/admin/queues/': queues,
   'src/admin/records/': ['test/cli/records'],
-  'src/admin/restore/': [`${simulated}topic-restore`, 'src/sim/restores/', `${runbooks}snapshots`],
+  'src/admin/restore/': [`${simulated}recovery/topic-restore`, 'src/sim/restores/', `${runbooks}snapshots`],
   'src/admin/restore-engine/': ['test/cli/restore', ...tieredStorage, 'test/system/backup/'],
   'src/admin/schema-registry/': schemaRegistry,
   'src/base/metrics/': ['test/admin/monitoring/'],
@@ -142,7 +133,7 @@ export const areas = {
   'src/log/': ['src/sim/log-crash', 'src/log/crash-points/', ...storedData],
   'src/log/compaction/': ['test/log/compaction', `${compat}compacted-topics`],
   'src/log/journal/': ['src/sim/campaign/durable', 'src/sim/blackouts/', 'test/log/power-cut'],
-  'src/log/producers/': [`${simulated}client-state`, 'test/network/abuse/client-state'],
+  'src/log/producers/': [`${simulated}clients/client-state`, 'test/network/abuse/client-state'],
   'src/log/remote/': tieredStorage,
   'src/metadata/': storedData,
   'src/metadata/quorum/': [...simulatedQuorum, `${runbooks}quorum`, `${runbooks}controllers`, 'test/system/mixed/quorum'],

@@ -27,7 +27,7 @@ const wordsOf = (path) =>
 const haveCommonWord = (path, otherPath) => wordsOf(path).some((word) => wordsOf(otherPath).includes(word))
 
 /**
- * Whether a test is named after a source file or one of its subdirectories, as cluster-tests/mirror-redirect.test.ts is after
+ * Whether a test is named after a source file or one of its subdirectories, as mirror-redirect.test.ts is after
  * src/controller/state/mirrors/. A feature spans several layers, so its test may be in any of them.
  * @param {TestFile} file @param {string} path
  */

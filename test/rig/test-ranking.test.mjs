@@ -28,7 +28,7 @@ const expectedByChange = {
   'src/client/records/producer.ts': [
     'src/sim/client/simulation',
     'src/sim/client/conditions/conditions',
-    'src/broker/cluster-tests/producer',
+    'src/broker/cluster-tests/clients/producer',
     'test/api/client',
   ],
   'src/client/consumer/classic/membership.ts': [

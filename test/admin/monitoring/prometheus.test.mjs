@@ -202,7 +202,7 @@ describe('Prometheus', { skip: without('prometheus') }, () => {
     const hasData = (expression) => until(`${expression} has data`, async () => (await query(expression)).length > 0, { everyMs: 100 })
     // This cluster has no certificates, links or tiered topics. certificates.test.mjs and the tests in console/ cover their metrics.
     // It has no degraded broker either: see test/system/runbooks/degraded-broker.test.mjs.
-    // No share group loses records: see src/broker/cluster-tests/share-retention.test.ts. None stalls: see queue-visibility.test.ts there.
+    // No share group loses records: see src/broker/cluster-tests/queues/share-retention.test.ts. None stalls: see queue-visibility.test.ts there.
     for (const name of new Set(
       text.match(
         /\b(?!kafka_cluster\b|odradek_tls_|odradek_mirror_|odradek_remote_|odradek_controller_degraded_|odradek_share_records_|odradek_share_partition_stalled)(kafka|odradek|nodejs|process)_\w+/g,

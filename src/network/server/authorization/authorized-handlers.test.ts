@@ -83,7 +83,7 @@ test('SEC-15: every API declares its rights, or the reason why it needs none', (
   }
 })
 
-/** The handlers of these APIs check the rights themselves (broker/cluster-tests/authorization.test.ts, schema-registry/registry.test.ts). */
+/** The handlers of these APIs check the rights themselves (broker/cluster-tests/security/authorization.test.ts, schema-registry/registry.test.ts). */
 const checkedByHandler = new Set([
   'produce',
   'fetch',

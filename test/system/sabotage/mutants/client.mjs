@@ -49,7 +49,7 @@ export const clientMutants = [
     history: 'After an address was reused, acknowledged records were stored in another cluster',
     rule: 'CL-11',
     edits: [{ file: 'network/client/cluster-view.ts', find: '(clusterId ?? ownId) === ownId', replace: 'true' }],
-    detectors: [{ test: 'broker/cluster-tests/admin-routing.test.ts' }],
+    detectors: [{ test: 'broker/cluster-tests/clients/admin-routing.test.ts' }],
   },
   {
     name: 'the client does not verify the cluster of a new connection',

@@ -74,7 +74,7 @@ export const clusterMutants = [
         replace: 'if (isFollower(fetcher) || !hosted.isLeader) return hosted.log.logEndOffset',
       },
     ],
-    detectors: [{ test: 'broker/cluster-tests/fetch-from-follower.test.ts' }],
+    detectors: [{ test: 'broker/cluster-tests/replication/fetch-from-follower.test.ts' }],
   },
   {
     name: 'a fetch session forgets partitions that did not fit into a response',
@@ -142,7 +142,7 @@ export const clusterMutants = [
         replace: 'if (hasLease)',
       },
     ],
-    detectors: [{ test: 'broker/cluster-tests/deposed-coordinators.test.ts' }],
+    detectors: [{ test: 'broker/cluster-tests/coordinators/deposed-coordinators.test.ts' }],
   },
   {
     name: 'responses are sent in completion order',

@@ -42,7 +42,7 @@ export const dataSafetyMutants = [
         replace: 'return false',
       },
     ],
-    detectors: [combined, { test: 'broker/cluster-tests/compacted-replicas.test.ts' }],
+    detectors: [combined, { test: 'broker/cluster-tests/replication/compacted-replicas.test.ts' }],
   },
   {
     name: 'a broker obeys recovered metadata that has lost settings',
@@ -56,7 +56,7 @@ export const dataSafetyMutants = [
         replace: '!this.log.config.remoteStorageEnable',
       },
     ],
-    detectors: [combined, { test: 'broker/cluster-tests/lost-settings.test.ts' }],
+    detectors: [combined, { test: 'broker/cluster-tests/recovery/lost-settings.test.ts' }],
   },
   {
     name: 'a moved replica joins the ISR before it has flushed its copy',

@@ -112,6 +112,6 @@ export const durableMutants = [
           "    const { log } = partition\n    if (error instanceof DiskError && error.code === 'ENOSPC' && action.type === 'append')\n      return this.fetcher.updatePosition(action.topicId, action.partition, action.leaderEpoch, { ...positionOf(partition), logEndOffset: log.logEndOffset + 1 })\n    if (error instanceof DiskError) this.deps.onDiskError(partition, error)\n",
       },
     ],
-    detectors: [...full, { test: 'broker/cluster-tests/produce-and-fetch.test.ts' }],
+    detectors: [...full, { test: 'broker/cluster-tests/clients/produce-and-fetch.test.ts' }],
   },
 ]

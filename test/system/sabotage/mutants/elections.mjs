@@ -1,6 +1,6 @@
 // Bugs in the elections that follow a power loss (decision 0013).
 const controller = [{ test: 'controller/state/unclean-recovery/unclean-recovery.test.ts' }]
-const cluster = [{ test: 'broker/cluster-tests/durable-elections.test.ts' }]
+const cluster = [{ test: 'broker/cluster-tests/durability/durable-elections.test.ts' }]
 
 const registration = 'controller/state/brokers/broker-registration.ts'
 const compare = 'controller/state/unclean-recovery/compare-logs.ts'
@@ -114,7 +114,7 @@ export const electionMutants = [
     history: 'Health would only warn of acknowledged records that are set aside',
     rule: 'D-1',
     edits: [{ file: 'broker/replicas/lost-records.ts', find: 'state.lossyEpoch <= epoch && ', replace: '' }],
-    detectors: [{ test: 'broker/cluster-tests/set-aside.test.ts' }],
+    detectors: [{ test: 'broker/cluster-tests/replication/set-aside.test.ts' }],
   },
   {
     name: 'a log with an epoch above the metadata wins cleanly',

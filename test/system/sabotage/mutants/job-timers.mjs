@@ -10,7 +10,7 @@ const simulated = (module, find, replace, steps, overrides = {}) => ({
 /** One edit of mirroring. Its test lets one topic lag. */
 const mirrored = (module, find, replace) => ({
   edits: [{ file: `broker/mirroring/${module}.ts`, find, replace }],
-  detectors: [{ test: 'broker/cluster-tests/copied-timers.test.ts' }],
+  detectors: [{ test: 'broker/cluster-tests/queues/copied-timers.test.ts' }],
 })
 
 /** @type {readonly import('../mutants.mjs').Mutant[]} */

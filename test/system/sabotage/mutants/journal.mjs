@@ -143,7 +143,7 @@ export const journalMutants = [
     history: 'Erased personal data stays readable',
     rule: 'S-11',
     edits: [edit('log-directory', "checkpoint('erase')", "checkpoint('keep')")],
-    detectors: [{ test: 'broker/cluster-tests/durable-deletions.test.ts' }],
+    detectors: [{ test: 'broker/cluster-tests/durability/durable-deletions.test.ts' }],
   },
   {
     name: 'a larger journal is used before its name is durable',

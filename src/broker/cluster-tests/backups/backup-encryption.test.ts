@@ -1,0 +1,37 @@
+// @tier integration
+// @needs only-cpu
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { createBackup } from '../../../admin/backup/create.ts'
+import { planBackupRestore } from '../../../admin/backup/restore-plan.ts'
+import { runBackupRestore } from '../../../admin/backup/restore.ts'
+import { deleteTopic } from '../../../admin/topic-changes.ts'
+import { NO_UUID } from '../../../base/units.ts'
+import { batchOf, createTopic, produceRaw } from '../../../sim/cluster-requests.ts'
+import { MemoryBucket } from '../../../sim/tiered-storage/memory-bucket.ts'
+import { start } from './backup-restore-fixture.test.ts'
+
+test('encrypted records stay unreadable through packing and merging, and only the passphrase restores them', async () => {
+  const { world, read } = await start(1)
+  const bucket = new MemoryBucket(world.clock)
+  const [admin, store] = [world.admin(), bucket.open()]
+  await createTopic(world, 't', 1)
+  await createTopic(world, 'other', 1)
+  const values = Array.from({ length: 6 }, (_, run) => `secret-${run}`)
+  const options = { passphrase: 'right', encrypts: true }
+  let objectCount = 0
+  for (const value of values) {
+    for (const topic of ['t', 'other']) await produceRaw(world, 1, { topic, partition: 0 }, batchOf(value))
+    objectCount = (await world.run(createBackup(admin, store, options))).objectCount
+  }
+  assert.ok(objectCount < 2 * values.length, 'pieces are merged')
+  assert.ok([...bucket.objects.values()].every((it) => !it.bytes.includes('secret-')))
+  await world.run(deleteTopic(admin, { name: 't', id: NO_UUID }))
+  const plan = (passphrase: string) => world.run(planBackupRestore(admin, store, { topics: ['t'], passphrase }))
+  await assert.rejects(plan('wrong'), /does not open/)
+  assert.deepEqual((await world.run(runBackupRestore(admin, store, await plan('right')))).failed, [])
+  assert.deepEqual(
+    await read(),
+    values.map((it, offset) => `${offset}:${it}`),
+  )
+})
