@@ -52,6 +52,10 @@ export function runOrExit(what, { command, args, shell = false }) {
   process.stderr.write(`${what}: ${((Date.now() - started) / 1000).toFixed(1)} s\n`)
 }
 
+export function maybeInstall() {
+  if (!installed()) runOrExit('Installing packages', npmCommand(installArguments))
+}
+
 /** The output of a deleted or renamed source could still be imported, and would be packed. @param {Set<string>} sources */
 function removeStaleOutput(sources) {
   if (!existsSync(dist)) return
@@ -100,6 +104,6 @@ export function compile() {
     process.stderr.write(`Odradek needs Node 20.19 or newer; this is ${process.version}.\n`)
     process.exit(1)
   }
-  if (!installed()) runOrExit('Installing packages', npmCommand(installArguments))
+  maybeInstall()
   compileChangedSources()
 }
