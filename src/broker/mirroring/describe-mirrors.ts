@@ -8,11 +8,11 @@ import type { describeMirrorsRequest, describeMirrorsResponse, MirrorReplicaStat
 import type { Draft, Message } from '../../protocol/schema.ts'
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
 import type { HostedPartitions } from '../replicas/hosted-partitions.ts'
+import type { FetchStatus } from './fetch/mirror-partition.ts'
 import type { MirrorManager } from './mirror-manager.ts'
 import { redirectOf } from '../../metadata/redirect.ts'
 
 const notFetched = { sourceLogStartOffset: -1, sourceHighWatermark: -1, lagMs: -1, intactAt: -1, skippedTo: 0, problem: '', detail: '' }
-export type FetchStatus = Readonly<typeof notFetched>
 
 /** An ordinary topic is described only if the request names it. */
 const ordinaryTopic = { ...blankMirror, state: '', version: -1 }

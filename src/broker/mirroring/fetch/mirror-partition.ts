@@ -5,13 +5,18 @@ import { CorruptLogError, type FollowerAppended, type Refused } from '../../../l
 import { isFetching, type MirrorProblem, type TopicMirror } from '../../../metadata/mirrors.ts'
 import type { CompactionState } from '../../../protocol/compaction-state.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
+import type { MirrorReplicaStatus } from '../../../protocol/messages/mirrors.ts'
 import { MalformedError } from '../../../protocol/reader.ts'
 import { readBatchHeader } from '../../../protocol/records/batch-header.ts'
 import type { HostedPartition, OnDiskError } from '../../replicas/hosted-partition.ts'
 import type { LogPosition } from '../../replication/replica-fetcher.ts'
-import type { FetchStatus } from '../describe-mirrors.ts'
 import { type Problem, SourceError } from '../source-error.ts'
 import { tombstoneWindowMs } from '../tombstone-window.ts'
+
+export type FetchStatus = Pick<
+  MirrorReplicaStatus,
+  'sourceLogStartOffset' | 'sourceHighWatermark' | 'lagMs' | 'intactAt' | 'skippedTo' | 'problem' | 'detail'
+>
 
 /** `to` is exclusive. */
 export interface Gap {
