@@ -19,7 +19,7 @@ import type { ControllerRequest } from '../commands.ts'
 import type { ControllerState } from '../state.ts'
 import { tieredMirrorProblem } from '../tiering/tiering-rules.ts'
 import { firstVersion, sourceEpochMax } from './mirror-writer.ts'
-import { followsQueue } from './queue-parts.ts'
+import { followsQueue } from '../../../metadata/queue-parts.ts'
 import { enter, withoutTruncation } from './transitions.ts'
 
 type NewTopic = ControllerRequest<'createTopics'>['topics'][number]

@@ -13,7 +13,7 @@ import { createTopics } from '../topics/create-topics.ts'
 import { usableBrokers } from '../topics/placement.ts'
 import { dependentTopics } from './links.ts'
 import { writeMirror } from './mirror-writer.ts'
-import { followsQueue } from './queue-parts.ts'
+import { followsQueue } from '../../../metadata/queue-parts.ts'
 import { enter, staleVersion } from './transitions.ts'
 
 export type TopicUpdate = ControllerRequest<'updateMirrorTopics'>['topics'][number]

@@ -1,5 +1,5 @@
-import { acceptsDeadLetters } from '../../../config/dead-letter-configs.ts'
-import { timersKey } from '../../../protocol/queues/job-timers.ts'
+import { acceptsDeadLetters } from '../config/dead-letter-configs.ts'
+import { timersKey } from '../protocol/queues/job-timers.ts'
 
 /** Whether these are the settings of a dead-letter topic or a timer topic. */
 export function followsQueue(configs: ReadonlyMap<string, string>): boolean {
