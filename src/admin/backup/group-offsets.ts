@@ -4,6 +4,7 @@ import type { Offset, TopicPartition } from '../../base/units.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { check, isRetriableError } from '../../network/client/admin-error.ts'
 import type { GroupOffset } from '../../network/client/copied-offsets.ts'
+import { fetchOffsetsFrom } from '../../network/client/group-offsets.ts'
 import { fetchShareProgress, type ShareProgress } from '../../network/client/share-progress.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
@@ -38,9 +39,6 @@ export interface ScannedLog {
 }
 
 const groupsInFlightMax = 200
-const batchedFetchVersion = 8
-/** Later versions identify topics by id. */
-const byName = { versionMax: 9, retry: false }
 /** The bit of DESCRIBE in a set of authorized operations. */
 const describeBit = 1 << 8
 
@@ -64,7 +62,9 @@ export async function readGroupOffsets(
   const read = async (listing: GroupListing): Promise<void> => {
     const { groupId: group } = listing
     const isShare = listing.type === 'share'
-    const results = isShare ? await fetchShareProgress(client, listing.coordinator, [group], topics) : await fetchOffsets(client, listing)
+    const results = isShare
+      ? await fetchShareProgress(client, listing.coordinator, [group], topics)
+      : await fetchOffsetsFrom(client, listing.coordinator, [group], { retry: false })
     for (const { errorCode, topics: fetched } of results) {
       if (errorCode === ErrorCode.GROUP_AUTHORIZATION_FAILED) denied.push(group)
       // Share groups remain listed after their feature has been disabled.
@@ -103,13 +103,6 @@ export async function readGroupOffsets(
       omissions.push(`The delayed jobs of a queue are missing, because the user lacks DESCRIBE on topic ${name}.`)
   if (!(await seesAllGroups(client))) omissions.push('Groups may be missing, because the user lacks DESCRIBE on the cluster.')
   return { offsets, unreadGroups, omissions }
-}
-
-async function fetchOffsets(client: AdminClient, { groupId, coordinator }: GroupListing) {
-  const group = { groupId, topics: null }
-  const body = (version: number) => (version >= batchedFetchVersion ? { groups: [group] } : group)
-  const response = await client.toBroker(coordinator, apis.offsetFetch, body, byName)
-  return response.groups.length > 0 ? response.groups : [response]
 }
 
 /** Otherwise ListGroups omits groups without an error. */

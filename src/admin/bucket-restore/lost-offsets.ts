@@ -3,11 +3,10 @@ import { grouped } from '../../base/grouped.ts'
 import type { ObjectStore } from '../../base/object-store.ts'
 import { type Millis, NO_OFFSET, type Offset, partitionName } from '../../base/units.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
-import { AdminError, check } from '../../network/client/admin-error.ts'
+import { AdminError, hasCode } from '../../network/client/admin-error.ts'
 import type { GroupOffset } from '../../network/client/copied-offsets.ts'
+import { fetchOffsets } from '../../network/client/group-offsets.ts'
 import { latestTimestamp, listOffsets } from '../../network/client/offsets.ts'
-import { apis } from '../../protocol/apis.ts'
-import { ErrorCode } from '../../protocol/errors.ts'
 import { describeLogs } from '../log-dirs.ts'
 import { checkOwnsRemoteStore } from '../remote-history.ts'
 import { Bucket, type BucketTopic } from './bucket.ts'
@@ -105,16 +104,9 @@ async function candidatesOf(client: AdminClient, bucket: Bucket, stored: BucketT
 }
 
 async function committedOffsets(client: AdminClient, groupId: string): Promise<ReadonlyMap<string, Offset>> {
-  const request = { groups: [{ groupId, topics: null }] }
-  // Later versions identify topics by id.
-  const { groups } = await client.toCoordinator(groupId, apis.offsetFetch, request, {
-    versionMax: 9,
-    errorCodes: (it) => it.groups.map(({ errorCode }) => errorCode),
+  const offsets = await fetchOffsets(client, groupId).catch((error: unknown) => {
+    if (hasCode(error, 'GROUP_ID_NOT_FOUND')) return []
+    throw error
   })
-  for (const { errorCode } of groups)
-    if (errorCode !== ErrorCode.GROUP_ID_NOT_FOUND) check(errorCode, `fetch the offsets of group ${groupId}`)
-  const topics = groups.flatMap((it) => it.topics)
-  return new Map(
-    topics.flatMap(({ name, partitions }) => partitions.map((it) => [partitionName(name, it.partitionIndex), it.committedOffset] as const)),
-  )
+  return new Map(offsets.map((it) => [partitionName(it.topic, it.partition), it.offset]))
 }

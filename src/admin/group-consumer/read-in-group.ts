@@ -1,14 +1,11 @@
-import { grouped } from '../../base/grouped.ts'
 import { type Millis, partitionName, type TopicPartition } from '../../base/units.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
-import { type AdminError, check } from '../../network/client/admin-error.ts'
+import type { AdminError } from '../../network/client/admin-error.ts'
 import { isOfDeletedTopic } from '../../network/client/offset-origin.ts'
 import { ClusterView } from '../../network/client/cluster-view.ts'
+import { fetchOffsets } from '../../network/client/group-offsets.ts'
 import { Fetcher, type RecordPage } from '../../client/records/fetcher.ts'
 import { resolvePosition, selectPartitions } from '../../client/records/positions.ts'
-import { apis } from '../../protocol/apis.ts'
-import type { Message } from '../../protocol/schema.ts'
-import { offsetFetchByNameMax } from '../groups/group-lag.ts'
 import type { ReadOptions } from '../records/read-records.ts'
 import { type Generation, Membership, requiresRejoin } from '../../client/consumer/classic/membership.ts'
 import { join, leave, memberSettings } from './joining.ts'
@@ -116,9 +113,9 @@ async function openFetcher(
     const name = partitionName(it.topic, it.partition)
     const stored = committed.get(name)
     if (stored === undefined) return { ...it, offset: initialPartitions.has(name) ? it.offset : it.logStartOffset }
-    const isOutdated = isOfDeletedTopic(stored.metadata, stored.committedLeaderEpoch, topicIds.originOf(it.topic))
+    const isOutdated = isOfDeletedTopic(stored.metadata, stored.leaderEpoch, topicIds.originOf(it.topic))
     if (isOutdated && initialPartitions.has(name)) recreated.add(it.topic)
-    return { ...it, offset: isOutdated ? it.logStartOffset : stored.committedOffset }
+    return { ...it, offset: isOutdated ? it.logStartOffset : stored.offset }
   })
   for (const topic of recreated) options.onRecreated(topic)
   return new Fetcher(client, ranges, { toEnd, readCommitted, decompressedBytesMax, view })
@@ -126,17 +123,6 @@ async function openFetcher(
 
 /** The committed offsets by partition name. Waits for those of a previous owner's open transaction (KIP-447). */
 async function stableOffsets(client: AdminClient, { member: { groupId }, partitions }: Generation) {
-  const topics = [...grouped(partitions, (it) => it.topic)].map(([name, own]) => ({
-    name,
-    partitionIndexes: own.map((it) => it.partition),
-  }))
-  type Response = Message<typeof apis.offsetFetch.response>
-  const resultsOf = ({ groups }: Response) =>
-    groups.flatMap((it) => it.topics).flatMap((topic) => topic.partitions.map((it) => ({ ...it, topic: topic.name })))
-  const errorCodes = (response: Response): number[] => [...response.groups, ...resultsOf(response)].map((it) => it.errorCode)
-  const body = { groups: [{ groupId, topics }], requireStable: true }
-  const response = await client.toCoordinator(groupId, apis.offsetFetch, body, { versionMax: offsetFetchByNameMax, errorCodes })
-  for (const errorCode of errorCodes(response)) check(errorCode, `fetch the offsets of group ${groupId}`)
-  const committed = resultsOf(response).filter((it) => it.committedOffset >= 0)
-  return new Map(committed.map((it) => [partitionName(it.topic, it.partitionIndex), it]))
+  const committed = await fetchOffsets(client, groupId, { partitions, requireStable: true })
+  return new Map(committed.map((it) => [partitionName(it.topic, it.partition), it]))
 }

@@ -4,6 +4,7 @@ import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { brokerError, check, onlyResult } from '../../network/client/admin-error.ts'
+import { inputTopicsOf } from '../../network/client/group-assignments.ts'
 
 export interface GroupMember {
   readonly memberId: string
@@ -97,12 +98,7 @@ async function describeStreamsGroup(client: AdminClient, groupId: string): Promi
   const response = await client.toCoordinator(groupId, apis.streamsGroupDescribe, describeRequest(groupId), describeOptions)
   const group = ofRequestedType(groupId, response.groups)
   if (group === null) return null
-  const inputs = new Map(
-    group.topology?.subtopologies?.map((it) => [
-      it.subtopologyId,
-      [...it.sourceTopics, ...it.repartitionSourceTopics.map(({ name }) => name)],
-    ]),
-  )
+  const inputs = new Map(group.topology?.subtopologies?.map((it) => [it.subtopologyId, inputTopicsOf(it)]))
   // A subtopology has as many tasks as its largest input has partitions, so a task may lack a partition of a smaller input.
   const { topics } = await client.metadata([...new Set([...inputs.values()].flat())])
   const partitionCounts = new Map(topics.map((it) => [it.name, it.partitions.length]))

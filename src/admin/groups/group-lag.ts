@@ -1,6 +1,5 @@
-import { apis } from '../../protocol/apis.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
-import { check, onlyResult } from '../../network/client/admin-error.ts'
+import { fetchOffsets } from '../../network/client/group-offsets.ts'
 import { briefWait } from '../brief-wait.ts'
 import { firstTimestamps } from '../records/read-records.ts'
 import { describeGroup, type GroupDescription } from './describe-group.ts'
@@ -15,41 +14,9 @@ export interface PartitionLag extends Omit<MeasuredLag, 'position'> {
   readonly memberId: string | null
 }
 
-/** Version 10 identifies topics only by id. */
-export const offsetFetchByNameMax = 9
-
 export async function committedOffsets(client: AdminClient, { groupId, type }: GroupDescription): Promise<CommittedOffset[]> {
   if (type === 'share') return shareOffsets(client, groupId)
-  return (await fetchOffsets(client, groupId)).map(({ metadata: _metadata, ...it }) => it)
-}
-
-/** `requireStable` waits for the offsets of transactions that have not completed. */
-export async function fetchOffsets(
-  client: AdminClient,
-  groupId: string,
-  {
-    requireStable = false,
-    topics = null,
-  }: { requireStable?: boolean; topics?: { name: string; partitionIndexes: number[] }[] | null } = {},
-): Promise<(CommittedOffset & { readonly metadata: string })[]> {
-  const action = `fetch the offsets of group ${groupId}`
-  const response = await client.toCoordinator(
-    groupId,
-    apis.offsetFetch,
-    { groups: [{ groupId, topics }], requireStable },
-    {
-      versionMax: offsetFetchByNameMax,
-      errorCodes: ({ groups }) => groups.flatMap((it) => [it, ...it.topics.flatMap((topic) => topic.partitions)]).map((it) => it.errorCode),
-    },
-  )
-  const group = onlyResult(response.groups, action)
-  check(group.errorCode, action)
-  return group.topics.flatMap(({ name: topic, partitions }) =>
-    partitions.flatMap(({ partitionIndex: partition, committedOffset: offset, metadata, errorCode }) => {
-      check(errorCode, action)
-      return offset < 0 ? [] : [{ topic, partition, offset, metadata: metadata ?? '' }]
-    }),
-  )
+  return (await fetchOffsets(client, groupId)).map(({ topic, partition, offset }) => ({ topic, partition, offset }))
 }
 
 /** The lag in seconds costs a small fetch from each lagging partition. */

@@ -4,10 +4,11 @@ import type { NodeId, TopicPartition } from '../../base/units.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
+import { fetchAssignments } from '../../network/client/group-assignments.ts'
+import { fetchOffsetsFrom, offsetsIn } from '../../network/client/group-offsets.ts'
 import { briefWait, isUnavailable } from '../brief-wait.ts'
 import { matching, pageOf, type PageQuery } from '../paging.ts'
-import { fetchAssignments } from './assignments.ts'
-import { offsetFetchByNameMax } from './group-lag.ts'
+import { partitionsIn } from '../topics.ts'
 import { type GroupListing, listAvailableGroups } from './list-groups.ts'
 import { type CommittedOffset, type GroupProgress, lagTotals, measureLag } from './measure-lag.ts'
 import { shareOffsetsIn } from './share-offsets.ts'
@@ -60,9 +61,10 @@ async function fetchOffsets(client: AdminClient, groups: readonly GroupListing[]
       const fetch = type === 'share' ? fetchShareOffsets : fetchCommittedOffsets
       for (const batch of chunked(ofType, groupsPerRequestMax)) {
         const active = batch.filter((it) => it.state !== 'Empty').map((it) => it.groupId)
-        const assignments = await fetchAssignments(client, broker, type, active)
-        for (const [groupId, all] of await fetch(client, broker, { groups: batch.map((it) => ({ groupId: it.groupId, topics: null })) }))
-          offsets.set(groupId, { committed: all.filter(isWanted), assigned: assignments.get(groupId)?.filter(isWanted) ?? [] })
+        const assignments = await fetchAssignments(client, broker, type, active, briefAttempt(client))
+        const groupIds = batch.map((it) => it.groupId)
+        for (const [groupId, all] of await fetch(client, broker, groupIds))
+          offsets.set(groupId, { committed: all.filter(isWanted), assigned: partitionsIn(assignments.get(groupId) ?? []).filter(isWanted) })
       }
     }
   }
@@ -78,26 +80,20 @@ async function fetchOffsets(client: AdminClient, groups: readonly GroupListing[]
 }
 
 type GroupPartitions = Omit<GroupProgress, 'protocolType'>
-type AllOffsetsRequest = { readonly groups: readonly { readonly groupId: string; readonly topics: null }[] }
 type OffsetsByGroup = (readonly [groupId: string, offsets: readonly CommittedOffset[]])[]
 
-async function fetchCommittedOffsets(client: AdminClient, broker: NodeId, body: AllOffsetsRequest): Promise<OffsetsByGroup> {
-  const options = { ...briefWait(client), retry: false, versionMax: offsetFetchByNameMax }
-  const { groups } = await client.toBroker(broker, apis.offsetFetch, body, options)
-  return groups
-    .filter((it) => it.errorCode === ErrorCode.NONE)
-    .map(({ groupId, topics }) => [
-      groupId,
-      topics
-        .flatMap(({ name, partitions }) =>
-          partitions.map((it) => ({ topic: name, partition: it.partitionIndex, offset: it.committedOffset })),
-        )
-        .filter((it) => it.offset >= 0),
-    ])
+function briefAttempt(client: AdminClient) {
+  return { ...briefWait(client), retry: false }
 }
 
-async function fetchShareOffsets(client: AdminClient, broker: NodeId, body: AllOffsetsRequest): Promise<OffsetsByGroup> {
-  const { groups } = await client.toBroker(broker, apis.describeShareGroupOffsets, body, { ...briefWait(client), retry: false })
+async function fetchCommittedOffsets(client: AdminClient, broker: NodeId, groupIds: readonly string[]): Promise<OffsetsByGroup> {
+  const groups = await fetchOffsetsFrom(client, broker, groupIds, briefAttempt(client))
+  return groups.filter((it) => it.errorCode === ErrorCode.NONE).map((it) => [it.groupId, offsetsIn(it)])
+}
+
+async function fetchShareOffsets(client: AdminClient, broker: NodeId, groupIds: readonly string[]): Promise<OffsetsByGroup> {
+  const body = { groups: groupIds.map((groupId) => ({ groupId, topics: null })) }
+  const { groups } = await client.toBroker(broker, apis.describeShareGroupOffsets, body, briefAttempt(client))
   return groups.map((it) => [it.groupId, shareOffsetsIn(it)])
 }
 
@@ -107,7 +103,7 @@ async function withLag(
   offsets: ReadonlyMap<string, GroupPartitions>,
 ): Promise<GroupRow[]> {
   const progress = groups.map(({ groupId, protocolType }) => ({ protocolType, committed: [], assigned: [], ...offsets.get(groupId) }))
-  const measured = await measureLag(client, progress, { ...briefWait(client), retry: false })
+  const measured = await measureLag(client, progress, briefAttempt(client))
   return groups.map((group, at) => {
     const own = measured[at] ?? []
     const totals = lagTotals(own)

@@ -2,6 +2,7 @@ import { compileRegex } from '../../base/regex.ts'
 import { parseSubscription } from '../../protocol/consumer-protocol.ts'
 import { matchingTopics } from '../../coordinators/groups/subscriptions/regex.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
+import { inputTopicsOf } from '../../network/client/group-assignments.ts'
 import { apis } from '../../protocol/apis.ts'
 import { groupErrorCodes } from './describe-group.ts'
 import type { GroupListing } from './list-groups.ts'
@@ -23,7 +24,7 @@ export async function subscriptionOf(client: AdminClient, { groupId, type }: Gro
   if (type === 'streams') {
     const { groups } = await client.toCoordinator(groupId, apis.streamsGroupDescribe, request, options)
     const parts = groups.filter((it) => it.members.length > 0).flatMap((it) => it.topology?.subtopologies ?? [])
-    return among(parts.flatMap((it) => [...it.sourceTopics, ...it.repartitionSourceTopics.map(({ name }) => name)]))
+    return among(parts.flatMap(inputTopicsOf))
   }
   // A classic group shows no subscriptions during a rebalance, and its members resolve their patterns themselves.
   const { groups } = await client.toCoordinator(groupId, apis.describeGroups, { groups: [groupId] }, options)

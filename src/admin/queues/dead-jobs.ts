@@ -7,7 +7,7 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import { epochsIn, retryGroupsOf } from '../../network/client/queue-retry.ts'
 import { countFromField, recordCountField } from '../../protocol/share-status-fields.ts'
 import { check, hasCode } from '../../network/client/admin-error.ts'
-import { fetchOffsets } from '../groups/group-lag.ts'
+import { fetchOffsets } from '../../network/client/group-offsets.ts'
 import { offsetCommitOptions } from '../groups/reset-offsets.ts'
 import type { Queue } from './queue.ts'
 import { metadataOf, type RetryPosition, verifiedOffset } from './retry-position.ts'
@@ -28,7 +28,7 @@ export async function deadRanges(client: AdminClient, queue: Queue, { requireSta
   const ranges = await resolvePosition(client, await selectPartitions(client, topic), { type: 'start' }, { readCommitted: true })
   const afterRetried = async (whole: ResolvedPosition): Promise<DeadRange> => {
     let range: DeadRange = { ...whole, retried: null }
-    for (const { metadata, ...at } of committed) {
+    for (const { metadata, leaderEpoch: _leaderEpoch, ...at } of committed) {
       if (at.topic !== topic || at.partition !== range.partition || at.offset <= range.offset) continue
       const retried = { ...at, epochs: epochsIn(metadata) }
       const offset = await verifiedOffset(client, retried)

@@ -2,9 +2,9 @@
 import type { Millis } from '../../base/units.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
+import { fetchOffsets } from '../../network/client/group-offsets.ts'
 import { moverGroupOf } from '../../protocol/queues/job-timers.ts'
 import { findGroup } from '../groups/describe-group.ts'
-import { fetchOffsets } from '../groups/group-lag.ts'
 import { applyReset } from '../groups/reset-offsets.ts'
 import { describeSharePartitions } from '../groups/share-partitions.ts'
 import { lossOf, type LossPart, type RecordLoss } from '../loss/record-loss.ts'
@@ -58,8 +58,8 @@ async function withoutMovers<T>(client: AdminClient, name: string, timers: Topic
         `Cannot purge queue ${name}: group ${groupId} still has members. Stop them, and repeat the purge.`,
       )
     // The last transaction of a mover may still commit.
-    const topics = [{ name: timers.name, partitionIndexes: timers.partitions.map((it) => it.partition) }]
-    await fetchOffsets(client, groupId, { requireStable: true, topics })
+    const partitions = timers.partitions.map(({ partition }) => ({ topic: timers.name, partition }))
+    await fetchOffsets(client, groupId, { requireStable: true, partitions })
     return await work()
   } finally {
     await resumeMovers(client, name)

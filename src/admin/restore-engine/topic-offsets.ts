@@ -3,8 +3,8 @@ import { NO_OFFSET, type Offset } from '../../base/units.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { hasCode } from '../../network/client/admin-error.ts'
 import type { GroupOffset } from '../../network/client/copied-offsets.ts'
+import { fetchOffsets } from '../../network/client/group-offsets.ts'
 import { Slots } from '../../base/concurrency/slots.ts'
-import { fetchOffsets } from '../groups/group-lag.ts'
 import { shareOffsets } from '../groups/share-offsets.ts'
 import type { MirrorTopic } from '../mirrors/describe-mirrors.ts'
 import { commitOffsets, isTopicFailure } from './topic-steps.ts'
@@ -107,8 +107,8 @@ export class TopicOffsets {
     const { client } = this
     const { name } = this.topic
     const filter = async (group: string, own: readonly Entry[]): Promise<Entry[]> => {
-      const topics = [{ name, partitionIndexes: own.map((it) => it.partition) }]
-      const reading = own.some((it) => it.isShare) ? shareOffsets(client, group) : fetchOffsets(client, group, { topics })
+      const partitions = own.map(({ partition }) => ({ topic: name, partition }))
+      const reading = own.some((it) => it.isShare) ? shareOffsets(client, group) : fetchOffsets(client, group, { partitions })
       const offsets = await reading.catch((error: unknown) => {
         if (hasCode(error, 'GROUP_ID_NOT_FOUND', 'UNSUPPORTED_VERSION')) return []
         throw error

@@ -2,6 +2,7 @@ import { grouped } from '../../base/grouped.ts'
 import { type Epoch, type Offset, partitionName, type TopicPartition } from '../../base/units.ts'
 import { check, onlyResult } from '../../network/client/admin-error.ts'
 import type { ClusterView } from '../../network/client/cluster-view.ts'
+import { offsetFetchByNameMax, offsetFetchTopics } from '../../network/client/group-offsets.ts'
 import type { GroupMember } from '../records/transactional-producer.ts'
 import { clientApis } from '../../protocol/client-apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
@@ -15,8 +16,6 @@ export interface Committed {
 
 /** Heartbeats use another connection, so that a slow commit does not delay them. */
 const options = { connection: 'offsets' }
-/** Later versions name topics only by id. */
-const offsetFetchByNameMax = 9
 
 function forgetIfMoved(view: ClusterView, groupId: string, errorCode: number): void {
   if (errorCode === ErrorCode.NOT_COORDINATOR || errorCode === ErrorCode.COORDINATOR_NOT_AVAILABLE) view.forgetCoordinator(groupId)
@@ -29,11 +28,7 @@ export async function fetchOffsets(
   partitions: readonly TopicPartition[],
   { requireStable = true } = {},
 ): Promise<Map<string, Committed & { readonly metadata: string | null; readonly errorCode: number }>> {
-  const topics = [...grouped(partitions, (it) => it.topic)].map(([name, own]) => ({
-    name,
-    partitionIndexes: own.map((it) => it.partition),
-  }))
-  const body = { groups: [{ groupId, topics }], requireStable }
+  const body = { groups: [{ groupId, topics: offsetFetchTopics(partitions) }], requireStable }
   const { groups } = await view.toCoordinator(groupId, clientApis.offsetFetch, body, { ...options, versionMax: offsetFetchByNameMax })
   const action = `fetch the offsets of group ${groupId}`
   const group = onlyResult(groups, action)

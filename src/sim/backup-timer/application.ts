@@ -1,11 +1,11 @@
 // The application writes records and commits offsets between the timer's runs, and remembers the acknowledged ones.
 import type { Manifest } from '../../admin/backup/manifest.ts'
-import { fetchOffsets } from '../../admin/groups/group-lag.ts'
 import { applyReset } from '../../admin/groups/reset-offsets.ts'
 import { readRecords } from '../../admin/records/read-records.ts'
 import { createTopic, deleteTopic } from '../../admin/topic-changes.ts'
 import { NO_UUID, type NodeId, type Offset, partitionName, type TopicPartition } from '../../base/units.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
+import { fetchOffsets } from '../../network/client/group-offsets.ts'
 import { requestMs } from '../cluster-requests.ts'
 import type { ClusterWorld } from '../cluster-world.ts'
 import { checkRule } from '../violation.ts'

@@ -1,13 +1,13 @@
 import type { TopicRequest } from '../../admin/arguments/resources.ts'
-import { offsetFetchByNameMax } from '../../admin/groups/group-lag.ts'
 import { createQueue } from '../../admin/queues/create-queue.ts'
 import type { NewQueue } from '../../admin/queues/queue.ts'
 import { creatableTopic } from '../../admin/topic-changes.ts'
 import { passwordRequest } from '../../admin/users.ts'
 import { sleep } from '../../base/time-slices.ts'
-import type { Millis, NodeId, Offset, TopicPartition } from '../../base/units.ts'
+import { type Millis, NO_OFFSET, type NodeId, type Offset, type TopicPartition } from '../../base/units.ts'
 import { AdminClient, type RetryOptions } from '../../network/client/admin-client.ts'
-import { AdminError, check, isRetriableError, onlyResult } from '../../network/client/admin-error.ts'
+import { AdminError, check, isRetriableError } from '../../network/client/admin-error.ts'
+import { fetchOffsets } from '../../network/client/group-offsets.ts'
 import { printable } from '../../config/look-alikes.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
 import { Fetcher } from '../../client/records/fetcher.ts'
@@ -115,15 +115,9 @@ export class ClusterAdmin {
 
   /** -1 if the group has none. Like any FindCoordinator request, it may create `__consumer_offsets`. */
   committedOffset(groupId: string, at: TopicPartition): Promise<Offset | Pending> {
-    const action = `fetch the offsets of group ${groupId}`
-    const body = { groups: [{ groupId, topics: [{ name: at.topic, partitionIndexes: [at.partition] }] }] }
     return this.attempt(async (client, options) => {
-      const { groups } = await client.toCoordinator(groupId, apis.offsetFetch, body, { ...options, versionMax: offsetFetchByNameMax })
-      const group = onlyResult(groups, action)
-      check(group.errorCode, action)
-      const { errorCode, committedOffset } = onlyResult(onlyResult(group.topics, action).partitions, action)
-      check(errorCode, action)
-      return committedOffset
+      const [committed] = await fetchOffsets(client, groupId, { ...options, partitions: [at] })
+      return committed?.offset ?? NO_OFFSET
     }).catch(rethrowRefusal)
   }
 

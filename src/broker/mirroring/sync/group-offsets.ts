@@ -8,20 +8,17 @@ import {
   commitCopiedShareOffsets,
   type GroupOffset as CommittedOffset,
 } from '../../../network/client/copied-offsets.ts'
+import { fetchAssignments } from '../../../network/client/group-assignments.ts'
+import { fetchOffsetsFrom } from '../../../network/client/group-offsets.ts'
 import { fetchShareProgress } from '../../../network/client/share-progress.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { MirrorContext } from '../context.ts'
-import { readAssignedTopics } from './assigned-topics.ts'
 import { oneAttempt } from './cluster-state.ts'
 import { type LinkTopic, partitionsOf } from './link-topics.ts'
 
 const groupsInFlightMax = 200
-const stableFetchVersion = 7
-const batchedFetchVersion = 8
 const attempt = { ...oneAttempt, connection: 'offsets' }
-/** Later versions identify topics by id. */
-const byName = { ...attempt, versionMax: 9 }
 
 export interface GroupOffset extends CommittedOffset {
   /** For a position of `queue retry` or of the movers of delayed jobs: the topics that they write to. */
@@ -35,7 +32,7 @@ export interface GroupOffset extends CommittedOffset {
 }
 
 type ListedGroup = Awaited<ReturnType<typeof listGroups>>[number]
-type FetchedGroup = Awaited<ReturnType<typeof fetchOffsets | typeof fetchShareProgress>>[number]
+type FetchedGroup = Awaited<ReturnType<typeof fetchOffsetsFrom | typeof fetchShareProgress>>[number]
 
 export interface ReadOffsets {
   readonly offsets: readonly GroupOffset[]
@@ -59,7 +56,7 @@ export function offsetKeyOf(it: GroupOffset): string {
 }
 
 export async function listGroups(client: AdminClient, broker: NodeId) {
-  const { errorCode, groups } = await client.toBroker(broker, apis.listGroups, { statesFilter: [], typesFilter: [] }, byName)
+  const { errorCode, groups } = await client.toBroker(broker, apis.listGroups, { statesFilter: [], typesFilter: [] }, attempt)
   check(errorCode, `list the groups of broker ${broker}`)
   return groups
 }
@@ -105,9 +102,10 @@ export async function readGroupOffsets(
       return
     }
     const active = uncommittedOf.length === 0 ? [] : groups.filter((it) => it.groupState !== 'Empty').map((it) => it.groupId)
-    const described = active.length === 0 ? [] : await readAssignedTopics(client, broker, type, active)
-    const assigned = new Map(described.map((it) => [it.groupId, it.topics]))
-    for (const it of await fetchOffsets(client, broker, groupIds, requireStable)) collect(it, false, assigned.get(it.groupId) ?? [])
+    // Kafka Streams starts a repartition topic without an offset at its first record, unless `auto.offset.reset` is changed.
+    const assignments = await fetchAssignments(client, broker, type, active, { ...attempt, omitsRepartitionTopics: true })
+    for (const it of await fetchOffsetsFrom(client, broker, groupIds, { ...attempt, requireStable }))
+      collect(it, false, assignments.get(it.groupId)?.map(({ topic }) => topic) ?? [])
   }
   const readBroker = async (broker: NodeId): Promise<void> => {
     try {
@@ -123,20 +121,6 @@ export async function readGroupOffsets(
   }
   await Promise.all((await client.metadata([])).brokers.map((it) => readBroker(it.nodeId)))
   return { offsets, error }
-}
-
-async function fetchOffsets(client: AdminClient, broker: NodeId, groupIds: readonly string[], requireStable: boolean) {
-  const version = (await client.version(apis.offsetFetch)) ?? 0
-  if (version >= batchedFetchVersion) {
-    const groups = groupIds.map((groupId) => ({ groupId, topics: null }))
-    return (await client.toBroker(broker, apis.offsetFetch, { groups, requireStable }, byName)).groups
-  }
-  return Promise.all(
-    groupIds.map(async (groupId) => {
-      const request = { groupId, topics: null, requireStable: requireStable && version >= stableFetchVersion }
-      return { groupId, ...(await client.toBroker(broker, apis.offsetFetch, request, { ...byName, versionMax: version })) }
-    }),
-  )
 }
 
 /** Returns the error code of each group that refused. */
