@@ -7,7 +7,7 @@ import { stallReasons } from '../../protocol/share-status-fields.ts'
 import { abbreviated } from '../abbreviated.ts'
 import { stallText } from '../queues/stall-text.ts'
 import type { HealthState } from './cluster-state.ts'
-import type { Problem } from './evaluate.ts'
+import type { Problem } from './problem.ts'
 
 type Wording = (broker: number, subject: string, place: string) => string
 

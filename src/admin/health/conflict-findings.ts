@@ -5,7 +5,7 @@ import type { AdminClient } from '../../network/client/admin-client.ts'
 import { apis } from '../../protocol/apis.ts'
 import { timelineConflictField } from '../../protocol/timeline-fields.ts'
 import { brokersText } from '../incidents/wording.ts'
-import type { Problem } from './evaluate.ts'
+import type { Problem } from './problem.ts'
 
 /** Null without a conflict, and if the responding broker runs Kafka or an older release. */
 export async function readMetadataConflict(client: AdminClient): Promise<MetadataConflict | null> {

@@ -1,6 +1,6 @@
 // The problems and warnings about disk space. Pure.
 import type { BrokerState } from './cluster-state.ts'
-import type { Problem } from './evaluate.ts'
+import type { Problem } from './problem.ts'
 
 /** The threshold of the KafkaDiskLow alert. */
 const nearlyFullFreeShare = 0.15

@@ -1,7 +1,6 @@
 // Decides whether a cluster is healthy and whether a broker may be stopped, and names the reasons. Pure.
 import { grouped } from '../../base/grouped.ts'
 import { type NodeId, partitionName } from '../../base/units.ts'
-import { clientFindingKinds } from '../../protocol/client-findings.ts'
 import { abbreviated } from '../abbreviated.ts'
 import { brokersText, capitalized } from '../incidents/wording.ts'
 import { backupWarnings } from './backup-findings.ts'
@@ -10,68 +9,10 @@ import { type BrokerState, type HealthState, isReassigning, isUp, type Partition
 import { diskFindings } from './disk-findings.ts'
 import { conflictProblems } from './conflict-findings.ts'
 import { mirrorWarnings } from './mirror-findings.ts'
+import { type Problem, type ProblemKind, problemKinds } from './problem.ts'
 import { certificateFindings, isDegraded, maintenanceWarnings, nodeFindings } from './report-findings.ts'
 import { driftRemedy, settingDrift } from './setting-drift.ts'
 import { tieringProblems, tieringWarnings } from './tiering-findings.ts'
-
-export const problemKinds = [
-  'quorum-unavailable',
-  'metadata-conflict',
-  'voter-behind',
-  'voter-replaced',
-  'broker-fenced',
-  'broker-unreachable',
-  'broker-degraded',
-  'link-broken',
-  'directory-offline',
-  'directory-hung',
-  'disk-full',
-  'disk-nearly-full',
-  'replica-corrupt',
-  'unclean-recovery-waits',
-  'unclean-recovery',
-  'offline',
-  'under-min-isr',
-  'under-replicated',
-  'repair-blocked',
-  'set-aside-data',
-  'znode-ignored',
-  'quorum-majority',
-  'certificate-expired',
-  'certificate-expiring',
-  'certificate-refused',
-  'certificate-unusable',
-  'maintenance',
-  'schemas-lost',
-  'schemas-damaged',
-  'internal-topics-unprotected',
-  'internal-topic-deleted',
-  'internal-topic-misconfigured',
-  ...clientFindingKinds,
-  'mirror-failed',
-  'mirror-problem',
-  'mirror-paused',
-  'mirror-lag',
-  'mirror-fenced',
-  'mirror-redirect',
-  'remote-storage-unsafe',
-  'remote-storage-failing',
-  'remote-upload-lag',
-  'backup-overdue',
-  'settings-differ',
-  'recovery-in-progress',
-  'other',
-] as const
-export type ProblemKind = (typeof problemKinds)[number]
-
-export interface Problem {
-  readonly kind: ProblemKind
-  readonly message: string
-  /** The nodes that cause the problem. */
-  readonly nodes: readonly NodeId[]
-  /** The affected partitions, as `topic-0`. */
-  readonly partitions: readonly string[]
-}
 
 export interface Health {
   readonly healthy: boolean

@@ -6,7 +6,7 @@ import { addressesOf } from '../../metadata/redirect.ts'
 import type { Redirect } from '../../protocol/messages/redirects.ts'
 import { abbreviated } from '../abbreviated.ts'
 import type { ListedProblem } from '../mirrors/link-problems.ts'
-import type { Problem, ProblemKind } from './evaluate.ts'
+import type { Problem, ProblemKind } from './problem.ts'
 
 /** The threshold of the alert KafkaMirrorLag. */
 const lagWarningMs: Millis = 60_000

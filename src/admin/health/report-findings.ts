@@ -3,7 +3,7 @@ import { grouped } from '../../base/grouped.ts'
 import type { NodeId } from '../../base/units.ts'
 import type { NodeFinding } from '../../protocol/health-fields.ts'
 import type { BrokerState, HealthState } from './cluster-state.ts'
-import type { Problem, ProblemKind } from './evaluate.ts'
+import type { Problem, ProblemKind } from './problem.ts'
 
 /** The findings that nodes have worded themselves, each once. One from a later release has the kind `other`. */
 export function nodeFindings(state: HealthState, { isWarning }: { readonly isWarning: boolean }, kinds: readonly ProblemKind[]): Problem[] {

@@ -3,7 +3,7 @@ import { grouped } from '../../base/grouped.ts'
 import type { Millis } from '../../base/units.ts'
 import { abbreviated } from '../abbreviated.ts'
 import type { ClusterState } from './cluster-state.ts'
-import type { Problem, ProblemKind } from './evaluate.ts'
+import type { Problem, ProblemKind } from './problem.ts'
 
 /** The threshold of the alert KafkaRemoteUploadLag. */
 const lagWarningMs: Millis = 300_000

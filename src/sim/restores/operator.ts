@@ -1,4 +1,5 @@
-import { evaluateHealth, type Health, type Problem, type ProblemKind } from '../../admin/health/evaluate.ts'
+import { evaluateHealth, type Health } from '../../admin/health/evaluate.ts'
+import type { Problem, ProblemKind } from '../../admin/health/problem.ts'
 import { readHealthState } from '../../admin/health/read-state.ts'
 import { recoverMetadata } from '../../admin/metadata-recovery.ts'
 import { discardSetAside } from '../../admin/set-aside/discard.ts'

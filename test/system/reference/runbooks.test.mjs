@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { problemKinds } from '../../../dist/admin/health/evaluate.js'
+import { problemKinds } from '../../../dist/admin/health/problem.js'
 import { root } from '../../rig/peers.mjs'
 import { parseSections, sections, withReference } from '../runbooks/sections.mjs'
 

@@ -2,7 +2,7 @@
 import * as v from 'valibot'
 import { grouped } from '../../../base/grouped.ts'
 import { isNotice } from '../../../metadata/mirrors.ts'
-import { problemKinds } from '../../health/evaluate.ts'
+import { problemKinds } from '../../health/problem.ts'
 import { type MirrorHealth, mirrorWarnings } from '../../health/mirror-findings.ts'
 import { describeMirrors } from '../../mirrors/describe-mirrors.ts'
 import type { Caller } from '../access/caller.ts'

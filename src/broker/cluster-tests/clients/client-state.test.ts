@@ -2,7 +2,8 @@
 // @needs only-cpu
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { evaluateHealth, type Problem } from '../../../admin/health/evaluate.ts'
+import { evaluateHealth } from '../../../admin/health/evaluate.ts'
+import type { Problem } from '../../../admin/health/problem.ts'
 import { readHealthState } from '../../../admin/health/read-state.ts'
 import { MetricWriter } from '../../../base/metrics/writer.ts'
 import { measurementKeptMs } from '../../../coordinators/groups/memory/group-budget.ts'
