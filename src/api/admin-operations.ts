@@ -187,7 +187,7 @@ export async function drain(client: AdminClient, brokerId: unknown, options?: un
   const request = { id: check.integer('brokerId', brokerId, ...ranges.nodeId), hold: check.flag('options.hold', hold) }
   const state = await readDrainState(client, request)
   const uninterrupted = client.fork()
-  return drainBroker(uninterrupted, state, request).finally(uninterrupted.close)
+  return drainBroker({ reader: client, writer: uninterrupted }, state, request).finally(uninterrupted.close)
 }
 
 export async function undrain(client: AdminClient, brokerId: unknown): Promise<{ leadersElected: number }> {

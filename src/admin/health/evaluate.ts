@@ -114,6 +114,11 @@ export function evaluateStop(state: HealthState, id: NodeId): StopCheck {
   return { safe: reasons.length === 0, reasons }
 }
 
+/** Whether waiting cannot remove a reason of a `StopCheck`: no node is missing, so there are too few replicas or voters. */
+export function isPermanentObstacle({ kind, nodes }: Problem): boolean {
+  return nodes.length === 0 && (kind === 'offline' || kind === 'under-min-isr' || kind === 'quorum-majority')
+}
+
 /** `3 partitions (a-0, a-1, b-0)`, shortened if there are many. */
 export function partitionList(names: readonly string[]): string {
   return `${names.length} ${names.length === 1 ? 'partition' : 'partitions'} (${abbreviated(names)})`

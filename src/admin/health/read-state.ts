@@ -69,6 +69,12 @@ export async function readHealthState(client: AdminClient, { sizes = false } = {
   }
 }
 
+/** The state on which to decide whether a node may stop: it counts no node that had stopped before the call. */
+export async function readFreshHealthState(client: AdminClient): Promise<HealthState> {
+  await waitForVoterFetches(client)
+  return readHealthState(client)
+}
+
 /** Adds the parts that cause only warnings. */
 export async function readFullHealthState(client: AdminClient) {
   const state = await readHealthState(client)
@@ -104,7 +110,7 @@ export async function readMinIsr(client: AdminClient, partitions: readonly Topic
  * A voter counts as caught up for some seconds after it has stopped. This waits until each voter has either fetched again or lost that
  * status, so that a state read afterwards does not count a stopped voter.
  */
-export async function waitForVoterFetches(client: AdminClient): Promise<void> {
+async function waitForVoterFetches(client: AdminClient): Promise<void> {
   const { clock } = client.ports
   const start = clock.mono()
   const isUncertain = async (): Promise<boolean> => {

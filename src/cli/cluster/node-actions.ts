@@ -1,5 +1,5 @@
 import { hasCode } from '../../network/client/admin-error.ts'
-import { drainBroker, readDrainState } from '../../admin/drain.ts'
+import { drainBroker, type DrainOutcome, type DrainRequest, readDrainState } from '../../admin/drain.ts'
 import { isInMaintenance, isUp } from '../../admin/health/cluster-state.ts'
 import { evaluateStop, partitionList, type StopCheck } from '../../admin/health/evaluate.ts'
 import { readClusterState, readHealthState } from '../../admin/health/read-state.ts'
@@ -8,12 +8,12 @@ import { findSyncProblem, restoreLeaders, summarizeNodes } from '../../admin/nod
 import { assuming, ongoingMoves, planFor } from '../../admin/rebalance/rebalance.ts'
 import { maybeReleaseThrottles } from '../../admin/rebalance/throttles.ts'
 import { type NodeRelease, readDedicatedControllers, readRelease, unknownRelease } from '../../admin/releases.ts'
-import type { NodeId } from '../../base/units.ts'
+import type { Millis, NodeId } from '../../base/units.ts'
 import { exitCodes } from '../../node/exit-codes.ts'
 import { CommandError, type Context, usageError } from './context.ts'
 import { counted, formatBytes, table } from './output.ts'
 import { type MoveFlags, noteReleased, printFinished, runMoves } from './rebalance-actions.ts'
-import { waitFor, type WaitFlags } from './wait.ts'
+import { deadlineOf, waitFor, type WaitFlags } from './wait.ts'
 
 export interface DrainFlags extends WaitFlags, MoveFlags {
   readonly hold?: boolean
@@ -82,10 +82,7 @@ async function drainLeadership(context: Context, id: NodeId, flags: DrainFlags):
   const { hold = false } = flags
   if (flags.throttle !== undefined || flags.detach === true || flags.disableRackAware === true)
     throw usageError('--throttle, --detach and --disable-rack-aware need --replicas. Without it, only leadership moves.')
-  const read = () => readDrainState(context.client, { id, hold })
-  const state = await waitFor(context, flags, read, (it) => evaluateStop(it, id).reasons[0]?.message ?? null)
-  const client = hold ? context.client : context.newClient()
-  const { safe, reasons, leadersMoved, leadersLeft, stillLed } = await drainBroker(client, state, { id, hold })
+  const { safe, reasons, leadersMoved, leadersLeft, stillLed } = await drainWhenSafe(context, { id, hold }, flags)
   context.print({ id, leadersMoved, leadersLeft, safe, reasons, ...(hold && { inMaintenance: true }) }, () => [
     `Moved the leadership of ${counted(leadersMoved, 'partition')} off broker ${id}.`,
     ...(hold ? [maintenanceNote(context, id)] : []),
@@ -97,6 +94,22 @@ async function drainLeadership(context: Context, id: NodeId, flags: DrainFlags):
   ])
   context.note(`The broker keeps its replicas. To move them too, run "${context.commandLine('node drain', id, '--replicas')}".`)
   return safe ? exitCodes.ok : exitCodes.unhealthy
+}
+
+/** An obstacle that appears during the drain is waited for too, within the same time limit. */
+async function drainWhenSafe(context: Context, request: DrainRequest, flags: WaitFlags): Promise<DrainOutcome> {
+  const { client } = context
+  const clients = { reader: client, writer: request.hold ? client : context.newClient() }
+  const deadline = deadlineOf(context, flags)
+  const remainingMs = (): Millis => deadline - client.ports.clock.mono()
+  const read = () => readDrainState(client, request)
+  let leadersMoved = 0
+  for (;;) {
+    const state = await waitFor(context, { wait: remainingMs() }, read, (it) => evaluateStop(it, request.id).reasons[0]?.message ?? null)
+    const outcome = await drainBroker(clients, state, request)
+    leadersMoved += outcome.leadersMoved
+    if (outcome.safe || remainingMs() <= 0) return { ...outcome, leadersMoved }
+  }
 }
 
 function maintenanceNote(context: Context, id: NodeId): string {

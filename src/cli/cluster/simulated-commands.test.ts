@@ -1,4 +1,4 @@
-// `node list`, `node join` and `tls renew` against simulated clusters.
+// `node list`, `node drain`, `node join` and `tls renew` against simulated clusters.
 import assert from 'node:assert/strict'
 import { appendFileSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -6,21 +6,26 @@ import { join as joinPath } from 'node:path'
 import { PassThrough } from 'node:stream'
 import { after, test } from 'node:test'
 import { fileURLToPath } from 'node:url'
+import { drainBroker, readDrainState } from '../../admin/drain.ts'
+import { isPermanentObstacle } from '../../admin/health/evaluate.ts'
 import { readTlsStatus } from '../../admin/tls-status.ts'
 import { addressOf } from '../../base/address.ts'
 import type { Ports } from '../../base/ports.ts'
 import { version } from '../../base/version.ts'
 import { describeReleaseHandler } from '../../broker/api/describe-release.ts'
 import { plaintext } from '../../config/plaintext.ts'
+import { AdminClient } from '../../network/client/admin-client.ts'
 import type { Handlers } from '../../network/server/handlers.ts'
 import { lockFile } from '../../node/system/directory-lock.ts'
+import { apis } from '../../protocol/apis.ts'
+import { ask, requestMs } from '../../sim/cluster-requests.ts'
 import { ClusterWorld, type ClusterWorldOptions } from '../../sim/cluster-world.ts'
 import { ManualClock } from '../../sim/manual-clock.ts'
 import { MemoryNetwork } from '../../sim/memory-network.ts'
 import { readCluster, writeCluster } from '../deploy/cluster-directory.ts'
 import { init } from '../deploy/init.ts'
 import { Context } from './context.ts'
-import { list } from './node-actions.ts'
+import { drain, list } from './node-actions.ts'
 import { join } from './node-join.ts'
 import { renew } from './tls-renew.ts'
 
@@ -115,6 +120,68 @@ for (const quorum of ['kraft', 'zookeeper'] as const)
       ['1', '2', '3'].map((id) => [id, 'up', version]),
     )
   })
+
+/** Broker 3 leads a partition that needs two of its three replicas. */
+async function startWithTopic(): Promise<ClusterWorld> {
+  const world = await start(3, { quorum: 'kraft', controllers: 1 })
+  const [assignments, configs] = [[{ partitionIndex: 0, brokerIds: [3, 1, 2] }], [{ name: 'min.insync.replicas', value: '2' }]]
+  const topics = [{ name: 't', numPartitions: -1, replicationFactor: -1, assignments, configs }]
+  await ask(world, 1, apis.createTopics, { topics, timeoutMs: requestMs })
+  await world.clock.advance(1_000)
+  return world
+}
+
+/** Kills broker 2 while leadership moves off broker 3. */
+async function drainWithFailure(flags: Parameters<typeof drain>[2]) {
+  const world = await startWithTopic()
+  const { context, stdout } = open(world)
+  const status = drain(context, 3, flags)
+  while (world.leaderOf('t', 0) === 3) await world.clock.advance(1)
+  world.kill(2)
+  return { world, status, stdout }
+}
+
+for (const hold of [false, true])
+  test(`node drain notices a broker that dies during the drain${hold ? ', with --hold' : ''}`, async () => {
+    const { world, status, stdout } = await drainWithFailure({ hold })
+    assert.equal(await world.run(status), 2)
+    assert.match(String(stdout.read()), /of 1 partition off[^]*NOT safe to stop[^]*under min ISR: broker 2/)
+  })
+
+test('node drain --wait waits for a broker that dies during the drain', async () => {
+  const { world, status, stdout } = await drainWithFailure({ wait: true })
+  await world.clock.advance(15_000)
+  assert.equal(stdout.read(), null)
+  world.start(2)
+  assert.equal(await world.run(status), 0)
+  assert.match(String(stdout.read()), /of 1 partition off[^]*is safe to stop/)
+})
+
+test('a drain notices a dedicated controller that has just stopped', async () => {
+  const world = await start(4, separateRoles)
+  const [id = 0, other = 0] = [1, 2, 3].filter((it) => it !== world.activeController())
+  const [client, request] = [world.admin(), { id, hold: false }]
+  const state = await world.run(readDrainState(client, request))
+  world.freeze(other)
+  const { reasons } = await world.run(drainBroker({ reader: client, writer: client }, state, request))
+  assert.deepEqual(
+    reasons.map((it) => [it.kind, it.nodes, isPermanentObstacle(it)]),
+    [['quorum-majority', [other], false]],
+  )
+})
+
+test('a drain whose second read fails reports its moves, and is not safe', async () => {
+  const world = await startWithTopic()
+  await world.stop(2)
+  const [writer, request] = [world.admin(), { id: 3, hold: false }]
+  const reader = new AdminClient(world.clientPorts(), { bootstrap: [world.endpoint(2)], timeoutMs: 1_000 })
+  const outcome = await world.run(drainBroker({ reader, writer }, await world.run(readDrainState(writer, request)), request))
+  assert.deepEqual([outcome.safe, outcome.leadersMoved], [false, 1])
+  assert.deepEqual(
+    outcome.reasons.map((it) => [it.kind, isPermanentObstacle(it)]),
+    [['other', false]],
+  )
+})
 
 async function initialize(): Promise<{ world: ClusterWorld; cluster: string }> {
   const clock = new ManualClock()

@@ -10,19 +10,23 @@ export interface WaitFlags {
 
 const pollBackoff: Backoff = { firstMs: 100, maxMs: 1000 }
 
+export function deadlineOf({ client }: Context, { wait }: WaitFlags): Millis {
+  return wait === true ? Infinity : client.ports.clock.mono() + (wait ?? 0)
+}
+
 /**
  * Repeats `read` while `obstacleOf` its result is not null, and shows the obstacle as progress. An unreachable cluster is waited for too,
  * because it may be starting. At the time limit the last result or error stands.
  */
 export async function waitFor<T>(
   context: Context,
-  { wait }: WaitFlags,
+  flags: WaitFlags,
   read: () => Promise<T>,
   obstacleOf: (result: T) => string | null,
 ): Promise<T> {
   const { client } = context
   const { clock } = client.ports
-  const deadline = wait === true ? Infinity : clock.mono() + (wait ?? 0)
+  const deadline = deadlineOf(context, flags)
   for (let polls = 0; ; polls += 1) {
     try {
       const result = await read()

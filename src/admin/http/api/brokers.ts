@@ -1,12 +1,12 @@
 // Whether brokers are safe to stop, and moving leadership off and back to one.
 import * as v from 'valibot'
 import { ranges } from '../../../client/arguments/values.ts'
-import { type HealthState, isInMaintenance, isVoter } from '../../health/cluster-state.ts'
+import { drainBroker, previewDrain, readDrainState } from '../../drain.ts'
+import { type HealthState, isInMaintenance } from '../../health/cluster-state.ts'
 import { evaluateStop, type StopCheck } from '../../health/evaluate.ts'
-import { readHealthState, waitForVoterFetches } from '../../health/read-state.ts'
-import { checkMaintenance, endMaintenance, hasSuccessor, startMaintenance } from '../../maintenance.ts'
-import { drainLeaders, findSyncProblem, planLeaderDrain, restoreLeaders, summarizeNodes } from '../../nodes.ts'
-import { requireBroker } from '../../rebalance/rebalance.ts'
+import { readHealthState } from '../../health/read-state.ts'
+import { endMaintenance } from '../../maintenance.ts'
+import { findSyncProblem, restoreLeaders, summarizeNodes } from '../../nodes.ts'
 import type { NodeId } from '../../../base/units.ts'
 import { commandLine } from './command.ts'
 import type { RequestContext } from './context.ts'
@@ -55,24 +55,22 @@ function leadersToRestore({ partitions }: HealthState, id: NodeId): number {
   return partitions.filter((it) => it.replicas[0] === id && it.leader !== id && it.isr.includes(id)).length
 }
 
-/** A state in which a voter that has just stopped does not count. `id` may be a controller without the broker role. */
-async function readStateOf(context: RequestContext, id: NodeId): Promise<HealthState> {
-  const admin = impatientAdmin(context)
-  await waitForVoterFetches(admin)
-  const state = await readHealthState(admin)
-  if (state.quorum.kind !== 'unavailable' && !isVoter(state, id)) requireBroker(state, id)
-  return state
+function readStateOf(context: RequestContext, id: NodeId): Promise<HealthState> {
+  return readDrainState(impatientAdmin(context), { id, hold: false })
 }
 
-async function drain(context: RequestContext, id: NodeId, { dryRun }: { readonly dryRun: boolean }): Promise<Drained> {
-  const state = await readStateOf(context, id)
-  if (state.quorum.kind === 'unavailable')
-    throw new ApiError(503, 'NOT_CONTROLLER', `Cannot drain broker ${id}: the metadata quorum has no active controller.`)
-  const moves = planLeaderDrain(state, id)
-  const led = state.partitions.filter((it) => it.leader === id).length
-  const leadersLeft = dryRun ? led - moves.length : (await uninterrupted(context, (admin) => drainLeaders(admin, id, moves))).length
-  const command = commandLine(context, ['node', 'drain', String(id)])
-  return { command, leadersMoved: Math.max(0, led - leadersLeft), leadersLeft, ...verdictOf(evaluateStop(state, id)) }
+function drain({ hold }: { readonly hold: boolean }) {
+  return async (context: RequestContext, id: NodeId, { dryRun }: { readonly dryRun: boolean }): Promise<Drained> => {
+    const [reader, request] = [impatientAdmin(context), { id, hold }]
+    const state = await readDrainState(reader, request)
+    if (!hold && state.quorum.kind === 'unavailable')
+      throw new ApiError(503, 'NOT_CONTROLLER', `Cannot drain broker ${id}: the metadata quorum has no active controller.`)
+    const summary = dryRun
+      ? previewDrain(state, request)
+      : await uninterrupted(context, (writer) => drainBroker({ reader, writer }, state, request))
+    const command = commandLine(context, ['node', 'drain', String(id), ...(hold ? ['--hold'] : [])])
+    return { command, leadersMoved: summary.leadersMoved, leadersLeft: summary.leadersLeft, ...verdictOf(summary) }
+  }
 }
 
 async function restore(context: RequestContext, id: NodeId, { dryRun }: { readonly dryRun: boolean }): Promise<Restored> {
@@ -82,15 +80,6 @@ async function restore(context: RequestContext, id: NodeId, { dryRun }: { readon
   if (problem !== null) throw new ApiError(409, 'PREFERRED_LEADER_NOT_AVAILABLE', `Broker ${id} is not in sync: ${problem}.`)
   const leadersMoved = dryRun ? leadersToRestore(state, id) : await restoreLeaders(context.admin, state, id)
   return { command: commandLine(context, ['node', 'wait-in-sync', String(id)]), leadersMoved }
-}
-
-async function hold(context: RequestContext, id: NodeId, { dryRun }: { readonly dryRun: boolean }): Promise<Drained> {
-  const state = await readStateOf(context, id)
-  checkMaintenance(state, id)
-  const led = state.partitions.filter((it) => it.leader === id)
-  const left = dryRun ? led.filter((it) => !hasSuccessor(state, id, it.isr)) : await startMaintenance(context.admin, state, id)
-  const command = commandLine(context, ['node', 'drain', String(id), '--hold'])
-  return { command, leadersMoved: Math.max(0, led.length - left.length), leadersLeft: left.length, ...verdictOf(evaluateStop(state, id)) }
 }
 
 async function undrain(context: RequestContext, id: NodeId, { dryRun }: { readonly dryRun: boolean }): Promise<Restored> {
@@ -145,8 +134,8 @@ export const brokerRoutes: readonly Route[] = [
       return verdictOf(check)
     },
   }),
-  brokerChange('drainBroker', 'drain', drained, drain, 'Move leadership off a broker'),
-  brokerChange('holdBroker', 'hold', drained, hold, 'Put a broker into maintenance, which keeps leadership off it'),
+  brokerChange('drainBroker', 'drain', drained, drain({ hold: false }), 'Move leadership off a broker'),
+  brokerChange('holdBroker', 'hold', drained, drain({ hold: true }), 'Put a broker into maintenance, which keeps leadership off it'),
   brokerChange('undrainBroker', 'undrain', restored, undrain, 'End the maintenance of a broker, and give it back its leaderships'),
   brokerChange('restoreLeaders', 'restore-leaders', restored, restore, 'Give a broker that is in sync back its leaderships'),
 ]

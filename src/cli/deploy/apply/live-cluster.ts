@@ -1,8 +1,8 @@
 // The running cluster as "odradek apply" uses it. The checks are those of "node drain" and "node wait-in-sync".
 import { listFeatures } from '../../../admin/features.ts'
 import { type HealthState, isInMaintenance, isUp } from '../../../admin/health/cluster-state.ts'
-import { evaluateStop } from '../../../admin/health/evaluate.ts'
-import { readHealthState, waitForVoterFetches } from '../../../admin/health/read-state.ts'
+import { evaluateStop, isPermanentObstacle } from '../../../admin/health/evaluate.ts'
+import { readFreshHealthState, readHealthState } from '../../../admin/health/read-state.ts'
 import type { RecordLoss } from '../../../admin/loss/record-loss.ts'
 import { countSettingLoss } from '../../../admin/loss/setting-loss.ts'
 import { endMaintenance, startMaintenance } from '../../../admin/maintenance.ts'
@@ -65,9 +65,7 @@ export class LiveCluster implements AppliedCluster {
   }
 
   async observe(): Promise<ClusterView> {
-    const state = await waitForVoterFetches(this.client)
-      .then(() => readHealthState(this.client))
-      .catch(reasonOf)
+    const state = await readFreshHealthState(this.client).catch(reasonOf)
     if (typeof state === 'string') {
       const obstacle = { message: `${state}.`, isPermanent: false }
       return { controller: null, members: [], stopObstacles: () => [obstacle], syncProblem: () => Promise.resolve(state) }
@@ -78,11 +76,7 @@ export class LiveCluster implements AppliedCluster {
     return {
       controller: quorum.kind === 'unavailable' ? null : quorum.leader,
       members: [...brokers, ...(quorum.kind === 'kraft' ? quorum.voters : [])].map((it) => it.id),
-      stopObstacles: (id) =>
-        evaluateStop(state, id).reasons.map((it) => ({
-          message: it.message,
-          isPermanent: it.kind !== 'quorum-unavailable' && it.nodes.length === 0,
-        })),
+      stopObstacles: (id) => evaluateStop(state, id).reasons.map((it) => ({ message: it.message, isPermanent: isPermanentObstacle(it) })),
       syncProblem: async (node) => this.joinProblem(node) ?? (await this.syncProblem(state, node).catch(reasonOf)),
     }
   }

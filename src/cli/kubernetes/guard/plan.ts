@@ -1,6 +1,6 @@
 // Decides which pods an update may replace now, and how many pods the cluster needs. See docs/decisions/0180-update-guard.md.
 import type { HealthState } from '../../../admin/health/cluster-state.ts'
-import { evaluateStop } from '../../../admin/health/evaluate.ts'
+import { evaluateStop, isPermanentObstacle } from '../../../admin/health/evaluate.ts'
 import type { Millis, NodeId } from '../../../base/units.ts'
 
 /** The StatefulSet's minReadySeconds, which Kubernetes does not apply to evictions. */
@@ -55,12 +55,10 @@ function planRepair(pods: readonly PodState[], failing: readonly PodState[], clu
 }
 
 function refusal(pod: PodState, pods: readonly PodState[], cluster: HealthState | string): Step | null {
-  // Waiting creates no spare for a single node, a single voter or a single replica. Such reasons name no other node.
+  // Waiting creates no spare for a single node, a single voter or a single replica.
   if (pods.length === 1) return null
   const reason =
-    typeof cluster === 'string'
-      ? cluster
-      : evaluateStop(cluster, pod.id).reasons.find((it) => it.kind === 'quorum-unavailable' || it.nodes.length > 0)?.message
+    typeof cluster === 'string' ? cluster : evaluateStop(cluster, pod.id).reasons.find((it) => !isPermanentObstacle(it))?.message
   if (reason === undefined) return null
   return wait(`${pod.name} is not safe to stop. ${reason} To update it anyway, run "kubectl delete pod ${pod.name}".`)
 }
