@@ -43,6 +43,7 @@ import {
   zkDataJarsComplete,
 } from '../test/rig/peers.mjs'
 import { muslDirectory } from '../test/rig/platforms.mjs'
+import { releasedArchive, releases, withoutHistory } from '../test/rig/released.mjs'
 import { prepare } from './prepare.mjs'
 
 delete process.env.ODRADEK_REQUIRE_PEERS
@@ -105,6 +106,8 @@ await step('Node serializers of test/rig/node-serializers', () => {
 await step('runtimes and tools of test/rig/toolchains', () => toolchainsDirectory())
 if ((missingTool('apt') ?? missingTool('musl')) === undefined) await step('Node for musl', () => muslDirectory())
 if (missingTool('buildah') === undefined) await step('a minimal Debian, the base of the image', () => debianRoot())
+// Two tests that start together would otherwise both build it.
+if (withoutHistory(releases['0.5.0']) === false) await step('the archive of release 0.5.0', () => releasedArchive('0.5.0'))
 if (!process.argv.includes('--download')) {
   await step('Java programs of test/rig/java', () => javaClassPath())
   await step('Kafka Streams application of test/rig/java/streams', () => streamsClassPath())

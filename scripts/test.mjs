@@ -19,6 +19,7 @@ import { changedFiles } from './lib/changed-files.mjs'
 import { compile } from './lib/compile.mjs'
 import { readModules, usersByPath } from './lib/file-references.mjs'
 import { root } from './lib/paths.mjs'
+import { buildArchive } from './lib/release-archive.mjs'
 import { areas } from './lib/test-areas.mjs'
 import { runJobs } from './lib/test-jobs.mjs'
 import { estimateSeconds, lanesOf, thisMachine } from './lib/test-lanes.mjs'
@@ -107,6 +108,15 @@ async function fetchPeers() {
   process.stdout.write('\nSome clients or tools could not be fetched. The tests that need them will fail.\n')
 }
 
+/** Builds the release archive once for all the tests that install it. */
+function shareArchive() {
+  try {
+    process.env.ODRADEK_ARCHIVE ??= buildArchive(root, join(root, '.build', 'test-archive'))
+  } catch (error) {
+    process.stdout.write(`\nThe release archive could not be built. The tests that need it will try again. ${error.message}\n`)
+  }
+}
+
 /** Leaves out background jobs, whose durations are mostly time spent waiting for the CPU. */
 function slowestFiles(results) {
   const msByFile = new Map()
@@ -148,7 +158,10 @@ async function runTests(jobs) {
   for (const [name, value] of Object.entries(tiers[tier])) process.env[name] ??= value
   // test/rig/peers.mjs then fails any test that asks for a tool, so this tier is the same on every machine.
   if (isWholeTier && tier === 'quick') process.env.ODRADEK_NODE_ONLY = '1'
-  else if (isWholeTier && skipsFail) await fetchPeers()
+  else if (isWholeTier && skipsFail) {
+    await fetchPeers()
+    shareArchive()
+  }
 
   const onLanes = lanes.length > 1 && jobs.length > 1 ? `, on ${lanes.length} lanes` : ''
   process.stdout.write(`Running tests in ${jobs.length} ${jobs.length === 1 ? 'process' : 'processes'}${onLanes} …\n`)

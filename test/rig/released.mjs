@@ -1,6 +1,6 @@
 // Builds each released commit from the git history, once.
 import { spawnSync } from 'node:child_process'
-import { mkdirSync, rmSync, symlinkSync } from 'node:fs'
+import { mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { buildArchive } from '../../scripts/lib/release-archive.mjs'
 import { buildOnce, root, runOrThrow } from './peers.mjs'
@@ -33,6 +33,13 @@ export function releasedArchive(version) {
     mkdirSync(checkout)
     runOrThrow('git', ['archive', '-o', join(checkout, 'sources.tar'), releases[version]], { cwd: root })
     runOrThrow('tar', ['-xf', 'sources.tar'], { cwd: checkout })
+    // The type check takes most of the build's time, and does not change the program.
+    const settingsFile = join(checkout, 'tsconfig.json')
+    const { compilerOptions, include } = JSON.parse(readFileSync(settingsFile, 'utf8'))
+    writeFileSync(
+      settingsFile,
+      JSON.stringify({ compilerOptions: { ...compilerOptions, noCheck: true }, include, exclude: ['**/*.test.ts'] }),
+    )
     buildArchive(checkout, out)
     rmSync(checkout, { recursive: true })
   })
