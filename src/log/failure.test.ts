@@ -40,6 +40,19 @@ describe('disk failures', () => {
     assert.equal(log.logEndOffset, 1)
   })
 
+  test('a failed fsync after recovery has deleted segments is reported', async () => {
+    const world = new LogWorld()
+    const log = await world.open()
+    for (let i = 0; i < 3; i++) log.appendAsLeader(buildTestBatch({ valueBytes: 3000 }), 1, 0)
+    const segment = (baseOffset: number): string => `${log.directory}/${String(baseOffset).padStart(20, '0')}.log`
+    world.disk.kill()
+    world.disk.remove(segment(1))
+    world.disk.fault = (action, path) => (action === 'sync' && path === log.directory && !world.disk.exists(segment(2)) ? 'ENOSPC' : null)
+    const failures: string[] = []
+    await assert.rejects(world.open({ onFailure: (error) => failures.push(error.code) }), { code: 'ENOSPC' })
+    assert.deepEqual(failures, ['ENOSPC'])
+  })
+
   test('a failed fsync is never retried, and does not advance the flushed offset', async () => {
     const disk = new MemoryDisk()
     const world = new LogWorld({}, disk)

@@ -586,8 +586,13 @@ async function truncateInvalidBytes(recovery: Recovery, segment: Segment, positi
     },
   )
   segment.truncateLogFile(position)
+  await syncOrFail(recovery, () => options.shared.files.pinned(segment.logPath, (file) => file.sync()))
+}
+
+/** A failed fsync takes the directory offline, because another attempt to open the log would find nothing left to repair and sync. */
+async function syncOrFail({ options }: Recovery, sync: () => Promise<void>): Promise<void> {
   try {
-    await options.shared.files.pinned(segment.logPath, (file) => file.sync())
+    await sync()
   } catch (error) {
     if (error instanceof DiskError && !isOutOfFiles(error)) options.onFailure?.(error)
     throw error
@@ -607,7 +612,7 @@ async function dropFrom(recovery: Recovery, first: number): Promise<void> {
     segment.remove(ports.disk)
   }
   // A segment that returned after a power loss would replace the records that have reused its offsets.
-  await ports.disk.syncDirectory(options.directory)
+  await syncOrFail(recovery, () => ports.disk.syncDirectory(options.directory))
 }
 
 /** A log that ends below its recovery point has lost durable data. */
