@@ -1,6 +1,7 @@
 // The topics and groups that a link selects.
 import { compileRegex, isInvalid } from '../base/regex.ts'
 import { SCHEMAS_TOPIC } from '../protocol/internal-topics.ts'
+import { parseCompanionGroup } from '../protocol/queues/layout.ts'
 import { topicNameLengthMax } from '../protocol/topic-names.ts'
 import type { MirrorLink } from './mirrors.ts'
 
@@ -35,7 +36,7 @@ function matchesPatterns(link: Pick<MirrorLink, 'topics' | 'excludedTopics'>, na
 
 /** The groups in which `queue retry` and the movers of delayed jobs keep their positions go with the queue's group. */
 export function matchesGroup(link: Pick<MirrorLink, 'groups'>, groupId: string): boolean {
-  const queue = /^(.+):(?:retry|retried|timers)$/.exec(groupId)?.[1]
+  const queue = parseCompanionGroup(groupId)?.queue
   return matchesAny(link.groups, groupId) || (queue !== undefined && matchesAny(link.groups, queue))
 }
 

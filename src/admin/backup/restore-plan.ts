@@ -3,7 +3,6 @@ import { grouped } from '../../base/grouped.ts'
 import { sum } from '../../base/lists.ts'
 import type { ObjectStore } from '../../base/object-store.ts'
 import type { Millis, Timestamp, TopicPartition, Uuid } from '../../base/units.ts'
-import { deadLetterKeys } from '../../config/dead-letter-configs.ts'
 import { Slots } from '../../base/concurrency/slots.ts'
 import { isRestoring } from '../../metadata/mirrors.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
@@ -14,6 +13,7 @@ import { apis } from '../../protocol/apis.ts'
 import { isInternalTopic, OFFSETS_TOPIC, SCHEMAS_TOPIC, SHARE_STATE_TOPIC } from '../../protocol/internal-topics.ts'
 import { timerTopicOf } from '../../protocol/queues/job-timers.ts'
 import type { RestoredTopic } from '../../protocol/messages/mirrors.ts'
+import { companionTopics } from '../../protocol/queues/layout.ts'
 import { isValidTopicName } from '../../protocol/topic-names.ts'
 import { abbreviated } from '../abbreviated.ts'
 import { liveBrokers } from '../broker-settings.ts'
@@ -34,7 +34,7 @@ import { planTopicSettings, type TopicOverrides } from './restore-configs.ts'
 import { expiryOf } from './restore-expiry.ts'
 import { nodeRightsFindings } from './restore-node-rights.ts'
 import { planSettings, type SettingsPlan } from './restore-settings.ts'
-import { planTimers, queuesByTimerTopic } from './restore-timers.ts'
+import { planTimers, queuesIn } from './restore-timers.ts'
 import { noSchemas, planSchemas, type SchemasPlan } from './schemas.ts'
 import { selectBackup } from './select-backup.ts'
 import { topicSelector } from './selection.ts'
@@ -281,18 +281,19 @@ function targetsOf(manifest: Manifest, cluster: NewCluster, options: BackupResto
 
 /** A queue brings its dead-letter topic and its timer topic, unless the cluster has them already. */
 function matchingTargets(manifest: Manifest, { restores, topicIds }: NewCluster, options: BackupRestoreOptions): Target[] {
-  const { id, topics, settings } = manifest
+  const { id, topics } = manifest
   const { renames, skipSchemas = false } = options
-  const queues = queuesByTimerTopic(manifest)
+  const queues = queuesIn(manifest)
+  const queueByTimerTopic = new Map(queues.map((it) => [it.timerTopic, it.queueTopic]))
   const names = topics.map((it) => it.name)
   const { selects, excludes } = topicSelector(options, names)
   const matched = new Set(names.filter(selects))
-  const dead = new Set(settings.groups.filter((it) => matched.has(it.groupId)).map((it) => it.configs[deadLetterKeys.topicName]))
-  const isImplied = (name: string): boolean => (dead.has(name) || matched.has(queues.get(name) ?? '')) && !matched.has(name)
+  const companions = new Set(queues.filter((it) => matched.has(it.queueTopic)).flatMap(companionTopics))
+  const isImplied = (name: string): boolean => companions.has(name) && !matched.has(name)
   return topics
     .filter(({ name }) => !excludes(name) && (name === SCHEMAS_TOPIC ? !skipSchemas : matched.has(name) || isImplied(name)))
     .flatMap((source): Target[] => {
-      const renamedQueue = renames?.get(queues.get(source.name) ?? '')
+      const renamedQueue = renames?.get(queueByTimerTopic.get(source.name) ?? '')
       const name = renames?.get(source.name) ?? (renamedQueue === undefined ? source.name : timerTopicOf(renamedQueue))
       // Two backups of a topic can differ at the same offsets, so the controller must not let one continue the other.
       const sourceTopicId = Buffer.from(sha256Of(`${id} ${source.name}`), 'hex').toString('base64url', 0, 16)

@@ -1,6 +1,15 @@
 // Keeps the delayed jobs of a queue with that queue in a restore.
 import { deadLetterKeys } from '../../config/dead-letter-configs.ts'
 import { moverGroupOf, timersKey, timerTopicOf } from '../../protocol/queues/job-timers.ts'
+import {
+  possibleTimerTopic,
+  type QueueLayout,
+  queueLayout,
+  type QueueRole,
+  type QueueSettings,
+  unknownSetting,
+} from '../../protocol/queues/layout.ts'
+import { queueMoves } from '../../protocol/queues/moves.ts'
 import { holesOf } from './holes.ts'
 import type { BackupGroupOffset, BackupTopic, Manifest } from './manifest.ts'
 
@@ -9,11 +18,16 @@ interface Target {
   readonly name: string
 }
 
-/** The backup's queues, by the names of their timer topics. Only the name of an excluded topic is known. */
-export function queuesByTimerTopic({ topics, settings, excluded = [] }: Manifest): Map<string, string> {
-  const timerTopics = new Set([...topics.filter((it) => timersKey in it.configs).map((it) => it.name), ...excluded])
-  const queues = settings.groups.filter((it) => it.configs[deadLetterKeys.topicName]).map((it) => it.groupId)
-  return new Map(queues.filter((it) => timerTopics.has(timerTopicOf(it))).map((it) => [timerTopicOf(it), it]))
+/** Only the name of an excluded topic is known. */
+export function queuesIn({ topics, settings, excluded = [] }: Manifest): QueueLayout[] {
+  const groups = new Map(settings.groups.map((it) => [it.groupId, it.configs]))
+  const timerTopics = new Set(topics.filter((it) => timersKey in it.configs).map((it) => it.name))
+  const excludedTopics = new Set(excluded)
+  const lookup: QueueSettings = {
+    deadLetterTopicOf: (group) => groups.get(group)?.[deadLetterKeys.topicName] || null,
+    isTimerTopic: (topic) => timerTopics.has(topic) || (excludedTopics.has(topic) && unknownSetting),
+  }
+  return [...groups.keys()].map((name) => queueLayout(name, lookup)).filter((it) => it.deadLetterTopic !== null)
 }
 
 /**
@@ -24,7 +38,9 @@ export function planTimers(manifest: Manifest, targets: readonly Target[]): { of
   const bySource = new Map(targets.map((it) => [it.source.name, it]))
   const changes = new Map<string, { readonly group: string; readonly rewinds: boolean }>()
   const warnings: string[] = []
-  for (const [timerTopic, name] of queuesByTimerTopic(manifest)) {
+  for (const layout of queuesIn(manifest)) {
+    const [name, timerTopic] = [layout.queueTopic, possibleTimerTopic(layout)]
+    if (timerTopic === null) continue
     const [queue, timers] = [bySource.get(name), bySource.get(timerTopic)]
     const newName = queue?.name ?? name
     if (timers?.name !== timerTopicOf(newName)) {
@@ -34,12 +50,14 @@ export function planTimers(manifest: Manifest, targets: readonly Target[]): { of
         )
       continue
     }
-    const rewinds = !isComplete(queue) || !isComplete(timers)
-    changes.set(`${timerTopic} ${moverGroupOf(name)}`, { group: moverGroupOf(newName), rewinds })
-    changes.set(`${name} ${name}`, { group: name, rewinds: !isComplete(timers) })
-    if (!isComplete(timers))
+    // Missing dead letters rewind no group, because every finished job would run again. See `withoutDeadJobs`.
+    const causesRewind = { queueTopic: !isComplete(queue), timerTopic: !isComplete(timers), deadLetterTopic: false }
+    const rewinds = (role: QueueRole): boolean => queueMoves[role].writes.some((part) => causesRewind[part])
+    changes.set(`${timerTopic} ${moverGroupOf(name)}`, { group: moverGroupOf(newName), rewinds: rewinds('movers') })
+    changes.set(`${name} ${name}`, { group: name, rewinds: rewinds('workers') })
+    if (rewinds('workers'))
       warnings.push(`Topic ${timers.name} is incomplete, so the finished jobs of queue ${newName} run again, delayed ones several times.`)
-    else if (rewinds)
+    else if (rewinds('movers'))
       warnings.push(`Topic ${newName} is incomplete or not restored, so the delayed jobs in ${timers.name} can run several times.`)
   }
   const offsets = manifest.groupOffsets.map((it) => {

@@ -4,8 +4,9 @@ import { AdminError, hasCode } from '../../network/client/admin-error.ts'
 import { type ConfigEntry, describeConfigs } from '../../network/client/configs.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { isInternalTopic, SCHEMAS_TOPIC } from '../../protocol/internal-topics.ts'
-import { timersKey, timerTopicOf } from '../../protocol/queues/job-timers.ts'
-import { withDeadLetterTopics } from '../queues/queue.ts'
+import { timersKey } from '../../protocol/queues/job-timers.ts'
+import { companionTopics, unknownSetting } from '../../protocol/queues/layout.ts'
+import { layoutOf, withDeadLetterTopics } from '../queues/queue.ts'
 import { describeTopics, type TopicDescription } from '../topics.ts'
 import { type TopicSelection, topicSelector } from './selection.ts'
 
@@ -47,7 +48,8 @@ export async function backupSelector(client: AdminClient, selection: TopicSelect
     if (!hasCode(error, 'INVALID_REQUEST')) throw error
     return []
   })
-  const ofQueues = new Set(queues.flatMap((it) => [it.deadLetterTopic, timerTopicOf(it.name)]))
+  // The name selects the timer topic, so the selection also covers one that is created during the backup.
+  const ofQueues = new Set(queues.flatMap((it) => companionTopics(layoutOf(it, () => unknownSetting))))
   const isImplied = (name: string): boolean => (name === SCHEMAS_TOPIC || ofQueues.has(name)) && !excludes(name)
   return { selects: (name) => !isInternalTopic(name) && (selects(name) || isImplied(name)), excluded: names.filter(excludes) }
 }

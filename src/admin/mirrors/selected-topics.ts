@@ -6,7 +6,8 @@ import { timerTopicsAmong } from '../../network/client/timer-topics.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { timerTopicOf } from '../../protocol/queues/job-timers.ts'
-import { withDeadLetterTopics } from '../queues/queue.ts'
+import { companionTopics } from '../../protocol/queues/layout.ts'
+import { layoutOf, withDeadLetterTopics } from '../queues/queue.ts'
 import { describeMirrors } from './describe-mirrors.ts'
 
 /** The source's topics that the patterns match, and its schemas if this cluster has a registry and they are not in `takenByOtherLinks`. */
@@ -25,7 +26,8 @@ export async function selectedTopics<Topic extends { readonly name: string }>(
 export async function queuePartsOf(client: AdminClient, names: readonly string[]): Promise<Set<string>> {
   const queues = await withDeadLetterTopics(client, names)
   const candidates = queues.map((it) => timerTopicOf(it.name))
-  return new Set([...queues.map((it) => it.deadLetterTopic), ...(await timerTopicsAmong(client, candidates))])
+  const timerTopics = new Set(await timerTopicsAmong(client, candidates))
+  return new Set(queues.flatMap((it) => companionTopics(layoutOf(it, (topic) => timerTopics.has(topic)))))
 }
 
 /** A switch of single topics also takes the dead-letter and timer topics of their queues, if the link mirrors them. */

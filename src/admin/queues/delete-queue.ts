@@ -2,15 +2,15 @@ import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError, hasCode } from '../../network/client/admin-error.ts'
 import { fetchOffsets } from '../../network/client/group-offsets.ts'
 import { moverGroupOf, timerTopicOf } from '../../protocol/queues/job-timers.ts'
+import { unknownSetting } from '../../protocol/queues/layout.ts'
 import { deleteGroup } from '../groups/delete-group.ts'
 import { findGroup } from '../groups/describe-group.ts'
 import { listGroups } from '../groups/list-groups.ts'
 import { changeConfigs } from '../propagation.ts'
 import { deleteTopic } from '../topic-changes.ts'
 import { describeTopics, type TopicDescription } from '../topics.ts'
-import { retryGroupsOf } from '../../network/client/queue-retry.ts'
 import { isGroupPaused, setGroupPaused } from './pause-queue.ts'
-import { findQueue, findTopic, type Queue, withDeadLetterTopics } from './queue.ts'
+import { findQueue, findTopic, layoutOf, type Queue, withDeadLetterTopics } from './queue.ts'
 import { lookUpTimerTopic } from './timer-topic.ts'
 
 export interface QueueDeletion extends Queue {
@@ -27,10 +27,12 @@ export async function planQueueDeletion(client: AdminClient, name: string): Prom
   const { deadLetterTopic, group } = await findQueue(client, name)
   const found = await lookUpTimerTopic(client, name)
   const timers = found === 'forbidden' ? null : found
-  const movers = await (timers === null ? findLeftoverGroup : findGroup)(client, moverGroupOf(name))
-  const groups = [...(await Promise.all([name, ...retryGroupsOf(name)].map((it) => findGroup(client, it)))), movers].filter(
-    (it) => it !== null,
-  )
+  const layout = layoutOf({ name, deadLetterTopic }, () => (found === 'forbidden' ? unknownSetting : found !== null))
+  const { workers, retry, movers } = layout.groups
+  const findMovers = layout.timerTopic === null ? findLeftoverGroup : findGroup
+  const moverGroups = await Promise.all(movers.map((it) => findMovers(client, it)))
+  const otherGroups = await Promise.all([...workers, ...retry].map((it) => findGroup(client, it)))
+  const groups = [...otherGroups, ...moverGroups].filter((it) => it !== null)
   const active = groups.find((it) => it.members.length > 0)
   if (active !== undefined)
     throw new AdminError('NON_EMPTY_GROUP', `Cannot delete queue ${name}: group ${active.groupId} has members. Stop its workers first.`)
@@ -43,7 +45,7 @@ export async function planQueueDeletion(client: AdminClient, name: string): Prom
   const topics = await Promise.all((isShared ? [name] : [name, deadLetterTopic]).map((it) => findTopic(client, it)))
   const groupIds = groups.map((it) => it.groupId)
   const plan = { name, deadLetterTopic, topics: [...topics, timers].filter((it) => it !== null), groupIds, groupKeys: group.ownKeys }
-  if (found !== 'forbidden') return plan
+  if (!layout.unknownParts.includes('timerTopic')) return plan
   const warning =
     `You may not describe topic ${timerTopicOf(name)}. If it exists, it stays, and a later queue ${name} inherits its delayed jobs. ` +
     'Ask an administrator to delete it.'

@@ -4,6 +4,7 @@ import { deadLetterKeys } from '../../config/dead-letter-configs.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError, hasCode } from '../../network/client/admin-error.ts'
 import { type ConfigEntry, type ConfigResource, describeConfigs, ownSource } from '../../network/client/configs.ts'
+import { type QueueLayout, queueLayout, type QueueSettings } from '../../protocol/queues/layout.ts'
 import { describeTopic, describeTopics, type TopicDescription } from '../topics.ts'
 
 export interface Queue {
@@ -76,6 +77,10 @@ export async function withDeadLetterTopics(client: AdminClient, groupIds: readon
   const resources = groupIds.map((name) => ({ type: 'group', name }) as const)
   const groups = await describeConfigs(client, resources, { keys: [deadLetterKeys.topicName], ignoreForbidden: true })
   return groups.flatMap(({ name, configs }) => (configs[0]?.value ? [{ name, deadLetterTopic: configs[0].value }] : []))
+}
+
+export function layoutOf({ name, deadLetterTopic }: Queue, isTimerTopic: QueueSettings['isTimerTopic']): QueueLayout {
+  return queueLayout(name, { deadLetterTopicOf: () => deadLetterTopic, isTimerTopic })
 }
 
 /** Ordered by name. */

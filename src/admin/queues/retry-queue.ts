@@ -12,7 +12,7 @@ import { resolvePosition, selectPartitions } from '../../client/records/position
 import { ReadEpochs } from '../../network/client/read-epochs.ts'
 import { SendError } from '../../client/records/send-error.ts'
 import { type ConsumedRecord, contentBytes, type RecordToProduce } from '../../client/records/topic-record.ts'
-import { retryIdOf } from '../../network/client/queue-retry.ts'
+import { retryIdOf } from '../../protocol/queues/layout.ts'
 import type { BatchHeader } from '../../protocol/records/batch-header.ts'
 import { counted } from '../counted.ts'
 import { deleteRecords } from '../records/delete-records.ts'

@@ -3,29 +3,33 @@ import { deadLetterTopicOf } from '../../config/dead-letter-configs.ts'
 import { ResourceType } from '../../metadata/configs-image.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
 import { moverGroupSuffix, timersKey, timerTopicOf, timerTopicSuffix } from '../../protocol/queues/job-timers.ts'
+import { type QueueLayout, queueLayout } from '../../protocol/queues/layout.ts'
 
 /** Null if there is no queue of that name. */
 export function deadLetterTopicOfQueue({ configs, topics }: ClusterImage, name: string): string | null {
   return topics.byName(name) === undefined ? null : deadLetterTopicOf(configs.of(ResourceType.GROUP, name))
 }
 
-export interface QueueTopics {
-  readonly name: string
-  readonly deadLetterTopic: string
-  readonly timerTopic: string | null
+export function queueLayoutIn(image: ClusterImage, name: string): QueueLayout {
+  return queueLayout(name, {
+    deadLetterTopicOf: (group) => deadLetterTopicOfQueue(image, group),
+    isTimerTopic: (topic) => isTimerTopic(image, topic),
+  })
 }
 
-export function* queuesOf(image: ClusterImage): Iterable<QueueTopics> {
-  for (const { type, name } of image.configs.all()) {
-    const deadLetterTopic = type === ResourceType.GROUP ? deadLetterTopicOfQueue(image, name) : null
-    if (deadLetterTopic !== null) yield { name, deadLetterTopic, timerTopic: timerTopicOfQueue(image, name) }
-  }
+export function* queuesOf(image: ClusterImage): Iterable<QueueLayout> {
+  for (const { type, name } of image.configs.all())
+    if (type === ResourceType.GROUP && deadLetterTopicOfQueue(image, name) !== null) yield queueLayoutIn(image, name)
 }
 
 /** Null without one. The queue's other parts may be missing, as during its creation or a restore. */
-export function timerTopicOfQueue({ configs, topics }: ClusterImage, queue: string): string | null {
+export function timerTopicOfQueue(image: ClusterImage, queue: string): string | null {
   const name = timerTopicOf(queue)
-  return topics.byName(name) !== undefined && configs.of(ResourceType.TOPIC, name).has(timersKey) ? name : null
+  return isTimerTopic(image, name) ? name : null
+}
+
+function isTimerTopic({ configs, topics }: ClusterImage, name: string): boolean {
+  return topics.byName(name) !== undefined && configs.of(ResourceType.TOPIC, name).has(timersKey)
 }
 
 /** Null unless the topic is a timer topic. */

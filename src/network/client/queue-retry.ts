@@ -2,16 +2,6 @@
 import type { Epoch, Offset } from '../../base/units.ts'
 import type { ReadEpoch } from './read-epochs.ts'
 
-/** The transactional id of retries, and the group of their offsets. No topic name has a colon, so this is not another queue's group. */
-export function retryIdOf(name: string): string {
-  return `${name}:retry`
-}
-
-/** The second group holds a copy of the offsets that does not expire. A transaction cannot commit such offsets. */
-export function retryGroupsOf(name: string): readonly [string, string] {
-  return [retryIdOf(name), `${name}:retried`]
-}
-
 /** Parses the metadata of a committed offset. */
 export function epochsIn(metadata: string): ReadEpoch[] {
   return [...metadata.matchAll(/epoch (\d{1,9}) from (\d+)/g)].map(([, epoch, offset]) => ({

@@ -1,5 +1,5 @@
+import { retryIdOf } from '../../../protocol/queues/layout.ts'
 import * as v from 'valibot'
-import { retryIdOf } from '../../../network/client/queue-retry.ts'
 import type { DeadSelection } from '../../queues/dead-letter.ts'
 import { countSelectedJobs, discardLoss, listDeadJobs } from '../../queues/list-dead-jobs.ts'
 import { findQueue } from '../../queues/queue.ts'

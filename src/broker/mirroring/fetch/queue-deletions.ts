@@ -1,10 +1,10 @@
 import { type Millis, NEVER, type Offset } from '../../../base/units.ts'
-import { acceptsDeadLetters } from '../../../config/dead-letter-configs.ts'
 import type { MirrorLink } from '../../../metadata/mirrors.ts'
+import { followsQueue } from '../../../metadata/queue-parts.ts'
 import type { AdminClient } from '../../../network/client/admin-client.ts'
-import { timersKey } from '../../../protocol/queues/job-timers.ts'
+import { successorTopics } from '../../../protocol/queues/moves.ts'
 import { RepeatingTask } from '../../scheduling/repeating-task.ts'
-import { deadLetterTopicOfQueue, queuesOf, timerTopicOfQueue } from '../../metadata/queues.ts'
+import { deadLetterTopicOfQueue, queuesOf } from '../../metadata/queues.ts'
 import type { MirrorContext } from '../context.ts'
 import { isExpected } from '../source-error.ts'
 import { checkClusterId, oneAttempt } from '../sync/cluster-state.ts'
@@ -43,8 +43,7 @@ export class QueueDeletions {
   allowedStart(partition: Partition, sourceStart: Offset): Offset {
     const { image } = this.context.view
     const { topic } = partition.hosted
-    const configs = image.configs.ofTopic(topic)
-    const isOfQueue = deadLetterTopicOfQueue(image, topic) !== null || acceptsDeadLetters(configs) || configs.has(timersKey)
+    const isOfQueue = deadLetterTopicOfQueue(image, topic) !== null || followsQueue(image.configs.ofTopic(topic))
     const allowed = this.allowed.get(partition) ?? 0
     if (!isOfQueue || sourceStart <= allowed) return sourceStart
     if (this.requested.size === 0) this.task.wake(checkDelayMs)
@@ -61,12 +60,7 @@ export class QueueDeletions {
     const queues = [...queuesOf(context.view.image)]
     const requests = [...this.requested].map(([partition, start]) => {
       const { topic } = partition.hosted
-      const awaited = queues.flatMap(({ name, deadLetterTopic }) => {
-        const parts = [name, deadLetterTopic, timerTopicOfQueue(context.view.image, name)].filter((it) => it !== null)
-        // Jobs also move within the timer topic, and a retry moves an oversized job to the end of the dead-letter topic.
-        return topic === name ? parts.slice(1) : parts.includes(topic) ? parts : []
-      })
-      return { partition, start, awaited, queue: queues.find((it) => it.name === topic)?.name }
+      return { partition, start, awaited: successorTopics(queues, topic), queue: queues.find((it) => it.queueTopic === topic)?.queueTopic }
     })
     this.requested.clear()
     if (client === null) return

@@ -2,9 +2,9 @@
 import { owningLink } from '../../../metadata/mirror-settings.ts'
 import { isNotice } from '../../../metadata/mirrors.ts'
 import { type Finding, finding } from '../../../metadata/promotions.ts'
-import { timerTopicOfQueue } from '../../metadata/queues.ts'
+import { queueLayoutIn } from '../../metadata/queues.ts'
 import { topicsOfLink } from '../sync/link-topics.ts'
-import { localDeadLetterTopic, queueSign } from '../sync/queue-settings.ts'
+import { queueSign } from '../sync/queue-settings.ts'
 import type { SourceRound } from '../sync/round.ts'
 import { localSideOf, planTopic } from '../sync/topic-plan.ts'
 import { copyTopics } from '../sync/topic-sync.ts'
@@ -44,6 +44,7 @@ function splitQueues({ context, link, topics }: SourceRound): Finding[] {
 }
 
 function partsOf(context: SourceRound['context'], queue: string): { kind: string; topic: string }[] {
-  const parts = { 'dead-letter': localDeadLetterTopic(context, queue), timer: timerTopicOfQueue(context.view.image, queue) }
+  const { deadLetterTopic, timerTopic } = queueLayoutIn(context.view.image, queue)
+  const parts = { 'dead-letter': deadLetterTopic, timer: timerTopic }
   return Object.entries(parts).flatMap(([kind, topic]) => (topic === null ? [] : { kind, topic }))
 }

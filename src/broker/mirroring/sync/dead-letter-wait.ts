@@ -1,10 +1,11 @@
 import { type Millis, NO_OFFSET, partitionName } from '../../../base/units.ts'
 import { acceptsDeadLetters } from '../../../config/dead-letter-configs.ts'
 import { mayMirrorTopic } from '../../../metadata/mirror-patterns.ts'
-import { retryGroupsOf } from '../../../network/client/queue-retry.ts'
 import { withinLog, withoutDeadJobs } from '../../../network/client/share-progress.ts'
-import { moverGroupOf, timerTopicOf } from '../../../protocol/queues/job-timers.ts'
-import { deadLetterTopicOfQueue, timerTopicOfQueue } from '../../metadata/queues.ts'
+import { timerTopicOf } from '../../../protocol/queues/job-timers.ts'
+import { parseCompanionGroup } from '../../../protocol/queues/layout.ts'
+import { queueMoves, topicsWrittenBy } from '../../../protocol/queues/moves.ts'
+import { queueLayoutIn } from '../../metadata/queues.ts'
 import { type GroupOffset, offsetKeyOf, type ReadOffsets } from './group-offsets.ts'
 import { awaitedEnds, type AwaitedTopic, type EndOffsets, gapsIn, hasReached, type QueueEnds } from './queue-ends.ts'
 import type { SourceRound } from './round.ts'
@@ -25,22 +26,25 @@ interface Waiting {
 /** Sets `queueTopic`, `resentTo` and `requiredTopic`. A promotion requires no topic, because it reports a missing one as a loss. */
 export function withQueueTopics({ context, source, link }: SourceRound, offset: GroupOffset, isFinal: boolean): GroupOffset {
   const { image } = context.view
-  const [queue = ''] = offset.group.split(':')
   const requiring = (name: string) => (!isFinal && mayMirrorTopic(link, name, { isPartOfQueue: true }) ? { requiredTopic: name } : {})
   // The round may lack the source's state of the queue's topic.
   const countOf = (name: string) => source.topics.get(name)?.partitionCount ?? image.topics.byName(name)?.partitions.length ?? 0
-  const own = offset.group === offset.topic ? { queueTopic: { name: queue, partitionCount: countOf(queue) } } : {}
+  const own = offset.group === offset.topic ? { queueTopic: { name: offset.topic, partitionCount: countOf(offset.topic) } } : {}
   if (offset.timerTopic !== undefined) return { ...offset, ...own, ...requiring(offset.timerTopic.name) }
-  const isMover = offset.group === moverGroupOf(queue) && offset.topic === timerTopicOf(queue)
-  const isRetry = retryGroupsOf(queue).includes(offset.group) && acceptsDeadLetters(image.configs.ofTopic(offset.topic))
-  if (!isMover && !isRetry) return offset.deadLetterTopic === undefined ? offset : { ...offset, ...own }
-  const third = isMover ? deadLetterTopicOfQueue(image, queue) : timerTopicOfQueue(image, queue)
-  const resentTo = [queue, offset.topic, third].filter((it) => it !== null).map((name) => ({ name, partitionCount: countOf(name) }))
-  return { ...offset, resentTo, ...(isMover && requiring(queue)) }
+  const companion = parseCompanionGroup(offset.group)
+  if (companion === null) return offset.deadLetterTopic === undefined ? offset : { ...offset, ...own }
+  const { queue, role } = companion
+  const readsPart = role === 'movers' ? offset.topic === timerTopicOf(queue) : acceptsDeadLetters(image.configs.ofTopic(offset.topic))
+  if (!readsPart) return offset
+  // The local settings may not name that part yet.
+  const layout = { ...queueLayoutIn(image, queue), [queueMoves[role].reads]: offset.topic }
+  const resentTo = topicsWrittenBy(layout, role).map((name) => ({ name, partitionCount: countOf(name) }))
+  return { ...offset, resentTo, ...(role === 'movers' && requiring(queue)) }
 }
 
-export function awaitedTopics({ deadLetterTopic, timerTopic, resentTo = [] }: GroupOffset): readonly AwaitedTopic[] {
-  return [deadLetterTopic, timerTopic, ...resentTo].filter((it) => it !== undefined)
+/** The source reports the topics of a share group with its progress. */
+export function awaitedTopics(offset: GroupOffset): readonly AwaitedTopic[] {
+  return [...queueMoves.workers.writes.flatMap((part) => offset[part] ?? []), ...(offset.resentTo ?? [])]
 }
 
 /** Names the awaited topics for an operator. */

@@ -4,18 +4,20 @@ import type { ConfigLayer } from '../../../config/primitives.ts'
 import { ResourceType } from '../../../metadata/configs-image.ts'
 import { owningLink } from '../../../metadata/mirror-settings.ts'
 import { isSwitched, mirrorOf } from '../../../metadata/mirrors.ts'
+import type { AdminClient } from '../../../network/client/admin-client.ts'
 import { AdminError, hasCode } from '../../../network/client/admin-error.ts'
 import { alterConfigs, type ConfigChange, describeConfigs, ownSource } from '../../../network/client/configs.ts'
 import { timerTopicsAmong } from '../../../network/client/timer-topics.ts'
 import { timerTopicOf } from '../../../protocol/queues/job-timers.ts'
+import { type QueueLayout, queueLayout, type QueueSettings, type UnknownSetting, unknownSetting } from '../../../protocol/queues/layout.ts'
 import type { MirrorContext } from '../context.ts'
 import type { LinkProblem } from './problems.ts'
 import type { SourceRound } from './round.ts'
 import { finishedRetentionKey } from './settings-plan.ts'
 
 export interface CopiedQueues {
-  /** The dead-letter topic of each queue. Null if the source hides the group's settings. */
-  readonly queues: ReadonlyMap<string, string | null>
+  /** The dead-letter topic of each queue. Unknown if the source hides the group's settings. */
+  readonly queues: ReadonlyMap<string, string | UnknownSetting>
   readonly problems: readonly LinkProblem[]
 }
 
@@ -34,7 +36,7 @@ export function queueSign({ context, source, shareGroups }: SourceRound, name: s
   return keepsJobs && hasDeadLetterName ? 'weak' : null
 }
 
-export function localDeadLetterTopic(context: MirrorContext, group: string): string | null {
+function localDeadLetterTopic(context: MirrorContext, group: string): string | null {
   return deadLetterTopicOf(localSettings(context, group))
 }
 
@@ -51,19 +53,20 @@ export async function copyQueueGroups(round: SourceRound, topics: ReadonlyMap<st
   const candidates = [...topics].map(([name, own]) => ({ name, sign: queueSign(round, name, own) })).filter((it) => it.sign !== null)
   const resources = candidates.map(({ name }) => ({ type: 'group', name }) as const)
   const groups = new Map((await describeConfigs(round.client, resources, { ignoreForbidden: true })).map((it) => [it.name, it]))
-  const queues = new Map<string, string | null>()
+  const queues = new Map<string, string | UnknownSetting>()
   const problems: LinkProblem[] = []
   for (const { name, sign } of candidates) {
     const group = groups.get(name)
     if (group === undefined) {
       if (sign === 'weak') continue
-      queues.set(name, null)
+      queues.set(name, unknownSetting)
       problems.push(incompleteQueue(name, `To copy a queue's settings, the link's user needs DescribeConfigs on the source group ${name}.`))
       continue
     }
     const wanted = new Map(group.configs.filter((it) => it.source === ownSource(group)).map((it) => [it.name, it.value ?? '']))
-    if (deadLetterTopicOf(wanted) === null) continue
-    queues.set(name, deadLetterTopicOf(wanted))
+    const deadLetterTopic = deadLetterTopicOf(wanted)
+    if (deadLetterTopic === null) continue
+    queues.set(name, deadLetterTopic)
     const refusals = await alterGroup(round.context, name, changesBetween(localSettings(round.context, name), wanted))
     if (refusals.length > 0) problems.push(incompleteQueue(name, `This cluster refuses settings of the queue. ${refusals.join(' ')}`))
   }
@@ -93,11 +96,28 @@ async function alterGroup(context: MirrorContext, name: string, changes: readonl
   }
 }
 
-/** The source's timer topics of these queues. The queue's group also reports a topic that the link's user may not see. */
-export async function sourceTimerTopics({ client, source, shareGroups }: SourceRound, queues: readonly string[]): Promise<Set<string>> {
-  const reported = new Set(queues.flatMap((it) => shareGroups.get(it)?.timerTopic?.name ?? []))
-  const candidates = queues.map(timerTopicOf).filter((it) => source.topics.has(it) && !reported.has(it))
-  return new Set([...reported, ...(await timerTopicsAmong(client, candidates))])
+/** The layouts at the source. A queue's group also reports a timer topic that the link's user may not see. */
+export async function sourceLayouts({ client, source, shareGroups }: SourceRound, queues: CopiedQueues['queues']): Promise<QueueLayout[]> {
+  const names = [...queues.keys()]
+  const reported = new Set(names.flatMap((it) => shareGroups.get(it)?.timerTopic?.name ?? []))
+  const candidates = names.map(timerTopicOf).filter((it) => source.topics.has(it) && !reported.has(it))
+  const described = new Map(await describeTimerTopics(client, candidates))
+  const settings: QueueSettings = {
+    deadLetterTopicOf: (group) => queues.get(group) ?? null,
+    isTimerTopic: (topic) => described.get(topic) ?? reported.has(topic),
+  }
+  return names.map((name) => queueLayout(name, settings))
+}
+
+/** One refused topic does not keep the link from copying the parts of the other queues. */
+async function describeTimerTopics(client: AdminClient, names: readonly string[]): Promise<[string, true | UnknownSetting][]> {
+  try {
+    return (await timerTopicsAmong(client, names)).map((name) => [name, true])
+  } catch (error) {
+    if (!hasCode(error, 'TOPIC_AUTHORIZATION_FAILED')) throw error
+    if (names.length === 1) return names.map((name) => [name, unknownSetting])
+    return (await Promise.all(names.map((name) => describeTimerTopics(client, [name])))).flat()
+  }
 }
 
 /** For a timer topic that the link does not create. Only a mirror has the source's delayed jobs. */

@@ -7,12 +7,12 @@ import { addsTopics, isFetching } from '../../../metadata/mirrors.ts'
 import { brokerError } from '../../../network/client/admin-error.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { timerTopicOf } from '../../../protocol/queues/job-timers.ts'
+import { possibleTimerTopic } from '../../../protocol/queues/layout.ts'
 import { problemOf } from '../source-error.ts'
 import { checkClusterId, isSourceOf, oneAttempt, type SourceTopic } from './cluster-state.ts'
 import { sendUpdates, type TopicUpdate, updateOf } from './link-topics.ts'
 import type { LinkProblem } from './problems.ts'
-import { type CopiedQueues, copyQueueGroups, deadLetterProblems, sourceTimerTopics, timerProblems } from './queue-settings.ts'
+import { type CopiedQueues, copyQueueGroups, deadLetterProblems, sourceLayouts, timerProblems } from './queue-settings.ts'
 import type { SourceRound } from './round.ts'
 import { overridesOf, planSettings } from './settings-plan.ts'
 import { localSideOf, planTopic } from './topic-plan.ts'
@@ -52,11 +52,11 @@ export async function copyTopics(round: SourceRound, selected: readonly SourceTo
   while (pending.length > 0) {
     const copied = await copySettings(round, pending.splice(0, topicsPerRequestMax))
     problems.push(...copied.problems)
-    const timerTopics = await sourceTimerTopics(round, [...copied.queues.keys()])
-    for (const [queue, dead] of copied.queues) {
+    for (const layout of await sourceLayouts(round, copied.queues)) {
+      const { queueTopic: queue, deadLetterTopic: dead } = layout
       if (dead !== null) problems.push(...(include(queue, dead, 'dead-letter') ?? deadLetterProblems(context, queue, dead)))
-      const timers = timerTopicOf(queue)
-      if (timerTopics.has(timers)) problems.push(...(include(queue, timers, 'timer') ?? timerProblems(context, queue, timers)))
+      const timers = possibleTimerTopic(layout)
+      if (timers !== null) problems.push(...(include(queue, timers, 'timer') ?? timerProblems(context, queue, timers)))
     }
   }
   return problems

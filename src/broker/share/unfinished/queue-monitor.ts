@@ -11,9 +11,10 @@ import type { BrokerContext } from '../../context/broker-context.ts'
 import type { HostedPartition } from '../../replicas/hosted-partition.ts'
 import type { HostedPartitions } from '../../replicas/hosted-partitions.ts'
 import { waitAtMost } from '../../../base/concurrency/bounded-waits.ts'
+import type { QueuePart } from '../../../protocol/queues/layout.ts'
 import type { SharePartitionManager } from '../share-partition-manager.ts'
 import { isReadFailure } from './count-records.ts'
-import { deadLetterTopicOfQueue, queuesOf, type QueueTopics } from '../../metadata/queues.ts'
+import { deadLetterTopicOfQueue, queuesOf } from '../../metadata/queues.ts'
 import { retriedOffset } from './retried-offset.ts'
 import { bytesForEachOf, knowsEnd, type ShareCounts } from './share-counts.ts'
 import type { ShareStalls, Stall } from './share-stalls.ts'
@@ -92,7 +93,7 @@ export class QueueMonitor {
       .partitions()
       .map(({ key, hosted }) => ({ groupId: key.groupId, hosted }))
       .filter((it) => it.groupId !== it.hosted.topic || deadLetterTopicOfQueue(view.image, it.groupId) === null)
-    return [...this.partitionsOf('name'), ...otherGroups]
+    return [...this.partitionsOf('queueTopic'), ...otherGroups]
   }
 
   private async stalled(): Promise<(GroupPartition & Stall)[]> {
@@ -124,7 +125,7 @@ export class QueueMonitor {
 
   private async countAll(): Promise<void> {
     const { counts, timers } = this.deps
-    const [jobs, deadLetters] = [this.partitionsOf('name'), this.partitionsOf('deadLetterTopic')]
+    const [jobs, deadLetters] = [this.partitionsOf('queueTopic'), this.partitionsOf('deadLetterTopic')]
     const samples: Sample[] = []
     await this.forEach(jobs, async (it) => {
       const own = await counts.unfinished(it.groupId, it.hosted, bytesForEachOf(jobs.length))
@@ -163,13 +164,13 @@ export class QueueMonitor {
     }
   }
 
-  private partitionsOf(part: keyof QueueTopics): GroupPartition[] {
+  private partitionsOf(part: QueuePart): GroupPartition[] {
     const { image } = this.context.view
     return [...queuesOf(image)].flatMap((queue) => {
       const name = queue[part]
       const topic = name === null ? undefined : image.topics.byName(name)
       const own = topic?.partitions.flatMap((_, index) => this.deps.hosted.get(topic.id, index) ?? []) ?? []
-      return own.filter((it) => this.isServed(it)).map((hosted) => ({ groupId: queue.name, hosted }))
+      return own.filter((it) => this.isServed(it)).map((hosted) => ({ groupId: queue.queueTopic, hosted }))
     })
   }
 

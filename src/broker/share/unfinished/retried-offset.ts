@@ -1,6 +1,7 @@
 import type { Offset } from '../../../base/units.ts'
 import type { ClusterImage } from '../../../metadata/image.ts'
-import { commonEnd, epochsIn, retryGroupsOf } from '../../../network/client/queue-retry.ts'
+import { commonEnd, epochsIn } from '../../../network/client/queue-retry.ts'
+import { retryGroupsOf } from '../../../protocol/queues/layout.ts'
 import type { BrokerRequests } from '../../channels/broker-channel.ts'
 import type { HostedPartition } from '../../replicas/hosted-partition.ts'
 import { epochEnd, fetchCommits } from './committed-offsets.ts'

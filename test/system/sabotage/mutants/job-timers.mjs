@@ -69,12 +69,12 @@ export const jobTimerMutants = [
     name: "a mirror copies the movers' position before the moved jobs",
     history: 'A failover loses an old job that has just moved',
     rule: 'J-1',
-    ...mirrored('sync/dead-letter-wait', 'if (!isMover && !isRetry)', 'if (!isRetry)'),
+    ...mirrored('sync/dead-letter-wait', 'offset.topic === timerTopicOf(queue)', 'false'),
   },
   {
     name: 'a mirror deletes timer records before it has the moved jobs',
     history: 'After a failover, the job is in neither topic',
     rule: 'J-2',
-    ...mirrored('fetch/queue-deletions', ' || configs.has(timersKey)', ''),
+    ...mirrored('fetch/queue-deletions', 'followsQueue(image', "!topic.endsWith('.timers') && followsQueue(image"),
   },
 ]
