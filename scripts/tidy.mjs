@@ -40,6 +40,7 @@ const DIRECTORIES = {
   'coordinators/transactions': { layer: 3, ioClass: 'pure' },
   broker: { layer: 4, ioClass: 'ported', mayImport: ['metadata/quorum'] },
   'broker/replication': { layer: 2, ioClass: 'pure' },
+  'broker/mirroring/queues': { layer: 2, ioClass: 'pure' },
   admin: { layer: 4, ioClass: 'ported' },
   'admin/arguments': { layer: 4, ioClass: 'shell', mayImport: ['admin', 'client/arguments'] },
   'admin/schema-registry': { layer: 4, ioClass: 'shell', mayImport: ['admin', 'client/registry'] },

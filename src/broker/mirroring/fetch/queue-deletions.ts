@@ -6,9 +6,10 @@ import { successorTopics } from '../../../protocol/queues/moves.ts'
 import { RepeatingTask } from '../../scheduling/repeating-task.ts'
 import { deadLetterTopicOfQueue, queuesOf } from '../../metadata/queues.ts'
 import type { MirrorContext } from '../context.ts'
+import { SuccessorWait } from '../queues/successor-wait.ts'
 import { isExpected } from '../source-error.ts'
 import { checkClusterId, oneAttempt } from '../sync/cluster-state.ts'
-import { awaitedEnds, type EndOffsets, gapsIn, hasReached, readQueueEnds } from '../sync/queue-ends.ts'
+import { readQueueEnds } from '../sync/queue-ends.ts'
 
 interface Partition {
   readonly hosted: { readonly topic: string }
@@ -22,10 +23,9 @@ export class QueueDeletions {
   private readonly link: MirrorLink
   private readonly task: RepeatingTask
   private readonly requested = new Map<Partition, Offset>()
-  /** The oldest deletion is kept, so a log start also advances behind a topic that always lags. */
-  private readonly waiting = new WeakMap<Partition, { readonly start: Offset; readonly sourceEnds: EndOffsets; readonly gaps: string }>()
+  /** Keyed by object, because a truncated or recreated partition gets a new one and must start again. */
+  private readonly waits = new WeakMap<Partition, SuccessorWait<Offset>>()
   private readonly allowed = new WeakMap<Partition, Offset>()
-  private readonly coveredSkips = new WeakMap<Partition, string>()
 
   constructor(context: MirrorContext, link: MirrorLink, sourceClient: () => AdminClient | null) {
     this.context = context
@@ -72,17 +72,11 @@ export class QueueDeletions {
     const topicOf = (name: string) => ({ name, partitionCount: Math.max(1, counts.get(name) ?? 0) })
     const ends = await readQueueEnds({ context, client, link }, topics.map(topicOf))
     for (const { partition, start, awaited, queue } of requests) {
-      const queueTopic = queue === undefined ? undefined : topicOf(queue)
-      const { names, sourceEnds, skips } = awaitedEnds(ends, awaited.map(topicOf), queueTopic, this.coveredSkips.get(partition))
-      const latest = { start, sourceEnds, gaps: `${gapsIn(ends, names)} ${skips}` }
-      const earlier = this.waiting.get(partition)
-      const oldest = earlier?.gaps === latest.gaps ? earlier : latest
-      const arrived = [latest, oldest].find((it) => hasReached(ends.local, it.sourceEnds, names))
-      if (arrived !== undefined) {
-        this.allowed.set(partition, arrived.start)
-        this.coveredSkips.set(partition, skips)
-      }
-      this.waiting.set(partition, arrived === undefined && names.every((it) => oldest.sourceEnds.has(it)) ? oldest : latest)
+      const wait = this.waits.get(partition) ?? new SuccessorWait<Offset>()
+      this.waits.set(partition, wait)
+      const successors = { topics: awaited.map(topicOf), queue: queue === undefined ? undefined : topicOf(queue) }
+      const verdict = wait.onChange(start, successors, ends, context.ports.clock.mono())
+      if (verdict.allows !== 'nothing') this.allowed.set(partition, verdict.allows === 'latest' ? start : verdict.change)
     }
   }
 }

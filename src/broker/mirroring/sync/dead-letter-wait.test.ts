@@ -18,7 +18,8 @@ function copier() {
   return (progress: GroupOffset, source: number, local: number, { end = 100, version = 1, gapEnd = 0, mirrored = ['dlq'] } = {}) => {
     const ends = { mirrored: new Set(mirrored), source: new Map([['dlq-0', source]]), local: new Map([['dlq-0', local]]) }
     const destination = { offsets, error: null, highWatermarks: new Map([['t-0', end]]), versions: new Map([['t', version]]) }
-    offsets = wait.admit([progress], { ...ends, gaps: new Map([['dlq-0', gapEnd]]) }, destination, 0)
+    const skips = new Map(gapEnd > 0 ? [['dlq-0', 1]] : [])
+    offsets = wait.admit([progress], { ...ends, skips, sourceAfterSkips: ends.source, gaps: new Map([['dlq-0', gapEnd]]) }, destination, 0)
     return offsets[0]
   }
 }
@@ -61,13 +62,14 @@ test('progress waits for the backlog of its queue once after each skip, up to th
   const wait = new DeadLetterWait()
   const endsAt = (end: number) => new Map(Object.entries({ 'dlq-0': 1, 't-0': end }))
   let offsets: GroupOffset[] = []
-  const copy = (offset: number, end: number, skip?: string) => {
-    const skips = new Map<string, string>(skip === undefined ? [] : [['dlq-0', skip]])
+  const copy = (offset: number, end: number, skip?: number) => {
+    const skips = new Map<string, number>(skip === undefined ? [] : [['dlq-0', skip]])
     const ends = {
       mirrored: new Set(['dlq', 't']),
       local: endsAt(end),
       source: endsAt(end + 10),
       sourceAfterSkips: endsAt(end + 20),
+      gaps: new Map(),
       skips,
     }
     const destination = { offsets, error: null, highWatermarks: endsAt(end), versions: new Map([['t', 1]]) }
@@ -75,6 +77,6 @@ test('progress waits for the backlog of its queue once after each skip, up to th
     return offsets[0]?.offset
   }
   assert.equal(copy(1, 10), 1)
-  assert.deepEqual([copy(2, 20, 'first'), copy(3, 30, 'first'), copy(4, 40, 'first'), copy(5, 50, 'first')], [1, 1, 2, 5])
-  assert.equal(copy(6, 60, 'second'), 5)
+  assert.deepEqual([copy(2, 20, 1), copy(3, 30, 1), copy(4, 40, 1), copy(5, 50, 1)], [1, 1, 2, 5])
+  assert.equal(copy(6, 60, 2), 5)
 })

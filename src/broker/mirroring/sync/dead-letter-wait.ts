@@ -6,8 +6,8 @@ import { timerTopicOf } from '../../../protocol/queues/job-timers.ts'
 import { parseCompanionGroup } from '../../../protocol/queues/layout.ts'
 import { queueMoves, topicsWrittenBy } from '../../../protocol/queues/moves.ts'
 import { queueLayoutIn } from '../../metadata/queues.ts'
+import { type AwaitedTopic, type EndOffsets, type QueueEnds, SuccessorWait } from '../queues/successor-wait.ts'
 import { type GroupOffset, offsetKeyOf, type ReadOffsets } from './group-offsets.ts'
-import { awaitedEnds, type AwaitedTopic, type EndOffsets, gapsIn, hasReached, type QueueEnds } from './queue-ends.ts'
 import type { SourceRound } from './round.ts'
 
 /** The destination, as one copy has read it. */
@@ -17,10 +17,10 @@ export interface Destination extends ReadOffsets {
   readonly versions: ReadonlyMap<string, number>
 }
 
-interface Waiting {
-  readonly progress: GroupOffset
-  readonly sourceEnds: EndOffsets
-  readonly since: Millis
+interface OffsetWait {
+  /** A wait ends with the mirror state of the offset's topic, because a truncation gives its offsets to other records. */
+  readonly version: number | undefined
+  readonly wait: SuccessorWait<GroupOffset>
 }
 
 /** Sets `queueTopic`, `resentTo` and `requiredTopic`. A promotion requires no topic, because it reports a missing one as a loss. */
@@ -57,25 +57,23 @@ export function awaitedText({ deadLetterTopic, timerTopic, resentTo, queueTopic 
 
 /**
  * Delays the progress of share groups until the mirror has the dead letters of that progress. After a failover, a job would otherwise be
- * neither waiting nor dead. The oldest waiting progress is kept, so a group also advances behind a topic that always lags.
+ * neither waiting nor dead.
  * Progress waits for delayed retries in the same way, and the positions of `queue retry` and of the movers wait for the resent jobs.
  */
 export class DeadLetterWait {
-  private waiting = new Map<string, Waiting>()
-  private coveredSkips = new Map<string, string | undefined>()
+  /** By `offsetKeyOf`. Has only the offsets of the latest copy. */
+  private waits = new Map<string, OffsetWait>()
 
   /** A group's progress that has waited since `time` or longer. */
   waitingSince(time: Millis): GroupOffset | undefined {
-    return [...this.waiting.values()].find((it) => it.since <= time)?.progress
+    return [...this.waits.values()].flatMap((it) => it.wait.held ?? []).find((it) => it.since <= time)?.change
   }
 
   /** Returns the progress that is safe to store. Offset -1 stands for the first record. */
   admit(source: readonly GroupOffset[], ends: QueueEnds, destination: Destination, now: Millis): GroupOffset[] {
     const stored = new Map(destination.offsets.map((it) => [offsetKeyOf(it), it]))
-    const before = this.waiting
-    const covered = this.coveredSkips
-    this.waiting = new Map()
-    this.coveredSkips = new Map()
+    const before = this.waits
+    this.waits = new Map()
     return source.flatMap((read) => {
       const it = read.deadLetterTopic === undefined || ends.mirrored.has(read.deadLetterTopic.name) ? read : withoutDeadJobs(read)
       const limitedTo = (safe: GroupOffset | undefined): GroupOffset[] => {
@@ -85,24 +83,21 @@ export class DeadLetterWait {
         // A rewind does not wait.
         return [it.timerTopic === undefined ? withoutDeadJobs(it) : { ...it, finished: [] }]
       }
-      if (it.requiredTopic !== undefined && !ends.mirrored.has(it.requiredTopic)) return limitedTo(stored.get(offsetKeyOf(it)))
-      const id = `${destination.versions.get(it.topic)} ${offsetKeyOf(it)}`
-      const { names, sourceEnds, skips } = awaitedEnds(ends, awaitedTopics(it), it.queueTopic, covered.get(id))
-      const isCaughtUp = hasReached(ends.local, sourceEnds, names)
-      this.coveredSkips.set(id, isCaughtUp ? skips : covered.get(id))
-      if (isCaughtUp) return [it]
-      if (it.resentTo !== undefined && it.offset === stored.get(offsetKeyOf(it))?.offset) return [it]
+      const key = offsetKeyOf(it)
+      if (it.requiredTopic !== undefined && !ends.mirrored.has(it.requiredTopic)) return limitedTo(stored.get(key))
+      const topics = awaitedTopics(it)
+      if (topics.length === 0) return [it]
+      const [earlier, version] = [before.get(key), destination.versions.get(it.topic)]
+      const wait = earlier !== undefined && earlier.version === version ? earlier.wait : new SuccessorWait<GroupOffset>()
+      this.waits.set(key, { version, wait })
+      const isUnchanged = it.resentTo !== undefined && it.offset === stored.get(key)?.offset
       const highWatermark = destination.highWatermarks.get(partitionName(it.topic, it.partition))
-      if (highWatermark === undefined) return []
       // Limited now, because an unclean election at the source can still give the later offsets to other records.
-      const latest = { progress: withinLog(it, highWatermark), sourceEnds, since: now }
-      const key = `${gapsIn(ends, names)} ${skips} ${id}`
-      const oldest = before.get(key) ?? latest
-      const hasArrived = hasReached(ends.local, oldest.sourceEnds, names)
-      if (hasArrived) this.coveredSkips.set(id, skips)
-      const canArrive = names.every((name) => oldest.sourceEnds.has(name))
-      this.waiting.set(key, hasArrived ? latest : canArrive ? oldest : { ...latest, since: oldest.since })
-      return limitedTo(hasArrived ? oldest.progress : stored.get(offsetKeyOf(it)))
+      const change = isUnchanged || highWatermark === undefined ? null : withinLog(it, highWatermark)
+      const verdict = wait.onChange(change, { topics, queue: it.queueTopic }, ends, now)
+      if (verdict.allows === 'latest' || isUnchanged) return [it]
+      if (change === null) return []
+      return limitedTo(verdict.allows === 'earlier' ? verdict.change : stored.get(key))
     })
   }
 }

@@ -1,29 +1,12 @@
-// A job moves between the topics of its queue, and a mirror copies those independently. The mirror may drop the job from one topic
-// only when the others have reached end offsets that the source reported after the move.
+// Reads how far the mirror has copied the topics of queues.
 import { type Offset, partitionName } from '../../../base/units.ts'
 import { isFetching, mirrorOf } from '../../../metadata/mirrors.ts'
 import { AdminError } from '../../../network/client/admin-error.ts'
 import { copiedOffset, readLocalLeaders } from '../promotion/drain.ts'
+import type { AwaitedTopic, EndOffsets, QueueEnds } from '../queues/successor-wait.ts'
 import { readEndOffsets, type ReplicaView } from './cluster-state.ts'
-import { type LinkTopic, partitionsOf } from './link-topics.ts'
+import { partitionsOf } from './link-topics.ts'
 import type { SourceRound } from './round.ts'
-
-export type EndOffsets = ReadonlyMap<string, Offset>
-/** Has the source's partition count. */
-export type AwaitedTopic = Pick<LinkTopic, 'name' | 'partitionCount'>
-
-export interface QueueEnds {
-  /** The topics that follow the source, or will after a repair. */
-  readonly mirrored: ReadonlySet<string>
-  readonly source: EndOffsets
-  readonly local: EndOffsets
-  /** The end of each partition's latest gap, or 0 while the partition waits for its first records. */
-  readonly gaps?: EndOffsets
-  /** Has the partitions that may have skipped deleted records. A value changes with each further skip. */
-  readonly skips?: ReadonlyMap<string, string>
-  /** The source's ends, read after `skips`. */
-  readonly sourceAfterSkips?: EndOffsets
-}
 
 /** A failover aborts open transactions, so a resent job has arrived only with its marker. `isDrained` means that no marker is under way. */
 export async function readQueueEnds(
@@ -39,7 +22,8 @@ export async function readQueueEnds(
   // The log of a failed or truncating topic may hold other records than the source's.
   const partitions = topics.filter((it) => isFetching(it.mirror) || it.mirror.state === 'paused').flatMap(partitionsOf)
   const mirrored = new Set(topics.map((it) => it.name))
-  if (partitions.length === 0) return { mirrored, source: new Map(), local: new Map() }
+  if (partitions.length === 0)
+    return { mirrored, source: new Map(), local: new Map(), gaps: new Map(), skips: new Map(), sourceAfterSkips: new Map() }
   // Unknown ends delay only the queues.
   const readSourceEnds = () =>
     readEndOffsets(client, partitions).catch((error: unknown): EndOffsets => {
@@ -51,7 +35,7 @@ export async function readQueueEnds(
   const leaders = await readLocalLeaders({ context, topics })
   const local = new Map<string, Offset>()
   const gaps = new Map<string, Offset>()
-  const skips = new Map<string, string>()
+  const skips = new Map<string, number>()
   for (const { topic, partition } of partitions) {
     const name = partitionName(topic, partition)
     const leader = leaders.get(name)
@@ -60,7 +44,7 @@ export async function readQueueEnds(
     // A new mirror skips deleted records without recording a gap.
     if (gapEnd > 0 || (end === 0 && (source.get(name) ?? 0) > 0)) gaps.set(name, gapEnd)
     // The skip of a new mirror shows only in its log start. It can recur after a truncation, which changes the version.
-    if (leader !== undefined && (gapEnd > 0 || leader.logStartOffset > 0)) skips.set(name, `${name}:${leader.topic.version}:${gapEnd}`)
+    if (leader !== undefined && (gapEnd > 0 || leader.logStartOffset > 0)) skips.set(name, leader.topic.version)
   }
   return { mirrored, source, local, gaps, skips, sourceAfterSkips: skips.size === 0 ? source : await readSourceEnds() }
 }
@@ -71,34 +55,4 @@ function copiedRange(leader: ReplicaView, isDrained: boolean): { readonly end: O
   const end = stored === leader.logEndOffset ? copiedOffset(leader) : stored
   const recorded = leader.topic.gaps.filter((it) => it.partition === leader.partition).map((it) => it.to)
   return { end, gapEnd: Math.max(leader.skippedTo, ...recorded, end > stored ? end : 0) }
-}
-
-/**
- * The partitions to wait for, and their ends. A skipped dead letter or timer may have returned to `queue` as a job, so that topic is
- * awaited too, once for each value of `skips`. `coveredSkips` is the value of the caller's last completed wait.
- */
-export function awaitedEnds(ends: QueueEnds, topics: readonly AwaitedTopic[], queue: AwaitedTopic | undefined, coveredSkips = '') {
-  const names = mirroredPartitions(ends, topics)
-  const skips = names.flatMap((it) => ends.skips?.get(it) ?? []).join()
-  // A skipped job may have moved on after `source` was read.
-  const sourceEnds = skips === '' ? ends.source : (ends.sourceAfterSkips ?? ends.source)
-  if (queue === undefined) return { names, sourceEnds, skips: '' }
-  if (skips === '' || skips === coveredSkips) return { names, sourceEnds: ends.source, skips }
-  return { names: mirroredPartitions(ends, [...topics, queue]), sourceEnds, skips }
-}
-
-/** Changes with each new gap. The jobs in a gap have moved on, so ends that were read before the gap no longer cover them. */
-export function gapsIn({ gaps }: QueueEnds, partitions: readonly string[]): string {
-  return partitions.map((name) => gaps?.get(name)).join()
-}
-
-function mirroredPartitions({ mirrored }: QueueEnds, topics: readonly AwaitedTopic[]): string[] {
-  return topics
-    .filter((it) => mirrored.has(it.name))
-    .flatMap(partitionsOf)
-    .map((it) => partitionName(it.topic, it.partition))
-}
-
-export function hasReached(local: EndOffsets, wanted: EndOffsets, partitions: readonly string[]): boolean {
-  return partitions.every((name) => (local.get(name) ?? 0) >= (wanted.get(name) ?? Infinity))
 }

@@ -77,4 +77,18 @@ export const jobTimerMutants = [
     rule: 'J-2',
     ...mirrored('fetch/queue-deletions', 'followsQueue(image', "!topic.endsWith('.timers') && followsQueue(image"),
   },
+  {
+    name: 'a mirror counts a moved job whose transaction is open',
+    history: "A failover aborts the move, and the movers' position has passed the job",
+    rule: 'J-1',
+    ...mirrored('sync/queue-ends', 'isDrained ? leader.highWatermark : leader.lastStableOffset', 'leader.highWatermark'),
+    detectors: [{ test: 'broker/mirroring/sync/queue-ends.test.ts' }],
+  },
+  {
+    name: 'a mirror keeps waiting for ends that it read before a gap',
+    history: 'The gap reaches those ends without the jobs, and the mirror deletes their last copies',
+    rule: 'J-2',
+    ...mirrored('queues/successor-wait', ' || !isStillValid(before.target, target)', ''),
+    detectors: [{ test: 'broker/mirroring/fetch/queue-deletions.test.ts' }],
+  },
 ]
