@@ -1,6 +1,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { DeadLetterWait } from './dead-letter-wait.ts'
+import { deadLetterKeys } from '../../../config/dead-letter-configs.ts'
+import { ResourceType } from '../../../metadata/configs-image.ts'
+import { AdminError } from '../../../network/client/admin-error.ts'
+import { scriptedRound } from '../round-fixture.test.ts'
+import { awaitedTopics, DeadLetterWait, withQueueTopics } from './dead-letter-wait.ts'
 import type { GroupOffset } from './group-offsets.ts'
 import { offsetsToCommit } from './offset-sync.ts'
 
@@ -15,9 +19,15 @@ function at(offset: number, ...finished: ReturnType<typeof range>[]): GroupOffse
 function copier() {
   const wait = new DeadLetterWait()
   let offsets: GroupOffset[] = []
-  return (progress: GroupOffset, source: number, local: number, { end = 100, version = 1, gapEnd = 0, mirrored = ['dlq'] } = {}) => {
+  return (
+    progress: GroupOffset,
+    source: number,
+    local: number,
+    { end = 100, version = 1, gapEnd = 0, mirrored = ['dlq'], isRead = true } = {},
+  ) => {
     const ends = { mirrored: new Set(mirrored), source: new Map([['dlq-0', source]]), local: new Map([['dlq-0', local]]) }
-    const destination = { offsets, error: null, highWatermarks: new Map([['t-0', end]]), versions: new Map([['t', version]]) }
+    const error = isRead ? null : new AdminError('UNREACHABLE', 'A broker is down.')
+    const destination = { offsets, error, highWatermarks: new Map([['t-0', end]]), versions: new Map([['t', version]]) }
     const skips = new Map(gapEnd > 0 ? [['dlq-0', 1]] : [])
     offsets = wait.admit([progress], { ...ends, skips, sourceAfterSkips: ends.source, gaps: new Map([['dlq-0', gapEnd]]) }, destination, 0)
     return offsets[0]
@@ -79,4 +89,30 @@ test('progress waits for the backlog of its queue once after each skip, up to th
   assert.equal(copy(1, 10), 1)
   assert.deepEqual([copy(2, 20, 1), copy(3, 30, 1), copy(4, 40, 1), copy(5, 50, 1)], [1, 1, 2, 5])
   assert.equal(copy(6, 60, 2), 5)
+})
+
+test('after a failed read of the local offsets, waiting progress does not reset the group', () => {
+  assert.equal(copier()(at(10), 1, 0, { isRead: false }), undefined)
+})
+
+test('progress does not advance while a required topic has no mirror', () => {
+  assert.equal(copier()({ ...at(10), requiredTopic: 't.timers' }, 1, 1)?.offset, -1)
+})
+
+test('the rewind of a queue with timers has no accepted ranges, because their retries may be missing', () => {
+  const copy = copier()
+  copy(at(10), 1, 1)
+  assert.deepEqual(copy({ ...at(5, range(7, 8, true)), timerTopic: { name: 't.timers', partitionCount: 1 } }, 2, 1)?.finished, [])
+})
+
+test("movers and retries await the topics that they write, even before the queue's settings arrive", () => {
+  const { round, configure } = scriptedRound(['q', 'dlq'])
+  const awaitedBy = (group: string, topic: string) =>
+    awaitedTopics(withQueueTopics(round, { group, topic, partition: 0, offset: 1, metadata: '' }, false)).map((it) => it.name)
+  configure(ResourceType.TOPIC, 'dlq', deadLetterKeys.topicEnable, 'true')
+  assert.deepEqual(awaitedBy('q:retried', 'dlq'), ['q', 'dlq'])
+  assert.deepEqual(awaitedBy('q:timers', 'q.timers'), ['q', 'q.timers'])
+  configure(ResourceType.GROUP, 'q', deadLetterKeys.topicName, 'dlq')
+  assert.deepEqual(awaitedBy('q:timers', 'q.timers'), ['q', 'q.timers', 'dlq'])
+  assert.deepEqual([awaitedBy('q:timers', 'dlq'), awaitedBy('q:retry', 'q')], [[], []])
 })
