@@ -31,7 +31,7 @@ function load(dist, name, directory = 'campaign') {
 
 /** The functions that run one seed of a workload, and describe its failure. */
 export async function loadRunner(dist, workload) {
-  const { describeFailure } = await load(dist, 'run-seed')
+  const { describeFailure } = await load(dist, 'seed-result', 'scenario')
   const { runSeed } = await (workload === 'client' || workload === 'client-classic'
     ? load(dist, 'after-faults', 'client/conditions')
     : load(dist, 'run-seed', scenarios[workload]))

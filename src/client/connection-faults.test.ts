@@ -7,7 +7,7 @@ import { createTopic } from '../admin/topic-changes.ts'
 import { type Network, NetworkError, tlsFailedCode } from '../base/ports.ts'
 import { textsOf } from '../sim/cluster-requests.ts'
 import type { ClusterWorld } from '../sim/cluster-world.ts'
-import { bootstrapServersOf, Sites, startSites } from '../sim/mirroring/sites.ts'
+import { bootstrapServersOf, Sites, startSites } from '../sim/scenario/sites.ts'
 import { SkewedClock } from '../sim/skewed-clock.ts'
 import { openClient } from './client.ts'
 

@@ -7,7 +7,7 @@ import { MetricWriter } from '../../base/metrics/writer.ts'
 import { type Access, accessOf } from '../../network/server/authorization/access.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ask, batchOf, createTopic, produceRaw } from '../../sim/cluster-requests.ts'
-import { bootstrapServersOf, startSites } from '../../sim/mirroring/sites.ts'
+import { bootstrapServersOf, startSites } from '../../sim/scenario/sites.ts'
 import { describeMirrors } from './describe-mirrors.ts'
 
 test('mirroring survives a gap and a leader change on both sides, and reports its state', async () => {

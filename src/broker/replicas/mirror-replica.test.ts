@@ -9,7 +9,7 @@ import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { ask, batchOf, createTopic, produceRaw } from '../../sim/cluster-requests.ts'
 import type { ClusterWorld } from '../../sim/cluster-world.ts'
-import { bootstrapServersOf, startSites } from '../../sim/mirroring/sites.ts'
+import { bootstrapServersOf, startSites } from '../../sim/scenario/sites.ts'
 
 const at = { topic: 't', partition: 0 }
 const leaderOf = (world: ClusterWorld): number => world.leaderOf('t', 0)

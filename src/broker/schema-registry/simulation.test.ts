@@ -9,7 +9,7 @@ import { Prng } from '../../base/prng.ts'
 import { sleep } from '../../base/time-slices.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ask } from '../../sim/cluster-requests.ts'
-import { bootstrapServersOf, startSites } from '../../sim/mirroring/sites.ts'
+import { bootstrapServersOf, startSites } from '../../sim/scenario/sites.ts'
 import { avro, clientOf, loadRegistries, registryProperties, send, startRegistry } from './fixture.test.ts'
 
 for (let seed = 1; seed <= Number(process.env['ODRADEK_SEEDS'] ?? 4); seed += 1) {

@@ -1,6 +1,6 @@
 import type { Prng } from '../../base/prng.ts'
-import type { EventLog } from '../campaign/event-log.ts'
-import type { Sites } from '../mirroring/sites.ts'
+import type { EventLog } from '../scenario/event-log.ts'
+import type { Sites } from '../scenario/sites.ts'
 import type { SkewedClock } from '../skewed-clock.ts'
 import type { TimerRunOptions } from './options.ts'
 

@@ -1,4 +1,4 @@
-import { resultOf, type SeedResult } from '../campaign/run-seed.ts'
+import { resultOf, type SeedResult } from '../scenario/seed-result.ts'
 import { BlackoutsRun } from './blackouts-run.ts'
 import { type BlackoutsOptions, drawOptions } from './options.ts'
 

@@ -7,12 +7,14 @@ import { createTopic } from '../cluster-requests.ts'
 import { ClusterWorld, type LogLine } from '../cluster-world.ts'
 import { HistoryRecorder } from '../history/recorder.ts'
 import { defaultLink } from '../network-links.ts'
+import { Digest } from '../scenario/digest.ts'
+import { EventLog } from '../scenario/event-log.ts'
+import type { RunReport } from '../scenario/run-tracker.ts'
 import { checkRule } from '../violation.ts'
 import { drawBrokerSettings, drawLosslessTopicSettings } from './boundary-settings.ts'
 import { checkHistory } from './check-history.ts'
 import type { ClientContext } from './clients/client.ts'
 import { CorruptionTracker } from './corruption-tracker.ts'
-import { Digest } from './digest.ts'
 import { EnsembleChecker } from './ensemble-checker.ts'
 import type { EnsembleOptions } from './ensemble-options.ts'
 import type { PlannedFault } from './fault-kinds.ts'
@@ -34,7 +36,6 @@ import { shareProperties, shareStateTopic, shareTopicSettings } from './share/op
 import { sharePlacesOf, ShareWorkload } from './share/workload.ts'
 import { SlowFaultWorkload } from './slow/workload.ts'
 import { transactionPlacesOf, TransactionWorkload } from './transactions/workload.ts'
-import { EventLog } from './event-log.ts'
 import { NetworkFaults } from './network-faults.ts'
 
 const topic = 'campaign'
@@ -55,23 +56,6 @@ const drainMsPerRecord: Millis = 50
 const checkIntervalMs: Millis = 250
 /** Interval between checks for processes that have exited. */
 const tickMs: Millis = 10
-
-export interface RunReport {
-  readonly seed: number
-  readonly digest: string
-  readonly simulatedMs: Millis
-  readonly events: number
-  readonly faults: ReadonlyMap<string, number>
-  /** Counts of events that show what the faults have exercised, by their plural name. */
-  readonly outcomes?: ReadonlyMap<string, number>
-  readonly acknowledged: number
-  /** The number of acknowledged transaction commits. */
-  readonly commits: number
-  /** The number of completed automatic replica moves. */
-  readonly moves: number
-  readonly operations: number
-  readonly healedMs: Millis
-}
 
 /** One run of the cluster simulation: a cluster, its clients and its faults. */
 export class CampaignRun {

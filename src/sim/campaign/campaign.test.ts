@@ -2,8 +2,9 @@
 // @needs only-cpu
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { describeFailure } from '../scenario/seed-result.ts'
 import type { OptionOverrides } from './options.ts'
-import { describeFailure, runSeed } from './run-seed.ts'
+import { runSeed } from './run-seed.ts'
 import { drawShare } from './share/options.ts'
 import type { TransactionOptions } from './transactions/options.ts'
 

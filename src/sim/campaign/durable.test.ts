@@ -2,9 +2,10 @@
 // @needs only-cpu
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { describeFailure } from '../scenario/seed-result.ts'
 import type { PlannedFault } from './fault-kinds.ts'
 import type { OptionOverrides } from './options.ts'
-import { describeFailure, runSeed } from './run-seed.ts'
+import { runSeed } from './run-seed.ts'
 import type { TransactionOptions } from './transactions/options.ts'
 
 const cluster = {

@@ -1,9 +1,9 @@
 import type { Millis, NodeId } from '../../base/units.ts'
 import type { ClusterWorld, NodeIncarnation } from '../cluster-world.ts'
 import type { Place } from '../network-links.ts'
+import type { EventLog } from '../scenario/event-log.ts'
 import { checkRule } from '../violation.ts'
 import type { CorruptionTracker } from './corruption-tracker.ts'
-import type { EventLog } from './event-log.ts'
 import { between, type NetworkFaults } from './network-faults.ts'
 
 /** Delay before a process that exited is restarted, as by a supervisor. */

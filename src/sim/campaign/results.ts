@@ -1,4 +1,4 @@
-import type { RunReport } from './campaign-run.ts'
+import type { RunReport } from '../scenario/run-tracker.ts'
 
 /** The totals of a campaign. */
 export interface CampaignTotals {

@@ -1,31 +1,9 @@
-import { Violation } from '../violation.ts'
-import { CampaignRun, type RunReport } from './campaign-run.ts'
+import { resultOf, type SeedResult } from '../scenario/seed-result.ts'
+import { CampaignRun } from './campaign-run.ts'
 import { explainOptions } from './explain.ts'
 import { describeOptions, drawOptions, type OptionOverrides } from './options.ts'
 import { drawPlan } from './plan.ts'
 import type { PlannedFault } from './fault-kinds.ts'
-
-export interface SeedFailure {
-  readonly seed: number
-  /** The violated invariant. */
-  readonly rule: string
-  readonly message: string
-  readonly options: string
-  /** The last major events. */
-  readonly eventLog: string
-  /** All events. */
-  readonly timeline: string
-}
-
-export interface SeedResult {
-  /** Null if the run failed. */
-  readonly report: RunReport | null
-  readonly failure: SeedFailure | null
-  readonly options: string
-  /** A description of the run for a new reader. */
-  readonly explained: string
-  readonly timeline: string
-}
 
 export interface SeedOptions {
   readonly overrides?: OptionOverrides
@@ -38,31 +16,4 @@ export async function runSeed(seed: number, { overrides = {}, plan }: SeedOption
   const options = drawOptions(seed, overrides)
   const run = new CampaignRun(options, plan ?? drawPlan(options))
   return resultOf(seed, run, { options: describeOptions(options), explained: explainOptions(options) })
-}
-
-/** An unhandled rejection in the simulated code fails the seed. */
-export async function resultOf(
-  seed: number,
-  run: Pick<CampaignRun, 'run' | 'onUncaught' | 'eventLog'>,
-  description: Pick<SeedResult, 'options' | 'explained'>,
-): Promise<SeedResult> {
-  const onUncaught = (error: unknown): void => run.onUncaught(error)
-  process.on('unhandledRejection', onUncaught)
-  try {
-    const report = await run.run()
-    return { report, failure: null, ...description, timeline: run.eventLog.timeline() }
-  } catch (error) {
-    const rule = error instanceof Violation ? error.rule : 'error'
-    const message = error instanceof Violation ? error.message : error instanceof Error ? (error.stack ?? error.message) : String(error)
-    const eventLog = run.eventLog.brief()
-    const timeline = run.eventLog.timeline()
-    return { report: null, failure: { seed, rule, message, options: description.options, eventLog, timeline }, ...description, timeline }
-  } finally {
-    process.off('unhandledRejection', onUncaught)
-  }
-}
-
-/** Formats a failure report. */
-export function describeFailure({ seed, rule, message, options, eventLog }: SeedFailure): string {
-  return `seed ${seed} violates ${rule}\n${message}\n\nOptions: ${options}\n\nEvents:\n${eventLog}\n`
 }

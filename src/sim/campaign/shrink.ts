@@ -1,7 +1,8 @@
+import type { SeedFailure } from '../scenario/seed-result.ts'
 import type { PlannedFault } from './fault-kinds.ts'
 import { drawOptions, type OptionOverrides } from './options.ts'
 import { drawPlan } from './plan.ts'
-import { runSeed, type SeedFailure } from './run-seed.ts'
+import { runSeed } from './run-seed.ts'
 
 export interface Shrunk {
   readonly plan: readonly PlannedFault[]

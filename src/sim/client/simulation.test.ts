@@ -3,7 +3,8 @@
 // @seconds 14
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { describeFailure, runSeed, type SeedOptions } from '../campaign/run-seed.ts'
+import { runSeed, type SeedOptions } from '../campaign/run-seed.ts'
+import { describeFailure } from '../scenario/seed-result.ts'
 import { type ApplicationOptions, drawApplications } from './options.ts'
 
 const furtherSeeds = Number(process.env['ODRADEK_SEEDS'] ?? 0) / 10

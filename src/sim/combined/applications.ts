@@ -13,7 +13,7 @@ import { copierGroup, transactionalTopic } from '../campaign/transactions/contex
 import { createTopic } from '../cluster-requests.ts'
 import type { ClusterWorld } from '../cluster-world.ts'
 import { HistoryRecorder } from '../history/recorder.ts'
-import type { Driver } from '../restores/driver.ts'
+import type { Driver } from '../scenario/driver.ts'
 import { type CombinedContext, eventually, replicaOn } from './context.ts'
 import { checkValue, GroupApi, ObjectClient, SubjectApi } from './coordinator-clients.ts'
 import { compactedTopic, type Owner } from './owner.ts'

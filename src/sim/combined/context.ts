@@ -5,8 +5,8 @@ import { sleep } from '../campaign/clients/client.ts'
 import type { NetworkFaults } from '../campaign/network-faults.ts'
 import type { ClusterWorld } from '../cluster-world.ts'
 import type { RunContext } from '../restores/context.ts'
+import type { Sites } from '../scenario/sites.ts'
 import { checkRule } from '../violation.ts'
-import type { Sites } from '../mirroring/sites.ts'
 import type { CombinedOptions } from './options.ts'
 
 /** `world` is the cluster under test. */

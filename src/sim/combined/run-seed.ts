@@ -1,4 +1,4 @@
-import { resultOf, type SeedResult } from '../campaign/run-seed.ts'
+import { resultOf, type SeedResult } from '../scenario/seed-result.ts'
 import { CombinedRun } from './combined-run.ts'
 import { type CombinedOptions, drawOptions } from './options.ts'
 

@@ -3,7 +3,7 @@
 // @seconds 20
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { describeFailure } from '../campaign/run-seed.ts'
+import { describeFailure } from '../scenario/seed-result.ts'
 import type { CombinedOptions } from './options.ts'
 import { runSeed } from './run-seed.ts'
 

@@ -4,11 +4,11 @@ import { AdminError } from '../../network/client/admin-error.ts'
 import type { BatchClient } from '../batch-client.ts'
 import { prngFor, sleep } from '../campaign/clients/client.ts'
 import { createTopic } from '../cluster-requests.ts'
+import { residentClientId } from '../scenario/sites.ts'
 import { checkRule } from '../violation.ts'
 import type { LoggedRecord } from './committed-log.ts'
 import type { ObservedSite } from './observed-site.ts'
 import { checkSameRecords } from './rules.ts'
-import { residentClientId } from './sites.ts'
 
 export const cleanedTopic = 'cleaned'
 export const cleanupProperties = {

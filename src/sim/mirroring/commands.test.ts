@@ -11,7 +11,7 @@ import { failover, promote } from '../../admin/mirrors/switch-over.ts'
 import { createTopic, deleteTopic } from '../../admin/topic-changes.ts'
 import { TopicWriter } from '../../client/records/topic-writer.ts'
 import type { ClusterWorld } from '../cluster-world.ts'
-import { bootstrapServersOf, startSites } from './sites.ts'
+import { bootstrapServersOf, startSites } from '../scenario/sites.ts'
 
 async function write(site: ClusterWorld, ...values: string[]): Promise<void> {
   const producer = await site.run(TopicWriter.open(site.admin(), { topic: 'orders' }))

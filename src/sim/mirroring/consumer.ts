@@ -6,10 +6,10 @@ import { allPartitions, transactionalTopic } from '../campaign/transactions/cont
 import { TransactionJournal } from '../campaign/transactions/journal.ts'
 import { fetchCommitted } from '../campaign/transactions/read-committed.ts'
 import { Router, type Target } from '../campaign/transactions/router.ts'
+import { residentClientId } from '../scenario/sites.ts'
 import { checkRule } from '../violation.ts'
 import type { ObservedSite } from './observed-site.ts'
 import { checkSameRecords } from './rules.ts'
-import { residentClientId } from './sites.ts'
 
 const groupId = 'readers'
 const coordinator: Target = { keyType: 0, key: groupId }

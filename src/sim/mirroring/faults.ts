@@ -1,8 +1,8 @@
 import type { Prng } from '../../base/prng.ts'
 import type { Millis, NodeId } from '../../base/units.ts'
 import { prngFor } from '../campaign/clients/client.ts'
-import type { EventLog } from '../campaign/event-log.ts'
 import { between, type NetworkFaults } from '../campaign/network-faults.ts'
+import type { EventLog } from '../scenario/event-log.ts'
 import type { ObservedSite } from './observed-site.ts'
 import type { MirroringFaultKind, MirroringOptions } from './options.ts'
 

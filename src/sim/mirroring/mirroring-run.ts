@@ -5,12 +5,13 @@ import { failover, promote } from '../../admin/mirrors/switch-over.ts'
 import type { Prng } from '../../base/prng.ts'
 import type { Millis } from '../../base/units.ts'
 import { linkOf } from '../../metadata/mirrors.ts'
-import type { RunReport } from '../campaign/campaign-run.ts'
 import { prngFor, sleep } from '../campaign/clients/client.ts'
-import type { EventLog } from '../campaign/event-log.ts'
 import { allPartitions, transactionalTopic } from '../campaign/transactions/context.ts'
 import type { ProducerIdentity } from '../campaign/transactions/journal.ts'
 import { createTopic } from '../cluster-requests.ts'
+import type { EventLog } from '../scenario/event-log.ts'
+import type { RunReport } from '../scenario/run-tracker.ts'
+import { bootstrapServersOf, residentClientId } from '../scenario/sites.ts'
 import { checkRule } from '../violation.ts'
 import { CleanedTopic, cleanedTopic } from './cleaned-topic.ts'
 import type { LoggedRecord } from './committed-log.ts'
@@ -21,7 +22,6 @@ import { isPromotion, type MirroringOptions, type SwitchKind } from './options.t
 import { Pair } from './pair.ts'
 import { Producers } from './producers.ts'
 import { acceptsWrites, checkAgreement, checkPromotion, checkSameRecords, checkSwitch, checkWrites, divergingRecords } from './rules.ts'
-import { bootstrapServersOf, residentClientId } from './sites.ts'
 
 const pauseProbability = 0.2
 /** Long enough for the source's retention to overtake a paused mirror. */

@@ -1,4 +1,4 @@
-import { resultOf, type SeedResult } from '../campaign/run-seed.ts'
+import { resultOf, type SeedResult } from '../scenario/seed-result.ts'
 import { MirroringRun } from './mirroring-run.ts'
 import { drawOptions, isPromotion, type MirroringOverrides } from './options.ts'
 

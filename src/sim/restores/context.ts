@@ -3,9 +3,9 @@ import type { Millis, NodeId } from '../../base/units.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
 import { sleep } from '../campaign/clients/client.ts'
-import type { EventLog } from '../campaign/event-log.ts'
 import type { Nodes } from '../campaign/nodes.ts'
 import type { ClusterWorld } from '../cluster-world.ts'
+import type { EventLog } from '../scenario/event-log.ts'
 import type { RestoresOptions } from './options.ts'
 
 /** The parts of a run that the clients, the faults and the operator share. */

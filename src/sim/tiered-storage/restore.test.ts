@@ -16,7 +16,7 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import { type BatchOptions, buildBatch } from '../../protocol/records/batch-builder.ts'
 import { batchHeaders, stampBatch } from '../../protocol/records/batch-header.ts'
 import { endTransactionBatch } from '../../protocol/records/control-batches.ts'
-import { type SiteOptions, Sites } from '../mirroring/sites.ts'
+import { type SiteOptions, Sites } from '../scenario/sites.ts'
 
 const topicId = 'AAAAAAAAAAAAAAAAAAAAEA'
 

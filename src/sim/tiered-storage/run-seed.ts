@@ -1,4 +1,4 @@
-import { resultOf, type SeedResult } from '../campaign/run-seed.ts'
+import { resultOf, type SeedResult } from '../scenario/seed-result.ts'
 import { HistoriesRun } from './histories/histories-run.ts'
 import { drawHistoriesOptions, type HistoriesOptions } from './histories/options.ts'
 import { drawOptions, type TieringOptions } from './options.ts'

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { PartitionLog } from '../../log/partition-log.ts'
-import { describeFailure } from '../campaign/run-seed.ts'
+import { describeFailure } from '../scenario/seed-result.ts'
 import type { TieringOptions } from './options.ts'
 import { runSeed } from './run-seed.ts'
 

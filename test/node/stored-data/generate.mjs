@@ -138,7 +138,8 @@ async function featuresFixture(quorum) {
 
 /** Node 3 of the mirroring cluster is killed. @param {'kraft' | 'zookeeper'} quorum */
 async function sitesFixture(quorum) {
-  const { east, west } = await newSites(load, { quorum })
+  const { Sites } = await load('sim/mirroring/sites.js')
+  const { east, west } = newSites(new Sites(), { quorum })
   await east.startAll()
   await west.startAll()
   await writeSites(load, { east, west })

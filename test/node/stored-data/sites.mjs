@@ -11,9 +11,11 @@ export const brokerInMaintenance = 2
 
 /** @typedef {(path: string) => Promise<any>} Load imports a module of one build */
 
-/** A source cluster and the cluster under test, both stopped. @param {Load} load @param {object} options of the second */
-export async function newSites(load, options) {
-  const sites = new (await load('sim/mirroring/sites.js')).Sites()
+/**
+ * A source cluster and the cluster under test, both stopped.
+ * @param {any} sites the `Sites` of one build @param {object} options of the second cluster
+ */
+export function newSites(sites, options) {
   const east = sites.add('east', { quorum: 'kraft', properties: { 'log.retention.ms': '-1' } })
   return { east, west: sites.add('west', { ...options, nodes: 3, properties: { ...tieringProperties, 'log.retention.ms': '-1' } }) }
 }

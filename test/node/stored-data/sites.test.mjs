@@ -17,6 +17,7 @@ const { readHealthState } = await load('admin/health/read-state.js')
 const { planRestore } = await load('admin/bucket-restore/plan.js')
 const { runRestore } = await load('admin/bucket-restore/restore.js')
 const { ClusterWorld } = await load('sim/cluster-world.js')
+const { Sites } = await load('sim/scenario/sites.js')
 const { restoreTopic } = await load('admin/restore/restore-topic.js')
 
 for (const quorum of ['kraft', 'zookeeper']) {
@@ -31,7 +32,7 @@ for (const quorum of ['kraft', 'zookeeper']) {
     }
 
     before(async () => {
-      ;({ east, west } = await newSites(load, { quorum, onLine: (line) => line.level === 'error' && errors.push(line) }))
+      ;({ east, west } = newSites(new Sites(), { quorum, onLine: (line) => line.level === 'error' && errors.push(line) }))
       await west.clock.advance(stored.stoppedAt - west.clock.wall())
       await restore(east, ZooKeeperClient, stored.east)
       await restore(west, ZooKeeperClient, stored.west)

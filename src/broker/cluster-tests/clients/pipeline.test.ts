@@ -17,7 +17,7 @@ import { buildBatch } from '../../../protocol/records/batch-builder.ts'
 import { contextOf } from '../../../sim/broker/fake-broker.ts'
 import { ask, batchOf, createTopic, requestMs, textsOf } from '../../../sim/cluster-requests.ts'
 import { ClusterWorld, type ClusterWorldOptions } from '../../../sim/cluster-world.ts'
-import { bootstrapServersOf, startSites } from '../../../sim/mirroring/sites.ts'
+import { bootstrapServersOf, startSites } from '../../../sim/scenario/sites.ts'
 import { StartupGate } from '../../listeners/startup-gate.ts'
 
 const limit = { timeoutMs: requestMs }

@@ -13,7 +13,7 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { buildEmptyBatch } from '../../../protocol/records/batch-builder.ts'
 import { ask, createTopic } from '../../../sim/cluster-requests.ts'
 import type { ClusterWorld } from '../../../sim/cluster-world.ts'
-import { bootstrapServersOf, startSites } from '../../../sim/mirroring/sites.ts'
+import { bootstrapServersOf, startSites } from '../../../sim/scenario/sites.ts'
 
 /** A round of every job. */
 const syncMs = 5_000

@@ -13,7 +13,7 @@ import { mirroredOffsetsField, truncatedTopicsField } from '../../../protocol/mi
 import type { Draft, Tagged } from '../../../protocol/schema.ts'
 import { ask, batchOf, createTopic, produceRaw, requestMs } from '../../../sim/cluster-requests.ts'
 import type { ClusterWorld } from '../../../sim/cluster-world.ts'
-import { bootstrapServersOf, startSites } from '../../../sim/mirroring/sites.ts'
+import { bootstrapServersOf, startSites } from '../../../sim/scenario/sites.ts'
 
 /** Several rounds of every job, and less than a session. */
 const syncMs = 7_000

@@ -21,7 +21,7 @@ import { buildBatch } from '../../../protocol/records/batch-builder.ts'
 import { ask, createTopic, produceRaw } from '../../../sim/cluster-requests.ts'
 import type { ClusterWorld } from '../../../sim/cluster-world.ts'
 import { cleanupProperties } from '../../../sim/mirroring/cleaned-topic.ts'
-import { bootstrapServersOf, type SiteOptions, startSites } from '../../../sim/mirroring/sites.ts'
+import { bootstrapServersOf, type SiteOptions, startSites } from '../../../sim/scenario/sites.ts'
 import { ForeignWriter } from '../../../sim/zookeeper/foreign-writer.ts'
 
 /** A round of every job. */

@@ -11,7 +11,7 @@ import { errorName } from '../../../protocol/errors.ts'
 import { buildBatch } from '../../../protocol/records/batch-builder.ts'
 import { ask, createTopic, requestMs } from '../../../sim/cluster-requests.ts'
 import type { ClusterWorld } from '../../../sim/cluster-world.ts'
-import { bootstrapServersOf, startSites } from '../../../sim/mirroring/sites.ts'
+import { bootstrapServersOf, startSites } from '../../../sim/scenario/sites.ts'
 import { openTransactions } from '../../mirroring/sync/source-transactions.ts'
 import { contentOf } from '../../transactions/fixture.test.ts'
 

@@ -13,7 +13,7 @@ import { queueKeys } from '../../../admin/queues/queue.ts'
 import { createTopic } from '../../../admin/topic-changes.ts'
 import { matchesGroup } from '../../../metadata/mirror-patterns.ts'
 import type { ClusterWorld } from '../../../sim/cluster-world.ts'
-import { bootstrapServersOf, startSites } from '../../../sim/mirroring/sites.ts'
+import { bootstrapServersOf, startSites } from '../../../sim/scenario/sites.ts'
 
 const syncMs = 3_000
 const queue = { name: 'jobs', attempts: 8, backoffMs: 700, delayMs: 60_000, keepFinishedMs: 5_000, lockDurationMs: 20_000 }

@@ -15,7 +15,7 @@ import { redirectOf } from '../../../metadata/redirect.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { ClusterWorld } from '../../../sim/cluster-world.ts'
-import { bootstrapServersOf, type SiteOptions, startSites } from '../../../sim/mirroring/sites.ts'
+import { bootstrapServersOf, type SiteOptions, startSites } from '../../../sim/scenario/sites.ts'
 
 const patient = { timeoutMs: 20_000 }
 

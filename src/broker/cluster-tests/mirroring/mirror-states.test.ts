@@ -11,7 +11,7 @@ import { isMirrorKey, linksOf, mirrorOf } from '../../../metadata/mirrors.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { buildBatch } from '../../../protocol/records/batch-builder.ts'
 import { ask, batchOf, createTopic, produceRaw } from '../../../sim/cluster-requests.ts'
-import { bootstrapServersOf, startSites } from '../../../sim/mirroring/sites.ts'
+import { bootstrapServersOf, startSites } from '../../../sim/scenario/sites.ts'
 import { mayHaveLostRecords } from '../../replicas/lost-records.ts'
 
 test('over ZooKeeper, mirror states are hidden and survive a restore and a restart', async () => {

@@ -17,7 +17,7 @@ import { buildBatch } from '../../../protocol/records/batch-builder.ts'
 import type { Draft, Tagged } from '../../../protocol/schema.ts'
 import { ask, batchOf, createTopic, produceRaw } from '../../../sim/cluster-requests.ts'
 import type { ClusterWorld } from '../../../sim/cluster-world.ts'
-import { bootstrapServersOf, type SiteOptions, startSites } from '../../../sim/mirroring/sites.ts'
+import { bootstrapServersOf, type SiteOptions, startSites } from '../../../sim/scenario/sites.ts'
 
 /** Several rounds of every job. */
 const syncMs = 7_000

@@ -11,7 +11,7 @@ import { openClient } from '../../../client/client.ts'
 import { RejectJob } from '../../../client/worker/reject-job.ts'
 import { mirrorOf } from '../../../metadata/mirrors.ts'
 import type { ClusterWorld } from '../../../sim/cluster-world.ts'
-import { bootstrapServersOf, startSites } from '../../../sim/mirroring/sites.ts'
+import { bootstrapServersOf, startSites } from '../../../sim/scenario/sites.ts'
 import { MirrorPartition } from '../../mirroring/fetch/mirror-partition.ts'
 
 const syncMs = 5_000

@@ -21,7 +21,7 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { buildBatch } from '../../../protocol/records/batch-builder.ts'
 import { ask, createTopic, produceRaw, recordsIn } from '../../../sim/cluster-requests.ts'
 import type { ClusterWorld } from '../../../sim/cluster-world.ts'
-import { bootstrapServersOf, startSites } from '../../../sim/mirroring/sites.ts'
+import { bootstrapServersOf, startSites } from '../../../sim/scenario/sites.ts'
 import { start } from '../backups/backup-restore-fixture.test.ts'
 
 const { ACCEPT, RELEASE, REJECT } = AcknowledgeType

@@ -20,7 +20,7 @@ import { fetchShareProgress } from '../../../network/client/share-progress.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { batchOf, produceRaw } from '../../../sim/cluster-requests.ts'
 import type { ClusterWorld } from '../../../sim/cluster-world.ts'
-import { bootstrapServersOf, startSites } from '../../../sim/mirroring/sites.ts'
+import { bootstrapServersOf, startSites } from '../../../sim/scenario/sites.ts'
 import { timerTopicOfQueue } from '../../metadata/queues.ts'
 import { start } from '../backups/backup-restore-fixture.test.ts'
 

@@ -12,7 +12,7 @@ import { deleteRecords, planDeletion } from '../../../admin/records/delete-recor
 import { readRecords } from '../../../admin/records/read-records.ts'
 import { buildBatch } from '../../../protocol/records/batch-builder.ts'
 import { produceRaw } from '../../../sim/cluster-requests.ts'
-import { Sites } from '../../../sim/mirroring/sites.ts'
+import { Sites } from '../../../sim/scenario/sites.ts'
 
 const name = 'jobs'
 const hourMs = 3_600_000

@@ -23,7 +23,7 @@ import { createTopic, fetchRaw, produceRaw, textsOf } from '../../../sim/cluster
 import type { ClusterWorld } from '../../../sim/cluster-world.ts'
 import { imageOf, restoreImage } from '../../../sim/disk-image.ts'
 import { cleanupProperties } from '../../../sim/mirroring/cleaned-topic.ts'
-import { bootstrapServersOf, Sites } from '../../../sim/mirroring/sites.ts'
+import { bootstrapServersOf, Sites } from '../../../sim/scenario/sites.ts'
 import { ensembleMedium } from '../../../sim/restores/media.ts'
 import { settingsFileName } from '../../lifecycle/settings-file.ts'
 

@@ -3,7 +3,7 @@ import type { Millis, Uuid } from '../../../base/units.ts'
 import type { ClusterWorld } from '../../cluster-world.ts'
 import type { HistoryRecorder } from '../../history/recorder.ts'
 import type { Place } from '../../network-links.ts'
-import type { EventLog } from '../event-log.ts'
+import type { EventLog } from '../../scenario/event-log.ts'
 
 /** The context that all clients share. */
 export interface ClientContext {

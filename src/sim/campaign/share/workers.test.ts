@@ -2,7 +2,8 @@
 // @needs only-cpu
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { describeFailure, runSeed } from '../run-seed.ts'
+import { describeFailure } from '../../scenario/seed-result.ts'
+import { runSeed } from '../run-seed.ts'
 import { drawShare, withoutQueueFeatures } from './options.ts'
 
 test('workers that only start and close lose no lock, and use an attempt only for a job that has run', async () => {

@@ -1,4 +1,5 @@
-import { runSeed as runFaults, type SeedOptions, type SeedResult } from '../../campaign/run-seed.ts'
+import { runSeed as runFaults, type SeedOptions } from '../../campaign/run-seed.ts'
+import type { SeedResult } from '../../scenario/seed-result.ts'
 import { runSeed as runCondition } from './run-seed.ts'
 
 /** Runs both parts of a seed: the applications under faults, and then one lasting condition. */

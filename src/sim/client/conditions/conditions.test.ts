@@ -3,7 +3,7 @@
 // @seconds 6
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { describeFailure } from '../../campaign/run-seed.ts'
+import { describeFailure } from '../../scenario/seed-result.ts'
 import { type Condition, drawCondition } from './condition-run.ts'
 import { type ConditionOverrides, runSeed } from './run-seed.ts'
 

@@ -1,4 +1,4 @@
-import { resultOf, type SeedResult } from '../../campaign/run-seed.ts'
+import { resultOf, type SeedResult } from '../../scenario/seed-result.ts'
 import type { GroupProtocol } from '../options.ts'
 import { type Condition, ConditionRun, drawCondition } from './condition-run.ts'
 

@@ -1,7 +1,7 @@
 import type { Prng } from '../../../base/prng.ts'
-import type { EventLog } from '../../campaign/event-log.ts'
 import type { NetworkFaults } from '../../campaign/network-faults.ts'
-import type { Sites } from '../../mirroring/sites.ts'
+import type { EventLog } from '../../scenario/event-log.ts'
+import type { Sites } from '../../scenario/sites.ts'
 import type { JobChecker } from './job-checker.ts'
 import type { QueueRunOptions } from './options.ts'
 

@@ -1,4 +1,4 @@
-import { resultOf, type SeedResult } from '../../campaign/run-seed.ts'
+import { resultOf, type SeedResult } from '../../scenario/seed-result.ts'
 import { drawOptions, type QueueRunOptions } from './options.ts'
 import { QueueRun } from './queue-run.ts'
 

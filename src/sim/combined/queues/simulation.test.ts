@@ -3,7 +3,7 @@
 // @seconds 6
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { describeFailure } from '../../campaign/run-seed.ts'
+import { describeFailure } from '../../scenario/seed-result.ts'
 import type { QueueRunOptions } from './options.ts'
 import { runSeed } from './run-seed.ts'
 

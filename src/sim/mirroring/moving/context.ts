@@ -1,5 +1,5 @@
 import type { Millis } from '../../../base/units.ts'
-import type { EventLog } from '../../campaign/event-log.ts'
+import type { EventLog } from '../../scenario/event-log.ts'
 import type { ObservedSite } from '../observed-site.ts'
 
 export const pauseMsMax: Millis = 500

@@ -2,7 +2,7 @@
 // @needs only-cpu
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { describeFailure } from '../../campaign/run-seed.ts'
+import { describeFailure } from '../../scenario/seed-result.ts'
 import { runSeed } from '../run-seed.ts'
 import type { HistoriesOptions } from './options.ts'
 

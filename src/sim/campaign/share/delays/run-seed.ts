@@ -1,4 +1,4 @@
-import { resultOf, type SeedResult } from '../../run-seed.ts'
+import { resultOf, type SeedResult } from '../../../scenario/seed-result.ts'
 import { DelayRun } from './delay-run.ts'
 import { type DelayRunOptions, drawOptions } from './options.ts'
 
