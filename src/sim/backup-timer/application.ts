@@ -79,7 +79,7 @@ export class Application {
     const committed = records.find((it) => it.topic === mainTopic && it.partition === 0)?.offset ?? this.current.committed
     const changes = [{ topic: mainTopic, partition: 0, newOffset: committed }]
     await withAdmin(world, (client) => applyReset(client, { groupId, changes }))
-    this.context.count('commits')
+    this.context.countCommit()
     this.current = { records: [...this.current.records, ...records], committed }
   }
 

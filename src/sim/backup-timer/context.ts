@@ -13,4 +13,5 @@ export interface TimerContext {
   readonly prng: Prng
   /** Adds to an outcome of the report. */
   readonly count: (outcome: string, by?: number) => void
+  readonly countCommit: () => void
 }

@@ -6,5 +6,5 @@ import { TimerRun } from './timer-run.ts'
 export function runSeed(seed: number, { overrides = {} }: { readonly overrides?: Partial<TimerRunOptions> } = {}): Promise<SeedResult> {
   const options = drawOptions(seed, overrides)
   const explained = `An hourly timer creates, prunes and verifies backups, and is never suspended. The steps: ${options.steps.join(', ')}.`
-  return resultOf(seed, new TimerRun(options), { options: JSON.stringify(options), explained })
+  return resultOf(new TimerRun(options), { options: JSON.stringify(options), explained })
 }

@@ -10,7 +10,7 @@ import { runSeed } from './run-seed.ts'
 async function reportOf(seed: number, changes: Partial<TimerRunOptions>, ...outcomes: readonly string[]) {
   const { report, failure } = await runSeed(seed, { overrides: { retention: { keepLast: 1 }, passphrase: undefined, ...changes } })
   if (failure !== null) assert.fail(describeFailure(failure))
-  for (const it of ['restored records', 'pruned backups', ...outcomes]) assert.ok((report?.outcomes?.get(it) ?? 0) > 0, it)
+  for (const it of ['restored records', 'pruned backups', ...outcomes]) assert.ok((report?.outcomes.get(it) ?? 0) > 0, it)
   return report
 }
 

@@ -10,11 +10,8 @@ import { prngFor } from '../campaign/clients/client.ts'
 import type { ClusterWorld } from '../cluster-world.ts'
 import { runCommand } from '../combined/backups/commands.ts'
 import { eventually } from '../combined/context.ts'
-import { increment } from '../restores/context.ts'
-import { Digest } from '../scenario/digest.ts'
 import { Driver } from '../scenario/driver.ts'
-import { EventLog } from '../scenario/event-log.ts'
-import type { RunReport } from '../scenario/run-tracker.ts'
+import { type RunReport, RunTracker } from '../scenario/run-tracker.ts'
 import { Sites } from '../scenario/sites.ts'
 import { SkewedClock } from '../skewed-clock.ts'
 import { MemoryBucket } from '../tiered-storage/memory-bucket.ts'
@@ -35,12 +32,9 @@ const siteNames = ['east', 'east', 'west', 'north'] as const
 
 /** One seed's scenario: the timer fires every hour, while the cluster and the location go through a list of steps. */
 export class TimerRun {
-  readonly eventLog = new EventLog(() => this.now)
+  readonly tracker: RunTracker
   private readonly context: TimerContext
   private readonly driver: Driver
-  private readonly digest = new Digest()
-  private readonly faults = new Map<string, number>()
-  private readonly outcomes = new Map<string, number>()
   private readonly application: Application
   private readonly location: Location
   private readonly timer: BackupTimer
@@ -51,15 +45,16 @@ export class TimerRun {
 
   constructor(options: TimerRunOptions) {
     const sites = new Sites(options.seed)
-    sites.network.onDelivered = (from, to, bytes) => this.digest.add(this.now, `${from}>${to}`, bytes)
-    this.driver = new Driver(sites.clock, () => checkRule(this.now < runMsMax, 'B-11', () => 'the last step does not end'))
+    this.tracker = new RunTracker(options.seed, sites)
+    this.driver = new Driver(this.tracker, () => checkRule(this.now < runMsMax, 'B-11', () => 'the last step does not end'))
     this.context = {
       options,
       sites,
       clock: new SkewedClock(sites.clock, 1),
-      eventLog: this.eventLog,
+      eventLog: this.tracker.eventLog,
       prng: prngFor(options.seed, 'timer run'),
-      count: (outcome, by = 1) => this.outcomes.set(outcome, (this.outcomes.get(outcome) ?? 0) + by),
+      count: this.tracker.count,
+      countCommit: this.tracker.countCommit,
     }
     this.application = new Application(this.context)
     this.location = new Location(this.context)
@@ -67,31 +62,13 @@ export class TimerRun {
     this.world = this.newCluster(siteNames[0])
   }
 
-  onUncaught(error: unknown): void {
-    this.driver.fail(error)
-  }
-
   /** @throws Violation */
   async run(): Promise<RunReport> {
-    const { options, sites } = this.context
     await this.driver.run(this.runSteps())
     const healedAt = this.now
     await this.driver.run(this.healthyHours(1).then(() => this.timer.verify(this.world)))
-    const { commits = 0, ...outcomes } = Object.fromEntries(this.outcomes)
     const acknowledged = this.application.acknowledged.size
-    return {
-      seed: options.seed,
-      digest: this.digest.text,
-      simulatedMs: this.now,
-      events: sites.clock.events,
-      faults: this.faults,
-      outcomes: new Map(Object.entries(outcomes)),
-      acknowledged,
-      commits,
-      moves: 0,
-      operations: acknowledged + commits,
-      healedMs: this.now - healedAt,
-    }
+    return this.tracker.report({ acknowledged, operations: acknowledged + this.tracker.commits, healedMs: this.now - healedAt })
   }
 
   private async runSteps(): Promise<void> {
@@ -107,8 +84,7 @@ export class TimerRun {
   }
 
   private take(step: Step | Mishap): Promise<void> {
-    this.eventLog.record('campaign', `step: ${step}`)
-    increment(this.faults, step)
+    this.tracker.onStep(step)
     return this.steps[step]()
   }
 
@@ -123,7 +99,7 @@ export class TimerRun {
     wrongClock: async () => {
       const { prng } = this.context
       this.timer.clock.wallShiftMs = prng.pick([-1, 1]) * prng.pick([3 * hourMs, 40 * dayMs, 4_000 * dayMs])
-      this.eventLog.record('fault', `the timer's clock is ahead by ${this.timer.clock.wallShiftMs / hourMs} hours`)
+      this.tracker.eventLog.record('fault', `the timer's clock is ahead by ${this.timer.clock.wallShiftMs / hourMs} hours`)
       await this.healthyHours(prng.between(1, 2))
       if (prng.chance(0.3)) await this.take('killedRun')
       this.timer.clock.wallShiftMs = 0
@@ -167,7 +143,7 @@ export class TimerRun {
     const resourceName = resourceType === 'TOPIC' ? prng.pick(['*', mainTopic]) : '*'
     const denied = { ...common, permission: 'DENY', operation: prng.pick(['ALL', 'ALL', 'READ'] as const), resourceName } as const
     await this.application.write(world)
-    this.eventLog.record('fault', `${denied.operation} is denied on ${resourceType} ${resourceName}`)
+    this.tracker.eventLog.record('fault', `${denied.operation} is denied on ${resourceType} ${resourceName}`)
     await withAdmin(world, (client) =>
       createAcls(client, [{ ...common, permission: 'ALLOW', operation: 'ALL', resourceName: '*' }, denied]),
     )
@@ -218,13 +194,13 @@ export class TimerRun {
         count('restores that ask for an id')
         return planOf(this.location.requireLastGood((it) => this.application.isCoveredBy(it)))
       })
-      this.eventLog.record('client', `restore: takes ${plan.backupId}. ${plan.warnings.join(' ')}`)
+      this.tracker.eventLog.record('client', `restore: takes ${plan.backupId}. ${plan.warnings.join(' ')}`)
       if (plan.topics.some((it) => it.state === 'interrupted')) count('continued restores')
       return runBackupRestore(client, store, plan)
     }
     const outcome = await runCommand(this.world, this.location.bucket, command, kill, clock)
     const failure = 'failure' in outcome ? outcome.failure : outcome.value.failed[0]?.message
-    this.eventLog.record('client', `restore: ${failure ?? 'complete'}`)
+    this.tracker.eventLog.record('client', `restore: ${failure ?? 'complete'}`)
     // If an earlier attempt had finished, the timer has already backed up its result. `Application.resume` checks that it is complete.
     if (this.timer.lastGoodSource === this.world && failure?.startsWith('These topics exist') === true) return
     checkRule(failure === undefined || failure === 'killed', 'B-8', () => `the restore fails: ${failure}`)
@@ -262,7 +238,7 @@ export class TimerRun {
   private async rebuild(): Promise<void> {
     for (const id of this.world.nodes.keys()) this.world.kill(id)
     this.world = this.newCluster(this.context.prng.pick(siteNames))
-    this.eventLog.record('fault', `the cluster is lost, and rebuilt with the id ${this.world.clusterId}`)
+    this.tracker.eventLog.record('fault', `the cluster is lost, and rebuilt with the id ${this.world.clusterId}`)
     this.setClocks()
     await this.start(1)
   }
@@ -275,7 +251,7 @@ export class TimerRun {
       quorum,
       ensemble: { name: `zk-${this.names.push(name)}` },
       properties: clusterProperties,
-      onLine: (line) => this.eventLog.onLine(line),
+      onLine: (line) => this.tracker.eventLog.onLine(line),
     })
   }
 

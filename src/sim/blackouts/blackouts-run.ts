@@ -2,7 +2,6 @@ import { discardSetAside } from '../../admin/set-aside/discard.ts'
 import { listSetAside } from '../../admin/set-aside/list.ts'
 import { createTopic } from '../../admin/topic-changes.ts'
 import { Prng } from '../../base/prng.ts'
-import type { Millis } from '../../base/units.ts'
 import { sleep } from '../campaign/clients/client.ts'
 import { CorruptionTracker } from '../campaign/corruption-tracker.ts'
 import { falseAlarmIn } from '../campaign/false-alarms.ts'
@@ -14,12 +13,10 @@ import { eventually } from '../combined/context.ts'
 import { readReplicas } from '../combined/replica-reader.ts'
 import { type IsCommitted, TopicModel } from '../combined/topic-model.ts'
 import { type Load, Writers } from '../combined/writers.ts'
-import { command, increment } from '../restores/context.ts'
+import { command } from '../restores/context.ts'
 import { Operator } from '../restores/operator.ts'
-import { Digest } from '../scenario/digest.ts'
 import { Driver } from '../scenario/driver.ts'
-import { EventLog } from '../scenario/event-log.ts'
-import type { RunReport } from '../scenario/run-tracker.ts'
+import { type RunReport, RunTracker } from '../scenario/run-tracker.ts'
 import type { BlackoutsContext } from './context.ts'
 import { Deleter } from './deleter.ts'
 import { DiskFaults } from './disk-faults.ts'
@@ -33,7 +30,7 @@ const load: Load = { idempotentProducers: 3, pauseMsMax: 160, produceTimeoutMs: 
 
 /** One seed's scenario. For each blackout: start the clients, cut and restore the power, and read every replica. */
 export class BlackoutsRun {
-  readonly eventLog = new EventLog(() => this.context.world.clock.mono())
+  readonly tracker: RunTracker
   private readonly context: BlackoutsContext
   private readonly durability: Durability
   private readonly writers: Writers
@@ -41,15 +38,12 @@ export class BlackoutsRun {
   private readonly checker: SurvivalChecker
   private readonly power: Power
   private readonly driver: Driver
-  private readonly digest = new Digest()
-  private readonly faults = new Map<string, number>()
-  private readonly outcomes = new Map<string, number>()
-  private healedMs: Millis = 0
 
   constructor(options: BlackoutsOptions) {
-    const { eventLog } = this
     const prng = new Prng(options.seed + 89_000_011)
     const world = this.createWorld(options, prng)
+    this.tracker = new RunTracker(options.seed, world)
+    const { eventLog } = this.tracker
     const nodes = new Nodes(world, new NetworkFaults(world.network), eventLog, [], new CorruptionTracker(world))
     const kept = new TopicModel('kept', {})
     const trimmed = [new TopicModel('trimmed', {}), new TopicModel('sole', {})]
@@ -63,10 +57,10 @@ export class BlackoutsRun {
       topics,
       soleNode: prng.pick(nodes.ids.filter((id) => id !== options.badNode)),
       onFault: (name, details) => {
-        increment(this.faults, name)
+        this.tracker.countFault(name)
         eventLog.record('fault', `${name}: ${details}`)
       },
-      count: (outcome) => increment(this.outcomes, outcome),
+      count: this.tracker.count,
     })
     const diskFaults = new DiskFaults(context)
     this.durability = new Durability(context)
@@ -75,7 +69,7 @@ export class BlackoutsRun {
     const deps = { diskFaults, durability: this.durability, deleter: this.deleter }
     this.checker = new SurvivalChecker(context, deps)
     this.power = new Power(context, { ...deps, checker: this.checker })
-    this.driver = new Driver(world.clock, () => {
+    this.driver = new Driver(this.tracker, () => {
       nodes.reapExited()
       return diskFaults.maybeAcceptJournalLoss()
     })
@@ -93,25 +87,22 @@ export class BlackoutsRun {
       node.disk.syncsLate = true
       node.diskDelayMs = () => prng.fraction() * options.diskDelayMs
     }
-    world.network.onDelivered = (from, to, bytes) => this.digest.add(world.clock.mono(), `${from}>${to}`, bytes)
     return world
   }
 
   private onLine(line: LogLine): void {
-    this.eventLog.onLine(line)
-    const alarm = falseAlarmIn(line, { hasOlderMetadata: false, hasEndangeredRecords: this.faults.size > 0 })
-    if (alarm !== null) this.driver.fail(alarm)
-  }
-
-  onUncaught(error: unknown): void {
-    this.driver.fail(error)
+    this.tracker.eventLog.onLine(line)
+    const alarm = falseAlarmIn(line, { hasOlderMetadata: false, hasEndangeredRecords: this.tracker.faults.size > 0 })
+    if (alarm !== null) this.tracker.fail(alarm)
   }
 
   /** @throws Violation */
   async run(): Promise<RunReport> {
     await this.context.world.startAll(20_000)
     await this.driver.run(this.runScenario())
-    return this.report()
+    const { acknowledged, journal } = this.writers
+    const report = this.tracker.report({ acknowledged, commits: journal.committed.length })
+    return { ...report, outcomes: new Map([...report.faults, ...report.outcomes]) }
   }
 
   private async runScenario(): Promise<void> {
@@ -147,7 +138,7 @@ export class BlackoutsRun {
     if (nodes.absent.size > 0) return
     const begin = world.clock.mono()
     await eventually(world, 'REP-15', () => obstacles(world, nodes.ids).join('; ') || null)
-    this.healedMs = Math.max(this.healedMs, world.clock.mono() - begin)
+    this.tracker.onRecovered(begin)
   }
 
   /** @throws Violation */
@@ -173,23 +164,5 @@ export class BlackoutsRun {
       )
       return (await operator.isHealthy()) ? null : 'health still fails'
     })
-  }
-
-  private report(): RunReport {
-    const { clock } = this.context.world
-    const { acknowledged, journal } = this.writers
-    return {
-      seed: this.context.options.seed,
-      digest: this.digest.text,
-      simulatedMs: clock.mono(),
-      events: clock.events,
-      faults: this.faults,
-      outcomes: new Map([...this.faults, ...this.outcomes]),
-      acknowledged,
-      commits: journal.committed.length,
-      moves: 0,
-      operations: acknowledged,
-      healedMs: this.healedMs,
-    }
   }
 }

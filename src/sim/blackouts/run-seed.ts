@@ -6,5 +6,5 @@ import { type BlackoutsOptions, drawOptions } from './options.ts'
 export function runSeed(seed: number, { overrides = {} }: { readonly overrides?: Partial<BlackoutsOptions> } = {}): Promise<SeedResult> {
   const options = drawOptions(seed, overrides)
   const explained = 'All nodes lose power under load, and one may have a bad disk. Every record that a replica still has must be served.'
-  return resultOf(seed, new BlackoutsRun(options), { options: JSON.stringify(options), explained })
+  return resultOf(new BlackoutsRun(options), { options: JSON.stringify(options), explained })
 }

@@ -77,7 +77,7 @@ for (const [name, scenario] of Object.entries(scenarios))
   test(name, async () => {
     const missing = new Set(scenario.outcomes)
     for (let seed = 1; seed <= seedsMax && missing.size > 0; seed += 1)
-      for (const outcome of (await reportOf(seed, scenario)).outcomes?.keys() ?? []) missing.delete(outcome)
+      for (const outcome of (await reportOf(seed, scenario)).outcomes.keys()) missing.delete(outcome)
     assert.deepEqual([...missing], [])
   })
 

@@ -7,9 +7,7 @@ import { createTopic } from '../cluster-requests.ts'
 import { ClusterWorld, type LogLine } from '../cluster-world.ts'
 import { HistoryRecorder } from '../history/recorder.ts'
 import { defaultLink } from '../network-links.ts'
-import { Digest } from '../scenario/digest.ts'
-import { EventLog } from '../scenario/event-log.ts'
-import type { RunReport } from '../scenario/run-tracker.ts'
+import { type RunReport, RunTracker } from '../scenario/run-tracker.ts'
 import { checkRule } from '../violation.ts'
 import { drawBrokerSettings, drawLosslessTopicSettings } from './boundary-settings.ts'
 import { checkHistory } from './check-history.ts'
@@ -59,7 +57,7 @@ const tickMs: Millis = 10
 
 /** One run of the cluster simulation: a cluster, its clients and its faults. */
 export class CampaignRun {
-  readonly eventLog: EventLog
+  readonly tracker: RunTracker
   private readonly options: CampaignOptions
   private readonly plan: readonly PlannedFault[]
   private readonly world: ClusterWorld
@@ -71,7 +69,6 @@ export class CampaignRun {
   private readonly replicaChecker: ReplicaChecker
   private readonly quorumChecker: QuorumChecker | EnsembleChecker
   private readonly recorder: HistoryRecorder
-  private readonly digest = new Digest()
   private readonly prng: Prng
   private readonly context: ClientContext
   private readonly workload: Workload
@@ -83,24 +80,23 @@ export class CampaignRun {
   /** The clients of a run with a lasting fault. */
   private readonly defaultClients: TopicClients | null = null
   private readonly repair: RepairWorkload | null
-  private uncaught: Error | null = null
   private nextCheckAt = 0
-  private healedMs = 0
 
   constructor(options: CampaignOptions, plan: readonly PlannedFault[]) {
     this.options = options
     this.plan = plan
     this.prng = new Prng(options.seed + 11_000_027)
-    this.eventLog = new EventLog(() => this.world.clock.mono())
     this.world = this.createWorld()
+    this.tracker = new RunTracker(options.seed, this.world)
+    const { eventLog } = this.tracker
     this.networkFaults = new NetworkFaults(this.world.network, { ...defaultLink, jitterMs: options.jitterMs })
-    this.recorder = new HistoryRecorder((line) => this.digest.add(this.world.clock.mono(), line))
+    this.recorder = new HistoryRecorder((line) => this.tracker.digest.add(this.world.clock.mono(), line))
     const clients = [...placesOf(options), ...transactionPlacesOf(options.transactions), ...sharePlacesOf(options.share)]
     clients.push(...applicationsOf(options.applications).map((it) => it.name))
     this.corruption = new CorruptionTracker(this.world)
-    this.nodes = new Nodes(this.world, this.networkFaults, this.eventLog, clients, this.corruption)
+    this.nodes = new Nodes(this.world, this.networkFaults, eventLog, clients, this.corruption)
     this.lossPolicy = new DataLossPolicy(this.world, this.nodes, this.corruption, options.durable)
-    const { world, networkFaults, nodes, eventLog, prng, lossPolicy, corruption } = this
+    const { world, networkFaults, nodes, prng, lossPolicy, corruption } = this
     this.faults = new Faults({ world, networkFaults, nodes, eventLog, prng, lossPolicy, corruption, clients, topic })
     this.replicaChecker = new ReplicaChecker(world, corruption, [shareStateTopic, ...(this.deletesRecords ? [topic] : [])])
     this.quorumChecker = world.ensemble === null ? new QuorumChecker(world) : new EnsembleChecker(world, world.ensemble)
@@ -159,15 +155,15 @@ export class CampaignRun {
       node.disk.syncsLate = true
       if (options.diskDelayMs > 0) node.diskDelayMs = () => this.prng.fraction() * options.diskDelayMs
     }
-    world.network.onDelivered = (from, to, bytes) => this.digest.add(world.clock.mono(), `${from}>${to}`, bytes)
     return world
   }
 
   /** The data-loss policy leaves a complete leader, so only a corrupt replica has reason to be set aside. */
   private onLine(line: LogLine): void {
-    this.eventLog.onLine(line)
+    this.tracker.eventLog.onLine(line)
     this.slow?.onLine(line)
-    this.uncaught ??= falseAlarmIn(line, { hasOlderMetadata: false, hasEndangeredRecords: this.corruption.wasCorrupted(line.node) })
+    const alarm = falseAlarmIn(line, { hasOlderMetadata: false, hasEndangeredRecords: this.corruption.wasCorrupted(line.node) })
+    if (alarm !== null) this.tracker.fail(alarm)
   }
 
   /** @throws Violation */
@@ -176,7 +172,7 @@ export class CampaignRun {
     await world.startAll(20_000)
     const hasShareGroup = options.share !== null
     const settings = options.hasBoundarySettings ? drawLosslessTopicSettings(new Prng(options.seed + 17_000_023), { hasShareGroup }) : {}
-    this.eventLog.record(
+    this.tracker.eventLog.record(
       'campaign',
       `broker settings ${JSON.stringify(boundaryPropertiesOf(options))}, topic settings ${JSON.stringify(settings)}`,
       true,
@@ -188,7 +184,7 @@ export class CampaignRun {
     await this.transactions?.prepare(options.replicationFactor, configs)
     await this.share?.start()
     await this.applications?.start(options.replicationFactor)
-    this.eventLog.record('campaign', `${options.nodes} nodes are serving; faults begin`)
+    this.tracker.eventLog.record('campaign', `${options.nodes} nodes are serving; faults begin`)
     this.workload.start()
     this.transactions?.start()
     await ((this.partial ?? this.slow)?.runFault(options.faultsMs) ?? this.repair?.runOutages() ?? this.faultsPhase())
@@ -202,7 +198,7 @@ export class CampaignRun {
     const found = error instanceof DiskError ? /^\/(?:data|metadata)\/(\d+)/.exec(error.path)?.[1] : undefined
     const reason = error instanceof Error ? error : new Error(String(error))
     if (found === undefined) {
-      this.uncaught ??= reason
+      this.tracker.fail(reason)
       return
     }
     const life = this.nodes.incarnationOf(Number(found))
@@ -210,21 +206,15 @@ export class CampaignRun {
   }
 
   private report(): RunReport {
-    const { clock } = this.world
     const journal = (this.applications ?? this.share)?.journal
-    return {
-      seed: this.options.seed,
-      digest: this.digest.text,
-      simulatedMs: clock.mono(),
-      events: clock.events,
+    return this.tracker.report({
       faults: this.defaultClients === null ? this.faults.counts : new Map([[this.options.slow?.part ?? 'partial', 1]]),
       ...(journal === undefined ? {} : { outcomes: journal.outcomes }),
       acknowledged: this.acknowledged,
       commits: (this.transactions ?? this.applications)?.commits ?? 0,
       moves: this.repair?.checker.completedMoves ?? 0,
       operations: this.recorder.history.size,
-      healedMs: this.healedMs,
-    }
+    })
   }
 
   private check(): void {
@@ -258,7 +248,7 @@ export class CampaignRun {
     const stepMs = this.defaultClients === null ? tickMs : checkIntervalMs
     while (clock.mono() < time) {
       await clock.advance(Math.min(stepMs, time - clock.mono()))
-      if (this.uncaught !== null) throw this.uncaught
+      this.tracker.throwIfFailed()
       const isDue = this.faults.nextEnd <= clock.mono()
       this.nodes.reapExited()
       this.faults.endDue()
@@ -271,7 +261,7 @@ export class CampaignRun {
   // --- Recovery ---
 
   private async healPhase(): Promise<void> {
-    this.eventLog.record('campaign', 'faults end')
+    this.tracker.eventLog.record('campaign', 'faults end')
     this.workload.stopDisruptions()
     this.transactions?.stopDisruptions()
     this.share?.stopDisruptions()
@@ -279,12 +269,12 @@ export class CampaignRun {
     const away = this.options.healsInTwoSteps ? this.pickNodeToKeepDown() : null
     this.faults.endAll()
     if (away !== null) {
-      this.eventLog.record('fault', `node ${away} stays down; the others must make progress without it`)
+      this.tracker.eventLog.record('fault', `node ${away} stays down; the others must make progress without it`)
       this.nodes.kill(away)
       await this.demandProgress(this.nodes.ids.filter((id) => id !== away))
     }
     this.startAll(null)
-    this.eventLog.record('campaign', 'all nodes are started')
+    this.tracker.eventLog.record('campaign', 'all nodes are started')
     await this.demandProgress(this.nodes.ids)
   }
 
@@ -301,7 +291,8 @@ export class CampaignRun {
 
   /** A failed log directory stays offline until the next start. Restarts such nodes, as an operator would after repairing the disk. */
   private restartNodesWithOfflineDirectories(alive: readonly NodeId[]): void {
-    const { nodes, world, eventLog } = this
+    const { nodes, world } = this
+    const { eventLog } = this.tracker
     for (const id of alive) {
       const known = world.image().brokers.byId(id)?.logDirs.length ?? Infinity
       if (nodes.incarnationOf(id)?.started !== true || nodes.isStopping(id) || known >= world.node(id).config.logDirs.length) continue
@@ -334,8 +325,8 @@ export class CampaignRun {
         ...(stalledApplications?.() ?? []),
       ]
     })
-    this.healedMs = Math.max(this.healedMs, clock.mono() - begin)
-    this.eventLog.record('campaign', `recovered after ${(clock.mono() - begin).toFixed(0)} ms`)
+    this.tracker.onRecovered(begin)
+    this.tracker.eventLog.record('campaign', `recovered after ${(clock.mono() - begin).toFixed(0)} ms`)
   }
 
   /** @throws Violation */

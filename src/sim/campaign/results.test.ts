@@ -4,7 +4,17 @@ import { addReport, emptyTotals, resultsHeader, resultsRow, nextSeed } from './r
 
 test('a campaign is recorded as one row, and the next campaign starts at the following seed', () => {
   const totals = emptyTotals()
-  const report = { digest: '', events: 10, operations: 4, healedMs: 50, acknowledged: 7, moves: 0, commits: 2, simulatedMs: 1_800_000 }
+  const report = {
+    digest: '',
+    outcomes: new Map<string, number>(),
+    events: 10,
+    operations: 4,
+    healedMs: 50,
+    acknowledged: 7,
+    moves: 0,
+    commits: 2,
+    simulatedMs: 1_800_000,
+  }
   addReport(totals, { ...report, seed: 11, faults: new Map([['kill', 2]]) })
   addReport(totals, {
     ...report,

@@ -1,4 +1,4 @@
-import type { RunReport } from '../scenario/run-tracker.ts'
+import { addCounts, type RunReport } from '../scenario/run-tracker.ts'
 
 /** The totals of a campaign. */
 export interface CampaignTotals {
@@ -37,8 +37,8 @@ export function addReport(totals: CampaignTotals, report: RunReport): void {
   totals.acknowledged += report.acknowledged
   totals.commits += report.commits
   totals.moves += report.moves
-  for (const [kind, count] of report.faults) totals.faults.set(kind, (totals.faults.get(kind) ?? 0) + count)
-  for (const [name, count] of report.outcomes ?? []) totals.outcomes.set(name, (totals.outcomes.get(name) ?? 0) + count)
+  addCounts(totals.faults, report.faults)
+  addCounts(totals.outcomes, report.outcomes)
 }
 
 export const resultsHeader = `# Cluster simulation results

@@ -15,5 +15,5 @@ export interface SeedOptions {
 export async function runSeed(seed: number, { overrides = {}, plan }: SeedOptions = {}): Promise<SeedResult> {
   const options = drawOptions(seed, overrides)
   const run = new CampaignRun(options, plan ?? drawPlan(options))
-  return resultOf(seed, run, { options: describeOptions(options), explained: explainOptions(options) })
+  return resultOf(run, { options: describeOptions(options), explained: explainOptions(options) })
 }

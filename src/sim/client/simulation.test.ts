@@ -33,7 +33,7 @@ test('applications on the client survive faults, with the same digest in two run
   const overrides = { ...small, applications: everyRole }
   const { outcomes, digest } = await reportOf(1, { overrides })
   for (const name of ['records reported as not stored', 'failed handlers', 'dead letters', 'records copied exactly once'])
-    assert.ok((outcomes?.get(name) ?? 0) > 0, name)
+    assert.ok((outcomes.get(name) ?? 0) > 0, name)
   assert.equal((await reportOf(1, { overrides })).digest, digest)
 })
 
@@ -41,8 +41,8 @@ test('a group whose members only join and close handles no record twice', async 
   const roles = { hasTransactor: false, pipelineInstances: 0, hasReader: false }
   const applications = { ...everyRole, ...roles, uptimeMs: 1_000, disruptions: ['close'] } as const
   const { outcomes } = await reportOf(2, { overrides: { ...small, quorum: 'zookeeper', hasAdmin: false, applications }, plan: [] })
-  assert.ok((outcomes?.get('application closes') ?? 0) > 0)
-  assert.equal(outcomes?.get('records handled again'), 0)
+  assert.ok((outcomes.get('application closes') ?? 0) > 0)
+  assert.equal(outcomes.get('records handled again'), 0)
 })
 
 test('classic groups survive faults with every option', async () => {
@@ -51,7 +51,7 @@ test('classic groups survive faults with every option', async () => {
   const applications = { ...everyRole, groupProtocol: 'classic', failureProbability: 0.05, features } as const
   const { outcomes } = await reportOf(1, { overrides: { ...small, applications } })
   for (const name of ['classic joins', 'seeks', 'starts from a database', 'records copied exactly once'])
-    assert.ok((outcomes?.get(name) ?? 0) > 0, name)
+    assert.ok((outcomes.get(name) ?? 0) > 0, name)
 })
 
 for (const groupProtocol of ['consumer', 'classic'] as const)
@@ -59,9 +59,9 @@ for (const groupProtocol of ['consumer', 'classic'] as const)
     const roles = { hasTransactor: false, pipelineInstances: 0, hasReader: false, failureProbability: 0, features: { hasCallbacks: true } }
     const applications = { ...everyRole, ...roles, groupProtocol, uptimeMs: 1_000, disruptions: ['close'] } as const
     const { outcomes } = await reportOf(2, { overrides: { ...small, hasAdmin: false, applications }, plan: [] })
-    assert.ok((outcomes?.get('starts from a database') ?? 0) > small.partitions)
-    assert.equal(outcomes?.get('partitions taken before onRevoke ended'), 0)
-    assert.equal(outcomes?.get('records handled again'), 0)
+    assert.ok((outcomes.get('starts from a database') ?? 0) > small.partitions)
+    assert.equal(outcomes.get('partitions taken before onRevoke ended'), 0)
+    assert.equal(outcomes.get('records handled again'), 0)
   })
 
 for (let seed = 1; seed <= furtherSeeds; seed += 1) {

@@ -8,14 +8,12 @@ import { NetworkFaults } from '../campaign/network-faults.ts'
 import { Nodes } from '../campaign/nodes.ts'
 import type { LogLine } from '../cluster-world.ts'
 import { beginNodeFault } from '../mirroring/faults.ts'
-import { command, increment, shuffled, someOf, waitFor } from '../restores/context.ts'
+import { command, shuffled, someOf, waitFor } from '../restores/context.ts'
 import { RestoreFaults } from '../restores/faults.ts'
 import { ensembleMedium, volumesOf } from '../restores/media.ts'
 import { Operator } from '../restores/operator.ts'
-import { Digest } from '../scenario/digest.ts'
 import { Driver } from '../scenario/driver.ts'
-import { EventLog } from '../scenario/event-log.ts'
-import type { RunReport } from '../scenario/run-tracker.ts'
+import { type RunReport, RunTracker } from '../scenario/run-tracker.ts'
 import { Sites } from '../scenario/sites.ts'
 import { tieringTiming } from '../tiered-storage/options.ts'
 import { Absence } from './absence.ts'
@@ -37,7 +35,7 @@ const checkIntervalMs: Millis = 250
 
 /** One seed's scenario: a list of steps under the load of all features, and then the comparison of all replicas. */
 export class CombinedRun {
-  readonly eventLog = new EventLog(() => this.context.world.clock.mono())
+  readonly tracker: RunTracker
   private readonly context: CombinedContext
   private readonly driver: Driver
   private readonly owner: Owner
@@ -45,19 +43,17 @@ export class CombinedRun {
   private readonly backups: Backups | null
   private readonly operator: Operator
   private readonly restores: RestoreFaults
-  private readonly digest = new Digest()
-  private readonly faultCounts = new Map<string, number>()
-  private readonly outcomes = new Map<string, number>()
   private readonly nodeFaults: Period[] = []
   private lastAbsent: NodeId = 1
   private hasConflict = false
-  private healedMs: Millis = 0
   private nextCheckAt: Millis = 0
 
   constructor(options: CombinedOptions) {
-    const context = (this.context = this.createContext(options))
+    const sites = new Sites(options.seed)
+    this.tracker = new RunTracker(options.seed, sites)
+    const context = (this.context = this.createContext(options, sites))
     const { world, nodes, count } = context
-    this.driver = new Driver(world.clock, () => this.onTick())
+    this.driver = new Driver(this.tracker, () => this.onTick())
     this.owner = new Owner(context)
     this.applications = new Applications(context, this.owner)
     this.backups = options.backups === null ? null : new Backups(context, options.backups, this.applications, this.driver)
@@ -74,11 +70,10 @@ export class CombinedRun {
     })
   }
 
-  private createContext(options: CombinedOptions): CombinedContext {
-    const { eventLog } = this
+  private createContext(options: CombinedOptions, sites: Sites): CombinedContext {
+    const { eventLog, count, fail } = this.tracker
     const { seed, quorum, brokers, diskDelayMs } = options
     const prng = new Prng(seed + 59_000_011)
-    const sites = new Sites(seed)
     const onLine = (line: LogLine) => this.onLine(line)
     const world = sites.add('main', {
       nodes: brokers,
@@ -93,15 +88,9 @@ export class CombinedRun {
       node.disk.syncsLate = true
       if (diskDelayMs > 0) node.diskDelayMs = () => prng.fraction() * diskDelayMs
     }
-    sites.network.onDelivered = (from, to, bytes) => this.digest.add(sites.clock.mono(), `${from}>${to}`, bytes)
     const networkFaults = new NetworkFaults(sites.network)
     const nodes = new Nodes(world, networkFaults, eventLog, [], new CorruptionTracker(world))
-    const count = (outcome: string, by = 1) => increment(this.outcomes, outcome, by)
-    return { options: { ...options, hasBlockImages: false }, world, source, sites, nodes, networkFaults, eventLog, prng, count }
-  }
-
-  onUncaught(error: unknown): void {
-    this.driver.fail(error)
+    return { options: { ...options, hasBlockImages: false }, world, source, sites, nodes, networkFaults, eventLog, prng, count, fail }
   }
 
   /** @throws Violation */
@@ -121,7 +110,7 @@ export class CombinedRun {
     const verified = this.verify()
     await driver.run(verified)
     await backups?.checkRestores(await verified, this.nodeFaults)
-    return this.report()
+    return this.tracker.report({ acknowledged: applications.acknowledged, commits: applications.commits })
   }
 
   private async runStep(step: Step): Promise<void> {
@@ -157,7 +146,7 @@ export class CombinedRun {
       await sleep(world, 3_000)
     },
     olderMetadata: async () => {
-      increment(this.faultCounts, 'olderMetadata')
+      this.tracker.countFault('olderMetadata')
       this.owner.expectRecovery()
       await this.restores.inject('olderMetadata')
       // `health` still passes until the brokers have seen the restored metadata.
@@ -179,7 +168,7 @@ export class CombinedRun {
   private beginFault(kind: NodeFaultKind, id: NodeId): () => void {
     const { world, eventLog, networkFaults } = this.context
     const { description, end } = beginNodeFault(kind, this.context, id, networkFaults)
-    increment(this.faultCounts, kind)
+    this.tracker.countFault(kind)
     this.nodeFaults.push({ from: world.clock.mono(), to: Infinity })
     eventLog.record('fault', description)
     return () => {
@@ -222,7 +211,7 @@ export class CombinedRun {
     for (const fault of this.nodeFaults) fault.to = Math.min(fault.to, begin)
     await this.operator.recover()
     await eventually(world, 'REP-15', () => (nodes.allServe && world.activeController() !== null ? null : 'a node is not serving'))
-    this.healedMs = Math.max(this.healedMs, world.clock.mono() - begin)
+    this.tracker.onRecovered(begin)
   }
 
   /** C-1 to C-4. The coordinators are checked on the node that was absent, because their state comes from its logs. */
@@ -256,31 +245,13 @@ export class CombinedRun {
   }
 
   private onLine(line: LogLine): void {
-    this.eventLog.onLine(line)
+    this.tracker.eventLog.onLine(line)
     this.hasConflict ||= line.event === 'metadata-conflict'
     const alarm = falseAlarmIn(line, { hasOlderMetadata: this.hasOlderMetadata, hasEndangeredRecords: this.hasOlderMetadata })
-    if (alarm !== null) this.driver.fail(alarm)
+    if (alarm !== null) this.tracker.fail(alarm)
   }
 
   private get hasOlderMetadata(): boolean {
-    return this.faultCounts.has('olderMetadata')
-  }
-
-  private report(): RunReport {
-    const { world, options } = this.context
-    const { acknowledged, commits } = this.applications
-    return {
-      seed: options.seed,
-      digest: this.digest.text,
-      simulatedMs: world.clock.mono(),
-      events: world.clock.events,
-      faults: this.faultCounts,
-      outcomes: this.outcomes,
-      acknowledged,
-      commits,
-      moves: 0,
-      operations: acknowledged,
-      healedMs: this.healedMs,
-    }
+    return this.tracker.faults.has('olderMetadata')
   }
 }

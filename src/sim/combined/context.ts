@@ -18,6 +18,8 @@ export interface CombinedContext extends RunContext {
   readonly networkFaults: NetworkFaults
   /** Adds to an outcome of the report. */
   readonly count: (outcome: string, by?: number) => void
+  /** Ends the run from a task that nothing awaits yet. */
+  readonly fail: (error: unknown) => void
 }
 
 const waitMsMax: Millis = 30_000

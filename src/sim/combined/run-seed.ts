@@ -9,5 +9,5 @@ export function runSeed(seed: number, { overrides = {} }: { readonly overrides?:
     `${options.brokers} nodes run transactions on compacted and tiered topics, groups, a share group, schemas and a mirror. ` +
     `The steps: ${options.steps.join(', ')}. The changes after the backup: ${options.changes.join(', ') || 'none'}.` +
     (options.backups === null ? '' : ' `odradek backup` runs throughout, and some of its backups are restored into new clusters.')
-  return resultOf(seed, new CombinedRun(options), { options: JSON.stringify(options), explained })
+  return resultOf(new CombinedRun(options), { options: JSON.stringify(options), explained })
 }

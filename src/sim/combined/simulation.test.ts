@@ -14,9 +14,9 @@ async function reportOf(overrides: Partial<CombinedOptions>) {
   return report
 }
 
-function assertOutcomes(outcomes: ReadonlyMap<string, number> | undefined, names: readonly string[]): void {
+function assertOutcomes(outcomes: ReadonlyMap<string, number>, names: readonly string[]): void {
   assert.deepEqual(
-    names.filter((it) => outcomes?.has(it) !== true),
+    names.filter((it) => !outcomes.has(it)),
     [],
   )
 }

@@ -9,8 +9,7 @@ import { prngFor, sleep } from '../campaign/clients/client.ts'
 import { allPartitions, transactionalTopic } from '../campaign/transactions/context.ts'
 import type { ProducerIdentity } from '../campaign/transactions/journal.ts'
 import { createTopic } from '../cluster-requests.ts'
-import type { EventLog } from '../scenario/event-log.ts'
-import type { RunReport } from '../scenario/run-tracker.ts'
+import type { RunReport, RunTracker } from '../scenario/run-tracker.ts'
 import { bootstrapServersOf, residentClientId } from '../scenario/sites.ts'
 import { checkRule } from '../violation.ts'
 import { CleanedTopic, cleanedTopic } from './cleaned-topic.ts'
@@ -42,7 +41,7 @@ interface Side {
 
 /** One seed's scenario: link two clusters, switch and fail back several times, and compare them. */
 export class MirroringRun {
-  readonly eventLog: EventLog
+  readonly tracker: RunTracker
   private readonly options: MirroringOptions
   private readonly pair: Pair
   private readonly prng: Prng
@@ -53,15 +52,11 @@ export class MirroringRun {
   constructor(options: MirroringOptions) {
     this.options = options
     this.pair = new Pair(options)
-    this.eventLog = this.pair.eventLog
+    this.tracker = this.pair.tracker
     this.prng = prngFor(options.seed, 'scenario')
     this.cleaned = options.cleanupPolicy === null ? null : new CleanedTopic(options.cleanupPolicy, options.seed)
     this.moving = options.hasMovingClients ? new MovingClients(this.pair, options.seed) : null
     this.topics = this.cleaned === null ? [transactionalTopic] : [transactionalTopic, cleanedTopic]
-  }
-
-  onUncaught(error: unknown): void {
-    this.pair.onUncaught(error)
   }
 
   /** @throws Violation */
@@ -85,25 +80,20 @@ export class MirroringRun {
     const { clock } = pair.east.world
     const faultsEndedAt = clock.mono()
     await this.finish(source, destination)
-    return {
-      seed: options.seed,
-      digest: pair.digest.text,
-      simulatedMs: clock.mono(),
-      events: clock.events,
+    return this.tracker.report({
       faults: pair.faults.counts,
       acknowledged: source.producers.acknowledged + destination.producers.acknowledged,
       commits: source.producers.journal.committed.length + destination.producers.journal.committed.length,
-      moves: 0,
       operations: pair.commands,
       healedMs: clock.mono() - faultsEndedAt,
-    }
+    })
   }
 
   private sideOf(site: ObservedSite): Side {
     const { seed } = this.options
     return {
       site,
-      producers: new Producers(site, this.eventLog, seed, residentClientId),
+      producers: new Producers(site, this.tracker.eventLog, seed, residentClientId),
       consumer: new Consumer(site, seed),
       diverged: new Map(),
     }
@@ -206,7 +196,7 @@ export class MirroringRun {
 
   private beginOutage(kind: SwitchKind, source: ObservedSite): () => void {
     if (kind !== 'killed' && kind !== 'partitioned') return () => {}
-    this.eventLog.record('fault', `${source.name} is ${kind}`)
+    this.tracker.eventLog.record('fault', `${source.name} is ${kind}`)
     return kind === 'killed' ? this.pair.faults.killSite(source) : this.pair.faults.partitionSites()
   }
 

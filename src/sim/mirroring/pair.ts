@@ -7,8 +7,7 @@ import { falseAlarmIn } from '../campaign/false-alarms.ts'
 import { between, NetworkFaults } from '../campaign/network-faults.ts'
 import type { LogLine } from '../cluster-world.ts'
 import { hasSettled } from '../manual-clock.ts'
-import { Digest } from '../scenario/digest.ts'
-import { EventLog } from '../scenario/event-log.ts'
+import { RunTracker } from '../scenario/run-tracker.ts'
 import { Sites } from '../scenario/sites.ts'
 import { checkRule } from '../violation.ts'
 import { cleanedTopic, cleanupProperties } from './cleaned-topic.ts'
@@ -32,8 +31,7 @@ export class Pair {
   readonly east: ObservedSite
   readonly west: ObservedSite
   readonly faults: PairFaults
-  readonly digest = new Digest()
-  readonly eventLog = new EventLog(() => this.sites.clock.mono())
+  readonly tracker: RunTracker
   /** The attempts of commands. */
   commands = 0
   /** Checked after every step. */
@@ -42,23 +40,17 @@ export class Pair {
   private readonly sites: Sites
   private readonly prng: Prng
   private steps = 0
-  private uncaught: Error | null = null
 
   constructor(options: MirroringOptions) {
     this.options = options
     this.prng = prngFor(options.seed, 'operator')
     this.sites = new Sites(options.seed)
-    const { network, clock } = this.sites
-    network.onDelivered = (from, to, bytes) => this.digest.add(clock.mono(), `${from}>${to}`, bytes)
-    const networkFaults = new NetworkFaults(network)
+    this.tracker = new RunTracker(options.seed, this.sites)
+    const networkFaults = new NetworkFaults(this.sites.network)
     this.east = this.addSite('east', networkFaults)
     this.west = this.addSite('west', networkFaults)
     networkFaults.begin(between(this.east.nodes.places, this.west.nodes.places, { delayMs: options.latencyMs }))
-    this.faults = new PairFaults(options, this.east, this.west, networkFaults, this.eventLog)
-  }
-
-  onUncaught(error: unknown): void {
-    this.uncaught ??= error instanceof Error ? error : new Error(String(error))
+    this.faults = new PairFaults(options, this.east, this.west, networkFaults, this.tracker.eventLog)
   }
 
   async advance(durationMs: Millis): Promise<void> {
@@ -90,17 +82,17 @@ export class Pair {
       const client = site.world.admin('operator')
       if (isDisturbed && prng.chance(this.options.interruptProbability))
         this.sites.clock.after(prng.below(prng.pick(interruptAfterMsMax)), client.close)
-      this.eventLog.record('campaign', command)
+      this.tracker.eventLog.record('campaign', command)
       this.commands += 1
       try {
         const result = await this.run('M-10', command, action(client))
-        this.eventLog.record('campaign', `${command} succeeded`)
+        this.tracker.eventLog.record('campaign', `${command} succeeded`)
         return result
       } catch (error) {
         if (!(error instanceof AdminError)) throw error
         const failure = `${command} failed with ${error.code}: ${error.message}`
         checkRule(isDisturbed, 'M-10', () => `${failure}\n${this.describeReplicas()}`)
-        this.eventLog.record('campaign', failure)
+        this.tracker.eventLog.record('campaign', failure)
       } finally {
         client.close()
       }
@@ -120,7 +112,7 @@ export class Pair {
   private async step(): Promise<void> {
     this.faults.tick()
     await this.sites.clock.advance(stepMs)
-    if (this.uncaught !== null) throw this.uncaught
+    this.tracker.throwIfFailed()
     this.steps += 1
     for (const site of [this.east, this.west]) {
       site.nodes.reapExited()
@@ -145,11 +137,12 @@ export class Pair {
     // After a forced switch, the old primary may hold committed records that the new one lacks.
     const hasEndangeredRecords = !this.options.switches.every(isPromotion)
     const onLine = (line: LogLine) => {
-      this.eventLog.onLine({ ...line, message: `(${name}) ${line.message}` })
-      this.uncaught ??= falseAlarmIn(line, { hasOlderMetadata: false, hasEndangeredRecords })
+      this.tracker.eventLog.onLine({ ...line, message: `(${name}) ${line.message}` })
+      const alarm = falseAlarmIn(line, { hasOlderMetadata: false, hasEndangeredRecords })
+      if (alarm !== null) this.tracker.fail(alarm)
     }
     const world = this.sites.add(name, { ...cluster, properties, onLine, survivesCrashes: true })
-    return new ObservedSite(name, world, networkFaults, this.eventLog)
+    return new ObservedSite(name, world, networkFaults, this.tracker.eventLog)
   }
 
   private describeReplicas(): string {

@@ -9,5 +9,5 @@ export function runSeed(seed: number, { overrides = {} }: { readonly overrides?:
     isPromotion(it) ? `a promotion${it === 'redirect' ? ' with a redirect' : ''}` : `a failover from a ${it} source`,
   )
   const explained = `West mirrors east. The sites exchange roles by ${switches.join(', then ')}. A failback follows each switch.`
-  return resultOf(seed, new MirroringRun(options), { options: JSON.stringify(options), explained })
+  return resultOf(new MirroringRun(options), { options: JSON.stringify(options), explained })
 }

@@ -54,10 +54,6 @@ export async function stopNode(context: RunContext, id: NodeId): Promise<void> {
   nodes.kill(id)
 }
 
-export function increment(counts: Map<string, number>, name: string, by = 1): void {
-  counts.set(name, (counts.get(name) ?? 0) + by)
-}
-
 export function shuffled<T>(prng: Prng, items: readonly T[]): T[] {
   return items
     .map((item) => ({ item, key: prng.fraction() }))

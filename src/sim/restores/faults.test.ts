@@ -9,7 +9,7 @@ import { NetworkFaults } from '../campaign/network-faults.ts'
 import { Nodes } from '../campaign/nodes.ts'
 import { ClusterWorld } from '../cluster-world.ts'
 import { Driver } from '../scenario/driver.ts'
-import { EventLog } from '../scenario/event-log.ts'
+import { RunTracker } from '../scenario/run-tracker.ts'
 import { command, type RunContext } from './context.ts'
 import { RestoreFaults } from './faults.ts'
 import { ensembleMedium } from './media.ts'
@@ -17,7 +17,8 @@ import { Operator } from './operator.ts'
 
 async function setUp(t: TestContext) {
   const world = new ClusterWorld(3, 1, {}, { quorum: 'zookeeper' })
-  const eventLog = new EventLog(() => world.clock.mono())
+  const tracker = new RunTracker(1, world)
+  const { eventLog } = tracker
   const nodes = new Nodes(world, new NetworkFaults(world.network), eventLog, [], new CorruptionTracker(world))
   const prng = new Prng(1)
   // The fault then stops no node.
@@ -33,7 +34,7 @@ async function setUp(t: TestContext) {
     operator,
   })
   await world.startAll()
-  return { context, operator, faults, remedies, driver: new Driver(world.clock, () => nodes.reapExited()) }
+  return { context, operator, faults, remedies, driver: new Driver(tracker, () => nodes.reapExited()) }
 }
 
 test('the operator waits for running nodes to notice a restored ensemble, and recovers the metadata', async (t) => {

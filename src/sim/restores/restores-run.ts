@@ -1,19 +1,16 @@
 import { Prng } from '../../base/prng.ts'
-import type { Millis } from '../../base/units.ts'
 import { sleep } from '../campaign/clients/client.ts'
 import { CorruptionTracker } from '../campaign/corruption-tracker.ts'
 import { falseAlarmIn } from '../campaign/false-alarms.ts'
 import { NetworkFaults } from '../campaign/network-faults.ts'
 import { Nodes } from '../campaign/nodes.ts'
 import { ClusterWorld, type LogLine } from '../cluster-world.ts'
-import { Digest } from '../scenario/digest.ts'
 import { Driver } from '../scenario/driver.ts'
-import { EventLog } from '../scenario/event-log.ts'
-import type { RunReport } from '../scenario/run-tracker.ts'
+import { type RunReport, RunTracker } from '../scenario/run-tracker.ts'
 import { checkRule } from '../violation.ts'
 import { Applications } from './applications.ts'
 import { Changes } from './changes.ts'
-import { increment, type RunContext } from './context.ts'
+import { type RunContext } from './context.ts'
 import { RestoreFaults } from './faults.ts'
 import { ensembleMedium, volumesOf } from './media.ts'
 import { Operator } from './operator.ts'
@@ -25,7 +22,7 @@ const verificationsMax = 4
 
 /** One seed's scenario. For each fault: take a backup, change the cluster, inject the fault, apply the remedies and read everything. */
 export class RestoresRun {
-  readonly eventLog = new EventLog(() => this.context.world.clock.mono())
+  readonly tracker: RunTracker
   private readonly options: RestoresOptions
   private readonly context: RunContext
   private readonly checker: RecordChecker
@@ -34,24 +31,21 @@ export class RestoresRun {
   private readonly operator: Operator
   private readonly faults: RestoreFaults
   private readonly driver: Driver
-  private readonly digest = new Digest()
-  private readonly faultCounts = new Map<string, number>()
-  private readonly outcomes = new Map<string, number>()
-  private healedMs: Millis = 0
 
   constructor(options: RestoresOptions) {
     this.options = options
-    const { eventLog } = this
     const prng = new Prng(options.seed + 47_000_011)
     const world = this.createWorld(prng)
+    this.tracker = new RunTracker(options.seed, world)
+    const { eventLog } = this.tracker
     const nodes = new Nodes(world, new NetworkFaults(world.network), eventLog, [], new CorruptionTracker(world))
     this.context = { options, world, nodes, eventLog, prng }
-    this.driver = new Driver(world.clock, () => nodes.reapExited())
+    this.driver = new Driver(this.tracker, () => nodes.reapExited())
     const media = [...volumesOf(world, options.hasBlockImages), ...(world.ensemble === null ? [] : [ensembleMedium(world.ensemble)])]
     this.checker = new RecordChecker(media, () => world.clock.mono())
     this.applications = new Applications(this.context, this.checker)
     this.changes = new Changes(this.context, this.applications, this.checker)
-    this.operator = new Operator(this.context, (remedy) => increment(this.outcomes, remedy))
+    this.operator = new Operator(this.context, this.tracker.count)
     const { checker, applications, changes, operator } = this
     nodes.excusesExit = (id, reason) => this.mayHaveOlderMetadata && operator.onExit(id, reason)
     this.faults = new RestoreFaults(this.context, { media, checker, applications, changes, operator })
@@ -70,31 +64,27 @@ export class RestoresRun {
       node.disk.syncsLate = true
       if (diskDelayMs > 0) node.diskDelayMs = () => prng.fraction() * diskDelayMs
     }
-    world.network.onDelivered = (from, to, bytes) => this.digest.add(world.clock.mono(), `${from}>${to}`, bytes)
     return world
   }
 
   private onLine(line: LogLine): void {
-    this.eventLog.onLine(line)
-    if (line.event === 'unclean-recovery') increment(this.outcomes, 'unclean recoveries')
-    const alarm = falseAlarmIn(line, { hasOlderMetadata: this.mayHaveOlderMetadata, hasEndangeredRecords: this.faultCounts.size > 0 })
-    if (alarm !== null) this.driver.fail(alarm)
+    this.tracker.eventLog.onLine(line)
+    if (line.event === 'unclean-recovery') this.tracker.count('unclean recoveries')
+    const alarm = falseAlarmIn(line, { hasOlderMetadata: this.mayHaveOlderMetadata, hasEndangeredRecords: this.tracker.faults.size > 0 })
+    if (alarm !== null) this.tracker.fail(alarm)
   }
 
   /** Metadata is fsynced, and the runbook's backup takes it last. */
   private get mayHaveOlderMetadata(): boolean {
-    return [...this.faultCounts.keys()].some((it) => it !== 'powerLoss' && it !== 'rollback')
-  }
-
-  onUncaught(error: unknown): void {
-    this.driver.fail(error)
+    return [...this.tracker.faults.keys()].some((it) => it !== 'powerLoss' && it !== 'rollback')
   }
 
   /** @throws Violation */
   async run(): Promise<RunReport> {
     await this.context.world.startAll(20_000)
     await this.driver.run(this.runScenario())
-    return this.report()
+    const outcomes = new Map([['records destroyed with their media', this.checker.destroyedCount]])
+    return this.tracker.report({ outcomes, acknowledged: this.checker.acknowledged.length })
   }
 
   private async runScenario(): Promise<void> {
@@ -103,7 +93,7 @@ export class RestoresRun {
     for (const kind of this.options.faults) {
       this.applications.start()
       await this.prepare(kind)
-      increment(this.faultCounts, kind)
+      this.tracker.countFault(kind)
       await this.faults.inject(kind)
       await this.continueUnaware()
       await this.recoverAndVerify()
@@ -154,25 +144,7 @@ export class RestoresRun {
       checker.checkNoneMissing(missing)
       break
     }
-    this.healedMs = Math.max(this.healedMs, world.clock.mono() - begin)
+    this.tracker.onRecovered(begin)
     eventLog.record('campaign', 'the cluster is healthy, and every record is accounted for')
-  }
-
-  private report(): RunReport {
-    const { clock } = this.context.world
-    const acknowledged = this.checker.acknowledged.length
-    return {
-      seed: this.options.seed,
-      digest: this.digest.text,
-      simulatedMs: clock.mono(),
-      events: clock.events,
-      faults: this.faultCounts,
-      outcomes: new Map([...this.outcomes, ['records destroyed with their media', this.checker.destroyedCount]]),
-      acknowledged,
-      commits: 0,
-      moves: 0,
-      operations: acknowledged,
-      healedMs: this.healedMs,
-    }
   }
 }

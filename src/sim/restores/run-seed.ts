@@ -6,5 +6,5 @@ import { RestoresRun } from './restores-run.ts'
 export function runSeed(seed: number, { overrides = {} }: { readonly overrides?: Partial<RestoresOptions> } = {}): Promise<SeedResult> {
   const options = drawOptions(seed, overrides)
   const explained = 'Disks or metadata return to an older state. An operator applies the remedies that health names, and reads all records.'
-  return resultOf(seed, new RestoresRun(options), { options: JSON.stringify(options), explained })
+  return resultOf(new RestoresRun(options), { options: JSON.stringify(options), explained })
 }

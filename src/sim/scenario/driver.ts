@@ -1,33 +1,26 @@
 import type { Millis } from '../../base/units.ts'
-import type { ManualClock } from '../manual-clock.ts'
+import type { RunTracker } from './run-tracker.ts'
 
 const tickMs: Millis = 25
 
-/** Advances time for a scenario that only sleeps and sends requests. Its methods throw the first failure of the run. */
+/** Advances time for a scenario that only sleeps and sends requests. */
 export class Driver {
-  private readonly clock: ManualClock
+  private readonly tracker: RunTracker
   private readonly onTick: () => void | Promise<void>
-  private failure: Error | null = null
 
   /** No simulated time passes during `onTick`. */
-  constructor(clock: ManualClock, onTick: () => void | Promise<void>) {
-    this.clock = clock
+  constructor(tracker: RunTracker, onTick: () => void | Promise<void>) {
+    this.tracker = tracker
     this.onTick = onTick
   }
 
-  fail(error: unknown): void {
-    this.failure ??= error instanceof Error ? error : new Error(String(error))
-  }
-
+  /** @throws the first failure of the run */
   async run(work: Promise<unknown>): Promise<void> {
     const state = { isDone: false }
-    work.then(
-      () => (state.isDone = true),
-      (error: unknown) => this.fail(error),
-    )
+    work.then(() => (state.isDone = true), this.tracker.fail)
     while (!state.isDone) {
-      await this.clock.advance(tickMs)
-      if (this.failure !== null) throw this.failure
+      await this.tracker.clock.advance(tickMs)
+      this.tracker.throwIfFailed()
       await this.onTick()
     }
   }

@@ -1,12 +1,12 @@
 import { Violation } from '../violation.ts'
-import type { EventLog } from './event-log.ts'
-import type { RunReport } from './run-tracker.ts'
+import type { RunReport, RunTracker } from './run-tracker.ts'
 
 export interface Scenario {
-  readonly eventLog: EventLog
+  readonly tracker: RunTracker
   /** @throws Violation */
   run(): Promise<RunReport>
-  onUncaught(error: unknown): void
+  /** Replaces the default, which fails the run. */
+  onUncaught?(error: unknown): void
 }
 
 export interface SeedFailure {
@@ -32,17 +32,19 @@ export interface SeedResult {
 }
 
 /** An unhandled rejection in the simulated code fails the seed. */
-export async function resultOf(seed: number, run: Scenario, description: Pick<SeedResult, 'options' | 'explained'>): Promise<SeedResult> {
-  const onUncaught = (error: unknown): void => run.onUncaught(error)
+export async function resultOf(scenario: Scenario, description: Pick<SeedResult, 'options' | 'explained'>): Promise<SeedResult> {
+  const { tracker } = scenario
+  const { seed } = tracker
+  const onUncaught = scenario.onUncaught?.bind(scenario) ?? tracker.fail
   process.on('unhandledRejection', onUncaught)
   try {
-    const report = await run.run()
-    return { report, failure: null, ...description, timeline: run.eventLog.timeline() }
+    const report = await scenario.run()
+    return { report, failure: null, ...description, timeline: tracker.eventLog.timeline() }
   } catch (error) {
     const rule = error instanceof Violation ? error.rule : 'error'
     const message = error instanceof Violation ? error.message : error instanceof Error ? (error.stack ?? error.message) : String(error)
-    const eventLog = run.eventLog.brief()
-    const timeline = run.eventLog.timeline()
+    const eventLog = tracker.eventLog.brief()
+    const timeline = tracker.eventLog.timeline()
     return { report: null, failure: { seed, rule, message, options: description.options, eventLog, timeline }, ...description, timeline }
   } finally {
     process.off('unhandledRejection', onUncaught)

@@ -12,9 +12,9 @@ export function runSeed(
   if (overrides.event !== undefined || (seed % 3 === 2 && overrides.nodeFaults === undefined && overrides.storeFaults === undefined)) {
     const drawn = drawHistoriesOptions(seed, overrides)
     const explained = 'A tiered cluster is rolled back or copied, or loses its disks or metadata. Each history must keep its own records.'
-    return resultOf(seed, new HistoriesRun(drawn), { options: JSON.stringify(drawn), explained })
+    return resultOf(new HistoriesRun(drawn), { options: JSON.stringify(drawn), explained })
   }
   const options = drawOptions(seed, overrides)
   const explained = 'A cluster tiers a transactional topic to a faulty store. A new cluster is then restored from the bucket.'
-  return resultOf(seed, new TieringRun(options), { options: JSON.stringify(options), explained })
+  return resultOf(new TieringRun(options), { options: JSON.stringify(options), explained })
 }

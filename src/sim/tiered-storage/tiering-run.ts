@@ -6,9 +6,7 @@ import { createTopic } from '../cluster-requests.ts'
 import { ObservedSite } from '../mirroring/observed-site.ts'
 import { Producers } from '../mirroring/producers.ts'
 import { checkWrites } from '../mirroring/rules.ts'
-import { Digest } from '../scenario/digest.ts'
-import { EventLog } from '../scenario/event-log.ts'
-import type { RunReport } from '../scenario/run-tracker.ts'
+import { type RunReport, RunTracker } from '../scenario/run-tracker.ts'
 import { Sites } from '../scenario/sites.ts'
 import { checkRule } from '../violation.ts'
 import { TieringChecker } from './checker.ts'
@@ -25,45 +23,39 @@ const waitMsMax: Millis = 45_000
 
 /** One seed's scenario: write and read under faults, let the cluster finish its work, read everything, and restore the bucket. */
 export class TieringRun {
-  readonly eventLog = new EventLog(() => this.sites.clock.mono())
+  readonly tracker: RunTracker
   private readonly options: TieringOptions
   private readonly sites: Sites
   private readonly site: ObservedSite
   private readonly checker: TieringChecker
   private readonly faults: TieringFaults
-  private readonly digest = new Digest()
-  private uncaught: Error | null = null
 
   constructor(options: TieringOptions) {
     this.options = options
     this.sites = new Sites(options.seed)
-    const { network, clock } = this.sites
-    network.onDelivered = (from, to, bytes) => this.digest.add(clock.mono(), `${from}>${to}`, bytes)
+    this.tracker = new RunTracker(options.seed, this.sites)
     const world = this.sites.add('tiered', {
       nodes: options.nodes,
       quorum: options.quorum,
       properties: brokerPropertiesOf(options),
       onLine: (line) => {
-        this.eventLog.onLine(line)
-        this.uncaught ??= falseAlarmIn(line, { hasOlderMetadata: false, hasEndangeredRecords: isUnclean(options) })
+        this.tracker.eventLog.onLine(line)
+        const alarm = falseAlarmIn(line, { hasOlderMetadata: false, hasEndangeredRecords: isUnclean(options) })
+        if (alarm !== null) this.tracker.fail(alarm)
       },
       survivesCrashes: true,
       tieringTiming,
     })
     for (const node of world.nodes.values()) node.diskDelayMs = () => world.prng.below(options.diskDelayMsMax + 1)
-    const networkFaults = new NetworkFaults(network)
-    this.site = new ObservedSite('tiered', world, networkFaults, this.eventLog)
+    const networkFaults = new NetworkFaults(this.sites.network)
+    this.site = new ObservedSite('tiered', world, networkFaults, this.tracker.eventLog)
     this.checker = new TieringChecker(options, this.site)
-    this.faults = new TieringFaults(options, this.site, networkFaults, this.eventLog, this.checker)
+    this.faults = new TieringFaults(options, this.site, networkFaults, this.tracker.eventLog, this.checker)
     world.bucket.pageObjectsMax = options.pageObjectsMax
     world.bucket.onChange = (key, bytes, node) => {
-      this.eventLog.record('cluster', `node ${node} ${bytes === null ? 'deletes' : 'writes'} ${key}`, true)
+      this.tracker.eventLog.record('cluster', `node ${node} ${bytes === null ? 'deletes' : 'writes'} ${key}`, true)
       this.checker.onBucketChange(key, bytes)
     }
-  }
-
-  onUncaught(error: unknown): void {
-    this.uncaught ??= error instanceof Error ? error : new Error(String(error))
   }
 
   /** @throws Violation */
@@ -75,7 +67,7 @@ export class TieringRun {
     await createTopic(world, transactionalTopic, isUnclean(options) ? 2 : options.nodes, topicConfigsOf(options), allPartitions.length)
     site.becomePrimary()
     await this.untilHealthy()
-    const producers = new Producers(site, this.eventLog, options.seed)
+    const producers = new Producers(site, this.tracker.eventLog, options.seed)
     const reader = new Reader(options, world, this.checker)
     producers.start()
     faults.start()
@@ -84,20 +76,14 @@ export class TieringRun {
     const faultsEndedAt = clock.mono()
     await this.untilDone('REP-15', 'a producer', producers.stop())
     await this.untilHealthy()
-    const healedMs = clock.mono() - faultsEndedAt
+    this.tracker.onRecovered(faultsEndedAt)
     await this.finish(reader)
-    return {
-      seed: options.seed,
-      digest: this.digest.text,
-      simulatedMs: clock.mono(),
-      events: clock.events,
+    return this.tracker.report({
       faults: faults.counts,
       acknowledged: producers.acknowledged,
       commits: producers.journal.committed.length,
-      moves: 0,
       operations: reader.verified,
-      healedMs,
-    }
+    })
   }
 
   private async finish(reader: Reader): Promise<void> {
@@ -123,10 +109,7 @@ export class TieringRun {
 
   private async untilDone(rule: string, name: string, work: Promise<void>): Promise<void> {
     let obstacle: string | null = `${name} is still running`
-    work.then(
-      () => (obstacle = null),
-      (error: unknown) => this.onUncaught(error),
-    )
+    work.then(() => (obstacle = null), this.tracker.fail)
     await this.until(rule, () => obstacle)
   }
 
@@ -139,7 +122,7 @@ export class TieringRun {
       for (let step = 0; step < stepsPerCheck; step += 1) {
         this.faults.tick()
         await clock.advance(stepMs)
-        if (this.uncaught !== null) throw this.uncaught
+        this.tracker.throwIfFailed()
         this.checker.observe()
         this.site.nodes.reapExited()
       }

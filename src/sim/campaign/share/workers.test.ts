@@ -22,7 +22,7 @@ test('workers that only start and close lose no lock, and use an attempt only fo
   }
   const { report, failure } = await runSeed(1, { overrides: { ...cluster, workload: 'share', share }, plan: [] })
   if (failure !== null) assert.fail(describeFailure(failure))
-  const countOf = (name: string): number => report?.outcomes?.get(name) ?? 0
+  const countOf = (name: string): number => report?.outcomes.get(name) ?? 0
   for (const name of ['handlers that outlasted a lock duration', 'back-offs', 'dead letters', 'deleted records'])
     assert.ok(countOf(name) > 0, name)
   for (const name of ['lost locks', 'unconfirmed acknowledgements', 'attempts that no client saw']) assert.equal(countOf(name), 0, name)

@@ -18,7 +18,7 @@ export async function runSeed(seed: number, { overrides = {} }: Pick<SeedOptions
       simulatedMs: first.report.simulatedMs + second.report.simulatedMs,
       events: first.report.events + second.report.events,
       acknowledged: first.report.acknowledged + second.report.acknowledged,
-      outcomes: new Map([...(first.report.outcomes ?? []), ...(second.report.outcomes ?? [])]),
+      outcomes: new Map([...first.report.outcomes, ...second.report.outcomes]),
     },
   }
 }

@@ -1,7 +1,5 @@
 import { Prng } from '../../../base/prng.ts'
-import { Digest } from '../../scenario/digest.ts'
-import type { EventLog } from '../../scenario/event-log.ts'
-import type { RunReport } from '../../scenario/run-tracker.ts'
+import type { RunReport, RunTracker } from '../../scenario/run-tracker.ts'
 import type { GroupProtocol } from '../options.ts'
 import { drawBacklog, runBacklog } from './backlog.ts'
 import { ConditionContext } from './context.ts'
@@ -21,16 +19,14 @@ export function drawCondition(seed: number): Condition {
 
 /** One lasting condition, in a new cluster. */
 export class ConditionRun {
-  readonly eventLog: EventLog
-  private readonly seed: number
+  readonly tracker: RunTracker
   private readonly condition: Condition
   private readonly context: ConditionContext
 
   constructor(seed: number, quorum: 'kraft' | 'zookeeper', groupProtocol: GroupProtocol, condition: Condition) {
-    this.seed = seed
     this.condition = condition
     this.context = new ConditionContext(seed, quorum, groupProtocol)
-    this.eventLog = this.context.eventLog
+    this.tracker = this.context.tracker
   }
 
   get description(): { readonly options: string; readonly explained: string } {
@@ -39,31 +35,13 @@ export class ConditionRun {
 
   /** @throws Violation */
   async run(): Promise<RunReport> {
-    const { context, condition, seed } = this
-    const { clock, network, journal } = context
-    const digest = new Digest()
-    network.onDelivered = (from, to, bytes) => digest.add(clock.mono(), `${from}>${to}`, bytes)
+    const { context, condition } = this
     if (condition.kind === 'backlog') await runBacklog(context, condition)
     else if (condition.kind === 'stall') await runStall(context, condition)
     else if (condition.kind === 'idle') await runIdle(context, condition)
     else if (condition.kind === 'lookups') await runLookups(context, condition)
     else await runReusedAddress(context, condition)
-    return {
-      seed,
-      digest: digest.text,
-      simulatedMs: clock.mono(),
-      events: clock.events,
-      faults: new Map(),
-      outcomes: new Map([[`runs of "${condition.kind}"`, 1]]),
-      acknowledged: journal.sent.length,
-      commits: 0,
-      moves: 0,
-      operations: 0,
-      healedMs: 0,
-    }
-  }
-
-  onUncaught(error: unknown): void {
-    this.context.uncaught ??= error instanceof Error ? error : new Error(String(error))
+    this.tracker.count(`runs of "${condition.kind}"`)
+    return this.tracker.report({ acknowledged: context.journal.sent.length, operations: 0 })
   }
 }

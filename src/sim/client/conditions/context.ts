@@ -12,7 +12,7 @@ import type { Endpoint } from '../../../network/client/connections.ts'
 import { ClusterWorld, type ClusterWorldOptions } from '../../cluster-world.ts'
 import { hasSettled, ManualClock } from '../../manual-clock.ts'
 import { MemoryNetwork } from '../../memory-network.ts'
-import { EventLog } from '../../scenario/event-log.ts'
+import { RunTracker } from '../../scenario/run-tracker.ts'
 import { SkewedClock } from '../../skewed-clock.ts'
 import { checkRule, Violation } from '../../violation.ts'
 import { describeEvent, Journal, type Sent } from '../journal.ts'
@@ -60,11 +60,10 @@ interface ProcessOptions {
 /** The clock, network and journal of one condition, and the steps that all conditions share. */
 export class ConditionContext {
   readonly clock = new ManualClock()
-  readonly eventLog = new EventLog(() => this.clock.mono())
+  readonly tracker: RunTracker
   readonly journal = new Journal()
   readonly network: MemoryNetwork
   readonly prng: Prng
-  uncaught: Error | null = null
   private readonly quorum: 'kraft' | 'zookeeper'
   private readonly groupProtocol: GroupProtocol
 
@@ -73,15 +72,16 @@ export class ConditionContext {
     this.quorum = quorum
     this.prng = new Prng(seed + 47_000_059)
     this.network = new MemoryNetwork(this.clock, { latencyMs: this.prng.pick([0.5, 1, 3]), pieceBytesMax: 8_192, seed })
+    this.tracker = new RunTracker(seed, this)
   }
 
   async startCluster(name: string, nodes: number, properties: Readonly<Record<string, string>>, options: ClusterWorldOptions = {}) {
-    const { clock, network, eventLog, quorum } = this
+    const { clock, network, tracker, quorum } = this
     const world = new ClusterWorld(
       nodes,
       this.prng.uint32(),
       { ...internalTopics(nodes), ...protocolProperties(this.groupProtocol), ...properties },
-      { site: { name, clock, network }, quorum, onLine: (line) => eventLog.onLine(line), ...options },
+      { site: { name, clock, network }, quorum, onLine: (line) => tracker.eventLog.onLine(line), ...options },
     )
     await world.startAll(stepMsMax)
     return world
@@ -96,11 +96,11 @@ export class ConditionContext {
     const reporter: Reporter = {
       emit: (event) => {
         events.push(event)
-        this.eventLog.record('client', `${name}: ${describeEvent(event)}`, true)
+        this.tracker.eventLog.record('client', `${name}: ${describeEvent(event)}`, true)
       },
       onError: (error) => {
         reports.push(error)
-        this.eventLog.record('client', `${name} reports ${error.code}: ${error.message}`)
+        this.tracker.eventLog.record('client', `${name} reports ${error.code}: ${error.message}`)
       },
     }
     const opening = openClient(
@@ -129,7 +129,7 @@ export class ConditionContext {
 
   async pass(ms: Millis): Promise<void> {
     await this.clock.advance(ms)
-    if (this.uncaught !== null) throw this.uncaught
+    this.tracker.throwIfFailed()
   }
 
   /** @throws Violation */

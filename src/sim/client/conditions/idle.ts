@@ -48,7 +48,7 @@ export function drawIdle(prng: Prng) {
 }
 
 export async function runIdle(context: ConditionContext, options: ReturnType<typeof drawIdle>): Promise<void> {
-  const { journal, eventLog } = context
+  const { journal, tracker } = context
   const world = await context.startCluster('own', options.nodes, { ...slowTimers, ...earlyExpiry })
   await createTopic(world, inputTopic, options.nodes, {}, partitions)
   const sender = await context.connect(world, 'sender')
@@ -70,7 +70,7 @@ export async function runIdle(context: ConditionContext, options: ReturnType<typ
   await context.until('consuming', hasHandledAll)
   await context.pass(1_000)
 
-  eventLog.record('fault', `the clients are ${options.isFrozen ? 'frozen' : 'idle'} for ${options.idleMs} ms`)
+  tracker.eventLog.record('fault', `the clients are ${options.isFrozen ? 'frozen' : 'idle'} for ${options.idleMs} ms`)
   if (options.isFrozen) for (const { host } of [sender, member]) host.freeze()
   if (options.addsPartitions) {
     const topics = [{ name: inputTopic, count: partitions + 2, assignments: null }]
@@ -83,7 +83,7 @@ export async function runIdle(context: ConditionContext, options: ReturnType<typ
   for (const { clock } of [...world.nodes.values(), sender, member]) clock.wallShiftMs = wallShiftMs
   await context.pass(options.idleMs / 2)
 
-  eventLog.record('fault', 'the idle period ends')
+  tracker.eventLog.record('fault', 'the idle period ends')
   sender.host.thaw()
   const transactAgain = () => context.step('a transaction after the idle period', transact(), 'CL-10', transactionMsMax)
   if (options.transactsFirst) await transactAgain()

@@ -68,7 +68,7 @@ export async function runLookups(context: ConditionContext, options: ReturnType<
   await context.step('sending', Promise.all([sendFromAll(), ...processes.map(sendWithNewSchema)]))
   await context.until('decoding', hasDecodedAll)
 
-  context.eventLog.record('fault', `node ${node}: ${options.fault}`)
+  context.tracker.eventLog.record('fault', `node ${node}: ${options.fault}`)
   // Each of these positions lies just behind the records so far.
   const from: ConsumeOptions['from'] = { end: 'end' as const, time: new Date(context.clock.wall()), offset: processes.length }[options.from]
   world[options.fault](node)

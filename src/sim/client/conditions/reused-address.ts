@@ -32,7 +32,7 @@ function forbidRecords(context: ConditionContext, handlers: Handlers): Handlers 
   return {
     ...handlers,
     produce: (request, requestContext) => {
-      context.uncaught ??= new Violation('CL-11', `${requestContext.clientId} has sent records to another cluster`)
+      context.tracker.fail(new Violation('CL-11', `${requestContext.clientId} has sent records to another cluster`))
       return produce(request, requestContext)
     },
   }
@@ -74,7 +74,7 @@ export async function runReusedAddress(context: ConditionContext, options: Retur
   }
   await sendAndConsume('CL-8')
 
-  context.eventLog.record('fault', `node ${options.node} stops, and another cluster gets its address`)
+  context.tracker.eventLog.record('fault', `node ${options.node} stops, and another cluster gets its address`)
   if (options.isKilled) world.kill(options.node)
   else await world.stop(options.node)
   owner = other.endpoint(1)

@@ -12,5 +12,5 @@ export interface ConditionOverrides {
 export function runSeed(seed: number, { overrides = {} }: { readonly overrides?: ConditionOverrides } = {}): Promise<SeedResult> {
   const { quorum = 'kraft', groupProtocol = 'consumer', condition = drawCondition(seed) } = overrides
   const run = new ConditionRun(seed, quorum, groupProtocol, condition)
-  return resultOf(seed, run, run.description)
+  return resultOf(run, run.description)
 }

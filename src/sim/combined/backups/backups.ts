@@ -55,7 +55,7 @@ export class Backups {
     const { world } = this.context
     await createTopic(world, entriesTopic, 3, { 'retention.ms': '-1', 'segment.ms': '5000' }, accountPartitions.length)
     await createTopic(world, balancesTopic, 3, compacted, accountPartitions.length)
-    const fail = (error: unknown) => this.driver.fail(error)
+    const { fail } = this.context
     this.transferring = Promise.all([this.teller.run(), this.runAccountant()]).catch(fail)
     this.scheduled = this.schedule.run().catch(fail)
   }

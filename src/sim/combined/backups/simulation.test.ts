@@ -12,7 +12,7 @@ async function reportOf(seed: number, overrides: Partial<CombinedOptions>, chang
   const backups = { ...drawBackups(seed, true), pauseMsMax: 200, ...changes }
   const { report, failure } = await runSeed(seed, { overrides: { workload: 'backups', brokers: 3, backups, ...overrides } })
   if (failure !== null) assert.fail(describeFailure(failure))
-  assert.ok((report?.outcomes?.get('restored transfers') ?? 0) > 0)
+  assert.ok((report?.outcomes.get('restored transfers') ?? 0) > 0)
   return report
 }
 
@@ -22,7 +22,7 @@ test('backups that are taken during faults restore to consistent clusters', asyn
   // In a rare seed, every run that meets a fault fails or has omissions.
   for (const seed of [1, 2, 3]) {
     const report = await reportOf(seed, { steps: ['nodeFault', 'absence'] }, changes)
-    if (report?.outcomes?.has('restores of a backup from a fault') === true) return
+    if (report?.outcomes.has('restores of a backup from a fault') === true) return
   }
   assert.fail('no backup that was taken during a fault has been restored')
 })

@@ -94,7 +94,7 @@ export class SenderProcess {
       await sleep(this.host, this.context.prng.below(200))
       if (kinds.includes('aborted')) throw new OdradekError('CANCELLED', 'The application aborts.')
     })
-    this.context.count('commits')
+    this.context.countCommit()
   }
 }
 

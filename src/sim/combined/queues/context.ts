@@ -14,6 +14,7 @@ export interface QueueContext {
   readonly checker: JobChecker
   /** Adds to an outcome of the report. */
   readonly count: (outcome: string) => void
+  readonly countCommit: () => void
   /** Ends the run from code whose exceptions the product would catch. */
   readonly fail: (error: unknown) => void
 }

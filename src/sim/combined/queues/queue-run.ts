@@ -13,11 +13,8 @@ import type { Millis, NodeId } from '../../../base/units.ts'
 import { AdminError } from '../../../network/client/admin-error.ts'
 import { prngFor } from '../../campaign/clients/client.ts'
 import { between, NetworkFaults } from '../../campaign/network-faults.ts'
-import { increment } from '../../restores/context.ts'
-import { Digest } from '../../scenario/digest.ts'
 import { Driver } from '../../scenario/driver.ts'
-import { EventLog } from '../../scenario/event-log.ts'
-import type { RunReport } from '../../scenario/run-tracker.ts'
+import { type RunReport, RunTracker } from '../../scenario/run-tracker.ts'
 import { bootstrapServersOf, Sites } from '../../scenario/sites.ts'
 import { checkRule } from '../../violation.ts'
 import { eventually, replicaOn } from '../context.ts'
@@ -41,12 +38,9 @@ const jobsWithBackoff: readonly JobKind[] = ['failing', 'quick', 'quick', 'quick
 
 /** One seed's scenario: a queue and its application go through a list of steps, and must then finish every job. */
 export class QueueRun {
-  readonly eventLog = new EventLog(() => this.now)
+  readonly tracker: RunTracker
   private readonly context: QueueContext
   private readonly driver: Driver
-  private readonly digest = new Digest()
-  private readonly faults = new Map<string, number>()
-  private readonly outcomes = new Map<string, number>()
   private primary: Site
   /** Mirrors the primary. */
   private standby: Site | null = null
@@ -60,8 +54,8 @@ export class QueueRun {
 
   constructor(options: QueueRunOptions) {
     const sites = new Sites(options.seed)
-    sites.network.onDelivered = (from, to, bytes) => this.digest.add(this.now, `${from}>${to}`, bytes)
-    this.driver = new Driver(sites.clock, () => {
+    this.tracker = new RunTracker(options.seed, sites)
+    this.driver = new Driver(this.tracker, () => {
       checkRule(this.now < runMsMax, 'J-1', () => 'the last step does not end')
       this.observer?.observe()
     })
@@ -69,39 +63,28 @@ export class QueueRun {
       options,
       sites,
       networkFaults: new NetworkFaults(sites.network),
-      eventLog: this.eventLog,
+      eventLog: this.tracker.eventLog,
       prng: prngFor(options.seed, 'queue run'),
       checker: new JobChecker(sites.clock, options.queue),
-      count: (outcome) => increment(this.outcomes, outcome),
-      fail: (error) => this.driver.fail(error),
+      count: this.tracker.count,
+      countCommit: this.tracker.countCommit,
+      fail: this.tracker.fail,
     }
     this.primary = this.addSite()
   }
 
-  onUncaught(error: unknown): void {
-    this.driver.fail(error)
-  }
-
   /** @throws Violation */
   async run(): Promise<RunReport> {
-    const { options, sites, checker } = this.context
+    const { checker } = this.context
     await this.driver.run(this.runSteps())
     const healedAt = this.now
     await this.driver.run(this.drain())
-    const { commits = 0, ...outcomes } = Object.fromEntries(this.outcomes)
-    return {
-      seed: options.seed,
-      digest: this.digest.text,
-      simulatedMs: this.now,
-      events: sites.clock.events,
-      faults: this.faults,
-      outcomes: new Map([...Object.entries(outcomes), ['dead jobs', checker.dead.size]]),
+    return this.tracker.report({
+      outcomes: new Map([['dead jobs', checker.dead.size]]),
       acknowledged: [...checker.jobs.values()].filter((it) => it.storedAt !== null).length,
-      commits,
-      moves: 0,
       operations: checker.jobs.size,
       healedMs: this.now - healedAt,
-    }
+    })
   }
 
   private async runSteps(): Promise<void> {
@@ -113,8 +96,7 @@ export class QueueRun {
     this.restartApplication()
     for (const step of options.steps) {
       await this.sleep(prng.between(300, 900))
-      this.eventLog.record('campaign', `step: ${step}`)
-      increment(this.faults, step)
+      this.tracker.onStep(step)
       await this.steps[step]()
     }
   }

@@ -6,5 +6,5 @@ import { QueueRun } from './queue-run.ts'
 export function runSeed(seed: number, { overrides = {} }: { readonly overrides?: Partial<QueueRunOptions> } = {}): Promise<SeedResult> {
   const options = drawOptions(seed, overrides)
   const explained = `An application sends jobs to a queue and runs them, and some of them fail. The steps: ${options.steps.join(', ')}.`
-  return resultOf(seed, new QueueRun(options), { options: JSON.stringify(options), explained })
+  return resultOf(new QueueRun(options), { options: JSON.stringify(options), explained })
 }

@@ -10,13 +10,13 @@ import { runSeed } from './run-seed.ts'
 async function reportOf(seed: number, overrides: Partial<QueueRunOptions>) {
   const { report, failure } = await runSeed(seed, { overrides: { jobDelayMsMax: 0, ...overrides } })
   if (failure !== null) assert.fail(describeFailure(failure))
-  assert.ok((report?.outcomes?.get('attempts') ?? 0) > 0)
+  assert.ok((report?.outcomes.get('attempts') ?? 0) > 0)
   return report
 }
 
 test('a queue with delayed jobs stays whole through a switch of sites and a restore', async () => {
   const report = await reportOf(1, { steps: ['promotion', 'restore'], jobDelayMsMax: 12_000 })
-  assert.ok((report?.outcomes?.get('attempts of delayed jobs') ?? 0) > 0)
+  assert.ok((report?.outcomes.get('attempts of delayed jobs') ?? 0) > 0)
 })
 
 test('a redirected worker starts no second copy of a running job', async () => {

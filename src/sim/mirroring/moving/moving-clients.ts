@@ -16,7 +16,8 @@ export class MovingClients {
   private readonly running = new Map<MovingClient, Promise<void>>()
 
   constructor(pair: Pair, seed: number) {
-    const { east, west, eventLog } = pair
+    const { east, west } = pair
+    const { eventLog } = pair.tracker
     const prng = prngFor(seed, 'moving clients')
     this.pair = pair
     this.context = { seed, sites: [east, west], eventLog, bootstrap: east, forbidden: null, isUnguided: false, repeatable: new Set() }

@@ -12,9 +12,7 @@ import { createTopic, textsOf } from '../../cluster-requests.ts'
 import { ClusterWorld } from '../../cluster-world.ts'
 import { ManualClock } from '../../manual-clock.ts'
 import { MemoryNetwork } from '../../memory-network.ts'
-import { Digest } from '../../scenario/digest.ts'
-import { EventLog } from '../../scenario/event-log.ts'
-import type { RunReport } from '../../scenario/run-tracker.ts'
+import { type RunReport, RunTracker } from '../../scenario/run-tracker.ts'
 import { checkRule, Violation } from '../../violation.ts'
 import { MemoryBucket } from '../memory-bucket.ts'
 import { brokerPropertiesOf, drawOptions } from '../options.ts'
@@ -28,21 +26,20 @@ const uncleanElection = 1
 
 /** One seed's scenario with two histories of a cluster on one bucket, or with a cluster that is behind its bucket. */
 export class HistoriesRun {
-  readonly eventLog = new EventLog(() => this.clock.mono())
+  readonly tracker: RunTracker
   private readonly options: HistoriesOptions
   private readonly clock = new ManualClock()
   private readonly bucket = new MemoryBucket(this.clock)
-  private readonly digest = new Digest()
   /** The bucket knows a cluster by its index here. */
   private readonly histories: History[] = []
   /** The cluster that must not change the bucket. */
   private reader: History | null = null
   private isStoreFaulty = true
-  private uncaught: Error | null = null
 
   constructor(options: HistoriesOptions) {
     const prng = prngFor(options.seed, 'store')
     this.options = options
+    this.tracker = new RunTracker(options.seed, { clock: this.clock })
     this.bucket.pageObjectsMax = options.pageObjectsMax
     this.bucket.fault = () => {
       if (!this.isStoreFaulty || !prng.chance(options.storeFailureRate)) return null
@@ -51,33 +48,21 @@ export class HistoriesRun {
     this.bucket.onChange = (key, bytes, index) => {
       const author = this.histories[index ?? -1]
       const change = `the ${author?.name} ${bytes === null ? 'deletes' : 'writes'} ${key}`
-      this.eventLog.record('cluster', change, true)
+      this.tracker.eventLog.record('cluster', change, true)
       if (author === this.reader && !key.includes('/claims/'))
-        this.onUncaught(new Violation('TS-11', `${change}, but does not own the bucket`))
+        this.tracker.fail(new Violation('TS-11', `${change}, but does not own the bucket`))
     }
-  }
-
-  onUncaught(error: unknown): void {
-    this.uncaught ??= error instanceof Error ? error : new Error(String(error))
   }
 
   /** @throws Violation */
   async run(): Promise<RunReport> {
-    const { options, clock, histories } = this
-    await this.runEvent().catch((error: unknown) => this.onUncaught(error))
-    if (this.uncaught !== null) throw this.uncaught
-    return {
-      seed: options.seed,
-      digest: this.digest.text,
-      simulatedMs: clock.mono(),
-      events: clock.events,
+    const { options, histories } = this
+    await this.runEvent().catch(this.tracker.fail)
+    return this.tracker.report({
       faults: new Map([[options.event, 1]]),
       acknowledged: new Set(histories.flatMap((it) => it.values)).size,
-      commits: 0,
-      moves: 0,
       operations: histories.reduce((sum, it) => sum + it.verified, 0),
-      healedMs: 0,
-    }
+    })
   }
 
   private async runEvent(): Promise<void> {
@@ -89,7 +74,7 @@ export class HistoriesRun {
     await original.untilRemote()
     await original.write()
     await this.clock.advance(original.world.prng.below(600))
-    this.eventLog.record('fault', event)
+    this.tracker.eventLog.record('fault', event)
     if (event === 'copyDeletesFirst') return this.deleteInEarlyCopy(original)
     if (event === 'rollback' || event === 'copy') return this.resolve(...(await this.fork(original)))
     await (event === 'lostDisks' ? this.loseDisks(original) : this.loseMetadata(original))
@@ -186,7 +171,7 @@ export class HistoriesRun {
     const displaced = takeOvers === 0 ? undefined : /--history (\w+)/.exec(await owner.problems())?.[1]
     if (takeOvers > 0) await this.checkRestore(owner)
     if (takeOvers > 0 && owner.world.prng.chance(0.5)) return this.discard(owner, other)
-    this.eventLog.record('fault', `${deletion} in the ${deleter.name}`)
+    this.tracker.eventLog.record('fault', `${deletion} in the ${deleter.name}`)
     await deleter.delete(deletion)
     await this.clock.advance(settleMs)
     if (survivor.isRunning) await survivor.checkRecords()
@@ -208,7 +193,7 @@ export class HistoriesRun {
   }
 
   private async takeOver(next: History, former: History): Promise<void> {
-    this.eventLog.record('client', `the ${next.name} takes over`)
+    this.tracker.eventLog.record('client', `the ${next.name} takes over`)
     this.reader = null
     await this.repeat(next, takeOverRemoteStore)
     if (former.isRunning) await former.until('TS-11', 'notice the take-over', () => seesRival(former.world))
@@ -260,7 +245,7 @@ export class HistoriesRun {
         return true
       } catch (error) {
         if (!(error instanceof AdminError)) throw error
-        this.eventLog.record('client', error.message)
+        this.tracker.eventLog.record('client', error.message)
         return false
       }
     })
@@ -272,13 +257,13 @@ export class HistoriesRun {
     const { seed, nodes, quorum } = this.options
     const index = histories.length
     const network = new MemoryNetwork(clock, { latencyMs: 1, seed })
-    network.onDelivered = (from, to, bytes) => this.digest.add(clock.mono(), `${from}>${to}`, bytes)
+    this.tracker.watch(network)
     const properties = { ...brokerPropertiesOf(drawOptions(seed, { nodes })), 'odradek.deleted.topic.retention.ms': '100' }
     const world = new ClusterWorld(nodes, 2 * seed + index, properties, {
       quorum,
       site: { name: 'tiered', clock, network },
       tieringTiming: { orphanGraceMs: 3_000, fullListingIntervalMs: 1_000 },
-      onLine: (line) => this.eventLog.onLine({ ...line, message: `[${name}] ${line.message}` }),
+      onLine: (line) => this.tracker.eventLog.onLine({ ...line, message: `[${name}] ${line.message}` }),
     })
     world.bucket.open = (nodeClock) => this.bucket.open(nodeClock, index)
     const history = new History(name, world)

@@ -9,11 +9,8 @@ import type { AdminClient } from '../../../../network/client/admin-client.ts'
 import type { Handlers } from '../../../../network/server/handlers.ts'
 import { timerTopicOf } from '../../../../protocol/queues/job-timers.ts'
 import { eventually, replicaOn } from '../../../combined/context.ts'
-import { increment } from '../../../restores/context.ts'
-import { Digest } from '../../../scenario/digest.ts'
 import { Driver } from '../../../scenario/driver.ts'
-import { EventLog } from '../../../scenario/event-log.ts'
-import type { RunReport } from '../../../scenario/run-tracker.ts'
+import { type RunReport, RunTracker } from '../../../scenario/run-tracker.ts'
 import { Sites } from '../../../scenario/sites.ts'
 import { SkewedClock } from '../../../skewed-clock.ts'
 import { checkRule, Violation } from '../../../violation.ts'
@@ -51,24 +48,19 @@ const laterFaultKinds: readonly FaultKind[] = ['kill', 'killAll', 'stop', 'freez
 
 /** One seed's scenario: a queue with delayed jobs goes through a list of steps, and must then finish every job. */
 export class DelayRun {
-  readonly eventLog = new EventLog(() => this.now)
+  readonly tracker: RunTracker
   private readonly context: DelayContext
   private readonly driver: Driver
   private readonly nodes: Nodes
   private readonly faults: Faults
-  private readonly digest = new Digest()
-  private readonly stepCounts = new Map<string, number>()
-  private readonly outcomes = new Map<string, number>()
   private readonly workers = new Set<AppProcess>()
   private onMoveRequest: ((request: MoveRequest, worker: AppProcess) => void) | null = null
   private workerCount = 0
-  private commits = 0
 
   constructor(options: DelayRunOptions) {
-    const { eventLog } = this
     const sites = new Sites(options.seed)
-    sites.network.onDelivered = (from, to, bytes) => this.digest.add(this.now, `${from}>${to}`, bytes)
-    const fail = (error: unknown): void => this.driver.fail(error)
+    this.tracker = new RunTracker(options.seed, sites)
+    const { eventLog, fail } = this.tracker
     const world = sites.add('site', {
       nodes: options.nodes,
       quorum: options.quorum,
@@ -81,42 +73,31 @@ export class DelayRun {
     })
     const clock = new SkewedClock(sites.clock, 1)
     const prng = prngFor(options.seed, 'delay run')
-    const checker = new DelayChecker(clock, (outcome) => increment(this.outcomes, outcome))
+    const checker = new DelayChecker(clock, this.tracker.count)
     this.context = { options, world, clock, eventLog, prng, checker, fail }
     const [networkFaults, corruption, clients] = [new NetworkFaults(sites.network), new CorruptionTracker(world), [applicationPlace]]
     const nodes = (this.nodes = new Nodes(world, networkFaults, eventLog, clients, corruption))
     const lossPolicy = new DataLossPolicy(world, nodes, corruption, false)
     this.faults = new Faults({ world, networkFaults, nodes, eventLog, prng, lossPolicy, corruption, clients, topic: queueName })
-    this.driver = new Driver(sites.clock, () => {
+    this.driver = new Driver(this.tracker, () => {
       checkRule(this.now < runMsMax, 'Q-11', () => 'the last step does not end')
       nodes.reapExited()
       this.faults.endDue()
     })
   }
 
-  onUncaught(error: unknown): void {
-    this.driver.fail(error)
-  }
-
   /** @throws Violation */
   async run(): Promise<RunReport> {
-    const { options, world, checker } = this.context
+    const { checker } = this.context
     await this.driver.run(this.runSteps())
     const healedAt = this.now
     await this.driver.run(this.drain())
-    return {
-      seed: options.seed,
-      digest: this.digest.text,
-      simulatedMs: this.now,
-      events: world.clock.events,
-      faults: new Map([...this.stepCounts, ...this.faults.counts]),
-      outcomes: this.outcomes,
+    return this.tracker.report({
+      faults: this.faults.counts,
       acknowledged: [...checker.jobs.values()].filter((it) => it.acknowledgedAt !== null).length,
-      commits: this.commits,
-      moves: 0,
       operations: checker.jobs.size,
       healedMs: this.now - healedAt,
-    }
+    })
   }
 
   private async runSteps(): Promise<void> {
@@ -141,8 +122,7 @@ export class DelayRun {
       await this.sleep(prng.below(1_500))
       // Each step meets jobs that move during it, and jobs that outlast it.
       await sendJobs(context, sender.client, [prng.below(1_000), prng.between(1_000, 3_000), 20 * dayMs, 40 * dayMs])
-      this.eventLog.record('campaign', `step: ${step}`)
-      increment(this.stepCounts, step)
+      this.tracker.onStep(step)
       await this.steps[step](sender.client)
     }
     stop.abort()
@@ -186,7 +166,7 @@ export class DelayRun {
   private async loseMover(interrupt: (host: AppProcess['host']) => void): Promise<void> {
     const { checker } = this.context
     const worker = await this.untilMove()
-    this.eventLog.record('fault', `${worker.name} stops at ${this.context.options.interruptedAt}`)
+    this.tracker.eventLog.record('fault', `${worker.name} stops at ${this.context.options.interruptedAt}`)
     interrupt(worker.host)
     checker.hadFault = true
     checker.excuseLateness(lostMoverMs.delayed, lostMoverMs.ordinary)
@@ -240,7 +220,7 @@ export class DelayRun {
   /** Only the wall clocks jump, because a simulated month of heartbeats would take hours. */
   private jumpClocks(byMs: Millis): void {
     const { world, clock, checker } = this.context
-    this.eventLog.record('campaign', `${byMs / dayMs} days pass`)
+    this.tracker.eventLog.record('campaign', `${byMs / dayMs} days pass`)
     for (const it of [clock, ...[...world.nodes.values()].map((node) => node.clock)]) it.wallShiftMs += byMs
     checker.onClockJump(byMs)
     checker.excuseLateness(rebalanceMs)
@@ -264,7 +244,7 @@ export class DelayRun {
       },
       endTxn: (request, context) => {
         report('endTxn', context.clientId)
-        if (request.committed) this.commits += 1
+        if (request.committed) this.tracker.countCommit()
         return endTxn(request, context)
       },
     }

@@ -6,5 +6,5 @@ import { type DelayRunOptions, drawOptions } from './options.ts'
 export function runSeed(seed: number, { overrides = {} }: { readonly overrides?: Partial<DelayRunOptions> } = {}): Promise<SeedResult> {
   const options = drawOptions(seed, overrides)
   const explained = `An application sends delayed jobs to a queue and runs them. The steps: ${options.steps.join(', ')}.`
-  return resultOf(seed, new DelayRun(options), { options: JSON.stringify(options), explained })
+  return resultOf(new DelayRun(options), { options: JSON.stringify(options), explained })
 }

@@ -10,7 +10,7 @@ import { runSeed } from './run-seed.ts'
 async function reportOf(seed: number, steps: readonly Step[], expected: readonly string[]) {
   const { report, failure } = await runSeed(seed, { overrides: { steps, nodes: 1, workers: 1 } })
   if (failure !== null) assert.fail(describeFailure(failure))
-  for (const name of expected) assert.ok(report?.outcomes?.has(name), name)
+  for (const name of expected) assert.ok(report?.outcomes.has(name), name)
   return report
 }
 
