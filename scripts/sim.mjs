@@ -7,31 +7,17 @@
 //   … --ledger                                                       append the campaign's results to .build/sim/results-QUORUM.md
 //   npm run sim -- --kind cluster --seed 17 [--explain | --shrink]   one seed: its result, its timeline, or the fewest faults that fail it
 //   … --quorum zookeeper                                             use a simulated ZooKeeper ensemble, and inject faults into it too
-//   … --workload share                                               run a share group in place of the other groups and the transactions
-//   … --workload share-delays                                        run delayed jobs through kills, pauses, purges and a month's absence
-//   … --workload client                                              run applications on odradek/client in place of the other clients
-//   … --workload client-conditions                                   only its second part: backlogs, quotas, idle periods, reused addresses
-//   … --workload client-classic                                      both parts, on brokers that offer only the classic group protocol
-//   … --workload partial                                             run default clients through one lasting partial network fault
-//   … --workload slow                                                run default clients on slow disks, links or CPUs, and fail a node
-//   … --workload repair                                              lose brokers for good, with replica repair and balancing on
-//   … --workload mirroring                                           run two clusters through mirroring, switches and failbacks
-//   … --workload tiered-storage                                      tier a topic to a faulty store, and restore it into a new cluster
-//   … --workload restores                                            restore older disks and metadata, unmount volumes, and cut all power
-//   … --workload blackouts                                           cut all power repeatedly, with bad disks, failed fsyncs and late hosts
-//   … --workload combined                                            run all features in one cluster, through long absences and recoveries
-//   … --workload backups                                             shorter combined runs, with more backups and restores
-//   … --workload backup-timer                                        keep an hourly backup running through disasters and restores
-//   … --workload queues                                              run a queue through switches of sites, restores, elections and deploys
+//   … --workload NAME                                                one of these; * marks those that --shrink supports
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { optionsOf } from './lib/options.mjs'
 import { root } from './lib/paths.mjs'
-import { runCampaign, runOne, scenarioWorkloads } from './lib/sim-campaign.mjs'
+import { runCampaign, runOne } from './lib/sim-campaign.mjs'
+import { describeWorkloads, workloads } from './lib/sim-workloads.mjs'
 import { prepare } from './prepare.mjs'
 
 const seedsPerRound = 200
-const values = optionsOf({
+const options = /** @type {const} */ ({
   seeds: { type: 'string' },
   from: { type: 'string' },
   only: { type: 'string' },
@@ -45,6 +31,7 @@ const values = optionsOf({
   shrink: { type: 'boolean', default: false },
   ledger: { type: 'boolean', default: false },
 })
+const values = optionsOf(options, process.argv.slice(2), describeWorkloads())
 const { seeds: seedsGiven, from: fromGiven, minutes, jobs, seed, quorum, workload } = values
 if (![seedsGiven, fromGiven, jobs, seed].every((it) => it === undefined || (Number.isSafeInteger(Number(it)) && Number(it) > 0))) {
   process.stderr.write('usage: npm run sim -- [--seeds N] [--from N] [--only NAME | --kind cluster ...]   (N is a positive integer)\n')
@@ -54,14 +41,13 @@ if (quorum !== 'kraft' && quorum !== 'zookeeper') {
   process.stderr.write('--quorum takes kraft or zookeeper\n')
   process.exit(64)
 }
-if (!['mixed', 'share', 'client', 'client-classic', 'partial', 'slow', 'repair', ...scenarioWorkloads].includes(workload)) {
-  process.stderr.write(
-    '--workload takes mixed, share, share-delays, client, client-classic, client-conditions, partial, slow, repair, mirroring, tiered-storage, restores, blackouts, combined, backups, backup-timer or queues\n',
-  )
+if (!Object.hasOwn(workloads, workload)) {
+  const names = Object.keys(workloads)
+  process.stderr.write(`--workload takes ${names.slice(0, -1).join(', ')} or ${names.at(-1)}\n`)
   process.exit(64)
 }
-if (scenarioWorkloads.includes(workload) && values.shrink) {
-  process.stderr.write(`--shrink needs a fault plan, which the ${workload} workload does not have\n`)
+if (values.shrink && workloads[workload].shrinks === undefined) {
+  process.stderr.write(`--shrink needs a fault plan or independent steps, which the ${workload} workload does not have\n`)
   process.exit(64)
 }
 const seeds = Number(seedsGiven ?? '1000')

@@ -18,10 +18,11 @@ function headerComment(file) {
  * @template {NonNullable<import('node:util').ParseArgsConfig['options']>} T
  * @param {T} options
  * @param {readonly string[]} [args]
+ * @param {string} [moreHelp] generated lines that follow the header comment
  */
-export function optionsOf(options, args = process.argv.slice(2)) {
+export function optionsOf(options, args = process.argv.slice(2), moreHelp = '') {
   if (args.includes('--help')) {
-    process.stdout.write(`${headerComment(process.argv[1] ?? '')}\n`)
+    process.stdout.write(`${headerComment(process.argv[1] ?? '')}\n${moreHelp}`)
     process.exit(0)
   }
   try {

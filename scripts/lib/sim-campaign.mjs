@@ -5,42 +5,27 @@ import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { root } from './paths.mjs'
+import { workloads } from './sim-workloads.mjs'
 
 const resultsDirectory = join(root, '.build', 'sim')
 const progressMs = 10_000
 /** Each worker repeats one in this many seeds, to check determinism. */
 const repeatEvery = 100
-/** The directory in src/sim of each workload that has no fault plan. */
-const scenarios = {
-  mirroring: 'mirroring',
-  'tiered-storage': 'tiered-storage',
-  restores: 'restores',
-  blackouts: 'blackouts',
-  combined: 'combined',
-  backups: 'combined',
-  'backup-timer': 'backup-timer',
-  queues: 'combined/queues',
-  'share-delays': 'campaign/share/delays',
-  'client-conditions': 'client/conditions',
-}
-export const scenarioWorkloads = Object.keys(scenarios)
 
-function load(dist, name, directory = 'campaign') {
-  return import(pathToFileURL(join(dist, 'sim', directory, `${name}.js`)).href)
+function load(dist, module) {
+  return import(pathToFileURL(join(dist, 'sim', `${module}.js`)).href)
 }
 
 /** The functions that run one seed of a workload, and describe its failure. */
 export async function loadRunner(dist, workload) {
-  const { describeFailure } = await load(dist, 'seed-result', 'scenario')
-  const { runSeed } = await (workload === 'client' || workload === 'client-classic'
-    ? load(dist, 'after-faults', 'client/conditions')
-    : load(dist, 'run-seed', scenarios[workload]))
+  const { describeFailure } = await load(dist, 'scenario/seed-result')
+  const { runSeed } = await load(dist, workloads[workload].module)
   return { runSeed, describeFailure }
 }
 
 /** Runs `count` seeds starting at `from`, or as many as fit into `minutes`. Resolves with the exit status. */
 export async function runCampaign({ dist, quorum, workload, from, count, minutes, jobs, savesResults }) {
-  const { addReport, emptyTotals, resultsHeader, resultsRow, nextSeed } = await load(dist, 'results')
+  const { addReport, emptyTotals, resultsHeader, resultsRow, nextSeed } = await load(dist, 'campaign/results')
   // One file per quorum type and workload, because the same seed is a different run in each.
   const resultsPath = join(resultsDirectory, `results-${quorum}${workload === 'mixed' ? '' : `-${workload}`}.md`)
   const known = existsSync(resultsPath) ? readFileSync(resultsPath, 'utf8') : resultsHeader
@@ -74,7 +59,8 @@ export async function runCampaign({ dist, quorum, workload, from, count, minutes
 function onResult({ seed, report, failure }, { quorum, workload }, totals, addReport) {
   if (failure === null) return addReport(totals, report)
   totals.findings.push({ seed, rule: failure.rule })
-  const hint = scenarioWorkloads.includes(workload) ? '' : '   (--shrink minimizes the faults)'
+  const { shrinks } = workloads[workload]
+  const hint = shrinks === undefined ? '' : `   (--shrink minimizes the ${shrinks})`
   const again = (quorum === 'kraft' ? '' : ` --quorum ${quorum}`) + (workload === 'mixed' ? '' : ` --workload ${workload}`)
   process.stdout.write(`${failure.description}\nTo reproduce: npm run sim -- --kind cluster${again} --seed ${seed} --explain${hint}\n\n`)
 }
@@ -136,11 +122,11 @@ function progressOf(totals) {
   ].join('; ')
 }
 
-/** Runs one seed, and optionally prints its timeline or shrinks its faults. Resolves with the exit status. */
+/** Runs one seed, and optionally prints its timeline or shrinks its faults or steps. Resolves with the exit status. */
 export async function runOne({ dist, quorum, workload, seed, explain, shrinks }) {
   const { runSeed, describeFailure } = await loadRunner(dist, workload)
   const overrides = { quorum, workload }
-  if (shrinks) return shrinkOne(dist, overrides, seed, describeFailure)
+  if (shrinks) return shrinkOne(dist, overrides, seed, { runSeed, describeFailure })
   const { report, failure, options, explained, timeline } = await runSeed(seed, { overrides })
   if (explain) process.stdout.write(`Seed ${seed}\n${explained}\n\nAll options: ${options}\n\n${timeline}\n\n`)
   if (failure !== null) {
@@ -155,16 +141,17 @@ export async function runOne({ dist, quorum, workload, seed, explain, shrinks })
   return 0
 }
 
-async function shrinkOne(dist, overrides, seed, describeFailure) {
-  const { shrink } = await load(dist, 'shrink')
-  const shrunk = await shrink(seed, overrides)
+async function shrinkOne(dist, overrides, seed, { runSeed, describeFailure }) {
+  const { shrinks } = workloads[overrides.workload]
+  const { shrinkFaults } = await load(dist, 'campaign/shrink')
+  const { shrinkSteps } = await load(dist, 'scenario/shrink')
+  const shrunk = await (shrinks === 'faults' ? shrinkFaults(seed, overrides) : shrinkSteps(seed, overrides, runSeed))
   if (shrunk === null) {
     process.stdout.write(`seed ${seed} passed\n`)
     return 0
   }
-  process.stdout.write(
-    `${shrunk.plan.length} faults reproduce the failure (found in ${shrunk.runs} runs): ${shrunk.plan.map((it) => `#${it.number}`).join(' ')}\n`,
-  )
+  const names = shrinks === 'faults' ? shrunk.kept.map((it) => `#${it.number}`) : shrunk.kept
+  process.stdout.write(`${names.length} ${shrinks} reproduce the failure (found in ${shrunk.runs} runs): ${names.join(' ')}\n`)
   process.stdout.write(describeFailure(shrunk.failure))
   return 1
 }

@@ -1,0 +1,60 @@
+// The workloads of `npm run sim -- --kind cluster`.
+
+/**
+ * @typedef {object} Workload
+ * @property {string} module the file in src/sim that exports `runSeed`
+ * @property {'faults' | 'steps'} [shrinks] the list that `--shrink` minimizes: the campaign's fault plan, or the `steps` of a scenario's
+ * options, if no step needs an earlier one
+ * @property {string} summary
+ */
+
+/** @type {Readonly<Record<string, Workload>>} */
+export const workloads = {
+  mixed: { module: 'campaign/run-seed', shrinks: 'faults', summary: 'run producers, groups and transactions (the default)' },
+  share: { module: 'campaign/run-seed', shrinks: 'faults', summary: 'run a share group in place of the other groups and the transactions' },
+  'share-delays': {
+    module: 'campaign/share/delays/run-seed',
+    shrinks: 'steps',
+    summary: "run delayed jobs through kills, pauses, purges and a month's absence",
+  },
+  client: {
+    module: 'client/conditions/after-faults',
+    shrinks: 'faults',
+    summary: 'run applications on odradek/client in place of the other clients',
+  },
+  'client-classic': {
+    module: 'client/conditions/after-faults',
+    shrinks: 'faults',
+    summary: 'the client workload, on brokers that offer only the classic group protocol',
+  },
+  'client-conditions': {
+    module: 'client/conditions/run-seed',
+    summary: 'only the second part of the client workload: backlogs, quotas, idle periods, reused addresses',
+  },
+  partial: { module: 'campaign/run-seed', shrinks: 'faults', summary: 'run default clients through one lasting partial network fault' },
+  slow: { module: 'campaign/run-seed', shrinks: 'faults', summary: 'run default clients on slow disks, links or CPUs, and fail a node' },
+  repair: { module: 'campaign/run-seed', shrinks: 'faults', summary: 'lose brokers for good, with replica repair and balancing on' },
+  mirroring: { module: 'mirroring/run-seed', summary: 'run two clusters through mirroring, switches and failbacks' },
+  'tiered-storage': { module: 'tiered-storage/run-seed', summary: 'tier a topic to a faulty store, and restore it into a new cluster' },
+  restores: { module: 'restores/run-seed', summary: 'restore older disks and metadata, unmount volumes, and cut all power' },
+  blackouts: { module: 'blackouts/run-seed', summary: 'cut all power repeatedly, with bad disks, failed fsyncs and late hosts' },
+  combined: { module: 'combined/run-seed', summary: 'run all features in one cluster, through long absences and recoveries' },
+  backups: { module: 'combined/run-seed', summary: 'shorter combined runs, with more backups and restores' },
+  'backup-timer': {
+    module: 'backup-timer/run-seed',
+    shrinks: 'steps',
+    summary: 'keep an hourly backup running through disasters and restores',
+  },
+  queues: {
+    module: 'combined/queues/run-seed',
+    shrinks: 'steps',
+    summary: 'run a queue through switches of sites, restores, elections and deploys',
+  },
+}
+
+/** One line of `--help` for each workload. */
+export function describeWorkloads() {
+  return Object.entries(workloads)
+    .map(([name, { shrinks, summary }]) => `    ${shrinks === undefined ? ' ' : '*'} ${name.padEnd(20)}${summary}\n`)
+    .join('')
+}
