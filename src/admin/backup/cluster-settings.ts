@@ -15,6 +15,7 @@ import { liveBrokers } from '../broker-settings.ts'
 import { listGroups } from '../groups/list-groups.ts'
 import { type EntityQuotas, listQuotas } from '../quotas.ts'
 import { listUsers } from '../users.ts'
+import type { Omission, OmissionKind } from './omissions.ts'
 import { exportUsers } from './secrets.ts'
 import { type ClusterSettings, type Configs, type GroupSettings, noSettings } from './settings-format.ts'
 
@@ -42,32 +43,38 @@ const uncopied = {
 export async function captureSettings(
   client: AdminClient,
   { passphrase, usersSalt, topics, isWhole }: CaptureOptions,
-): Promise<{ settings: ClusterSettings; omissions: string[] }> {
-  const omissions: string[] = []
-  const capture = <T>(part: string, read: () => Promise<T>) => unlessRefused(client, `${part} are not in the backup.`, omissions, read)
-  const groups = (await capture('The settings of groups', () => readGroups(client, topics, omissions))) ?? []
-  if (!isWhole) return { settings: { ...noSettings, groups }, omissions: [...new Set(omissions)] }
-  const acls = await capture('ACLs', () => aclsIfEnforced(client))
-  const quotas = (await capture('Quotas', () => listQuotas(client, {})))?.map(withFiniteValues) ?? []
-  const users = (await capture('Users', () => readUsers(client, passphrase, usersSalt))) ?? null
-  const clusterConfigs = (await capture('Cluster-wide settings', () => readClusterConfigs(client, omissions))) ?? {}
-  await capture('The settings of single brokers', () => nameBrokerConfigs(client, omissions))
+): Promise<{ settings: ClusterSettings; omissions: Omission[] }> {
+  const omissions: Omission[] = []
+  const capture = <T>(kind: OmissionKind, part: string, read: () => Promise<T>) =>
+    unlessRefused(client, `${part} are not in the backup.`, (text) => omissions.push({ kind, text }), read)
+  const groups = (await capture('group-settings-refused', 'The settings of groups', () => readGroups(client, topics, omissions))) ?? []
+  if (!isWhole) return { settings: { ...noSettings, groups }, omissions: distinct(omissions) }
+  const acls = await capture('acls-refused', 'ACLs', () => aclsIfEnforced(client))
+  const quotas = (await capture('quotas-refused', 'Quotas', () => listQuotas(client, {})))?.map(withFiniteValues) ?? []
+  const users = (await capture('users-refused', 'Users', () => readUsers(client, passphrase, usersSalt))) ?? null
+  const clusterConfigs =
+    (await capture('cluster-settings-refused', 'Cluster-wide settings', () => readClusterConfigs(client, omissions))) ?? {}
+  await capture('never-copied-unlisted', 'The settings of single brokers', () => nameBrokerConfigs(client, omissions))
   for (const [part, list] of Object.entries(uncopied)) {
-    const names = (await capture(part, () => list(client))) ?? []
-    if (names.length > 0) omissions.push(`${part} are not in the backup: ${names.join(', ')}.`)
+    const names = (await capture('never-copied-unlisted', part, () => list(client))) ?? []
+    if (names.length > 0) omissions.push({ kind: 'never-copied', text: `${part} are not in the backup: ${names.join(', ')}.` })
   }
   return {
     settings: { acls: acls ?? [], ...(acls === null && { hasNoAuthorizer: true }), quotas, groups, clusterConfigs, users },
-    // A repeated read reports its omissions again.
-    omissions: [...new Set(omissions)],
+    omissions: distinct(omissions),
   }
 }
 
-/** Repeats `read` after a transient failure. If the cluster refuses it, adds `consequence` and the reason to `messages`. */
+/** A repeated read reports its omissions again. */
+function distinct(omissions: readonly Omission[]): Omission[] {
+  return [...new Map(omissions.map((it) => [it.text, it])).values()]
+}
+
+/** Repeats `read` after a transient failure. If the cluster refuses it, reports `consequence` and the reason. */
 export async function unlessRefused<T>(
   client: AdminClient,
   consequence: string,
-  messages: string[],
+  report: (text: string) => void,
   read: () => Promise<T>,
 ): Promise<T | undefined> {
   const attempt = () =>
@@ -78,7 +85,7 @@ export async function unlessRefused<T>(
   const outcome = await client.retrying({ timeoutMs: retryMs }, attempt, isRetriableError)
   if (!(outcome instanceof AdminError)) return outcome
   if (!['CLUSTER_AUTHORIZATION_FAILED', 'UNSUPPORTED_VERSION', 'INVALID_ARGUMENT'].includes(outcome.code)) throw outcome
-  messages.push(`${consequence} ${outcome.message}`)
+  report(`${consequence} ${outcome.message}`)
   return undefined
 }
 
@@ -110,11 +117,11 @@ function withFiniteValues({ entity, quotas }: EntityQuotas): EntityQuotas {
   }
 }
 
-async function readGroups(client: AdminClient, topics: readonly string[], omissions: string[]): Promise<GroupSettings[]> {
+async function readGroups(client: AdminClient, topics: readonly string[], omissions: Omission[]): Promise<GroupSettings[]> {
   const listed = await unlessRefused(
     client,
     'The settings of groups that have never run may be missing, except for queues.',
-    omissions,
+    (text) => omissions.push({ kind: 'group-settings-unlisted', text }),
     async () => {
       // Kafka before 4.1 cannot list groups by their settings.
       if (((await client.version(apis.listConfigResources)) ?? 0) < 1) return undefined
@@ -136,9 +143,11 @@ async function readGroups(client: AdminClient, topics: readonly string[], omissi
   const readable = new Set(described.map((it) => it.name))
   const forbidden = names.filter((it) => !readable.has(it))
   if (forbidden.length > 0)
-    omissions.push(
-      `The settings of these groups are not in the backup, because this user lacks DESCRIBE_CONFIGS on them: ${forbidden.join(', ')}.`,
-    )
+    omissions.push({
+      kind: 'group-settings-denied',
+      text: `The settings of these groups are not in the backup, because this user lacks DESCRIBE_CONFIGS on them: ${forbidden.join(', ')}.`,
+      names: forbidden,
+    })
   return described.map((it) => ({ groupId: it.name, configs: lastingConfigs(it) })).filter((it) => Object.keys(it.configs).length > 0)
 }
 
@@ -156,21 +165,26 @@ async function readUsers(client: AdminClient, passphrase: string | undefined, sa
   return exportUsers(client, passphrase, salt)
 }
 
-async function readClusterConfigs(client: AdminClient, omissions: string[]): Promise<Configs> {
+async function readClusterConfigs(client: AdminClient, omissions: Omission[]): Promise<Configs> {
   const described = await describeConfigs(client, [clusterDefaults])
   const hidden = described.flatMap(ownEntries).filter((it) => it.value === null)
   if (hidden.length > 0)
-    omissions.push(
-      `These cluster-wide settings are not in the backup, because the cluster hides their values: ${hidden.map((it) => it.name).join(', ')}.`,
-    )
+    omissions.push({
+      kind: 'never-copied',
+      text: `These cluster-wide settings are not in the backup, because the cluster hides their values: ${hidden.map((it) => it.name).join(', ')}.`,
+    })
   return described.map(ownConfigs)[0] ?? {}
 }
 
-async function nameBrokerConfigs(client: AdminClient, omissions: string[]): Promise<void> {
+async function nameBrokerConfigs(client: AdminClient, omissions: Omission[]): Promise<void> {
   const brokers = (await liveBrokers(client)).map((id) => ({ type: 'broker', name: String(id) }) as const)
   for (const broker of await describeConfigs(client, brokers)) {
     const names = ownEntries(broker).map((it) => it.name)
-    if (names.length > 0) omissions.push(`The settings of broker ${broker.name} alone are not in the backup: ${names.join(', ')}.`)
+    if (names.length > 0)
+      omissions.push({
+        kind: 'never-copied',
+        text: `The settings of broker ${broker.name} alone are not in the backup: ${names.join(', ')}.`,
+      })
   }
 }
 

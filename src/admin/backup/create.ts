@@ -19,10 +19,12 @@ import { readEvidence, readMirrors, restoringOmissions, restoringTopics, without
 import { asOnlyRun, type RunWaitOptions } from './heartbeat.ts'
 import { type BackupPartition, type BackupSummary, type BackupTopic, type Manifest, summaryOf } from './manifest.ts'
 import { mergePieces } from './merge.ts'
+import { isUnexpected, type Omission } from './omissions.ts'
 import { PartitionCopy } from './partition-copy.ts'
 import { Repository } from './repository.ts'
 import { BackupRun, type RunOptions } from './run.ts'
 import type { TopicSelection } from './selection.ts'
+import { storedOmissions } from './stored-omissions.ts'
 import {
   backupSelector,
   checkSelection,
@@ -48,16 +50,20 @@ export interface CreateOptions extends TopicSelection, RunWaitOptions, Omit<RunO
   readonly onProgress?: ((progress: BackupProgress) => void) | undefined
 }
 
-export interface CreatedBackup extends BackupSummary {
-  readonly excluded: readonly string[]
+interface OmissionReport {
   readonly omissions: readonly string[]
+  /** False if the backup lacks only settings that no backup can hold. */
+  readonly isIncomplete: boolean
 }
 
-export interface BackupPlan {
+export interface CreatedBackup extends BackupSummary, OmissionReport {
+  readonly excluded: readonly string[]
+}
+
+export interface BackupPlan extends OmissionReport {
   readonly excluded: readonly string[]
   readonly clusterId: string
   readonly topics: readonly { readonly name: string; readonly partitions: number }[]
-  readonly omissions: readonly string[]
 }
 
 /** Long enough for a broker to restart. */
@@ -89,7 +95,7 @@ export async function planBackup(
     clusterId: await clusterIdOf(client),
     topics: topics.filter((it) => !restoring.includes(it.name)).map(({ name, partitions }) => ({ name, partitions: partitions.length })),
     excluded,
-    omissions: [...unseen, ...omissions, ...restoringOmissions(restoring)],
+    ...reportOf([...unseen, ...omissions, ...restoringOmissions(restoring)]),
   }
 }
 
@@ -98,7 +104,7 @@ export async function createBackup(client: AdminClient, store: ObjectStore, opti
   const { topics: patterns = [] } = options
   const { selects, excluded } = await backupSelector(client, options)
   const clusterId = await clusterIdOf(client)
-  const omissions = await checkSelection(client, patterns)
+  const unseen = await checkSelection(client, patterns)
   const repository = new Repository(store, client)
   repository.requests.onWaiting = options.onWaiting
   const series = { clusterId, selection: patterns.length > 0 ? patterns : null }
@@ -112,13 +118,18 @@ export async function createBackup(client: AdminClient, store: ObjectStore, opti
       // The copier notices another cluster only if it has records to fetch.
       checkSameCluster(clusterId, client.clusterId)
       const content = withoutRestoring(captured, evidence.restoring.filter(selects))
-      const manifest = await run.finish({ ...content, excluded, omissions: [...omissions, ...content.omissions] }, evidence)
-      return { ...summaryOf(manifest), excluded, omissions: manifest.omissions }
+      const omissions = [...unseen, ...content.omissions]
+      const manifest = await run.finish({ ...content, excluded, ...storedOmissions(omissions) }, evidence)
+      return { ...summaryOf(manifest), excluded, ...reportOf(omissions) }
     } catch (error) {
       await run.abandon()
       throw error
     }
   })
+}
+
+function reportOf(omissions: readonly Omission[]): OmissionReport {
+  return { omissions: omissions.map((it) => it.text), isIncomplete: omissions.some(isUnexpected) }
 }
 
 async function clusterIdOf(client: AdminClient): Promise<string> {
@@ -134,7 +145,9 @@ function settingsOf(
   return captureSettings(client, { passphrase, usersSalt, topics: topics.map((it) => it.name), isWhole: patterns.length === 0 })
 }
 
-type Content = Pick<Manifest, 'cutAt' | 'copiedBytes' | 'topics' | 'groupOffsets' | 'settings' | 'omissions'>
+type Content = Pick<Manifest, 'cutAt' | 'copiedBytes' | 'topics' | 'groupOffsets' | 'settings'> & {
+  readonly omissions: readonly Omission[]
+}
 
 interface CopiedTopic extends SourceTopic {
   readonly copies: readonly PartitionCopy[]
@@ -389,21 +402,29 @@ function copiesOf(topics: readonly CopiedTopic[]): PartitionCopy[] {
   return topics.flatMap((it) => it.copies)
 }
 
-function deletedTopics(names: readonly string[]): string[] {
-  return names.length === 0 ? [] : [`These topics are missing, because they were deleted during the cut: ${abbreviated(names)}.`]
+function deletedTopics(names: readonly string[]): Omission[] {
+  return names.length === 0
+    ? []
+    : [{ kind: 'topics-deleted', text: `These topics are missing, because they were deleted during the cut: ${abbreviated(names)}.` }]
 }
 
-function deletionsIn(names: readonly string[]): string[] {
+function deletionsIn(names: readonly string[]): Omission[] {
   if (names.length === 0) return []
   return [
-    `Records of ${abbreviated(names)} were deleted between the cut and their copy. The backup lacks them, and may lack the results of processing them. Keep finished records for a minute or more.`,
+    {
+      kind: 'records-deleted',
+      text: `Records of ${abbreviated(names)} were deleted between the cut and their copy. The backup lacks them, and may lack the results of processing them. Keep finished records for a minute or more.`,
+    },
   ]
 }
 
-function doubtsAbout(copies: readonly PartitionCopy[]): string[] {
+function doubtsAbout(copies: readonly PartitionCopy[]): Omission[] {
   const names = copies.filter((it) => it.isDoubtful).map((it) => it.name)
   if (names.length === 0) return []
   return [
-    `The backup may lack tombstones of ${abbreviated(names)}, so deleted keys may return. Raise delete.retention.ms to twice the time that the copy takes.`,
+    {
+      kind: 'tombstones-expired',
+      text: `The backup may lack tombstones of ${abbreviated(names)}, so deleted keys may return. Raise delete.retention.ms to twice the time that the copy takes.`,
+    },
   ]
 }

@@ -15,6 +15,7 @@ import { agreedLeaders, barrier, type CutScope, type Leaders, topicNamesOfAllBro
 import { PartitionError, voidCut } from './cut-errors.ts'
 import { scanLogs, scannedId } from './cut-scan.ts'
 import { type CutOffset, readGroupOffsets, replayOffsets } from './group-offsets.ts'
+import type { Omission } from './omissions.ts'
 import { chooseTransactions, type Rounds } from './transactions.ts'
 
 export interface CutTopic {
@@ -39,7 +40,7 @@ export interface Cut {
   readonly groupOffsets: readonly CutOffset[]
   /** The share groups whose offsets are incomplete. */
   readonly unreadGroups: ReadonlySet<string>
-  readonly omissions: readonly string[]
+  readonly omissions: readonly Omission[]
 }
 
 export interface VoidCut {
@@ -116,7 +117,10 @@ export async function takeCutWithoutNewTopics(
   const isNew = (name: string): boolean => !names.has(name) && !isInternalTopic(name) && selects(name)
   const added = (await topicNamesOfAllBrokers(client)).filter(isNew)
   if (added.length === 0) return cut
-  const omission = `These topics are missing, with their part of any transaction, because they were created during the cut: ${abbreviated(added)}.`
+  const omission: Omission = {
+    kind: 'topics-created',
+    text: `These topics are missing, with their part of any transaction, because they were created during the cut: ${abbreviated(added)}.`,
+  }
   return { ...cut, omissions: [...cut.omissions, omission] }
 }
 
@@ -269,14 +273,23 @@ async function mirrorTopicsOf(client: AdminClient): Promise<Set<string>> {
   return new Set(response.topics.filter((it) => !localStates.has(it.state)).map((it) => it.name))
 }
 
-function accessOmissions({ describesOffsets, readsOffsets, describesTransactions }: InternalAccess, hasTransactions: boolean): string[] {
-  const omissions = []
+function accessOmissions({ describesOffsets, readsOffsets, describesTransactions }: InternalAccess, hasTransactions: boolean): Omission[] {
+  const omissions: Omission[] = []
   if (!describesOffsets)
-    omissions.push(`Groups are missing if their coordinator moved, because the user lacks DESCRIBE on ${OFFSETS_TOPIC}.`)
+    omissions.push({
+      kind: 'group-coordinators-unchecked',
+      text: `Groups are missing if their coordinator moved, because the user lacks DESCRIBE on ${OFFSETS_TOPIC}.`,
+    })
   if (hasTransactions && !readsOffsets)
-    omissions.push(`Applications may repeat their last transactions after a restore, because the user lacks READ on ${OFFSETS_TOPIC}.`)
+    omissions.push({
+      kind: 'transactions-incomplete',
+      text: `Applications may repeat their last transactions after a restore, because the user lacks READ on ${OFFSETS_TOPIC}.`,
+    })
   if (hasTransactions && !describesTransactions)
-    omissions.push(`Transactions may be incomplete if their coordinator moved, because the user lacks DESCRIBE on ${TRANSACTIONS_TOPIC}.`)
+    omissions.push({
+      kind: 'transactions-incomplete',
+      text: `Transactions may be incomplete if their coordinator moved, because the user lacks DESCRIBE on ${TRANSACTIONS_TOPIC}.`,
+    })
   return omissions
 }
 
@@ -284,9 +297,9 @@ function transactionOmissions(
   doubtfulIds: readonly string[],
   unknownProducers: readonly number[],
   mirrorTopics: readonly string[],
-): string[] {
-  const omission = (names: readonly string[], text: (list: string) => string): string[] =>
-    names.length === 0 ? [] : [text(abbreviated([...new Set(names)].sort()))]
+): Omission[] {
+  const omission = (names: readonly string[], text: (list: string) => string): Omission[] =>
+    names.length === 0 ? [] : [{ kind: 'transactions-incomplete', text: text(abbreviated([...new Set(names)].sort())) }]
   return [
     ...omission(
       doubtfulIds,

@@ -7,6 +7,7 @@ import { abbreviated } from '../abbreviated.ts'
 import { describeMirrors, type MirrorTopic } from '../mirrors/describe-mirrors.ts'
 import type { Evidence } from './losses.ts'
 import type { Manifest } from './manifest.ts'
+import type { Omission } from './omissions.ts'
 
 /** The mirrored and restored topics by name; undefined for Kafka, and without Describe on the cluster. */
 type Mirrors = ReadonlyMap<string, MirrorTopic> | undefined
@@ -43,13 +44,18 @@ export async function readEvidence(
   }
 }
 
-export function restoringOmissions(names: readonly string[]): string[] {
+export function restoringOmissions(names: readonly string[]): Omission[] {
   if (names.length === 0) return []
-  return [`These topics are not in the backup, because their restore had not finished: ${abbreviated(names)}. Finish it, or delete them.`]
+  return [
+    {
+      kind: 'topics-restoring',
+      text: `These topics are not in the backup, because their restore had not finished: ${abbreviated(names)}. Finish it, or delete them.`,
+    },
+  ]
 }
 
 /** A part of a topic would later restore as if it were the whole. */
-export function withoutRestoring<T extends Pick<Manifest, 'topics' | 'groupOffsets' | 'omissions'>>(
+export function withoutRestoring<T extends Pick<Manifest, 'topics' | 'groupOffsets'> & { readonly omissions: readonly Omission[] }>(
   content: T,
   names: readonly string[],
 ): T {

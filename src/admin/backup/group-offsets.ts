@@ -14,6 +14,7 @@ import { type GroupListing, groupsOf } from '../groups/list-groups.ts'
 import { describePartitions, nameOf } from '../topics.ts'
 import { fromCoordinators, type Leaders } from './cut-barrier.ts'
 import { PartitionError } from './cut-errors.ts'
+import type { Omission } from './omissions.ts'
 import type { Choice, PartitionScan, TransactionPart } from './transactions.ts'
 
 export interface CutOffset extends GroupOffset {
@@ -51,7 +52,7 @@ export async function readGroupOffsets(
   leaders: Leaders,
   topics: ReadonlySet<string>,
   unreadable: readonly TopicPartition[],
-): Promise<{ offsets: CutOffset[]; unreadGroups: Set<string>; omissions: string[] }> {
+): Promise<{ offsets: CutOffset[]; unreadGroups: Set<string>; omissions: Omission[] }> {
   const unreadableNames = new Set(unreadable.map(nameOf))
   const lacksShareState = unreadable.some((it) => it.topic === SHARE_STATE_TOPIC)
   const unreadGroups = new Set<string>()
@@ -93,15 +94,28 @@ export async function readGroupOffsets(
   const listed = await fromCoordinators(leaders, OFFSETS_TOPIC, (broker) => groupsOf(client, broker, { retry: false }))
   for (const groups of chunked(listed, groupsInFlightMax))
     await Promise.all(groups.map((it) => read(it).catch((error: unknown) => onFailure(it, error))))
-  const omissions = []
+  const omissions: Omission[] = []
   if (denied.length > 0)
-    omissions.push(`The offsets of these groups are missing, because the user lacks DESCRIBE on them: ${abbreviated(denied.sort())}.`)
+    omissions.push({
+      kind: 'group-offsets-denied',
+      text: `The offsets of these groups are missing, because the user lacks DESCRIBE on them: ${abbreviated(denied.sort())}.`,
+      names: denied,
+    })
   if (disabled.length > 0)
-    omissions.push(`The offsets of these share groups are missing, because share groups are disabled: ${abbreviated(disabled.sort())}.`)
+    omissions.push({
+      kind: 'share-groups-disabled',
+      text: `The offsets of these share groups are missing, because share groups are disabled: ${abbreviated(disabled.sort())}.`,
+      names: disabled,
+    })
   for (const { name, errorCode } of missingTimers.size === 0 ? [] : (await client.metadata([...missingTimers].sort())).topics)
     if (errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED)
-      omissions.push(`The delayed jobs of a queue are missing, because the user lacks DESCRIBE on topic ${name}.`)
-  if (!(await seesAllGroups(client))) omissions.push('Groups may be missing, because the user lacks DESCRIBE on the cluster.')
+      omissions.push({
+        kind: 'topics-denied',
+        text: `The delayed jobs of a queue are missing, because the user lacks DESCRIBE on topic ${name}.`,
+        names: [name ?? ''],
+      })
+  if (!(await seesAllGroups(client)))
+    omissions.push({ kind: 'groups-unlisted', text: 'Groups may be missing, because the user lacks DESCRIBE on the cluster.' })
   return { offsets, unreadGroups, omissions }
 }
 

@@ -4,6 +4,8 @@ import { SCHEMAS_TOPIC } from '../../protocol/internal-topics.ts'
 import { abbreviated } from '../abbreviated.ts'
 import { backupIdOfOrigin } from './keys.ts'
 import type { BackupTopic, Manifest } from './manifest.ts'
+import { type BackupPart, ruleOf } from './omissions.ts'
+import { addedOmissions, hasOnlySentences, omissionsOf, type StoredOmissions } from './stored-omissions.ts'
 
 /** The state of the cluster, which only the run itself can see. */
 export interface Evidence {
@@ -15,16 +17,36 @@ export interface Evidence {
   readonly hidden?: readonly string[]
 }
 
-type Backup = Pick<Manifest, 'clusterId' | 'topics' | 'groupOffsets' | 'settings' | 'omissions' | 'excluded'>
+type Backup = StoredOmissions & Pick<Manifest, 'clusterId' | 'selection' | 'topics' | 'groupOffsets' | 'settings' | 'excluded'>
 
-/** Stored manifests have only the text of an omission. */
-const topicsOmitted = /this user may (?:not )?describe/
-const groupsOmitted = /^(?:The offsets of these groups are|Groups may be) missing/
-const settingParts: readonly { name: string; omitted: RegExp; isIn: (backup: Backup) => boolean }[] = [
-  { name: 'users', omitted: /^Users /, isIn: (it) => it.settings.users !== null },
-  { name: 'ACLs', omitted: /^ACLs /, isIn: (it) => it.settings.acls.length > 0 },
-  { name: 'quotas', omitted: /^Quotas /, isIn: (it) => it.settings.quotas.length > 0 },
-]
+type SettingsPart = 'users' | 'acls' | 'quotas' | 'clusterConfigs'
+type GroupPart = Exclude<BackupPart, SettingsPart | 'topics'>
+
+/** The cluster returns each of these entirely or not at all. */
+const settingsParts: Record<SettingsPart, { readonly name: string; isIn(backup: Backup): boolean }> = {
+  users: { name: 'users', isIn: (it) => it.settings.users !== null },
+  acls: { name: 'ACLs', isIn: (it) => it.settings.acls.length > 0 },
+  quotas: { name: 'quotas', isIn: (it) => it.settings.quotas.length > 0 },
+  clusterConfigs: { name: 'cluster-wide settings', isIn: (it) => Object.keys(it.settings.clusterConfigs).length > 0 },
+}
+/** A rebuilt cluster must have these again. It may rightly have other cluster-wide settings. */
+const restoredParts: readonly SettingsPart[] = ['users', 'acls', 'quotas']
+
+const groupParts: Record<GroupPart, { readonly text: string; missingGroups(earlier: Backup, later: Backup): string[] }> = {
+  groupOffsets: { text: 'the user may no longer describe these groups', missingGroups: (a, b) => withoutOffsets(a.groupOffsets, b) },
+  shareOffsets: {
+    text: 'it lacks the offsets of these share groups',
+    missingGroups: (a, b) =>
+      withoutOffsets(
+        a.groupOffsets.filter((it) => it.isShare),
+        b,
+      ),
+  },
+  groupSettings: { text: 'it lacks the settings of these queues or groups', missingGroups: withoutSettings },
+}
+
+/** Releases up to 0.6.0 do not compare these, and have stored a backup without them as a good one. */
+const overlookedParts: readonly BackupPart[] = ['clusterConfigs', 'groupSettings', 'shareOffsets']
 
 /** Returns the reason why `later` cannot replace `earlier`, or null. */
 export function lossBetween(earlier: Backup, later: Backup, evidence: Evidence = {}): string | null {
@@ -35,13 +57,12 @@ export function lossBetween(earlier: Backup, later: Backup, evidence: Evidence =
   const identifying = own.length > 0 ? own : earlier.topics
   // A backup of only the settings has no topic id that could show that the cluster is still the same.
   const isRebuilt = (identifying.length > 0 || (earlier.excluded ?? []).length > 0) && !identifying.some(isSame)
-  const added = later.omissions.filter((it) => !earlier.omissions.includes(it))
-  const newlyOmits = (pattern: RegExp): boolean => added.some((it) => pattern.test(it))
+  const hides = hiddenBy(earlier, later)
   const topicLoss = (text: string, isLost: (topic: BackupTopic) => boolean | undefined): string | null => {
     const names = earlier.topics.filter(isLost).map((it) => it.name)
     return names.length === 0 ? null : `${text}: ${abbreviated(names)}`
   }
-  const isHidden = ({ name }: BackupTopic): boolean => !topics.has(name) && (evidence.hidden?.includes(name) ?? newlyOmits(topicsOmitted))
+  const isHidden = ({ name }: BackupTopic): boolean => !topics.has(name) && (evidence.hidden?.includes(name) ?? hides('topics', name))
   const loss =
     topicLoss('the restore of these topics has not finished', (it) => evidence.restoring?.includes(it.name)) ??
     topicLoss('the user may no longer describe these topics', isHidden) ??
@@ -50,12 +71,52 @@ export function lossBetween(earlier: Backup, later: Backup, evidence: Evidence =
       (it) => isRebuilt && !isBack(it, topics.get(it.name), evidence, own.length > 0),
     ) ??
     topicLoss('these topics end at lower offsets', (it) => isSame(it) && !reaches(it, topics.get(it.name)))
-  if (loss !== null) return loss
-  const parts = settingParts.filter((it) => it.isIn(earlier) && !it.isIn(later) && (isRebuilt || newlyOmits(it.omitted)))
-  if (parts.length > 0) return `it has no ${parts.map((it) => it.name).join(' and no ')}`
+  return loss ?? partLoss(earlier, later, (part, name) => hides(part, name) || (isRebuilt && restoredParts.some((it) => it === part)))
+}
+
+export function mayHaveOverlookedLoss(backup: Backup): boolean {
+  return omissionsOf(backup).some((it) => overlookedParts.some((part) => part === ruleOf(it).hides))
+}
+
+/** Like `lossBetween`, for two good backups between which an older release may have missed a loss. */
+export function overlookedLoss(earlier: Backup, later: Backup): string | null {
+  if (!hasOnlySentences(earlier) && !hasOnlySentences(later)) return null
+  const hides = hiddenBy(earlier, later)
+  return partLoss(earlier, later, (part, name) => overlookedParts.includes(part) && hides(part, name))
+}
+
+/** Whether a missing part, or its missing topic or group, is lost. Otherwise it counts as deleted. */
+type IsLost = (part: BackupPart, name?: string) => boolean
+
+/** An omission without names counts only if it is new, because the earlier backup got its items in spite of a lasting one. */
+function hiddenBy(earlier: Backup, later: Backup): IsLost {
+  const unnamed = addedOmissions(earlier, later).filter((it) => it.names === undefined)
+  const named = omissionsOf(later).map((it) => ({ part: ruleOf(it).hides, names: new Set(it.names) }))
+  return (part, name) =>
+    unnamed.some((it) => ruleOf(it).hides === part) || (name !== undefined && named.some((it) => it.part === part && it.names.has(name)))
+}
+
+function partLoss(earlier: Backup, later: Backup, isLost: IsLost): string | null {
+  const parts = Object.entries(settingsParts).filter(([part, it]) => it.isIn(earlier) && !it.isIn(later) && isLost(part as SettingsPart))
+  if (parts.length > 0) return `it has no ${parts.map(([, it]) => it.name).join(' and no ')}`
+  for (const [part, it] of Object.entries(groupParts)) {
+    const lost = it.missingGroups(earlier, later).filter((group) => isLost(part as GroupPart, group))
+    if (lost.length > 0) return `${it.text}: ${abbreviated(lost)}`
+  }
+  return null
+}
+
+function withoutOffsets(offsets: Backup['groupOffsets'], later: Backup): string[] {
+  const topics = new Set(later.topics.map((it) => it.name))
   const groups = new Set(later.groupOffsets.map((it) => it.group))
-  const lost = new Set(earlier.groupOffsets.filter((it) => topics.has(it.topic) && !groups.has(it.group)).map((it) => it.group))
-  return lost.size > 0 && newlyOmits(groupsOmitted) ? `the user may no longer describe these groups: ${abbreviated([...lost])}` : null
+  return [...new Set(offsets.filter((it) => topics.has(it.topic) && !groups.has(it.group)).map((it) => it.group))]
+}
+
+/** A backup of chosen topics needs only their groups. The group of a queue has the name of its topic. */
+function withoutSettings(earlier: Backup, later: Backup): string[] {
+  const related = new Set([...earlier.topics.map((it) => it.name), ...earlier.groupOffsets.map((it) => it.group)])
+  const groups = new Set(later.settings.groups.map((it) => it.groupId))
+  return earlier.settings.groups.map((it) => it.groupId).filter((it) => !groups.has(it) && (later.selection === null || related.has(it)))
 }
 
 export function looksUnrelated(earlier: Backup, later: Backup): boolean {

@@ -119,6 +119,12 @@ interface Lineage {
   readonly isFull?: boolean | undefined
 }
 
+interface OmissionDetail {
+  /** An `OmissionKind`, or a kind of a later release. */
+  readonly kind: string
+  readonly names?: readonly string[] | undefined
+}
+
 export interface Manifest extends Lineage {
   readonly version: number
   readonly id: string
@@ -134,6 +140,8 @@ export interface Manifest extends Lineage {
   readonly encryption?: Encryption | undefined
   readonly settings: ClusterSettings
   readonly omissions: readonly string[]
+  /** In the order of `omissions`. Releases up to 0.6.0 do not write it. */
+  readonly omissionDetails?: readonly OmissionDetail[] | undefined
   /** The topics that --exclude has left out. */
   readonly excluded?: readonly string[] | undefined
 }
@@ -377,6 +385,7 @@ const manifestSchema = objectOf<Manifest>({
   topics: v.array(topicSchema),
   groupOffsets: v.array(groupOffsetSchema),
   omissions: v.array(text),
+  omissionDetails: v.optional(v.array(objectOf<OmissionDetail>({ kind: text, names: v.optional(v.array(text)) }))),
   excluded: v.optional(v.array(text)),
 })
 

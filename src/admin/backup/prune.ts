@@ -11,7 +11,7 @@ import { checkListed, readRuns } from './list.ts'
 import { type BackupSummary, objectsOf } from './manifest.ts'
 import { type BackupDeps, type Catalog, isMissing, isUnreadable, isUsable, Repository, type StoredObjects } from './repository.ts'
 import { applyRetention, hasRetention, type Retention } from './retention.ts'
-import { readBackups, readIfIntact } from './series.ts'
+import { overlookedLosses, readBackups, readIfIntact } from './series.ts'
 
 const dayMs: Millis = 24 * 3_600_000
 /** An inactive run is abandoned after a day, or after this time if a later run can continue it. Fencing a live run only fails that run. */
@@ -78,6 +78,11 @@ async function choose(repository: Repository, catalog: Catalog, { ids = [], ...r
     const result = await applyRetention(candidates, retention, now, doubtAbout, (it) => isPartial(repository, it))
     for (const { id } of candidates) if (!result.kept.has(id)) removed.add(id)
     warnings.push(...result.warnings)
+    for (const { id, reason } of await overlookedLosses(repository, candidates))
+      if (removed.delete(id))
+        warnings.push(
+          `Backup ${id} stays. The newest good backup cannot replace it, because ${reason}. If that is intended, prune it by id.`,
+        )
   }
   const listed = [...catalog.manifest.keys()]
   const keptMs = (id: string): Millis => (catalog.checkpoint.has(id) && !catalog.manifest.has(id) ? resumableRunKeptMs : dayMs)

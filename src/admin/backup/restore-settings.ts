@@ -55,7 +55,8 @@ export async function planSettings(client: AdminClient, settings: ClusterSetting
   const { isWhole, topics, passphrase, skipUsers = false } = options
   const allUsers = isWhole && !skipUsers && settings.users !== null ? decryptUsers(settings.users, passphrase) : []
   const warnings: string[] = []
-  const plan = <T>(part: string, read: () => Promise<T>) => unlessRefused(client, `${part} are not restored.`, warnings, read)
+  const plan = <T>(part: string, read: () => Promise<T>) =>
+    unlessRefused(client, `${part} are not restored.`, (text) => warnings.push(text), read)
   const { wanted, groupRenames } = chosenGroups(settings, options, warnings)
   const groups = (await plan('The settings of groups', () => missingGroups(client, wanted, warnings))) ?? []
   const users = (await plan('Users', () => missingUsers(client, allUsers, warnings))) ?? []

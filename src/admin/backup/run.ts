@@ -267,7 +267,10 @@ export class BackupRun {
   }
 }
 
-type Content = Pick<Manifest, 'cutAt' | 'copiedBytes' | 'topics' | 'groupOffsets' | 'settings' | 'omissions' | 'excluded'>
+type Content = Pick<
+  Manifest,
+  'cutAt' | 'copiedBytes' | 'topics' | 'groupOffsets' | 'settings' | 'omissions' | 'omissionDetails' | 'excluded'
+>
 
 /** Includes the name, because the topics of an old Kafka cluster all have the same, empty id. */
 function partitionKey({ name, topicId }: TopicIdentity, partition: number): string {

@@ -12,6 +12,7 @@ import { BackupRun, type RunOptions } from './run.ts'
 import { selectBackup } from './select-backup.ts'
 import { isWorse } from './series.ts'
 import { noSettings } from './settings-format.ts'
+import { storedOmissions } from './stored-omissions.ts'
 
 const series = { clusterId: 'cluster', selection: null }
 const noRights = 'The backup has only the topics that this user may describe.'
@@ -118,6 +119,33 @@ test('lost rights and a shorter log are losses, also if the last good manifest i
   ])
     assert.equal(backup.worseThan?.[0]?.id, good.id)
   assert.equal(isWorse(await at.take('a1:10 b1:10')), false)
+})
+
+const withQueue = { settings: { ...noSettings, groups: [{ groupId: 'a', configs: { 'share.delivery.count.limit': '3' } }] } }
+const deniedText = 'The settings of these groups are not in the backup, because this user lacks DESCRIBE_CONFIGS on them: a.'
+const denied = storedOmissions([{ kind: 'group-settings-denied', text: deniedText, names: ['a'] }])
+
+test('prune keeps the last settings of a queue although 0.6.0 has stored their loss as a good backup', async () => {
+  const at = new Timer()
+  await at.take('a1:9', withQueue)
+  const complete = await at.take('a1:10', withQueue)
+  await at.take('a1:11', { omissions: [deniedText] }, {}, { acceptsLosses: true })
+  for (const text of ['a1:12', 'a1:13']) {
+    const { id } = await at.take(text, denied)
+    const { kept, warnings } = await at.prune()
+    assert.deepEqual([kept, await at.selected()], [[complete.id, id], id])
+    assert.match(warnings.join(), /stays.*queues or groups: a\./)
+  }
+  const { id } = await at.take('a1:14', withQueue)
+  assert.deepEqual((await at.prune()).kept, [id])
+})
+
+test('an accepted loss of settings keeps no backup', async () => {
+  const at = new Timer()
+  await at.take('a1:10', { ...withQueue, ...storedOmissions([]) })
+  await at.take('a1:11', denied, {}, { acceptsLosses: true })
+  const { id } = await at.take('a1:12', denied)
+  assert.deepEqual((await at.prune()).kept, [id])
 })
 
 test('two clusters that both keep writing to a location are both good', async () => {

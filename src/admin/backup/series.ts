@@ -6,10 +6,11 @@
 //     format 1 is judged when it is read.
 //  3. A worse backup never becomes the standard for the next. Only the return of the lost parts, or the operator, ends that state.
 //  4. A worse backup is still written, because it may hold the only copy of newer records.
+import { grouped } from '../../base/grouped.ts'
 import type { Millis, Timestamp } from '../../base/units.ts'
 import { SCHEMAS_TOPIC } from '../../protocol/internal-topics.ts'
 import { backupIdOfOrigin } from './keys.ts'
-import { type Evidence, looksUnrelated, lossBetween } from './losses.ts'
+import { type Evidence, looksUnrelated, lossBetween, mayHaveOverlookedLoss, overlookedLoss } from './losses.ts'
 import type { BackupSummary, Loss, Manifest } from './manifest.ts'
 import { type Catalog, isMissing, isUnreadable, type Repository } from './repository.ts'
 import { readSummaries, type UnreadableBackup } from './summaries.ts'
@@ -99,6 +100,26 @@ async function judgeStored(repository: Repository, earlier: readonly BackupSumma
   return manifest === null
     ? []
     : withDurations(await judge(repository, await standardsFor(repository, earlier, backup), manifest), previous, backup.cutAt)
+}
+
+/**
+ * The last backups that have a part which the newest good one of their series lacks, although no header says so. The stored verdicts
+ * stay: they may come from --accept-losses, and a restore must not go back by months after an upgrade.
+ */
+export async function overlookedLosses(repository: Repository, backups: readonly BackupSummary[]): Promise<Loss[]> {
+  const losses: Loss[] = []
+  const good = backups.filter((it) => !isWorse(it))
+  for (const series of grouped(good, seriesOf).values()) {
+    let later: Manifest | null = null
+    for (const { id, omissionCount } of series.toReversed()) {
+      if (later === null ? omissionCount === 0 : !mayHaveOverlookedLoss(later)) break
+      const manifest = await readIfIntact(repository, id)
+      const reason: string | null = manifest && later && overlookedLoss(manifest, later)
+      if (reason !== null) losses.push({ id, reason })
+      if (reason !== null || later === null) later = manifest
+    }
+  }
+  return losses
 }
 
 /** A rebuilt cluster can have a new id, so the first backup of a series follows the last one of the same topic patterns. */

@@ -17,7 +17,9 @@ import { alterQuotas, listQuotas } from '../quotas.ts'
 import { createTopic } from '../topic-changes.ts'
 import { listUsers, setPassword } from '../users.ts'
 import { captureSettings, clusterDefaults, unlessRefused } from './cluster-settings.ts'
-import { isUnexpected } from './omissions.ts'
+import { createBackup } from './create.ts'
+import { isUnexpected, type Omission, ruleOf } from './omissions.ts'
+import { planPrune, pruneBackups } from './prune.ts'
 import { applyGroupSettings, applySettings, planSettings, type SettingsOptions } from './restore-settings.ts'
 import { decryptUsers } from './secrets.ts'
 import { type ClusterSettings, type Configs, noSettings, settingsSchema } from './settings-format.ts'
@@ -47,6 +49,8 @@ const deadLetters = 'errors.deadletterqueue.topic.name'
 const onCluster = { resourceType: 'CLUSTER', resourceName: 'kafka-cluster', patternType: 'LITERAL', host: '*' } as const
 const opsMayAll: AclBinding = { ...onCluster, principal: 'User:ops', operation: 'ALL', permission: 'ALLOW' }
 const aliceReads: AclBinding = { ...opsMayAll, resourceType: 'TOPIC', resourceName: 'jobs', principal: 'User:alice', operation: 'READ' }
+
+const textsOf = ({ omissions }: { omissions: readonly Omission[] }) => omissions.map((it) => it.text)
 
 async function start(properties: Configs, options: ClusterWorldOptions = {}, nodes = 1) {
   const lines: string[] = []
@@ -92,7 +96,7 @@ describe('the settings of a secured cluster', () => {
   })
 
   test('a backup names what it lacks, and has no key in plain text', () => {
-    assert.deepEqual(backup.omissions, [
+    assert.deepEqual(textsOf(backup), [
       'These cluster-wide settings are not in the backup, because the cluster hides their values: plugin.token.',
       'The settings of broker 1 alone are not in the backup: log.retention.bytes.',
     ])
@@ -110,17 +114,19 @@ describe('the settings of a secured cluster', () => {
 
   test('users need a passphrase and a super user, and each missing right is an omission', async () => {
     const { capture, clientOf, lines } = source
-    assert.match((await capture()).omissions.join(), /Users are not in the backup\. Pass --passphrase-file/)
+    assert.match(textsOf(await capture()).join(), /Users are not in the backup\. Pass --passphrase-file/)
     const ofOps = await capture(clientOf('ops'), passphrase)
-    assert.match(ofOps.omissions.join(), /DESCRIBE_CONFIGS on them: jobs\..*Only a super user/)
+    assert.match(textsOf(ofOps).join(), /DESCRIBE_CONFIGS on them: jobs\..*Only a super user/)
     assert.equal(ofOps.settings.users, null)
     assert.ok(lines.some((it) => /^ExportScramUsers by "User:ops".*CLUSTER_AUTHORIZATION_FAILED/.test(it)))
     const ofAlice = await capture(clientOf('alice', 'old password', 'SCRAM-SHA-256'), passphrase)
     assert.deepEqual(ofAlice.settings, noSettings)
     assert.equal(ofAlice.omissions.every(isUnexpected), true)
+    const hidden = new Set(ofAlice.omissions.flatMap((it) => ruleOf(it).hides ?? []))
+    assert.deepEqual([...hidden], ['groupSettings', 'acls', 'quotas', 'users', 'clusterConfigs'])
     for (const part of ['ACLs', 'Quotas', 'Users', 'Cluster-wide settings', 'Mirror links'])
       assert.ok(
-        ofAlice.omissions.some((it) => it.startsWith(`${part} are not in the backup. Cannot`)),
+        textsOf(ofAlice).some((it) => it.startsWith(`${part} are not in the backup. Cannot`)),
         part,
       )
   })
@@ -273,7 +279,9 @@ describe('a cluster without an authorizer', () => {
     const omissions: string[] = []
     const read = () => Promise.reject(new AdminError('UNREACHABLE', 'Down.'))
     const client = new AdminClient(target.world.clientPorts(), { ...target.admin.options, retryBackoffMs: 60_000 })
-    await assert.rejects(target.world.run(unlessRefused(client, 'ACLs are missing.', omissions, read)), { code: 'UNREACHABLE' })
+    await assert.rejects(target.world.run(unlessRefused(client, 'ACLs are missing.', (it) => omissions.push(it), read)), {
+      code: 'UNREACHABLE',
+    })
     assert.deepEqual(omissions, [])
   })
 })
@@ -285,7 +293,7 @@ test('without an authorizer, only a principal in super.users exports users', asy
     await world.run(setPassword(admin, { user: 'alice', mechanism: 'SCRAM-SHA-256', iterations: 4096 }, 'password'))
     const refusal = await world.run(admin.toAny(apis.exportScramUsers, {}))
     assert.deepEqual([errorName(refusal.errorCode), refusal.users], ['CLUSTER_AUTHORIZATION_FAILED', []])
-    assert.match((await capture(admin, passphrase)).omissions.join(), /^Users are not in the backup\..*add your principal to super\.users/)
+    assert.match(textsOf(await capture(admin, passphrase)).join(), /^Users are not in the backup\..*add your principal to super\.users/)
     const { users } = await world.run(clientOf('ops').toAny(apis.exportScramUsers, {}))
     assert.deepEqual(
       users.map((it) => it.name),
@@ -305,7 +313,7 @@ test('a backup names client metrics subscriptions and the owners of delegation t
   t.mock.method(admin, 'toAny', (...args: Parameters<typeof toAny>) =>
     args[0].key === apis.describeDelegationToken.key ? Promise.resolve({ errorCode: 0, tokens: [token, token] }) : toAny(...args),
   )
-  assert.deepEqual((await capture()).omissions, [
+  assert.deepEqual(textsOf(await capture()), [
     'Client metrics subscriptions are not in the backup: all-clients.',
     'Delegation tokens are not in the backup: those of User:spark.',
   ])
@@ -341,4 +349,24 @@ test('users that were encrypted in backup format 1 can be decrypted', () => {
   }
   const credential = { mechanism: 1, iterations: 4096, salt: Buffer.from('s'), storedKey: Buffer.from('k'), serverKey: Buffer.from('v') }
   assert.deepEqual(decryptUsers(stored, passphrase), [{ name: 'alice', credentials: [credential] }])
+})
+
+test("prune keeps the last backup with the queues' settings while the user may not read them", async () => {
+  const { world, admin, clientOf, set } = await start(secured)
+  const [ops, store] = [clientOf('ops'), world.bucket.open()]
+  const rights = (['TOPIC', 'GROUP'] as const).map((resourceType) => ({ ...opsMayAll, resourceType, resourceName: '*' }))
+  await world.run(createAcls(admin, [opsMayAll, ...rights]))
+  for (const name of ['jobs', 'mails']) await set({ type: 'group', name }, { [deadLetters]: `dlq.${name}` })
+  const backUp = (client = ops) => world.run(createBackup(client, store))
+  const prune = async () => (await world.run(pruneBackups(store, ops, await world.run(planPrune(store, ops, { keepLast: 1 }))))).kept
+  const good = await backUp()
+  const denial = { resourceType: 'GROUP', resourceName: 'jobs', operation: 'DESCRIBE_CONFIGS', permission: 'DENY' } as const
+  await world.run(createAcls(admin, [{ ...opsMayAll, ...denial }]))
+  await backUp()
+  const worse = await backUp()
+  assert.deepEqual(await prune(), [good.id, worse.id])
+  assert.equal(worse.worseThan?.[0]?.reason, 'it lacks the settings of these queues or groups: jobs')
+  assert.deepEqual([good.isIncomplete, worse.isIncomplete], [false, true])
+  const repaired = await backUp(admin)
+  assert.deepEqual(await prune(), [repaired.id])
 })

@@ -8,6 +8,7 @@ import { timersKey } from '../../protocol/queues/job-timers.ts'
 import { companionTopics, unknownSetting } from '../../protocol/queues/layout.ts'
 import { layoutOf, withDeadLetterTopics } from '../queues/queue.ts'
 import { describeTopics, type TopicDescription } from '../topics.ts'
+import type { Omission } from './omissions.ts'
 import { type TopicSelection, topicSelector } from './selection.ts'
 
 export interface SourceTopic extends TopicDescription {
@@ -90,11 +91,22 @@ export function deletesEarly(topic: SourceTopic): boolean {
  * Returns omissions. Metadata silently leaves out the topics that the user may not describe, but
  * it refuses such a name even if the topic does not exist.
  */
-export async function checkSelection(client: AdminClient, patterns: readonly string[] = []): Promise<string[]> {
+export async function checkSelection(client: AdminClient, patterns: readonly string[] = []): Promise<Omission[]> {
   const probe = patterns.length === 0 ? 'odradek-backup-access-check' : SCHEMAS_TOPIC
   const response = await client.metadata([probe])
   if (!response.topics.some((it) => it.errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED)) return []
   return patterns.length === 0
-    ? ["The backup has only the topics that this user may describe. Grant Describe, DescribeConfigs and Read on the topic '*'."]
-    : [`The backup has no schemas, because this user may not describe ${SCHEMAS_TOPIC}.`]
+    ? [
+        {
+          kind: 'topics-unlisted',
+          text: "The backup has only the topics that this user may describe. Grant Describe, DescribeConfigs and Read on the topic '*'.",
+        },
+      ]
+    : [
+        {
+          kind: 'topics-denied',
+          text: `The backup has no schemas, because this user may not describe ${SCHEMAS_TOPIC}.`,
+          names: [SCHEMAS_TOPIC],
+        },
+      ]
 }

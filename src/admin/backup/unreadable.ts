@@ -14,6 +14,7 @@ import { nameOf } from '../topics.ts'
 import type { Cut } from './cut.ts'
 import { offsetKey } from './group-offsets.ts'
 import type { BackupGroupOffset, BackupPartition, BackupTopic, Manifest } from './manifest.ts'
+import type { Omission } from './omissions.ts'
 
 /** Longer than a failover. */
 const waitMsDefault: Millis = 30_000
@@ -122,7 +123,7 @@ export class UnreadablePartitions {
   }
 
   /** One for each topic, with all its unreadable partitions and the first cause. */
-  omissions(topics: readonly BackupTopic[]): string[] {
+  omissions(topics: readonly BackupTopic[]): Omission[] {
     const byName = new Map(topics.map((it) => [it.name, it]))
     const describe = (at: Fault): string => {
       const copy = byName.get(at.topic)?.partitions[at.partition]
@@ -131,10 +132,10 @@ export class UnreadablePartitions {
     }
     return [...grouped([...this.faults.values()], (it) => it.topic)]
       .filter(([topic]) => byName.has(topic) || internalTopics.has(topic))
-      .map(
-        ([topic, own]) =>
-          `These partitions were unreadable: ${own.map(describe).join(', ')}. ${consequences.get(topic) ?? dataConsequence} ${own[0]?.cause}`,
-      )
+      .map(([topic, own]) => ({
+        kind: 'partitions-unreadable',
+        text: `These partitions were unreadable: ${own.map(describe).join(', ')}. ${consequences.get(topic) ?? dataConsequence} ${own[0]?.cause}`,
+      }))
   }
 
   private spoilsCuts(name: string): boolean {

@@ -4,7 +4,6 @@ import { ageText } from '../../admin/age-text.ts'
 import { createBackup, planBackup } from '../../admin/backup/create.ts'
 import { forgetLocation, locationName, maybeMarkPruned, recordBackup } from '../../admin/backup/last-backup.ts'
 import { listBackups } from '../../admin/backup/list.ts'
-import { isUnexpected } from '../../admin/backup/omissions.ts'
 import { checkPassphrase } from '../../admin/backup/passphrase.ts'
 import { planPrune, pruneBackups, type PrunePlan } from '../../admin/backup/prune.ts'
 import { hasRetention } from '../../admin/backup/retention.ts'
@@ -59,17 +58,17 @@ export async function create(context: Context, patterns: readonly string[], flag
   const passphrase = await readPassphrase(context, flags.passphraseFile)
   const ifInterrupted = 'Earlier backups are unchanged. Repeat the command to continue; it reuses the objects that were stored.'
   const use = { from: flags.to, storeConfig: flags.storeConfig, urlFlag: '--to', ifInterrupted, graceMs: checkpointGraceMs }
-  const { omissions, worseThan = [] } = await withStore(context, use, async (store) => {
+  const outcome = await withStore(context, use, async (store) => {
     const location = locationName(flags.locationName ?? store.url)
     await prepareLocation(context, store, location, flags)
     if (flags.dryRun) {
-      const plan = await planBackup(client, { topics, exclude: flags.exclude, passphrase })
+      const { isIncomplete, ...plan } = await planBackup(client, { topics, exclude: flags.exclude, passphrase })
       const rows = plan.topics.map((it) => [it.name, it.partitions])
       context.print(plan, () => table(['TOPIC', 'PARTITIONS'], rows))
       for (const note of exclusionNotes(flags.exclude, plan.excluded)) context.note(note)
-      return { omissions: plan.omissions, worseThan: [] }
+      return { omissions: plan.omissions, isIncomplete, worseThan: [] }
     }
-    const backup = await createBackup(client, store, {
+    const { isIncomplete, ...backup } = await createBackup(client, store, {
       topics,
       exclude: flags.exclude,
       passphrase,
@@ -92,11 +91,12 @@ export async function create(context: Context, patterns: readonly string[], flag
       `It holds ${formatBytes(backup.sizeBytes)}, and this run copied ${formatBytes(backup.copiedBytes)}.`,
     ])
     for (const note of exclusionNotes(flags.exclude, backup.excluded)) context.note(note)
-    return backup
+    return { ...backup, isIncomplete }
   })
+  const { omissions, isIncomplete, worseThan = [] } = outcome
   for (const omission of omissions) context.note(`Omitted: ${omission}`)
   if (worseThan.some((it) => it.isUnrelated !== true)) return exitCodes.incomplete
-  return omissions.some(isUnexpected) && flags.allowOmissions !== true ? exitCodes.incomplete : exitCodes.ok
+  return isIncomplete && flags.allowOmissions !== true ? exitCodes.incomplete : exitCodes.ok
 }
 
 export function list(context: Context, flags: LocationFlags): Promise<number> {

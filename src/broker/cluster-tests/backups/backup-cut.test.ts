@@ -165,7 +165,7 @@ test('a cut names what its user may not see, and is refused if the selected topi
   )
   await world.clock.advance(500)
   assert.deepEqual(
-    (await world.run(cutOf(client))).omissions.map((it) => /because (.*?)\.( |$)/.exec(it)?.[1]),
+    (await world.run(cutOf(client))).omissions.map((it) => /because (.*?)\.( |$)/.exec(it.text)?.[1]),
     [
       'the user lacks DESCRIBE on them: hidden',
       'the user lacks DESCRIBE on __consumer_offsets',
