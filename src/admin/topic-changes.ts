@@ -5,7 +5,7 @@ import { ErrorCode } from '../protocol/errors.ts'
 import { stateTopics } from '../protocol/internal-topics.ts'
 import type { MetadataResponse } from '../protocol/messages/metadata.ts'
 import type { AdminClient } from '../network/client/admin-client.ts'
-import { check, hasCode, onlyResult } from '../network/client/admin-error.ts'
+import { brokerError, check, hasCode, onlyResult } from '../network/client/admin-error.ts'
 import { invalidReplicationFactor, purgeTopicField, restoreTopicField, type TopicRestore } from '../protocol/deleted-topics.ts'
 import { resentField } from '../protocol/resent-request.ts'
 import { describeConfigs } from '../network/client/configs.ts'
@@ -166,7 +166,9 @@ async function requestPartitions(client: AdminClient, name: string, count: numbe
 export async function checkDeletable(client: AdminClient, { name, partitions }: TopicDescription): Promise<void> {
   if (!stateTopics.has(name)) return
   const { errorCode, errorMessage } = await requestPartitions(client, name, partitions.length + 1, true)
-  if (errorMessage?.includes(topicProtectionKey.name) === true) check(errorCode, `delete topic ${name}`, errorMessage)
+  if (errorCode !== ErrorCode.POLICY_VIOLATION) return
+  const error = brokerError(errorCode, `delete topic ${name}`, errorMessage)
+  if (error.configKeys.includes(topicProtectionKey.name)) throw error
 }
 
 /** The order for changing many topics, in which a protected one cannot keep the others from being changed. */

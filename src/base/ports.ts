@@ -293,12 +293,26 @@ export type OutgoingNetwork = Pick<Network, 'dial'>
 /** The `cause` of such an error is the code from OpenSSL or the system, if there is one. */
 export const tlsFailedCode = 'ETLS'
 
+/** Narrows the code of a failed dial. */
+export type DialFailure =
+  /** No CA of the trust store has issued the server's certificate. */
+  | 'untrusted-certificate'
+  /** The server's certificate does not name the host. */
+  | 'certificate-name'
+  /** The last known address refuses connections, and no recent lookup confirms it. */
+  | 'unconfirmed-address'
+  | 'outside-test-cluster'
+
 /** `code` is the system error code. ECONNREFUSED proves that nothing listens at the address; ETIMEDOUT proves nothing. */
 export class NetworkError extends Error {
   override readonly name = 'NetworkError'
   readonly code: string
-  constructor(code: string, message: string) {
+  readonly reason: DialFailure | undefined
+  /** Set if a listener cannot bind. */
+  listenAddress: { readonly host: string; readonly port: number } | undefined
+  constructor(code: string, message: string, reason?: DialFailure) {
     super(message)
+    this.reason = reason
     this.code = code
   }
 }

@@ -36,10 +36,9 @@ export function failureOf(error: unknown): Failure {
   return { exitCode: exitCodes.failed, message: error instanceof Error ? (error.stack ?? error.message) : String(error) }
 }
 
-/** The error messages of Network.listen begin with `listen host:port`. */
-function networkAdvice(error: NetworkError): string {
-  const [, address = 'the address', port = ''] = /^listen (\S*:(\d+)):/.exec(error.message) ?? []
-  return bindAdvice(error.code, 'listeners', address, port) ?? `Network error: ${error.message}.`
+function networkAdvice({ code, message, listenAddress: at }: NetworkError): string {
+  const address = at === undefined ? 'the address' : `${at.host}:${at.port}`
+  return bindAdvice(code, 'listeners', address, at?.port ?? '') ?? `Network error: ${message}.`
 }
 
 /** Explains why the listener of a configuration key cannot bind. Null if the error code has no specific advice. */

@@ -41,7 +41,7 @@ export async function planTopicSettings(
       const topic = { name, partitions: source.partitions.length, replicationFactor, configs: configs() }
       return new Map((await sendCreation(client, topic, true)).configs?.map((it) => [it.name, it.value]))
     } catch (error) {
-      const unknown = hasCode(error, 'INVALID_CONFIG') ? /Unknown topic config name: (\S*\w)/.exec(error.message)?.[1] : undefined
+      const unknown = hasCode(error, 'INVALID_CONFIG') && error.reason === 'unknown-config' ? error.configKeys[0] : undefined
       if (unknown === undefined || chosen.has(unknown) || !own.delete(unknown)) throw error
       warnings.push(`This cluster does not support ${unknown}, so it is left out.`)
       return validate()

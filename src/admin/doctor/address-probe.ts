@@ -68,7 +68,7 @@ export async function probeAddress(context: ProbeContext, address: Endpoint): Pr
     const { dialCode, hasVersions } = progress
     if (dialCode !== null && resolverCodes.has(dialCode)) return { kind: 'unresolved', detail: dialCode }
     if (dialCode === 'ECONNREFUSED') return { kind: 'refused', detail: dialCode }
-    if (detail.includes('ERR_TLS_CERT_ALTNAME_INVALID')) return { kind: 'certificate-name', detail }
+    if (error instanceof PeerError && error.reason === 'certificate-name') return { kind: 'certificate-name', detail }
     const mismatch = await protocolMismatch(context, address, detail, hasVersions)
     if (mismatch !== null) return mismatch
     if (dialCode === tlsFailedCode) return { kind: 'tls', detail }

@@ -238,11 +238,10 @@ export async function supported(
     return settings
   } catch (error) {
     if (!hasCode(error, 'INVALID_CONFIG')) throw error
-    // One key can be part of another, so only whole words count.
-    const words: readonly string[] = error.message.match(/\w+(?:\.\w+)*/g) ?? []
-    const refused = settings.find((it) => words.includes(it.name))
+    const refused = settings.find((it) => error.configKeys.includes(it.name))
     if (refused === undefined) throw error
-    if (!/Unknown \w+ config name|Cannot set /.test(error.message)) throw new AdminError(error.code, error.message + limitAdvice(refused))
+    if (error.reason !== 'unknown-config' && error.reason !== 'config-needs-upgrade')
+      throw new AdminError(error.code, error.message + limitAdvice(refused))
     if (!consequences.has(refused.name))
       throw new AdminError(error.code, `${error.message} A queue needs Odradek, or Kafka 4.4 or later, on every node.`)
     missing.push(refused.name)

@@ -29,7 +29,7 @@ export async function setGroupPaused(client: AdminClient, groupId: string, pause
   try {
     await changeConfigs(client, { type: 'group', name: groupId, changes: [{ name: pausedKey, ...change }] })
   } catch (error) {
-    if (!hasCode(error, 'INVALID_CONFIG') || !error.message.includes(pausedKey)) throw error
+    if (!hasCode(error, 'INVALID_CONFIG') || !error.configKeys.includes(pausedKey)) throw error
     throw new AdminError(error.code, `${error.message} A pause needs Odradek 0.6.0 or later on every node.`)
   }
 }

@@ -89,7 +89,7 @@ export async function timerObstacle(
     await findTimerTopic(client, queue)
     await createTopic(client, topic, { validateOnly: true })
   } catch (error) {
-    if (hasCode(error, 'INVALID_CONFIG') && error.message.includes(timersKey)) return `The cluster does not support ${timersKey}.`
+    if (hasCode(error, 'INVALID_CONFIG') && error.configKeys.includes(timersKey)) return `The cluster does not support ${timersKey}.`
     if (hasCode(error, 'INVALID_TOPIC_EXCEPTION', 'TOPIC_AUTHORIZATION_FAILED', 'POLICY_VIOLATION', 'INVALID_PARTITIONS'))
       return error.message
     // Otherwise a concurrent call has created the timer topic, which this broker may not know yet.

@@ -2,13 +2,13 @@
 import { briefWait } from '../../admin/brief-wait.ts'
 import { addressOf } from '../../base/address.ts'
 import { NetworkError } from '../../base/ports.ts'
-import { AdminError, hasCode } from '../../network/client/admin-error.ts'
+import { AdminError, hasReason } from '../../network/client/admin-error.ts'
 import type { Endpoint } from '../../network/client/connections.ts'
 import type { Context } from './context.ts'
 
 /** If some brokers run without serving, returns an error that names the nodes which they may be waiting for. Otherwise returns `error`. */
 export async function withMissingNodes(context: Context, error: unknown): Promise<unknown> {
-  if (!hasCode(error, 'UNREACHABLE') || !error.message.includes('(no response in time)')) return error
+  if (!hasReason(error, 'bootstrap-timeout')) return error
   const { bootstrap } = context.client.options
   const accepts = await Promise.all(bootstrap.map((it) => acceptsConnections(context, it)))
   const waiting = bootstrap.filter((_, at) => accepts[at]).map(addressOf)

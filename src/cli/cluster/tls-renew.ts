@@ -4,7 +4,6 @@ import { type NodeTls, readTlsStatus } from '../../admin/tls-status.ts'
 import type { Millis } from '../../base/units.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
 import { summaryOf } from '../../node/tls/certificate-summary.ts'
-import { untrustedProblem } from '../../node/tls/handshake-failures.ts'
 import {
   type Authority,
   authorityText,
@@ -69,7 +68,7 @@ async function maybeReadAbsentBrokers(context: Context, flags: RenewFlags, deplo
     return absentNodes(deployment, await readCheckedNodes(context, flags, deployment)).filter((it) => it.roles.includes('broker'))
   } catch (error) {
     if (!(error instanceof AdminError) || error.code === 'CANCELLED') throw error
-    if (error.message.includes(untrustedProblem)) throw oldCopyError(flags, 'The brokers have certificates from another CA.')
+    if (error.reason === 'untrusted-certificate') throw oldCopyError(flags, 'The brokers have certificates from another CA.')
     context.note(`Renewing without a check that ${flags.cluster} is current. ${error.message}`)
     return []
   }

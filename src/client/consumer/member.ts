@@ -3,7 +3,7 @@ import { grouped } from '../../base/grouped.ts'
 import { OdradekError } from '../../base/odradek-error.ts'
 import type { Timer } from '../../base/ports.ts'
 import type { Millis, Timestamp, Uuid } from '../../base/units.ts'
-import { check, hasCode, isRetriableError } from '../../network/client/admin-error.ts'
+import { check, hasCode, isRetriableError, hasReason } from '../../network/client/admin-error.ts'
 import type { ClusterView } from '../../network/client/cluster-view.ts'
 import { clientApis } from '../../protocol/client-apis.ts'
 import { ErrorCode, isRetriable } from '../../protocol/errors.ts'
@@ -276,10 +276,10 @@ export class Member {
   }
 }
 
-/** The cluster lacks KIP-848, or cannot convert a classic group. Only the message distinguishes that from a group of another type. */
+/** The cluster lacks KIP-848, or cannot convert a classic group. */
 function needsClassic(error: unknown): boolean {
   if (!(error instanceof OdradekError)) return false
-  return error.code === 'UNSUPPORTED_VERSION' || (error.code === 'GROUP_ID_NOT_FOUND' && error.message.includes('upgrade classic group'))
+  return error.code === 'UNSUPPORTED_VERSION' || hasReason(error, 'classic-group')
 }
 
 function codeOfFailure(error: unknown): number {

@@ -475,7 +475,7 @@ export class ShareSession {
     const result = await this.send(jobs, 'main')
     if (result === null) return
     for (const { own, error } of result.partitions) {
-      if (error?.code === 'INVALID_RECORD_STATE' && /renew/i.test(error.message)) {
+      if (error?.reason === 'renewal-disabled') {
         this.mayRenew = false
         const text = `Group ${this.groupId} does not allow renewing locks, so a job that outlasts share.record.lock.duration.ms runs again.`
         this.hooks.warn(new OdradekError('RENEWAL_DISABLED', text, { cause: error }))

@@ -1,5 +1,7 @@
 import { OdradekError } from '../../base/odradek-error.ts'
 import { ErrorCode, errorName, type ErrorName, isRetriable } from '../../protocol/errors.ts'
+import type { PeerErrorReason } from './peer-error.ts'
+import { parseRefusal, type RefusalReason } from './refusals.ts'
 
 /** Kafka's error name if a broker returned the error; otherwise a cause on the client's side. */
 export type AdminErrorCode =
@@ -17,9 +19,30 @@ export type AdminErrorCode =
   | 'INVALID_ARGUMENT'
   | 'CANCELLED'
 
+/** Narrows the code, where a caller must distinguish its causes. */
+export type AdminErrorReason =
+  | PeerErrorReason
+  | RefusalReason
+  /** No bootstrap server responded, and at least one of them timed out. */
+  | 'bootstrap-timeout'
+
+interface AdminErrorOptions extends ErrorOptions {
+  readonly reason?: AdminErrorReason | undefined
+  readonly configKeys?: readonly string[]
+}
+
 /** An expected failure of an operation. The message is complete, and may contain unescaped text from the cluster. */
 export class AdminError extends OdradekError<AdminErrorCode> {
   override readonly name = 'AdminError'
+  declare readonly reason: AdminErrorReason | undefined
+  /** The configuration keys that a broker's refusal names. */
+  declare readonly configKeys: readonly string[]
+
+  constructor(code: AdminErrorCode, message: string, options: AdminErrorOptions = {}) {
+    super(code, message, options)
+    // Not enumerable, because applications log these errors, and only the code is public.
+    Object.defineProperties(this, { reason: { value: options.reason, writable: true }, configKeys: { value: options.configKeys ?? [] } })
+  }
 
   /** A schema codec brings the registry's code, and can come from another copy of the package than its client. */
   static override [Symbol.hasInstance](value: unknown): boolean {
@@ -29,6 +52,10 @@ export class AdminError extends OdradekError<AdminErrorCode> {
 
 export function hasCode(error: unknown, ...codes: readonly AdminErrorCode[]): error is AdminError {
   return error instanceof AdminError && codes.includes(error.code)
+}
+
+export function hasReason(error: unknown, ...reasons: readonly AdminErrorReason[]): boolean {
+  return error instanceof AdminError && reasons.some((it) => it === error.reason)
 }
 
 /** For background work, which must report even a defect to the calls that wait for it. */
@@ -63,19 +90,14 @@ const explanations: Partial<Record<ErrorName, string>> = {
   TOPIC_DELETION_DISABLED: 'the cluster has delete.topic.enable=false',
 }
 
-/** Brokers return GROUP_ID_NOT_FOUND also for a group that exists, but has another type or cannot be converted. */
-const missingGroup = / not found$|does not exist$/
-
-function reasonOf(name: ErrorName, detail: string): string {
-  if (name === 'GROUP_ID_NOT_FOUND' && detail !== '' && !missingGroup.test(detail)) return detail
-  return explanations[name] ?? detail
-}
-
 /** `action` completes "Cannot …", as in `delete topic orders`. `detail` is the response's error message. */
 export function brokerError(code: number, action: string, detail: string | null = null): AdminError {
   const name = errorName(code)
-  const reason = reasonOf(name, detail?.trim().replace(/\.$/, '') ?? '')
-  return new AdminError(name, `Cannot ${action}: ${reason === '' ? name : `${reason} (${name})`}.`)
+  const text = detail?.trim().replace(/\.$/, '') ?? ''
+  const refusal = parseRefusal(name, text)
+  const groupExists = name === 'GROUP_ID_NOT_FOUND' && text !== '' && refusal.reason !== 'missing-group'
+  const cause = groupExists ? text : (explanations[name] ?? text)
+  return new AdminError(name, `Cannot ${action}: ${cause === '' ? name : `${cause} (${name})`}.`, refusal)
 }
 
 /** Throws `brokerError` unless the code is NONE. */

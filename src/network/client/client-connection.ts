@@ -50,14 +50,12 @@ interface Established {
   isUsed: boolean
 }
 
-const otherClusterPrefix = 'the address leads to cluster'
-
-export function otherClusterText(found: string | null, expected: string): string {
-  return `${otherClusterPrefix} ${found} instead of ${expected}`
+export function otherClusterError(found: string | null, expected: string): PeerError {
+  return new PeerError('EUNREACHABLE', `the address leads to cluster ${found} instead of ${expected}`, { reason: 'other-cluster' })
 }
 
 export function isOtherCluster(error: unknown): boolean {
-  return error instanceof PeerError && error.message.includes(otherClusterPrefix)
+  return error instanceof PeerError && error.reason === 'other-cluster'
 }
 
 /** A Peer that checks the versions, the cluster and the liveness of its connection before a request. Methods reject with PeerError. */
@@ -155,10 +153,13 @@ export class ClientConnection {
     const response =
       version === undefined ? null : await this.request(clientApis.metadata, version, { topics: [] }, options, { kind: 'other', waitMs: 0 })
     if (response?.clusterId === expected) return versions
-    const text = response === null ? 'the address does not lead to a broker' : otherClusterText(response.clusterId, expected)
+    const error =
+      response === null
+        ? new PeerError('EUNREACHABLE', 'the address does not lead to a broker')
+        : otherClusterError(response.clusterId, expected)
     // The next connection resolves the name again.
-    this.peer.disconnect(text)
-    throw new PeerError('EUNREACHABLE', text)
+    this.peer.disconnect(error.message)
+    throw error
   }
 
   private async request<Req extends Schema, Res extends Schema>(

@@ -11,7 +11,7 @@ import type { MetadataResponse } from '../../protocol/messages/metadata.ts'
 import type { Message, Schema } from '../../protocol/schema.ts'
 import type { AdminClient, CoordinatorKey } from './admin-client.ts'
 import { AdminError, check, hasCode, isBrokerUnavailable, onlyResult } from './admin-error.ts'
-import { otherClusterText } from './client-connection.ts'
+import { otherClusterError } from './client-connection.ts'
 import { isRedirect } from './cluster-identity.ts'
 import { requestError } from './connection-errors.ts'
 import { handshakeWaitMsMin } from './connection-setups.ts'
@@ -406,7 +406,7 @@ export class ClusterView {
           if (await isRedirect(this.client, endpoint, ownId)) redirects.add(response)
           else if (!isBootstrap) {
             this.client.connections.drop(endpoint, options.connection)
-            throw requestError(new PeerError('EUNREACHABLE', otherClusterText(response.clusterId, ownId)), endpoint)
+            throw requestError(otherClusterError(response.clusterId, ownId), endpoint)
           }
         }
         if (response.errorCode !== ErrorCode.REBOOTSTRAP_REQUIRED) return response

@@ -3,12 +3,13 @@ import type { Endpoint } from './connections.ts'
 import { isProviderOutage } from './login-error.ts'
 import type { PeerError } from './peer-error.ts'
 import type { SecurityProtocol } from '../../config/listeners.ts'
-import { AdminError } from './admin-error.ts'
+import { AdminError, type AdminErrorCode } from './admin-error.ts'
 
 /** A PeerError's message, without the address and the API name that precede the cause. */
 function causeOf(error: PeerError, { host, port }: Endpoint): string {
-  if (error.code === 'ECONNREFUSED') return `connection refused${/, because [^.]+/.exec(error.message)?.[0] ?? ''}`
-  if (/ENOTFOUND|EAI_AGAIN/.test(error.message)) return 'the host name does not resolve'
+  if (error.reason === 'outside-test-cluster') return 'connection refused, because the brokers of a test cluster connect only to each other'
+  if (error.code === 'ECONNREFUSED') return 'connection refused'
+  if (error.reason === 'unresolved-host') return 'the host name does not resolve'
   return error.message
     .replaceAll(`dial ${host}:${port}: `, '')
     .replaceAll(`${host}:${port}: `, '')
@@ -19,26 +20,27 @@ function causeOf(error: PeerError, { host, port }: Endpoint): string {
 /** The failure of a request to a cluster that has responded before. */
 export function requestError(error: PeerError, endpoint: Endpoint): AdminError {
   const [address, cause] = [addressOf(endpoint), causeOf(error, endpoint)]
+  const failure = (code: AdminErrorCode, message: string) => new AdminError(code, message, { reason: error.reason })
   switch (error.code) {
     case 'EAUTHENTICATION':
-      return new AdminError('AUTHENTICATION_FAILED', `Authentication with ${address} failed: ${cause}.`)
+      return failure('AUTHENTICATION_FAILED', `Authentication with ${address} failed: ${cause}.`)
     case 'EUNSUPPORTED':
-      return new AdminError('UNSUPPORTED_VERSION', `Cannot send the request to ${address}: ${cause}.`)
+      return failure('UNSUPPORTED_VERSION', `Cannot send the request to ${address}: ${cause}.`)
     case 'ESHUTDOWN':
-      return new AdminError('CANCELLED', 'The operation was cancelled.')
+      return failure('CANCELLED', 'The operation was cancelled.')
     case 'ETIMEDOUT':
-      return new AdminError('REQUEST_TIMED_OUT', `${address} did not respond in time. A requested change may still take effect.`)
+      return failure('REQUEST_TIMED_OUT', `${address} did not respond in time. A requested change may still take effect.`)
     case 'ECONNREFUSED':
     case 'EUNREACHABLE':
-      if (isProviderOutage(error.cause)) return new AdminError('UNREACHABLE', `Cannot log in to ${address}: ${error.cause.message}.`)
-      return new AdminError(
+      if (isProviderOutage(error.cause)) return failure('UNREACHABLE', `Cannot log in to ${address}: ${error.cause.message}.`)
+      return failure(
         'UNREACHABLE',
         `Cannot reach ${address}: ${cause}. Check that the node is running and that its advertised.listeners is reachable from here.`,
       )
     case 'ECLOSED':
     case 'EMALFORMED':
     case 'EBUSY':
-      return new AdminError('UNREACHABLE', `The request to ${address} failed: ${cause}.`)
+      return failure('UNREACHABLE', `The request to ${address} failed: ${cause}.`)
   }
 }
 
@@ -51,7 +53,9 @@ export interface BootstrapFailure {
 export function bootstrapError(failures: readonly BootstrapFailure[], protocol: SecurityProtocol): AdminError {
   const final = failures.find(({ error }) => ['ESHUTDOWN', 'EAUTHENTICATION', 'EUNSUPPORTED'].includes(error.code))
   if (final !== undefined) return requestError(final.error, final.endpoint)
-  const closed = failures.find(({ error }) => error.code === 'ECLOSED' || error.code === 'EMALFORMED' || /ECONNRESET/.test(error.message))
+  const closed = failures.find(
+    ({ error }) => error.code === 'ECLOSED' || error.code === 'EMALFORMED' || error.reason === 'connection-reset',
+  )
   if (closed !== undefined) {
     // With TLS 1.3, a server rejects a client's certificate after the client has finished its handshake, and may give no reason.
     const advice =
@@ -67,5 +71,10 @@ export function bootstrapError(failures: readonly BootstrapFailure[], protocol: 
   const causes = failures.map(
     ({ endpoint, error }) => `${addressOf(endpoint)} (${error.code === 'ETIMEDOUT' ? 'no response in time' : causeOf(error, endpoint)})`,
   )
-  return new AdminError('UNREACHABLE', `Cannot reach the cluster at ${causes.join(', ')}. Check the address, and that a broker is running.`)
+  const reason = failures.some(({ error }) => error.code === 'ETIMEDOUT') ? 'bootstrap-timeout' : undefined
+  return new AdminError(
+    'UNREACHABLE',
+    `Cannot reach the cluster at ${causes.join(', ')}. Check the address, and that a broker is running.`,
+    { reason },
+  )
 }

@@ -89,7 +89,7 @@ export class Connections {
     if (!(error instanceof PeerError)) return error
     const { code, message, cause } = error
     if (code === 'ESHUTDOWN' && !this.isClosed) return new PeerError('ECLOSED', 'the client has left the connection')
-    return isMonitored === true && isProviderOutage(cause) ? new PeerError('EUNREACHABLE', message, cause) : error
+    return isMonitored === true && isProviderOutage(cause) ? new PeerError('EUNREACHABLE', message, { cause }) : error
   }
 
   private connectionTo(endpoint: Endpoint, options: ConnectionRequestOptions): ClientConnection {

@@ -251,7 +251,8 @@ export class Link {
 
   private reject(orphans: readonly Outstanding[], blame: PeerError['code'], message: string, blamed: readonly unknown[]): void {
     const forAll = blame === 'ESHUTDOWN' ? blame : 'ECLOSED'
+    const details = this.loginError && ({ cause: this.loginError, reason: 'login-failed' } as const)
     for (const request of orphans)
-      request.onError(blamed.includes(request) ? new PeerError(blame, message, this.loginError) : new PeerError(forAll, message))
+      request.onError(blamed.includes(request) ? new PeerError(blame, message, details) : new PeerError(forAll, message))
   }
 }

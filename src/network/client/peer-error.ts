@@ -1,3 +1,5 @@
+import { type DialFailure, type NetworkError, tlsFailedCode } from '../../base/ports.ts'
+
 /** The reason that a request got no response. */
 export type PeerErrorCode =
   /** The peer's kernel confirmed that nothing listens on the port. The request was not sent. */
@@ -19,11 +21,40 @@ export type PeerErrorCode =
   /** The peer supports no version of this API that we do. Only `negotiate` and its result throw this. */
   | 'EUNSUPPORTED'
 
+/** Narrows the code, where a caller must distinguish its causes. */
+export type PeerErrorReason =
+  | DialFailure
+  | 'unresolved-host'
+  /** The peer reset the connection during the dial or the TLS handshake. */
+  | 'connection-reset'
+  /** The SASL login failed, and not the TLS handshake. */
+  | 'login-failed'
+  /** The address leads to a broker of another cluster. */
+  | 'other-cluster'
+
+export interface PeerErrorDetails {
+  readonly cause?: unknown
+  readonly reason?: PeerErrorReason | undefined
+}
+
 export class PeerError extends Error {
   override readonly name = 'PeerError'
   readonly code: PeerErrorCode
-  constructor(code: PeerErrorCode, message: string, cause?: unknown) {
+  readonly reason: PeerErrorReason | undefined
+  constructor(code: PeerErrorCode, message: string, { cause, reason }: PeerErrorDetails = {}) {
     super(message, cause === undefined ? undefined : { cause })
     this.code = code
+    this.reason = reason
   }
+}
+
+const systemReasons: ReadonlyMap<string, PeerErrorReason> = new Map([
+  ['ENOTFOUND', 'unresolved-host'],
+  ['EAI_AGAIN', 'unresolved-host'],
+  ['ECONNRESET', 'connection-reset'],
+])
+
+export function classifyDialError({ code, reason }: NetworkError): Pick<PeerError, 'code' | 'reason'> {
+  if (code === tlsFailedCode) return { code: 'EAUTHENTICATION', reason }
+  return { code: code === 'ECONNREFUSED' ? code : 'EUNREACHABLE', reason: reason ?? systemReasons.get(code) }
 }

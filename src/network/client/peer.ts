@@ -1,6 +1,6 @@
 import { backoffMs } from '../../base/backoff.ts'
 import { type Borrowed, type BorrowedBytes, copyBytes } from '../../base/borrowed.ts'
-import { NetworkError, type Timer, tlsFailedCode } from '../../base/ports.ts'
+import { NetworkError, type Timer } from '../../base/ports.ts'
 import { NEVER, type Millis } from '../../base/units.ts'
 import type { Api } from '../../protocol/apis.ts'
 import { clientApis } from '../../protocol/client-apis.ts'
@@ -10,7 +10,7 @@ import { EncodingError } from '../../protocol/writer.ts'
 import { Dialer, type DialerPorts } from './dialer.ts'
 import type { Link, Outstanding } from './link.ts'
 import { negotiate, type PeerVersions } from './negotiation.ts'
-import { PeerError } from './peer-error.ts'
+import { classifyDialError, PeerError, type PeerErrorDetails } from './peer-error.ts'
 import { TimeoutGrowth } from './timeout-growth.ts'
 
 export { PeerError, type PeerErrorCode } from './peer-error.ts'
@@ -262,7 +262,7 @@ export class Peer {
           this.growth?.onResponse(this.ports.clock.mono(), now + options.timeoutMs)
           resolve(read(frame))
         },
-        onError: (error) => reject(this.error(error.code, `${api.name}: ${error.message}`, error.cause)),
+        onError: (error) => reject(this.error(error.code, `${api.name}: ${error.message}`, error)),
       })
     })
   }
@@ -277,8 +277,8 @@ export class Peer {
     }
   }
 
-  private error(code: PeerError['code'], message: string, cause?: unknown): PeerError {
-    return new PeerError(code, `${this.host}:${this.port}: ${message}`, cause)
+  private error(code: PeerError['code'], message: string, details?: PeerErrorDetails): PeerError {
+    return new PeerError(code, `${this.host}:${this.port}: ${message}`, details)
   }
 
   private dialSoon(): void {
@@ -327,8 +327,8 @@ export class Peer {
     this.state = 'idle'
     this.backOff()
     this.options.onDialFailed?.(error.code)
-    if (error.code === tlsFailedCode) this.rejectWaiting('EAUTHENTICATION', error.message)
-    else this.rejectWaiting(error.code === 'ECONNREFUSED' ? 'ECONNREFUSED' : 'EUNREACHABLE', error.message)
+    const { code, reason } = classifyDialError(error)
+    this.rejectWaiting(code, error.message, { reason })
   }
 
   private onLost(code: string | null): void {
@@ -351,11 +351,11 @@ export class Peer {
     this.dialNotBefore = this.ports.clock.mono() + plain * jitter
   }
 
-  private rejectWaiting(code: PeerError['code'], message: string): void {
+  private rejectWaiting(code: PeerError['code'], message: string, details?: PeerErrorDetails): void {
     const requests = this.queued
     this.queued = []
-    for (const request of requests) request.onError(new PeerError(code, message))
-    for (const { reject } of this.connecting.splice(0)) reject(this.error(code, message))
+    for (const request of requests) request.onError(new PeerError(code, message, details))
+    for (const { reject } of this.connecting.splice(0)) reject(this.error(code, message, details))
   }
 
   /** One timer serves all requests, set to the earliest deadline. It is rescheduled when it fires, not when requests complete. */

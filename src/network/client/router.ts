@@ -8,7 +8,7 @@ import type { MetadataResponse } from '../../protocol/messages/metadata.ts'
 import type { Message, Schema } from '../../protocol/schema.ts'
 import type { AdminClient } from './admin-client.ts'
 import type { AdminError } from './admin-error.ts'
-import { isOtherCluster, otherClusterText } from './client-connection.ts'
+import { isOtherCluster, otherClusterError } from './client-connection.ts'
 import { bootstrapError, type BootstrapFailure, requestError } from './connection-errors.ts'
 import type { ConnectionRequestOptions, Endpoint, RequestBody } from './connections.ts'
 import { PeerError } from './peer-error.ts'
@@ -166,7 +166,7 @@ export class Router {
         // A broker may start to redirect its clients, or this client may move, while a connection is open.
         const { clusterId } = response as { clusterId?: string | null }
         if (api.key !== clientApis.metadata.key || !clusterId || this.clusterId === null || clusterId === this.clusterId) return response
-        throw new PeerError('EUNREACHABLE', otherClusterText(clusterId, this.clusterId))
+        throw otherClusterError(clusterId, this.clusterId)
       })
     } finally {
       this.changesInFlight -= changes

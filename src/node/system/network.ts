@@ -58,7 +58,7 @@ export class SystemNetwork extends SystemOutgoingNetwork implements Network {
         const remote = { host: plainAddress(remoteAddress), port: remotePort }
         onConnection(acceptor?.accept(socket, remote) ?? new SystemConnection(this.shared.reader.adopt(socket), remote, this.shared))
       })
-      server.once('error', (error) => reject(networkError(error, `listen ${host}:${port}`)))
+      server.once('error', (error) => reject(listenError(error, host, port)))
       server.listen({ ...binding, port, backlog: this.backlog, exclusive: true }, () => {
         server.on('error', (error) => {
           const failure = this.maybeFreeDescriptors(networkError(error, `accept on port ${port}`))
@@ -80,7 +80,7 @@ export class SystemNetwork extends SystemOutgoingNetwork implements Network {
   /** As in Java, every wildcard accepts both address families, unless the other family has its own listener on the port. */
   private async bindingOf(host: string, port: number): Promise<{ readonly host?: string; readonly ipv6Only?: boolean }> {
     const address = await bindAddressOf(host).catch((error: Error) => {
-      throw networkError(error, `listen ${host}:${port}`)
+      throw listenError(error, host, port)
     })
     const isShared = port !== 0 && this.listeners.filter((it) => it.port === port).length > 1
     if (isShared) return { host: address === '' ? '0.0.0.0' : address, ipv6Only: isIP(address) === 6 }
@@ -92,4 +92,10 @@ export class SystemNetwork extends SystemOutgoingNetwork implements Network {
 /** Converts an IPv4-mapped IPv6 address to plain IPv4. */
 function plainAddress(address: string): string {
   return address.startsWith('::ffff:') ? address.slice(7) : address
+}
+
+function listenError(error: Error, host: string, port: number): Error {
+  const failure = networkError(error, `listen ${host}:${port}`)
+  failure.listenAddress = { host, port }
+  return failure
 }

@@ -148,7 +148,11 @@ function dialError(error: Error, action: string, resolved: Resolved | null): Net
   const attempts: readonly NodeJS.ErrnoException[] = error instanceof AggregateError ? error.errors : []
   const failure = networkError(attempts.find(({ code }) => silentHostCodes.has(code)) ?? error, action)
   if (failure.code !== 'ECONNREFUSED' || resolved?.age !== 'expired') return failure
-  return new NetworkError('EAI_AGAIN', `${action}: its last known address refuses connections, and no recent lookup confirms that address`)
+  return new NetworkError(
+    'EAI_AGAIN',
+    `${action}: its last known address refuses connections, and no recent lookup confirms that address`,
+    'unconfirmed-address',
+  )
 }
 
 export function networkError(error: Error, action: string): NetworkError {

@@ -1,7 +1,17 @@
+import type { DialFailure } from '../../base/ports.ts'
+
 export const untrustedCode = 'UNABLE_TO_GET_ISSUER_CERT_LOCALLY'
 export const hostMismatchCode = 'HOSTNAME_MISMATCH'
 export const noCertificateCode = 'NO_CERTIFICATE'
-export const untrustedProblem = 'is not issued by a CA in the trust store'
+
+const untrustedCodes: readonly string[] = [
+  'DEPTH_ZERO_SELF_SIGNED_CERT',
+  'SELF_SIGNED_CERT_IN_CHAIN',
+  'UNABLE_TO_GET_ISSUER_CERT',
+  untrustedCode,
+  'UNABLE_TO_VERIFY_LEAF_SIGNATURE',
+  'CERT_SIGNATURE_FAILURE',
+]
 
 const certificateProblems: ReadonlyMap<string, string> = new Map([
   ['CERT_HAS_EXPIRED', 'has expired'],
@@ -9,14 +19,7 @@ const certificateProblems: ReadonlyMap<string, string> = new Map([
   ['INVALID_PURPOSE', 'has an extended key usage that does not allow this use'],
   [hostMismatchCode, 'does not name the host'],
   [noCertificateCode, 'is missing'],
-  ...[
-    'DEPTH_ZERO_SELF_SIGNED_CERT',
-    'SELF_SIGNED_CERT_IN_CHAIN',
-    'UNABLE_TO_GET_ISSUER_CERT',
-    untrustedCode,
-    'UNABLE_TO_VERIFY_LEAF_SIGNATURE',
-    'CERT_SIGNATURE_FAILURE',
-  ].map((code) => [code, untrustedProblem] as const),
+  ...untrustedCodes.map((code) => [code, 'is not issued by a CA in the trust store'] as const),
 ])
 
 const causes: readonly (readonly [code: RegExp, cause: string])[] = [
@@ -41,6 +44,12 @@ export function certificateProblem(code: string): string {
 
 export function certificateFailure(peer: 'client' | 'server', code: string): string {
   return `the ${peer}'s certificate ${certificateProblem(code)}`
+}
+
+/** `code` is that of the TLS socket's error. */
+export function dialFailureOf(code = ''): DialFailure | undefined {
+  if (code === 'ERR_TLS_CERT_ALTNAME_INVALID') return 'certificate-name'
+  return untrustedCodes.includes(code) ? 'untrusted-certificate' : undefined
 }
 
 /** The cause of a failed handshake, as one line for the log. */

@@ -7,7 +7,7 @@ import { clearTimeout, setTimeout } from '../system/real-timers.ts'
 import type { Receiver, RemoteAddress } from '../system/socket-connection.ts'
 import { type SocketBuffers, SystemConnection } from '../system/system-connection.ts'
 import type { Credentials } from './credentials.ts'
-import { handshakeFailure } from './handshake-failures.ts'
+import { dialFailureOf, handshakeFailure } from './handshake-failures.ts'
 
 /** A write is encrypted at once, into memory of the same size. Longer writes are sliced, so that they delay no other connection. */
 const longTlsWriteBytes = 2 * 1024 * 1024
@@ -85,7 +85,7 @@ export function secureOutgoing(
     const fail = (code: string, cause: string, systemCode?: string): void => {
       clearTimeout(timer)
       socket.destroy()
-      reject(Object.assign(new NetworkError(code, `dial ${host}:${port}: ${cause}`), { cause: systemCode }))
+      reject(Object.assign(new NetworkError(code, `dial ${host}:${port}: ${cause}`, dialFailureOf(systemCode)), { cause: systemCode }))
     }
     const timer = setTimeout(() => fail('ETIMEDOUT', `no TLS handshake within ${Math.round(timeoutMs)} ms`), timeoutMs).unref()
     const onError = (error: NodeJS.ErrnoException): void => fail(tlsFailedCode, handshakeFailure(error), error.code)

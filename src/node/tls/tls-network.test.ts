@@ -129,8 +129,16 @@ test('a dial verifies the issuer and the host name of the server', async (t) => 
   const intermediate = new TestAuthority('CN=intermediate', authority)
   const server = await echoServer(t, {}, intermediate.issue({ subject: 'CN=broker', hosts: ['other.example'] }))
   const unchecked = { 'ssl.endpoint.identification.algorithm': '' }
-  await assert.rejects(server.dial(inlineSettings(null, authority.certificate)), { code: tlsFailedCode, message: /ALTNAME_INVALID/ })
-  await assert.rejects(server.dial(inlineSettings(null, stranger.certificate, unchecked)), { code: tlsFailedCode, message: /trust store/ })
+  await assert.rejects(server.dial(inlineSettings(null, authority.certificate)), {
+    code: tlsFailedCode,
+    reason: 'certificate-name',
+    message: /ALTNAME_INVALID/,
+  })
+  await assert.rejects(server.dial(inlineSettings(null, stranger.certificate, unchecked)), {
+    code: tlsFailedCode,
+    reason: 'untrusted-certificate',
+    message: /trust store/,
+  })
   for (const anchor of [authority, intermediate]) {
     const connection = await server.dial(inlineSettings(null, anchor.certificate, unchecked))
     connection.start(ignored)

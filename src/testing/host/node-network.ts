@@ -119,8 +119,14 @@ export class NodeNetwork implements Network {
       await sleep(this.clock, dialRetryMs)
     }
     const port = host === loopback ? peer?.boundPort(number) : undefined
-    const reason = peer === undefined ? ', because the brokers of a test cluster connect only to each other' : ''
-    if (port === undefined) throw new NetworkError('ECONNREFUSED', `dial ${host}:${number}: connect ECONNREFUSED${reason}`)
+    const refusal = `dial ${host}:${number}: connect ECONNREFUSED`
+    if (peer === undefined)
+      throw new NetworkError(
+        'ECONNREFUSED',
+        `${refusal}, because the brokers of a test cluster connect only to each other`,
+        'outside-test-cluster',
+      )
+    if (port === undefined) throw new NetworkError('ECONNREFUSED', refusal)
     return this.track(await this.system.dial(host, number, options), port.role, isPartitioned)
   }
 

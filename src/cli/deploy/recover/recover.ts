@@ -319,8 +319,8 @@ async function logsIn({ terminal, flags, signal }: Context, commandConfig: strin
     await describeCluster(context.client)
     return true
   } catch (error) {
-    // A refused certificate has the same code, and is no reason to change the password.
-    if (hasCode(error, 'AUTHENTICATION_FAILED') && !error.message.includes('certificate')) return false
+    // A failed TLS handshake has the same code, and is no reason to change the password.
+    if (hasCode(error, 'AUTHENTICATION_FAILED') && error.reason === 'login-failed') return false
     throw error
   } finally {
     context.close()
