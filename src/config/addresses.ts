@@ -74,7 +74,7 @@ function readListeners(
   const parsed = parseListeners(values.list(name).join(','), protocols)
   if ('problem' in parsed) {
     // Without a protocol map, a controller listener gets its protocol by being named as one.
-    const mayBeController = parsed.problem.includes('no security protocol') && !values.has('listener.security.protocol.map')
+    const mayBeController = parsed.lacksProtocol === true && !values.has('listener.security.protocol.map')
     report(
       name,
       mayBeController

@@ -32,7 +32,11 @@ export function checkAuthorizer(layer: ConfigLayer, report: ReportProblem): void
   const className = classOf(layer)
   if (className === '') return
   if (className !== standardAuthorizer && className !== aclAuthorizer)
-    report(AUTHORIZER_CLASS, `names a class that is not supported, because Java plugins cannot be loaded; use ${standardAuthorizer}`)
+    report(
+      AUTHORIZER_CLASS,
+      `names a class that is not supported, because Java plugins cannot be loaded; use ${standardAuthorizer}`,
+      'java-plugin',
+    )
   const invalid = superUsersOf(layer).find((it) => !it.includes(':'))
   if (invalid !== undefined) report(SUPER_USERS, `has the entry "${invalid}"; write principals as in User:alice;User:bob`)
 }

@@ -172,7 +172,11 @@ export function warnAboutGroups(values: ServerValues, warn: ReportProblem): void
   const unknown = values.list('group.consumer.assignors').filter((it) => assignorOf(it) === undefined)
   if (unknown.length > 0) {
     const used = assignorsOf(values).join(' and ')
-    warn('group.consumer.assignors', `lists ${unknown.join(', ')}, but custom assignor classes are not supported; groups use ${used}`)
+    warn(
+      'group.consumer.assignors',
+      `lists ${unknown.join(', ')}, but custom assignor classes are not supported; groups use ${used}`,
+      'java-plugin',
+    )
   }
 }
 
@@ -186,6 +190,10 @@ function warnAboutShareGroups(values: ServerValues, warn: ReportProblem): void {
   const simple = ['simple', 'org.apache.kafka.coordinator.group.assignor.SimpleAssignor']
   const unknown = values.list('group.share.assignors').filter((it) => !simple.includes(it))
   if (unknown.length > 0) {
-    warn('group.share.assignors', `lists ${unknown.join(', ')}, but custom assignor classes are not supported; share groups use simple`)
+    warn(
+      'group.share.assignors',
+      `lists ${unknown.join(', ')}, but custom assignor classes are not supported; share groups use simple`,
+      'java-plugin',
+    )
   }
 }

@@ -78,7 +78,10 @@ export function parseProtocolMap(text: string): Outcome<ReadonlyMap<string, Secu
 }
 
 /** Parses `NAME://host:port,…`. Every name must be in the security protocol map. */
-export function parseListeners(text: string, protocols: ReadonlyMap<string, SecurityProtocol>): Outcome<readonly ListenerAddress[]> {
+export function parseListeners(
+  text: string,
+  protocols: ReadonlyMap<string, SecurityProtocol>,
+): Outcome<readonly ListenerAddress[]> & { readonly lacksProtocol?: true } {
   const out: ListenerAddress[] = []
   for (const item of parts(text)) {
     const at = item.indexOf('://')
@@ -88,7 +91,7 @@ export function parseListeners(text: string, protocols: ReadonlyMap<string, Secu
       return { problem: `'${item}' is not NAME://host:port, such as PLAINTEXT://127.0.0.1:9092 (an empty host binds all interfaces)` }
     const protocol = protocols.get(name)
     if (protocol === undefined)
-      return { problem: `${name} has no security protocol; add ${name}:PLAINTEXT to listener.security.protocol.map` }
+      return { problem: `${name} has no security protocol; add ${name}:PLAINTEXT to listener.security.protocol.map`, lacksProtocol: true }
     if (out.some((other) => other.name === name)) return { problem: `${name} is listed twice; each listener must have a different name` }
     out.push({ name, protocol, ...address })
   }

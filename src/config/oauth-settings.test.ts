@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { loginModules, noJaasFile } from './jaas-lookup.ts'
-import { parseServerConfig, reconfigured, withoutEffect } from './parse-server-config.ts'
+import { parseServerConfig, reconfigured } from './parse-server-config.ts'
 
 const prefix = 'listener.name.internal.oauthbearer.'
 const kafka = 'org.apache.kafka.common.security.oauthbearer'
@@ -46,7 +46,7 @@ test("Kafka's settings for OAUTHBEARER give the validator and the node's login, 
   const parsed = parse({})
   assert.ok('config' in parsed, problemsOf({}))
   assert.deepEqual(
-    parsed.warnings.filter((it) => it.message === withoutEffect),
+    parsed.warnings.filter((it) => it.reason === 'no-effect'),
     [],
   )
   const { listeners, interBroker } = parsed.config.sasl

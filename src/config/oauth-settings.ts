@@ -133,8 +133,9 @@ function extensionsOf({ values, entry, report }: OAuthSources): ReadonlyMap<stri
 function checkClass({ values, report }: OAuthSources, name: string, builtIn: readonly [string, ...string[]]): void {
   const value = values.text(name)
   if (value === null || builtIn.some((it) => value.replace('.secured.', '.') === `${kafkaPackage}.${it}`)) return
-  const reason = value.includes('Unsecured') ? 'unsigned tokens are not supported' : 'Java classes cannot be loaded'
-  report(values.sourceOf(name), `names ${value}, but ${reason}; use ${kafkaPackage}.${builtIn[0]}`)
+  const isUnsigned = value.includes('Unsecured')
+  const reason = isUnsigned ? 'unsigned tokens are not supported' : 'Java classes cannot be loaded'
+  report(values.sourceOf(name), `names ${value}, but ${reason}; use ${kafkaPackage}.${builtIn[0]}`, isUnsigned ? undefined : 'java-plugin')
 }
 
 function endpointOf({ values, entry, systemProperties, report }: OAuthSources, urlKey: string, backoffPrefix: string): OAuthEndpoint {

@@ -29,8 +29,7 @@ export function parseServerConfig(entries: readonly PropertyEntry[], jaasFile: J
   return parseAndExplain(entries, (it) => parseLiterally(it, jaasFile))
 }
 
-/** The warning for a key that is valid but unused. The caller may list all such keys in one line. */
-export const withoutEffect = 'is known from Kafka but has no effect here'
+const withoutEffect = { message: 'is known from Kafka but has no effect here', reason: 'no-effect' } as const
 
 function parseLiterally(entries: readonly PropertyEntry[], jaasFile: JaasFileSource | null): ParsedServerConfig {
   const lines = new Map<string, number>()
@@ -38,10 +37,10 @@ function parseLiterally(entries: readonly PropertyEntry[], jaasFile: JaasFileSou
   const warnings: ConfigProblem[] = []
   const given = collect(entries, lines, problems, warnings)
   const invalid = new Set(problems.map((it) => it.name))
-  const report: ReportProblem = (name, message) => {
-    if (!invalid.has(name)) problems.push({ line: lines.get(name) ?? 0, name, message })
+  const report: ReportProblem = (name, message, reason) => {
+    if (!invalid.has(name)) problems.push({ line: lines.get(name) ?? 0, name, message, reason })
   }
-  const warn: ReportProblem = (name, message) => warnings.push({ line: lines.get(name) ?? 0, name, message })
+  const warn: ReportProblem = (name, message, reason) => warnings.push({ line: lines.get(name) ?? 0, name, message, reason })
   const staticConfig = withAdaptedDefaults(withSafeHeartbeat(given, warn))
   const values = new ServerValues(staticConfig)
   const roles = readRoles(values, report)
@@ -65,8 +64,8 @@ function parseLiterally(entries: readonly PropertyEntry[], jaasFile: JaasFileSou
 /** Listeners share the settings without a prefix, so each setting is reported once. */
 function checkTlsListeners(values: ServerValues, { listeners, controllerListenerNames }: Addresses, report: ReportProblem): void {
   const reported = new Set<string>()
-  const reportOnce: ReportProblem = (name, message) => {
-    if (!reported.has(name)) report(name, message)
+  const reportOnce: ReportProblem = (name, message, reason) => {
+    if (!reported.has(name)) report(name, message, reason)
     reported.add(name)
   }
   const controller = dialledControllerListener(values.layer, controllerListenerNames)
@@ -143,7 +142,7 @@ function checkEntry(entry: PropertyEntry, staticConfig: Map<string, string>, pro
   if (authorizerKeys.has(name) && authorizerConfigOf(staticConfig) !== null) return
   const key = brokerKey(name)
   if (key === undefined) {
-    if (isPluginConfig(name) || listenerOverride(name) !== undefined) warnings.push({ line, name, message: withoutEffect })
+    if (isPluginConfig(name) || listenerOverride(name) !== undefined) warnings.push({ line, name, ...withoutEffect })
     else {
       const advice = adviceFor(name, value)
       ;(advice.harmless ? warnings : problems).push({ line, name, message: advice.message })
@@ -160,7 +159,7 @@ function checkEntry(entry: PropertyEntry, staticConfig: Map<string, string>, pro
     return
   }
   const unused = !key.acted || !(brokerConfigs.has(name) || isSecurityKey || key.name === connectionRateKey)
-  if (unused) warnings.push({ line, name, message: unusedKeyWarning(name, value) ?? withoutEffect })
+  if (unused) warnings.push({ line, name, ...(unusedKeyWarning(name, value) ?? withoutEffect) })
 }
 
 function readRoles(values: ServerValues, report: ReportProblem): readonly Role[] {

@@ -96,8 +96,8 @@ export function readSaslSettings(values: ServerValues, roles: readonly Role[], a
 /** Several listeners and mechanisms may share a setting. */
 function once(report: ReportProblem): ReportProblem {
   const seen = new Set<string>()
-  return (name, message) => {
-    if (!seen.has(`${name} ${message}`)) report(name, message)
+  return (name, message, reason) => {
+    if (!seen.has(`${name} ${message}`)) report(name, message, reason)
     seen.add(`${name} ${message}`)
   }
 }
@@ -192,7 +192,11 @@ class SaslReader {
     const names = [...new Set(values.list(key))]
     if (!values.has(key) || names.length === 0) {
       const state = values.has(key) ? 'is empty' : 'is not set, and its default GSSAPI (Kerberos) is not supported'
-      this.context.report(values.sourceOf(key), `${state}; listener ${listener} needs one or more of ${saslMechanisms.join(', ')}`)
+      this.context.report(
+        values.sourceOf(key),
+        `${state}; listener ${listener} needs one or more of ${saslMechanisms.join(', ')}`,
+        values.has(key) ? undefined : 'kerberos',
+      )
     }
     const mechanisms = (values.has(key) ? names : []).flatMap((name) => {
       const mechanism = this.supported(name, values.sourceOf(key), 'contains')
@@ -210,7 +214,7 @@ class SaslReader {
     const values = new ListenerValues(this.layer, listener)
     if (!values.has(key)) {
       const remedy = `listener ${listener} uses SASL, so set it to one of ${saslMechanisms.join(', ')}`
-      this.context.report(key, `is not set, and its default GSSAPI (Kerberos) is not supported; ${remedy}`)
+      this.context.report(key, `is not set, and its default GSSAPI (Kerberos) is not supported; ${remedy}`, 'kerberos')
       return null
     }
     const mechanism = this.supported(values.text(key) ?? '', values.sourceOf(key), 'is')
@@ -224,7 +228,7 @@ class SaslReader {
 
   private supported(name: string, key: string, verb: string): SaslMechanism | undefined {
     const problem = mechanismProblem(name)
-    if (problem !== null) this.context.report(key, `${verb} ${name}, ${problem}`)
+    if (problem !== null) this.context.report(key, `${verb} ${name}, ${problem}`, name === 'GSSAPI' ? 'kerberos' : undefined)
     return saslMechanisms.find((it) => it === name)
   }
 
@@ -289,7 +293,7 @@ class SaslReader {
       const name = values.text(key)
       if (name === null || builtIn.test(name)) continue
       const remedy = 'remove it, and define users in the JAAS entry (PLAIN) or with "odradek user create" (SCRAM)'
-      this.context.report(values.sourceOf(key), `names ${name}, but Java classes cannot be loaded; ${remedy}`)
+      this.context.report(values.sourceOf(key), `names ${name}, but Java classes cannot be loaded; ${remedy}`, 'java-plugin')
     }
   }
 }
@@ -318,6 +322,7 @@ function refuseUnsupported(values: ServerValues, { listeners }: Addresses, repor
     report(
       own.sourceOf(key),
       `names ${name}, but Java classes cannot be loaded; remove it, and use ssl.principal.mapping.rules for certificates`,
+      'java-plugin',
     )
   }
 }

@@ -18,12 +18,12 @@ test('no description, synonym, warning or validation error contains a password o
   ]
   assert.equal(described.filter((it) => layer.has(it.name) && it.isSensitive).length, 2 * layer.size)
   const messages = names.flatMap((name) => [
-    unusedKeyWarning(name, secret),
+    unusedKeyWarning(name, secret)?.message,
     ...[true, false].map((perBroker) => validateBrokerConfigs(new Map([[name, secret]]), perBroker)),
   ])
   assert.ok(!JSON.stringify([described, messages]).includes(secret))
 })
 
 test('a delegation token key gets its own warning', () => {
-  assert.match(unusedKeyWarning('delegation.token.secret.key', secret) ?? '', /delegation tokens are not supported/)
+  assert.match(unusedKeyWarning('delegation.token.secret.key', secret)?.message ?? '', /delegation tokens are not supported/)
 })

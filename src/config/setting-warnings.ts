@@ -1,5 +1,5 @@
 import { warnAboutGroups } from './group-configs.ts'
-import type { ReportProblem } from './primitives.ts'
+import type { ConfigProblem, ReportProblem } from './primitives.ts'
 import { warnAboutSharePartitions } from './share-partition-configs.ts'
 import { type Addresses, isNonRoutable } from './listeners.ts'
 import { replicaSelectorProblem } from './replica-selector.ts'
@@ -15,7 +15,7 @@ export function warnAboutSettings(values: ServerValues, addresses: Addresses, wa
     warn('broker.heartbeat.interval.ms', `should be at most half of broker.session.timeout.ms (${session}), or healthy brokers get fenced`)
   }
   const selectorProblem = replicaSelectorProblem(values.layer)
-  if (selectorProblem !== null) warn('replica.selector.class', selectorProblem)
+  if (selectorProblem !== null) warn('replica.selector.class', selectorProblem, 'java-plugin')
   warnAboutAddresses(values, addresses, warn)
   warnAboutGroups(values, warn)
   warnAboutStreamsGroups(values, warn)
@@ -40,21 +40,23 @@ function warnAboutAddresses(values: ServerValues, addresses: Addresses, warn: Re
 }
 
 /** The warning for an unused key that an operator may rely on. Other unused keys share one warning. */
-export function unusedKeyWarning(name: string, value: string): string | undefined {
+export function unusedKeyWarning(name: string, value: string): Pick<ConfigProblem, 'message' | 'reason'> | undefined {
   if (value === '') return undefined
+  const plugin = (consequence: string) =>
+    ({ message: `names ${value}, but Java classes cannot be loaded; ${consequence}`, reason: 'java-plugin' }) as const
   switch (name) {
     case 'create.topic.policy.class.name':
-      return `names ${value}, but Java classes cannot be loaded; the policy is not enforced, so any valid topic can be created`
+      return plugin('the policy is not enforced, so any valid topic can be created')
     case 'alter.config.policy.class.name':
-      return `names ${value}, but Java classes cannot be loaded; the policy is not enforced, so any valid configuration change is accepted`
+      return plugin('the policy is not enforced, so any valid configuration change is accepted')
     case 'delegation.token.secret.key':
-      return 'has no effect: delegation tokens are not supported, so none can be created or used to log in; use SCRAM users'
+      return { message: 'has no effect: delegation tokens are not supported, so none can be created or used to log in; use SCRAM users' }
     case 'client.quota.callback.class':
-      return `names ${value}, but Java classes cannot be loaded; only the quotas that are set with "odradek quota" are enforced`
+      return plugin('only the quotas that are set with "odradek quota" are enforced')
     case 'group.streams.topology.description.plugin.class':
-      return `names ${value}, but Java classes cannot be loaded; topology descriptions are not stored`
+      return plugin('topology descriptions are not stored')
     case 'group.share.dlq.manager.class.name':
-      return `names ${value}, but Java classes cannot be loaded; the broker itself writes to dead-letter topics`
+      return plugin('the broker itself writes to dead-letter topics')
     default:
       return undefined
   }

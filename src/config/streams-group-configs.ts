@@ -74,6 +74,10 @@ export function warnAboutStreamsGroups(values: ServerValues, warn: ReportProblem
   const sticky = ['sticky', 'org.apache.kafka.coordinator.group.streams.assignor.StickyTaskAssignor']
   const unknown = values.list('group.streams.assignors').filter((it) => !sticky.includes(it))
   if (unknown.length > 0) {
-    warn('group.streams.assignors', `lists ${unknown.join(', ')}, but custom assignor classes are not supported; streams groups use sticky`)
+    warn(
+      'group.streams.assignors',
+      `lists ${unknown.join(', ')}, but custom assignor classes are not supported; streams groups use sticky`,
+      'java-plugin',
+    )
   }
 }

@@ -47,6 +47,7 @@ export function checkTieredStorage(values: ServerValues, report: ReportProblem):
   report(
     enableKey,
     `is true, but ${urlKey} is not set; Odradek needs its own store, and cannot read the tiered storage of Kafka's plug-ins`,
+    'tiered-storage',
   )
 }
 
@@ -54,7 +55,8 @@ export function warnAboutTieredStorage(values: ServerValues, warn: ReportProblem
   if (values.boolean(enableKey)) return
   if (hasUrl(values)) warn(urlKey, `has no effect, because ${enableKey} is false`)
   for (const name of ['log.local.retention.ms', 'log.local.retention.bytes']) {
-    if (values.number(name) !== -2) warn(name, `has no effect without tiered storage; ${name.replace('local.', '')} limits the local log`)
+    if (values.number(name) !== -2)
+      warn(name, `has no effect without tiered storage; ${name.replace('local.', '')} limits the local log`, 'tiered-storage')
   }
 }
 

@@ -124,7 +124,7 @@ export function checkTls(layer: ConfigLayer, listener: NamedListener, accepts: b
   for (const [name, builtIn] of javaOnlyKeys) {
     const value = values.text(name)
     if (value !== null && !builtIn.test(value)) {
-      report(values.sourceOf(name), `names ${value}, but Java classes and security providers cannot be loaded; remove it`)
+      report(values.sourceOf(name), `names ${value}, but Java classes and security providers cannot be loaded; remove it`, 'java-plugin')
     }
   }
   const mapping = parsePrincipalMapping(values.text('ssl.principal.mapping.rules') ?? '')

@@ -399,6 +399,8 @@ async function recoverSegment(recovery: Recovery, segment: Segment, nextBase: Of
   let afterGap: number | null = null
   /** The position of the previous batch, if it began an epoch that the checkpoint lacks. */
   let unknownEpochAt: number | null = null
+  /** The position of the batch that ended a scan because its epoch was out of order. */
+  let lowerEpochAt = -1
   const replayedBytes = options.replayed?.durableBytes.get(segment.logPath) ?? 0
   /** The position of this scan's first batch that no fsync is known to cover. */
   let unflushedAt = Infinity
@@ -418,8 +420,10 @@ async function recoverSegment(recovery: Recovery, segment: Segment, nextBase: Of
       return { problem: `offset ${header.baseOffset} is out of order after ${recovery.logEndOffset - 1}` }
     if (header.lastOffset - segment.baseOffset > relativeOffsetMax)
       return { problem: `offset ${header.lastOffset} is too far from the segment's base offset ${segment.baseOffset}` }
-    if (header.leaderEpoch < epochs.latestEpoch)
+    if (header.leaderEpoch < epochs.latestEpoch) {
+      lowerEpochAt = position
       return { problem: `leader epoch ${header.leaderEpoch} is out of order after ${epochs.latestEpoch}` }
+    }
     if (position === 0) keepEpochs(recovery, previousEnd, startOffset, header.leaderEpoch)
     const isAfterGap = header.baseOffset > recovery.logEndOffset
     if (isAfterGap) {
@@ -444,7 +448,7 @@ async function recoverSegment(recovery: Recovery, segment: Segment, nextBase: Of
     if (end.problem !== null) rejectIfOldFormat(recovery, segment, end.position, end.problem)
     const isEnd = end.position < size || nextBase === Infinity
     // No CRC covers a batch's epoch either. A raised one puts all later batches out of order.
-    const raisedEpochAt = options.onCorruption === 'keep' && end.problem?.startsWith('leader epoch') === true ? unknownEpochAt : null
+    const raisedEpochAt = options.onCorruption === 'keep' && end.position === lowerEpochAt ? unknownEpochAt : null
     const suspectAt = raisedEpochAt ?? (recovery.gaps === 1 && isEnd && isContiguous(recovery) ? afterGap : null)
     if (suspectAt !== null && misplacedAt === null) {
       recovery.corruptRanges.length = knownRanges

@@ -2,7 +2,6 @@ import { existsSync } from 'node:fs'
 import type { Log } from '../base/ports.ts'
 import { TlsSettingError } from '../base/tls-settings.ts'
 import type { Environment } from '../config/environment.ts'
-import { withoutEffect } from '../config/parse-server-config.ts'
 import type { ServerConfig } from '../config/server-config.ts'
 import { protectTlsListeners, tlsListenersOf } from '../network/server/listener-tls.ts'
 import { checkLayout } from './brokers/layout.ts'
@@ -40,7 +39,7 @@ export async function checkConfig(given: ServerArguments, environment: Environme
   const add = (level: ConfigFinding['level'], { place, name, message }: PlacedProblem): void =>
     void findings.push({ level, place, key: name, message: `${name} ${message}` })
   for (const it of problems) add('error', it)
-  for (const it of warnings.toSorted((a, b) => a.line - b.line)) add(it.message === withoutEffect ? 'note' : 'warning', it)
+  for (const it of warnings.toSorted((a, b) => a.line - b.line)) add(it.reason === 'no-effect' ? 'note' : 'warning', it)
   const place = path ?? environmentName
   for (const message of config === null ? [] : [...layoutProblems(config), ...(await storeProblems(config, logAt(place)))])
     findings.push({ level: 'error', place, key: null, message })

@@ -61,6 +61,8 @@ for (const [key, value, expected] of [
   ['remote.log.storage.system.enable', 'true', 'blocker tiered-storage'],
   ['authorizer.class.name', 'com.example.Authorizer', 'blocker java-plugin'],
   ['principal.builder.class', 'com.example.Builder', 'blocker java-plugin'],
+  ['ssl.engine.factory.class', 'com.example.Factory', 'blocker java-plugin'],
+  ['replica.selector.class', 'com.example.KerberosSelector', 'warning java-plugin'],
   ['ssl.keystore.type', 'BCFKS', 'blocker security'],
   ['create.topic.policy.class.name', 'com.example.Policy', 'warning java-plugin'],
   ['group.consumer.assignors', 'uniform,com.example.Assignor', 'warning java-plugin'],

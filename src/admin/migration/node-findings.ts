@@ -6,8 +6,8 @@ import { takesEffect } from '../../config/ineffective-configs.ts'
 import { loginModules } from '../../config/jaas-lookup.ts'
 import { brokerKey } from '../../config/layers.ts'
 import { listenerPrefix } from '../../config/listener-values.ts'
-import { parseServerConfig, withoutEffect } from '../../config/parse-server-config.ts'
-import type { ConfigLayer, ConfigProblem } from '../../config/primitives.ts'
+import { parseServerConfig } from '../../config/parse-server-config.ts'
+import type { ConfigLayer, ConfigProblem, ProblemReason } from '../../config/primitives.ts'
 import type { ParsedServerConfig } from '../../config/server-config.ts'
 import { canonical, parseValue } from '../../config/values.ts'
 import { isZooKeeperKey } from '../../config/zookeeper-configs.ts'
@@ -18,29 +18,26 @@ const securityKey = /^(?:listener\.name\.|(?:ssl|sasl|security|authorizer|princi
 /** Keys without effect that load Java code, beside those that the parser warns about itself. */
 const reporterKeys: ReadonlySet<string> = new Set(['metric.reporters', 'kafka.metrics.reporters'])
 
-/** The first match of `key message` decides. */
-const categories = [
+/** A problem gets the first category whose code is its reason, or whose `keys` match. */
+const categories: readonly { code: ProblemReason | 'delegation-tokens' | 'security'; keys?: RegExp; remedy: string }[] = [
   {
     code: 'kerberos',
-    pattern: /Kerberos/,
     remedy: 'On Kafka, move clients and nodes to SCRAM, OAUTHBEARER or client certificates. Then remove GSSAPI from every listener.',
   },
   {
     code: 'delegation-tokens',
-    pattern: /^delegation\.token\./,
+    keys: /^delegation\.token\./,
     remedy: 'On Kafka, move the clients that use tokens to SCRAM or OAUTHBEARER, expire the tokens, and remove the key.',
   },
   {
     code: 'tiered-storage',
-    pattern: /tiered storage/,
     remedy: 'On Kafka, turn off tiered storage for every topic. Then remove the setting.',
   },
   {
     code: 'java-plugin',
-    pattern: /Java (?:classes|plugins)|assignor classes/,
     remedy: 'Remove the plug-in on Kafka first, and check that the cluster works without it.',
   },
-  { code: 'security', pattern: securityKey, remedy: 'Change the setting on Kafka first, and check that clients still connect.' },
+  { code: 'security', keys: securityKey, remedy: 'Change the setting on Kafka first, and check that clients still connect.' },
 ]
 const otherCategory = { code: 'setting', remedy: 'Correct server.properties before Odradek starts with it.' }
 
@@ -54,7 +51,7 @@ export function* nodeFindings(settings: NodeSettings): Iterable<MigrationFinding
   yield* problems.map((it) => settingFinding('blocker', it))
   const unused: string[] = []
   for (const warning of parsed.warnings.filter(({ name }) => file.has(name) && !problems.some((it) => it.name === name))) {
-    if (warning.message !== withoutEffect) yield settingFinding('warning', warning)
+    if (warning.reason !== 'no-effect') yield settingFinding('warning', warning)
     else if (!warning.name.startsWith('config.providers.')) unused.push(warning.name)
   }
   for (const [name, layer] of [
@@ -83,9 +80,9 @@ export function* nodeFindings(settings: NodeSettings): Iterable<MigrationFinding
   yield* hiddenValues(settings)
 }
 
-function settingFinding(level: 'blocker' | 'warning', { name, message }: ConfigProblem): MigrationFinding {
+function settingFinding(level: 'blocker' | 'warning', { name, message, reason }: ConfigProblem): MigrationFinding {
   const text = `${name} ${message}`
-  const { code, remedy } = categories.find(({ pattern }) => pattern.test(text)) ?? otherCategory
+  const { code, remedy } = categories.find((it) => it.code === reason || it.keys?.test(name)) ?? otherCategory
   return finding(level, code, [name], /[.?]$/.test(text) ? text : `${text}.`, remedy)
 }
 
