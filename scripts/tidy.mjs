@@ -1,5 +1,5 @@
-// Project rules that no linter checks: layers, import cycles, I/O classes, banned globals, links in docs and unused files. Prints each
-// violation with its location, and exits 1 if there is any.
+// Project rules that no linter checks: layers, import cycles, I/O classes, banned globals, matches on messages, links in docs and unused
+// files. Prints each violation with its location, and exits 1 if there is any.
 import { execFileSync } from 'node:child_process'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { dirname, join, relative, resolve, sep } from 'node:path'
@@ -7,6 +7,7 @@ import { forbiddenClientImports } from './lib/client-layer.mjs'
 import { importCycles } from './lib/import-cycles.mjs'
 import { missingPlatforms } from './lib/lock-file.mjs'
 import { linksOf, proseOf } from './lib/markdown-links.mjs'
+import { messageMatches } from './lib/message-matches.mjs'
 import { root } from './lib/paths.mjs'
 import { versionProblems } from './lib/release-checks.mjs'
 
@@ -235,6 +236,11 @@ for (const cycle of importCycles(importsByFile)) {
 
 for (const chain of forbiddenClientImports(loadedByFile))
   report(join(src, chain.at(-2)), 0, `the client may not load ${chain.at(-1)} (see scripts/lib/client-layer.mjs): ${chain.join(' > ')}`)
+
+for (const file of [...sources, ...walk(join(root, 'console'), (name) => /\.tsx?$/.test(name))]) {
+  for (const line of messageMatches(relative(root, file).replaceAll(sep, '/'), withoutComments(readFileSync(file, 'utf8'))))
+    report(file, line, "decision by a message's text: use a code or a reason; network/client/refusals.ts parses a broker's text")
+}
 
 // Unused files. Entry points are started by name, so nothing imports them.
 const ENTRIES = new Set([
