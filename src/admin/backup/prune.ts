@@ -80,9 +80,7 @@ async function choose(repository: Repository, catalog: Catalog, { ids = [], ...r
     warnings.push(...result.warnings)
     for (const { id, reason } of await overlookedLosses(repository, candidates))
       if (removed.delete(id))
-        warnings.push(
-          `Backup ${id} stays. The newest good backup cannot replace it, because ${reason}. If that is intended, prune it by id.`,
-        )
+        warnings.push(`Backup ${id} stays. A later good backup cannot replace it, because ${reason}. If that is intended, prune it by id.`)
   }
   const listed = [...catalog.manifest.keys()]
   const keptMs = (id: string): Millis => (catalog.checkpoint.has(id) && !catalog.manifest.has(id) ? resumableRunKeptMs : dayMs)
