@@ -38,7 +38,6 @@ export const unregisterBrokerRecord = message(
     brokerEpoch: int64('0+'),
   },
 )
-export type UnregisterBrokerRecord = Message<typeof unregisterBrokerRecord>
 
 export const fenceBrokerRecord = message(
   'FenceBrokerRecord',
@@ -49,7 +48,6 @@ export const fenceBrokerRecord = message(
     epoch: int64('0+'),
   },
 )
-export type FenceBrokerRecord = Message<typeof fenceBrokerRecord>
 
 export const unfenceBrokerRecord = message(
   'UnfenceBrokerRecord',
@@ -60,7 +58,6 @@ export const unfenceBrokerRecord = message(
     epoch: int64('0+'),
   },
 )
-export type UnfenceBrokerRecord = Message<typeof unfenceBrokerRecord>
 
 export const brokerRegistrationChangeRecord = message(
   'BrokerRegistrationChangeRecord',

@@ -21,10 +21,8 @@ export const producerIdsRecord = message(
     nextProducerId: int64('0+'),
   },
 )
-export type ProducerIdsRecord = Message<typeof producerIdsRecord>
 
 export const noOpRecord = message('NoOpRecord', 20, { versions: '0', flexible: '0+' }, {})
-export type NoOpRecord = Message<typeof noOpRecord>
 
 export const registerControllerRecord = message(
   'RegisterControllerRecord',
@@ -64,7 +62,6 @@ export const zkMigrationStateRecord = message(
     zkMigrationState: int8('0+'),
   },
 )
-export type ZkMigrationStateRecord = Message<typeof zkMigrationStateRecord>
 
 export const beginTransactionRecord = message(
   'BeginTransactionRecord',
@@ -74,7 +71,6 @@ export const beginTransactionRecord = message(
     name: string('0+', { nullable: '0+', default: null, tag: 0 }),
   },
 )
-export type BeginTransactionRecord = Message<typeof beginTransactionRecord>
 
 export const endTransactionRecord = message('EndTransactionRecord', 24, { versions: '0', flexible: '0+' }, {})
 export type EndTransactionRecord = Message<typeof endTransactionRecord>
@@ -87,4 +83,3 @@ export const abortTransactionRecord = message(
     reason: string('0+', { nullable: '0+', default: null, tag: 0 }),
   },
 )
-export type AbortTransactionRecord = Message<typeof abortTransactionRecord>

@@ -51,7 +51,6 @@ export const removeAccessControlEntryRecord = message(
     id: uuid('0+'),
   },
 )
-export type RemoveAccessControlEntryRecord = Message<typeof removeAccessControlEntryRecord>
 
 export const delegationTokenRecord = message(
   'DelegationTokenRecord',
@@ -77,4 +76,3 @@ export const removeDelegationTokenRecord = message(
     tokenId: string('0+'),
   },
 )
-export type RemoveDelegationTokenRecord = Message<typeof removeDelegationTokenRecord>

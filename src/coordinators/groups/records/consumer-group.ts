@@ -1,4 +1,4 @@
-import { array, bytes, int32, int64, int8, message, type Message, string, struct, structs, uuid } from '../../../protocol/schema.ts'
+import { array, bytes, int32, int64, int8, message, string, struct, structs, uuid } from '../../../protocol/schema.ts'
 
 export const consumerGroupMetadataKey = message(
   'ConsumerGroupMetadataKey',
@@ -8,7 +8,6 @@ export const consumerGroupMetadataKey = message(
     groupId: string('0'),
   },
 )
-export type ConsumerGroupMetadataKey = Message<typeof consumerGroupMetadataKey>
 
 export const consumerGroupMetadataValue = message(
   'ConsumerGroupMetadataValue',
@@ -19,7 +18,6 @@ export const consumerGroupMetadataValue = message(
     metadataHash: int64('0+', { default: 0, tag: 0 }),
   },
 )
-export type ConsumerGroupMetadataValue = Message<typeof consumerGroupMetadataValue>
 
 export const consumerGroupPartitionMetadataKey = message(
   'ConsumerGroupPartitionMetadataKey',
@@ -57,7 +55,6 @@ export const consumerGroupMemberMetadataKey = message(
     memberId: string('0'),
   },
 )
-export type ConsumerGroupMemberMetadataKey = Message<typeof consumerGroupMemberMetadataKey>
 
 export const consumerGroupMemberMetadataValue = message(
   'ConsumerGroupMemberMetadataValue',
@@ -86,7 +83,6 @@ export const consumerGroupMemberMetadataValue = message(
     ),
   },
 )
-export type ConsumerGroupMemberMetadataValue = Message<typeof consumerGroupMemberMetadataValue>
 
 export const consumerGroupTargetAssignmentMetadataKey = message(
   'ConsumerGroupTargetAssignmentMetadataKey',
@@ -96,7 +92,6 @@ export const consumerGroupTargetAssignmentMetadataKey = message(
     groupId: string('0'),
   },
 )
-export type ConsumerGroupTargetAssignmentMetadataKey = Message<typeof consumerGroupTargetAssignmentMetadataKey>
 
 export const consumerGroupTargetAssignmentMetadataValue = message(
   'ConsumerGroupTargetAssignmentMetadataValue',
@@ -107,7 +102,6 @@ export const consumerGroupTargetAssignmentMetadataValue = message(
     assignmentTimestamp: int64('0+', { default: 0, tag: 0, ignorable: true }),
   },
 )
-export type ConsumerGroupTargetAssignmentMetadataValue = Message<typeof consumerGroupTargetAssignmentMetadataValue>
 
 export const consumerGroupTargetAssignmentMemberKey = message(
   'ConsumerGroupTargetAssignmentMemberKey',
@@ -118,7 +112,6 @@ export const consumerGroupTargetAssignmentMemberKey = message(
     memberId: string('0'),
   },
 )
-export type ConsumerGroupTargetAssignmentMemberKey = Message<typeof consumerGroupTargetAssignmentMemberKey>
 
 export const consumerGroupTargetAssignmentMemberValue = message(
   'ConsumerGroupTargetAssignmentMemberValue',
@@ -131,7 +124,6 @@ export const consumerGroupTargetAssignmentMemberValue = message(
     }),
   },
 )
-export type ConsumerGroupTargetAssignmentMemberValue = Message<typeof consumerGroupTargetAssignmentMemberValue>
 
 export const consumerGroupCurrentMemberAssignmentKey = message(
   'ConsumerGroupCurrentMemberAssignmentKey',
@@ -142,7 +134,6 @@ export const consumerGroupCurrentMemberAssignmentKey = message(
     memberId: string('0'),
   },
 )
-export type ConsumerGroupCurrentMemberAssignmentKey = Message<typeof consumerGroupCurrentMemberAssignmentKey>
 
 const topicPartitions = {
   topicId: uuid('0+'),
@@ -163,7 +154,6 @@ export const consumerGroupCurrentMemberAssignmentValue = message(
     partitionsPendingRevocation: structs('0+', topicPartitions),
   },
 )
-export type ConsumerGroupCurrentMemberAssignmentValue = Message<typeof consumerGroupCurrentMemberAssignmentValue>
 
 export const consumerGroupRegularExpressionKey = message(
   'ConsumerGroupRegularExpressionKey',
@@ -174,7 +164,6 @@ export const consumerGroupRegularExpressionKey = message(
     regularExpression: string('0'),
   },
 )
-export type ConsumerGroupRegularExpressionKey = Message<typeof consumerGroupRegularExpressionKey>
 
 export const consumerGroupRegularExpressionValue = message(
   'ConsumerGroupRegularExpressionValue',
@@ -186,4 +175,3 @@ export const consumerGroupRegularExpressionValue = message(
     timestamp: int64('0+'),
   },
 )
-export type ConsumerGroupRegularExpressionValue = Message<typeof consumerGroupRegularExpressionValue>

@@ -1,4 +1,4 @@
-import { bytes, int32, int64, message, type Message, string, structs } from '../../../protocol/schema.ts'
+import { bytes, int32, int64, message, string, structs } from '../../../protocol/schema.ts'
 
 export const groupMetadataKey = message(
   'GroupMetadataKey',
@@ -8,7 +8,6 @@ export const groupMetadataKey = message(
     group: string('0'),
   },
 )
-export type GroupMetadataKey = Message<typeof groupMetadataKey>
 
 const memberMetadata = {
   memberId: string('0+'),
@@ -34,4 +33,3 @@ export const groupMetadataValue = message(
     members: structs('0+', memberMetadata),
   },
 )
-export type GroupMetadataValue = Message<typeof groupMetadataValue>

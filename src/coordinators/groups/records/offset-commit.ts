@@ -10,7 +10,6 @@ export const offsetCommitKey = message(
     partition: int32('0'),
   },
 )
-export type OffsetCommitKey = Message<typeof offsetCommitKey>
 
 export const offsetCommitValue = message(
   'OffsetCommitValue',
