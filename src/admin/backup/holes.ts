@@ -1,4 +1,5 @@
 // Plans a restore around damaged objects. The plan fixes the holes, so an outage during the copy can never add one.
+import { forEachConcurrently } from '../../base/concurrency/for-each-concurrently.ts'
 import type { Offset } from '../../base/units.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
 import { type BatchHeader, batchHeaders } from '../../protocol/records/batch-header.ts'
@@ -9,7 +10,6 @@ import { type BackupObject, type BackupPartition, type BackupTopic, objectsOf } 
 import { type BackupHole, parseObject, type RestoredPartition } from './read-batches.ts'
 import { isUsable, type Repository } from './repository.ts'
 import type { SettingsPlan } from './restore-settings.ts'
-import { forEachAtOnce } from './summaries.ts'
 
 const partitionsAtOnce = 8
 
@@ -40,11 +40,13 @@ export async function missingObjectFindings(
 export async function findHoles(repository: Repository, topics: readonly BackupTopic[]): Promise<Map<BackupPartition, RestoredPartition>> {
   const found = new Map<BackupPartition, RestoredPartition>()
   const partitions = topics.flatMap((it) => it.partitions)
-  await forEachAtOnce(partitions, partitionsAtOnce, async (it) => void found.set(it, await withHoles(repository, it)))
+  await forEachConcurrently(partitions, partitionsAtOnce, async (it, hasFailed) => {
+    found.set(it, await withHoles(repository, it, hasFailed))
+  })
   return found
 }
 
-async function withHoles(repository: Repository, partition: BackupPartition): Promise<RestoredPartition> {
+async function withHoles(repository: Repository, partition: BackupPartition, hasOtherFailed: () => boolean): Promise<RestoredPartition> {
   const { logStartOffset } = partition
   const objects: BackupObject[] = []
   const holes: BackupHole[] = []
@@ -69,6 +71,8 @@ async function withHoles(repository: Repository, partition: BackupPartition): Pr
     else if (!isControl && isTransactional && !open.has(producerId)) open.set(producerId, baseOffset)
   }
   for (const object of partition.objects.filter((it) => it.nextOffset > logStartOffset)) {
+    // The result is discarded then, and the rest of a large partition would delay the error.
+    if (hasOtherFailed()) break
     const read = await parseObject(repository, object, (bytes) => [...batchHeaders(bytes)]).catch(damageOf)
     if ('problem' in read) skip(object.baseOffset, object.nextOffset, read.message)
     else {

@@ -8,6 +8,7 @@
 //   4. Between two large pieces, the number of pieces is logarithmic in their bytes, and so is the number of merges of one byte.
 //   5. A pack or a merged piece with dead bytes is rewritten once it is a day old.
 //   6. A damaged source costs a new copy of its partition. Any other failure of the store only leaves the rewrites to the next run.
+import { forEachConcurrently } from '../../base/concurrency/for-each-concurrently.ts'
 import { grouped } from '../../base/grouped.ts'
 import { sum } from '../../base/lists.ts'
 import { messageOf } from '../../base/log-text.ts'
@@ -19,7 +20,6 @@ import { packed, type PieceContent } from './packs.ts'
 import type { PartitionCopy } from './partition-copy.ts'
 import { isMissing, isUnreadable } from './repository.ts'
 import type { BackupRun } from './run.ts'
-import { forEachAtOnce } from './summaries.ts'
 
 const objectsAtOnce = 4
 const readsPerObjectAtOnce = 4
@@ -55,7 +55,7 @@ class Merger {
     const rewrites = planRewrites(partitions, this.run, new Set(copies.flatMap((it) => this.discardedKeys(it))))
     // Moved pieces have outlived their neighbours, so they get packs of their own, which are likely to last.
     const groups = [...grouped(rewrites, (it) => it.reason).values()].flatMap((own) => [...packed(own, (it) => sizeOf(it.sources))])
-    await forEachAtOnce(groups, objectsAtOnce, async (group) => {
+    await forEachConcurrently(groups, objectsAtOnce, async (group) => {
       if (this.failures.length === 0) await this.rewrite(group).catch((error: unknown) => this.failures.push(error))
     })
     for (const copy of this.damaged) copy.restart(copy.logStartOffset)
@@ -75,7 +75,7 @@ class Merger {
     await this.options.pace(sum(group, (it) => sizeOf(it.sources)))
     const read = new Map<BackupObject, Buffer>()
     const reads = group.flatMap(({ partition: { copy }, sources }) => sources.map((source) => ({ copy, source })))
-    await forEachAtOnce(reads, readsPerObjectAtOnce, async ({ copy, source }) => {
+    await forEachConcurrently(reads, readsPerObjectAtOnce, async ({ copy, source }) => {
       const bytes = this.damaged.has(copy) ? null : await this.read(copy, source)
       if (bytes !== null) read.set(source, bytes)
     })

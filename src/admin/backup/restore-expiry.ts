@@ -1,4 +1,5 @@
 // Finds the records of a backup that retention would delete.
+import { forEachConcurrently } from '../../base/concurrency/for-each-concurrently.ts'
 import type { Timestamp } from '../../base/units.ts'
 import { headerOrProblem } from '../../log/segments/batch.ts'
 import { batchHeaderBytes, batchHeaders } from '../../protocol/records/batch-header.ts'
@@ -6,7 +7,6 @@ import { type Expiry, retentionKey } from '../restore-engine/retention.ts'
 import { isTopicFailure } from '../restore-engine/topic-steps.ts'
 import type { BackupPartition } from './manifest.ts'
 import type { Repository } from './repository.ts'
-import { forEachAtOnce } from './summaries.ts'
 
 const readsAtOnce = 4
 
@@ -26,7 +26,7 @@ export async function expiryOf(
 /** Reads only the first batch header of each partition. */
 async function oldestTimestamp(repository: Repository, partitions: readonly BackupPartition[]): Promise<Timestamp> {
   let oldest = Infinity
-  await forEachAtOnce(partitions, readsAtOnce, async ({ objects: [object] }) => {
+  await forEachConcurrently(partitions, readsAtOnce, async ({ objects: [object] }) => {
     const bytes = object && (await repository.readUnchecked(object, batchHeaderBytes).catch(ignoreDamage))
     const header = bytes && headerOrProblem(bytes, 0)
     if (typeof header === 'object' && header.maxTimestamp >= 0) oldest = Math.min(oldest, header.maxTimestamp)

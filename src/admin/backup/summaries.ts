@@ -1,4 +1,5 @@
 // Reads the headers of manifests and checkpoints.
+import { forEachConcurrently } from '../../base/concurrency/for-each-concurrently.ts'
 import type { AdminError } from '../../network/client/admin-error.ts'
 import type { BackupSummary } from './manifest.ts'
 import { isMissing, isUnreadable, type Repository } from './repository.ts'
@@ -16,7 +17,7 @@ export interface UnreadableBackup {
 export async function readSummaries(repository: Repository, sizes: ReadonlyMap<string, number>, kind: 'manifest' | 'checkpoint') {
   const summaries: BackupSummary[] = []
   const unreadable: UnreadableBackup[] = []
-  await forEachAtOnce(sizes, headersAtOnce, async ([id, sizeBytes]) => {
+  await forEachConcurrently([...sizes], headersAtOnce, async ([id, sizeBytes]) => {
     try {
       summaries.push(await repository.readSummary(id, sizeBytes, kind))
     } catch (error) {
@@ -26,15 +27,4 @@ export async function readSummaries(repository: Repository, sizes: ReadonlyMap<s
   })
   const byId = (a: { id: string }, b: { id: string }): number => (a.id < b.id ? -1 : 1)
   return { summaries: summaries.sort(byId), unreadable: unreadable.sort(byId) }
-}
-
-/** Starts no further work after a failure. */
-export async function forEachAtOnce<T>(items: Iterable<T>, count: number, work: (item: T) => Promise<void>): Promise<void> {
-  const queue = (function* () {
-    yield* items
-  })()
-  const worker = async (): Promise<void> => {
-    for (const item of queue) await work(item)
-  }
-  await Promise.all(Array.from({ length: count }, worker))
 }

@@ -1,3 +1,4 @@
+import { forEachConcurrently } from '../../base/concurrency/for-each-concurrently.ts'
 import { grouped } from '../../base/grouped.ts'
 import { sum } from '../../base/lists.ts'
 import { messageOf } from '../../base/log-text.ts'
@@ -10,7 +11,7 @@ import { checkListed } from './list.ts'
 import type { BackupObject } from './manifest.ts'
 import { type BackupDeps, isMissing, isUnreadable, isUsable, Repository, type StoredObjects } from './repository.ts'
 import { isWorse, seriesOf } from './series.ts'
-import { forEachAtOnce, type UnreadableBackup } from './summaries.ts'
+import type { UnreadableBackup } from './summaries.ts'
 
 const objectsAtOnce = 4
 
@@ -78,7 +79,7 @@ export async function verifyBackups(
   const totalBytes = sum(read, (it) => it.object.sizeBytes)
   const found = new Map<NeededObject, Damage>()
   let checkedBytes = 0
-  await forEachAtOnce(read, objectsAtOnce, async (it) => {
+  await forEachConcurrently(read, objectsAtOnce, async (it) => {
     const damage = await repository.readObject(it.object).then(() => wrongPackSize(stored, it.object), damageOf)
     if (damage !== null) found.set(it, damage)
     checkedBytes += it.object.sizeBytes
