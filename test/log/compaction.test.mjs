@@ -26,7 +26,7 @@ const { PartitionLog } = await load('log/partition-log')
 const { OpenFiles } = await load('log/open-files')
 const { TailBudget } = await load('log/tail')
 const { defaultLogConfig } = await load('log/log-config')
-const { CleanerThrottle } = await load('log/compaction/cleaning-run')
+const { BytePacer } = await load('base/concurrency/byte-pacer')
 const { controlKey } = await load('protocol/records/control-batches')
 const { decodeRecords } = await load('protocol/records/records')
 const { Prng } = await load('base/prng')
@@ -84,8 +84,7 @@ async function clean(log, options = {}) {
       dedupeBytesMax: 1 << 24,
       loadFactor: 0.9,
       ioBufferBytes,
-      throttle: new CleanerThrottle(clock),
-      bytesPerSecondMax: Infinity,
+      throttle: new BytePacer(Infinity),
       hashSecret: Buffer.alloc(16, 1),
       isStopped: () => false,
       ...options,

@@ -1,5 +1,6 @@
 // Fetches partitions from their leaders, and uploads their batches.
 import { backoffMs } from '../../base/backoff.ts'
+import { BytePacer } from '../../base/concurrency/byte-pacer.ts'
 import { freeMemory } from '../../base/free-memory.ts'
 import { chunked, grouped } from '../../base/grouped.ts'
 import { sum } from '../../base/lists.ts'
@@ -71,6 +72,7 @@ export class Copier {
   storedObjects = 0
   private readonly client: AdminClient
   private readonly options: CopierOptions
+  private readonly pacer: BytePacer
   private readonly view: ClusterView
   private readonly uploads = new Set<Promise<void>>()
   private uploadingBytes = 0
@@ -80,7 +82,6 @@ export class Copier {
   private readonly processed = new WeakSet<ArrayBufferLike>()
   private readonly restarts = new WeakMap<Job, number>()
   private receivedRecordsAt: Millis = -Infinity
-  private paidAt: Millis = -Infinity
   private failure: { readonly error: unknown } | null = null
   private voidReason: string | null = null
   /** One wait in a pass covers all the partitions of a stopped broker. */
@@ -89,6 +90,7 @@ export class Copier {
   constructor(client: AdminClient, options: CopierOptions) {
     this.client = client
     this.options = options
+    this.pacer = new BytePacer(options.bytesPerSecond, burstMs)
     this.view = new ClusterView(client)
   }
 
@@ -126,7 +128,7 @@ export class Copier {
   /** Counts other transfers against the throttle. */
   async pace(bytes: number): Promise<void> {
     this.charge(bytes)
-    await this.client.sleep(Math.max(0, this.paidAt - this.now))
+    await this.client.sleep(this.pacer.delayMs(this.now))
   }
 
   async settle(): Promise<void> {
@@ -168,7 +170,8 @@ export class Copier {
       for (const job of open.keys()) if (job.copy.maybeComplete(job.target)) await this.park(job, open)
       const isFull = sum(open.keys(), (it) => it.copy.pendingBytes) >= objectBytesMin
       if (isFull) await this.upload(Array.from(open.keys(), (it) => it.copy))
-      if (this.paidAt > this.now) await this.client.sleep(this.paidAt - this.now)
+      const delayMs = this.pacer.delayMs(this.now)
+      if (delayMs > 0) await this.client.sleep(delayMs)
       if (problem === null) {
         ;[advancedAt, failures] = [this.now, 0]
       } else {
@@ -285,10 +288,9 @@ export class Copier {
     connection: string,
     stalledMs: Millis,
   ): Promise<FetchResponse> {
-    const rateBytes = (this.options.bytesPerSecond * burstMs) / 1_000 / connections
     // A response that timed out may have been too large for the network.
     const sizeBytes = stalledMs < this.client.options.timeoutMs ? objectBytesMax : objectBytesMax / 32
-    const maxBytes = Math.ceil(Math.min(sizeBytes, rateBytes || Infinity))
+    const maxBytes = Math.ceil(Math.min(sizeBytes, this.pacer.burstBytes / connections))
     const waitMs = Math.ceil(Math.min(fetchWait.maxMs, Math.max(fetchWait.minMs, stalledMs)))
     const body = (version: number) => ({
       maxWaitMs: waitMs,
@@ -397,9 +399,8 @@ export class Copier {
   }
 
   private charge(bytes: number): void {
-    const { bytesPerSecond } = this.options
     if (bytes > 0) this.receivedRecordsAt = this.now
-    if (bytesPerSecond > 0) this.paidAt = Math.max(this.paidAt, this.now - burstMs) + (1_000 * bytes) / bytesPerSecond
+    this.pacer.charge(this.now, bytes)
   }
 }
 

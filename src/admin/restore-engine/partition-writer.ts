@@ -1,3 +1,4 @@
+import { BytePacer } from '../../base/concurrency/byte-pacer.ts'
 import {
   type Epoch,
   type Millis,
@@ -51,8 +52,7 @@ export class RestoreWriter {
   private readonly options: WriterOptions
   private readonly slots = new Slots(partitionsAtOnce)
   private readonly disks: DiskGuard
-  /** The time at which the throttle has allowed all appends so far. */
-  private allowedAt: Millis = -Infinity
+  private readonly pacer: BytePacer
   private startedCopies = 0
   private copiedBytes = 0
   /** The cluster allocates no more producer ids below this one. */
@@ -62,6 +62,7 @@ export class RestoreWriter {
     this.client = client
     this.options = options
     this.disks = new DiskGuard(client, options)
+    this.pacer = new BytePacer(options.throttle ?? Infinity, burstMs)
     this.producerIdFloor = producerIdFloor
   }
 
@@ -99,11 +100,9 @@ export class RestoreWriter {
   }
 
   private async awaitThrottle(bytes: number): Promise<void> {
-    const { throttle } = this.options
-    if (throttle === undefined) return
     const now = this.client.ports.clock.mono()
-    this.allowedAt = Math.max(this.allowedAt, now - burstMs) + (1000 * bytes) / throttle
-    if (this.allowedAt > now) await this.client.sleep(this.allowedAt - now)
+    const allowedAt = this.pacer.charge(now, bytes)
+    if (allowedAt > now) await this.client.sleep(allowedAt - now)
   }
 }
 

@@ -1,10 +1,11 @@
+import { BytePacer } from '../../base/concurrency/byte-pacer.ts'
 import { LogRateLimiter } from '../../base/log-rate-limiter.ts'
 import { type Clock, DiskError, type Entropy, type Log, type Timer } from '../../base/ports.ts'
 import { yieldToEventLoop } from '../../base/time-slices.ts'
 import type { Millis } from '../../base/units.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import { CleaningSchedule, type CleaningStep } from '../../log/compaction/cleaning-schedule.ts'
-import { type CleanerOptions, CleanerThrottle } from '../../log/compaction/cleaning-run.ts'
+import type { CleanerOptions } from '../../log/compaction/cleaning-run.ts'
 import type { Cleaned, CleaningOutcome } from '../../log/compaction/cleaner.ts'
 import type { PartitionLog } from '../../log/partition-log.ts'
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
@@ -58,7 +59,7 @@ export class LogCleaner {
   private readonly log: Log
   private readonly hosted: HostedPartitions
   private readonly settings: () => ServerConfig
-  private throttle: { readonly bytesPerSecond: number; readonly state: CleanerThrottle } | null = null
+  private throttle: { readonly bytesPerSecond: number; readonly state: BytePacer } | null = null
   private readonly hashSecret: Buffer
   private readonly running = new Map<PartitionLog, Promise<void>>()
   private readonly queue = new Set<HostedPartition>()
@@ -254,15 +255,15 @@ export class LogCleaner {
     const settings = this.settings()
     const share = Math.max(1, settings.logCleanerThreads)
     const bytesPerSecond = settings.logCleanerIoMaxBytesPerSecond
+    // A negative limit never throttles in Kafka either.
+    const rate = bytesPerSecond < 0 ? Infinity : Math.max(1, bytesPerSecond)
     // The delay that built up under a low limit must not outlast the limit.
-    if (this.throttle?.bytesPerSecond !== bytesPerSecond) this.throttle = { bytesPerSecond, state: new CleanerThrottle(this.clock) }
+    if (this.throttle?.bytesPerSecond !== bytesPerSecond) this.throttle = { bytesPerSecond, state: new BytePacer(rate) }
     return {
       dedupeBytesMax: Math.min(dedupeBytesMax, settings.logCleanerDedupeBufferSize / share),
       loadFactor: Math.min(1, Math.max(loadFactorMin, settings.logCleanerIoBufferLoadFactor)),
       ioBufferBytes: Math.max(1, Math.floor(settings.logCleanerIoBufferSize / share / 2)),
       throttle: this.throttle.state,
-      // A negative limit never throttles in Kafka either.
-      bytesPerSecondMax: bytesPerSecond < 0 ? Infinity : Math.max(1, bytesPerSecond),
       hashSecret: this.hashSecret,
       isStopped: () => this.stopped || this.settings().logCleanerIoMaxBytesPerSecond !== bytesPerSecond,
     }

@@ -1,3 +1,4 @@
+import { BytePacer } from '../../base/concurrency/byte-pacer.ts'
 import { type Clock, DiskError, type Log, type Timer } from '../../base/ports.ts'
 import { sleep } from '../../base/time-slices.ts'
 import type { Millis, Timestamp } from '../../base/units.ts'
@@ -30,16 +31,16 @@ export class Scrubber {
   private readonly failures: TaskFailures
   /** Selects the first log of each round, so that rounds which restarts interrupt do not always miss the same logs. */
   private readonly startedAt: Timestamp
+  private readonly pacer: BytePacer
   private timer: Timer | null = null
   private stopped = false
-  /** The time at which the bytes read so far are within the rate limit. */
-  private freeAt: Millis = 0
 
   constructor(ports: TaskFailureDeps & { readonly log: Log }, hosted: Pick<HostedPartitions, 'all'>, options: ScrubberOptions) {
     this.clock = ports.clock
     this.log = ports.log
     this.hosted = hosted
     this.options = options
+    this.pacer = new BytePacer(options.bytesPerSecond)
     this.startedAt = ports.clock.wall()
     this.failures = new TaskFailures(ports, 'Scrubbing')
   }
@@ -104,10 +105,9 @@ export class Scrubber {
   }
 
   private async pause(bytes: number): Promise<void> {
-    this.freeAt = Math.max(this.freeAt, this.clock.mono()) + (bytes * 1000) / this.options.bytesPerSecond
+    const allowedAt = this.pacer.charge(this.clock.mono(), bytes)
     do {
-      const left = Math.min(waitMsMax, Math.max(0, this.freeAt - this.clock.mono()))
-      await sleep(this.clock, left)
-    } while (!this.stopped && this.freeAt > this.clock.mono())
+      await sleep(this.clock, Math.min(waitMsMax, this.pacer.delayMs(this.clock.mono())))
+    } while (!this.stopped && allowedAt > this.clock.mono())
   }
 }

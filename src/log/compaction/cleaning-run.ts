@@ -1,3 +1,4 @@
+import type { BytePacer } from '../../base/concurrency/byte-pacer.ts'
 import { type Clock, DiskError } from '../../base/ports.ts'
 import { sleep } from '../../base/time-slices.ts'
 import type { Millis, Offset } from '../../base/units.ts'
@@ -20,23 +21,6 @@ const pauseMaxMs: Millis = 200
 /** The throttle accumulates this much delay before it makes the cleaner wait. */
 const throttleGrainMs: Millis = 20
 
-/** Enforces `log.cleaner.io.max.bytes.per.second` on the bytes read and written by all cleaners of a broker. */
-export class CleanerThrottle {
-  private readonly clock: Clock
-  private freeAt: Millis = 0
-
-  constructor(clock: Clock) {
-    this.clock = clock
-  }
-
-  /** Accounts for `bytes`, and returns how long the caller must wait. */
-  spend(bytes: number, bytesPerSecondMax: number): Millis {
-    const now = this.clock.mono()
-    this.freeAt = Math.max(this.freeAt, now) + (bytes * 1000) / bytesPerSecondMax
-    return this.freeAt - now < throttleGrainMs ? 0 : this.freeAt - now
-  }
-}
-
 /** The resources and limits of one cleaning pass. */
 export interface CleanerOptions {
   /** This pass's share of `log.cleaner.dedupe.buffer.size`. */
@@ -45,9 +29,8 @@ export interface CleanerOptions {
   readonly loadFactor: number
   /** This pass's share of `log.cleaner.io.buffer.size`. */
   readonly ioBufferBytes: number
-  readonly throttle: CleanerThrottle
-  /** `log.cleaner.io.max.bytes.per.second` */
-  readonly bytesPerSecondMax: number
+  /** Enforces `log.cleaner.io.max.bytes.per.second` on the bytes read and written by all cleaners of a broker. */
+  readonly throttle: BytePacer
   /** The 16-byte key of `KeyHash`. */
   readonly hashSecret: Buffer
   /** The lowest log end offset of the copies that must be able to continue. No removal may affect them. Without it, there are none. */
@@ -132,7 +115,9 @@ export class CleaningRun {
 
   /** Accounts for bytes read or written, and waits if the throttle requires it. @throws CleaningAborted */
   async spend(bytes: number): Promise<void> {
-    const wait = this.options.throttle.spend(bytes, this.options.bytesPerSecondMax)
+    const now = this.clock.mono()
+    const delayMs = this.options.throttle.charge(now, bytes) - now
+    const wait = delayMs < throttleGrainMs ? 0 : delayMs
     if (wait > 0 || this.shouldYield) await this.pause(wait)
   }
 

@@ -1,14 +1,15 @@
 import assert from 'node:assert/strict'
+import { BytePacer } from '../../base/concurrency/byte-pacer.ts'
 import type { Offset, Timestamp } from '../../base/units.ts'
 import { batchHeaders, type Codec } from '../../protocol/records/batch-header.ts'
 import { buildBatch } from '../../protocol/records/batch-builder.ts'
 import { controlKey } from '../../protocol/records/control-batches.ts'
 import { decodeRecords } from '../../protocol/records/records.ts'
-import { LogWorld, readAll, FixedClock } from '../../sim/log-world.ts'
+import { LogWorld, readAll } from '../../sim/log-world.ts'
 import type { LogConfig } from '../log-config.ts'
 import type { PartitionLog } from '../partition-log.ts'
 import type { Cleaned, CleaningOutcome } from './cleaner.ts'
-import { type CleanerOptions, CleanerThrottle } from './cleaning-run.ts'
+import type { CleanerOptions } from './cleaning-run.ts'
 
 export const start: Timestamp = 1_000_000
 
@@ -27,8 +28,7 @@ export function cleanerOptions(changes: Partial<CleanerOptions> = {}): CleanerOp
     dedupeBytesMax: 1 << 20,
     loadFactor: 0.9,
     ioBufferBytes: 512,
-    throttle: new CleanerThrottle(new FixedClock()),
-    bytesPerSecondMax: Infinity,
+    throttle: new BytePacer(Infinity),
     hashSecret: Buffer.alloc(16, 7),
     isStopped: () => false,
     ...changes,

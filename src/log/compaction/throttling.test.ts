@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { BytePacer } from '../../base/concurrency/byte-pacer.ts'
 import type { Timer } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
 import { LogWorld, FixedClock } from '../../sim/log-world.ts'
-import { CleanerThrottle } from './cleaning-run.ts'
 import { append, recordsOf, start, tryToClean } from './fixture.test.ts'
 
 /** A clock that advances by 0.1 ms on every read, and by the full delay for every timer. */
@@ -39,7 +39,7 @@ async function dirtyLog() {
 
 test('the cleaner yields to the event loop regularly, even within a batch', async () => {
   const { world, log } = await dirtyLog()
-  const outcome = await tryToClean(world, log, { ioBufferBytes: 1 << 20, throttle: new CleanerThrottle(world.clock) })
+  const outcome = await tryToClean(world, log, { ioBufferBytes: 1 << 20, throttle: new BytePacer(Infinity) })
   assert.equal(outcome.kind, 'cleaned')
   assert.ok(world.clock.pauses.length >= 3, `${world.clock.pauses.length} pauses`)
   assert.equal(Math.max(...world.clock.pauses), 0)
@@ -51,8 +51,7 @@ test('log.cleaner.io.max.bytes.per.second is not exceeded', async () => {
   const bytes = log.sizeBytes
   const outcome = await tryToClean(world, log, {
     ioBufferBytes: 10_000,
-    throttle: new CleanerThrottle(world.clock),
-    bytesPerSecondMax: 100_000,
+    throttle: new BytePacer(100_000),
   })
   assert.ok(outcome.kind === 'cleaned' && outcome.bytesRead >= 2 * bytes)
   assert.ok(world.clock.mono() >= (outcome.bytesRead / 100_000) * 1000 * 0.95, `${world.clock.waited} ms for ${outcome.bytesRead} bytes`)
@@ -61,8 +60,7 @@ test('log.cleaner.io.max.bytes.per.second is not exceeded', async () => {
 test('a stopped cleaner aborts promptly, even while it is throttled', async () => {
   const { world, log } = await dirtyLog()
   const outcome = await tryToClean(world, log, {
-    throttle: new CleanerThrottle(world.clock),
-    bytesPerSecondMax: 1,
+    throttle: new BytePacer(1),
     isStopped: () => world.clock.pauses.length > 2,
   })
   assert.equal(outcome.kind, 'aborted')

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
+import { BytePacer } from '../../base/concurrency/byte-pacer.ts'
 import type { Prng } from '../../base/prng.ts'
 import { NO_UUID, type Offset, type Uuid } from '../../base/units.ts'
-import { CleanerThrottle } from '../../log/compaction/cleaning-run.ts'
 import { unknownMetadata } from '../../log/directory/deletion-manifest.ts'
 import type { LogConfig } from '../../log/log-config.ts'
 import type { LogDirectory } from '../../log/log-directory.ts'
@@ -185,8 +185,7 @@ export class PartitionWorkload {
       dedupeBytesMax: 1 << 14,
       loadFactor: 0.9,
       ioBufferBytes: 4096,
-      throttle: new CleanerThrottle(clock),
-      bytesPerSecondMax: Infinity,
+      throttle: new BytePacer(Infinity),
       hashSecret: Buffer.alloc(16, 7),
       isStopped: () => false,
     }

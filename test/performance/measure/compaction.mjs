@@ -17,7 +17,7 @@ const { PartitionLog } = await load('log/partition-log.js')
 const { defaultLogConfig } = await load('log/log-config.js')
 const { OpenFiles } = await load('log/open-files.js')
 const { TailBudget } = await load('log/tail.js')
-const { CleanerThrottle } = await load('log/compaction/cleaning-run.js')
+const { BytePacer } = await load('base/concurrency/byte-pacer.js')
 
 const values = optionsOf({
   megabytes: { type: 'string', default: '256' },
@@ -47,7 +47,7 @@ async function measure(codec) {
       onCorruption: 'refuse',
     })
     const bytes = fill(log, codec)
-    const { slices, ms, outcome } = await timeCleaning(log, new CleanerThrottle(ports.clock))
+    const { slices, ms, outcome } = await timeCleaning(log, new BytePacer(Infinity))
     await log.close()
     const at = (/** @type {number} */ share) => (slices[Math.ceil(slices.length * share) - 1] ?? 0).toFixed(1)
     const before = Math.round(outcome.bytesBefore / 1e6)
@@ -94,7 +94,6 @@ async function timeCleaning(log, throttle) {
     loadFactor: 0.9,
     ioBufferBytes: 256 * 1024,
     throttle,
-    bytesPerSecondMax: Infinity,
     hashSecret: Buffer.alloc(16, 7),
     isStopped: () => false,
   }

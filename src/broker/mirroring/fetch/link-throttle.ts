@@ -1,3 +1,4 @@
+import { BytePacer } from '../../../base/concurrency/byte-pacer.ts'
 import type { Millis } from '../../../base/units.ts'
 import { unlimitedMemory } from '../../../config/memory-plan.ts'
 
@@ -9,26 +10,25 @@ const burstMs: Millis = 500
 /** Limits the memory and the byte rate of one link's fetches on this broker. */
 export class LinkThrottle {
   totalBytes = 0
-  private readonly bytesPerMs: number
+  private readonly pacer: BytePacer
   /** For the concurrent fetches of the link together. */
   private readonly linkBytesMax: number
-  private paidAt: Millis = -Infinity
 
   /** 0 means no rate limit. */
   constructor(bytesPerSecond: number, linkBytesMax = unlimitedMemory.mirrorLinkBytes) {
     this.linkBytesMax = linkBytesMax
-    this.bytesPerMs = bytesPerSecond > 0 ? bytesPerSecond / 1000 : Infinity
+    this.pacer = new BytePacer(bytesPerSecond, burstMs)
   }
 
   /** The size of a fetch. The source exceeds it only for a single larger batch. */
   fetchBytes(fetchers: number): number {
-    return Math.ceil(Math.min(fetchBytesMax, Math.min(this.linkBytesMax, burstMs * this.bytesPerMs) / fetchers))
+    return Math.ceil(Math.min(fetchBytesMax, Math.min(this.linkBytesMax, this.pacer.burstBytes) / fetchers))
   }
 
   /** Returns the time at which the fetcher that received the bytes may continue. Fetchers therefore take turns. */
   charge(now: Millis, bytes: number): Millis {
     this.totalBytes += bytes
-    this.paidAt = Math.max(this.paidAt, now - burstMs) + bytes / this.bytesPerMs
-    return bytes === 0 ? now : this.paidAt
+    const allowedAt = this.pacer.charge(now, bytes)
+    return bytes === 0 ? now : allowedAt
   }
 }
