@@ -1,9 +1,9 @@
 import { chunked } from '../../base/grouped.ts'
 import { messageOf } from '../../base/log-text.ts'
 import { type ObjectPage, type ObjectStore, StoreError } from '../../base/object-store.ts'
-import type { Millis } from '../../base/units.ts'
 import { AdminError, hasCode } from '../../network/client/admin-error.ts'
 import type { PeerPorts } from '../../network/client/peer.ts'
+import { type RetryDeps, RetryingStore, type RetryOptions } from '../store-retries.ts'
 import { detectingUnreadable } from './damage.ts'
 import {
   catalogFolder,
@@ -27,12 +27,9 @@ import {
 } from './manifest.ts'
 import { PackCache } from './packs.ts'
 import { type RecordCipher, saltBytes } from './record-cipher.ts'
-import { StoreRequests } from './store-requests.ts'
 
-/** An AdminClient fits. `sleep` rejects after an interrupt. */
-export interface BackupDeps {
+export interface BackupDeps extends RetryDeps {
   readonly ports: Pick<PeerPorts, 'clock' | 'entropy' | 'sha256'>
-  sleep(delayMs: Millis): Promise<void>
 }
 
 /** The size of each file, by kind and id, in the order of ids. */
@@ -45,6 +42,8 @@ export interface StoredObjects {
   readonly marked: ReadonlySet<string>
 }
 
+/** A command waits as long for the store as a run waits for a broker. */
+export const backupRetries: RetryOptions = { outage: { waitMsMax: 600_000, probePrefix: `${catalogFolder}probe` } }
 /** Enough for a header, unless it has very many topic patterns. */
 const headerBytes = 4096
 /** A download can be corrupt although the object is not. */
@@ -74,7 +73,7 @@ export function isUsable({ sizes, marked }: StoredObjects, { key, sizeBytes, pac
 export class Repository {
   readonly url: string
   readonly deps: BackupDeps
-  readonly requests: StoreRequests
+  readonly requests: RetryingStore
   /** The key of the backup in use. Without it, reads return an encrypted object as it is stored. */
   cipher: RecordCipher | null
   private readonly store: ObjectStore
@@ -86,7 +85,7 @@ export class Repository {
     this.store = detectingUnreadable(store, deps, ({ problem }, key) => problem === 'unavailable' && parseCatalogKey(key) !== null)
     this.deps = deps
     this.cipher = cipher
-    this.requests = new StoreRequests(store, deps)
+    this.requests = new RetryingStore(this.store, deps, backupRetries)
   }
 
   /** With an id, only the files of that run. */
@@ -188,7 +187,7 @@ export class Repository {
   }
 
   async put(key: string, body: Parameters<ObjectStore['put']>[1]): Promise<void> {
-    const put = () => this.request(() => this.store.put(key, body))
+    const put = () => this.requests.send((store) => store.put(key, body))
     await put().catch(async (error: unknown) => {
       // A bucket may allow deletions, but no replacements. Losing a run's file in between costs only progress.
       const isImmutable = runOfObject(key) !== null || parseCatalogKey(key)?.kind === 'manifest'
@@ -199,7 +198,7 @@ export class Repository {
   }
 
   async delete(keys: readonly string[]): Promise<void> {
-    for (const some of chunked(keys, keysPerDeletion)) await this.request(() => this.store.delete(some))
+    for (const some of chunked(keys, keysPerDeletion)) await this.requests.send((store) => store.delete(some))
   }
 
   private decrypted(stored: Buffer, object: BackupObject, name: string): Buffer {
@@ -216,7 +215,7 @@ export class Repository {
     const name = `${this.url.replace(/\/$/, '')}/${key}`
     for (let downloads = 1; ; downloads += 1) {
       try {
-        return await decode(await this.request(download), name)
+        return await decode(await this.requests.send(download), name)
       } catch (error) {
         const problem = error instanceof StoreError ? error.problem : null
         if (problem === 'no-object') throw new AdminError('RESOURCE_NOT_FOUND', `${name} is missing.`)
@@ -229,13 +228,9 @@ export class Repository {
   private async *list(prefix: string, from?: string): AsyncGenerator<ObjectPage['objects'][number]> {
     for (let after: string | null | undefined = from; after !== null;) {
       const options = { after }
-      const page: ObjectPage = await this.request(() => this.store.list(prefix, options))
+      const page: ObjectPage = await this.requests.send((store) => store.list(prefix, options))
       yield* page.objects
       after = page.next
     }
-  }
-
-  private request<T>(send: () => Promise<T>): Promise<T> {
-    return this.requests.send(send)
   }
 }

@@ -16,10 +16,9 @@ import {
   topicObjectKey,
   topicVersionsFolder,
 } from '../../log/remote/topic-object.ts'
-import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
 import { abbreviated } from '../abbreviated.ts'
-import { withStoreRetries } from '../store-retries.ts'
+import { type RetryDeps, RetryingStore } from '../store-retries.ts'
 import { historyOf, type PartitionHistory } from './history.ts'
 
 export interface BucketTopic {
@@ -63,16 +62,12 @@ export class Bucket {
   /** By cluster id: the histories that `topics` has not selected. */
   readonly otherHistories = new Map<string, readonly string[]>()
   private readonly lineages = new Map<string | undefined, Lineage>()
-  private readonly store: ObjectStore
-  private readonly client: Pick<AdminClient, 'sleep'>
+  private readonly store: RetryingStore
   private readonly slots = new Slots(foldersAtOnce)
-  /** Until then nothing is retried, so that a wrong address fails at once. */
-  private hasResponded: boolean
 
-  constructor(store: ObjectStore, client: Pick<AdminClient, 'sleep'>, { hasResponded = false } = {}) {
-    this.store = historyView(store, (key) => this.lineages.get(key.split('/', 1)[0]))
-    this.client = client
-    this.hasResponded = hasResponded
+  constructor(store: ObjectStore, deps: RetryDeps, { hasResponded = false } = {}) {
+    const view = historyView(store, (key) => this.lineages.get(key.split('/', 1)[0]))
+    this.store = new RetryingStore(view, deps, { hasResponded })
   }
 
   /** The topics that were not deleted, of one cluster or of all. Without `history`, later calls see each cluster's latest owner. */
@@ -122,14 +117,14 @@ export class Bucket {
 
   /** Null if an object is missing or corrupt. */
   read<T>(load: (store: ObjectStore) => Promise<T>): Promise<T | null> {
-    return this.retrying(load).catch((error: unknown) => {
+    return this.store.send(load).catch((error: unknown) => {
       if (error instanceof StoreError && (error.problem === 'no-object' || error.problem === 'corrupt')) return null
       throw error
     })
   }
 
   private async selectHistory(clusterId: string, history: string | undefined): Promise<void> {
-    const claims = (await this.retrying((store) => listClaims(store, clusterId))).sort(newestClaimFirst)
+    const claims = (await this.store.send((store) => listClaims(store, clusterId))).sort(newestClaimFirst)
     const branch = history ?? claims[0]?.branch
     this.otherHistories.set(
       clusterId,
@@ -239,13 +234,8 @@ export class Bucket {
     const pages: ObjectPage[] = []
     for (let after: string | null | undefined = start; after !== null; after = pages.at(-1)?.next) {
       const options = { after, isShallow }
-      pages.push(await this.retrying((store) => store.list(prefix, options)))
-      this.hasResponded = true
+      pages.push(await this.store.send((store) => store.list(prefix, options)))
     }
     return pages.flatMap((it) => it.objects)
-  }
-
-  private retrying<T>(request: (store: ObjectStore) => Promise<T>): Promise<T> {
-    return withStoreRetries(this.client, this.hasResponded, () => request(this.store))
   }
 }

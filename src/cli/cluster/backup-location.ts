@@ -3,8 +3,9 @@ import { existsSync, mkdirSync, statSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { catalogFolder } from '../../admin/backup/keys.ts'
-import { StoreRequests } from '../../admin/backup/store-requests.ts'
 import { checkLocation, lastBackupAt, missingBackupError } from '../../admin/backup/last-backup.ts'
+import { backupRetries } from '../../admin/backup/repository.ts'
+import { RetryingStore } from '../../admin/store-retries.ts'
 import { messageOf } from '../../base/log-text.ts'
 import type { ObjectStore } from '../../base/object-store.ts'
 import type { Millis } from '../../base/units.ts'
@@ -50,7 +51,7 @@ export function withBackups<T>(
   work: (store: ObjectStore) => Promise<T>,
 ): Promise<T> {
   return withStore(context, use, async (store) => {
-    if (await new StoreRequests(store, context.client).send(() => hasBackups(store))) return work(store)
+    if (await new RetryingStore(store, context.client, backupRetries).send(hasBackups)) return work(store)
     throw new CommandError(await noBackupsText(store, use.from))
   })
 }
