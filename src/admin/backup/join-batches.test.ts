@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { joinBatches } from './join-batches.ts'
-import type { Batches } from './read-batches.ts'
+import type { Batches } from '../restore-engine/partition-writer.ts'
 
 function appendOf(offset: number, sizeBytes = 100, followsHole = false): Batches {
   const batches = Buffer.alloc(sizeBytes)

@@ -1,5 +1,5 @@
 import { relativeOffsetMax } from '../../log/segments/segment.ts'
-import type { Batches } from './read-batches.ts'
+import type { Batches } from '../restore-engine/partition-writer.ts'
 
 const joinedBytesMax = 1_000_000
 /** Under a throttle, a joined append covers at most this time, so that joining causes no bursts. */

@@ -7,16 +7,9 @@ import { buildEmptyBatch } from '../../protocol/records/batch-builder.ts'
 import { type BatchHeader, batchHeaders, stampBatch } from '../../protocol/records/batch-header.ts'
 import { endTransactionBatch, readControlRecord } from '../../protocol/records/control-batches.ts'
 import { decodeRecords } from '../../protocol/records/records.ts'
+import type { Batches } from '../restore-engine/partition-writer.ts'
 import type { BackupObject, BackupPartition } from './manifest.ts'
 import type { Repository } from './repository.ts'
-
-/** Whole batches for one append. `to` follows their last offset. */
-export interface Batches {
-  readonly batches: Buffer
-  readonly to: Offset
-  /** The leader must first abort the open transactions, because the hole may have held their markers. */
-  readonly followsHole?: boolean
-}
 
 /** Offsets that a restore leaves out. `to` follows the last one. */
 export interface BackupHole {

@@ -5,19 +5,19 @@
 //  3. Each topic gets its records, and becomes writable. It has had its group offsets since step 1.
 //  4. Users, ACLs and quotas come last, because they can take away the rights of this client. They do not depend on steps 1 to 3.
 import type { ObjectStore } from '../../base/object-store.ts'
-import { Slots } from '../../base/concurrency/slots.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError, hasCode } from '../../network/client/admin-error.ts'
 import { SCHEMAS_TOPIC } from '../../protocol/internal-topics.ts'
 import { abbreviated } from '../abbreviated.ts'
 import { checkNoRefusal } from '../restore-engine/findings.ts'
-import { type PartitionWriter, type WriterOptions, RestoreWriter } from '../restore-engine/partition-writer.ts'
+import { type WriterOptions, RestoreWriter } from '../restore-engine/partition-writer.ts'
 import { isPending } from '../restore-engine/new-cluster.ts'
-import { TopicOffsets } from '../restore-engine/topic-offsets.ts'
-import { isTopicFailure, makeWritable, prepareTopic } from '../restore-engine/topic-steps.ts'
+import { abortedCount, RestoreSequence, type StoredTopic } from '../restore-engine/restore-sequence.ts'
+import type { TopicOffsets } from '../restore-engine/topic-offsets.ts'
+import { isTopicFailure, makeWritable } from '../restore-engine/topic-steps.ts'
 import { describeMirrors, type MirrorTopic } from '../mirrors/describe-mirrors.ts'
 import { joinBatches } from './join-batches.ts'
-import { lastEpochOf, readBatches, type RestoredPartition } from './read-batches.ts'
+import { lastEpochOf, readBatches } from './read-batches.ts'
 import { Repository } from './repository.ts'
 import type { BackupRestorePlan, PlannedBackupTopic } from './restore-plan.ts'
 import { applyGroupSettings, applySettings } from './restore-settings.ts'
@@ -43,8 +43,6 @@ export interface BackupRestoreReport {
   readonly warnings: string[]
 }
 
-const topicsAtOnce = 8
-
 /** Topics succeed or fail independently, except that all wait for the schemas. Rejects with AdminError if only another step fails. */
 export function runBackupRestore(
   client: AdminClient,
@@ -60,14 +58,16 @@ class BackupRestore {
   private readonly repository: Repository
   private readonly options: BackupRunOptions
   private readonly writer: RestoreWriter
-  private readonly slots = new Slots(topicsAtOnce)
-  private readonly report: BackupRestoreReport = { restored: [], failed: [], warnings: [] }
+  private readonly sequence: RestoreSequence
+  private readonly report: BackupRestoreReport
 
   constructor(client: AdminClient, repository: Repository, options: BackupRunOptions, producerIdFloor: number) {
     this.client = client
     this.repository = repository
     this.options = options
     this.writer = new RestoreWriter(client, options, producerIdFloor)
+    this.sequence = new RestoreSequence(client, this.writer, (refused) => this.checkGroups(refused))
+    this.report = { restored: [], failed: [], warnings: this.sequence.warnings }
   }
 
   async run(plan: BackupRestorePlan): Promise<BackupRestoreReport> {
@@ -100,8 +100,8 @@ class BackupRestore {
     await applyGroupSettings(client, settings)
     report.warnings.push(...(await addSchemas(client, schemas)))
     const created = new Map<PlannedBackupTopic, TopicOffsets>()
-    const create = (planned: PlannedBackupTopic) => this.attempt(planned, async () => void created.set(planned, await this.create(planned)))
-    await Promise.all(topics.filter(isPending).map((it) => this.slots.run(() => create(it))))
+    const create = async (planned: PlannedBackupTopic) => void created.set(planned, await this.sequence.create(() => this.read(planned)))
+    await Promise.all(topics.filter(isPending).map((it) => this.attempt(it, () => create(it))))
     const fill = (isRegistry: boolean) =>
       Promise.all(
         [...created]
@@ -139,48 +139,27 @@ class BackupRestore {
     return topic?.sourceTopicId === sourceTopicId && topic.state === 'stopped' ? makeWritable(this.client, name) : null
   }
 
-  private async create(planned: PlannedBackupTopic): Promise<TopicOffsets> {
+  private async read(planned: PlannedBackupTopic): Promise<StoredTopic> {
     let leaderEpoch = 0
     for (const it of planned.partitions) leaderEpoch = Math.max(leaderEpoch, await lastEpochOf(this.repository, it))
-    const topic = await prepareTopic(this.client, { ...planned, leaderEpoch })
-    const endOffsets = planned.partitions.map((it) => it.endOffset)
-    const offsets = new TopicOffsets(this.client, topic, planned.groupOffsets, endOffsets)
-    await offsets.beforeRecords()
-    if (offsets.rewound.length > 0)
-      this.report.warnings.push(
-        `These groups had advanced since the earlier attempt, and will read records of ${topic.name} again: ${abbreviated(offsets.rewound)}.`,
-      )
-    this.checkGroups(offsets)
-    return offsets
-  }
-
-  private async fill(planned: PlannedBackupTopic, offsets: TopicOffsets): Promise<void> {
-    const { topic } = offsets
-    const partitions = planned.partitions.map((it, partition) => ({ ...it, partition }))
-    await this.writer.forEachPartition(topic, partitions, async (source, writer) => {
-      while (writer.logEndOffset < source.endOffset) await this.copyRest(source, writer)
-    })
-    await this.slots.run(async () => {
-      await offsets.afterRecords()
-      this.checkGroups(offsets)
-      const sealed = await makeWritable(this.client, topic.name)
-      await offsets.afterSeal(sealed)
-      this.addRestored(sealed, offsets.refused)
-    })
-  }
-
-  /** Stops early if the log ends at an unexpected offset, for example because a new leader has only a part of an append. */
-  private async copyRest(source: RestoredPartition, writer: PartitionWriter): Promise<void> {
-    const pieces = joinBatches(readBatches(this.repository, source, writer.logEndOffset), this.options.throttle)
-    for (let next = await pieces.next(); next.done !== true;) {
-      const { batches, to, followsHole } = next.value
-      // The next download overlaps with this append.
-      ;[next] = await Promise.all([pieces.next(), this.writer.append(writer, batches, followsHole)])
-      if (writer.logEndOffset !== to) return
+    return {
+      topic: { ...planned, leaderEpoch },
+      groupOffsets: planned.groupOffsets,
+      endOffsets: planned.partitions.map((it) => it.endOffset),
     }
   }
 
-  private checkGroups({ refused }: TopicOffsets): void {
+  private async fill(planned: PlannedBackupTopic, offsets: TopicOffsets): Promise<void> {
+    const partitions = planned.partitions.map((it, partition) => ({ ...it, partition }))
+    const { sealed } = await this.sequence.copyAndSeal(offsets, partitions, async (source, writer) => {
+      while (writer.logEndOffset < source.endOffset)
+        await this.writer.appendAll(writer, joinBatches(readBatches(this.repository, source, writer.logEndOffset), this.options.throttle))
+      return source
+    })
+    this.addRestored(sealed, offsets.refused)
+  }
+
+  private checkGroups(refused: readonly string[]): void {
     if (refused.length === 0 || this.options.skipActiveGroups === true) return
     throw new AdminError(
       'NON_EMPTY_GROUP',
@@ -190,7 +169,7 @@ class BackupRestore {
     )
   }
 
-  private addRestored({ name, partitions }: MirrorTopic, skippedGroups: readonly string[]): void {
-    this.report.restored.push({ name, abortedTransactions: partitions.flatMap((it) => it.aborted).length, skippedGroups })
+  private addRestored(sealed: MirrorTopic, skippedGroups: readonly string[]): void {
+    this.report.restored.push({ name: sealed.name, abortedTransactions: abortedCount(sealed), skippedGroups })
   }
 }

@@ -2,14 +2,9 @@ import type { Offset } from '../../base/units.ts'
 import { type ChainLink, chainOf, copiesAt, firstEndingAfter } from '../../log/remote/chain.ts'
 import { downloadBytesMax, loadChunks, loadIndexes } from '../../log/remote/segment-objects.ts'
 import { batchHeaders } from '../../protocol/records/batch-header.ts'
+import type { Batches } from '../restore-engine/partition-writer.ts'
 import type { Bucket } from './bucket.ts'
 import type { Hole, PartitionHistory } from './history.ts'
-
-/** Whole verified batches. `to` follows their last offset. */
-interface Batches {
-  readonly batches: Buffer
-  readonly to: Offset
-}
 
 /** Yields the history from an offset on. Offsets are a hole only if no overlapping segment has a readable copy. */
 export async function* readHistory(bucket: Bucket, history: PartitionHistory, start: Offset): AsyncGenerator<Batches | Hole, void> {

@@ -37,6 +37,16 @@ interface Destination extends TopicPartition {
   readonly onWaiting: (reason: string) => void
 }
 
+export type PartitionStart = Pick<Destination, 'partition' | 'logStartOffset'>
+
+/** Whole batches for one append. `to` follows their last offset. */
+export interface Batches {
+  readonly batches: Buffer
+  readonly to: Offset
+  /** The leader must first abort the open transactions, because the hole may have held their markers. */
+  readonly followsHole?: boolean
+}
+
 /** Long enough for a broker to restart, or for tiering to free a full disk. */
 const stallMsMax: Millis = 600_000
 const retryPauseMs: Millis = 250
@@ -67,7 +77,7 @@ export class RestoreWriter {
   }
 
   /** Calls `copy` with a writer that knows the end of its log. After a failure, it waits for the other partitions, and then rejects. */
-  async forEachPartition<Source extends Pick<Destination, 'partition' | 'logStartOffset'>, Result>(
+  async forEachPartition<Source extends PartitionStart, Result>(
     { name: topic, topicId }: MirrorTopic,
     sources: readonly Source[],
     copy: (source: Source, writer: PartitionWriter) => Promise<Result>,
@@ -85,8 +95,22 @@ export class RestoreWriter {
     return Promise.all(copies)
   }
 
+  /** Stops and returns false if the log ends at an unexpected offset, for example because a new leader has only a part of an append. */
+  async appendAll(writer: PartitionWriter, pieces: AsyncIterator<Batches, void>): Promise<boolean> {
+    for (let next = await pieces.next(); next.done !== true;) {
+      const { batches, to, followsHole } = next.value
+      // The next download overlaps with this append. Its failure is reported afterwards, so that no append outlives the restore.
+      const download = pieces.next()
+      download.catch(() => {})
+      await this.append(writer, batches, followsHole)
+      next = await download
+      if (writer.logEndOffset !== to) return false
+    }
+    return true
+  }
+
   /** The producer ids move first, because a later attempt does not see these batches. */
-  async append(writer: PartitionWriter, batches: Buffer, followsHole = false): Promise<void> {
+  private async append(writer: PartitionWriter, batches: Buffer, followsHole = false): Promise<void> {
     for (const { header } of batchHeaders(batches)) {
       const { producerId } = header
       if (producerId < this.producerIdFloor || producerId > allocatedProducerIdMax) continue

@@ -9,7 +9,7 @@ import { shareOffsets } from '../groups/share-offsets.ts'
 import type { MirrorTopic } from '../mirrors/describe-mirrors.ts'
 import { commitOffsets, isTopicFailure } from './topic-steps.ts'
 
-type Entry = GroupOffset & { readonly isShare?: boolean }
+export type RestoredOffset = GroupOffset & { readonly isShare?: boolean }
 
 const groupsAtOnce = 16
 
@@ -24,11 +24,11 @@ export class TopicOffsets {
   /** These groups had advanced since an earlier attempt. They may have got there by `auto.offset.reset`, so they were set back. */
   rewound: readonly string[] = []
   private readonly client: AdminClient
-  private readonly entries: readonly Entry[]
+  private readonly entries: readonly RestoredOffset[]
   /** By partition number. */
   private endOffsets: readonly Offset[]
 
-  constructor(client: AdminClient, topic: MirrorTopic, entries: readonly Entry[], endOffsets: readonly Offset[]) {
+  constructor(client: AdminClient, topic: MirrorTopic, entries: readonly RestoredOffset[], endOffsets: readonly Offset[]) {
     this.client = client
     this.topic = topic
     this.entries = entries.filter((it) => it.partition < endOffsets.length)
@@ -45,7 +45,7 @@ export class TopicOffsets {
   }
 
   /** An offset can expire during a long copy, and a log can end earlier than planned. A group that has advanced is not rewound. */
-  async afterRecords(endOffsets = this.endOffsets): Promise<void> {
+  async afterRecords(endOffsets: readonly Offset[]): Promise<void> {
     this.endOffsets = endOffsets
     const wanted = this.wanted()
     const unset = new Set(await this.unset(wanted))
@@ -77,7 +77,7 @@ export class TopicOffsets {
   }
 
   /** A share group also joins the partitions that it had not started, so that a queue keeps their jobs for it. */
-  private wanted(): Entry[] {
+  private wanted(): RestoredOffset[] {
     const { entries, endOffsets, topic } = this
     const unstarted = [
       ...grouped(
@@ -92,21 +92,24 @@ export class TopicOffsets {
     return [...entries.map((it) => ({ ...it, offset: Math.min(it.offset, endOffsets[it.partition] ?? 0) })), ...unstarted]
   }
 
-  private async commit(topic: MirrorTopic, entries: readonly Entry[]): Promise<Set<string>> {
+  private async commit(topic: MirrorTopic, entries: readonly RestoredOffset[]): Promise<Set<string>> {
     const refused: string[] = []
     for (const [isShare, own] of grouped(entries, (it) => it.isShare === true))
       refused.push(...(await commitOffsets(this.client, topic, own, { isShare })))
     return new Set(refused)
   }
 
-  private unset(entries: readonly Entry[]): Promise<Entry[]> {
+  private unset(entries: readonly RestoredOffset[]): Promise<RestoredOffset[]> {
     return this.filterByCurrent(entries, (it, current) => current < it.offset || current > (this.endOffsets[it.partition] ?? 0))
   }
 
-  private async filterByCurrent(entries: readonly Entry[], keeps: (entry: Entry, current: Offset) => boolean): Promise<Entry[]> {
+  private async filterByCurrent(
+    entries: readonly RestoredOffset[],
+    keeps: (entry: RestoredOffset, current: Offset) => boolean,
+  ): Promise<RestoredOffset[]> {
     const { client } = this
     const { name } = this.topic
-    const filter = async (group: string, own: readonly Entry[]): Promise<Entry[]> => {
+    const filter = async (group: string, own: readonly RestoredOffset[]): Promise<RestoredOffset[]> => {
       const partitions = own.map(({ partition }) => ({ topic: name, partition }))
       const reading = own.some((it) => it.isShare) ? shareOffsets(client, group) : fetchOffsets(client, group, { partitions })
       const offsets = await reading.catch((error: unknown) => {

@@ -66,7 +66,7 @@ async function restoreFrom(store: ObjectStore, context: Context, topics: readonl
   const isBlocked = plan.topics.some((it) => it.state === 'exists')
   const preview = planLines(plan, client.ports.clock.wall())
   if (flags.dryRun || pending.length === 0) {
-    context.print({ ...planData(plan), restored: [], failed: [] }, () => preview)
+    context.print({ ...planData(plan), restored: [], failed: [], warnings: [] }, () => preview)
     return isBlocked || plan.findings.some((it) => it.isRefusal) ? exitCodes.failed : exitCodes.ok
   }
   checkNoRefusal(plan.findings)
@@ -79,6 +79,7 @@ async function restoreFrom(store: ObjectStore, context: Context, topics: readonl
     onWaiting: (reason) => context.progress(`Waiting: ${reason}`),
   })
   context.print({ ...planData(plan), ...report }, () => report.restored.flatMap(reportLines))
+  for (const warning of report.warnings) context.note(`Warning: ${warning}`)
   for (const { name, message } of report.failed) context.note(`Topic ${name} is not restored. ${message}`)
   if (report.failed.length > 0) context.note('Fix the cause, and repeat the command to continue.')
   return isBlocked || report.failed.length > 0 ? exitCodes.failed : exitCodes.ok

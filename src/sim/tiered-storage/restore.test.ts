@@ -9,6 +9,7 @@ import { createTopic, deleteTopic } from '../../admin/topic-changes.ts'
 import { dataKey, logStartKey, manifestKey, partitionFolder } from '../../log/remote/object-names.ts'
 import { uploadSegment } from '../../log/remote/segment-objects.ts'
 import { deletionMarkerKey, encodeTopicObject, topicFolder, type TopicObject, topicObjectKey } from '../../log/remote/topic-object.ts'
+import { commitCopiedOffsets } from '../../network/client/copied-offsets.ts'
 import { earliestTimestamp, listOffsets } from '../../network/client/offsets.ts'
 import { VisibleBatches } from '../../client/records/visible-batches.ts'
 import { apis } from '../../protocol/apis.ts'
@@ -113,6 +114,29 @@ for (const quorum of ['kraft', 'zookeeper'] as const)
     assert.deepEqual(bytesBelow(8), Buffer.concat(log))
     assert.ok(world.image().nextProducerId > producerId)
   })
+
+test('a continued restore names the groups that it rewinds, even if the topic fails again', async () => {
+  const offsetOf = (group: string, offset: number) => ({ group, topic: 't', partition: 0, offset, metadata: '' })
+  const { world, client, upload, corrupt, restore } = await setUp({ groupOffsets: [offsetOf('early', 1), offsetOf('idle', 1)] })
+  const log = [batch(0), batch(2)]
+  await upload(log, 0, 1)
+  await corrupt(dataKey(await upload(log, 1, 2)))
+  assert.deepEqual((await restore()).warnings, [])
+  await world.run(commitCopiedOffsets(client, null, [offsetOf('early', 2)], {}))
+  const { failed, warnings } = await restore()
+  assert.equal(failed.length, 1)
+  assert.match(warnings.join(), /records of t again: early\.$/)
+})
+
+test('a failed download ends a restore only after the append before it', async () => {
+  const { world, upload, restore, bytesBelow } = await setUp()
+  const log = [batch(0), batch(2)]
+  await upload(log, 0, 1)
+  const denied = dataKey(await upload(log, 1, 2))
+  world.bucket.fault = ({ key }) => (key === denied ? { problem: 'access-denied' } : null)
+  assert.equal((await restore({ throttle: 50 })).failed.length, 1)
+  assert.deepEqual(bytesBelow(2), batch(0))
+})
 
 test('a restore does not continue a log of an abandoned history', async () => {
   const { upload, restore } = await setUp()
