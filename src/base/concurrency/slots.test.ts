@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { ManualClock } from '../../sim/manual-clock.ts'
+import { hasSettled, ManualClock } from '../../sim/manual-clock.ts'
 import { sleep } from '../time-slices.ts'
 import { Slots } from './slots.ts'
 
@@ -23,5 +23,7 @@ test('a failed call releases its slot', async () => {
     slots.run(() => Promise.reject(new Error('failed'))),
     /failed/,
   )
-  assert.equal(await slots.run(() => Promise.resolve('next')), 'next')
+  const hasRun = hasSettled(slots.run(() => Promise.resolve()))
+  await new ManualClock().settle()
+  assert.ok(hasRun())
 })
