@@ -60,3 +60,11 @@ test('a token that expired while the machine was suspended is not used, even dur
   clock.wallShiftMs += 60_000
   await assert.rejects(tokens.get(), { isOutage: true })
 })
+
+test("an error quotes neither the provider's response nor the path of a token file", async () => {
+  const errorOf = (fetch: Http['fetch'], client: OAuthLoginSettings['client']) =>
+    new AccessTokens({ clock: new ManualClock(), entropy: new Prng(1), http: { fetch } }, { ...settings, client }).get().catch(String)
+  const body = JSON.stringify({ error: 'wrong secret for shop:secret' })
+  assert.match(await errorOf(() => Promise.resolve({ status: 401, body }), settings.client), /HTTP status 401$/)
+  assert.match(await errorOf(() => Promise.reject(new NetworkError('ENOENT', 'open /secret')), null), /cannot be read \(ENOENT\)$/)
+})

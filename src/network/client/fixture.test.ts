@@ -24,6 +24,8 @@ type Handler<Req extends Schema, Res extends Schema> = (
 /** A bootstrap name, which `routes` resolves. */
 export const alias: Endpoint = { host: 'bootstrap', port: 9092 }
 
+export const topicId = 'dGVzdC10b3BpYy1pZC0wMQ'
+
 /** A handler that never responds. */
 export const hang = (): Promise<never> => new Promise(() => {})
 
@@ -57,7 +59,7 @@ export class ScriptedBroker {
   }
 
   on<Req extends Schema, Res extends Schema>(api: Api<Req, Res>, handler: NoInfer<Handler<Req, Res>>, maxVersion = api.versionMax): void {
-    this.served.set(api.key, { api, maxVersion, handler: handler as unknown as Handler<Schema, Schema> })
+    this.served.set(api.key, { api, maxVersion, handler })
   }
 
   count(api: Api): number {
@@ -100,6 +102,12 @@ export class ScriptedCluster {
   listed: readonly ScriptedBroker[] = this.brokers
   coordinator = this.brokers[0]
   topics: MetadataResponseDraft['topics'] = []
+
+  /** Creates or changes the only partition of topic `t`. */
+  setLeader(leaderId: NodeId, leaderEpoch: number): void {
+    const partitions = [{ errorCode: 0, partitionIndex: 0, leaderId, leaderEpoch, replicaNodes: [], isrNodes: [] }]
+    this.topics = [{ errorCode: 0, name: 't', topicId, partitions }]
+  }
 
   /** By default, the client bootstraps from broker 1. */
   client(options: Partial<AdminClientOptions> = {}): AdminClient {

@@ -52,6 +52,13 @@ export const clientMutants = [
     detectors: [{ test: 'broker/cluster-tests/clients/admin-routing.test.ts' }],
   },
   {
+    name: 'a read closes a connection that carries a change',
+    history: 'Behind a load balancer, the retry executes a slow change a second time, on another broker',
+    rule: 'CL-15',
+    edits: [{ file: 'network/client/router.ts', find: ' && this.changesInFlight === 0', replace: '' }],
+    detectors: [{ test: 'network/client/router.test.ts' }],
+  },
+  {
     name: 'the client does not verify the cluster of a new connection',
     history: 'Requests for a known broker reach the new owner of its address',
     rule: 'CL-11',
