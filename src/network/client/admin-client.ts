@@ -14,6 +14,7 @@ import type { MetadataResponse } from '../../protocol/messages/metadata.ts'
 import type { Message, Schema } from '../../protocol/schema.ts'
 import { AdminError, brokerError, check, hasCode, isBrokerUnavailable } from './admin-error.ts'
 import { bootstrapTimeoutMs, type ClusterView } from './cluster-view.ts'
+import { type CoordinatorKey, lookUpCoordinator } from './coordinator-lookup.ts'
 import { Router } from './router.ts'
 
 export type { Endpoint } from './connections.ts'
@@ -54,9 +55,6 @@ export interface SendOptions<Response> extends RetryOptions {
   readonly errorCodes?: (response: Response) => readonly number[]
 }
 
-/** A string is a group id. */
-export type CoordinatorKey = string | { readonly transactionalId: string }
-
 export interface PartitionResult extends TopicPartition {
   readonly errorCode: number
 }
@@ -68,10 +66,6 @@ const brokerTimeoutShare = 0.9
 /** A TLS handshake gets this share of a bootstrap server's time, so that the error names the handshake. */
 const handshakeShare = 0.9
 const controllerEndpointType = 2
-const groupKeyType = 0
-const transactionKeyType = 1
-/** FindCoordinator takes several keys from this version on. */
-const batchedLookupVersion = 4
 
 /** Retriable for a producer, but final for an administrator. */
 const finalCodes: ReadonlySet<number> = new Set([
@@ -365,16 +359,9 @@ export class AdminClient {
     return active
   }
 
-  private async findCoordinator(wanted: CoordinatorKey, timeoutMs: Millis): Promise<Endpoint> {
-    const [keyType, key] = typeof wanted === 'string' ? [groupKeyType, wanted] : [transactionKeyType, wanted.transactionalId]
-    const action = `find the coordinator of ${keyType === groupKeyType ? 'group' : 'transactional id'} ${key}`
-    const response = await this.toAny(
-      clientApis.findCoordinator,
-      (version) => (version >= batchedLookupVersion ? { keyType, coordinatorKeys: [key] } : { keyType, key }),
-      { timeoutMs, errorCodes: (it) => [it.errorCode, ...it.coordinators.map(({ errorCode }) => errorCode)] },
+  private findCoordinator(key: CoordinatorKey, timeoutMs: Millis): Promise<Endpoint> {
+    return lookUpCoordinator(key, (body) =>
+      this.toAny(clientApis.findCoordinator, body, { timeoutMs, errorCodes: (it) => [it, ...it.coordinators].map((one) => one.errorCode) }),
     )
-    const found = response.coordinators[0] ?? response
-    check(found.errorCode, action, found.errorMessage)
-    return found
   }
 }

@@ -9,14 +9,16 @@ import { isFromIsolatedBroker } from '../../protocol/isolated-broker.ts'
 import { timerTopicSuffix } from '../../protocol/queues/job-timers.ts'
 import type { MetadataResponse } from '../../protocol/messages/metadata.ts'
 import type { Message, Schema } from '../../protocol/schema.ts'
-import type { AdminClient, CoordinatorKey } from './admin-client.ts'
-import { AdminError, check, hasCode, isBrokerUnavailable, onlyResult } from './admin-error.ts'
+import type { AdminClient } from './admin-client.ts'
+import { AdminError, hasCode, isBrokerUnavailable } from './admin-error.ts'
 import { otherClusterError } from './client-connection.ts'
 import { isRedirect } from './cluster-identity.ts'
 import { requestError } from './connection-errors.ts'
 import { handshakeWaitMsMin } from './connection-setups.ts'
 import type { Endpoint, RequestBody } from './connections.ts'
+import { batchedLookupVersion, type CoordinatorKey, coordinatorName, lookUpCoordinator } from './coordinator-lookup.ts'
 import { PeerError } from './peer-error.ts'
+import { SilenceTimer } from './silence-timer.ts'
 import { Stopwatch } from './stopwatch.ts'
 import { type Candidate, type Hedged, hedgedRequest } from './hedged-request.ts'
 
@@ -73,7 +75,6 @@ const checkPause = { share: 1 / 8, minMs: 100, maxMs: 2_000 }
 /** Metadata that stays older than the view for this long is no lag: the cluster was restored from a backup. */
 const regressionMsMax: Millis = 3_000
 const bootstrapWait = { share: 1 / 4, minMs: 8_000 }
-const batchedLookupVersion = 4
 const unsentCodes: ReadonlySet<string> = new Set(['ECONNREFUSED', 'EUNREACHABLE', 'EAUTHENTICATION', 'EBUSY', 'EUNSUPPORTED'])
 const movedCoordinatorCodes: ReadonlySet<unknown> = new Set([ErrorCode.NOT_COORDINATOR, ErrorCode.COORDINATOR_NOT_AVAILABLE])
 
@@ -87,10 +88,6 @@ export function unavailability(errorCode: number): string | null {
   if (errorCode === ErrorCode.NETWORK_EXCEPTION) return 'the leader did not respond within the timeout'
   if (errorCode === ErrorCode.LEADER_NOT_AVAILABLE) return 'the partition has no leader'
   return errorCode === ErrorCode.NOT_ENOUGH_REPLICAS ? 'the ISR is smaller than min.insync.replicas' : null
-}
-
-function coordinatorName(key: CoordinatorKey): string {
-  return typeof key === 'string' ? `group ${key}` : `transactional id ${key.transactionalId}`
 }
 
 export function isSameEndpoint(a: Endpoint | undefined, b: Endpoint): boolean {
@@ -258,13 +255,8 @@ export class ClusterView {
     const candidates = this.candidates().filter((it) => !it.isBootstrap)
     const clusterId = this.clusterId
     const ask = ({ endpoint }: Candidate) => this.send(endpoint, api, body, { ...options, connection: 'any' })
-    const request = hedgedRequest(
-      this.client.ports.clock,
-      candidates,
-      ask,
-      () => true,
-      (it) => this.client.connections.latencyMs(it.endpoint, 'any'),
-    )
+    const latencyMs = (it: Candidate): Millis => this.client.connections.latencyMs(it.endpoint, 'any')
+    const request = hedgedRequest(this.client.ports.clock, candidates, ask, () => true, { latencyMs })
     const hasMoved = (): boolean => clusterId !== null && this.clusterId !== clusterId
     return (await this.supervise(request, null, { connection: 'any' }, hasMoved, () => this.refresh())).response
   }
@@ -423,7 +415,7 @@ export class ClusterView {
       (isOwn(response) || redirects.has(response) || this.brokers.size === 0)
     const latencyMs = (it: Candidate): Millis => this.client.connections.latencyMs(it.endpoint, it.isBootstrap ? 'bootstrap' : 'metadata')
     try {
-      const result = await hedgedRequest(clock, this.candidates(), ask, isGood, latencyMs)
+      const result = await hedgedRequest(clock, this.candidates(), ask, isGood, { latencyMs })
       this.failedRefreshes = 0
       this.update(result.response, redirects.has(result.response))
       if (isGood(result) && this.regressedSince.size === 0) this.suspectedAt.delete(addressOf(result.endpoint))
@@ -439,14 +431,10 @@ export class ClusterView {
   /** FindCoordinator does not show whether its broker is isolated, so a refresh first finds one that is not. */
   private async findCoordinator(wanted: CoordinatorKey): Promise<Endpoint> {
     await this.refresh()
-    const [keyType, key] = typeof wanted === 'string' ? [0, wanted] : [1, wanted.transactionalId]
-    const action = `find the coordinator of ${coordinatorName(wanted)}`
     const needs = { version: batchedLookupVersion, feature: 'batched coordinator lookups (Kafka 3.0)' }
-    const { coordinators } = await this.toAny(clientApis.findCoordinator, { keyType, coordinatorKeys: [key] }, { needs })
-    const { errorCode, errorMessage, host, port } = onlyResult(coordinators, action)
-    check(errorCode, action, errorMessage)
-    this.coordinators.set(coordinatorName(wanted), { host, port })
-    return { host, port }
+    const endpoint = await lookUpCoordinator(wanted, (body) => this.toAny(clientApis.findCoordinator, body, { needs }))
+    this.coordinators.set(coordinatorName(wanted), endpoint)
+    return endpoint
   }
 
   private candidates(): Candidate[] {
@@ -477,11 +465,9 @@ export class ClusterView {
     const toleratedMs = silenceMs + (target === undefined ? 0 : connections.latencyMs(target, connection))
     const silentFrom = (): Millis => (endpoint === null ? sentAt : connections.silentFrom(endpoint, connection, sentAt, waitMs))
     return new Promise<T>((resolve, reject) => {
-      let state: 'waiting' | 'silent' | 'settled' = 'waiting'
       const settle = (): boolean => {
-        const isFirst = state !== 'settled'
-        state = 'settled'
-        timer.cancel()
+        const isFirst = !timer.isStopped
+        timer.stop()
         unsubscribe()
         return isFirst
       }
@@ -491,21 +477,18 @@ export class ClusterView {
         reject(new AdminError('UNREACHABLE', `${endpoint ? addressOf(endpoint) : 'The cluster'} did not respond, and has been replaced.`))
       }
       const onLookedUp = (): void => {
-        if (state === 'settled') return
+        if (timer.isStopped) return
         if (hasMoved()) return giveUp()
         const { share, minMs, maxMs } = checkPause
-        timer = clock.after(Math.min(maxMs, Math.max(minMs, (clock.mono() - silentFrom()) * share)), onSilence)
+        timer.checkAgainAfter(Math.min(maxMs, Math.max(minMs, (clock.mono() - silentFrom()) * share)))
       }
       const onSilence = (): void => {
-        const remainingMs = silentFrom() + toleratedMs - clock.mono()
-        state = remainingMs >= 1 ? 'waiting' : 'silent'
-        if (state === 'waiting') return void (timer = clock.after(remainingMs, onSilence))
         if (endpoint !== null) this.suspect(endpoint)
         lookUp().then(onLookedUp, onLookedUp)
       }
-      let timer = clock.after(waitMs + toleratedMs, onSilence)
+      const timer = new SilenceTimer(clock, { waitMs, toleratedMs, silentFrom, onSilence })
       const unsubscribe = this.subscribe(({ type }) => {
-        if (type === 'cluster' || (state === 'silent' && hasMoved())) giveUp()
+        if (type === 'cluster' || (timer.isSilent && hasMoved())) giveUp()
       })
       request.then(
         (response) => {
@@ -513,7 +496,7 @@ export class ClusterView {
         },
         async (error: Error) => {
           // The address may now belong to another cluster, with other users or certificates.
-          if (endpoint !== null && state !== 'settled' && hasCode(error, 'AUTHENTICATION_FAILED')) {
+          if (endpoint !== null && !timer.isStopped && hasCode(error, 'AUTHENTICATION_FAILED')) {
             await lookUp().catch(() => {})
             if (hasMoved()) return giveUp()
           }

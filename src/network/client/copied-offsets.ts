@@ -7,6 +7,7 @@ import { finishedRangesTag } from '../../protocol/finished-ranges.ts'
 import { mirroredOffsetsField } from '../../protocol/mirrored-offsets.ts'
 import type { AdminClient, RetryOptions } from './admin-client.ts'
 import { check } from './admin-error.ts'
+import { groupKeyType } from './coordinator-lookup.ts'
 import { withoutOrigin } from './offset-origin.ts'
 import type { ShareProgress } from './share-progress.ts'
 
@@ -15,7 +16,6 @@ const groupsInFlightMax = 200
 const offsetsPerCommitMax = 200
 /** Later versions identify topics by id. */
 const byName = { versionMax: 9, connection: 'offsets' }
-const groupKeyType = 0
 const shareRefusals: ReadonlySet<number> = new Set([ErrorCode.NON_EMPTY_GROUP, ErrorCode.GROUP_ID_NOT_FOUND, ErrorCode.UNSUPPORTED_VERSION])
 
 export interface GroupOffset extends TopicPartition, ShareProgress {

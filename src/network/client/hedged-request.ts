@@ -13,22 +13,26 @@ export interface Hedged<T> extends Candidate {
   readonly response: T
 }
 
-/** The wait for one node before the next one is asked too. */
-const hedgeMs: Millis = 150
-/** The wait for a better response, after every node has been asked. It is also the interval between rounds of the bootstrap servers. */
-const roundMs: Millis = 1_000
+export interface HedgeWaits {
+  /** The wait for one node before the next one is asked too. */
+  readonly hedgeMs?: Millis
+  /** The wait for a better response, after every node has been asked. It is also the interval between rounds of the bootstrap servers. */
+  readonly roundMs?: Millis
+  /** Extends both waits for a distant node. */
+  readonly latencyMs?: (candidate: Candidate) => Millis
+}
 
 /**
  * Asks the candidates in order, the next one after a failure or a short silence, and resolves with the first response that `isGood`. No
  * request is given up, so a slow link only costs extra requests. Without a good response, the first other one stands. While requests hang,
- * the bootstrap servers are dialled again, because their names may have moved to another site. `latencyMs` extends the wait for a distant node.
+ * the bootstrap servers are dialled again, because their names may have moved to another site.
  */
 export function hedgedRequest<T>(
   clock: Clock,
   candidates: readonly Candidate[],
   ask: (candidate: Candidate) => Promise<T>,
   isGood: (result: Hedged<T>) => boolean,
-  latencyMs: (candidate: Candidate) => Millis = () => 0,
+  { hedgeMs = 150, roundMs = 1_000, latencyMs = () => 0 }: HedgeWaits,
 ): Promise<Hedged<T>> {
   return new Promise((resolve, reject) => {
     const unasked = [...candidates]

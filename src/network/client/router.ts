@@ -1,4 +1,5 @@
 import { addressOf } from '../../base/address.ts'
+import { assert } from '../../base/assert.ts'
 import type { Millis, NodeId } from '../../base/units.ts'
 import { plaintext } from '../../config/plaintext.ts'
 import type { Api } from '../../protocol/apis.ts'
@@ -13,11 +14,12 @@ import { bootstrapError, type BootstrapFailure, requestError } from './connectio
 import type { ConnectionRequestOptions, Endpoint, RequestBody } from './connections.ts'
 import { PeerError } from './peer-error.ts'
 import { bootstrapTimeoutMs, ClusterView, isSameEndpoint } from './cluster-view.ts'
-import { type Candidate, type Hedged, hedgedRequest } from './hedged-request.ts'
+import { type Hedged, hedgedRequest, type HedgeWaits } from './hedged-request.ts'
+import { SilenceTimer } from './silence-timer.ts'
 import { Stopwatch } from './stopwatch.ts'
 
-/** The time for each broker's response in the search for a connected one. */
-const searchMsMax: Millis = 8_000
+/** For each request of the search for a connected broker. */
+const searchOptions = { timeoutMs: 8_000, connection: 'search' }
 /** The wait for a connected broker, before the client uses an isolated one. */
 const searchWaitMsMax: Millis = 1_000
 /** A node that is silent for this long may be dead. Administrative requests often take longer than a send. */
@@ -31,6 +33,11 @@ interface Attempt<T> extends ConnectionRequestOptions {
   /** Whether the attempt may be given up although its node may still execute it. */
   readonly isMovable: boolean
   readonly send: (endpoint: Endpoint, timeoutMs: Millis) => Promise<T>
+}
+
+interface Search extends HedgeWaits {
+  readonly ask: (endpoint: Endpoint) => Promise<MetadataResponse>
+  readonly accepts: (response: MetadataResponse) => boolean
 }
 
 /** The attempt was given up before its timeout. */
@@ -71,6 +78,7 @@ export class Router {
   private view: ClusterView | null = null
   private relocation: Promise<void> | null = null
   private failovers = 0
+  /** The requests outside `readApis` that have not settled, on all connections. */
   private changesInFlight = 0
 
   constructor(client: AdminClient) {
@@ -87,6 +95,7 @@ export class Router {
 
   /** Replaces the bootstrap, if `parent` has completed its own. */
   startFrom(parent: Router): void {
+    assert(this.bootstrapped === null, 'a router that has contacted a cluster cannot start from another router')
     if (parent.preferred === undefined) return
     this.clusterId = parent.clusterId
     this.brokers = parent.brokers
@@ -95,8 +104,9 @@ export class Router {
   }
 
   async anyNode(): Promise<Endpoint> {
-    const first = await this.bootstrap()
-    return this.preferred ?? first
+    await this.bootstrap()
+    assert(this.preferred !== undefined, 'a bootstrapped router has no preferred node')
+    return this.preferred
   }
 
   async version(api: Api, timeoutMs: Millis): Promise<number | undefined> {
@@ -170,6 +180,7 @@ export class Router {
       })
     } finally {
       this.changesInFlight -= changes
+      assert(this.changesInFlight >= 0, 'more changes have ended than were sent')
     }
   }
 
@@ -239,22 +250,18 @@ export class Router {
     const [known, sentAt] = [this.brokers, clock.mono()]
     if (known.size === 0) return request
     return new Promise((resolve, reject) => {
-      let isSettled = false
       const onChecked = (found: Hedged<MetadataResponse> | null): void => {
-        if (isSettled) return
+        if (timer.isStopped) return
         if (found !== null && this.maybeLeave(endpoint, attempt, known, found)) return resolve(abandoned)
-        timer = clock.after(Math.min(checkPause.maxMs, (clock.mono() - sentAt) * checkPause.share), onSilence)
+        timer.checkAgainAfter(Math.min(checkPause.maxMs, (clock.mono() - sentAt) * checkPause.share))
       }
-      const onSilence = (): void => {
-        const remainingMs = connections.silentFrom(endpoint, attempt.connection, sentAt, 0) + toleratedMs - clock.mono()
-        if (remainingMs >= 1) timer = clock.after(remainingMs, onSilence)
-        else void this.check(endpoint).then(onChecked)
-      }
-      let timer = clock.after(toleratedMs, onSilence)
-      void request.then(resolve, reject).then(() => {
-        isSettled = true
-        timer.cancel()
+      const timer = new SilenceTimer(clock, {
+        waitMs: 0,
+        toleratedMs,
+        silentFrom: () => connections.silentFrom(endpoint, attempt.connection, sentAt, 0),
+        onSilence: () => void this.check(endpoint).then(onChecked),
       })
+      void request.then(resolve, reject).then(() => timer.stop())
     })
   }
 
@@ -272,6 +279,7 @@ export class Router {
     // Behind a load balancer, a new connection reaches another broker. Closing the old one must not interrupt a change.
     const leaves = isSameEndpoint(responder, silent) ? isFenced && isMovable && this.changesInFlight === 0 : isFenced || isMovable
     if (!leaves) return false
+    assert(isMovable || !isListed(silent), 'a change is given up although its broker is not fenced')
     if (isSameEndpoint(this.preferred, silent)) this.preferred = responder
     if (isFenced) this.client.connections.drop(silent, connection)
     return true
@@ -282,22 +290,23 @@ export class Router {
     const address = addressOf(silent)
     const check =
       this.checks.get(address) ??
-      this.findConnectedBroker([silent, ...this.brokers.values(), ...this.client.options.bootstrap]).finally(() =>
-        this.checks.delete(address),
-      )
+      this.findConnectedBroker([silent, ...this.brokers.values(), ...this.client.options.bootstrap], {
+        ask: (endpoint) => this.send(endpoint, clientApis.metadata, { topics: [] }, searchOptions),
+        accepts: (response) => response.brokers.length > 0,
+        latencyMs: ({ endpoint }) => this.client.connections.latencyMs(endpoint, searchOptions.connection),
+      }).finally(() => this.checks.delete(address))
     this.checks.set(address, check)
     return check
   }
 
-  /** Null if no broker responds that is connected to this cluster. */
-  private async findConnectedBroker(endpoints: readonly Endpoint[]): Promise<Hedged<MetadataResponse> | null> {
+  /** The first accepted response of a broker that is not isolated, or null. */
+  private async findConnectedBroker(endpoints: readonly Endpoint[], search: Search): Promise<Hedged<MetadataResponse> | null> {
     const distinct = endpoints.filter((endpoint, at) => endpoints.findIndex((it) => isSameEndpoint(it, endpoint)) === at)
     const candidates = distinct.map((endpoint) => ({ endpoint, isBootstrap: false }))
-    const options = { timeoutMs: searchMsMax, connection: 'search' }
-    const ask = ({ endpoint }: Candidate) => this.send(endpoint, clientApis.metadata, { topics: [] }, options)
-    const isGood = ({ response }: Hedged<MetadataResponse>): boolean => !isFromIsolatedBroker(response) && response.brokers.length > 0
-    const latencyMs = ({ endpoint }: Candidate): Millis => this.client.connections.latencyMs(endpoint, options.connection)
-    const found = await hedgedRequest(this.client.ports.clock, candidates, ask, isGood, latencyMs).catch(() => null)
+    const isGood = ({ response }: Hedged<MetadataResponse>): boolean => !isFromIsolatedBroker(response) && search.accepts(response)
+    const found = await hedgedRequest(this.client.ports.clock, candidates, (it) => search.ask(it.endpoint), isGood, search).catch(
+      () => null,
+    )
     return found !== null && isGood(found) ? found : null
   }
 
@@ -336,13 +345,14 @@ export class Router {
   }
 
   private async preferConnectedBroker({ brokers, clusterId }: MetadataResponse): Promise<void> {
-    const options = { timeoutMs: searchMsMax, connection: 'search' }
-    const contact = async (endpoint: Endpoint) => {
-      const response = await this.client.connections.send(endpoint, clientApis.metadata, { topics: [] }, options)
-      if (isFromIsolatedBroker(response) || response.clusterId !== clusterId) throw new Error('not connected to the cluster')
-      return { endpoint, response }
-    }
-    const found = await Promise.any([...this.client.options.bootstrap, ...brokers].map(contact)).catch(() => null)
+    const found = await this.findConnectedBroker([...this.client.options.bootstrap, ...brokers], {
+      // Unlike `send`, this works before the cluster id is known, and never moves the client to another cluster.
+      ask: (endpoint) => this.client.connections.send(endpoint, clientApis.metadata, { topics: [] }, searchOptions),
+      accepts: (response) => response.clusterId === clusterId,
+      // The caller waits only briefly, and many brokers may be silent.
+      hedgeMs: 0,
+      roundMs: searchOptions.timeoutMs,
+    })
     if (found === null) return
     this.preferred = found.endpoint
     this.rememberBrokers(found.response)
