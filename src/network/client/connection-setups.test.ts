@@ -70,7 +70,7 @@ async function setUp(slow: Partial<typeof quick>) {
     { clock, entropy: new Prng(1), network: { dial } },
     { owner: 'test', protocol: 'SASL_PLAINTEXT', tls: undefined, sasl: { mechanism: 'PLAIN', username: 'alice', password: 'secret' } },
   )
-  const createPeer = (): Peer => new Peer(ports, { host: 'b', port: 1, clientId: 'test' })
+  const createPeer = (clientId = 'test'): Peer => new Peer(ports, { host: 'b', port: 1, clientId })
   const succeeds = async (request: Promise<unknown>): Promise<boolean> => {
     const outcomes: boolean[] = []
     request.then(
@@ -157,4 +157,36 @@ test('a stall that has ended does not delay the replacement of a dropped connect
     outcomes.push(await retry(1))
   }
   assert.deepEqual(outcomes, [true, false, true])
+})
+
+const askVersions = (peer: Peer, timeoutMs: number) => peer.request(apis.apiVersions, 0, {}, { timeoutMs })
+
+test('a request that starts during a login waits for its end', async () => {
+  const { clock, server, createPeer, succeeds } = await setUp({ loginStepMs: 500 })
+  const peer = createPeer()
+  const first = askVersions(peer, 2_000)
+  await clock.advance(200)
+  const second = askVersions(peer, 2_000)
+  await clock.advance(200)
+  assert.equal(server.requests, 0)
+  assert.ok(await succeeds(Promise.all([first, second])))
+})
+
+test('a spare serves only the client id that opened it', async () => {
+  const { clock, server, createPeer, succeeds, retry } = await setUp({ loginStepMs: 1_500 })
+  assert.equal(await retry(1), false)
+  await clock.advance(1_500)
+  server.delays = quick
+  for (const clientId of ['other', 'test'])
+    assert.deepEqual([await succeeds(askVersions(createPeer(clientId), 500)), server.begun], [true, 2])
+})
+
+test('a finished spare that stays silent ends the other finished spares', async () => {
+  const { clock, server, createPeer, succeeds, retry } = await setUp({ loginStepMs: 1_500, firstResponseMs: never })
+  assert.equal(await succeeds(Promise.any([1, 2, 3].map(() => askVersions(createPeer(), 2_000)))), false)
+  await clock.advance(1_500)
+  assert.equal(server.open, 3)
+  assert.equal(await retry(1), false)
+  await clock.advance(10)
+  assert.equal(server.open, 1)
 })
