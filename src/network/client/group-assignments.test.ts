@@ -26,13 +26,14 @@ test('each type of group is described by its own API, and a group without a type
   }
 })
 
-test('a streams group reads its repartition topics, unless the caller omits them', async () => {
+test('a streams group also reads its repartition topics', async () => {
   const { cluster, b1 } = await scriptedCluster()
   const subtopologies = [{ sourceTopics: ['input'], repartitionSourceTopics: [{ name: 'g-repartition' }] }]
   b1.on(apis.streamsGroupDescribe, () => ({ groups: [{ groupId: 'g', topology: { subtopologies } }] }))
   const client = await cluster.connect()
-  const topicsWith = async (options: object) =>
-    (await cluster.run(fetchAssignments(client, 1, 'streams', ['g'], options))).get('g')?.map((it) => it.topic)
-  assert.deepEqual(await topicsWith({}), ['input', 'g-repartition'])
-  assert.deepEqual(await topicsWith({ omitsRepartitionTopics: true }), ['input'])
+  const assigned = await cluster.run(fetchAssignments(client, 1, 'streams', ['g'], {}))
+  assert.deepEqual(
+    assigned.get('g')?.map((it) => it.topic),
+    ['input', 'g-repartition'],
+  )
 })

@@ -29,15 +29,14 @@ export async function fetchAssignments(
   broker: NodeId,
   type: string,
   groupIds: readonly string[],
-  { omitsRepartitionTopics = false, ...options }: SendOptions<unknown> & { readonly omitsRepartitionTopics?: boolean },
+  options: SendOptions<unknown>,
 ): Promise<Map<string, readonly AssignedTopic[]>> {
   const assigned = new Map<string, readonly AssignedTopic[]>()
   if (groupIds.length === 0) return assigned
   const body = { groupIds, includeAuthorizedOperations: false }
   if (type === 'streams') {
-    const topicsOf = (it: Subtopology) => (omitsRepartitionTopics ? it.sourceTopics : inputTopicsOf(it))
     for (const { groupId, topology } of (await client.toBroker(broker, apis.streamsGroupDescribe, body, options)).groups)
-      assigned.set(groupId, topology?.subtopologies?.flatMap(topicsOf).map((topic) => ({ topic, partitions: [0] })) ?? [])
+      assigned.set(groupId, topology?.subtopologies?.flatMap(inputTopicsOf).map((topic) => ({ topic, partitions: [0] })) ?? [])
   } else if (type === 'consumer' || type === 'share') {
     const { groups } = await (type === 'share'
       ? client.toBroker(broker, apis.shareGroupDescribe, body, options)

@@ -102,8 +102,7 @@ export async function readGroupOffsets(
       return
     }
     const active = uncommittedOf.length === 0 ? [] : groups.filter((it) => it.groupState !== 'Empty').map((it) => it.groupId)
-    // Kafka Streams starts a repartition topic without an offset at its first record, unless `auto.offset.reset` is changed.
-    const assignments = await fetchAssignments(client, broker, type, active, { ...attempt, omitsRepartitionTopics: true })
+    const assignments = await fetchAssignments(client, broker, type, active, attempt)
     for (const it of await fetchOffsetsFrom(client, broker, groupIds, { ...attempt, requireStable }))
       collect(it, false, assignments.get(it.groupId)?.map(({ topic }) => topic) ?? [])
   }
