@@ -24,6 +24,7 @@ class World {
   readonly journal: DirectoryJournal
   onSync = (): Promise<void> => Promise.resolve()
   syncs = 0
+  mayAllocate = true
 
   constructor(limits: Partial<JournalLimits> = {}) {
     this.disk.makeDirectory('data')
@@ -39,7 +40,7 @@ class World {
         directory: 'data',
         directoryId: () => 'id',
         limits: { ...journalLimitsOf(capacityBytes), activationCommits: 0, ...limits },
-        mayAllocate: () => true,
+        mayAllocate: () => this.mayAllocate,
         onFailure: ({ code }) => void this.failures.push(code),
       },
     )
@@ -75,6 +76,13 @@ class World {
     this.disk.fault = (action, at) => (action === failing && at === file ? code : null)
   }
 
+  /** Collects the later changes of the journal's file. */
+  watchFile(): DiskAction[] {
+    const actions: DiskAction[] = []
+    this.disk.onChange = (action, at) => void (at === path && actions.push(action))
+    return actions
+  }
+
   async scan(): Promise<{ entries: string[]; isDamaged: boolean }> {
     const entries: string[] = []
     const { damage } = await scanJournal(this.disk.open(path, { create: false }), (_id, _at, bytes) => void entries.push(String(bytes)))
@@ -96,8 +104,7 @@ test('only overlapping commits allocate a journal, and never one of size 0', asy
 
 test('the commits of one iteration share an fsync, and survive a power loss', async () => {
   const world = await new World().fallBack()
-  const changes: string[] = []
-  world.disk.onChange = (action, at) => void (at === path && changes.push(action))
+  const changes = world.watchFile()
   assert.deepEqual(await Promise.all(['a', 'b', 'c'].map((text) => world.append(text))), [true, true, true])
   assert.deepEqual(changes, ['write', 'sync'])
   assert.deepEqual(world.journal.counts, { commits: 3, groups: 1, fallbacks: 1 })
@@ -115,6 +122,7 @@ test('an id stays valid in the next allocation, which has none of the earlier en
   const id = world.journal.nextId()
   for (const text of ['a', 'b']) await world.append(text, id)
   await world.journal.retire()
+  world.clock.now += 1
   await world.fallBack()
   assert.equal(await world.append('c', id), true)
   assert.notDeepEqual(world.journal.nextId(), id)
@@ -311,4 +319,83 @@ test('a scan ignores groups with another salt, and refuses an unknown format', a
   header.writeUInt32BE(crc32c(header.subarray(4)), 0)
   file.write(0, [header])
   await assert.rejects(world.scan(), /format version 2/)
+})
+
+test('no journal is allocated against the will of its directory, or on a nearly full disk', async () => {
+  const [refused, full] = [new World(), new World()]
+  refused.mayAllocate = false
+  full.disk.spaceBytes = 3 * capacityBytes
+  for (const world of [refused, full]) assert.equal((await world.fallBack()).files, 'none, version 1')
+})
+
+test('version=J implies an intact journal, wherever a power loss interrupts its allocation or deletion', async () => {
+  for (let changes = 1, isDone = false; !isDone; changes++) {
+    for (let seed = 1; seed <= 4; seed++) {
+      const world = new World()
+      world.disk.crashAfter(world.disk.changes + changes)
+      await world.fallBack()
+      isDone = await world.journal.retire().then(
+        () => true,
+        () => false,
+      )
+      world.disk.crash(new Prng(seed))
+      if (needsReplay(world.disk, 'data')) assert.deepEqual(await world.scan(), { entries: [], isDamaged: false })
+    }
+  }
+})
+
+test('a checkpoint writes both headers, each with its own fsync', async () => {
+  const world = await new World().fallBack()
+  await world.append('a')
+  const changes = world.watchFile()
+  await world.journal.checkpoint('keep')
+  assert.deepEqual(changes, ['write', 'sync', 'write', 'sync'])
+})
+
+test('a failed fsync of a segment fails the directory, and is not retried', async () => {
+  const world = await new World().fallBack()
+  await world.append('a')
+  world.onSync = () => Promise.reject(new DiskError('EIO', 'data/segment', 'sync'))
+  await assert.rejects(world.journal.checkpoint(), { code: 'EIO' })
+  await world.runTimers()
+  assert.deepEqual([world.failures, world.syncs, (await world.scan()).entries], [['EIO'], 1, ['a']])
+})
+
+test('releases do not enlarge a group beyond the free space of the ring', async () => {
+  const world = await new World().fallBack()
+  world.onSync = () => new Promise(() => undefined)
+  for (const letter of 'abcdefg') await world.append(letter)
+  const appended = world.append('h')
+  for (let i = 0; i < blockBytes; i++) world.journal.release(world.journal.nextId())
+  assert.equal(await appended, true)
+  assert.equal((await world.scan()).entries.join(''), 'abcdefgh')
+})
+
+test('no group follows one that found no space', async () => {
+  const world = await new World().fallBack()
+  world.onSync = () => new Promise(() => undefined)
+  await world.append('a')
+  world.failOn('write', 'ENOSPC')
+  await world.append('b')
+  world.disk.fault = () => null
+  const changes = world.watchFile()
+  world.journal.release(world.journal.nextId())
+  await settle()
+  assert.deepEqual(changes, [])
+})
+
+test('a larger ring replaces the smaller one only after the last entries are durable in their segments', async () => {
+  const world = await new World({ capacityBytesMax: 32 * blockBytes }).fallBack()
+  const waiting: (() => void)[] = []
+  for (const letter of 'abcdefghi') {
+    if (letter === 'h') world.onSync = () => new Promise((resolve) => waiting.push(resolve))
+    assert.equal(await world.append(letter), true)
+    await settle()
+  }
+  for (const live of ['efghi', 'i', '']) {
+    assert.equal((await world.scan()).entries.join(''), live)
+    waiting.shift()?.()
+    await settle()
+  }
+  assert.equal(world.disk.sizeOf(path), ringPosition + 32 * blockBytes)
 })

@@ -157,6 +157,7 @@ export class DirectoryJournal implements Journal {
   }
 
   private async maybeAllocate(capacityBytes: number): Promise<void> {
+    assert(this.state.kind === 'off', 'an allocation replaces no journal that is in use')
     if (!this.options.mayAllocate(capacityBytes)) return
     const { disk, log } = this.ports
     const { directory } = this.options
@@ -203,6 +204,7 @@ export class DirectoryJournal implements Journal {
     const { disk, log } = this.ports
     const { directory } = this.options
     const { limits } = successor
+    assert(!successor.holdsRecords, 'a ring has no entries under its temporary name')
     await this.drain(this.state.writer)
     // Windows cannot rename an open file.
     await successor.close()

@@ -190,7 +190,7 @@ void test('a replay writes nothing after the lock is released', async () => {
 void test('the version changes in place, whatever the layout of meta.properties', async () => {
   const disk = new MemoryDisk()
   const path = 'data/meta.properties'
-  const text = (version: string): string => `#März version=1\r\nnode.id=1\r\n version : ${version}\r\nother.version=1\r\n`
+  const text = (version: string): string => `#März version=1\r\nversion=1\r\nnode.id=1\r\n version : ${version}\r\nother.version=1\r\n`
   disk.makeDirectory('data')
   disk.replaceSmallSync(path, text('1'))
   const stamp = disk.stampOf(path)

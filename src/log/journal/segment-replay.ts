@@ -1,3 +1,4 @@
+import { assert } from '../../base/assert.ts'
 import { addTo } from '../../base/grouped.ts'
 import type { Disk } from '../../base/ports.ts'
 import { forEachConcurrently } from '../../base/concurrency/for-each-concurrently.ts'
@@ -93,6 +94,7 @@ export class SegmentReplay {
     if (end <= position || position > segment.sizeBytes) return
     const bytes = entry.subarray(0, end - position)
     if (this.mode !== 'current' && !this.mayWrite(segment, position, bytes)) return
+    assert(this.mode !== 'verify', 'a verification writes nothing')
     this.files.use(segment.marker.segmentPath).write(position, [bytes])
     this.bytes += bytes.length
     this.missingBytes += Math.max(0, end - segment.sizeBytes)

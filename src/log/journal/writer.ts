@@ -174,6 +174,7 @@ export class JournalWriter {
         await this.writeZeros(from, until)
         await this.sync()
         this.erasedEnd = until
+        this.checkPositions()
       })
     }
   }

@@ -40,6 +40,11 @@ export const journalMutants = [
     ...simulated(edit('journal/segment-replay', 'await this.sync(root, logs)', 'void 0')),
   },
   {
+    name: 'replay does not fsync the removal of a segment and its marker',
+    history: 'A power loss after a kill brings the segment back without its journaled records',
+    ...tested('replay-fencing', edit('journal/segment-replay', 'this.hasRemovedSegments = true', '')),
+  },
+  {
     name: 'replay ignores the checksum of a group',
     history: 'A torn group overwrites records',
     ...tested('directory-journal', edit('journal/format', 'isIntact(group) ? group : null', 'group')),
