@@ -3,6 +3,7 @@ import { backupMutants } from './mutants/backups.mjs'
 import { clientMutants } from './mutants/client.mjs'
 import { clusterMutants } from './mutants/cluster.mjs'
 import { dataSafetyMutants } from './mutants/data-safety.mjs'
+import { deploymentMutants } from './mutants/deployment.mjs'
 import { tieredStorageMutants } from './mutants/tiered-storage.mjs'
 import { durableMutants } from './mutants/durable.mjs'
 import { electionMutants } from './mutants/elections.mjs'
@@ -52,6 +53,7 @@ export const mutants = [
   ...of('Brokers', clusterMutants),
   ...of('Replica repair', repairMutants),
   ...of('Mirroring', mirroringMutants),
+  ...of('Deployment', deploymentMutants),
   ...of('ZooKeeper', ensembleMutants),
   ...of('Client', clientMutants),
 ]

@@ -26,6 +26,8 @@ after(() => rmSync(root, { recursive: true }))
 /** A release or a value of `faultKey` with "crash" in it exits in a loop. With "hang", it never gets in sync. */
 export const faultKey = 'ssl.key.password'
 const [crashAfterMs, restartAfterMs] = [600, 5_000]
+/** A roll that never ends would block the event loop, and with it the test's own timeout. */
+const runMsMax = 600_000
 const killed = new Error('killed')
 
 export function archive(version: string): string {
@@ -78,7 +80,9 @@ export class World {
   featureLevel = 1
   dynamic: readonly ConfigEntry[] = []
   onEvent: (event: string) => void = () => {}
-  private now = 0
+  /** Called after each pause of the roll. */
+  onTime: () => void = () => {}
+  now = 0
   private killAt = Infinity
   private acceptsDowntime = false
 
@@ -219,6 +223,7 @@ export class World {
   }
 
   private cluster(journal: Journal): AppliedCluster {
+    const deadline = this.now + runMsMax
     const setDrained = (id: number, isDrained: boolean): null => {
       journal.update({ drained: [...journal.state.drained.filter((it) => it !== id), ...(isDrained ? [id] : [])] })
       this.node(id).isDrained = isDrained
@@ -227,7 +232,12 @@ export class World {
     return {
       now: () => this.now,
       wallTime: () => this.wallTime,
-      sleep: (ms) => Promise.resolve(void (this.now += ms)),
+      sleep: (ms) => {
+        this.now += ms
+        assert.ok(this.now < deadline, `the run has not ended after ${runMsMax} ms; its last changes: ${this.events.slice(-10).join()}`)
+        this.onTime()
+        return Promise.resolve()
+      },
       observe: () => {
         const isSafe = this.machines.map((it) => this.hasMajority(it))
         const isInSync = this.machines.map((it) => this.isUp(it) && this.hasMajority())

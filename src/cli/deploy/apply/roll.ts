@@ -14,6 +14,7 @@
 //   starting -> failed    As before, but there is nothing to revert, or a stop would do harm.
 //   reverted -> reverted  It fails again, and its file has edits that it may never have run with. Those are undone.
 //   reverted -> failed    It is in sync again, has exited, or the time limit has passed.
+import { assert } from '../../../base/assert.ts'
 import type { Millis, NodeId } from '../../../base/units.ts'
 import type { NodeDescription } from '../description.ts'
 import { configName } from '../host-folder.ts'
@@ -134,6 +135,7 @@ export class Roll {
   }
 
   private async maybeRestartNext(view: ClusterView): Promise<void> {
+    assert(this.watched.size === 0, 'a running node stops only while no other node is starting')
     // A node that an earlier run left unconfirmed goes first. The active controller goes last, so that there is one election.
     const rank = ({ node, state }: Step): number => (state.unconfirmed !== null ? 0 : node.id === view.controller ? 2 : 1)
     const ordered = [...this.pending].sort((a, b) => rank(a) - rank(b))
@@ -154,6 +156,8 @@ export class Roll {
 
   private async restart(step: Step): Promise<void> {
     const { host, node, release, configFiles } = step
+    assert(this.failures.length === 0, 'no further node is changed after a failure')
+    assert(this.pending.has(step), 'a run changes a node once')
     await checkUnedited(step)
     this.pending.delete(step)
     this.reporter.note(
@@ -169,6 +173,7 @@ export class Roll {
   }
 
   private watch(step: Step, kind: Watch['kind'], service: ServiceState | null): void {
+    assert(!this.pending.has(step) && !this.watched.has(step), 'a node has one state')
     this.watched.set(step, { kind, processId: service?.process?.id ?? null, deadline: this.deadline(), inSyncSince: null })
     if (kind === 'starting') this.changed.add(step)
     else this.changed.delete(step)
@@ -187,6 +192,7 @@ export class Roll {
     }
     watch.inSyncSince ??= now
     if (now - watch.inSyncSince < settleMs) return
+    assert(this.changed.has(step) === (watch.kind === 'starting'), 'a change is confirmed unless it was reverted')
     if (watch.kind === 'starting') await host.confirm()
     this.watched.delete(step)
     this.stopDeadline = this.deadline()

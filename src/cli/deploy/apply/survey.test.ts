@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict'
+import { cpSync } from 'node:fs'
 import { test } from 'node:test'
 import { restoreNode, retireNode } from '../removed-nodes.ts'
 import { World } from './model-fixture.test.ts'
@@ -32,4 +33,41 @@ test('the warning about a dynamic setting names a command that the controller ac
   assert.deepEqual(await remedies('log.roll.ms=3'), ['delete --cluster log.roll.ms'])
   assert.deepEqual(await remedies('max.connections=3'), ['delete --broker 1 max.connections', 'delete --broker 2 max.connections'])
   assert.deepEqual(await remedies('log.roll.ms=2'), [])
+})
+
+test('a host outside --host proves that the cluster directory is outdated', async () => {
+  const world = new World()
+  await world.apply()
+  const cluster = `${world.directory}-old`
+  cpSync(world.directory, cluster, { recursive: true })
+  await world.apply({ set: ['num.partitions=2'], host: ['h2'] })
+  assert.equal(await world.apply({ cluster, host: ['h3'], restart: true }), 'failed')
+  assert.match(world.output, /h2: .*newer folder/)
+})
+
+test('a change of the identity or of the controller listener is refused', async () => {
+  const world = new World()
+  await world.apply()
+  world.node(2).edit('metadata.log.dir', '/metadata')
+  world.node(3).edit('controller.listener.names', 'OTHER')
+  assert.equal(await world.apply({ discardEdits: true }), 'failed')
+  assert.match(world.output, /metadata.log.dir would separate node 2 from its data[^]*all nodes must agree on controller.listener.names/)
+  assert.deepEqual(world.events, [])
+})
+
+test('the plan counts the records that a kept edit deletes', async () => {
+  const world = new World()
+  await world.apply()
+  world.start(world.node(2))
+  world.node(2).edit('log.retention.ms', '5')
+  assert.equal(await world.apply({ keepEdits: true, dryRun: true }), 'ok')
+  assert.match(world.output, /7 records/)
+})
+
+test('a rollback after two unfinished changes returns to the value that all hosts had', async () => {
+  const world = new World()
+  await world.apply()
+  for (const value of [2, 5]) assert.equal(await world.apply({ set: [`num.partitions=${value}`], host: ['h2'] }), 'ok')
+  assert.equal(await world.apply({ rollback: true }), 'ok')
+  for (const it of world.machines) assert.equal(it.running('num.partitions'), undefined)
 })
