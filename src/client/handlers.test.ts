@@ -1,54 +1,29 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { SimulatedProcess } from '../base/simulated-process.ts'
+import type { SimulatedProcess } from '../base/simulated-process.ts'
 import { sleep } from '../base/time-slices.ts'
-import { alterConfigs } from '../network/client/configs.ts'
+import { startCluster } from './fixture.test.ts'
 import { Fetcher } from './records/fetcher.ts'
-import { apis } from '../protocol/apis.ts'
-import { ClusterWorld } from '../sim/cluster-world.ts'
-import { openClient } from './client.ts'
 import { callTracker } from './node/call-tracker.ts'
-import type { ClientError, ClientEvent, HandlerContext, IncomingRecord, Worker, WorkOptions } from './types.ts'
+import type { ClientError, HandlerContext, IncomingRecord, Worker, WorkOptions } from './types.ts'
 
 type Call = Pick<HandlerContext, 'signal' | 'attempt'>
 const never = (): Promise<void> => new Promise(() => {})
 
 /** The topic `in` gets `count` records in each partition. */
 async function start(partitions: number, count: number) {
-  const internal = ['offsets.topic', 'transaction.state.log', 'share.coordinator.state.topic']
-  const keys = [
-    ...internal.flatMap((it) => [`${it}.num.partitions`, `${it}.replication.factor`]),
-    ...internal.slice(1).map((it) => `${it}.min.isr`),
-  ]
-  const world = new ClusterWorld(1, 1, Object.fromEntries(keys.map((it) => [it, '1'])))
-  await world.startAll()
-  const run = <T>(promise: Promise<T>): Promise<T> => world.run(promise, 60_000)
-  const admin = world.admin()
-  const topics = Object.entries({ in: partitions, out: 1 }).map(([name, numPartitions]) => ({
-    name,
-    numPartitions,
-    replicationFactor: 1,
-    assignments: [],
-    configs: [],
-  }))
-  await run(admin.toController(apis.createTopics, { topics, timeoutMs: 5_000 }))
-  const configure = (type: 'group' | 'topic', name: string, key: string, value: string) =>
-    run(alterConfigs(admin, [{ type, name, changes: [{ name: key, value, operation: 'set' }] }]))
-  for (const group of ['g', 'work', 'jobs']) await configure('group', group, 'errors.deadletterqueue.topic.name', 'dlq.in')
-  const ports = world.clientPorts()
-  const host = new SimulatedProcess(ports)
-  const [errors, events]: [ClientError[], ClientEvent[]] = [[], []]
-  const reporter = { emit: (it: ClientEvent) => events.push(it), onError: (it: ClientError) => errors.push(it) }
-  const client = await run(
-    openClient({ ...ports, clock: host, network: host }, { bootstrap: world.endpoints, reporter, codec: 'none', tracker: callTracker }),
-  )
+  const cluster = await startCluster()
+  const { run, configure } = cluster
+  await cluster.createTopic('in', partitions)
+  await cluster.createTopic('out')
+  for (const group of ['g', 'work', 'jobs']) await configure('group', group, { 'errors.deadletterqueue.topic.name': 'dlq.in' })
+  const { client, host, errors, events } = await cluster.open({ codec: 'none', tracker: callTracker })
   await run(
     client.send(
       'in',
       Array.from({ length: partitions * count }, (_, at) => ({ value: 'secret', partition: at % partitions })),
     ),
   )
-  const until = (condition: () => boolean, withinMs = 60_000) => world.until(condition, withinMs)
   const subscribe = (kind: 'consume' | 'work', options: Partial<WorkOptions>, handler: (call: Call) => unknown): Worker => {
     const all = { group: 'g', topics: ['in'], ...options }
     return kind === 'work' ? client.work(all, handler) : client.consume(all, (_, context) => handler(context))
@@ -60,7 +35,7 @@ async function start(partitions: number, count: number) {
     return [...offsets.values()].reduce((sum, it) => sum + it, jobs.length)
   }
   const close = () => run(client.close({ timeoutMs: 0 }))
-  return { world, host, client, errors, run, until, configure, subscribe, finished, close }
+  return { ...cluster, host, client, errors, subscribe, finished, close }
 }
 
 test('a handler that blocks beyond the session timeout reports the lost membership once', async () => {
@@ -103,7 +78,7 @@ for (const [when, wait] of Object.entries(waits)) {
 
   test(`twenty jobs that compute ${when} keep their locks`, async () => {
     const { host, until, configure, subscribe, finished, close } = await start(1, 20)
-    await configure('group', 'g', 'share.record.lock.duration.ms', '15000')
+    await configure('group', 'g', { 'share.record.lock.duration.ms': '15000' })
     const attempts: number[] = []
     subscribe('work', { concurrency: 20 }, async ({ attempt }) => {
       const waiting = wait(host)
@@ -255,7 +230,7 @@ for (const attempts of [1, 3]) {
 for (const exactlyOnce of [false, true]) {
   test(`a dead letter keeps the added headers that fit (exactlyOnce ${exactlyOnce})`, async () => {
     const { client, run, until, configure, close } = await start(1, 1)
-    await configure('topic', 'out', 'max.message.bytes', '2000')
+    await configure('topic', 'out', { 'max.message.bytes': '2000' })
     await run(
       client.send(
         'in',

@@ -3,23 +3,17 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { sleep } from '../base/time-slices.ts'
 import { ClusterView } from '../network/client/cluster-view.ts'
-import { createTopic } from '../sim/cluster-requests.ts'
-import { ClusterWorld } from '../sim/cluster-world.ts'
-import { type ClientOptions, openClient } from './client.ts'
+import { type ClientOptions } from './client.ts'
+import { startCluster } from './fixture.test.ts'
 import type { Partitioner } from './types.ts'
 
 async function start(options: Partial<ClientOptions>, nodes = 1, partitions = 4) {
-  const keys = ['offsets.topic', 'transaction.state.log'].flatMap((it) => [`${it}.num.partitions`, `${it}.replication.factor`])
-  const world = new ClusterWorld(nodes, 1, {
-    ...Object.fromEntries([...keys, 'transaction.state.log.min.isr'].map((it) => [it, '1'])),
-    'broker.rack': 'rack-%id',
-    'replica.selector.class': 'org.apache.kafka.common.replica.RackAwareReplicaSelector',
-  })
-  await world.startAll()
-  await createTopic(world, 't', nodes, {}, partitions)
+  const properties = { 'broker.rack': 'rack-%id', 'replica.selector.class': 'org.apache.kafka.common.replica.RackAwareReplicaSelector' }
+  const cluster = await startCluster({ brokers: nodes, properties })
+  const { world } = cluster
+  await cluster.createTopic('t', partitions)
   const errors: unknown[] = []
-  const reporter = { emit: () => {}, onError: (it: unknown) => errors.push(it) }
-  const open = (own: Partial<ClientOptions>) => world.run(openClient(world.clientPorts(), { bootstrap: world.endpoints, reporter, ...own }))
+  const open = async (own: Partial<ClientOptions>) => (await cluster.open({ onError: (it) => errors.push(it), ...own })).client
   const client = await open(options)
   const fill = (length: number) => {
     const records = Array.from({ length }, (_, at) => ({ value: 'v', partition: at % partitions }))

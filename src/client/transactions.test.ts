@@ -5,11 +5,11 @@ import { alterQuotas } from '../admin/quotas.ts'
 import { readRecords } from '../admin/records/read-records.ts'
 import { deleteTopic } from '../admin/topic-changes.ts'
 import { ClusterView } from '../network/client/cluster-view.ts'
+import { type Settings, startCluster } from './fixture.test.ts'
 import { TransactionalId } from './records/transactional-id.ts'
 import { TransactionalProducer } from './records/transactional-producer.ts'
 import { apis } from '../protocol/apis.ts'
 import { createTopic } from '../sim/cluster-requests.ts'
-import { ClusterWorld } from '../sim/cluster-world.ts'
 import { JobDelays } from './job-delays.ts'
 import { idleProducersMax, Transactions } from './transactions.ts'
 import type { Transaction } from './types.ts'
@@ -18,17 +18,8 @@ import { RecordConverter } from './values.ts'
 const taken = { code: 'TRANSACTIONAL_ID_TAKEN', committed: 'no' }
 const record = (value: string) => ({ key: null, value: Buffer.from(value), headers: [] })
 
-async function cluster(version: number, more: Record<string, string> = {}) {
-  const properties = {
-    'transaction.state.log.num.partitions': '1',
-    'transaction.state.log.replication.factor': '1',
-    'transaction.state.log.min.isr': '1',
-    'offsets.topic.num.partitions': '1',
-    'offsets.topic.replication.factor': '1',
-    ...more,
-  }
-  const world = new ClusterWorld(1, 1, properties, { network: { latencyMs: 1 } })
-  await world.startAll()
+async function cluster(version: number, properties: Settings = {}) {
+  const { world } = await startCluster({ properties })
   const topicId = await createTopic(world, 't', 1, {}, 2)
   if (version === 1) await world.run(updateFeatures(world.admin(), [{ name: 'transaction.version', from: 2, to: 1 }]))
   const view = new ClusterView(world.admin('app', 30_000))

@@ -3,10 +3,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ClusterView } from '../../network/client/cluster-view.ts'
 import { apis } from '../../protocol/apis.ts'
-import { ClusterWorld } from '../../sim/cluster-world.ts'
-import { singleBrokerProperties } from '../../sim/single-broker.ts'
-import { openClient } from '../client.ts'
 import type { Reporter } from '../events.ts'
+import { startCluster } from '../fixture.test.ts'
 import { TransactionalProducer } from '../records/transactional-producer.ts'
 import type { ConsumeOptions, Consumer } from '../types.ts'
 import { AddedPartitions } from './added-partitions.ts'
@@ -19,17 +17,15 @@ const warning = 'RECORDS_MAY_BE_SKIPPED'
 
 /** The topic starts with two partitions. Each partition gets one record when it is created. */
 async function start(common: Options = {}) {
-  const world = new ClusterWorld(1, 1, singleBrokerProperties)
-  await world.startAll()
-  const admin = world.admin()
+  const cluster = await startCluster({ limitMs: 120_000 })
+  const { world, admin, run } = cluster
   const view = new ClusterView(admin, ['in'])
-  const run = <T>(promise: Promise<T>): Promise<T> => world.run(promise, 120_000)
   const [handled, skipped, errors]: [number[], number[], string[]] = [[], [], []]
   const reporter: Reporter = {
     emit: (it) => it.type === 'started-at-end' && skipped.push(it.partition),
     onError: (it) => errors.push(it.code),
   }
-  const open = () => run(openClient(world.clientPorts(), { bootstrap: world.endpoints, clientId: 'app', codec: 'none', reporter }))
+  const open = async () => (await cluster.open({ clientId: 'app', codec: 'none', ...reporter })).client
   const client = await open()
   const fill = async (from: number, to: number): Promise<void> => {
     await world.clock.advance(100)
@@ -38,14 +34,12 @@ async function start(common: Options = {}) {
     await run(view.refresh())
   }
   const create = async (numPartitions: number): Promise<void> => {
-    const topics = [{ name: 'in', numPartitions, replicationFactor: 1, assignments: [], configs: [] }]
-    await run(admin.toController(apis.createTopics, { topics, timeoutMs: 5_000 }))
+    await cluster.createTopic('in', numPartitions)
     await fill(0, numPartitions)
   }
   const grow = async (count: number): Promise<void> => {
     const before = view.partitionCount('in')
-    const topics = [{ name: 'in', count, assignments: null }]
-    await run(admin.toController(apis.createPartitions, { topics, timeoutMs: 5_000, validateOnly: false }))
+    await cluster.growTopic('in', count)
     await fill(before, count)
   }
   const join = (options: Options = {}) =>
@@ -62,7 +56,7 @@ async function start(common: Options = {}) {
     run(view.toCoordinator('g', apis.offsetDelete, { groupId: 'g', topics: [{ name: 'in', partitions: [{ partitionIndex }] }] }))
   const offsetIn = (partition: number) => ({ topic: 'in', topicId: view.topic('in')?.id ?? '', partition, offset: 1, leaderEpoch: -1 })
   await create(2)
-  return { world, admin, view, client, run, create, grow, join, runGroup, deleteOffset, offsetIn }
+  return { ...cluster, view, client, create, grow, join, runGroup, deleteOffset, offsetIn }
 }
 
 for (const groupProtocol of ['classic', 'consumer'] as const) {

@@ -7,9 +7,7 @@ import { commitCopiedOffsets } from '../../network/client/copied-offsets.ts'
 import { originMetadata } from '../../network/client/offset-origin.ts'
 import { ClusterView } from '../../network/client/cluster-view.ts'
 import { apis } from '../../protocol/apis.ts'
-import { ClusterWorld } from '../../sim/cluster-world.ts'
-import { singleBrokerProperties } from '../../sim/single-broker.ts'
-import { openClient } from '../client.ts'
+import { type Settings, startCluster } from '../fixture.test.ts'
 import type { ClientEvent } from '../types.ts'
 import { commitOffsets, fetchOffsets } from './offsets.ts'
 
@@ -18,26 +16,15 @@ const input = { topic: 'in', partition: 0 }
 const pipeline = { group: 'g', topics: ['in'], exactlyOnce: true }
 const numbers = (count: number): string[] => Array.from({ length: count }, (_, at) => String(at))
 
-async function start(settings: Readonly<Record<string, string>> = {}) {
-  const world = new ClusterWorld(1, 1, { ...singleBrokerProperties, ...settings })
-  await world.startAll()
-  const admin = world.admin()
+async function start(settings: Settings = {}) {
+  const cluster = await startCluster({ properties: settings, limitMs })
+  const { admin, run, createTopic } = cluster
   const view = new ClusterView(admin, ['in'])
-  const run = <T>(promise: Promise<T>): Promise<T> => world.run(promise, limitMs)
-  const until = async (condition: () => boolean, withinMs = limitMs): Promise<void> => {
-    await world.until(condition, withinMs)
-    assert.ok(condition())
-  }
-  const create = async (name: string, numPartitions: number): Promise<void> => {
-    const topics = [{ name, numPartitions, replicationFactor: 1, assignments: [], configs: [] }]
-    await run(admin.toController(apis.createTopics, { topics, timeoutMs: 5_000 }))
-    await world.clock.advance(100)
-  }
-  await create('in', 2)
-  await create('out', 1)
+  await createTopic('in', 2)
+  await createTopic('out')
   const [errors, events, outputs]: [OdradekError[], ClientEvent[], string[]] = [[], [], []]
   const reporter = { emit: (it: ClientEvent) => events.push(it), onError: (it: OdradekError) => errors.push(it) }
-  const open = (clientId: string) => run(openClient(world.clientPorts(), { bootstrap: world.endpoints, clientId, codec: 'none', reporter }))
+  const open = async (clientId: string) => (await cluster.open({ clientId, codec: 'none', ...reporter })).client
   const [client, other] = [await open('app'), await open('other')]
   other.consume({ topics: ['out'] }, ({ value }) => void outputs.push(String(value).trim()))
   const send = (values: readonly string[], partition = 0) => {
@@ -51,11 +38,11 @@ async function start(settings: Readonly<Record<string, string>> = {}) {
     return run(admin.toAny(apis.alterClientQuotas, { entries, validateOnly: false }))
   }
   const recreate = async (): Promise<void> => {
-    await run(admin.toController(apis.deleteTopics, { topics: [{ name: 'in' }], timeoutMs: 5_000 }))
-    await create('in', 2)
+    await cluster.deleteTopic('in')
+    await createTopic('in', 2)
   }
   const committed = async () => (await run(fetchOffsets(view, 'g', [input]))).get('in-0')
-  return { world, admin, view, client, run, until, send, setQuota, recreate, committed, errors, events, outputs }
+  return { ...cluster, view, client, send, setQuota, recreate, committed, errors, events, outputs }
 }
 
 test('under a quota, a backlog is committed at about its rate, and no record is handled twice', async () => {

@@ -2,10 +2,10 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { sleep } from '../../base/time-slices.ts'
 import { ClusterView } from '../../network/client/cluster-view.ts'
+import { startCluster } from '../fixture.test.ts'
 import { Producer } from '../records/producer.ts'
 import type { ConsumedRecord } from '../records/topic-record.ts'
 import { apis } from '../../protocol/apis.ts'
-import { ClusterWorld } from '../../sim/cluster-world.ts'
 import { HandlerBudget } from '../handler-budget.ts'
 import { HandlerScope } from '../handler-scope.ts'
 import type { ClientEvent } from '../types.ts'
@@ -18,21 +18,11 @@ const recordOf = (value: string, partition = 0) => ({ key: null, value: Buffer.f
 const numbers = (count: number): string[] => Array.from({ length: count }, (_, at) => String(at))
 
 async function start(topics: Readonly<Record<string, number>>, replicationFactor = 3) {
-  const world = new ClusterWorld(3, 1, { 'offsets.topic.num.partitions': '1', 'transaction.state.log.num.partitions': '1' })
-  await world.startAll()
-  const admin = world.admin()
+  const cluster = await startCluster({ brokers: 3, limitMs })
+  const { world, admin, run } = cluster
   const view = new ClusterView(admin)
   const producer = new Producer(view, {})
-  const run = <T>(promise: Promise<T>): Promise<T> => world.run(promise, limitMs)
-  const create = async (name: string, numPartitions: number): Promise<void> => {
-    await run(
-      admin.toController(apis.createTopics, {
-        topics: [{ name, numPartitions, replicationFactor, assignments: [], configs: [] }],
-        timeoutMs: 5_000,
-      }),
-    )
-    await world.clock.advance(200)
-  }
+  const create = (name: string, partitions: number) => cluster.createTopic(name, partitions, replicationFactor)
   for (const [name, count] of Object.entries(topics)) await create(name, count)
   const send = (values: readonly string[], partition = 0, topic = 'in') => {
     const records = values.map((it) => recordOf(it, partition))
@@ -57,13 +47,9 @@ async function start(topics: Readonly<Record<string, number>>, replicationFactor
     const values = (): string[] => records.map((it) => String(it.value))
     return { consumer, records, values, errors, events, close: (timeoutMs = 10_000) => run(consumer.close(timeoutMs)) }
   }
-  const until = async (condition: () => boolean, withinMs = limitMs): Promise<void> => {
-    await world.until(condition, withinMs)
-    assert.ok(condition())
-  }
   const committed = async (): Promise<number | undefined> =>
     (await run(fetchOffsets(view, 'g', [{ topic: 'in', partition: 0 }]))).get('in-0')?.offset
-  return { world, admin, view, run, create, send, consume, until, committed }
+  return { ...cluster, view, create, send, consume, committed }
 }
 
 test('a second member takes partitions without repeats, and both continue when a leader is killed', async () => {

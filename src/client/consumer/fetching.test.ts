@@ -2,25 +2,15 @@ import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { test } from 'node:test'
 import { ClusterView } from '../../network/client/cluster-view.ts'
+import { startCluster } from '../fixture.test.ts'
 import { Fetcher } from '../records/fetcher.ts'
 import { Producer } from '../records/producer.ts'
 import { ReadEpochs } from '../../network/client/read-epochs.ts'
 import { apis } from '../../protocol/apis.ts'
-import { ClusterWorld } from '../../sim/cluster-world.ts'
 
 async function start(partitionCounts: Readonly<Record<string, number>>) {
-  const world = new ClusterWorld(1, 1, { 'fetch.max.bytes': '16384' })
-  await world.startAll()
-  const admin = world.admin()
-  const topics = Object.entries(partitionCounts).map(([name, numPartitions]) => ({
-    name,
-    numPartitions,
-    replicationFactor: 1,
-    assignments: [],
-    configs: [],
-  }))
-  await world.run(admin.toController(apis.createTopics, { topics, timeoutMs: 5_000 }))
-  await world.clock.advance(200)
+  const { world, admin, createTopic } = await startCluster({ properties: { 'fetch.max.bytes': '16384' } })
+  for (const [name, count] of Object.entries(partitionCounts)) await createTopic(name, count)
   const producer = new Producer(new ClusterView(admin), {})
   const send = (topic: string, partition: number) =>
     world.run(producer.sendAll(topic, [{ key: null, value: randomBytes(10_000), headers: [], partition }]))

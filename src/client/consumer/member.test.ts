@@ -2,11 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { sleep } from '../../base/time-slices.ts'
-import { apis } from '../../protocol/apis.ts'
-import { ClusterWorld } from '../../sim/cluster-world.ts'
-import { singleBrokerProperties } from '../../sim/single-broker.ts'
-import { openClient } from '../client.ts'
-import type { Reporter } from '../events.ts'
+import { type Settings, startCluster } from '../fixture.test.ts'
 import type { Consumer } from '../types.ts'
 
 const limitMs = 200_000
@@ -14,34 +10,15 @@ const subscription = { group: 'g', topics: ['in'] }
 const ignore = (): void => {}
 const owned = (consumer: Consumer): number[] => consumer.status().partitions.map((it) => it.partition)
 
-async function start(settings: Readonly<Record<string, string>> = {}) {
-  const world = new ClusterWorld(1, 1, { ...singleBrokerProperties, ...settings })
-  await world.startAll()
-  const admin = world.admin()
-  const run = <T>(promise: Promise<T>): Promise<T> => world.run(promise, limitMs)
-  const [errors, events]: [string[], string[]] = [[], []]
-  const until = async (condition: () => boolean, withinMs = 20_000): Promise<void> => {
-    await world.until(condition, withinMs)
-    assert.ok(condition(), errors.join())
-  }
-  const create = async (name: string): Promise<void> => {
-    const topics = [{ name, numPartitions: 2, replicationFactor: 1, assignments: [], configs: [] }]
-    await run(admin.toController(apis.createTopics, { topics, timeoutMs: 5_000 }))
-    await world.clock.advance(100)
-  }
-  const remove = (name: string) => run(admin.toController(apis.deleteTopics, { topics: [{ name }], timeoutMs: 5_000 }))
-  const grow = (count: number) =>
-    run(
-      admin.toController(apis.createPartitions, {
-        topics: [{ name: 'in', count, assignments: null }],
-        timeoutMs: 5_000,
-        validateOnly: false,
-      }),
-    )
+async function start(settings: Settings = {}) {
+  const cluster = await startCluster({ properties: settings, limitMs })
+  const until = (condition: () => boolean, withinMs = 20_000) => cluster.until(condition, withinMs)
+  const create = (name: string) => cluster.createTopic(name, 2)
+  const grow = (count: number) => cluster.growTopic('in', count)
   await create('in')
-  const reporter: Reporter = { emit: (it) => events.push(it.type), onError: (it) => errors.push(it.code) }
-  const client = await run(openClient(world.clientPorts(), { bootstrap: world.endpoints, clientId: 'app', codec: 'none', reporter }))
-  return { world, client, run, until, create, remove, grow, errors, events }
+  const events: string[] = []
+  const { client, codes } = await cluster.open({ clientId: 'app', codec: 'none', emit: (it) => events.push(it.type) })
+  return { ...cluster, client, until, create, remove: cluster.deleteTopic, grow, errors: codes, events }
 }
 
 for (const exactlyOnce of [false, true]) {

@@ -1,30 +1,21 @@
 // @tier integration
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { SimulatedProcess } from '../../base/simulated-process.ts'
 import { sleep } from '../../base/time-slices.ts'
 import { apis } from '../../protocol/apis.ts'
-import { ClusterWorld } from '../../sim/cluster-world.ts'
-import { openClient } from '../client.ts'
+import { startCluster } from '../fixture.test.ts'
 import { checkConsume, checkSeek } from '../node/arguments.ts'
-import type { ClientError, ConsumeOptions, Consumer, HandlerContext, IncomingRecord } from '../types.ts'
+import type { ConsumeOptions, Consumer, HandlerContext, IncomingRecord } from '../types.ts'
 
 const first = { topic: 'in', partition: 0 }
 const never = (): Promise<void> => new Promise(() => {})
 
 /** The topic `in` gets five records in each partition. */
 async function start(partitions = 1) {
-  const keys = ['offsets.topic', 'transaction.state.log'].flatMap((it) => [`${it}.num.partitions`, `${it}.replication.factor`])
-  const world = new ClusterWorld(1, 1, Object.fromEntries([...keys, 'transaction.state.log.min.isr'].map((it) => [it, '1'])))
-  await world.startAll()
-  const run = <T>(promise: Promise<T>): Promise<T> => world.run(promise, 120_000)
-  const topics = ['in', 'out'].map((name) => ({ name, numPartitions: partitions, replicationFactor: 1, assignments: [], configs: [] }))
-  await run(world.admin().toController(apis.createTopics, { topics, timeoutMs: 5_000 }))
-  const ports = world.clientPorts()
-  const host = new SimulatedProcess(ports)
-  const errors: string[] = []
-  const reporter = { emit: () => {}, onError: (it: ClientError) => errors.push(it.code) }
-  const client = await run(openClient({ ...ports, clock: host, network: host }, { bootstrap: world.endpoints, reporter, codec: 'none' }))
+  const cluster = await startCluster({ limitMs: 120_000 })
+  const { world, run } = cluster
+  for (const name of ['in', 'out']) await cluster.createTopic(name, partitions)
+  const { client, host, codes } = await cluster.open({ codec: 'none' })
   const records = Array.from({ length: partitions * 5 }, (_, at) => ({ value: 'v', partition: at % partitions }))
   const send = () => run(client.send('in', records))
   await send()
@@ -45,7 +36,7 @@ async function start(partitions = 1) {
     return offsets
   }
   const wait = (ms: number) => sleep(world.clock, ms)
-  return { world, host, client, errors, run, send, consume, readToEnd, wait, until: (holds: () => boolean) => world.until(holds, 120_000) }
+  return { ...cluster, host, client, errors: codes, send, consume, readToEnd, wait }
 }
 
 for (const [name, options] of Object.entries({

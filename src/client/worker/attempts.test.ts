@@ -1,14 +1,12 @@
 import assert from 'node:assert/strict'
 import { EventEmitter } from 'node:events'
 import { test } from 'node:test'
-import { SimulatedProcess } from '../../base/simulated-process.ts'
+import type { SimulatedProcess } from '../../base/simulated-process.ts'
 import { sleep } from '../../base/time-slices.ts'
-import { alterConfigs } from '../../network/client/configs.ts'
 import { apis } from '../../protocol/apis.ts'
 import type { Tagged } from '../../protocol/schema.ts'
 import { claimResultsField, workerClaimsField } from '../../protocol/share-claims.ts'
-import { ClusterWorld } from '../../sim/cluster-world.ts'
-import { openClient } from '../client.ts'
+import { startCluster } from '../fixture.test.ts'
 import type { CallTracker } from '../handler-scope.ts'
 import { callTracker } from '../node/call-tracker.ts'
 import type { ClientEvent, Job } from '../types.ts'
@@ -17,18 +15,10 @@ const never = new Promise<void>(() => {})
 
 /** One partition with `jobs` jobs. Runs and outcomes are recorded as "offset/attempt". */
 async function start({ brokers = 1, jobs = 1, attempts = 2, handlerTimeout = undefined as number | undefined } = {}) {
-  const properties = ['offsets.topic', 'share.coordinator.state.topic'].flatMap((it) => [
-    [`${it}.num.partitions`, '1'] as const,
-    [`${it}.replication.factor`, String(brokers)] as const,
-  ])
-  const world = new ClusterWorld(brokers, 1, { ...Object.fromEntries(properties), 'share.coordinator.state.topic.min.isr': '1' })
-  await world.startAll()
-  const admin = world.admin()
-  const settings = { 'share.delivery.count.limit': String(attempts), 'share.record.lock.duration.ms': '15000' }
-  const changes = Object.entries(settings).map(([name, value]) => ({ name, value, operation: 'set' as const }))
-  await world.run(alterConfigs(admin, [{ type: 'group', name: 'g', changes }]))
-  const topics = [{ name: 'jobs', numPartitions: 1, replicationFactor: brokers, assignments: [], configs: [] }]
-  await world.run(admin.toController(apis.createTopics, { topics, timeoutMs: 5_000 }))
+  const cluster = await startCluster({ brokers, properties: { 'share.coordinator.state.topic.min.isr': '1' } })
+  const { world } = cluster
+  await cluster.configure('group', 'g', { 'share.delivery.count.limit': String(attempts), 'share.record.lock.duration.ms': '15000' })
+  await cluster.createTopic('jobs')
   const [runs, completed, errors]: [string[], string[], string[]] = [[], [], []]
   const retries: string[] = []
   const reporter = {
@@ -38,21 +28,14 @@ async function start({ brokers = 1, jobs = 1, attempts = 2, handlerTimeout = und
     },
     onError: ({ code }: { code: string }) => void (code === 'NO_DEAD_LETTER_TOPIC' || errors.push(code)),
   }
-  const open = async (tracker?: CallTracker) => {
-    const { entropy, ...machine } = world.clientPorts('app')
-    const host = new SimulatedProcess(machine)
-    return {
-      host,
-      client: await world.run(openClient({ clock: host, network: host, entropy }, { bootstrap: world.endpoints, reporter, tracker })),
-    }
-  }
+  const open = (tracker?: CallTracker) => cluster.open({ place: 'app', tracker, ...reporter })
   const send = async (count: number): Promise<void> => {
     const records = Array.from({ length: count }, () => ({ value: 'job' }))
     await world.run((await open()).client.send('jobs', records))
   }
   const recreate = async (): Promise<void> => {
-    await world.run(admin.toController(apis.deleteTopics, { topics: [{ name: 'jobs' }], timeoutMs: 5_000 }))
-    await world.run(admin.toController(apis.createTopics, { topics, timeoutMs: 5_000 }))
+    await cluster.deleteTopic('jobs')
+    await cluster.createTopic('jobs')
   }
   await send(jobs)
   const work = async (concurrency: number, handle: (job: Job, host: SimulatedProcess) => unknown, tracker?: CallTracker) => {
@@ -63,7 +46,7 @@ async function start({ brokers = 1, jobs = 1, attempts = 2, handlerTimeout = und
     })
   }
   const reset = (): void => assert.ok(world.network.reset('app', world.placeOf(world.leaderOf('jobs', 0)), () => true) > 0)
-  return { world, admin, work, send, recreate, reset, runs, completed, errors, retries }
+  return { ...cluster, work, send, recreate, reset, runs, completed, errors, retries }
 }
 
 test('a job that crashes its workers dies at its limit, and its neighbours use no attempt', async () => {

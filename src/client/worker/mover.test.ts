@@ -5,33 +5,16 @@ import { createAcls } from '../../admin/acls.ts'
 import { createQueue } from '../../admin/queues/create-queue.ts'
 import { createTopic } from '../../admin/topic-changes.ts'
 import type { OdradekError } from '../../base/odradek-error.ts'
-import { alterConfigs } from '../../network/client/configs.ts'
-import { ClusterWorld } from '../../sim/cluster-world.ts'
-import { openClient } from '../client.ts'
+import { authorizerProperties, startCluster } from '../fixture.test.ts'
 import { SendError } from '../records/send-error.ts'
 import type { IncomingRecord } from '../types.ts'
 import { runMover } from './mover.ts'
 
-const internal = ['offsets.topic', 'transaction.state.log', 'share.coordinator.state.topic']
-const ones = [
-  ...internal.flatMap((it) => [`${it}.num.partitions`, `${it}.replication.factor`]),
-  ...internal.slice(1).map((it) => `${it}.min.isr`),
-]
-const properties = {
-  ...Object.fromEntries([...ones, 'default.replication.factor'].map((it) => [it, '1'])),
-  'num.partitions': '3',
-  'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
-  'allow.everyone.if.no.acl.found': 'true',
-}
-
 async function start() {
-  const world = new ClusterWorld(1, 1, properties)
-  await world.startAll()
-  const admin = world.admin()
-  const run = <T>(promise: Promise<T>): Promise<T> => world.run(promise, 60_000)
-  const codes: string[] = []
+  const cluster = await startCluster({ properties: { ...authorizerProperties, 'num.partitions': '3' } })
+  const { world, admin, run } = cluster
+  const { client, codes } = await cluster.open()
   const onError = (it: OdradekError): void => void codes.push(it.code)
-  const client = await run(openClient(world.clientPorts(), { bootstrap: world.endpoints, reporter: { emit() {}, onError } }))
   await run(createQueue(admin, { name: 'jobs' }))
   const arrived: (IncomingRecord & { readonly at: number })[] = []
   await run(client.consume({ topics: ['jobs', 'dlq.jobs'] }, (it) => arrived.push({ ...it, at: world.clock.wall() })).ready)
@@ -45,7 +28,7 @@ async function start() {
   }
   const wait = (ms: number) => world.run(admin.sleep(ms), 2 * ms)
   const values = (): string[] => arrived.map((it) => String(it.value))
-  return { world, admin, client, run, codes, arrived, startMover, wait, values }
+  return { ...cluster, client, codes, arrived, startMover, wait, values }
 }
 
 test('each job arrives once, never early and within a second, also across a change of movers', async () => {
@@ -119,10 +102,8 @@ test('a call with an invalid time, or for a topic that is no queue, stores nothi
 })
 
 test('a job that the queue refuses becomes a dead letter, without its neighbours', async () => {
-  const { admin, client, run, codes, arrived, startMover, wait } = await start()
-  await run(
-    alterConfigs(admin, [{ type: 'topic', name: 'jobs', changes: [{ name: 'max.message.bytes', value: '500', operation: 'set' }] }]),
-  )
+  const { admin, client, run, configure, codes, arrived, startMover, wait } = await start()
+  await configure('topic', 'jobs', { 'max.message.bytes': '500' })
   const large = Array.from({ length: 50 }, () => admin.randomUuid()).join()
   const jobs = ['a', large, 'c'].map((value, key) => ({ key: String(key), value, delay: 100 }))
   const error = await run(client.send('jobs', [...jobs, { value: large }]).catch((it: unknown) => it))
@@ -149,4 +130,16 @@ test('a mover without a right warns once, and moves the job when it has the righ
   await run(createAcls(admin, [{ ...entry, operation: 'WRITE', resourceName: 'jobs' }]))
   await wait(60_000)
   assert.deepEqual([arrived.map((it) => it.topic), codes], [['jobs'], ['TIMERS_FORBIDDEN']])
+})
+
+test('a refusal that is not about the job creates no dead letter', async () => {
+  const { client, run, configure, codes, arrived, startMover, wait, until } = await start()
+  await configure('topic', 'jobs', { 'message.timestamp.before.max.ms': '0' })
+  await run(client.send('jobs', { value: 'a', delay: 100 }))
+  startMover()
+  await wait(6_000)
+  assert.deepEqual([arrived, codes[0]], [[], 'INVALID_TIMESTAMP'])
+  await configure('topic', 'jobs', { 'message.timestamp.before.max.ms': '60000' })
+  await until(() => arrived.length > 0)
+  assert.equal(arrived[0]?.topic, 'jobs')
 })

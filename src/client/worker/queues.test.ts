@@ -6,49 +6,28 @@ import { retryQueue } from '../../admin/queues/retry-queue.ts'
 import { createTopic } from '../../admin/topic-changes.ts'
 import type { OdradekError } from '../../base/odradek-error.ts'
 import type { Network } from '../../base/ports.ts'
-import { alterConfigs } from '../../network/client/configs.ts'
 import { queueQueryField } from '../../protocol/queues/queue-fields.ts'
-import { ClusterWorld } from '../../sim/cluster-world.ts'
 import { singleBrokerProperties } from '../../sim/single-broker.ts'
 import { Sites } from '../../sim/scenario/sites.ts'
 import { openClient } from '../client.ts'
+import { authorizerProperties, startCluster } from '../fixture.test.ts'
 import { createReporter } from '../node/reporter.ts'
 import { jobErrorOf } from './job-errors.ts'
 import { RejectJob } from './reject-job.ts'
 
 const deadLetterKey = 'errors.deadletterqueue.topic.name'
 
-const properties = {
-  ...singleBrokerProperties,
-  'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
-  'allow.everyone.if.no.acl.found': 'true',
-}
+const properties = { ...singleBrokerProperties, ...authorizerProperties }
 
 async function start() {
-  const world = new ClusterWorld(1, 1, properties)
-  await world.startAll()
-  const admin = world.admin()
-  const run = <T>(promise: Promise<T>): Promise<T> => world.run(promise, 60_000)
-  const errors: OdradekError[] = []
-  const reporter = { emit() {}, onError: (it: OdradekError) => errors.push(it) }
-  const client = await run(openClient(world.clientPorts(), { bootstrap: world.endpoints, reporter }))
-  const configure = (type: 'group' | 'topic', resource: string, settings: Readonly<Record<string, string>>) => {
-    const changes = Object.entries(settings).map(([name, value]) => ({ name, value, operation: 'set' as const }))
-    return run(alterConfigs(admin, [{ type, name: resource, changes }]))
-  }
-  const until = async (condition: () => boolean): Promise<void> => {
-    await world.until(condition, 30_000)
-    assert.ok(condition(), errors.join('\n'))
-  }
+  const cluster = await startCluster({ properties, limitMs: 30_000 })
+  const { admin, run } = cluster
+  const { client, errors } = await cluster.open()
   const entry = { principal: 'User:ANONYMOUS', host: '*', permission: 'ALLOW', resourceType: 'GROUP', patternType: 'LITERAL' } as const
   return {
-    world,
-    admin,
+    ...cluster,
     client,
-    run,
     errors,
-    configure,
-    until,
     codes: () => errors.map((it) => it.code),
     create: () => run(createQueue(admin, { name: 'jobs', attempts: 2, backoffMs: 10 })),
     allow: (operation: 'READ' | 'ALL') => run(createAcls(admin, [{ ...entry, operation, resourceName: 'jobs' }])),

@@ -5,21 +5,14 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createQueue } from '../../admin/queues/create-queue.ts'
 import { BrokerGroupsContext } from '../../broker/coordinators/groups-context.ts'
-import { ClusterWorld } from '../../sim/cluster-world.ts'
-import { singleBrokerProperties } from '../../sim/single-broker.ts'
-import { openClient } from '../client.ts'
+import { startCluster } from '../fixture.test.ts'
 import type { Job } from '../types.ts'
 import { RetryJob } from './retry-job.ts'
 
-const properties = { ...singleBrokerProperties, 'offsets.retention.check.interval.ms': '1000' }
-
 async function start() {
-  const world = new ClusterWorld(1, 1, properties)
-  await world.startAll()
-  await world.run(createQueue(world.admin(), { name: 'jobs', backoffMs: 61_000 }), 60_000)
-  const codes: string[] = []
-  const reporter = { emit() {}, onError: ({ code }: { code: string }) => void codes.push(code) }
-  const client = await world.run(openClient(world.clientPorts(), { bootstrap: world.endpoints, reporter }))
+  const { world, admin, run, open } = await startCluster({ properties: { 'offsets.retention.check.interval.ms': '1000' } })
+  await run(createQueue(admin, { name: 'jobs', backoffMs: 61_000 }))
+  const { client, codes } = await open()
   const work = async (): Promise<Job[]> => {
     const jobs: Job[] = []
     const worker = client.work('jobs', {}, (it) => jobs.push(it))

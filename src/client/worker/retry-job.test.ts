@@ -4,31 +4,20 @@ import { test } from 'node:test'
 import { createQueue } from '../../admin/queues/create-queue.ts'
 import type { NewQueue } from '../../admin/queues/queue.ts'
 import { sleep } from '../../base/time-slices.ts'
-import { alterConfigs } from '../../network/client/configs.ts'
-import { ClusterWorld } from '../../sim/cluster-world.ts'
-import { openClient } from '../client.ts'
-import type { ClientEvent, Job, WorkerOptions } from '../types.ts'
+import { startCluster } from '../fixture.test.ts'
+import type { Job, WorkerOptions } from '../types.ts'
 import { RetryJob } from './retry-job.ts'
 
-const internal = ['offsets.topic', 'transaction.state.log', 'share.coordinator.state.topic']
-const ones = [
-  ...internal.flatMap((it) => [`${it}.num.partitions`, `${it}.replication.factor`]),
-  ...internal.slice(1).map((it) => `${it}.min.isr`),
-]
-const properties = Object.fromEntries([...ones, 'num.partitions', 'default.replication.factor'].map((it) => [it, '1']))
 const headers = { traceparent: '00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01' }
 
 async function start(queue: Partial<NewQueue>, jobs = 1) {
-  const world = new ClusterWorld(1, 1, properties)
-  await world.startAll()
-  await world.run(createQueue(world.admin(), { name: 'jobs', attempts: 2, backoffMs: 10, ...queue }), 60_000)
-  const ports = world.clientPorts()
-  const [outcomes, errors, starts]: [string[], string[], number[]] = [[], [], []]
-  const reporter = {
-    emit: (it: ClientEvent) => void (it.type === 'job-settled' && it.confirmed && outcomes.push(`${it.attempt} ${it.outcome}`)),
-    onError: ({ code }: { code: string }) => void errors.push(code),
-  }
-  const client = await world.run(openClient(ports, { bootstrap: world.endpoints, reporter }))
+  const cluster = await startCluster()
+  const { world, admin, run } = cluster
+  await run(createQueue(admin, { name: 'jobs', attempts: 2, backoffMs: 10, ...queue }))
+  const [outcomes, starts]: [string[], number[]] = [[], []]
+  const { client, host, codes } = await cluster.open({
+    emit: (it) => it.type === 'job-settled' && it.confirmed && outcomes.push(`${it.attempt} ${it.outcome}`),
+  })
   await world.run(
     client.send(
       'jobs',
@@ -38,18 +27,18 @@ async function start(queue: Partial<NewQueue>, jobs = 1) {
   /** Runs a worker until `count` outcomes are confirmed, and for 2 s more. */
   const work = async (count: number, options: WorkerOptions, handle: (job: Job) => unknown): Promise<void> => {
     const worker = client.work('jobs', options, (job) => {
-      starts.push(ports.clock.mono())
+      starts.push(host.mono())
       return handle(job)
     })
     await world.until(() => outcomes.length >= count, 90_000)
-    await world.run(sleep(ports.clock, 2_000))
+    await world.run(sleep(host, 2_000))
     await world.run(worker.close())
   }
   const assertGap = (from: number, to: number, minMs: number, maxMs: number): void => {
     const gapMs = (starts[to] ?? NaN) - (starts[from] ?? NaN)
     assert.ok(gapMs >= minMs && gapMs <= maxMs, `${gapMs} ms from start ${from} to start ${to}`)
   }
-  return { world, clock: ports.clock, work, outcomes, errors, assertGap }
+  return { ...cluster, clock: host, work, outcomes, errors: codes, assertGap }
 }
 
 test('RetryJob uses no attempt, and the job returns on time with its original bytes and trace context', async () => {
@@ -91,9 +80,8 @@ for (const [code, jobDelays] of [
   ['DELAY_FAILED', true],
 ] as const) {
   test(`RetryJob is a failed attempt after ${code}`, async () => {
-    const { world, work, outcomes, errors } = await start({ jobDelays })
-    const changes = [{ name: 'max.message.bytes', value: '80', operation: 'set' as const }]
-    if (jobDelays) await world.run(alterConfigs(world.admin(), [{ type: 'topic', name: 'jobs.timers', changes }]))
+    const { configure, work, outcomes, errors } = await start({ jobDelays })
+    if (jobDelays) await configure('topic', 'jobs.timers', { 'max.message.bytes': '80' })
     await work(2, {}, ({ attempt }) => attempt === 2 || Promise.reject(new RetryJob({ after: '1h' })))
     assert.deepEqual(outcomes, ['1 retried', '2 completed'])
     assert.deepEqual(errors, [code, 'HANDLER_FAILED'])

@@ -6,35 +6,17 @@ import { createQueue } from '../../admin/queues/create-queue.ts'
 import { supportedFeatures } from '../../metadata/supported-features.ts'
 import { alterConfigs } from '../../network/client/configs.ts'
 import { apis } from '../../protocol/apis.ts'
-import { ClusterWorld } from '../../sim/cluster-world.ts'
-import { openClient } from '../client.ts'
-import type { ClientEvent } from '../types.ts'
+import { authorizerProperties, startCluster } from '../fixture.test.ts'
 
-const internal = ['offsets.topic', 'transaction.state.log', 'share.coordinator.state.topic']
-const ones = [
-  ...internal.flatMap((it) => [`${it}.num.partitions`, `${it}.replication.factor`]),
-  ...internal.slice(1).map((it) => `${it}.min.isr`),
-]
-const properties = {
-  ...Object.fromEntries([...ones, 'default.replication.factor'].map((it) => [it, '1'])),
-  'log.retention.check.interval.ms': '1000',
-  'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
-  'allow.everyone.if.no.acl.found': 'true',
-}
+const properties = { ...authorizerProperties, 'log.retention.check.interval.ms': '1000' }
 const entry = { principal: 'User:ANONYMOUS', host: '*', permission: 'ALLOW', patternType: 'PREFIXED' } as const
 
 async function start() {
   const events: string[] = []
-  const world = new ClusterWorld(1, 1, properties, { onLine: (it) => void events.push(it.event) })
-  await world.startAll()
-  const admin = world.admin()
+  const { world, admin, open } = await startCluster({ properties, onLine: (it) => void events.push(it.event) })
   await world.run(createQueue(admin, { name: 'jobs', attempts: 2, backoffMs: 61_000 }), 60_000)
-  const [outcomes, errors]: [string[], string[]] = [[], []]
-  const reporter = {
-    emit: (it: ClientEvent) => void (it.type === 'job-settled' && it.confirmed && outcomes.push(it.outcome)),
-    onError: ({ code }: { code: string }) => void errors.push(code),
-  }
-  const client = await world.run(openClient(world.clientPorts(), { bootstrap: world.endpoints, reporter }))
+  const outcomes: string[] = []
+  const { client, codes } = await open({ emit: (it) => it.type === 'job-settled' && it.confirmed && outcomes.push(it.outcome) })
   await world.run(client.send('jobs', [{ value: 'job' }, { value: 'later', delay: '1d' }]))
   /** Fails the first attempt, and returns the first `count` outcomes. */
   const work = async (count: number): Promise<string[]> => {
@@ -42,7 +24,7 @@ async function start() {
     await world.until(() => outcomes.length >= count, 90_000)
     return outcomes
   }
-  return { world, admin, work, errors, events }
+  return { world, admin, work, errors: codes, events }
 }
 
 test('a worker with only Read on the queue and its group retries after a long back-off', async () => {

@@ -3,14 +3,12 @@ import { test } from 'node:test'
 import { createAcls } from '../../admin/acls.ts'
 import { sleep } from '../../base/time-slices.ts'
 import { CoordinatorPersister } from '../../broker/share/coordinator-persister.ts'
-import { alterConfigs } from '../../network/client/configs.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { queueFeaturesField } from '../../protocol/share-returns.ts'
-import { ClusterWorld } from '../../sim/cluster-world.ts'
-import { openClient } from '../client.ts'
+import { type Settings, startCluster } from '../fixture.test.ts'
 import { callTracker } from '../node/call-tracker.ts'
-import type { ClientEvent, Consumer, Job, TopicRef, Worker, WorkOptions } from '../types.ts'
+import type { Consumer, Job, TopicRef, Worker, WorkOptions } from '../types.ts'
 import { RejectJob } from './reject-job.ts'
 
 const limitMs = 120_000
@@ -18,47 +16,16 @@ const numbers = (count: number, from = 0): string[] => Array.from({ length: coun
 const sorted = (values: readonly string[]): string[] => values.toSorted((a, b) => Number(a) - Number(b))
 
 /** Each broker leads one partition. */
-async function start(
-  partitions: 1 | 3,
-  settings: Readonly<Record<string, string>> = {},
-  properties: Readonly<Record<string, string>> = {},
-) {
-  const brokers = partitions
-  const replication = ['offsets.topic', 'transaction.state.log', 'share.coordinator.state.topic'].flatMap((it) => [
-    [`${it}.num.partitions`, '1'] as const,
-    [`${it}.replication.factor`, String(brokers)] as const,
-  ])
-  const minIsr = { 'transaction.state.log.min.isr': '1', 'share.coordinator.state.topic.min.isr': '1' }
-  const world = new ClusterWorld(brokers, 1, {
-    ...Object.fromEntries(replication),
-    ...(brokers === 1 && minIsr),
-    'errors.deadletterqueue.auto.create.topics.enable': 'true',
-    ...properties,
+async function start(partitions: 1 | 3, settings: Settings = {}, properties: Settings = {}) {
+  const cluster = await startCluster({
+    brokers: partitions,
+    properties: { 'errors.deadletterqueue.auto.create.topics.enable': 'true', ...properties },
+    limitMs,
   })
-  await world.startAll()
-  const admin = world.admin()
-  const run = <T>(promise: Promise<T>): Promise<T> => world.run(promise, limitMs)
-  const create = async (): Promise<void> => {
-    const topics = [{ name: 'jobs', numPartitions: partitions, replicationFactor: brokers, assignments: [], configs: [] }]
-    await run(admin.toController(apis.createTopics, { topics, timeoutMs: 5_000 }))
-    await world.clock.advance(200)
-  }
-  const changes = Object.entries({ 'errors.deadletterqueue.topic.name': 'dlq.g', ...settings }).map(([name, value]) => ({
-    name,
-    value,
-    operation: 'set' as const,
-  }))
-  await run(alterConfigs(admin, [{ type: 'group', name: 'g', changes }]))
+  const { run, open } = cluster
+  const create = () => cluster.createTopic('jobs', partitions)
+  await cluster.configure('group', 'g', { 'errors.deadletterqueue.topic.name': 'dlq.g', ...settings })
   await create()
-  const open = async (tracker?: typeof callTracker) => {
-    const [errors, events]: [string[], ClientEvent[]] = [[], []]
-    const reporter = { emit: (it: ClientEvent) => events.push(it), onError: (it: { code: string }) => errors.push(it.code) }
-    return {
-      client: await run(openClient(world.clientPorts(), { bootstrap: world.endpoints, reporter, tracker })),
-      errors,
-      events,
-    }
-  }
   const { client } = await open()
   const send = (values: readonly string[], partition = 0) =>
     run(
@@ -69,7 +36,7 @@ async function start(
     )
   const work = async (options: Partial<WorkOptions<TopicRef>>, handle?: (job: Job) => unknown) => {
     // Most tests leave their workers open, and the tracker would then slow down all later ones.
-    const own = await open(options.onError && callTracker)
+    const own = await open({ tracker: options.onError && callTracker })
     const started: Job[] = []
     const worker = own.client.work({ group: 'g', topics: ['jobs'], ...options }, (job) => {
       started.push(job as Job)
@@ -77,13 +44,9 @@ async function start(
     })
     const settled = (outcome: string, confirmed = true) =>
       own.events.filter((it) => it.type === 'job-settled' && it.outcome === outcome && it.confirmed === confirmed)
-    return { ...own, worker, started, settled, values: () => started.map((it) => String(it.value)) }
+    return { ...own, errors: own.codes, worker, started, settled, values: () => started.map((it) => String(it.value)) }
   }
-  const until = async (condition: () => boolean, withinMs = limitMs): Promise<void> => {
-    await world.until(condition, withinMs)
-    assert.ok(condition())
-  }
-  return { world, admin, client, run, create, open, send, work, until }
+  return { ...cluster, client, create, send, work }
 }
 
 test('two workers of a new group get the earlier jobs within a second, each job once', async () => {
@@ -109,7 +72,7 @@ test('an explicit share.auto.offset.reset is kept', async () => {
   assert.deepEqual(worker.values(), ['new'])
 })
 
-async function startWithOnlyRead(settings: Readonly<Record<string, string>>) {
+async function startWithOnlyRead(settings: Settings) {
   const authorizer = 'org.apache.kafka.metadata.authorizer.StandardAuthorizer'
   const started = await start(1, settings, { 'authorizer.class.name': authorizer, 'allow.everyone.if.no.acl.found': 'true' })
   const entry = { principal: 'User:ANONYMOUS', host: '*', permission: 'ALLOW', operation: 'READ' } as const
@@ -394,7 +357,7 @@ for (const kind of ['consume', 'work'] as const) {
     test(`an async handler of ${kind} can await the close of ${target}`, async () => {
       const { world, run, open, send, until } = await start(1)
       await send(['a'])
-      const { client, errors, events } = await open(callTracker)
+      const { client, codes: errors, events } = await open({ tracker: callTracker })
       let hasEnded = false
       const handler = async (): Promise<void> => {
         await sleep(world.clock, 10)
