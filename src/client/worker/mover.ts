@@ -51,7 +51,7 @@ function missingRight(error: unknown): OdradekError | null {
 }
 
 /** Releases timer records by the coordinator's clock. Its time counts from the receipt of a heartbeat, so it is never ahead. */
-class TimerGate implements ReleaseGate {
+export class TimerGate implements ReleaseGate {
   /** The latest result of `now`, by which the records of the current call were released. */
   releasedAt: Timestamp = 0
   private readonly clock: Clock

@@ -557,7 +557,9 @@ export class Worker {
   private async delay(entry: Entry, delayMs: Millis, error: unknown): Promise<void> {
     const { job } = entry
     // After a blocked event loop, another worker may have the job.
-    entry.session.maintainLocks(this.clock.mono())
+    const now = this.clock.mono()
+    entry.session.maintainLocks(now)
+    if (now >= job.expiresAt) this.detached.lose(job)
     if (!job.isOpen || job.record === null) return
     const isRequested = error instanceof RetryJob
     const topic = timerTopicOf(job.at.topic)

@@ -36,6 +36,20 @@ export const jobTimerMutants = [
     ...simulated(mover, 'Math.floor(this.brokerTime + ageMs)', 'Math.max(this.brokerTime + Math.floor(ageMs), this.clock.wall())', []),
   },
   {
+    name: "the mover extrapolates the coordinator's time without a limit",
+    history: 'A mover with a fast clock and no heartbeats releases jobs early',
+    rule: 'Q-12',
+    edits: [{ file: `${mover}.ts`, find: ' || ageMs > brokerTimeAgeMsMax', replace: '' }],
+    detectors: [{ test: 'client/worker/timer-gate.test.ts' }],
+  },
+  {
+    name: 'a worker copies a job whose lock has expired',
+    history: 'After a blocked event loop, the job runs on another worker, and its copy runs too',
+    rule: 'Q-11',
+    edits: [{ file: 'client/worker/worker.ts', find: 'entry.session.maintainLocks(now)', replace: '' }],
+    detectors: [{ test: 'client/worker/locks.test.ts' }],
+  },
+  {
     name: 'the mover skips the last timer partition',
     history: 'Jobs start up to half a second early',
     rule: 'Q-12',

@@ -1,0 +1,124 @@
+// The rules that keep a job from running twice, or without its lock.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { createQueue } from '../../admin/queues/create-queue.ts'
+import { sleep } from '../../base/time-slices.ts'
+import { ClusterView } from '../../network/client/cluster-view.ts'
+import { clientApis } from '../../protocol/client-apis.ts'
+import type { Tagged } from '../../protocol/schema.ts'
+import { claimResultsField } from '../../protocol/share-claims.ts'
+import { startCluster } from '../fixture.test.ts'
+import { Producer } from '../records/producer.ts'
+import { RetryJob } from './retry-job.ts'
+
+const lockMs = 2_000
+const options = { moveTimers: false }
+const never = new Promise<void>(() => {})
+
+/** A queue with one job. */
+async function start() {
+  const { world, admin, run, until, configure, open } = await startCluster({
+    properties: { 'group.share.min.record.lock.duration.ms': String(lockMs) },
+    limitMs: 10_000,
+  })
+  await run(createQueue(admin, { name: 'jobs', backoffMs: 61_000 }))
+  await configure('group', 'jobs', { 'share.record.lock.duration.ms': String(lockMs) })
+  const app = await open({ place: 'app' })
+  await run(app.client.send('jobs', { value: 'job' }))
+  const outcomes = () => app.events.flatMap((it) => (it.type === 'job-settled' ? it.outcome : []))
+  const disconnect = () => world.network.addRule({ from: 'app', action: 'reject' })
+  return { ...app, world, until, outcomes, disconnect }
+}
+
+for (const isDetached of [false, true]) {
+  test(`a job ${isDetached ? 'without' : 'with'} a session gets no delayed copy after a handler has blocked beyond its lock`, async (t) => {
+    const { client, host, codes, until, disconnect } = await start()
+    const send = t.mock.method(Producer.prototype, 'send')
+    client.work('jobs', options, async () => {
+      if (isDetached) disconnect()
+      await sleep(host, 500)
+      host.compute(lockMs)
+      throw new RetryJob({ after: 0 })
+    })
+    await until(() => codes.includes('LOCK_LOST'))
+    assert.equal(send.mock.callCount(), 0)
+  })
+}
+
+test('a job without a session is aborted when its lock expires', async () => {
+  const { client, until, disconnect } = await start()
+  let signal: AbortSignal | undefined
+  client.work('jobs', options, (job) => ((signal = job.signal), never))
+  await until(() => signal !== undefined)
+  disconnect()
+  assert.ok((await until(() => signal?.aborted === true, lockMs)) > lockMs / 2)
+})
+
+test('a renewed lock counts from the request, however late the response is', async () => {
+  const { world, client, host, codes, until } = await start()
+  let isRunning = false
+  client.work('jobs', options, () => ((isRunning = true), never))
+  await until(() => isRunning)
+  // The next renewal is sent within 250 ms, and is the last one with a response.
+  world.network.change(world.placeOf(1), 'app', { delayMs: 1_000 })
+  host.after(500, () => world.freeze(1))
+  assert.ok((await until(() => codes.includes('LOCK_LOST'))) < lockMs + 300)
+})
+
+test('a handler does not start after its codec has blocked beyond the lock', async () => {
+  const { world, client, host, until } = await start()
+  const calls: string[] = []
+  const decode = async (bytes: Buffer): Promise<Buffer> => {
+    calls.push('decode')
+    // After this pause, the time slice has ended, so no timer runs between the codec and the handler.
+    await sleep(host, 50)
+    world.freeze(1)
+    host.compute(lockMs)
+    return bytes
+  }
+  const codec = { encode: () => Buffer.alloc(0), decode }
+  client.work({ group: 'jobs', topics: [{ name: 'jobs', key: codec, value: codec, tombstones: false }] }, () => calls.push('handle'))
+  await until(() => calls.length > 0)
+  await world.clock.advance(lockMs + 100)
+  assert.deepEqual(calls, ['decode'])
+})
+
+test('a job whose call has timed out and still runs gets no copy, which could start beside it', async () => {
+  const { client, until, outcomes } = await start()
+  client.work('jobs', { ...options, timeout: 100 }, () => never)
+  await until(() => outcomes().length > 0)
+  assert.deepEqual(outcomes(), ['retried'])
+})
+
+test('a job does not run again if a fetch that began before its confirmation delivers it', async (t) => {
+  const { world, client, host, outcomes } = await start()
+  const toLeader = Reflect.get(ClusterView.prototype, 'toLeader') as (...args: unknown[]) => Promise<unknown>
+  let delivery: unknown
+  let [runs, repeats] = [0, 0]
+  t.mock.method(ClusterView.prototype, 'toLeader', async function (this: ClusterView, ...args: unknown[]) {
+    const wasOpen = outcomes().length === 0
+    const response = await toLeader.apply(this, args)
+    if (!args.includes(clientApis.shareFetch)) return response
+    if (runs === 0) delivery = response
+    if (!wasOpen || outcomes().length === 0) return response
+    repeats += 1
+    return delivery
+  })
+  client.work('jobs', { ...options, concurrency: 2 }, () => ((runs += 1), sleep(host, 50)))
+  await world.clock.advance(2_000)
+  assert.deepEqual([repeats, runs, outcomes()], [1, 1, ['completed']])
+})
+
+test('a worker takes no other job while one runs alone', async (t) => {
+  const { world, client, host, codes, until, outcomes } = await start()
+  const read = claimResultsField.read.bind(claimResultsField)
+  const mustRunAlone = [{ topicId: world.image().topics.byName('jobs')?.id, partition: 0, firstOffset: 0, lastOffset: 0 }]
+  t.mock.method(claimResultsField, 'read', (response: Tagged) => ({ ...read(response), mustRunAlone }))
+  client.work('jobs', { ...options, concurrency: 2 }, async ({ offset }) => {
+    if (offset > 0) return
+    await client.send('jobs', { value: 'other' })
+    await sleep(host, 1_000)
+  })
+  await until(() => outcomes().length >= 2)
+  assert.deepEqual([codes, outcomes()], [['JOB_RUNS_ALONE'], ['completed', 'completed']])
+})
