@@ -1,3 +1,6 @@
+// @tier integration
+// @needs only-cpu
+// @seconds 5
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createLink } from '../admin/mirrors/links.ts'

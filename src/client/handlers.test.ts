@@ -1,3 +1,6 @@
+// @tier integration
+// @needs only-cpu
+// @seconds 12
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { SimulatedProcess } from '../base/simulated-process.ts'

@@ -1,3 +1,6 @@
+// @tier integration
+// @needs only-cpu
+// @seconds 9
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ClusterImage } from '../metadata/image.ts'

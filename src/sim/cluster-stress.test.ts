@@ -1,3 +1,6 @@
+// @tier integration
+// @needs only-cpu
+// @seconds 8
 import { test } from 'node:test'
 import { ClusterStress } from './cluster-stress.ts'
 

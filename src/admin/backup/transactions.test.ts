@@ -1,5 +1,6 @@
-// @tier quick, full
+// @tier integration, full
 // @needs only-cpu
+// @seconds 3
 // Cuts at random moments of a model cluster, whose applications form a chain of read-process-write stages.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

@@ -1,3 +1,6 @@
+// @tier integration
+// @needs only-cpu
+// @seconds 8
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { ErrorCode } from '../../protocol/errors.ts'

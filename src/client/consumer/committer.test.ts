@@ -1,3 +1,6 @@
+// @tier integration
+// @needs only-cpu
+// @seconds 8
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { readInGroup } from '../../admin/group-consumer/read-in-group.ts'

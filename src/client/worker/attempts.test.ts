@@ -1,3 +1,6 @@
+// @tier integration
+// @needs only-cpu
+// @seconds 8
 import assert from 'node:assert/strict'
 import { EventEmitter } from 'node:events'
 import { test } from 'node:test'

@@ -1,5 +1,6 @@
-// @tier quick, full
+// @tier integration
 // @needs only-cpu
+// @seconds 16
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createBackup, type CreateOptions } from '../../../admin/backup/create.ts'
@@ -157,122 +158,120 @@ test('a log whose last offsets have no batch is backed up to its end offset', as
   assert.deepEqual([texts, endOffset], [['a=1'], 2])
 })
 
-if (process.env['ODRADEK_TIER'] === 'full') {
-  test('a topic whose records are deleted after every cut gets a backup with an omission', async () => {
-    const { world, send, start, read, deleteBefore } = await setUp()
-    const client = world.admin()
-    const { connections } = client
-    const sendRequest = connections.send.bind(connections)
-    let [endOffset, phaseNow] = [0, '']
-    let written: Promise<unknown> = Promise.resolve()
-    connections.send = async (endpoint, api, body, options) => {
-      await written
-      if (phaseNow === 'cut' && options.connection?.startsWith('backup-') === true) await deleteBefore(endOffset - 1)
-      return sendRequest(endpoint, api, body, options)
+test('a topic whose records are deleted after every cut gets a backup with an omission', async () => {
+  const { world, send, start, read, deleteBefore } = await setUp()
+  const client = world.admin()
+  const { connections } = client
+  const sendRequest = connections.send.bind(connections)
+  let [endOffset, phaseNow] = [0, '']
+  let written: Promise<unknown> = Promise.resolve()
+  connections.send = async (endpoint, api, body, options) => {
+    await written
+    if (phaseNow === 'cut' && options.connection?.startsWith('backup-') === true) await deleteBefore(endOffset - 1)
+    return sendRequest(endpoint, api, body, options)
+  }
+  const onProgress = ({ phase }: { phase: string }): void => {
+    if (phase === 'cut' && phaseNow !== 'cut') {
+      endOffset += 2
+      written = send('finished=1').then(() => send('waiting=1'))
     }
-    const onProgress = ({ phase }: { phase: string }): void => {
-      if (phase === 'cut' && phaseNow !== 'cut') {
-        endOffset += 2
-        written = send('finished=1').then(() => send('waiting=1'))
-      }
-      phaseNow = phase
-    }
-    const { id, omissions } = await world.run(start({ onProgress }, client), longMs)
-    const { logStartOffset, texts } = await read(id)
-    assert.deepEqual([logStartOffset, texts], [21, ['waiting=1']])
-    assert.match(omissions.join(), /^Records of t-0 were deleted between the cut and their copy/)
-  })
+    phaseNow = phase
+  }
+  const { id, omissions } = await world.run(start({ onProgress }, client), longMs)
+  const { logStartOffset, texts } = await read(id)
+  assert.deepEqual([logStartOffset, texts], [21, ['waiting=1']])
+  assert.match(omissions.join(), /^Records of t-0 were deleted between the cut and their copy/)
+})
 
-  test('a run ends under a write rate above its throttle, and keeps to the throttle', async () => {
-    const { world, admin, send, write, start, read } = await setUp()
-    await write(padded(10))
-    let isWriting = true
-    const writer = async (): Promise<void> => {
-      while (isWriting) await send(padded(1)[0] ?? '').then(() => admin.sleep(400))
-    }
-    const writing = writer()
-    const startedAt = world.clock.mono()
-    const { id, copiedBytes } = await world.run(start({ throttleBytesPerSecond: 2_000 }), longMs)
-    assert.ok(copiedBytes <= 2 * (world.clock.mono() - startedAt + 500))
-    isWriting = false
-    await world.run(writing)
-    const { texts, endOffset } = await read(id)
-    assert.ok(endOffset > 10)
-    assert.equal(texts.length, endOffset)
-  })
+test('a run ends under a write rate above its throttle, and keeps to the throttle', async () => {
+  const { world, admin, send, write, start, read } = await setUp()
+  await write(padded(10))
+  let isWriting = true
+  const writer = async (): Promise<void> => {
+    while (isWriting) await send(padded(1)[0] ?? '').then(() => admin.sleep(400))
+  }
+  const writing = writer()
+  const startedAt = world.clock.mono()
+  const { id, copiedBytes } = await world.run(start({ throttleBytesPerSecond: 2_000 }), longMs)
+  assert.ok(copiedBytes <= 2 * (world.clock.mono() - startedAt + 500))
+  isWriting = false
+  await world.run(writing)
+  const { texts, endOffset } = await read(id)
+  assert.ok(endOffset > 10)
+  assert.equal(texts.length, endOffset)
+})
 
-  test('a run continues after the loss of its bootstrap broker, which is also the leader', async () => {
-    const { world, write, start, read } = await setUp(3)
-    const texts = padded(20)
-    await write(texts)
-    const leader = world.leaderOf('t', 0)
-    const client = new AdminClient(world.clientPorts(), { bootstrap: [world.endpoint(leader)], timeoutMs: requestMs })
-    world.clock.after(1_000, () => world.kill(leader))
-    const backup = await world.run(start({ throttleBytesPerSecond: 10_000 }, client), longMs)
-    assert.deepEqual([(await read(backup.id)).texts, backup.copiedBytes], [texts, backup.sizeBytes])
-  })
+test('a run continues after the loss of its bootstrap broker, which is also the leader', async () => {
+  const { world, write, start, read } = await setUp(3)
+  const texts = padded(20)
+  await write(texts)
+  const leader = world.leaderOf('t', 0)
+  const client = new AdminClient(world.clientPorts(), { bootstrap: [world.endpoint(leader)], timeoutMs: requestMs })
+  world.clock.after(1_000, () => world.kill(leader))
+  const backup = await world.run(start({ throttleBytesPerSecond: 10_000 }, client), longMs)
+  assert.deepEqual([(await read(backup.id)).texts, backup.copiedBytes], [texts, backup.sizeBytes])
+})
 
-  test('a full target and an interrupt publish nothing, and the next run continues the interrupted one', async () => {
-    const { world, bucket, write, start, backUp, read } = await setUp()
-    const texts = padded(5, 900_000)
-    await write(texts)
-    bucket.fault = ({ operation, key }) => (operation === 'put' && key.includes('/objects/') ? { problem: 'access-denied' } : null)
-    await assert.rejects(backUp(), { name: 'StoreError' })
-    assert.deepEqual(bucket.keys(), [])
-    bucket.fault = () => null
-    const client = world.admin()
-    bucket.onChange = (key) => void (key.includes('/objects/') && client.close())
-    await assert.rejects(world.run(start({ throttleBytesPerSecond: 2_000_000 }, client)), { code: 'CANCELLED' })
-    assert.ok(!bucket.keys().some((it) => it.endsWith('.manifest')))
-    const { id, copiedBytes, sizeBytes } = await backUp()
-    assert.ok(copiedBytes < sizeBytes / 2)
-    assert.ok((await read(id)).texts.join() === texts.join())
-  })
+test('a full target and an interrupt publish nothing, and the next run continues the interrupted one', async () => {
+  const { world, bucket, write, start, backUp, read } = await setUp()
+  const texts = padded(5, 900_000)
+  await write(texts)
+  bucket.fault = ({ operation, key }) => (operation === 'put' && key.includes('/objects/') ? { problem: 'access-denied' } : null)
+  await assert.rejects(backUp(), { name: 'StoreError' })
+  assert.deepEqual(bucket.keys(), [])
+  bucket.fault = () => null
+  const client = world.admin()
+  bucket.onChange = (key) => void (key.includes('/objects/') && client.close())
+  await assert.rejects(world.run(start({ throttleBytesPerSecond: 2_000_000 }, client)), { code: 'CANCELLED' })
+  assert.ok(!bucket.keys().some((it) => it.endsWith('.manifest')))
+  const { id, copiedBytes, sizeBytes } = await backUp()
+  assert.ok(copiedBytes < sizeBytes / 2)
+  assert.ok((await read(id)).texts.join() === texts.join())
+})
 
-  test('a run obeys a client quota', async () => {
-    const { world, admin, write, backUp, read } = await setUp(1, {}, { 'quota.window.num': '2' })
-    await write(padded(20))
-    await world.run(alterQuotas(admin, { 'client-id': null }, new Map([['consumer_byte_rate', 3_000]])))
-    await world.clock.advance(200)
-    const startedAt = world.clock.mono()
-    assert.equal((await read((await backUp()).id)).texts.length, 20)
-    assert.ok(world.clock.mono() - startedAt > 3_000)
-  })
+test('a run obeys a client quota', async () => {
+  const { world, admin, write, backUp, read } = await setUp(1, {}, { 'quota.window.num': '2' })
+  await write(padded(20))
+  await world.run(alterQuotas(admin, { 'client-id': null }, new Map([['consumer_byte_rate', 3_000]])))
+  await world.clock.advance(200)
+  const startedAt = world.clock.mono()
+  assert.equal((await read((await backUp()).id)).texts.length, 20)
+  assert.ok(world.clock.mono() - startedAt > 3_000)
+})
 
-  test('slow remote reads are awaited, and an unreadable remote tier is an omission', async () => {
-    const properties = {
-      'remote.log.storage.system.enable': 'true',
-      'odradek.remote.storage.url': 'file:///bucket',
-      'remote.log.manager.task.interval.ms': '500',
-      'log.retention.check.interval.ms': '500',
-    }
-    const { world, write, backUp, read } = await setUp(1, { 'remote.storage.enable': 'true', 'local.retention.ms': '1' }, properties)
-    await write(['a=1', 'b=2'])
-    const log = () => [...(world.node(1).incarnation?.broker.partitions ?? [])].find((it) => it.topic === 't')?.log
-    await world.until(() => log()?.localLogStartOffset === 2, 60_000)
-    world.bucket.fault = () => ({ problem: 'unavailable' })
-    assert.match((await backUp({ waitMsMax: 3_000 })).omissions.join(), /t-0 \(no copy\).*Cannot read t-0 at offset 0/)
-    world.bucket.fault = () => ({ delayMs: 3_000 })
-    assert.deepEqual((await read((await backUp()).id)).texts, ['a=1', 'b=2'])
-  })
+test('slow remote reads are awaited, and an unreadable remote tier is an omission', async () => {
+  const properties = {
+    'remote.log.storage.system.enable': 'true',
+    'odradek.remote.storage.url': 'file:///bucket',
+    'remote.log.manager.task.interval.ms': '500',
+    'log.retention.check.interval.ms': '500',
+  }
+  const { world, write, backUp, read } = await setUp(1, { 'remote.storage.enable': 'true', 'local.retention.ms': '1' }, properties)
+  await write(['a=1', 'b=2'])
+  const log = () => [...(world.node(1).incarnation?.broker.partitions ?? [])].find((it) => it.topic === 't')?.log
+  await world.until(() => log()?.localLogStartOffset === 2, 60_000)
+  world.bucket.fault = () => ({ problem: 'unavailable' })
+  assert.match((await backUp({ waitMsMax: 3_000 })).omissions.join(), /t-0 \(no copy\).*Cannot read t-0 at offset 0/)
+  world.bucket.fault = () => ({ delayMs: 3_000 })
+  assert.deepEqual((await read((await backUp()).id)).texts, ['a=1', 'b=2'])
+})
 
-  test('unchanged partitions are verified in shared fetches', async () => {
-    const { world, admin, write, start, backUp } = await setUp()
-    await world.run(createTopicWith(admin, { name: 'wide', partitions: 40 }))
-    for (let partition = 0; partition < 40; partition += 1) await write(['a=1'], 'wide', partition)
-    assert.equal((await backUp()).objectCount, 40)
-    const client = world.admin()
-    const { connections } = client
-    const sendRequest = connections.send.bind(connections)
-    let fetches = 0
-    connections.send = (endpoint, api, body, options) => {
-      if (api.name === 'Fetch') fetches += 1
-      return sendRequest(endpoint, api, body, options)
-    }
-    const { copiedBytes, objectCount } = await world.run(start({}, client))
-    assert.deepEqual([copiedBytes, objectCount, fetches], [0, 40, 4])
-  })
-}
+test('unchanged partitions are verified in shared fetches', async () => {
+  const { world, admin, write, start, backUp } = await setUp()
+  await world.run(createTopicWith(admin, { name: 'wide', partitions: 40 }))
+  for (let partition = 0; partition < 40; partition += 1) await write(['a=1'], 'wide', partition)
+  assert.equal((await backUp()).objectCount, 40)
+  const client = world.admin()
+  const { connections } = client
+  const sendRequest = connections.send.bind(connections)
+  let fetches = 0
+  connections.send = (endpoint, api, body, options) => {
+    if (api.name === 'Fetch') fetches += 1
+    return sendRequest(endpoint, api, body, options)
+  }
+  const { copiedBytes, objectCount } = await world.run(start({}, client))
+  assert.deepEqual([copiedBytes, objectCount, fetches], [0, 40, 4])
+})
 
 test('steady topic creation does not prevent a backup, which names the topic that it lacks', async () => {
   const { world, admin, write, start, read } = await setUp()

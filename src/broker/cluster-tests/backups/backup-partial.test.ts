@@ -1,5 +1,6 @@
-// @tier quick, full
+// @tier integration
 // @needs only-cpu
+// @seconds 19
 // Backups that leave something out: unreadable partitions, deleted and excluded topics, and erased values.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -17,8 +18,6 @@ import type { FetchResponse } from '../../../protocol/messages/fetch.ts'
 import { buildBatch } from '../../../protocol/records/batch-builder.ts'
 import { produceRaw } from '../../../sim/cluster-requests.ts'
 import { start } from './backup-restore-fixture.test.ts'
-
-const isFullTier = process.env['ODRADEK_TIER'] === 'full'
 
 /** Each topic has one partition. Topic t and the internal topics are on node 1, unless `placed` says otherwise. */
 async function setUp(nodes: number, placed: Record<string, number[]> = {}, properties: Record<string, string> = {}) {
@@ -88,16 +87,15 @@ test('an offline partition keeps its copy, limits its groups, and does not hold 
   assert.deepEqual([later.ends['lost'], later.omissions], [4, []])
 })
 
-if (isFullTier)
-  test('a partition that cannot take its commit marker is an omission', async () => {
-    const { world, backUp, transact } = await setUp(3, { thin: [1, 3] })
-    const commit = await world.run(transact(['t', 'thin']))
-    await world.stop(3)
-    await world.run(commit())
-    const { ends, omissions } = await backUp()
-    assert.deepEqual([ends, omissions.length], [{ t: 2, thin: 1 }, 1])
-    assert.match(omissions.join(), /thin-0 .*still waits for its commit markers/)
-  })
+test('a partition that cannot take its commit marker is an omission', async () => {
+  const { world, backUp, transact } = await setUp(3, { thin: [1, 3] })
+  const commit = await world.run(transact(['t', 'thin']))
+  await world.stop(3)
+  await world.run(commit())
+  const { ends, omissions } = await backUp()
+  assert.deepEqual([ends, omissions.length], [{ t: 2, thin: 1 }, 1])
+  assert.match(omissions.join(), /thin-0 .*still waits for its commit markers/)
+})
 
 for (const offline of [[OFFSETS_TOPIC], [...internalTopics].filter((it) => it !== OFFSETS_TOPIC)])
   test(`without ${offline.join(' and ')}, only the affected groups keep their previous offsets`, async () => {
@@ -138,24 +136,23 @@ test('a corrupt partition keeps its copy, whether the broker or the run notices'
   }
 })
 
-if (isFullTier)
-  test('coordinators that cannot load their state cost only the latest offsets', async () => {
-    const { world, backUp, consume } = await setUp(1)
-    await consume('t', 1)
-    await backUp()
-    await consume('t', 2)
-    const client = world.admin()
-    const send = client.connections.send.bind(client.connections)
-    client.connections.send = async (endpoint, api, body, options) => {
-      const response = await send(endpoint, api, body, options)
-      return ['ListGroups', 'ListTransactions'].includes(api.name)
-        ? { ...response, errorCode: ErrorCode.COORDINATOR_NOT_AVAILABLE }
-        : response
-    }
-    const { ends, offsets, omissions } = await backUp({}, client)
-    assert.deepEqual([ends, offsets], [{ t: 2 }, { plain: 1, share: 1 }])
-    assert.match(omissions.join(), /__consumer_offsets-0.*__transaction_state-0/)
-  })
+test('coordinators that cannot load their state cost only the latest offsets', async () => {
+  const { world, backUp, consume } = await setUp(1)
+  await consume('t', 1)
+  await backUp()
+  await consume('t', 2)
+  const client = world.admin()
+  const send = client.connections.send.bind(client.connections)
+  client.connections.send = async (endpoint, api, body, options) => {
+    const response = await send(endpoint, api, body, options)
+    return ['ListGroups', 'ListTransactions'].includes(api.name)
+      ? { ...response, errorCode: ErrorCode.COORDINATOR_NOT_AVAILABLE }
+      : response
+  }
+  const { ends, offsets, omissions } = await backUp({}, client)
+  assert.deepEqual([ends, offsets], [{ t: 2 }, { plain: 1, share: 1 }])
+  assert.match(omissions.join(), /__consumer_offsets-0.*__transaction_state-0/)
+})
 
 test('steady topic deletion does not prevent a backup', async () => {
   const names = Array.from({ length: 14 }, (_, at) => `old-${at}`)

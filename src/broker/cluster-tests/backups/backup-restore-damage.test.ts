@@ -1,3 +1,6 @@
+// @tier integration
+// @needs only-cpu
+// @seconds 1
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type Manifest, objectsOf } from '../../../admin/backup/manifest.ts'

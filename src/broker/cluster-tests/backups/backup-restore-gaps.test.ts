@@ -1,3 +1,6 @@
+// @tier integration
+// @needs only-cpu
+// @seconds 1
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { catalogKey } from '../../../admin/backup/keys.ts'

@@ -1,3 +1,6 @@
+// @tier integration
+// @needs only-cpu
+// @seconds 1
 // The kafkajs producer guard changes only Metadata responses, and only on a producer's connection (decision 0114).
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

@@ -1,3 +1,6 @@
+// @tier integration
+// @needs only-cpu
+// @seconds 1
 import assert from 'node:assert/strict'
 import { before, describe, test } from 'node:test'
 import { running, topology } from '../../../coordinators/groups/streams/fixture.test.ts'

@@ -1,3 +1,6 @@
+// @tier integration
+// @needs only-cpu
+// @seconds 4
 import assert from 'node:assert/strict'
 import { test, type TestContext } from 'node:test'
 import { AssertionError } from '../../../base/assert.ts'

@@ -1,3 +1,6 @@
+// @tier integration
+// @needs only-cpu
+// @seconds 2
 import assert from 'node:assert/strict'
 import { before, describe, test } from 'node:test'
 import type { NodeId, Uuid } from '../../../base/units.ts'

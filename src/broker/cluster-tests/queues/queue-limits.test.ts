@@ -1,3 +1,6 @@
+// @tier integration
+// @needs only-cpu
+// @seconds 4
 // The defaults of a new queue, and retries against the limits of a cluster.
 import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'

@@ -1,3 +1,6 @@
+// @tier integration
+// @needs only-cpu
+// @seconds 3
 // A queue's counts and stalls, as `queue describe`, `health` and the metrics report them.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

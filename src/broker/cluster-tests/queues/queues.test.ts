@@ -1,3 +1,6 @@
+// @tier integration
+// @needs only-cpu
+// @seconds 4
 // The admin layer's queue operations, through interruptions and faults.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

@@ -1,3 +1,6 @@
+// @tier integration
+// @needs only-cpu
+// @seconds 10
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type Member, World } from './quorum-world.test.ts'
