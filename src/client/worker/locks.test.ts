@@ -122,3 +122,17 @@ test('a worker takes no other job while one runs alone', async (t) => {
   await until(() => outcomes().length >= 2)
   assert.deepEqual([codes, outcomes()], [['JOB_RUNS_ALONE'], ['completed', 'completed']])
 })
+
+test('a copy that is still unsent when the lock is lost is never stored', async () => {
+  const { world, client, codes, until, disconnect } = await start()
+  let reconnect: (() => void) | undefined
+  client.work('jobs', options, () => {
+    if (reconnect !== undefined) return
+    reconnect = disconnect()
+    throw new RetryJob({ after: 0 })
+  })
+  await until(() => codes.includes('LOCK_LOST'))
+  reconnect?.()
+  await world.clock.advance(3_000)
+  assert.deepEqual(world.recordsOf(1, 'jobs.timers', 0), [])
+})
