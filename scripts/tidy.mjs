@@ -92,7 +92,7 @@ const BROKER_ORDER = [
   'redirect',
 ]
 /** The most files that may import each other, directly or indirectly. Type imports and dynamic imports count. */
-const CYCLE_FILES_MAX = 8
+const CYCLE_FILES_MAX = 6
 /** Globals that pure and ported code must not use: the pattern, a description and the replacement. */
 const BANNED = [
   [
