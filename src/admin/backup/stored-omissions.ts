@@ -23,7 +23,7 @@ const releasedSentences: readonly (readonly [RegExp, OmissionKind])[] = [
 ]
 
 export function storedOmissions(omissions: readonly Omission[]): StoredOmissions {
-  return { omissions: omissions.map((it) => it.text), omissionDetails: omissions.map(({ text: _, ...detail }) => detail) }
+  return { omissions: omissions.map((it) => it.text), omissionDetails: omissions.map(({ text: _text, ...detail }) => detail) }
 }
 
 export function hasOnlySentences({ omissionDetails }: StoredOmissions): boolean {
