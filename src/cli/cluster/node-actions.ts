@@ -1,4 +1,4 @@
-import { hasCode } from '../../network/client/admin-error.ts'
+import { AdminError, hasCode } from '../../network/client/admin-error.ts'
 import { drainBroker, type DrainOutcome, type DrainRequest, readDrainState } from '../../admin/drain.ts'
 import { isInMaintenance, isUp } from '../../admin/health/cluster-state.ts'
 import { evaluateStop, partitionList, type StopCheck } from '../../admin/health/evaluate.ts'
@@ -103,13 +103,22 @@ async function drainWhenSafe(context: Context, request: DrainRequest, flags: Wai
   const deadline = deadlineOf(context, flags)
   const remainingMs = (): Millis => deadline - client.ports.clock.mono()
   const read = () => readDrainState(client, request)
-  let leadersMoved = 0
-  for (;;) {
+  const attempt = async (): Promise<DrainOutcome> => {
     const state = await waitFor(context, { wait: remainingMs() }, read, (it) => evaluateStop(it, request.id).reasons[0]?.message ?? null)
-    const outcome = await drainBroker(clients, state, request)
-    leadersMoved += outcome.leadersMoved
-    if (outcome.safe || remainingMs() <= 0) return { ...outcome, leadersMoved }
+    return drainBroker(clients, state, request)
   }
+  let outcome = await attempt()
+  try {
+    while (!outcome.safe && remainingMs() > 0) {
+      const next = await attempt()
+      outcome = { ...next, leadersMoved: outcome.leadersMoved + next.leadersMoved }
+    }
+  } catch (error) {
+    if (!(error instanceof AdminError) || error.code === 'CANCELLED') throw error
+    // The error alone would hide that the first attempt has moved leaders and started the maintenance.
+    context.note(`Warning: the drain could not be repeated. ${error.message}`)
+  }
+  return outcome
 }
 
 function maintenanceNote(context: Context, id: NodeId): string {

@@ -157,6 +157,14 @@ test('node drain --wait waits for a broker that dies during the drain', async ()
   assert.match(String(stdout.read()), /of 1 partition off[^]*is safe to stop/)
 })
 
+test('node drain --wait reports the maintenance that it has started, although the controller fails afterwards', async () => {
+  const { world, status, stdout } = await drainWithFailure({ hold: true, wait: 10_000 })
+  await world.clock.advance(5_000)
+  world.kill(1)
+  assert.equal(await world.run(status), 2)
+  assert.match(String(stdout.read()), /of 1 partition off[^]*stays in maintenance[^]*NOT safe to stop/)
+})
+
 test('a drain notices a dedicated controller that has just stopped', async () => {
   const world = await start(4, separateRoles)
   const [id = 0, other = 0] = [1, 2, 3].filter((it) => it !== world.activeController())
