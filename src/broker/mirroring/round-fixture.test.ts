@@ -1,7 +1,8 @@
 // One round of a link between two scripted sites, for tests of states that a simulated cluster passes too briefly.
 import assert from 'node:assert/strict'
 import { ContainedErrors } from '../../base/containment.ts'
-import type { NodeId, Offset, TopicPartition } from '../../base/units.ts'
+import { sleep } from '../../base/time-slices.ts'
+import type { Millis, NodeId, Offset, TopicPartition } from '../../base/units.ts'
 import { ChangeLog } from '../../metadata/changes.ts'
 import { ConfigsImage, ResourceType } from '../../metadata/configs-image.ts'
 import { blankMirror, mirrorConfigs, type TopicMirror } from '../../metadata/mirrors.ts'
@@ -18,10 +19,12 @@ class ScriptedSite {
   /** The results of ListOffsets, by topic. */
   readonly offsets = new Map<string, Offset>()
   private readonly clusterId: string
+  private readonly clock: ManualClock
   private readonly replicas = new Map([1, 2].map((id) => [id, new Map<string, object>()]))
   private readonly handlers = new Map<number, (request: never, broker: NodeId) => object>()
 
-  constructor(clusterId: string) {
+  constructor(clusterId: string, clock: ManualClock) {
+    this.clock = clock
     this.clusterId = clusterId
     this.on(apis.describeMirrors, (_, broker) => ({ topics: [...(this.replicas.get(broker)?.values() ?? [])] }))
     this.on(apis.listGroups, () => ({ groups: [] }))
@@ -43,6 +46,10 @@ class ScriptedSite {
     }
     const replicas = [{ partition: 0, isLeader: broker === 1, leaderEpoch: 0, isReady: true, ...offsets, ...status }]
     this.replicas.get(broker)?.set(name, { ...blankMirror, name, topicId: name, partitionCount: 1, version: 1, ...topic, replicas })
+  }
+
+  sleep(delayMs: Millis): Promise<void> {
+    return sleep(this.clock, delayMs)
   }
 
   metadata() {
@@ -70,7 +77,7 @@ class ScriptedSite {
 /** The link `east` mirrors these topics, each in version 1 of its mirror state. */
 export function scriptedRound(names: readonly string[], initial: Partial<TopicMirror> = {}) {
   const clock = new ManualClock()
-  const [source, local] = [new ScriptedSite('east'), new ScriptedSite('west')]
+  const [source, local] = [new ScriptedSite('east', clock), new ScriptedSite('west', clock)]
   const configs = new ConfigsImage()
   const configure = (resourceType: ResourceType, resourceName: string, name: string, value: string) =>
     configs.set({ resourceType, resourceName, name, value }, new ChangeLog())
@@ -87,13 +94,14 @@ export function scriptedRound(names: readonly string[], initial: Partial<TopicMi
   const updates: TopicUpdate[] = []
   const image = {
     configs,
+    brokers: { all: () => [] },
     topics: { byName: (name: string) => localTopics.get(name), names: () => localTopics.keys() },
     security: { accessControlEntries: () => localAcls },
   }
   const round = {
     context: {
       ports: { clock, containedErrors: new ContainedErrors({ write: (_level, _event, text) => assert.fail(text) }) },
-      view: { image, config: { schemaRegistryListener: null, staticConfig: new Map() } },
+      view: { image, config: { listeners: [], schemaRegistryListener: null, staticConfig: new Map() } },
       identity: { clusterId: 'west' },
       local,
       updateTopics: ({ topics }: { topics: TopicUpdate[] }) => {
@@ -104,7 +112,7 @@ export function scriptedRound(names: readonly string[], initial: Partial<TopicMi
     link: { name: 'east', state: 'active', sourceClusterId: 'east', topics: names, excludedTopics: [], groups: [] },
     topics: names.map((name) => setMirror(name, initial)),
     client: source,
-    source: { clusterId: 'east', brokers: [1, 2], mirrorStates: 'known', topics: sourceTopics },
+    source: { clusterId: 'east', brokers: [1, 2], mirrorStates: 'known', topics: sourceTopics, redirect: null },
     shareGroups: new Map(),
   } as unknown as SourceRound
   return { round, clock, source, local, sourceTopics, localTopics, localAcls, updates, configure, setMirror }

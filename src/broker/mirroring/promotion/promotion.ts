@@ -110,7 +110,7 @@ export class Promotion {
 
   private async copyOffsetsAndRecheck(round: SourceRound): Promise<LinkProblem[]> {
     const [skipped, records, queues] = await Promise.all([
-      this.copyFinalOffsets(round),
+      copyFinalOffsets(round, this.deps.offsets),
       recordFindings(round),
       queueFindings(round),
       copyTransactionalIds(round, { isFinal: true }),
@@ -122,17 +122,6 @@ export class Promotion {
       ...(await redirectFindings(round)),
       ...groupFindings(skipped),
     ])
-  }
-
-  /** No broker lists a group whose coordinator is offline or moves during the listing. */
-  private async copyFinalOffsets(round: SourceRound): Promise<readonly LinkProblem[]> {
-    if (round.link.groups.length === 0) return []
-    const coordinators = async () => (await round.client.metadata([OFFSETS_TOPIC])).topics.flatMap((it) => it.partitions)
-    const epochs = new Map((await coordinators()).map((it) => [it.partitionIndex, it.leaderEpoch]))
-    const skipped = await this.deps.offsets.copy(round, { isFinal: true })
-    if ((await coordinators()).some((it) => it.leaderId < 0 || it.leaderEpoch !== epochs.get(it.partitionIndex)))
-      throw new SourceError('waiting', "The promotion waits for the source's group coordinators.")
-    return skipped
   }
 
   /** Takes the findings of a complete check, and cancels unless the operator has accepted exactly their losses. */
@@ -149,6 +138,17 @@ export class Promotion {
     if (blocker !== undefined) this.cancelReason ??= findingText(blocker)
     return withSeverity(findings, 'wait').map(waitingFor)
   }
+}
+
+/** No broker lists a group whose coordinator is offline or moves during the listing. */
+export async function copyFinalOffsets(round: SourceRound, offsets: Pick<CheckDeps['offsets'], 'copy'>): Promise<readonly LinkProblem[]> {
+  if (round.link.groups.length === 0) return []
+  const coordinators = async () => (await round.client.metadata([OFFSETS_TOPIC])).topics.flatMap((it) => it.partitions)
+  const epochs = new Map((await coordinators()).map((it) => [it.partitionIndex, it.leaderEpoch]))
+  const skipped = await offsets.copy(round, { isFinal: true })
+  if ((await coordinators()).some((it) => it.leaderId < 0 || it.leaderEpoch !== epochs.get(it.partitionIndex)))
+    throw new SourceError('waiting', "The promotion waits for the source's group coordinators.")
+  return skipped
 }
 
 /** A step can hold or fence the source after the cleanup of its cancelled promotion. The next periodic cleanup would be seconds later. */
