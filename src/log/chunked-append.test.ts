@@ -1,3 +1,6 @@
+// @tier integration
+// @needs only-cpu
+// @seconds 3
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { LogWorld, buildTestBatch, readAll } from '../sim/log-world.ts'

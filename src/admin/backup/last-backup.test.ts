@@ -1,3 +1,6 @@
+// @tier integration
+// @needs only-cpu
+// @seconds 3
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { MetricWriter } from '../../base/metrics/writer.ts'

@@ -1,3 +1,6 @@
+// @tier integration
+// @needs only-cpu
+// @seconds 4
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { encrypt } from '../../network/security/passphrase-encryption.ts'

@@ -1,4 +1,6 @@
-// @needs own-process
+// @tier integration
+// @needs own-process, only-cpu
+// @seconds 5
 import assert from 'node:assert/strict'
 import { before, test } from 'node:test'
 import { type Network, NetworkError } from '../../base/ports.ts'

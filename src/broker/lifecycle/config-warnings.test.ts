@@ -1,3 +1,6 @@
+// @tier integration
+// @needs only-cpu
+// @seconds 2
 import assert from 'node:assert/strict'
 import { readdirSync, readFileSync } from 'node:fs'
 import { test } from 'node:test'

@@ -1,3 +1,6 @@
+// @tier integration
+// @needs only-cpu
+// @seconds 6
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { type Millis, type NodeId, NO_UUID } from '../../base/units.ts'

@@ -1,3 +1,6 @@
+// @tier integration
+// @needs only-cpu
+// @seconds 3
 import assert from 'node:assert/strict'
 import { appendFileSync, existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'

@@ -1,4 +1,6 @@
-// @needs own-process
+// @tier integration
+// @needs own-process, only-cpu
+// @seconds 7
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Ports } from '../../base/ports.ts'

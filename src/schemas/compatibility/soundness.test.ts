@@ -1,3 +1,6 @@
+// @tier integration
+// @needs only-cpu
+// @seconds 4
 // Independent libraries confirm the verdicts for random schemas. Each pair differs in one random choice, so many pairs are compatible.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

@@ -1,3 +1,4 @@
+// @tier integration
 // @zookeeper full
 // Sends the same sequences of raw requests to Apache Kafka and to Odradek, and expects the same responses. Kafka's responses are stored in
 // kafka-answers.json, so the test needs no Kafka. To record them:

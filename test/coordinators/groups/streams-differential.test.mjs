@@ -1,3 +1,4 @@
+// @tier integration
 // Sends the same sequences of raw streams group requests to Apache Kafka and to Odradek, and expects the same responses. To record
 // Kafka's responses:
 //   CLUSTER=kafka node test/coordinators/groups/streams-differential.test.mjs --record

@@ -2,7 +2,7 @@
 // @needs npm-registry
 // @seconds 150
 // Follows docs/operations/upgrade.md over ssh, while an application writes and reads.
-// The full tier adds the rollback, and failed and killed runs, which the quick tier simulates.
+// The full tier adds the rollback, and failed and killed runs, which CI simulates.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { releasedArchive, releases, withoutHistory } from '../../rig/released.mjs'

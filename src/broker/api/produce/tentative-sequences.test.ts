@@ -1,3 +1,6 @@
+// @tier integration
+// @needs only-cpu
+// @seconds 2
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { NO_UUID } from '../../../base/units.ts'

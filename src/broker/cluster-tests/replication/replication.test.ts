@@ -1,3 +1,6 @@
+// @tier integration
+// @needs only-cpu
+// @seconds 7
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { NodeId } from '../../../base/units.ts'

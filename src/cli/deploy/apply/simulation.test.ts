@@ -1,3 +1,6 @@
+// @tier integration
+// @needs only-cpu
+// @seconds 9
 import assert from 'node:assert/strict'
 import { cpSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'

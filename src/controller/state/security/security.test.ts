@@ -1,3 +1,6 @@
+// @tier integration
+// @needs only-cpu
+// @seconds 5
 import assert from 'node:assert/strict'
 import { pbkdf2Sync } from 'node:crypto'
 import { describe, test } from 'node:test'

@@ -1,3 +1,6 @@
+// @tier integration
+// @needs only-cpu
+// @seconds 2
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { Prng } from '../../../base/prng.ts'

@@ -1,3 +1,6 @@
+// @tier integration
+// @needs only-cpu
+// @seconds 2
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Ticket } from '../../../../base/machine.ts'
