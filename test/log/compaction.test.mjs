@@ -290,11 +290,11 @@ test(`${commits} commits of 100 keys compact to a few KiB while the event loop k
       if (bytesByIteration[0] > 0) bytesByIteration.unshift(0)
       next = setImmediate(nextIteration)
     })
-    const spend = (bytes) => {
+    const charge = (now, bytes) => {
       bytesByIteration[0] += bytes
-      return 0
+      return now
     }
-    await clean(log, { throttle: { spend } }).finally(() => clearImmediate(next))
+    await clean(log, { throttle: { charge } }).finally(() => clearImmediate(next))
     const bytesMax = Math.max(...bytesByIteration)
     t.diagnostic(`compacted ${before} bytes to ${log.sizeBytes}, with at most ${bytesMax} bytes of I/O per event-loop iteration`)
     assert.ok(log.sizeBytes < 16 * 1024, `${log.sizeBytes} bytes`)
