@@ -36,11 +36,28 @@ export const supportedFeatures: readonly FeatureRange[] = [
   { name: STREAMS_VERSION, min: 0, max: 1 },
 ]
 
-/** A broker registers it if it applies a queue's pause and the rules for timer topics. It is never finalized. */
-export const queueControlFeature = { name: 'odradek.queue.control', minSupportedVersion: 0, maxSupportedVersion: 1 } as const
+/**
+ * Brokers register it, and it is never finalized. Level 1 is a queue's pause and the rules for timer topics.
+ * At level 2, a broker also moves delayed jobs, decides where a failed job waits, and applies a queue's rate limit.
+ */
+export const queueControlFeature = { name: 'odradek.queue.control', minSupportedVersion: 0, maxSupportedVersion: 2 } as const
 
 export function lacksQueueControl({ features }: { readonly features: readonly { readonly name: string }[] }): boolean {
   return !features.some((it) => it.name === queueControlFeature.name)
+}
+
+interface Registered {
+  readonly features: readonly { readonly name: string; readonly maxSupportedVersion: number }[]
+}
+
+export function runsTimers({ features }: Registered): boolean {
+  return features.some((it) => it.name === queueControlFeature.name && it.maxSupportedVersion >= 2)
+}
+
+/** Fenced brokers count too, because they can return and lead a queue. */
+export function brokersRunTimers({ brokers }: { readonly brokers: { all(): Iterable<Registered> } }): boolean {
+  for (const broker of brokers.all()) if (!runsTimers(broker)) return false
+  return true
 }
 
 /** The finalized levels as ApiVersions reports them: those of the metadata, and the quorum's kraft.version unless it is 0. */

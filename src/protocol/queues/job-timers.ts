@@ -10,7 +10,7 @@ export const pausedKey = 'odradek.share.paused'
 export const timerTopicSuffix = '.timers'
 export const moverGroupSuffix = ':timers'
 
-/** Numbers are decimal text. Only `attempts` and `origin` reach the queue's topic. */
+/** Numbers are decimal text. All but `delay` and `partition` reach the queue's topic. */
 export const jobHeaders = {
   /** The job is due this long after its append time. The first move replaces it with `due`. */
   delay: '__job.delay.ms',
@@ -20,7 +20,9 @@ export const jobHeaders = {
   partition: '__job.partition',
   /** The attempts that earlier copies of the job used. */
   attempts: '__job.attempts',
-  /** Identifies the job's first record. */
+  /** How often a handler has thrown `RetryJob`. */
+  retries: '__job.retries',
+  /** Identifies the job's first record, and ends with that record's timestamp. */
   origin: '__job.origin',
 } as const
 
