@@ -2,8 +2,11 @@ import { LogRateLimiter } from '../../base/log-rate-limiter.ts'
 import type { Millis } from '../../base/units.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
+import { creatableTimerTopic, mayHaveTimers, queueOfTimerName } from '../../metadata/timer-topics.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
+import { timersTag } from '../../protocol/queues/holds-timers.ts'
+import { timerTopicOf } from '../../protocol/queues/job-timers.ts'
 import type { Message } from '../../protocol/schema.ts'
 import type { RequestContext, RequestOf } from '../../network/server/handlers.ts'
 import { OFFSETS_TOPIC, SCHEMAS_TOPIC, SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC, isInternalTopic } from '../../protocol/internal-topics.ts'
@@ -40,7 +43,7 @@ export class AutoTopicCreator {
   private readonly broker: CreatorContext
   /** The bounded wait for each topic that is being created. */
   private readonly inFlight = new Map<string, Promise<void>>()
-  /** The latest failure to create each coordinator's topic. */
+  /** The latest failure to create each coordinator's topic or timer topic. */
   private readonly failures = new Map<string, { readonly retryAt: Millis; readonly warning: string; readonly limiter: LogRateLimiter }>()
 
   constructor(broker: CreatorContext) {
@@ -60,6 +63,18 @@ export class AutoTopicCreator {
     return new Set([...wanted.slice(capacity), ...names.filter((name) => this.inFlight.has(name))])
   }
 
+  /** Resolves within `creationWaitMsMax`, with whether this broker knows a usable timer topic by then. */
+  async createTimerTopic(queue: string): Promise<boolean> {
+    const name = timerTopicOf(queue)
+    if (this.broker.image.topics.byName(name) === undefined && this.mayHaveTimers(queue)) await this.createMissing([name], null)
+    return this.broker.image.topics.byName(name) !== undefined && this.mayHaveTimers(queue)
+  }
+
+  /** Whether the queue has a usable timer topic, or can get one. */
+  mayHaveTimers(queue: string): boolean {
+    return mayHaveTimers(this.broker.image, queue, this.broker.config.transactionStateLogReplicationFactor)
+  }
+
   private start(names: readonly string[], context: RequestContext | null): void {
     if (names.length === 0) return
     const creation = this.create(names, context)
@@ -70,13 +85,19 @@ export class AutoTopicCreator {
   }
 
   private isCreatable(name: string): boolean {
-    if (coordinatorTopics.has(name)) return this.broker.clock.mono() >= (this.failures.get(name)?.retryAt ?? -Infinity)
+    if (this.broker.clock.mono() < (this.failures.get(name)?.retryAt ?? -Infinity)) return false
+    if (coordinatorTopics.has(name)) return true
+    const queue = queueOfTimerName(this.broker.image, name)
+    if (queue !== null) return this.mayHaveTimers(queue)
     return isValidTopicName(name) && !isInternalTopic(name) && name !== clusterMetadataTopic
   }
 
   private async create(names: readonly string[], context: RequestContext | null): Promise<void> {
-    const { config } = this.broker
-    const topics = names.map((name) => creatableTopic(name, config))
+    const { config, image } = this.broker
+    const topics = names.map((name) => {
+      const queue = queueOfTimerName(image, name)
+      return queue === null ? creatableTopic(name, config) : { ...creatableTimerTopic(image, queue), ...timersTag }
+    })
     const request = { topics, timeoutMs: config.requestTimeoutMs, validateOnly: false }
     const outcome =
       context === null
@@ -117,7 +138,8 @@ export class AutoTopicCreator {
 
   private warn(name: string, why: string): void {
     const text = `${name}: ${why}`
-    if (coordinatorTopics.has(name) && this.throttleWarning(name, text)) return
+    const isThrottled = coordinatorTopics.has(name) || queueOfTimerName(this.broker.image, name) !== null
+    if (isThrottled && this.throttleWarning(name, text)) return
     this.broker.log.write('warn', 'auto-create-failed', `Auto topic creation failed for ${text}`)
   }
 

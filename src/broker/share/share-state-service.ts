@@ -14,11 +14,12 @@ type Context = Pick<BrokerContext, 'ports' | 'config' | 'view' | 'links' | 'sett
 export class ShareStateService {
   readonly coordinator: ShareCoordinator
   readonly persister: CoordinatorPersister
+  readonly topicCreator: AutoTopicCreator
   private readonly channel: BrokerChannel
 
   constructor(context: Context, controller: ControllerRequests, options: CoordinatorOptions) {
     const { ports, config, view } = context
-    const topicCreator = new AutoTopicCreator({
+    this.topicCreator = new AutoTopicCreator({
       ...ports,
       controller,
       get image() {
@@ -38,7 +39,7 @@ export class ShareStateService {
       ...ports,
       brokerId: config.nodeId,
       image: () => view.image,
-      createStateTopic: () => void topicCreator.createMissing([SHARE_STATE_TOPIC], null),
+      createStateTopic: () => void this.topicCreator.createMissing([SHARE_STATE_TOPIC], null),
       send: (brokerId, batch, timeoutMs) =>
         brokerId === config.nodeId
           ? Promise.all(batch.requests.map((it) => this.coordinator.submit(it)))

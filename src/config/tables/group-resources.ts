@@ -17,6 +17,10 @@ export const groupResourcesRows: readonly ConfigKey[] = [
     does: 'Time without a heartbeat after which a member is removed from the group.',
   }),
   // Internal, so that tools which copy every described config to a Kafka cluster keep working.
+  boolean('odradek.queue.timers.auto.create.enable', true, 'low', {
+    internal: true,
+    does: "Brokers create the queue's topic `QUEUE.timers` when a job first has to wait there. An existing timer topic stays in use.",
+  }),
   boolean('odradek.share.paused', false, 'medium', {
     internal: true,
     does: 'The share group gets no records. Its members can still finish the records that they hold.',

@@ -1,0 +1,45 @@
+// The conditions under which a queue gets its timer topic on first use.
+import { deadLetterTopicOf } from '../config/dead-letter-configs.ts'
+import { TRANSACTIONS_TOPIC } from '../protocol/internal-topics.ts'
+import { jobDelaysKey, timerPartitionCount, timersKey, timerTopicOf, timerTopicSuffix } from '../protocol/queues/job-timers.ts'
+import { timerTopicConfigs } from '../protocol/queues/timer-topic-configs.ts'
+import { isValidTopicName } from '../protocol/topic-names.ts'
+import { ResourceType } from './configs-image.ts'
+import type { ClusterImage } from './image.ts'
+import { isWritable, mirrorOf } from './mirrors.ts'
+import { targetReplicas } from './partition-image.ts'
+import { brokersRunTimers } from './supported-features.ts'
+
+/** The queue whose timer topic would have this name, or null. The group's settings are a queue's first and last part, so they decide. */
+export function queueOfTimerName({ configs }: ClusterImage, topic: string): string | null {
+  if (!topic.endsWith(timerTopicSuffix)) return null
+  const queue = topic.slice(0, -timerTopicSuffix.length)
+  return deadLetterTopicOf(configs.of(ResourceType.GROUP, queue)) === null ? null : queue
+}
+
+/**
+ * Whether jobs can wait in the queue's timer topic, which exists or may be created now.
+ * A move is a transaction, so brokers pass their `transaction.state.log.replication.factor`.
+ */
+export function mayHaveTimers(image: ClusterImage, queue: string, transactionReplicas = 1): boolean {
+  const { topics, configs } = image
+  const name = timerTopicOf(queue)
+  const group = configs.of(ResourceType.GROUP, queue)
+  if (topics.byName(queue) === undefined || deadLetterTopicOf(group) === null || !brokersRunTimers(image)) return false
+  if (group.get('share.isolation.level')?.trim() !== 'read_committed' || !isWritable(mirrorOf(image, queue))) return false
+  if (topics.byName(TRANSACTIONS_TOPIC) === undefined && transactionReplicas > [...image.brokers.all()].length) return false
+  if (topics.byName(name) !== undefined) return configs.ofTopic(name).has(timersKey) && isWritable(mirrorOf(image, name))
+  return isValidTopicName(name) && group.get(jobDelaysKey)?.trim().toLowerCase() !== 'false'
+}
+
+/** The entry of a CreateTopics request. */
+export function creatableTimerTopic({ topics, configs }: ClusterImage, queue: string) {
+  const first = topics.byName(queue)?.partitions[0]
+  return {
+    name: timerTopicOf(queue),
+    numPartitions: timerPartitionCount,
+    replicationFactor: first === undefined ? -1 : targetReplicas(first).length,
+    assignments: [],
+    configs: timerTopicConfigs(configs.ofTopic(queue)),
+  } as const
+}
