@@ -10,7 +10,7 @@ import { isDate } from '../schemas/plain-values.ts'
 import { timerHeader, withoutTimerHeaders } from './records/timer-record.ts'
 import type { RawHeader, RecordToProduce } from './records/topic-record.ts'
 import type { OutgoingRecord } from './types.ts'
-import { isOrigin } from './worker/job-origin.ts'
+import { isOrigin } from '../protocol/queues/job-origin.ts'
 
 /** The place and the time header of a delayed job. */
 export interface Schedule {

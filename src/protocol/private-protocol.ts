@@ -456,6 +456,26 @@ export const privateFields = {
     sender: 'broker',
     meaning: 'The queue has a timer topic, so the worker moves its delayed jobs. It names the dead-letter topic.',
   },
+  WaitQuery: {
+    messages: ['ShareFetchRequest', 'ShareAcknowledgeRequest'],
+    sender: 'worker',
+    meaning: 'Asks for LeaderWaits and DueTimes.',
+  },
+  LeaderWaits: {
+    messages: ['ShareFetchResponse', 'ShareAcknowledgeResponse'],
+    sender: 'broker',
+    meaning: 'The leader decides where a failed job waits. It says whether it takes NotBefore, and whether the worker must move jobs.',
+  },
+  NotBefore: {
+    messages: ['ShareAcknowledgeRequest'],
+    sender: 'worker',
+    meaning: 'The delays of released jobs whose handlers threw RetryJob. These releases use no attempt.',
+  },
+  DueTimes: {
+    messages: ['ShareFetchResponse'],
+    sender: 'broker',
+    meaning: "The topic's delivery delay, and the due times of acquired jobs that waited in the leader's memory.",
+  },
   BrokerTime: {
     messages: ['ConsumerGroupHeartbeatResponse'],
     sender: 'broker',

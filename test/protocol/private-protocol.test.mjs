@@ -130,6 +130,10 @@ const pinnedTags = {
   TimerTopic: 22_572,
   HoldsTimers: 22_573,
   SlowReads: 22_580,
+  WaitQuery: 22_600,
+  LeaderWaits: 22_601,
+  NotBefore: 22_602,
+  DueTimes: 22_603,
   TransactionNumber: 23_175,
   Resent: 23_176,
 }

@@ -5,8 +5,8 @@ import type { AssignedPartition } from '../consumer/types.ts'
 import type { IncomingRecord, JobOutcome } from '../types.ts'
 import type { AnyRecord } from '../values.ts'
 import type { AcquiredRecord } from './acquired-records.ts'
-import { usedAttemptsOf } from './job-copies.ts'
-import { idempotencyKeyOf } from './job-origin.ts'
+import { usedAttemptsOf } from '../../protocol/queues/job-headers.ts'
+import { idempotencyKeyOf } from '../../protocol/queues/job-origin.ts'
 
 /**
  * An offset whose lock a share session holds.

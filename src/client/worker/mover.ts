@@ -16,7 +16,7 @@ import { HandlerScope } from '../handler-scope.ts'
 import type { ProducerOptions } from '../records/producer.ts'
 import { dueTimeOf, readTimerHeader, withDueTime, withoutTimerHeaders } from '../records/timer-record.ts'
 import type { ConsumedRecord, RecordToProduce } from '../records/topic-record.ts'
-import { headersWithOrigin } from './job-origin.ts'
+import { headersWithOrigin } from '../../protocol/queues/job-origin.ts'
 import { lostOffsetCheck } from './lost-mover-offsets.ts'
 
 export interface MovedQueue {

@@ -21,7 +21,9 @@ import { DetachedJobs } from './detached-jobs.ts'
 import { GroupStart } from './group-start.ts'
 import { type HeldJob, identityOf, placeOf, RunningJob } from './held-job.ts'
 import { InitializedPartitions } from './initialized-partitions.ts'
-import { delayedCopyOf, timerBackoffMs, withoutJobHeaders } from './job-copies.ts'
+import { delayedCopyOf } from '../../protocol/queues/job-copies.ts'
+import { withoutJobHeaders } from '../../protocol/queues/job-headers.ts'
+import { timerBackoffMs } from './job-copies.ts'
 import { runMover } from './mover.ts'
 import { MoverSwitch } from './mover-switch.ts'
 import { missingQueuePauseMs, QueueCheck, QueueWarnings, type Subscription } from './queue-check.ts'
@@ -565,7 +567,8 @@ export class Worker {
     const topic = timerTopicOf(job.at.topic)
     job.copying = new AbortController()
     try {
-      await this.deps.producer.send(topic, delayedCopyOf(job.record, delayMs, job.attempt - (isRequested ? 1 : 0)), job.copying.signal)
+      const wait = { delayMs, usedAttempts: job.attempt - (isRequested ? 1 : 0), isRequested }
+      await this.deps.producer.send(topic, delayedCopyOf(job.record, wait), job.copying.signal)
     } catch (cause) {
       const text = `Cannot write ${placeOf(job)} to topic ${topic}, so it counts as a failed attempt: ${messageOf(cause)}`
       const failure = new OdradekError('DELAY_FAILED', text, { cause })

@@ -24,6 +24,30 @@ export const queueTimersField = new PrivateField('QueueTimers', {
   retryBackoffMaxMs: int64('0+'),
 })
 
+/** Beside `queueQueryField`: the worker can leave all waits to the leader, and asks for `leaderWaitsField`. */
+export const waitQueryField = new PrivateField('WaitQuery', {})
+
+/** Beside `queueStatusField`, if the leader decides where a failed job waits. The worker then writes no copies. */
+export const leaderWaitsField = new PrivateField('LeaderWaits', {
+  /** The group is a queue that has a timer topic or can get one, so the jobs of its own topic can have `notBeforeField`. */
+  takesNotBefore: bool('0+'),
+  /** The queue has a timer topic, and the brokers do not move its jobs. */
+  needsMover: bool('0+'),
+})
+
+/** In ShareAcknowledge: these releases are `RetryJob`. They use no attempt, and succeed when the job is stored in the timer topic. */
+export const notBeforeField = new PrivateField('NotBefore', {
+  jobs: structs('0+', { topicId: uuid('0+'), partition: int32('0+'), offset: int64('0+'), delayMs: int64('0+') }),
+})
+
+/** In a partition of a ShareFetch response, after `waitQueryField`. */
+export const dueTimesField = new PrivateField('DueTimes', {
+  /** The topic's delivery delay. It counts from the timestamp of a record without a due time. */
+  delayMs: int64('0+'),
+  /** The acquired jobs that waited in the leader's memory, with epoch milliseconds. */
+  jobs: structs('0+', { offset: int64('0+'), dueAt: int64('0+') }),
+})
+
 /** In the ConsumerGroupHeartbeat responses of a mover group: the coordinator's wall-clock time. */
 export const brokerTimeField = new PrivateField('BrokerTime', { now: int64('0+') })
 
