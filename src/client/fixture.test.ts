@@ -1,6 +1,8 @@
 // The simulated cluster and the clients of this directory's tests.
+import type { TestContext } from 'node:test'
 import { SimulatedProcess } from '../base/simulated-process.ts'
 import type { Millis } from '../base/units.ts'
+import { queueControlFeature } from '../metadata/supported-features.ts'
 import { alterConfigs } from '../network/client/configs.ts'
 import { apis } from '../protocol/apis.ts'
 import { ClusterWorld, type ClusterWorldOptions } from '../sim/cluster-world.ts'
@@ -41,6 +43,13 @@ function propertiesFor(brokers: number): Settings {
       [`${it}.replication.factor`, String(brokers)],
     ]),
   )
+}
+
+/** Brokers that start later in this test register as release 0.6.0, so no leader decides where a job waits. */
+export function useOlderBrokers(t: TestContext): void {
+  const { maxSupportedVersion } = queueControlFeature
+  Object.assign(queueControlFeature, { maxSupportedVersion: 1 })
+  t.after(() => Object.assign(queueControlFeature, { maxSupportedVersion }))
 }
 
 export async function startCluster({ brokers = 1, properties, limitMs = 60_000, ...options }: ClusterOptions = {}) {

@@ -315,8 +315,8 @@ export interface WorkerOptions {
    */
   readonly rateLimit?: { readonly max: number; readonly per: Duration } | undefined
   /**
-   * Whether this worker also moves delayed jobs to the queue when they are due. Default: true.
-   * Set false if handlers block the event loop for seconds. Another worker or `odradek queue timers` must then move them.
+   * Brokers move delayed jobs to the queue when they are due. If they run release 0.6.0 or have that switched off, workers do it instead.
+   * False exempts this worker, for example because its handlers block the event loop for seconds. Default: true.
    */
   readonly moveTimers?: boolean | undefined
   /** Closes the worker. */
@@ -328,6 +328,12 @@ export interface WorkerOptions {
 export type Job<T extends TopicRef = string> = RecordOf<T> & {
   /** Counts from 1. */
   readonly attempt: number
+  /** When the job was sent, in epoch milliseconds. Delays and retries keep it, and `queue retry` assigns a new one. */
+  readonly timestamp: number
+  /** When this run became due, in epoch milliseconds: the end of its delay or back-off, or else `timestamp`. */
+  readonly dueAt: number
+  /** The number of earlier runs that ended with `RetryJob`. */
+  readonly retries: number
   /** The same in every run of this job, also if a delay or a retry gives it a new offset. `queue retry` assigns a new one. */
   readonly idempotencyKey: string
   /** Aborts when the result no longer counts: the job's lock is lost, or the call or `close` has timed out. */
@@ -336,7 +342,7 @@ export type Job<T extends TopicRef = string> = RecordOf<T> & {
   readonly closing: AbortSignal
 }
 
-/** `returned`: the job went back without using an attempt. `delayed`: a copy waits in the timer topic, after `RetryJob` or for a long back-off. */
+/** `returned`: the job went back without using an attempt. `delayed`: it waits after `RetryJob`, or for a long back-off on release 0.6.0. */
 export type JobOutcome = 'completed' | 'retried' | 'rejected' | 'returned' | 'delayed'
 
 export interface Worker {

@@ -3,6 +3,9 @@ import { grouped } from '../../base/grouped.ts'
 import { type Offset, partitionName, type Uuid } from '../../base/units.ts'
 import { type AdminError, brokerError } from '../../network/client/admin-error.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
+import { notBeforeField } from '../../protocol/queues/queue-fields.ts'
+import type { Tagged } from '../../protocol/schema.ts'
+import { unstartedField } from '../../protocol/share-returns.ts'
 import type { HeldJob } from './held-job.ts'
 
 export interface PartitionResult {
@@ -24,14 +27,32 @@ export function nextRequest(jobs: readonly HeldJob[]): readonly HeldJob[] {
   return first?.isSuspect === true ? [first, ...others.filter((it) => it.at !== first.at)] : others
 }
 
+/** The outcomes that can share a request with the first one. */
+export function compatibleOutcomes(jobs: readonly HeldJob[]): readonly HeldJob[] {
+  // A partition has one result, so a copy that the leader cannot store would leave the other outcomes unconfirmed.
+  const alike = jobs.filter((it) => (it.notBeforeMs === null) === (jobs[0]?.notBeforeMs === null))
+  // One flag says for a whole request that its released jobs are unstarted.
+  const firstRelease = alike.find((it) => it.outcome === 'returned' || it.outcome === 'retried')
+  const excluded = firstRelease?.outcome === 'returned' ? 'retried' : 'returned'
+  return alike.filter((it) => it.outcome !== excluded)
+}
+
+/** The private fields that say why the jobs are released. */
+export function releaseFieldsOf(jobs: readonly HeldJob[]): Tagged {
+  const idOf = ({ at: { topicId, partition }, offset }: HeldJob) => ({ topicId, partition, offset })
+  if (jobs.some((it) => it.notBeforeMs !== null))
+    return notBeforeField.write({ jobs: jobs.map((it) => ({ ...idOf(it), delayMs: it.notBeforeMs ?? 0 })) })
+  return jobs.some((it) => it.outcome === 'returned') ? unstartedField.write({}) : {}
+}
+
 export function byTopic<T extends { readonly topicId: Uuid }, Entry>(items: readonly T[], entryOf: (item: T) => Entry) {
   return [...grouped(items, (it) => it.topicId)].map(([topicId, own]) => ({ topicId, partitions: own.map(entryOf) }))
 }
 
 export function batchesOf(jobs: readonly HeldJob[], isRenewal: boolean) {
   const batches: { firstOffset: Offset; lastOffset: Offset; acknowledgeTypes: [number] }[] = []
-  for (const { offset, outcome } of jobs.toSorted((a, b) => a.offset - b.offset)) {
-    const type = acknowledgeTypes[isRenewal ? 'renew' : outcome]
+  for (const { offset, outcome, notBeforeMs } of jobs.toSorted((a, b) => a.offset - b.offset)) {
+    const type = acknowledgeTypes[isRenewal ? 'renew' : notBeforeMs === null ? outcome : 'retried']
     const last = batches.at(-1)
     if (last?.lastOffset === offset - 1 && last.acknowledgeTypes[0] === type) last.lastOffset = offset
     else batches.push({ firstOffset: offset, lastOffset: offset, acknowledgeTypes: [type] })

@@ -27,12 +27,10 @@ test('an offset between batches is a gap, but one in a corrupt or missing batch 
   )
 })
 
-test('a batch that arrives again is not decoded again, and a handler cannot change it', () => {
+test('a batch that arrives again is not decoded again', () => {
   const batch = batchAt(0, 'a', 'b')
   const records = new AcquiredRecords(at)
-  const first = records.reader(batch)(0)
-  assert.ok(first !== null && !(first instanceof Error))
-  first.value?.fill('x')
+  assert.equal(textOf(records.reader(batch)(0)), 'a')
   const read = records.reader(corrupted(batch))
   assert.deepEqual([textOf(read(0)), textOf(read(1))], ['a', 'b'])
 })

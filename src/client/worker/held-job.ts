@@ -1,12 +1,12 @@
 import { assert } from '../../base/assert.ts'
 import { OdradekError } from '../../base/odradek-error.ts'
-import { type Millis, type Offset, partitionName } from '../../base/units.ts'
+import { type Millis, type Offset, partitionName, type Timestamp } from '../../base/units.ts'
+import { readJobHeader, retriesOf, usedAttemptsOf } from '../../protocol/queues/job-headers.ts'
+import { firstTimestampOf, idempotencyKeyOf, isOrigin } from '../../protocol/queues/job-origin.ts'
 import type { AssignedPartition } from '../consumer/types.ts'
 import type { IncomingRecord, JobOutcome } from '../types.ts'
-import type { AnyRecord } from '../values.ts'
+import { type AnyRecord, copyOf } from '../values.ts'
 import type { AcquiredRecord } from './acquired-records.ts'
-import { usedAttemptsOf } from '../../protocol/queues/job-headers.ts'
-import { idempotencyKeyOf } from '../../protocol/queues/job-origin.ts'
 
 /**
  * An offset whose lock a share session holds.
@@ -14,14 +14,18 @@ import { idempotencyKeyOf } from '../../protocol/queues/job-origin.ts'
  *   waiting → decoding → running → finished → sent → over
  *   waiting, decoding → finished    it is returned, or has no record to run
  *   sent → finished                 the broker has not applied the request, or the job is detached
+ *   finished → running              its leader does not take `notBeforeMs`
  *   any but sent → over             the lock is lost
  */
 export class HeldJob {
   state: 'waiting' | 'decoding' | 'running' | 'finished' | 'sent' | 'over' = 'waiting'
   /** `gap` is for an offset without a record. */
   outcome: JobOutcome | 'gap' = 'gap'
-  /** The cause of the outcome `retried` or `rejected`. */
+  /** The cause of the outcome `retried`, `rejected` or `delayed`. */
   error: unknown = undefined
+  /** With the outcome `delayed`: the wait that the release asks for. Null if the worker has stored a copy itself. */
+  notBeforeMs: Millis | null = null
+  dueAt: Timestamp = 0
   /** The broker refused a request with this job and others, without saying which of them it does not hold. */
   isSuspect = false
   /** The member id of its session. Null while the job is one of the `DetachedJobs`. */
@@ -33,12 +37,15 @@ export class HeldJob {
   readonly deliveryCount: number
   /** Includes the attempts of the job's earlier copies. */
   readonly attempt: number
-  readonly record: AcquiredRecord | null
+  /** Null for a gap or an unreadable batch, and after the job is over. */
+  record: AcquiredRecord | null
   /** When the request that took or renewed the lock was sent. The broker's lock starts later, so it also ends later. */
   lockedAt: Millis
   expiresAt: Millis
   /** Cancels the send of the job's delayed copy. */
   copying: AbortController | null = null
+  private key: string | null = null
+  private ownsRecord = false
   private controller: AbortController | null = null
   private closeController: AbortController | null = null
 
@@ -72,6 +79,17 @@ export class HeldJob {
   get needsClaim(): boolean {
     if (this.state === 'finished') return this.record !== null && this.outcome !== 'returned'
     return this.state === 'running' || (this.state === 'waiting' && this.alone === 'claimed')
+  }
+
+  /** Equal for all deliveries and copies of a job, also at the second site. */
+  get idempotencyKey(): string {
+    return (this.key ??= this.record === null ? '' : idempotencyKeyOf(this.record))
+  }
+
+  /** A long job must not keep a whole response in memory. */
+  releaseResponse(): void {
+    if (!this.ownsRecord) this.record &&= copyOf(this.record)
+    this.ownsRecord = true
   }
 
   /** Created on demand, because a signal costs more than the rest of a job. */
@@ -114,6 +132,8 @@ export class RunningJob implements AnyRecord {
   readonly headers: IncomingRecord['headers']
   readonly rawHeaders: IncomingRecord['rawHeaders']
   readonly attempt: number
+  readonly dueAt: number
+  readonly retries: number
   /** A spread or a clone would drop a getter, and all such jobs would share the key `undefined`. */
   readonly idempotencyKey: string
   /** Hidden from `JSON.stringify` and `console.log`. */
@@ -124,13 +144,15 @@ export class RunningJob implements AnyRecord {
     this.topic = record.topic
     this.partition = record.partition
     this.offset = record.offset
-    this.timestamp = record.timestamp
+    this.timestamp = firstTimestampOf(held.record)
     this.key = record.key
     this.value = record.value
     this.headers = record.headers
     this.rawHeaders = record.rawHeaders
     this.attempt = held.attempt
-    this.idempotencyKey = idempotencyKeyOf(held.record)
+    this.dueAt = held.dueAt
+    this.retries = retriesOf(held.record)
+    this.idempotencyKey = held.idempotencyKey
     this.#held = held
   }
 
@@ -147,12 +169,11 @@ export function placeOf({ at, offset }: HeldJob): string {
   return `the job of ${partitionName(at.topic, at.partition)} at offset ${offset}`
 }
 
-/**
- * Equal for all deliveries of a job. It has the topic's name, because the id differs at the second site.
- * The timestamp distinguishes another job at the same offset, after a truncation or in a recreated topic.
- */
-export function identityOf({ at, offset, record }: HeldJob): string {
-  return `${partitionName(at.topic, at.partition)} ${offset} ${record?.timestamp}`
+/** The due time of a record's first delivery. The topic's delay does not apply again to the copy of a job that has run. */
+export function firstDueTimeOf({ headers, timestamp }: AcquiredRecord, topicDelayMs: Millis): Timestamp {
+  // The `queue retry` of release 0.6.0 removes the origin, but keeps the due time.
+  if (!headers.some(isOrigin)) return Number(timestamp) + topicDelayMs
+  return (readJobHeader(headers, 'due') ?? Number(timestamp)) + (readJobHeader(headers, 'attempts') === null ? topicDelayMs : 0)
 }
 
 export function lockLost(job: HeldJob, reason: string): OdradekError {

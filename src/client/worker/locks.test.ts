@@ -5,10 +5,12 @@ import { createQueue } from '../../admin/queues/create-queue.ts'
 import { sleep } from '../../base/time-slices.ts'
 import { ClusterView } from '../../network/client/cluster-view.ts'
 import { clientApis } from '../../protocol/client-apis.ts'
+import { jobHeader } from '../../protocol/queues/job-headers.ts'
 import type { Tagged } from '../../protocol/schema.ts'
 import { claimResultsField } from '../../protocol/share-claims.ts'
-import { startCluster } from '../fixture.test.ts'
+import { startCluster, useOlderBrokers } from '../fixture.test.ts'
 import { Producer } from '../records/producer.ts'
+import type { Job } from '../types.ts'
 import { RetryJob } from './retry-job.ts'
 
 const lockMs = 2_000
@@ -21,17 +23,18 @@ async function start() {
     properties: { 'group.share.min.record.lock.duration.ms': String(lockMs) },
     limitMs: 10_000,
   })
-  await run(createQueue(admin, { name: 'jobs', backoffMs: 61_000 }))
+  await run(createQueue(admin, { name: 'jobs', backoffMs: 61_000, jobDelays: true }))
   await configure('group', 'jobs', { 'share.record.lock.duration.ms': String(lockMs) })
   const app = await open({ place: 'app' })
   await run(app.client.send('jobs', { value: 'job' }))
   const outcomes = () => app.events.flatMap((it) => (it.type === 'job-settled' ? it.outcome : []))
   const disconnect = () => world.network.addRule({ from: 'app', action: 'reject' })
-  return { ...app, world, until, outcomes, disconnect }
+  return { ...app, world, until, configure, outcomes, disconnect }
 }
 
 for (const isDetached of [false, true]) {
   test(`a job ${isDetached ? 'without' : 'with'} a session gets no delayed copy after a handler has blocked beyond its lock`, async (t) => {
+    useOlderBrokers(t)
     const { client, host, codes, until, disconnect } = await start()
     const send = t.mock.method(Producer.prototype, 'send')
     client.work('jobs', options, async () => {
@@ -83,11 +86,32 @@ test('a handler does not start after its codec has blocked beyond the lock', asy
   assert.deepEqual(calls, ['decode'])
 })
 
-test('a job whose call has timed out and still runs gets no copy, which could start beside it', async () => {
-  const { client, until, outcomes } = await start()
-  client.work('jobs', { ...options, timeout: 100 }, () => never)
-  await until(() => outcomes().length > 0)
-  assert.deepEqual(outcomes(), ['retried'])
+test('the copy of a job does not start beside its call that has timed out, but another job with its origin does', async () => {
+  const { world, client, until, outcomes } = await start()
+  const runs: Job[] = []
+  client.work('jobs', { ...options, timeout: 100 }, (job) => runs.push(job) > 1 || never)
+  await until(() => outcomes().length === 1)
+  const headers = [jobHeader('origin', `0-0-${runs[0]?.timestamp}`)]
+  const producer = new Producer(new ClusterView(world.admin()), {})
+  for (const value of ['job', 'other']) await world.run(producer.send('jobs', { key: null, value: Buffer.from(value), headers }))
+  await until(() => outcomes().length === 3)
+  assert.deepEqual(
+    runs.map((it) => String(it.value)),
+    ['job', 'other'],
+  )
+})
+
+test('a handler that changes its buffers does not change the next attempt', async () => {
+  const { client, until, configure } = await start()
+  await configure('group', 'jobs', { 'odradek.share.retry.backoff.ms': '0' })
+  const values: string[] = []
+  client.work('jobs', options, ({ value, attempt }) => {
+    values.push(String(value))
+    value?.fill('x')
+    assert.equal(attempt, 3)
+  })
+  await until(() => values.length === 3)
+  assert.deepEqual(values, ['job', 'job', 'job'])
 })
 
 test('a job does not run again if a fetch that began before its confirmation delivers it', async (t) => {
@@ -123,7 +147,8 @@ test('a worker takes no other job while one runs alone', async (t) => {
   assert.deepEqual([codes, outcomes()], [['JOB_RUNS_ALONE'], ['completed', 'completed']])
 })
 
-test('a copy that is still unsent when the lock is lost is never stored', async () => {
+test('a copy that is still unsent when the lock is lost is never stored', async (t) => {
+  useOlderBrokers(t)
   const { world, client, codes, until, disconnect } = await start()
   let reconnect: (() => void) | undefined
   client.work('jobs', options, () => {

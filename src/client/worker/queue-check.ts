@@ -7,7 +7,13 @@ import { wireResource } from '../../network/client/configs.ts'
 import type { ClusterView } from '../../network/client/cluster-view.ts'
 import { clientApis } from '../../protocol/client-apis.ts'
 import { ErrorCode, isRetriable } from '../../protocol/errors.ts'
-import { queueQueryField, queueStatusField, queueTimersField } from '../../protocol/queues/queue-fields.ts'
+import {
+  leaderWaitsField,
+  queueQueryField,
+  queueStatusField,
+  queueTimersField,
+  waitQueryField,
+} from '../../protocol/queues/queue-fields.ts'
 import type { Tagged } from '../../protocol/schema.ts'
 import { queueFeaturesField } from '../../protocol/share-returns.ts'
 
@@ -85,6 +91,8 @@ export class QueueCheck {
   status: QueueStatus | null = null
   /** Null if the queue has no timer topic. */
   timers: ReturnType<typeof queueTimersField.read> = null
+  /** Null if the leader does not decide where a job waits. */
+  waits: ReturnType<typeof leaderWaitsField.read> = null
   /** The worker needs a queue, and the broker has none. */
   isMissing = false
   private readonly view: ClusterView
@@ -104,13 +112,26 @@ export class QueueCheck {
     return !this.subscription.needsQueue || (!this.isMissing && (this.status !== null || this.hasFetched))
   }
 
+  /** The dead-letter topic for the worker's mover. Null if the queue needs none. */
+  get moverDeadLetterTopic(): string | null {
+    return this.waits?.needsMover === false ? null : (this.timers?.deadLetterTopic ?? null)
+  }
+
+  isOwnTopic(topic: string): boolean {
+    return topic === this.subscription.group
+  }
+
+  takesNotBefore(topic: string): boolean {
+    return this.waits?.takesNotBefore === true && this.isOwnTopic(topic)
+  }
+
   /** `describe` must precede the next fetch. */
   isStale(now: Millis): boolean {
     return now >= this.describeAt && (this.subscription.needsQueue || this.hasFetched)
   }
 
   withQuery<Body extends object>(body: Body): Body {
-    return { ...body, ...queueQueryField.write(this.subscription, body) }
+    return { ...body, ...waitQueryField.write({}, queueQueryField.write(this.subscription, body)) }
   }
 
   /** Null asks any broker. */
@@ -144,6 +165,7 @@ export class QueueCheck {
   onResponse(response: Tagged): void {
     const status = queueStatusField.read(response)
     if (status === null) return
+    this.waits = leaderWaitsField.read(response)
     this.timers = queueTimersField.read(response)
     this.describeAt = Infinity
     this.onStatus(status)

@@ -7,14 +7,25 @@ import type { ClusterView } from '../../network/client/cluster-view.ts'
 import { clientApis } from '../../protocol/client-apis.ts'
 import { ErrorCode, isRetriable } from '../../protocol/errors.ts'
 import type { ShareFetchResponse } from '../../protocol/messages/share-fetch.ts'
+import { dueTimesField } from '../../protocol/queues/queue-fields.ts'
 import { ClaimResult, claimResultsField, workerClaimsField } from '../../protocol/share-claims.ts'
 import { queueFeaturesField, unstartedField } from '../../protocol/share-returns.ts'
 import type { Retries } from '../consumer/retries.ts'
 import type { AssignedPartition } from '../consumer/types.ts'
-import { batchesOf, byPartition, byTopic, isAboutOneJob, nextRequest, type PartitionResult, resultsOf } from './acknowledgements.ts'
+import {
+  batchesOf,
+  byPartition,
+  byTopic,
+  compatibleOutcomes,
+  isAboutOneJob,
+  nextRequest,
+  type PartitionResult,
+  releaseFieldsOf,
+  resultsOf,
+} from './acknowledgements.ts'
 import { AcquiredRecords } from './acquired-records.ts'
 import type { DetachedJobs, JobHooks } from './detached-jobs.ts'
-import { HeldJob, lockLost, placeOf } from './held-job.ts'
+import { firstDueTimeOf, HeldJob, lockLost, placeOf } from './held-job.ts'
 import { deadJobError, isFatal, withinErrorLimit, withJobErrors } from './job-errors.ts'
 import { missingQueuePauseMs, QueueCheck, type QueueWarnings } from './queue-check.ts'
 import { SessionEpochs, type Ticket } from './session-epochs.ts'
@@ -28,6 +39,8 @@ export interface SessionHooks extends JobHooks {
   readonly onJobs: (session: ShareSession, jobs: readonly HeldJob[]) => void
   /** The session now holds a job that was detached. */
   readonly onClaimed: (session: ShareSession, job: HeldJob) => void
+  /** The job is running again, because its leader would ignore its `notBeforeMs`. */
+  readonly onReopened: (session: ShareSession, job: HeldJob) => void
   readonly hasRunningJobs: () => boolean
   readonly onError: (error: OdradekError) => void
   readonly warn: (error: OdradekError) => void
@@ -211,8 +224,6 @@ export class ShareSession {
     job.state = 'finished'
     job.outcome = outcome
     job.error = error
-    // The broker counts only the deliveries of this copy.
-    if (job.attempt > job.deliveryCount && isFatal(job, this.queue.status)) job.outcome = 'rejected'
     // Without the queue, the broker would drop the job.
     if (this.queue.isMissing && this.hasQueueFeatures && isFatal(job, this.queue.status)) job.outcome = 'returned'
     if (job.holder !== null) this.outbox.push(job)
@@ -237,6 +248,7 @@ export class ShareSession {
       else if (job.state !== 'sent') this.watchLock(job)
       if (job.isOpen && now >= job.lockedAt + this.renewalMs / 2) due.push(job)
     }
+    for (const job of due) job.releaseResponse()
     if (mayRenew && now >= this.renewAt) this.onMain(this.renew(nextRequest(due), now))
   }
 
@@ -433,6 +445,8 @@ export class ShareSession {
     this.setRenewalMs(lockMs)
     const detached = this.hooks.detached.all()
     const read = partition.records.reader(fetched.records ?? Buffer.alloc(0))
+    const dueTimes = dueTimesField.read(fetched)
+    const waitedUntil = dueTimes && new Map(dueTimes.jobs.map((it) => [it.offset, it.dueAt]))
     let count = 0
     let reported: Error | null = null
     for (const { firstOffset, lastOffset, deliveryCount } of fetched.acquiredRecords.toSorted((a, b) => a.firstOffset - b.firstOffset)) {
@@ -450,6 +464,7 @@ export class ShareSession {
         job.holder = this.memberId
         partition.jobs.set(offset, job)
         this.watchLock(job)
+        if (job.record !== null) job.dueAt = waitedUntil?.get(offset) ?? firstDueTimeOf(job.record, dueTimes?.delayMs ?? 0)
         if (job.record !== null) jobs.push(job)
         else this.finish(job, found === null ? 'gap' : 'retried', found)
         if (!(found instanceof Error) || found === reported) continue
@@ -498,15 +513,25 @@ export class ShareSession {
   /** The jobs for the next request. The caller reports its result to `onAcknowledged`. */
   private takeOutcomes(): readonly HeldJob[] {
     if (this.acknowledging !== null || this.outbox.length === 0) return []
+    for (const job of this.outbox.splice(0)) if (job.state === 'finished') this.adaptToLeader(job)
     const finished = this.outbox.filter((it) => it.state === 'finished')
-    // One flag says for a whole request that its released jobs are unstarted.
-    const firstRelease = finished.find((it) => it.outcome === 'returned' || it.outcome === 'retried')
-    const excluded = firstRelease?.outcome === 'returned' ? 'retried' : 'returned'
-    const jobs = withinErrorLimit(nextRequest(finished.filter((it) => it.outcome !== excluded)), this.queue.status)
+    const jobs = withinErrorLimit(nextRequest(compatibleOutcomes(finished)), this.queue.status)
     for (const job of jobs) job.state = 'sent'
     this.outbox = finished.filter((it) => it.state === 'finished')
     if (jobs.length > 0) this.acknowledging = jobs
     return jobs
+  }
+
+  /** Returns the job to the outbox, with an outcome that this leader understands. The job may have finished under another leader. */
+  private adaptToLeader(job: HeldJob): void {
+    if (job.notBeforeMs !== null && !this.queue.takesNotBefore(job.at.topic)) {
+      Object.assign(job, { state: 'running', notBeforeMs: null })
+      this.watchLock(job)
+      return this.hooks.onReopened(this, job)
+    }
+    // Such a leader counts only the deliveries of this copy.
+    if (this.queue.waits === null && job.attempt > job.deliveryCount && isFatal(job, this.queue.status)) job.outcome = 'rejected'
+    this.outbox.push(job)
   }
 
   /** Null means that the broker has not applied the request. */
@@ -544,7 +569,6 @@ export class ShareSession {
       partitionIndex: partition,
       acknowledgementBatches: batchesOf(own, isRenewAck),
     }))
-    const flag = !isRenewAck && jobs.some((it) => it.outcome === 'returned') ? unstartedField.write({}) : {}
     const ticket = this.epochs.take()
     const body = this.queue.withQuery({
       groupId,
@@ -552,7 +576,7 @@ export class ShareSession {
       shareSessionEpoch: ticket.epoch,
       isRenewAck,
       topics,
-      ...withJobErrors(jobs, this.queue.status, flag),
+      ...withJobErrors(jobs, this.queue.status, releaseFieldsOf(jobs)),
     })
     const response = await this.view.toLeader(this.id, [], clientApis.shareAcknowledge, body, {
       connection: this.connection(connection),

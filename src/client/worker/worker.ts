@@ -5,7 +5,7 @@ import { type Millis, NEVER, type NodeId } from '../../base/units.ts'
 import { type ClusterView, isSameEndpoint, type ViewChange } from '../../network/client/cluster-view.ts'
 import type { Producer, ProducerOptions } from '../records/producer.ts'
 import type { ConsumedRecord } from '../records/topic-record.ts'
-import { timerTopicOf } from '../../protocol/queues/job-timers.ts'
+import { withoutJobHeaders } from '../../protocol/queues/job-headers.ts'
 import { formerMembersMax } from '../../protocol/share-claims.ts'
 import { Member } from '../consumer/member.ts'
 import { Retries } from '../consumer/retries.ts'
@@ -15,15 +15,12 @@ import { Wakeup } from '../../base/concurrency/wakeup.ts'
 import type { Reporter } from '../events.ts'
 import { type HandlerScope, HandlerSlot } from '../handler-scope.ts'
 import { messageOf } from '../thrown-values.ts'
-import { type AnyRecord, isPromise, type MaybePromise } from '../values.ts'
-import { ownCopyOf } from './acquired-records.ts'
+import { type AnyRecord, copyOf, isPromise, type MaybePromise } from '../values.ts'
+import { fallbackWaitOf, maybeSendCopy } from './copy-fallback.ts'
 import { DetachedJobs } from './detached-jobs.ts'
 import { GroupStart } from './group-start.ts'
-import { type HeldJob, identityOf, placeOf, RunningJob } from './held-job.ts'
+import { type HeldJob, placeOf, RunningJob } from './held-job.ts'
 import { InitializedPartitions } from './initialized-partitions.ts'
-import { delayedCopyOf } from '../../protocol/queues/job-copies.ts'
-import { withoutJobHeaders } from '../../protocol/queues/job-headers.ts'
-import { timerBackoffMs } from './job-copies.ts'
 import { runMover } from './mover.ts'
 import { MoverSwitch } from './mover-switch.ts'
 import { missingQueuePauseMs, QueueCheck, QueueWarnings, type Subscription } from './queue-check.ts'
@@ -80,9 +77,9 @@ const closeStepMsMin: Millis = 1_000
  * 2. A handler starts only under a valid lock, and its signal aborts when the lock is lost.
  * 3. A fetch is sent only while the worker has fewer jobs than it can run.
  * 4. A fetch names only partitions that the group coordinator has recorded as initialized.
- * 5. A job does not start while an earlier call for it still runs.
+ * 5. A job does not start while an earlier call for it, or for the job that it is a copy of, is overdue or has lost its lock.
  * 6. While a job waits to run alone or runs alone, no other job starts, and no fetch is sent.
- * 7. A job is acknowledged as `delayed` only after its copy is stored. Until then, it keeps its slot and its lock.
+ * 7. The leader decides where a released job waits. If it is too old for that, a job is accepted only after the worker has stored its copy.
  *
  * Every input ends in `schedule`, and `step` then sends whatever is due.
  */
@@ -107,9 +104,9 @@ export class Worker {
   private readonly cleanups: (() => void)[] = []
   private waiting: Entry[] = []
   private readonly running = new Set<Entry>()
-  /** The jobs in `running` whose lock is lost, by `identityOf`. */
+  /** The jobs in `running` whose lock is lost, by idempotency key. */
   private readonly lost = new Map<string, HeldJob>()
-  /** The identities of the jobs whose call has exceeded `handlerTimeout` and still runs. */
+  /** The idempotency keys of the jobs whose call has exceeded `handlerTimeout` and still runs. */
   private readonly overdue = new Set<string>()
   private readonly detached = new DetachedJobs({
     onSettled: (job, error) => this.onSettled(job, error),
@@ -155,6 +152,14 @@ export class Worker {
       detached: this.detached,
       onClaimed: (session, job) => {
         for (const it of [...this.running, ...this.waiting]) if (it.job === job) it.session = session
+      },
+      onReopened: (session, job) => {
+        const entry = { job, session, returnAt: NEVER, uncaughtCount: deps.scope.options.tracker?.uncaughtCount() }
+        this.running.add(entry)
+        // The session is assembling a request, and must not start another one now.
+        void Promise.resolve()
+          .then(() => this.onThrown(entry, job.error))
+          .then(() => this.onEnded(entry))
       },
       hasRunningJobs: () => this.running.size > 0,
       beforeOpen: (id) => this.groupStart.checkBroker(id),
@@ -315,7 +320,7 @@ export class Worker {
     this.detached.loseIf((it) => now >= it.expiresAt || this.hasStopped)
     for (const it of sessions) it.maintainLocks(now)
     if (this.options.moveTimers && !this.isClosed())
-      this.mover.update(sessions.filter((it) => it.state === 'open').map((it) => it.queue.timers?.deadLetterTopic ?? null))
+      this.mover.update(sessions.filter((it) => it.state === 'open').map((it) => it.queue.moverDeadLetterTopic))
     this.returnSurplus(now)
     this.maybeRunAlone(now)
     for (const it of this.sessions.values()) it.maybeClaim(now)
@@ -437,15 +442,15 @@ export class Worker {
   }
 
   private isStillRunning(job: HeldJob): boolean {
-    return this.lost.size > 0 && this.lost.has(identityOf(job))
+    return this.lost.size > 0 && this.lost.has(job.idempotencyKey)
   }
 
   private isOverdue(job: HeldJob): boolean {
-    return this.overdue.size > 0 && this.overdue.has(identityOf(job))
+    return this.overdue.size > 0 && this.overdue.has(job.idempotencyKey)
   }
 
   private onTimeout(job: HeldJob, error: OdradekError, result: Promise<unknown>): void {
-    const identity = identityOf(job)
+    const identity = job.idempotencyKey
     const onEnd = (): void => {
       this.overdue.delete(identity)
       this.wakeup.notify()
@@ -487,8 +492,7 @@ export class Worker {
       const taken = entry
       job = taken.job
       if (job.state !== 'waiting' || job.record === null) continue
-      // The handler may change its buffers, and a delayed copy needs the original.
-      const record = ownCopyOf(withoutJobHeaders(job.record), job.record.leaderEpoch)
+      const record = copyOf(withoutJobHeaders(job.record))
       const call = (decoded: AnyRecord): unknown =>
         this.begin(taken, scope.budget.checkedAt) ? handler(new RunningJob(decoded, taken.job)) : undefined
       job.state = 'decoding'
@@ -508,20 +512,23 @@ export class Worker {
         if (taken.job.state === 'running') entry.session.finish(job, 'completed')
       } catch (error) {
         slot.end()
-        const delayMs = this.timerDelayOf(entry, error)
-        if (delayMs === null) this.onFailure(entry, error instanceof RetryJob ? this.onRetryUnsupported(job, error) : error)
-        else await this.delay(entry, delayMs, error)
+        await this.onThrown(entry, error)
       }
       slot.end()
-      this.rateLimit?.release(job)
-      this.running.delete(entry)
-      if (this.lost.size > 0 && this.lost.get(identityOf(job)) === job) this.lost.delete(identityOf(job))
+      this.onEnded(entry)
       const now = this.clock.mono()
       if (now - takenAt < aheadMs) this.countQuickJobs(now, 1)
-      this.schedule()
     }
     scope.delete(slot)
     this.slots -= 1
+  }
+
+  private onEnded(entry: Entry): void {
+    const { job } = entry
+    this.rateLimit?.release(job)
+    this.running.delete(entry)
+    if (this.lost.size > 0 && this.lost.get(job.idempotencyKey) === job) this.lost.delete(job.idempotencyKey)
+    this.schedule()
   }
 
   /** A broker without queue features would count a returned job's attempt, so a closing worker still runs its jobs. */
@@ -544,39 +551,24 @@ export class Worker {
     else session.abandon(job)
   }
 
-  /** The time for which the job waits in the timer topic after `error`. Null if it stays with the broker. */
-  private timerDelayOf({ job, session }: Entry, error: unknown): Millis | null {
-    const { timers, status } = session.queue
-    if (timers === null || status === null || job.at.topic !== this.options.group) return null
-    if (error instanceof RetryJob) return error.afterMs
-    if (error instanceof RejectJob || job.isInterruption(error) || job.attempt >= status.attempts) return null
-    // A copy has another identity, so it could start beside an overdue call. Only a running job keeps its lock through `close`.
-    if (this.isOverdue(job) || job.state !== 'running') return null
-    return timerBackoffMs(job, timers, this.deps.view.client.ports.entropy.uint32() / 2 ** 32)
-  }
-
-  /** Replaces the job with a copy in the timer topic. If the send fails, the attempt fails in the ordinary way. */
-  private async delay(entry: Entry, delayMs: Millis, error: unknown): Promise<void> {
-    const { job } = entry
+  private async onThrown(entry: Entry, error: unknown): Promise<void> {
+    const { job, session } = entry
+    const { view, producer } = this.deps
+    if (!job.isOpen) return
+    if (error instanceof RetryJob && session.queue.takesNotBefore(job.at.topic)) {
+      job.notBeforeMs = Math.ceil(error.afterMs)
+      return session.finish(job, 'delayed', error)
+    }
+    const wait = fallbackWaitOf(job, error, session.queue, () => view.client.ports.entropy.uint32() / 2 ** 32)
+    if (wait === null) return this.onFailure(entry, error instanceof RetryJob ? this.onRetryUnsupported(job, error) : error)
     // After a blocked event loop, another worker may have the job.
     const now = this.clock.mono()
     entry.session.maintainLocks(now)
     if (now >= job.expiresAt) this.detached.lose(job)
-    if (!job.isOpen || job.record === null) return
-    const isRequested = error instanceof RetryJob
-    const topic = timerTopicOf(job.at.topic)
-    job.copying = new AbortController()
-    try {
-      const wait = { delayMs, usedAttempts: job.attempt - (isRequested ? 1 : 0), isRequested }
-      await this.deps.producer.send(topic, delayedCopyOf(job.record, wait), job.copying.signal)
-    } catch (cause) {
-      const text = `Cannot write ${placeOf(job)} to topic ${topic}, so it counts as a failed attempt: ${messageOf(cause)}`
-      const failure = new OdradekError('DELAY_FAILED', text, { cause })
-      if (job.isOpen) this.warnOnce(failure)
-      return this.onFailure(entry, isRequested ? failure : error)
-    }
-    if (isRequested) entry.session.finish(job, 'delayed')
-    else this.onFailure(entry, error, 'delayed')
+    const failure = await maybeSendCopy(producer, job, wait)
+    if (failure === null) return wait.isRequested ? entry.session.finish(job, 'delayed') : this.onFailure(entry, error, 'delayed')
+    if (entry.job.isOpen) this.warnOnce(failure)
+    this.onFailure(entry, wait.isRequested ? failure : error)
   }
 
   private onRetryUnsupported(job: HeldJob, cause: RetryJob): OdradekError {
@@ -603,6 +595,8 @@ export class Worker {
     const { offset, attempt, outcome } = job
     const { topic, partition } = job.at
     const { reporter } = this.deps
+    // The application may keep the job, which must not keep a whole response.
+    job.record = null
     if (outcome === 'gap') return
     reporter.emit({ type: 'job-settled', group: this.options.group, topic, partition, offset, attempt, outcome, confirmed: error === null })
     if (error?.code === 'TOPIC_AUTHORIZATION_FAILED') reporter.onError(error)
@@ -614,7 +608,8 @@ export class Worker {
 
   private onLost(job: HeldJob, error: OdradekError): void {
     const { at, offset, attempt } = job
-    this.lost.set(identityOf(job), job)
+    this.lost.set(job.idempotencyKey, job)
+    job.record = null
     this.deps.reporter.onError(error)
     job.abort(error)
     this.deps.reporter.emit({

@@ -65,7 +65,8 @@ export const jobTimerMutants = [
     name: 'RetryJob uses an attempt',
     history: 'A job dies of a rate limit',
     rule: 'Q-14',
-    ...simulated('client/worker/worker', 'job.attempt - (isRequested ? 1 : 0)', 'job.attempt', []),
+    edits: [{ file: 'client/worker/copy-fallback.ts', find: 'usedAttempts: attempt - 1', replace: 'usedAttempts: attempt' }],
+    detectors: [{ test: 'client/worker/retry-job.test.ts' }],
   },
   {
     name: 'a leader ignores the pause',
