@@ -88,6 +88,7 @@ const BROKER_ORDER = [
   'fitness',
   'metrics',
   'api',
+  'timers',
   'client-workarounds',
   'redirect',
 ]

@@ -270,6 +270,9 @@ export const logEvents = {
     'share-offset-out-of-range':
       'The state of a share group reached past the end of a log, after an unclean election, a metadata recovery or an offset reset. Its start offset was reset.',
     'share-records-expiring': "A share group's unfinished records have used half of their topic's retention.",
+    'queue-mover-started': 'This broker now moves the delayed jobs of a queue.',
+    'queue-mover-stopped': 'This broker no longer moves the delayed jobs of a queue, for example during a purge or after an election.',
+    'queue-mover-failed': 'A move of delayed jobs has a lasting error, or jobs may repeat. The broker keeps trying.',
     'queue-timers-forbidden': "The broker may not read the movers' offsets, so it neither counts delayed jobs nor deletes moved ones.",
     'queue-timers-unsupported':
       'A queue has delayed jobs, and a registered broker runs Kafka or an earlier release. The jobs can be late or repeat.',

@@ -269,6 +269,8 @@ export interface DialOptions {
   /** Includes the TLS handshake, unless `handshakeTimeoutMs` is set. The first lookup of a host name may take as long again. */
   readonly timeoutMs: Millis
   readonly handshakeTimeoutMs?: Millis
+  /** Another address of the same server, for TCP. The certificate must still name the dialled host. */
+  readonly via?: { readonly host: string; readonly port: number } | undefined
   /** TCP is connected, and the TLS handshake begins. Until the dial settles, `abort` fails it with ETIMEDOUT. */
   readonly onHandshakeStarted?: (abort: () => void) => void
   readonly tls?: TlsSettings | undefined

@@ -74,6 +74,7 @@ export class BrokerNode {
     parts.fitness.start()
     parts.isolation.start()
     parts.mirrors.start()
+    parts.movers.start()
     this.tiering?.start()
     this.hasStarted = true
     const ms = Math.round(clock.mono() - startedAt)
@@ -93,6 +94,7 @@ export class BrokerNode {
 
   private async shutDown(): Promise<void> {
     const { parts } = this
+    await parts.movers.stop()
     await parts.metadata.beginShutdown()
     parts.mirrors.stop()
     parts.redirect.stop()
@@ -153,6 +155,7 @@ export class BrokerNode {
     parts.shareRetention.collectMetrics(writer)
     parts.workarounds.collectMetrics(writer)
     parts.deadLetters.collectMetrics(writer)
+    parts.movers.collectMetrics(writer)
     parts.mirrors.collectMetrics(writer)
     this.tiering?.collectMetrics(writer)
     await collectBroker(writer, {

@@ -59,6 +59,7 @@ import type { TieringDeps } from './tiered-storage/remote-log-manager.ts'
 import { MarkerWriter } from './transactions/marker-writer.ts'
 import { PartitionVerifier } from './transactions/partition-verifier.ts'
 import { AuditTrail } from '../network/server/audit/audit-trail.ts'
+import { MoverHost, type MoverModule } from './timers/mover-host.ts'
 
 /** The most that one partition may use of the memory for log tails (the caches of recent batches). */
 const tailBytesPerLogMax = 8 * 1024 * 1024
@@ -69,6 +70,8 @@ export interface BrokerNodeOptions extends BrokerOptions {
   readonly mirroring?: MirroringModule
   /** Like `mirroring`. A simulation also shortens the intervals. */
   readonly tiering?: TieringModule & Pick<TieringDeps, 'timing'>
+  /** Like `mirroring`. */
+  readonly movers?: MoverModule
   /** The schema registry needs it. */
   readonly createSchemaAnalyzer?: CreateAnalyzer
 }
@@ -208,6 +211,7 @@ export function createParts(nodePorts: Ports, config: ServerConfig, options: Bro
   const timers = new TimerProgress(context, shareCounts)
   const shareRetention = new ShareRetention(context, { hosted, groups, progress: shareProgress, timers, lost, leaseUntil: readLeaseUntil })
   const queueMonitor = new QueueMonitor(context, { hosted, shares, timers, counts: shareCounts, stalls: shareStalls })
+  const movers = new MoverHost(context, groups, options.movers)
   const workarounds = new ClientWorkarounds({ ...context, hosted })
   const redirect = new RedirectStage(context, listeners, hosted)
   const schemasLeader = new SchemasLeader({ ports, settings, hosted, appendQueues, confirmLeader, onDiskError })
@@ -237,6 +241,7 @@ export function createParts(nodePorts: Ports, config: ServerConfig, options: Bro
     shareStalls,
     timerProgress: timers,
     queueMonitor,
+    movers,
     groups,
     transactions,
     logDirs,

@@ -31,6 +31,7 @@ const roles = {
   schemaRegistry: { id: 'broker-#-schema-registry', kind: 'node' },
   sharePersister: { id: 'broker-#-share-persister', kind: 'node-client' },
   deadLetters: { id: 'broker-#-dead-letters', kind: 'node-client' },
+  mover: { id: 'broker-#-timers', kind: 'node-client' },
   consumerLag: { id: 'broker-#-consumer-lag', kind: 'node-client' },
   kafkajsRejoin: { id: 'broker-#-kafkajs-rejoin', kind: 'node-client' },
   mirrorDestination: { id: 'broker-#-mirror', kind: 'node-client' },
@@ -70,6 +71,13 @@ export function clientIdOf(role: NodeRole, nodeId?: NodeId): string {
 export function senderKindOf(clientId: string): SenderKind {
   const match = anySender.exec(clientId)
   return match === null ? 'client' : (senders[match.indexOf(clientId, 1) - 1]?.kind ?? 'client')
+}
+
+const anyMover = new RegExp(`^${roles.mover.id.replace('#', String.raw`\d+`)}$`)
+
+/** Whether a broker moves delayed jobs with the id. */
+export function isMoverClientId(clientId: string): boolean {
+  return anyMover.test(clientId)
 }
 
 /** Whether a broker or controller of this cluster uses the id. */

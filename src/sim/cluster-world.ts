@@ -39,6 +39,7 @@ import { readSegmentFiles } from './segment-files.ts'
 import { SkewedClock } from './skewed-clock.ts'
 import { MemoryBucket } from './tiered-storage/memory-bucket.ts'
 import { ModelEnsemble, type ModelOptions } from './zookeeper/model-ensemble.ts'
+import { MoverClient } from '../broker/timers/mover-client.ts'
 
 const brokerPort = 9_000
 const controllerPort = 9_100
@@ -330,6 +331,7 @@ export class ClusterWorld {
         ...(this.options.responseBytesMax === undefined ? {} : { responseBytesMax: this.options.responseBytesMax }),
         createSchemaAnalyzer: async () => (await import('./schema-analyzer.ts')).inlineAnalyzer,
         mirroring: { MirrorManager },
+        movers: { MoverClient },
         tiering: { RemoteLogManager, timing: this.options.tieringTiming },
         createObserver: (cluster) => {
           const source =

@@ -25,6 +25,7 @@ const lazySources = [
   'dist/broker/schema-registry/registry.js',
   'dist/broker/tiered-storage/remote-log-manager.js',
   'dist/broker/tiered-storage/topics/',
+  'dist/broker/timers/mover-client.js',
   'dist/cli/cluster/run.js',
   'dist/cli/dev/dev-command.js',
   'dist/client/registry/',

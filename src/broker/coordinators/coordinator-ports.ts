@@ -58,7 +58,7 @@ export interface GroupCoordinatorPort {
    */
   partitionFor(groupId: string): number
   /** Removes all members of the group if it reads one of the topics. Fails if the group still reads one afterwards. */
-  removeReaders(groupId: string, topics: readonly string[]): Promise<ErrorCode>
+  removeReaders(groupId: string, topics: readonly string[], reason?: 'truncated' | 'replaced'): Promise<ErrorCode>
   /** Submits ListGroups to every partition that this broker coordinates. Each partition can fail separately. */
   submitToAll(command: ApiCommandOf<'listGroups'>): Promise<readonly GroupResponse<'listGroups'>[]>
   /**

@@ -253,14 +253,15 @@ export class GroupCoordinator implements GroupCoordinatorPort {
     return Promise.all(this.partitions.all().map((coordinated) => submit(coordinated, command)))
   }
 
-  async removeReaders(groupId: string, topics: readonly string[]): Promise<ErrorCode> {
-    const readers = (): string[] | null => {
-      const stateMachine = this.partitions.get(this.partitionFor(groupId))?.stateMachine
-      return stateMachine instanceof GroupStateMachine ? stateMachine.membersReading(groupId, topics) : null
-    }
-    await Promise.all(
-      (readers() ?? []).map((memberId) => this.submitTo(groupId, { api: 'endSession', groupId, memberId, reason: 'truncated' })),
-    )
+  /** The members of a group that reads one of the topics. Null unless this broker has loaded the group's partition. */
+  readersOf(groupId: string, topics: readonly string[]): string[] | null {
+    const stateMachine = this.partitions.get(this.partitionFor(groupId))?.stateMachine
+    return stateMachine instanceof GroupStateMachine ? stateMachine.membersReading(groupId, topics) : null
+  }
+
+  async removeReaders(groupId: string, topics: readonly string[], reason: 'truncated' | 'replaced' = 'truncated'): Promise<ErrorCode> {
+    const readers = (): string[] | null => this.readersOf(groupId, topics)
+    await Promise.all((readers() ?? []).map((memberId) => this.submitTo(groupId, { api: 'endSession', groupId, memberId, reason })))
     if (readers()?.length !== 0) return ErrorCode.COORDINATOR_NOT_AVAILABLE
     return ErrorCode[(await this.confirmLeadership(groupId)) ?? 'NONE']
   }

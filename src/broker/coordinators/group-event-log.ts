@@ -14,6 +14,7 @@ const removalTexts: Readonly<Record<RemovalReason, string>> = {
   left: 'has left the group',
   disconnected: 'has failed, removing it from the group: its connections closed (odradek.group.disconnect.timeout.ms)',
   truncated: 'is removed from the group, because a mirror link has truncated a topic that the group reads',
+  replaced: 'is removed from the group, because this broker now moves the delayed jobs',
   session: 'has failed, removing it from the group: its session expired',
   join: 'has failed, removing it from the group: it did not rejoin within the rebalance timeout',
   sync: 'has failed, removing it from the group: it did not send SyncGroup within the rebalance timeout',

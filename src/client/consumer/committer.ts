@@ -17,7 +17,7 @@ import type { PartitionRunner, Start } from './partition-runner.ts'
 import { quietMsMax, Retries } from './retries.ts'
 import { bytesOf, positionOf, type StagedCall, StagedCalls } from './staged-calls.ts'
 import { TransactionLimits, type TransactionSample } from '../records/transaction-limits.ts'
-import type { AssignedPartition, Output } from './types.ts'
+import type { AssignedPartition, ConsumerHost, Output } from './types.ts'
 import { Wakeup } from '../../base/concurrency/wakeup.ts'
 
 export interface CommitterDeps {
@@ -29,6 +29,8 @@ export interface CommitterDeps {
   readonly transactionTimeoutMs: Millis | undefined
   readonly transactionTimeoutMsMax?: Millis | undefined
   readonly renewsOffsets?: boolean | undefined
+  readonly lastTopic?: string | undefined
+  readonly host?: ConsumerHost | undefined
   /** Null unless the consumer has `from: 'end'`. */
   readonly added: AddedPartitions | null
   readonly runners: () => Iterable<PartitionRunner>
@@ -121,6 +123,7 @@ export class Committer {
   private abortTimes: Millis[] = []
   private renewAt: Millis
   private isRenewing = false
+  private needsEpoch = false
   private hasProgress = false
   private isUrgent = false
   private isClosed = false
@@ -154,6 +157,12 @@ export class Committer {
       this.isRenewing = false
       this.wakeup.notify()
     }
+  }
+
+  /** In a broker, a new epoch aborts the predecessor's transaction, which blocks the offsets and the readers of its topics. */
+  onAssigned(): void {
+    this.needsEpoch = this.deps.host !== undefined
+    if (this.needsEpoch) this.commitNow()
   }
 
   onStart(runner: PartitionRunner, { isCommitted, epochs, firstAdded }: Start): void {
@@ -222,6 +231,8 @@ export class Committer {
 
   private async commit(): Promise<void> {
     const { transactions, view, member } = this.deps
+    if (this.needsEpoch && transactions !== null) await this.begin(transactions).then(() => transactions.abort())
+    this.needsEpoch = false
     this.isRenewing = this.clock.mono() >= this.renewAt
     if (this.isRenewing) this.renewAt = this.clock.mono() + renewal.intervalMs
     const { calls, unfinished } = this.staged.next(this.limits.bytes)
@@ -271,15 +282,18 @@ export class Committer {
     const beganAt = this.clock.mono()
     const throttledBeforeMs = transactions.throttledMs
     const measure = (): TransactionSample => ({ bytes: bytesOf(calls), elapsedMs: this.clock.mono() - beganAt })
+    const { lastTopic, host } = this.deps
     let isCommitting = false
     try {
       checkOwned(progress)
-      await this.send(transactions, calls)
+      await this.send(transactions, calls, (it) => it.topic !== lastTopic)
       // A member that has rejoined meanwhile has a valid epoch again, which must not cover the work of its earlier ownership.
       checkOwned(progress)
       await transactions.sendOffsets(this.deps.member, progress)
       // The offsets went by topic name, so other clients would apply them to a topic that was recreated before. That loses its runners.
-      await this.deps.view.refresh()
+      if (host === undefined) await this.deps.view.refresh()
+      if (lastTopic !== undefined) await this.send(transactions, calls, (it) => it.topic === lastTopic)
+      if (host !== undefined) this.rewind(progress.filter((it) => !host.isCurrent(it.topicId)).map((it) => it.runner))
       checkOwned(progress)
       isCommitting = true
       await transactions.commit()
@@ -330,7 +344,7 @@ export class Committer {
   }
 
   /** Rewinds the runners whose records are refused. */
-  private async send(transactions: TransactionalProducer, calls: readonly StagedCall[]): Promise<void> {
+  private async send(transactions: TransactionalProducer, calls: readonly StagedCall[], isWanted: (it: Output) => boolean): Promise<void> {
     const refused = new Set<PartitionRunner>()
     const errors: unknown[] = []
     const sendOne = (runner: PartitionRunner, { topic, records, input }: Output): Promise<unknown> =>
@@ -340,7 +354,7 @@ export class Committer {
         runner.failures.add(input, error)
         refused.add(runner)
       })
-    await Promise.all(calls.flatMap(({ runner, outputs }) => outputs.map((it) => sendOne(runner, it))))
+    await Promise.all(calls.flatMap(({ runner, outputs }) => outputs.filter(isWanted).map((it) => sendOne(runner, it))))
     this.rewind([...refused])
     if (errors.length > 0) throw errors[0]
   }

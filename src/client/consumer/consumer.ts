@@ -45,6 +45,9 @@ const closeStepMsMin: Millis = 1_000
 /** A partition that returns waits this long for a handler that ignores its signal. */
 const lostHandlerMsMax: Millis = 10_000
 
+/** The consumers of one broker spread their transactions over this many connections, so that a stalled one delays few others. */
+const hostConnectionsMax = 32
+
 /** The numbers of the open consumers of each client. They name the fetch connections, which a later consumer reuses. */
 const slotsByView = new WeakMap<ClusterView, Set<number>>()
 
@@ -95,7 +98,7 @@ export class Consumer {
     const { client } = view
     this.subscribed = new SubscribedTopics(view, reporter, given)
     const options = { ...given, topics: this.subscribed.names }
-    const { group, topics, transactionTimeoutMs } = options
+    const { group, topics, transactionTimeoutMs, host } = options
     this.view = view
     const slot = this.takeSlot()
     this.reporter = reporter
@@ -108,16 +111,18 @@ export class Consumer {
     this.joiningSince = this.clock.mono()
     const onRetry = (error: OdradekError): void => reporter.emit({ type: 'retry', error })
     const { rack, batchSize, concurrency } = options
-    const fetcher = new Fetcher(client, [], {
-      toEnd: false,
-      readCommitted: true,
-      rack,
-      batchSize,
-      partitionBytesMax: options.partitionBytesMax,
-      view,
-      connection: `fetch ${slot}`,
-      onRetry,
-    })
+    const fetcher =
+      host?.fetcher ??
+      new Fetcher(client, [], {
+        toEnd: false,
+        readCommitted: true,
+        rack,
+        batchSize,
+        partitionBytesMax: options.partitionBytesMax,
+        view,
+        connection: `fetch ${slot}`,
+        onRetry,
+      })
     this.runnerDeps = {
       clock: this.clock,
       fetcher,
@@ -155,14 +160,22 @@ export class Consumer {
           onBrokerTime: options.onBrokerTime,
         },
       )
-      // The member epoch fences zombies (KIP-447), so the id need not survive a restart.
-      const transactionalId = `${group}-${client.randomUuid()}`
+      // The member epoch fences zombies (KIP-447), so the id need not survive a restart. Brokers share one, to abort each other's transactions.
+      const transactionalId = `${group}-${host === undefined ? client.randomUuid() : 'broker'}`
+      const connection = host && `transactions ${slot % hostConnectionsMax}`
       const onTransactionRetry = (error: OdradekError): void => {
         if (this.committer !== null) this.committer.lastRetry = error
         onRetry(error)
       }
       // The committer limits the size, and one call's output may need longer than the send timeout.
-      const settings = { ...producerOptions, onRetry: onTransactionRetry, transactionalId, bufferBytes: Infinity, extendsTimeouts: true }
+      const settings = {
+        ...producerOptions,
+        onRetry: onTransactionRetry,
+        transactionalId,
+        connection,
+        bufferBytes: Infinity,
+        extendsTimeouts: true,
+      }
       const transactions = options.exactlyOnce === true ? new TransactionalProducer(view, settings) : null
       const rewind = (failed: readonly PartitionRunner[]): void => {
         this.lose(failed)
@@ -178,6 +191,8 @@ export class Consumer {
         transactionTimeoutMs,
         transactionTimeoutMsMax: options.transactionTimeoutMsMax,
         renewsOffsets: options.renewsOffsets,
+        lastTopic: options.lastTopic,
+        host,
         added,
         runners,
         rewind,
@@ -246,7 +261,7 @@ export class Consumer {
 
   private async start(): Promise<void> {
     const { view, member, options } = this
-    void watchTopics(view, this.reporter, this.subscribed.named, this.wakeup, () => this.isClosed)
+    if (options.host === undefined) void watchTopics(view, this.reporter, this.subscribed.named, this.wakeup, () => this.isClosed)
     void this.subscribed.followPatterns(this.wakeup, () => this.isClosed)
     if (!this.subscribed.isComplete) await this.wakeup.until(() => this.isClosed || this.subscribed.isComplete)
     // Another error would hide partitions that exist, and `from` would not apply to them.
@@ -345,6 +360,7 @@ export class Consumer {
     }
     if (hasUnknownTopic) view.invalidate()
     this.emit('assigned', added)
+    if (added.length > 0) this.committer?.onAssigned()
     if (added.length > 0) void this.starts.find(added, this.options, (runner, start) => this.onStart(runner, start))
     this.wakeup.notify()
   }

@@ -251,7 +251,8 @@ export class PartitionRunner implements AssignedPartition {
       this.closeFeed()
       if (pauseMs > 0) await this.wakeup.until(isSeeking ? isOver : isInterrupted, pauseMs)
       // The gate's clock can jump, so one long timer would not do.
-      while (this.releaseAt !== null && !isInterrupted() && this.msUntil(this.releaseAt) > holdMsMax / 2)
+      const refetchAt = clock.mono() + (this.deps.options.gate?.refetchMs(this.partition) ?? 0)
+      while (this.releaseAt !== null && !isInterrupted() && clock.mono() < refetchAt && this.msUntil(this.releaseAt) > holdMsMax / 2)
         await this.wakeup.until(isInterrupted, Math.min(holdMsMax, this.msUntil(this.releaseAt) - holdMsMax / 2))
       this.releaseAt = null
     }
@@ -279,7 +280,8 @@ export class PartitionRunner implements AssignedPartition {
     return 0
   }
 
-  private readonly onEndOffset = (offset: Offset): void => {
+  private readonly onEndOffset = (offset: Offset, leaderEpoch: number): void => {
+    this.deps.options.gate?.onEndOffset(this, offset, leaderEpoch)
     this.hasFetched = true
     this.usualOffset = Infinity
     this.noteEnd(offset)

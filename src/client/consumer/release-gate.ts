@@ -1,4 +1,4 @@
-import type { Timestamp } from '../../base/units.ts'
+import type { Epoch, Millis, Offset, Timestamp, Uuid } from '../../base/units.ts'
 import { type ConsumedRecord, contentBytes } from '../records/topic-record.ts'
 
 /** Keeps each record, and those behind it in its partition, from the handler until a time. */
@@ -6,6 +6,9 @@ export interface ReleaseGate {
   releaseAt(record: ConsumedRecord): Timestamp
   /** Null releases nothing. */
   now(): Timestamp | null
+  onEndOffset(at: { readonly topicId: Uuid; readonly partition: number }, offset: Offset, leaderEpoch: Epoch): void
+  /** A waiting partition is fetched again after this time, so that the gate sees its new records. */
+  refetchMs(partition: number): Millis
 }
 
 /** A call's output cannot be split between transactions. A single record may be larger. */

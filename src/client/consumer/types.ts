@@ -4,6 +4,7 @@ import type { ConsumedRecord, RecordToProduce } from '../records/topic-record.ts
 import type { HandlerSlot } from '../handler-scope.ts'
 import type { ConsumeOptions } from '../types.ts'
 import type { ReleaseGate } from './release-gate.ts'
+import type { Fetcher } from '../records/fetcher.ts'
 
 export interface ConsumerOptions {
   readonly group?: string | undefined
@@ -34,8 +35,18 @@ export interface ConsumerOptions {
   /** Awaited before a partition starts without a committed offset. It is repeated while it rejects. */
   readonly onMissingOffset?: (partition: TopicPartition) => Promise<void>
   readonly partitionBytesMax?: number
+  /** A transaction writes this topic after its offsets and other records, so that it holds up the topic's readers only briefly. */
+  readonly lastTopic?: string
+  readonly host?: ConsumerHost | undefined
   /** Whether a failure may cause a dead letter. Default: each may. */
   readonly isBadRecord?: (error: unknown) => boolean
+}
+
+/** The broker in which a consumer runs. It coordinates the group, and restarts the consumer when its topics change. */
+export interface ConsumerHost {
+  readonly fetcher: Fetcher
+  /** Whether the subscribed topic still has this id. */
+  isCurrent(topicId: Uuid): boolean
 }
 
 export interface RawContext {

@@ -99,7 +99,7 @@ export interface FeedStart extends TopicPartition {
   /** The epochs of the records before `offset`, as far as they are known. The fetcher adds to them. */
   readonly epochs: ReadEpochs
   /** Gets the last stable offset of each successful fetch. An empty fetch gives no page. */
-  readonly onEndOffset?: (offset: Offset) => void
+  readonly onEndOffset?: (offset: Offset, leaderEpoch: number) => void
 }
 
 export interface FeedPage {
@@ -384,7 +384,7 @@ export class Fetcher {
       cursor.isBusy = false
       if (this.timedOut.size > 0) this.timedOut.delete(partitionName(cursor.topic, cursor.partition))
       if (data.preferredReadReplica >= 0) this.replicas?.onRedirect(cursor, data.preferredReadReplica, cursor.fetchEpoch)
-      else cursor.onEndOffset?.(data.lastStableOffset)
+      else cursor.onEndOffset?.(data.lastStableOffset, cursor.fetchEpoch)
       if (data.records === null || !this.readAhead(cursor, data.records)) return
       // A slow partition must not keep the bytes of the others alive.
       if (isShared) result = { ...result, data: { ...data, records: Buffer.from(data.records) } }

@@ -32,6 +32,8 @@ export interface ProducerOptions {
   readonly createsTopics?: boolean
   /** False is for a caller that stops at a refused record, because a probe could store a later one. */
   readonly sendsProbes?: boolean
+  /** Names the connections of a transactional producer. Responses on one connection wait for each other. */
+  readonly connection?: string | undefined
   readonly onRetry?: ((error: AdminError) => void) | undefined
   readonly onThrottled?: ((broker: NodeId, throttleMs: Millis) => void) | undefined
 }
@@ -603,7 +605,7 @@ export class Producer {
     try {
       const partitions = sent.map((it) => it.queue)
       const { responses, throttleTimeMs, nodeEndpoints } = await view.toLeader(leader, partitions, clientApis.produce, body, {
-        connection: transactionalId === null ? 'produce' : 'transactions',
+        connection: transactionalId === null ? 'produce' : (this.options.connection ?? 'transactions'),
         timeoutMs,
         versionMax,
         onUnsent: () => (isUnsent = true),

@@ -1,7 +1,6 @@
 // The headers of a job while it waits in its queue's timer topic.
-import type { Timestamp } from '../../base/units.ts'
 import { jobHeaders } from '../../protocol/queues/job-timers.ts'
-import type { ConsumedRecord, RawHeader } from './topic-record.ts'
+import type { RawHeader } from './topic-record.ts'
 
 const keys = { delay: Buffer.from(jobHeaders.delay), due: Buffer.from(jobHeaders.due), partition: Buffer.from(jobHeaders.partition) }
 type TimerHeader = keyof typeof keys
@@ -31,16 +30,4 @@ export function readTimerHeader(headers: readonly RawHeader[], name: TimerHeader
 
 export function withoutTimerHeaders(headers: readonly RawHeader[]): RawHeader[] {
   return headers.filter((it) => !isNamed(it, 'due') && !isNamed(it, 'delay') && !isNamed(it, 'partition'))
-}
-
-/** A delay counts from the append, so a copy needs the due time instead. */
-export function withDueTime(headers: readonly RawHeader[], dueAt: Timestamp): readonly RawHeader[] {
-  if (!headers.some((it) => isNamed(it, 'delay'))) return headers
-  return [...headers.filter((it) => !isNamed(it, 'delay') && !isNamed(it, 'due')), timerHeader('due', dueAt)]
-}
-
-/** A record without a valid time is due at once. */
-export function dueTimeOf({ headers, timestamp }: ConsumedRecord): Timestamp {
-  // The broker rounds the append time down.
-  return readTimerHeader(headers, 'due') ?? Number(timestamp) + 1 + (readTimerHeader(headers, 'delay') ?? 0)
 }

@@ -199,14 +199,14 @@ export class TransactionalProducer {
       if (this.version === 1) {
         await this.write(transaction, async () => {
           check(
-            (await this.view.toCoordinator(this.key, clientApis.addOffsetsToTxn, body(), { connection: 'transactions' })).errorCode,
+            (await this.view.toCoordinator(this.key, clientApis.addOffsetsToTxn, body(), { connection: this.connection })).errorCode,
             action,
           )
         })
       }
       await this.write(transaction, async () => {
         const request = { ...body(), memberId, generationIdOrMemberEpoch: memberEpoch, topics }
-        const options = { connection: 'transactions', versionMax: versionsMax[this.version].txnOffsetCommit }
+        const options = { connection: this.connection, versionMax: versionsMax[this.version].txnOffsetCommit }
         const response = await this.view.toCoordinator(groupId, clientApis.txnOffsetCommit, request, options)
         const codes = response.topics.flatMap((it) => it.partitions.map(({ errorCode }) => errorCode))
         if (codes.some((it) => it !== ErrorCode.NONE && it !== ErrorCode.CONCURRENT_TRANSACTIONS)) this.view.forgetCoordinator(groupId)
@@ -251,6 +251,10 @@ export class TransactionalProducer {
     this.producer.close()
     this.unsubscribe()
     this.view.forgetCoordinator(this.key)
+  }
+
+  private get connection(): string {
+    return this.options.connection ?? 'transactions'
   }
 
   private checkIdle(): void {
@@ -308,7 +312,7 @@ export class TransactionalProducer {
       const wasInDoubt = doubt.isInDoubt
       doubt.isInDoubt = true
       const onUnsent = (): void => void (doubt.isInDoubt = wasInDoubt)
-      const options = { connection: 'transactions', versionMax: versionsMax[this.version].endTxn, onUnsent }
+      const options = { connection: this.connection, versionMax: versionsMax[this.version].endTxn, onUnsent }
       const { errorCode, producerId, producerEpoch } = await this.view.toCoordinator(this.key, clientApis.endTxn, body, options)
       if (refusalCodes.has(errorCode)) onUnsent()
       check(errorCode, `${committed ? 'commit' : 'abort'} the transaction of ${this.key.transactionalId}`, endReasons.get(errorCode))
@@ -344,7 +348,7 @@ export class TransactionalProducer {
           v3AndBelowTopics: topics.map(([name, own]) => ({ name, partitions: own.map((it) => it.partition) })),
         }
         const response = await this.view.toCoordinator(this.key, clientApis.addPartitionsToTxn, body, {
-          connection: 'transactions',
+          connection: this.connection,
           versionMax: 3,
         })
         for (const { name, resultsByPartition } of response.resultsByTopicV3AndBelow) {

@@ -13,9 +13,13 @@ import type { Reporter } from '../events.ts'
 const offsetsRetentionMsMin: Millis = 3_600_000
 
 /** Returns the check of a timer partition without an offset. It must precede the first commit, which removes the evidence. */
-export function lostOffsetCheck(client: AdminClient, queue: string, gate: ReleaseGate, reporter: Reporter) {
+export function lostOffsetCheck(client: AdminClient, queue: string, gate: ReleaseGate, reporter: Reporter, topicAgeMs: () => Millis) {
+  const { clock } = client.ports
+  const checkedAt = new Map<number, Millis>()
   let hasReported = false
   return async ({ topic, partition }: TopicPartition): Promise<void> => {
+    // No offset expires that soon, however far the wall clock has jumped.
+    if (Math.min(topicAgeMs(), clock.mono() - (checkedAt.get(partition) ?? -Infinity)) < offsetsRetentionMsMin) return
     const name = partitionName(topic, partition)
     const firstOffsetSince = async (time: Timestamp) => {
       const action = `list the offsets of ${name}`
@@ -24,10 +28,11 @@ export function lostOffsetCheck(client: AdminClient, queue: string, gate: Releas
       return offset
     }
     const first = await firstOffsetSince(0)
-    if (first === null) return
+    if (first === null) return void checkedAt.set(partition, clock.mono())
     // An older coordinator sends no time.
-    const now = gate.now() ?? Math.floor(client.ports.clock.wall())
+    const now = gate.now() ?? Math.floor(clock.wall())
     const firstRecent = await firstOffsetSince(Math.max(0, now - timerDelayMs(partition) - offsetsRetentionMsMin))
+    checkedAt.set(partition, clock.mono())
     if (firstRecent === first || hasReported) return
     hasReported = true
     const text =

@@ -1,23 +1,22 @@
 // Moves delayed jobs through a queue's timer topic, and into the queue when they are due (decision 0188).
 import { assert } from '../../base/assert.ts'
 import { OdradekError } from '../../base/odradek-error.ts'
-import type { Clock } from '../../base/ports.ts'
 import { type Millis, partitionName, type Timestamp } from '../../base/units.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { ClusterView } from '../../network/client/cluster-view.ts'
-import { moverGroupOf, timerDelayMs, timerPartitionFor, timerTopicOf } from '../../protocol/queues/job-timers.ts'
+import { moverGroupOf, timerPartitionFor, timerTopicOf } from '../../protocol/queues/job-timers.ts'
 import { Consumer } from '../consumer/consumer.ts'
-import type { ReleaseGate } from '../consumer/release-gate.ts'
-import type { RawHandler } from '../consumer/types.ts'
+import type { ConsumerHost, RawHandler } from '../consumer/types.ts'
 import { Wakeup } from '../../base/concurrency/wakeup.ts'
 import type { Reporter } from '../events.ts'
 import { HandlerBudget } from '../handler-budget.ts'
 import { HandlerScope } from '../handler-scope.ts'
 import type { ProducerOptions } from '../records/producer.ts'
-import { dueTimeOf, readTimerHeader, withDueTime, withoutTimerHeaders } from '../records/timer-record.ts'
 import type { ConsumedRecord, RecordToProduce } from '../records/topic-record.ts'
-import { headersWithOrigin } from '../../protocol/queues/job-origin.ts'
+import { headersWithOrigin, isOrigin } from '../../protocol/queues/job-origin.ts'
 import { lostOffsetCheck } from './lost-mover-offsets.ts'
+import { isNamed, jobHeader, readJobHeader } from '../../protocol/queues/job-headers.ts'
+import { dueTimeOf, TimerGate } from './timer-gate.ts'
 
 export interface MovedQueue {
   readonly name: string
@@ -30,12 +29,13 @@ export interface MoverOptions {
   /** The view of a client that has one. */
   readonly view?: ClusterView | undefined
   readonly producerOptions?: ProducerOptions | undefined
+  /** Set in a broker. The age is that of the timer topic by the monotonic clock, or Infinity if it is unknown. */
+  readonly host?: ConsumerHost & { topicAgeMs(): Millis }
 }
 
 /** The open transaction of a killed mover holds up ordinary jobs for this long. Slow transactions raise it. */
 const transactionTimeout = { firstMs: 3_000, maxMs: 12_000 }
-const brokerTimeAgeMsMax: Millis = 3_000
-const partitionBytesMax = 256 * 1024
+export const partitionBytesMax = 256 * 1024
 const closeMs: Millis = 1_000
 const forbiddenPauseMs: Millis = 60_000
 /** With these, the job itself is the cause. Every other failure is retried without end. */
@@ -50,32 +50,22 @@ function missingRight(error: unknown): OdradekError | null {
   return error.code.endsWith('AUTHORIZATION_FAILED') ? error : missingRight(error.cause)
 }
 
-/** Releases timer records by the coordinator's clock. Its time counts from the receipt of a heartbeat, so it is never ahead. */
-export class TimerGate implements ReleaseGate {
-  /** The latest result of `now`, by which the records of the current call were released. */
-  releasedAt: Timestamp = 0
-  private readonly clock: Clock
-  private brokerTime: Timestamp | null = null
-  private receivedAt: Millis = 0
-
-  constructor(clock: Clock) {
-    this.clock = clock
+/** The next record of a job that is not due. */
+function nextTimer(record: ConsumedRecord, appendedAt: Timestamp, dueAt: Timestamp, now: Timestamp): RecordToProduce {
+  const { key, value } = record
+  const delayMs = readJobHeader(record.headers, 'delay')
+  let headers = headersWithOrigin(record)
+  let partition = timerPartitionFor(dueAt - now)
+  if (delayMs === null) {
+    // A job that was moved before rises only if a clock has gone back. It rises gradually, because the clock may soon be corrected.
+    if (record.headers.some(isOrigin)) partition = Math.min(partition, record.partition + 1)
+  } else if (appendedAt === Number(record.timestamp)) {
+    headers = [...headers.filter((it) => !isNamed(it, 'delay') && !isNamed(it, 'due')), jobHeader('due', dueAt)]
+  } else {
+    // Either clock may be the wrong one, so only the remaining delay is known.
+    headers = [...headers.filter((it) => !isNamed(it, 'delay')), jobHeader('delay', Math.max(0, appendedAt + delayMs - now))]
   }
-
-  readonly onBrokerTime = (time: Timestamp | null): void => {
-    this.brokerTime = time
-    this.receivedAt = this.clock.mono()
-  }
-
-  now(): Timestamp | null {
-    const ageMs = this.clock.mono() - this.receivedAt
-    if (this.brokerTime === null || ageMs > brokerTimeAgeMsMax) return null
-    return (this.releasedAt = Math.floor(this.brokerTime + ageMs))
-  }
-
-  releaseAt(record: ConsumedRecord): Timestamp {
-    return Math.min(dueTimeOf(record), Number(record.timestamp) + timerDelayMs(record.partition))
-  }
+  return { key, value, headers, partition, timestamp: now }
 }
 
 /** Stages exactly one successor for each record. */
@@ -87,20 +77,15 @@ function moveHandler(view: ClusterView, queue: string, gate: TimerGate): RawHand
     const due: RecordToProduce[] = []
     const waiting: RecordToProduce[] = []
     for (const record of records.slice(from, to)) {
-      const { key, value } = record
-      const headers = headersWithOrigin(record)
-      const dueAt = dueTimeOf(record)
+      const appendedAt = gate.appendTimeOf(record)
+      const dueAt = dueTimeOf(record, appendedAt)
       if (dueAt > now) {
-        waiting.push({ key, value, headers: withDueTime(headers, dueAt), partition: timerPartitionFor(dueAt - now), timestamp: now })
+        waiting.push(nextTimer(record, appendedAt, dueAt, now))
       } else {
-        const wanted = readTimerHeader(headers, 'partition') ?? Infinity
-        due.push({
-          key,
-          value,
-          headers: withoutTimerHeaders(headers),
-          partition: wanted < partitionCount ? wanted : undefined,
-          timestamp: now,
-        })
+        const wanted = readJobHeader(record.headers, 'partition') ?? Infinity
+        const kept = headersWithOrigin(record).filter((it) => !isNamed(it, 'due') && !isNamed(it, 'delay') && !isNamed(it, 'partition'))
+        const headers = [...kept, jobHeader('due', dueAt)]
+        due.push({ key: record.key, value: record.value, headers, partition: wanted < partitionCount ? wanted : undefined, timestamp: now })
       }
     }
     if (due.length > 0) stage(queue, due)
@@ -111,7 +96,8 @@ function moveHandler(view: ClusterView, queue: string, gate: TimerGate): RawHand
 /** Returns the function that closes the consumer. */
 function startConsumer(view: ClusterView, queue: MovedQueue, reporter: Reporter, options: MoverOptions): () => Promise<void> {
   const { clock } = view.client.ports
-  const gate = new TimerGate(clock)
+  const { host } = options
+  const gate = new TimerGate(clock, host !== undefined)
   const scope = new HandlerScope(new HandlerBudget(clock))
   const unwatch = view.watch(queue.name)
   const consumer = new Consumer(
@@ -131,7 +117,9 @@ function startConsumer(view: ClusterView, queue: MovedQueue, reporter: Reporter,
       transactionTimeoutMs: transactionTimeout.firstMs,
       transactionTimeoutMsMax: transactionTimeout.maxMs,
       renewsOffsets: false,
-      onMissingOffset: lostOffsetCheck(view.client, queue.name, gate, reporter),
+      onMissingOffset: lostOffsetCheck(view.client, queue.name, gate, reporter, () => host?.topicAgeMs() ?? Infinity),
+      lastTopic: queue.name,
+      host,
       partitionBytesMax,
     },
     moveHandler(view, queue.name, gate),

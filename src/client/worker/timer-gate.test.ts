@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ManualClock } from '../../sim/manual-clock.ts'
-import { TimerGate } from './mover.ts'
+import { TimerGate } from './timer-gate.ts'
 
 test("a mover uses the coordinator's time for three seconds, and then has no time until the next heartbeat", async () => {
   const clock = new ManualClock()

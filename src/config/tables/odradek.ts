@@ -10,6 +10,10 @@ export const odradekRows: readonly ConfigKey[] = [
     valid: atLeast(-1),
     does: 'Size from which followers [replay a partition](limits.md#coordinator-standbys) of `__consumer_offsets` or `__transaction_state`, so that a new coordinator loads only the last records. -1 loads everything after the election, as Kafka does.',
   }),
+  boolean('odradek.queue.timers.enable', true, 'low', {
+    mode: 'cluster-wide',
+    does: 'Whether brokers move the delayed jobs of [queues](queues.md). With false, Node workers or `odradek queue timers` must do it. Give all brokers the same value.',
+  }),
   int('odradek.server.brokers', 1, 'medium', {
     valid: between(1, serverBrokersMax),
     does: 'Number of [broker processes](../operations/several-brokers.md) that `odradek server` runs. `--brokers` overrides it.',

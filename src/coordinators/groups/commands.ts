@@ -111,7 +111,7 @@ export interface SkipTimeCommand {
 /** Removes a member that has had no connection for `odradek.group.disconnect.timeout.ms`, or whose topic a failback has truncated. */
 export interface EndSessionCommand {
   readonly api: 'endSession'
-  readonly reason: 'disconnected' | 'truncated'
+  readonly reason: 'disconnected' | 'truncated' | 'replaced'
   readonly groupId: string
   readonly memberId: string
 }

@@ -57,7 +57,7 @@ export interface GroupsDeps {
 }
 
 /** The member left, lost its connections, read a truncated topic, or missed the named deadline. */
-export type RemovalReason = 'left' | 'disconnected' | 'truncated' | 'session' | 'join' | 'sync' | 'revocation'
+export type RemovalReason = 'left' | 'disconnected' | 'truncated' | 'replaced' | 'session' | 'join' | 'sync' | 'revocation'
 
 export type GroupEvent = { readonly groupId: string } & (
   | { readonly kind: 'preparingRebalance'; readonly state: string; readonly generation: number }

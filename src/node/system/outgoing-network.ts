@@ -63,9 +63,13 @@ export class SystemOutgoingNetwork implements OutgoingNetwork {
     this.unref = options.unref ?? false
   }
 
-  async dial(host: string, port: number, { timeoutMs, handshakeTimeoutMs, onHandshakeStarted, tls }: DialOptions): Promise<Connection> {
-    const remote = { host, port }
-    const resolved = isHostName(host) ? await this.resolve(remote, timeoutMs) : null
+  async dial(
+    host: string,
+    port: number,
+    { timeoutMs, handshakeTimeoutMs, onHandshakeStarted, tls, via }: DialOptions,
+  ): Promise<Connection> {
+    const remote = via ?? { host, port }
+    const resolved = isHostName(remote.host) ? await this.resolve(remote, timeoutMs) : null
     if (tls === undefined) return new SystemConnection(await this.connect(remote, resolved, timeoutMs, true), remote, this.shared)
     const [{ secureOutgoing }, credentials] = await Promise.all([
       import('../tls/tls-connection.ts'),
@@ -76,7 +80,7 @@ export class SystemOutgoingNetwork implements OutgoingNetwork {
     const deadline = this.clock.mono() + timeoutMs
     const tcp = await this.connect(remote, resolved, timeoutMs, false)
     const leftMs = handshakeTimeoutMs ?? Math.max(1, deadline - this.clock.mono())
-    return secureOutgoing(tcp, remote, credentials.current, leftMs, this.shared, onHandshakeStarted)
+    return secureOutgoing(tcp, { host, port }, credentials.current, leftMs, this.shared, onHandshakeStarted)
   }
 
   private resolve({ host, port }: RemoteAddress, timeoutMs: Millis): Promise<Resolved> {

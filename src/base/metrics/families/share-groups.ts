@@ -59,6 +59,8 @@ export const shareFamilies = {
     'Offsets that a queue has finished. Unlike the start offset, it grows while an older job is in a back-off.',
     sharePartition,
   ),
+  movers: gauge('odradek_queue_movers', 'Queues whose delayed jobs this broker moves. Absent without timer topics.'),
+  moverErrors: counter('odradek_queue_mover_errors_total', 'Lasting or repeated errors while this broker moves delayed jobs.'),
   paused: gauge('odradek_queue_paused', '1 if the queue is paused. Absent otherwise.', sharePartition),
   stalled: gauge(
     'odradek_share_partition_stalled',

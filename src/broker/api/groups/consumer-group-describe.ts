@@ -6,6 +6,7 @@ import { hasConsumerProtocol } from './enabled-protocols.ts'
 import { groupCommand, isGroupId } from './group-command.ts'
 import { byPartition } from './by-partition.ts'
 import type { GroupHandlersContext } from './context.ts'
+import { isHiddenMember } from './mover-heartbeats.ts'
 
 /** ConsumerGroupDescribe (69), versions 0–1: groups of the consumer protocol (KIP-848). */
 export function consumerGroupDescribeHandler(broker: GroupHandlersContext): Handler<'consumerGroupDescribe'> {
@@ -15,7 +16,10 @@ export function consumerGroupDescribeHandler(broker: GroupHandlersContext): Hand
     }
     return await describeModernGroups(broker, request, context, async (first, groupIds) => {
       const response = await broker.groups.submit(first, groupCommand('consumerGroupDescribe', { ...request, groupIds }, context))
-      return response.groups
+      return response.groups.map((group) => ({
+        ...group,
+        members: group.members.filter((it) => !isHiddenMember(broker.image, group.groupId, it.clientId)),
+      }))
     })
   }
 }

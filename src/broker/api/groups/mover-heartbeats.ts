@@ -4,11 +4,13 @@ import { ResourceType } from '../../../metadata/configs-image.ts'
 import type { ClusterImage } from '../../../metadata/image.ts'
 import type { Handler } from '../../../network/server/handlers.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { moverGroupOf } from '../../../protocol/queues/job-timers.ts'
+import { moverGroupSuffix, timerTopicOf, moverGroupOf } from '../../../protocol/queues/job-timers.ts'
 import { brokerTimeField } from '../../../protocol/queues/queue-fields.ts'
 import { isPaused, readsCommitted } from '../../share/share-settings.ts'
 import { queueOfMoverGroup } from '../../metadata/queues.ts'
 import type { GroupHandlersContext } from './context.ts'
+import { clientIdOf, isMoverClientId } from '../../../protocol/senders.ts'
+import { hasClusterAction } from '../../../network/server/authorization/access.ts'
 
 type HeartbeatHandler = Handler<'consumerGroupHeartbeat'>
 
@@ -19,15 +21,27 @@ export function servingMovers(broker: GroupHandlersContext, handler: HeartbeatHa
     const isLeaving = request.memberEpoch < 0
     if (queue === null || isLeaving) return handler(request, context)
     const errorMessage = reasonToWait(broker.image, queue)
-    if (errorMessage !== null)
-      return { errorCode: ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, errorMessage, memberEpoch: 0, heartbeatIntervalMs: 0 }
+    const refusal = { errorMessage, memberEpoch: 0, heartbeatIntervalMs: 0 }
+    if (errorMessage !== null) return { ...refusal, errorCode: ErrorCode.COORDINATOR_LOAD_IN_PROGRESS }
+    if (request.memberEpoch === 0 && isMoverClientId(context.clientId)) {
+      if (!hasClusterAction(context)) return { ...refusal, errorCode: ErrorCode.GROUP_AUTHORIZATION_FAILED }
+      // A former coordinator must not displace its successor.
+      if (context.clientId !== clientIdOf('mover', broker.brokerId)) return { ...refusal, errorCode: ErrorCode.NOT_COORDINATOR }
+      // If this fails, the jobs wait for the predecessor's session.
+      await broker.groups.removeReaders(request.groupId, [timerTopicOf(queue)], 'replaced')
+    }
     const response = await handler(request, context)
     if (typeof response === 'symbol') return response
     return { ...response, ...brokerTimeField.write({ now: Math.floor(broker.clock.wall()) }, response) }
   }
 }
 
-function reasonToWait({ configs }: ClusterImage, queue: string): string | null {
+/** The `queue delete` of release 0.6.0 refuses a group with members. A purge pauses the group, and must see the mover until it has left. */
+export function isHiddenMember({ configs }: ClusterImage, groupId: string, clientId: string): boolean {
+  return groupId.endsWith(moverGroupSuffix) && isMoverClientId(clientId) && !isPaused(configs.of(ResourceType.GROUP, groupId))
+}
+
+export function reasonToWait({ configs }: ClusterImage, queue: string): string | null {
   const prefix = `The delayed jobs of queue ${quoted(queue)} wait`
   if (isPaused(configs.of(ResourceType.GROUP, moverGroupOf(queue))))
     return `${prefix} for a purge. If the purge was interrupted, run "odradek queue resume".`

@@ -13,6 +13,7 @@ import { isPaused } from '../share-settings.ts'
 import { type Commit, epochEnd, fetchCommits } from './committed-offsets.ts'
 import { queueOfTimerTopic } from '../../metadata/queues.ts'
 import { bytesForEachOf, type ShareCounts } from './share-counts.ts'
+import { TimerAges } from '../../../protocol/queues/timer-ages.ts'
 
 type Context = Pick<BrokerContext, 'ports' | 'view' | 'links'>
 
@@ -41,6 +42,7 @@ export class TimerProgress {
   private readonly context: Context
   private readonly counts: ShareCounts
   private readonly channel: BrokerChannel
+  private readonly ages = new WeakMap<HostedPartition, TimerAges>()
   private readonly logLimiterOf = limiterPerKind(logIntervalMs)
 
   constructor(context: Context, counts: ShareCounts) {
@@ -65,11 +67,17 @@ export class TimerProgress {
   }
 
   /** Whether a mover should have taken the first job long ago. Rejects as a read of either tier does. */
-  async isOverdue({ groupId, hosted, offset }: TimerPosition): Promise<boolean> {
+  async isOverdue({ groupId, hosted, offset, leaderEpoch }: TimerPosition): Promise<boolean> {
     const { view, ports } = this.context
     if (!isWritable(hosted.mirror) || isPaused(view.image.configs.of(ResourceType.GROUP, groupId))) return false
+    const ages = this.ages.get(hosted) ?? new TimerAges(hosted.partition)
+    this.ages.set(hosted, ages)
+    const end = hosted.log.lastStableOffset(hosted.replica.highWatermark)
     const appendedAt = await this.counts.firstTimestampFrom(hosted, offset)
-    return appendedAt !== null && ports.clock.wall() > appendedAt + timerDelayMs(hosted.partition) + overdueMs
+    if (appendedAt === null) return false
+    // Without a job, the position can rest before a marker, whose age says nothing about a later job.
+    ages.onEndOffset(String(leaderEpoch), end, ports.clock.mono())
+    return Math.max(ports.clock.wall() - appendedAt, ages.ageOf(offset, ports.clock.mono())) > timerDelayMs(hosted.partition) + overdueMs
   }
 
   private warnOfMissingRight(groupId: string): void {

@@ -4,6 +4,8 @@ import type { AssignmentInput, AssignmentMember } from '../assignors/assignment.
 import type { AssignorName, GroupSettings } from '../settings.ts'
 import type { ConsumerMember } from './consumer-member.ts'
 import type { GroupDraft } from './group-draft.ts'
+import { isMoverClientId } from '../../../protocol/senders.ts'
+import { moverGroupSuffix } from '../../../protocol/queues/job-timers.ts'
 
 /**
  * Computes the target assignment for the group epoch if it is missing and the assignment interval has passed (maybeUpdateTargetAssignment).
@@ -43,9 +45,12 @@ export function preferredAssignor(membersByAssignor: ReadonlyMap<string, number>
 function inputOf(draft: GroupDraft): AssignmentInput {
   const members = new Map<string, AssignmentMember>()
   const subscriptions = new Subscriptions(draft)
+  // A broker's mover gets all timer partitions, because a busy application would delay its share of the jobs.
+  const mover = draft.groupId.endsWith(moverGroupSuffix) ? [...draft.members()].find((it) => isMoverClientId(it.clientId)) : undefined
   for (const member of draft.members()) {
     const { memberId, instanceId } = member
-    members.set(memberId, { instanceId, topicIds: subscriptions.of(member), assigned: draft.target(memberId) })
+    const topicIds = mover === undefined || mover.memberId === memberId ? subscriptions.of(member) : new Set<Uuid>()
+    members.set(memberId, { instanceId, topicIds, assigned: draft.target(memberId) })
   }
   return { members, partitionCounts: subscriptions.partitionCounts }
 }

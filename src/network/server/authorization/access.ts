@@ -70,3 +70,8 @@ export class RequestAccess implements Access {
 function bitSet(operations: readonly Operation[]): number {
   return operations.reduce((bits, operation) => bits | (1 << AclOperation[operation]), 0)
 }
+
+/** Any client can send a node's client id, so the id counts only with this right. */
+export function hasClusterAction(context: { readonly access?: Access }): boolean {
+  return accessOf(context).has({ operation: 'CLUSTER_ACTION', resource: 'Cluster' })
+}

@@ -9,6 +9,7 @@ import { ClientQuotas, type MeteredQuota } from '../../security/quotas/client-qu
 import type { RequestContext } from '../handlers.ts'
 import { isNodeRequest } from './node-requests.ts'
 import { ThrottleLog } from './throttle-log.ts'
+import { isMoverClientId } from '../../../protocol/senders.ts'
 
 export interface NodeQuotasDeps {
   readonly clock: Clock
@@ -82,8 +83,8 @@ export class RequestThrottle {
 
   onDecoded(request: object, requestBytes: number): void {
     const { context, node } = this
-    this.isExempt = isNodeRequest(request, context) && node.deps.isNode(context)
-    if (context.apiKey !== apis.produce.key) return
+    this.isExempt = (isNodeRequest(request, context) || isMoverClientId(context.clientId)) && node.deps.isNode(context)
+    if (this.isExempt || context.apiKey !== apis.produce.key) return
     const now = this.now()
     const quota = node.current.produce.ofClient(context.principal.name, context.clientId, now)
     if (quota !== undefined) {

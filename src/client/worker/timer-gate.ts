@@ -1,0 +1,72 @@
+import type { Clock } from '../../base/ports.ts'
+import type { Epoch, Millis, Offset, Timestamp } from '../../base/units.ts'
+import { readJobHeader } from '../../protocol/queues/job-headers.ts'
+import { timerDelayMs } from '../../protocol/queues/job-timers.ts'
+import { ageResolutionMs, TimerAges } from '../../protocol/queues/timer-ages.ts'
+import type { ReleaseGate } from '../consumer/release-gate.ts'
+import type { AssignedPartition } from '../consumer/types.ts'
+import type { ConsumedRecord } from '../records/topic-record.ts'
+
+type TimerRecord = Pick<ConsumedRecord, 'partition' | 'offset' | 'timestamp' | 'headers'>
+
+const brokerTimeAgeMsMax: Millis = 3_000
+/** An append time counts unless it is this far after the record was first seen. The share of the age allows for the clocks' rates. */
+const tolerance = { ms: 1_000, share: 1 / 32 }
+
+/** With a delay and a due time, the later one counts. A record without either is due at once. */
+export function dueTimeOf({ headers }: TimerRecord, appendedAt: Timestamp): Timestamp {
+  const [due, delayMs] = [readJobHeader(headers, 'due'), readJobHeader(headers, 'delay')]
+  // The broker rounds the append time down.
+  return delayMs === null && due !== null ? due : Math.max(due ?? 0, appendedAt + 1 + (delayMs ?? 0))
+}
+
+/** Releases timer records by the coordinator's clock. Its time counts from the receipt of a heartbeat, so it is never ahead. */
+export class TimerGate implements ReleaseGate {
+  /** The latest result of `now`, by which the records of the current call were released. */
+  releasedAt: Timestamp = 0
+  private releasedAtMono: Millis = 0
+  private readonly clock: Clock
+  private readonly isInCoordinator: boolean
+  private readonly ages: TimerAges[] = []
+  private brokerTime: Timestamp | null = null
+  private receivedAt: Millis = 0
+
+  /** In the coordinator's process, a correction of the clock applies at once. */
+  constructor(clock: Clock, isInCoordinator = false) {
+    this.clock = clock
+    this.isInCoordinator = isInCoordinator
+  }
+
+  readonly onBrokerTime = (time: Timestamp | null): void => {
+    this.brokerTime = time
+    this.receivedAt = this.clock.mono()
+  }
+
+  onEndOffset({ topicId, partition }: AssignedPartition, offset: Offset, leaderEpoch: Epoch): void {
+    const ages = (this.ages[partition] ??= new TimerAges(partition))
+    ages.onEndOffset(`${topicId} ${leaderEpoch}`, offset, this.clock.mono())
+  }
+
+  refetchMs(partition: number): Millis {
+    return ageResolutionMs(partition)
+  }
+
+  now(): Timestamp | null {
+    const ageMs = this.clock.mono() - this.receivedAt
+    if (this.brokerTime === null || ageMs > brokerTimeAgeMsMax) return null
+    this.releasedAtMono = this.receivedAt + ageMs
+    return (this.releasedAt = Math.floor(this.isInCoordinator ? this.clock.wall() : this.brokerTime + ageMs))
+  }
+
+  /** The record's timestamp, or the time at which it was first seen if the clocks disagree. Call `now` first. */
+  appendTimeOf({ partition, offset, timestamp }: TimerRecord): Timestamp {
+    const ageMs = this.ages[partition]?.ageOf(offset, this.releasedAtMono) ?? 0
+    const seenAt = Math.ceil(this.releasedAt - ageMs)
+    return Number(timestamp) > seenAt + tolerance.ms + ageMs * tolerance.share ? seenAt : Number(timestamp)
+  }
+
+  releaseAt(record: TimerRecord): Timestamp {
+    const appendedAt = this.appendTimeOf(record)
+    return Math.min(dueTimeOf(record, appendedAt), appendedAt + timerDelayMs(record.partition))
+  }
+}
