@@ -9,15 +9,18 @@ import { isPromise } from './values.ts'
 const slowMs: Millis = 120_000
 const slowCheckMs: Millis = 10_000
 
+export type TrackedScope = Pick<HandlerScope, 'hasRunningCall'>
+
 /** Passes the number of a handler call on to the code that continues it after an `await` or a `then`. */
 export interface CallTracker {
   run<T>(call: number, work: () => T): T
   current(): number | undefined
   /** The number of uncaught exceptions that the process has had while it was retained. */
   uncaughtCount(): number
-  /** These count the open consumers and workers. */
-  retain(): void
-  release(): void
+  onCallEnded(): void
+  /** These register the open consumers and workers. */
+  retain(scope: TrackedScope): void
+  release(scope: TrackedScope): void
 }
 
 export interface ScopeOptions {
@@ -51,13 +54,18 @@ export class HandlerScope {
   constructor(budget: HandlerBudget, options: ScopeOptions = {}) {
     this.budget = budget
     this.options = options
-    options.tracker?.retain()
+    options.tracker?.retain(this)
   }
 
   /** Whether a running handler has started the calling code. `close()` must not wait for its own caller. */
   get isInside(): boolean {
     const call = this.options.tracker?.current() ?? noCall
     return call !== noCall && [...this.slots].some((it) => it.call === call)
+  }
+
+  get hasRunningCall(): boolean {
+    for (const slot of this.slots) if (slot.call !== noCall) return true
+    return false
   }
 
   add(slot: HandlerSlot): void {
@@ -73,7 +81,7 @@ export class HandlerScope {
   close(): void {
     this.slots.clear()
     this.timer?.cancel()
-    this.options.tracker?.release()
+    this.options.tracker?.release(this)
   }
 
   private readonly reportSlowCalls = (): void => {
@@ -150,6 +158,7 @@ export class HandlerSlot {
     this.period = null
     this.call = noCall
     this.isDecoding = false
+    this.scope.options.tracker?.onCallEnded()
   }
 
   maybeReport(now: Millis): void {

@@ -1,13 +1,16 @@
-// Follows a handler call through its promises. AsyncLocalStorage would cost several times as much for each call (decision 0169).
+// Follows a handler call through its promises (decision 0169). An async stack trace would end at a promise with two listeners.
+// AsyncLocalStorage would also follow it into timers and `unhandledRejection` listeners, whose `close()` must wait.
 import { AsyncLocalStorage } from 'node:async_hooks'
 import v8 from 'node:v8'
-import type { CallTracker } from '../handler-scope.ts'
+import { setImmediate } from '../../node/system/real-timers.ts'
+import type { CallTracker, TrackedScope } from '../handler-scope.ts'
 
 const callKey = Symbol('odradek.call')
 type TrackedPromise = Promise<unknown> & { [callKey]?: number }
 
+const scopes = new Set<TrackedScope>()
 let current: number | undefined
-let users = 0
+let isCheckScheduled = false
 let uncaughtCount = 0
 const onUncaught = (): void => void uncaughtCount++
 let stopHooks: (() => void) | null = null
@@ -31,12 +34,23 @@ function startHooks(): boolean {
   } catch {
     return false
   }
-  return callTracker.run(0, () => callKey in Promise.resolve())
+  current = 0
+  const isMarked = callKey in Promise.resolve()
+  current = undefined
+  return isMarked
 }
 
-/** The hooks run for every promise of the process, so all clients share them, and they end with the last consumer or worker. */
+function maybeStop(): void {
+  for (const scope of scopes) if (scope.hasRunningCall) return
+  stopHooks?.()
+  stopHooks = null
+  current = undefined
+}
+
+/** The hooks slow down every promise of the process, so all clients share them, and they exist only while a handler runs. */
 export const callTracker: CallTracker = {
   run(call, work) {
+    if (stopHooks === null && storage === null && !startHooks()) storage = new AsyncLocalStorage()
     if (storage !== null) return storage.run(call, work)
     const outer = current
     current = call
@@ -48,16 +62,25 @@ export const callTracker: CallTracker = {
   },
   current: () => (storage === null ? current : storage.getStore()),
   uncaughtCount: () => uncaughtCount,
-  retain() {
-    if (users === 0) process.on('uncaughtExceptionMonitor', onUncaught)
-    if (users++ === 0 && !startHooks()) storage = new AsyncLocalStorage()
+  onCallEnded() {
+    if (isCheckScheduled) return
+    isCheckScheduled = true
+    // The calls of one event-loop iteration share the cost of starting the hooks.
+    setImmediate(() => {
+      isCheckScheduled = false
+      maybeStop()
+    })
   },
-  release() {
-    if (--users > 0) return
+  retain(scope) {
+    if (scopes.size === 0) process.on('uncaughtExceptionMonitor', onUncaught)
+    scopes.add(scope)
+  },
+  release(scope) {
+    scopes.delete(scope)
+    maybeStop()
+    if (scopes.size > 0) return
     process.off('uncaughtExceptionMonitor', onUncaught)
-    stopHooks?.()
     storage?.disable()
-    stopHooks = storage = null
-    current = undefined
+    storage = null
   },
 }
