@@ -492,6 +492,11 @@ export const privateFields = {
     meaning: 'The broker repeats the field in the entry of each timer topic.',
     raw: 'no bytes',
   },
+  InterruptedJobs: {
+    messages: ['ShareAcknowledgeRequest'],
+    sender: 'worker',
+    meaning: 'The returned jobs that were running when their worker closed. A job that is named five times in a row runs alone.',
+  },
   JobErrors: {
     messages: ['ShareAcknowledgeRequest'],
     sender: 'worker',

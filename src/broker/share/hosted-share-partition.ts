@@ -287,6 +287,10 @@ export class HostedSharePartition implements Sleeper {
     return granted
   }
 
+  onInterrupted(memberId: string, offset: Offset): void {
+    this.core?.onInterrupted(memberId, offset, this.now())
+  }
+
   onDisconnected(memberId: string): void {
     this.guarded(() => {
       this.core?.onDisconnected(memberId, this.now())

@@ -5,7 +5,7 @@ import { type AdminError, brokerError } from '../../network/client/admin-error.t
 import { ErrorCode } from '../../protocol/errors.ts'
 import { notBeforeField } from '../../protocol/queues/queue-fields.ts'
 import type { Tagged } from '../../protocol/schema.ts'
-import { unstartedField } from '../../protocol/share-returns.ts'
+import { interruptedField, unstartedField } from '../../protocol/share-returns.ts'
 import type { HeldJob } from './held-job.ts'
 
 export interface PartitionResult {
@@ -42,7 +42,9 @@ export function releaseFieldsOf(jobs: readonly HeldJob[]): Tagged {
   const idOf = ({ at: { topicId, partition }, offset }: HeldJob) => ({ topicId, partition, offset })
   if (jobs.some((it) => it.notBeforeMs !== null))
     return notBeforeField.write({ jobs: jobs.map((it) => ({ ...idOf(it), delayMs: it.notBeforeMs ?? 0 })) })
-  return jobs.some((it) => it.outcome === 'returned') ? unstartedField.write({}) : {}
+  if (!jobs.some((it) => it.outcome === 'returned')) return {}
+  const interrupted = jobs.filter((it) => it.isInterrupted).map(idOf)
+  return unstartedField.write({}, interrupted.length === 0 ? {} : interruptedField.write({ jobs: interrupted }))
 }
 
 export function byTopic<T extends { readonly topicId: Uuid }, Entry>(items: readonly T[], entryOf: (item: T) => Entry) {

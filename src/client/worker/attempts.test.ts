@@ -91,6 +91,51 @@ test('a job dies at its limit also if the application closes after its uncaught 
   assert.deepEqual(runs, ['0/1', '0/1', '0/1', '0/2'])
 })
 
+const untilClosing = ({ closing }: Job): Promise<void> =>
+  new Promise((resolve) => closing.addEventListener('abort', resolve)).then(() => closing.throwIfAborted())
+
+for (const [behaviour, handle] of Object.entries({ hangs: () => never, 'ends on job.closing': untilClosing })) {
+  test(`a job that ${behaviour} and always causes a close dies, and its neighbour uses no attempt`, async () => {
+    const { world, work, runs, completed } = await start({ jobs: 2 })
+    for (let restart = 0; restart < 8; restart++) {
+      const worker = await work(2, (job, host) => {
+        if (job.offset === 1) return sleep(host, 200)
+        host.after(50, () => void worker.close({ timeoutMs: 10 }))
+        return handle(job)
+      })
+      await world.clock.advance(3_000)
+    }
+    assert.deepEqual(
+      runs.filter((it) => it.startsWith('0/')),
+      [...Array<string>(6).fill('0/1'), '0/2'],
+    )
+    assert.deepEqual(completed, ['1/1'])
+  })
+}
+
+test('a job dies also if its codec hangs and causes the close', async () => {
+  const { world, open } = await start()
+  const { client } = await open()
+  let calls = 0
+  const codec = { encode: () => Buffer.alloc(0), decode: () => ((calls += 1), never) }
+  for (let restart = 0; restart < 9; restart++) {
+    const worker = client.work({ group: 'g', topics: [{ name: 'jobs', key: codec, value: codec, tombstones: false }] }, () => {})
+    await world.clock.advance(3_000)
+    await world.run(worker.close())
+  }
+  assert.equal(calls, 7)
+})
+
+test('five deploys use no attempt of a job, nor does a further one after it has run for minutes', async () => {
+  const { world, work, runs } = await start()
+  for (const runMs of [500, 500, 500, 500, 500, 302_000, 500]) {
+    const worker = await work(1, untilClosing)
+    await world.clock.advance(runMs)
+    await world.run(worker.close())
+  }
+  assert.deepEqual(runs, Array(7).fill('0/1'))
+})
+
 test('a busy worker keeps its job through a reset and a planned leader move, beside an idle worker', async () => {
   const { world, work, reset, runs, completed, errors } = await start({ brokers: 3 })
   let finish = (): void => {}

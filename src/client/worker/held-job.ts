@@ -25,6 +25,8 @@ export class HeldJob {
   error: unknown = undefined
   /** With the outcome `delayed`: the wait that the release asks for. Null if the worker has stored a copy itself. */
   notBeforeMs: Millis | null = null
+  /** With the outcome `returned`: the job may have caused the end of the application. */
+  isInterrupted = false
   dueAt: Timestamp = 0
   /** The broker refused a request with this job and others, without saying which of them it does not hold. */
   isSuspect = false

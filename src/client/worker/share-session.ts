@@ -233,7 +233,7 @@ export class ShareSession {
   abandon(job: HeldJob): void {
     this.hasAbandoned = true
     this.hooks.detached.lose(job)
-    this.lose(job, 'the worker has closed after an uncaught exception')
+    this.lose(job, 'the worker has closed, possibly because of this job')
   }
 
   /** Gives up the expired locks, and sends the renewals that are due. */

@@ -62,6 +62,8 @@ const aheadJobsMax = 256
 const slotWaitMsMax: Millis = 500
 /** A job that must run alone waits this long for the running jobs, so that a long one does not leave the other slots idle. */
 const drainMsMax: Millis = 60_000
+/** A handler that runs this long and then ends on `job.closing` can resume its work through any number of deploys. */
+const longJobMs: Millis = 300_000
 /** The requests in flight to a broker that no longer leads a partition get this long. */
 const retireMsMax: Millis = 1_000
 /** After the handlers, `close` gives the last outcomes and the leave at least this long each. */
@@ -355,7 +357,8 @@ export class Worker {
 
   /** Other brokers would count the attempt, so their jobs keep waiting. */
   private returnSurplus(now: Millis): void {
-    for (const { job, session, returnAt } of this.isClosed() ? [...this.waiting, ...this.running] : this.waiting) {
+    for (const it of this.isClosed() ? this.running : []) if (it.job.state === 'decoding' && it.session.hasQueueFeatures) this.interrupt(it)
+    for (const { job, session, returnAt } of this.waiting) {
       const isSurplus = this.isClosed() || (this.alone === null ? now >= returnAt : job !== this.alone.entry.job)
       if (isSurplus && job.isUnstarted && session.hasQueueFeatures) session.finish(job, 'returned')
     }
@@ -544,11 +547,16 @@ export class Worker {
     return job.state === 'running'
   }
 
-  /** An application may close because this job has caused an uncaught exception. If it were returned, it would do so for ever. */
-  private interrupt({ job, session, uncaughtCount }: Entry, error: unknown): void {
-    if (!session.hasQueueFeatures) session.finish(job, 'retried', error)
-    else if (uncaughtCount === this.deps.scope.options.tracker?.uncaughtCount()) session.finish(job, 'returned')
-    else session.abandon(job)
+  /**
+   * The job may have caused the close, for example by a rejection or a failed health check, and must not do so for ever. The worker cannot
+   * distinguish that from a deploy, so the leader counts the interruptions, and finally lets the job run alone.
+   */
+  private interrupt({ job, session, uncaughtCount, returnAt }: Entry, error?: unknown): void {
+    if (!session.hasQueueFeatures) return session.finish(job, 'retried', error)
+    job.isInterrupted = !job.isInterruption(error) || this.clock.mono() < returnAt + longJobMs
+    const hasCrashed = uncaughtCount !== this.deps.scope.options.tracker?.uncaughtCount()
+    if (hasCrashed || (job.isInterrupted && job.alone === 'claimed')) session.abandon(job)
+    else session.finish(job, 'returned')
   }
 
   private async onThrown(entry: Entry, error: unknown): Promise<void> {

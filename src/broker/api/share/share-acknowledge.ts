@@ -1,5 +1,5 @@
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { unstartedField } from '../../../protocol/share-returns.ts'
+import { interruptedField, unstartedField } from '../../../protocol/share-returns.ts'
 import type { Handler } from '../../../network/server/handlers.ts'
 import { closingEpoch } from '../../../coordinators/share/sessions/share-sessions.ts'
 import { withQueueStatus } from './queue-status.ts'
@@ -18,6 +18,10 @@ export function shareAcknowledgeHandler(deps: ShareRequestDeps): Handler<'shareA
     const epoch = request.shareSessionEpoch
     const session = shares.sessions.resume({ ...member, epoch, added: [], forgotten: [] })
     if (typeof session === 'number') return { errorCode: session, responses: [], nodeEndpoints: [] }
+    for (const { topicId, partition, offset } of interruptedField.read(request)?.jobs ?? []) {
+      const hosted = deps.hosted.get(topicId, partition)
+      if (hosted !== undefined) shares.onInterrupted(session, hosted, offset)
+    }
     const isUnstarted = unstartedField.read(request) !== null
     const acknowledged = acknowledgeAll(deps, context, session, request, isUnstarted ? 'unstarted' : 'failed')
     if (epoch === closingEpoch) shares.closeSession(session, isUnstarted ? 'unstarted' : 'closed')

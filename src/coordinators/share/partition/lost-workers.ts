@@ -7,6 +7,11 @@ export const RECONNECT_MS: Millis = 2_000
 export const CLAIM_WINDOW_MS: Millis = 500
 /** A record that has lost this many workers in a row runs alone. One loss is common, and running alone is slow. */
 export const LOSSES_BEFORE_RUNNING_ALONE = 2
+/**
+ * A worker that closes while a record runs counts as this part of a loss. The record may have ended the application, but more often a
+ * deploy has, and a rolling one can interrupt a long job several times.
+ */
+export const LOSSES_PER_INTERRUPTION = LOSSES_BEFORE_RUNNING_ALONE / 5
 /** Later losses use a delivery, because a record may crash its workers before they can run it alone. */
 export const UNCOUNTED_LOSSES_MAX = 10
 /** Losses are not stored, so a share-partition without sessions stays loaded for this long. Kubernetes restarts within 5 minutes. */

@@ -33,7 +33,7 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { Acquisition } from './acquisition.ts'
 import { InFlightRecords, isTerminal, NOT_WAITING, sizeOf, type InFlightRange } from './in-flight-records.ts'
 import { assertInvariants } from './invariants.ts'
-import { LOSSES_BEFORE_RUNNING_ALONE, LOSSES_KEPT_MS, RECONNECT_MS, UNCOUNTED_LOSSES_MAX } from './lost-workers.ts'
+import { LOSSES_BEFORE_RUNNING_ALONE, LOSSES_KEPT_MS, LOSSES_PER_INTERRUPTION, RECONNECT_MS, UNCOUNTED_LOSSES_MAX } from './lost-workers.ts'
 import {
   AcknowledgeType,
   RecordState,
@@ -276,6 +276,13 @@ export class SharePartition {
       range.lockDeadline = Math.min(range.lockDeadline, now + RECONNECT_MS)
       this.lockDeadline = Math.min(this.lockDeadline, range.lockDeadline)
     }
+  }
+
+  /** The member is closing, and is about to return this record, which it has started. */
+  onInterrupted(memberId: string, offset: number, now: number): void {
+    if (!this.records.overlapping(offset, offset).some((it) => it.memberId === memberId && it.state === RecordState.ACQUIRED)) return
+    this.lossesKeptUntil = now + LOSSES_KEPT_MS
+    for (const range of this.records.isolate(offset, offset)) range.losses += LOSSES_PER_INTERRUPTION
   }
 
   /** Returns the granted claims. The caller has checked that the log has their records. */
