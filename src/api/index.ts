@@ -324,8 +324,8 @@ export interface QueueOptions {
   /** The age at which finished jobs are deleted. Default: 1 day. */
   readonly keepFinished?: Duration | undefined
   /**
-   * Whether to create the timer topic, of 26 partitions, which `RetryJob` and a single job's `delay` or `at` need. Default: only for a new
-   * queue.
+   * Whether to create the timer topic, of 26 partitions, which `RetryJob` and a single job's `delay` or `at` need. `true` creates it now.
+   * Default: a new queue gets it on first use.
    */
   readonly jobDelays?: boolean | undefined
   /** Default: `num.partitions`. */

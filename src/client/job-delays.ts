@@ -5,12 +5,11 @@ import { millisOf } from '../config/value-units.ts'
 import { brokerError } from '../network/client/admin-error.ts'
 import type { ClusterView } from '../network/client/cluster-view.ts'
 import { ErrorCode } from '../protocol/errors.ts'
-import { jobDelayMsMax, timerPartitionCount, timerPartitionFor, timerTopicOf } from '../protocol/queues/job-timers.ts'
+import { jobDelayMsMax, timerPartitionCount, timerPartitionFor, timerTopicOf, timerTopicSuffix } from '../protocol/queues/job-timers.ts'
 import { isDate } from '../schemas/plain-values.ts'
-import { timerHeader, withoutTimerHeaders } from './records/timer-record.ts'
+import { timerHeader } from './records/timer-record.ts'
 import type { RawHeader, RecordToProduce } from './records/topic-record.ts'
 import type { OutgoingRecord } from './types.ts'
-import { isOrigin } from '../protocol/queues/job-origin.ts'
 
 /** The place and the time header of a delayed job. */
 export interface Schedule {
@@ -24,6 +23,7 @@ export interface RoutedRecord extends RecordToProduce {
 
 /** The time that a broker may take to learn of a queue that has just been created. */
 const propagationMs: Millis = 1_000
+const jobHeaderPrefix = Buffer.from('__job.')
 
 export function isDelayed(record: unknown): record is OutgoingRecord {
   const given = record as Partial<OutgoingRecord> | null | undefined
@@ -31,10 +31,19 @@ export function isDelayed(record: unknown): record is OutgoingRecord {
   return given?.delay !== undefined || (given?.at !== undefined && typeof given === 'object' && !('length' in given))
 }
 
+function isJobHeader({ key }: RawHeader): boolean {
+  return key[0] === jobHeaderPrefix[0] && jobHeaderPrefix.equals(key.subarray(0, jobHeaderPrefix.length))
+}
+
+/** Forwarded job headers would give a new job the identity, attempts and due time of an earlier one. A timer topic needs them. */
+export function withoutForwardedHeaders(topic: string, record: RoutedRecord): RoutedRecord {
+  if (!record.headers.some(isJobHeader) || record.isTimer === true || topic.endsWith(timerTopicSuffix)) return record
+  return { ...record, headers: record.headers.filter((it) => !isJobHeader(it)) }
+}
+
 export function routed(record: RecordToProduce, schedule: Schedule | undefined): RoutedRecord {
   if (schedule === undefined) return record
-  // A forwarded origin would give the new job the idempotency key of an earlier one.
-  const headers = [...withoutTimerHeaders(record.headers).filter((it) => !isOrigin(it)), schedule.header]
+  const headers = [...record.headers.filter((it) => !isJobHeader(it)), schedule.header]
   if (record.partition !== undefined) headers.push(timerHeader('partition', record.partition))
   return { key: record.key, value: record.value, headers, partition: schedule.partition, isTimer: true }
 }
@@ -83,8 +92,11 @@ export class JobDelays {
 
   /** The reason why a check is still waiting. */
   outageOf(queue: string): OdradekError | null {
-    if (!this.lookups.has(queue)) return null
-    return this.view.failure ?? new OdradekError('REQUEST_TIMED_OUT', `No broker has described queue ${queue} in time.`)
+    return this.lookups.has(queue) ? this.timeoutError(queue) : null
+  }
+
+  private timeoutError(queue: string): OdradekError {
+    return this.view.failure ?? new OdradekError('REQUEST_TIMED_OUT', `No broker has described queue ${queue} and its timer topic in time.`)
   }
 
   private hasTimers(queue: string): boolean {
@@ -101,8 +113,11 @@ export class JobDelays {
     this.watched.set(queue, unwatches)
     for (let refuseAt = Infinity; ;) {
       await view.refresh()
-      if (view.failure !== null) {
-        if (clock.mono() >= (this.lookups.get(queue)?.wantedAt ?? 0) + this.timeoutMs) throw view.failure
+      // The request makes the broker create a pending timer topic.
+      const isBeingCreated = view.topic(timerTopicOf(queue))?.errorCode === ErrorCode.LEADER_NOT_AVAILABLE
+      if (view.failure !== null || isBeingCreated) {
+        if (clock.mono() >= (this.lookups.get(queue)?.wantedAt ?? 0) + this.timeoutMs) throw this.timeoutError(queue)
+        refuseAt = Infinity
         continue
       }
       if (this.hasTimers(queue)) return

@@ -2,7 +2,7 @@ import { OdradekError } from '../base/odradek-error.ts'
 import type { Clock } from '../base/ports.ts'
 import type { Millis } from '../base/units.ts'
 import { timerTopicOf } from '../protocol/queues/job-timers.ts'
-import { isDelayed, type JobDelays, routed, type RoutedRecord, type Schedule } from './job-delays.ts'
+import { isDelayed, type JobDelays, routed, type RoutedRecord, type Schedule, withoutForwardedHeaders } from './job-delays.ts'
 import { arrayError } from './records/delivery.ts'
 import { SendError } from './records/send-error.ts'
 import type { RecordToProduce } from './records/topic-record.ts'
@@ -141,8 +141,9 @@ export class Sender {
     return check === null ? result : check.then(() => result)
   }
 
-  private pass(topic: string, encoded: Encoded, signal: AbortSignal | undefined): Promise<unknown> {
+  private pass(topic: string, given: Encoded, signal: AbortSignal | undefined): Promise<unknown> {
     const { destination } = this
+    const encoded = Array.isArray(given) ? given.map((it) => withoutForwardedHeaders(topic, it)) : withoutForwardedHeaders(topic, given)
     if (!Array.isArray(encoded)) return destination.send(isTimer(encoded) ? timerTopicOf(topic) : topic, encoded, signal)
     if (!encoded.some(isTimer)) return destination.sendAll(topic, encoded, signal)
     const ordinary = encoded.filter((it) => !isTimer(it))

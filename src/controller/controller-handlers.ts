@@ -49,6 +49,7 @@ import { withReleaseUpdates } from './release-updates.ts'
 import { voterHandlers, withKraftVersion } from '../metadata/quorum/voter-handlers.ts'
 import { AuditTrail } from '../network/server/audit/audit-trail.ts'
 import { auditedHandlers } from '../network/server/audit/audited-handlers.ts'
+import { queuePartFindings } from './state/configs/queue-settings.ts'
 import { protectionFindings } from './state/topics/topic-protection.ts'
 
 export interface ControllerHandlerDeps {
@@ -191,6 +192,7 @@ function listReassignmentsHandler(deps: ControllerHandlerDeps): Handler<'listPar
     const findings = () => [
       ...znodeFindings(deps.quorum.ignoredZnodes?.() ?? []),
       ...protectionFindings({ image: deps.image(), settings: deps.config }),
+      ...queuePartFindings({ image: deps.image(), settings: deps.config }),
       ...ofStandbys,
     ]
     return withHealthReport(request, response, { config: deps.config, image: deps.image(), tlsStores: deps.tlsStores, findings })

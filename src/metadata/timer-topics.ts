@@ -1,8 +1,8 @@
 // The conditions under which a queue gets its timer topic on first use.
 import { deadLetterTopicOf } from '../config/dead-letter-configs.ts'
 import { TRANSACTIONS_TOPIC } from '../protocol/internal-topics.ts'
-import { jobDelaysKey, timerPartitionCount, timersKey, timerTopicOf, timerTopicSuffix } from '../protocol/queues/job-timers.ts'
-import { timerTopicConfigs } from '../protocol/queues/timer-topic-configs.ts'
+import { timerPartitionCount, timersKey, timersPendingKey, timerTopicOf, timerTopicSuffix } from '../protocol/queues/job-timers.ts'
+import { timerTopicConfigs } from '../protocol/queues/part-configs.ts'
 import { isValidTopicName } from '../protocol/topic-names.ts'
 import { ResourceType } from './configs-image.ts'
 import type { ClusterImage } from './image.ts'
@@ -29,17 +29,28 @@ export function mayHaveTimers(image: ClusterImage, queue: string, transactionRep
   if (group.get('share.isolation.level')?.trim() !== 'read_committed' || !isWritable(mirrorOf(image, queue))) return false
   if (topics.byName(TRANSACTIONS_TOPIC) === undefined && transactionReplicas > [...image.brokers.all()].length) return false
   if (topics.byName(name) !== undefined) return configs.ofTopic(name).has(timersKey) && isWritable(mirrorOf(image, name))
-  return isValidTopicName(name) && group.get(jobDelaysKey)?.trim().toLowerCase() !== 'false'
+  return isValidTopicName(name) && hasPendingTimers(image, queue)
+}
+
+/** Whether the queue's timer topic is yet to be created. */
+export function hasPendingTimers({ topics, configs }: ClusterImage, queue: string): boolean {
+  const isMarked = configs.of(ResourceType.GROUP, queue).get(timersPendingKey)?.trim().toLowerCase() === 'true'
+  return isMarked && topics.byName(timerTopicOf(queue)) === undefined
+}
+
+/** After any reassignment. -1 for a missing topic. */
+export function replicationFactorOf({ topics }: ClusterImage, topic: string): number {
+  const first = topics.byName(topic)?.partitions[0]
+  return first === undefined ? -1 : targetReplicas(first).length
 }
 
 /** The entry of a CreateTopics request. */
-export function creatableTimerTopic({ topics, configs }: ClusterImage, queue: string) {
-  const first = topics.byName(queue)?.partitions[0]
+export function creatableTimerTopic(image: ClusterImage, queue: string) {
   return {
     name: timerTopicOf(queue),
     numPartitions: timerPartitionCount,
-    replicationFactor: first === undefined ? -1 : targetReplicas(first).length,
+    replicationFactor: replicationFactorOf(image, queue),
     assignments: [],
-    configs: timerTopicConfigs(configs.ofTopic(queue)),
+    configs: Array.from(timerTopicConfigs(image.configs.ofTopic(queue)), ([name, value]) => ({ name, value })),
   } as const
 }

@@ -487,9 +487,10 @@ export const privateFields = {
     meaning: "The number of partitions in the topic with the group's delayed jobs.",
   },
   HoldsTimers: {
-    messages: ['MetadataRequest', 'MetadataResponse'],
+    messages: ['MetadataRequest', 'MetadataResponse', 'CreateTopicsRequest'],
     sender: 'tool',
-    meaning: 'The broker repeats the field in the entry of each timer topic.',
+    meaning:
+      "The broker repeats the field in the entry of each timer topic. It first creates a pending one, with the field in that request's entry.",
     raw: 'no bytes',
   },
   InterruptedJobs: {

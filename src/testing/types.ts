@@ -64,7 +64,7 @@ export interface QueueOptions {
   readonly lockDuration?: Duration | undefined
   /** The age at which finished jobs are deleted. Default: 1 day. */
   readonly keepFinished?: Duration | undefined
-  /** Whether to create the timer topic, of 26 partitions, which `RetryJob` and a single job's `delay` or `at` need. Default: true. */
+  /** Whether to create the timer topic, of 26 partitions, which `RetryJob` and a single job's `delay` or `at` need. Default: on first use. */
   readonly jobDelays?: boolean | undefined
   /** Default: `num.partitions`. */
   readonly partitions?: number | undefined

@@ -102,7 +102,7 @@ test('retry sends each own job once, and leaves the other records', async () => 
 
 test('delete asks, removes all parts, and spares a shared dead-letter topic', async () => {
   assert.equal((await cli.run('queue delete mixed')).status, 64)
-  assert.equal(await cli.ok('queue delete mixed --yes'), 'Deleted queue mixed (topics: mixed, dlq.mixed, mixed.timers).\n')
+  assert.equal(await cli.ok('queue delete mixed --yes'), 'Deleted queue mixed (topics: mixed, dlq.mixed).\n')
   assert.deepEqual(
     (await admin.listGroups()).filter((it) => it.groupId.startsWith('mixed')),
     [],
@@ -163,6 +163,6 @@ test('the HTTP API creates, describes and deletes a queue', async () => {
   assert.match((await api.request('POST', '/queues?dryRun=true', body)).body.command, /^odradek queue create web --max-backoff 5000/)
   assert.equal((await api.request('POST', '/queues', body)).body.created, true)
   assert.equal((await api.get('/queues/web')).settings.maxBackoffMs, 5_000)
-  assert.deepEqual((await api.request('DELETE', '/queues/web', {})).body.topics, ['web', 'dlq.web', 'web.timers'])
+  assert.deepEqual((await api.request('DELETE', '/queues/web', {})).body.topics, ['web', 'dlq.web'])
   assert.equal((await api.request('GET', '/queues/web')).status, 404)
 })

@@ -8,6 +8,7 @@ import { withinLog } from '../../network/client/share-progress.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { isInternalTopic, OFFSETS_TOPIC, SCHEMAS_TOPIC, TRANSACTIONS_TOPIC } from '../../protocol/internal-topics.ts'
+import { timerTopicOf } from '../../protocol/queues/job-timers.ts'
 import { abbreviated } from '../abbreviated.ts'
 import { nameOf } from '../topics.ts'
 import { describeProducers } from '../transactions/producers.ts'
@@ -117,6 +118,9 @@ export async function takeCutWithoutNewTopics(
   const isNew = (name: string): boolean => !names.has(name) && !isInternalTopic(name) && selects(name)
   const added = (await topicNamesOfAllBrokers(client)).filter(isNew)
   if (added.length === 0) return cut
+  // The workers' progress may have passed jobs that now wait there.
+  const timers = [...names].map(timerTopicOf).find((it) => added.includes(it))
+  if (timers !== undefined) return { retryReason: `timer topic ${timers} was created` }
   const omission: Omission = {
     kind: 'topics-created',
     text: `These topics are missing, with their part of any transaction, because they were created during the cut: ${abbreviated(added)}.`,

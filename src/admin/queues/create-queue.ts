@@ -10,7 +10,8 @@ import { AdminError, hasCode } from '../../network/client/admin-error.ts'
 import { alterConfigs, describeConfigs, type ResourceChanges } from '../../network/client/configs.ts'
 import { apis } from '../../protocol/apis.ts'
 import { SHARE_STATE_TOPIC } from '../../protocol/internal-topics.ts'
-import { moverGroupOf, timersKey } from '../../protocol/queues/job-timers.ts'
+import { moverGroupOf, timersKey, timersPendingKey } from '../../protocol/queues/job-timers.ts'
+import { deadLetterConfigs, keepFinishedMsDefault, keepsRecords } from '../../protocol/queues/part-configs.ts'
 import { briefWait } from '../brief-wait.ts'
 import { liveBrokers } from '../broker-settings.ts'
 import { counted } from '../counted.ts'
@@ -19,12 +20,20 @@ import { findGroup } from '../groups/describe-group.ts'
 import { changeConfigs } from '../propagation.ts'
 import { createTopic, type NewTopic } from '../topic-changes.ts'
 import { describeTopic } from '../topics.ts'
-import { findTopic, keepsRecords, type NewQueue, type Queue, queueKeys, Settings } from './queue.ts'
-import { inheritedJobsWarning, lookUpTimerTopic, newTimerTopic, timerObstacle, transactionReplicasKey } from './timer-topic.ts'
+import { findTopic, type NewQueue, type Queue, queueKeys, Settings } from './queue.ts'
+import {
+  inheritedJobsWarning,
+  lookUpTimerTopic,
+  newTimerTopic,
+  pendingTimers,
+  supportsPendingTimers,
+  timerObstacle,
+  transactionReplicasKey,
+} from './timer-topic.ts'
 import { targetReplicationFactor } from '../rebalance/reassignments.ts'
 
 export interface CreatedQueue extends Queue {
-  /** Null if single jobs cannot be delayed. */
+  /** Null if single jobs cannot be delayed. The topic may appear only on first use. */
   readonly timerTopic: string | null
   /** False if all parts existed. */
   readonly created: boolean
@@ -45,10 +54,6 @@ interface Setting {
 const attemptsDefault = 10
 /** With the default maximum and the lowest jitter, the nine waits add up to 65 minutes. */
 const backoffMsDefault: Millis = 30_000
-const keepFinishedMsDefault: Millis = 86_400_000
-/** A dead letter is not compressed, so it can be far larger than its job. This stays below the default `socket.request.max.bytes`. */
-const deadLetterBytesMin = 96 * 2 ** 20
-const deadLetterHeaderBytes = 4_096
 /** Kafka 4.4.0 writes dead letters only at this level of `share.version`. */
 const kafkaDeadLetterLevel = 2
 const transactionKeyType = 1
@@ -91,7 +96,11 @@ async function attemptCreation(client: AdminClient, queue: NewQueue, validateOnl
   if (type !== 'share') throw refusal(name, `group ${name} is a ${type} group. Choose another name, or delete that group`)
   const isGroupReady = Boolean(group.get(deadLetterKeys.topicName))
   const deadLetterTopic = group.get(deadLetterKeys.topicName) || deadLetterPrefixOf(broker) + name
-  const dead = { name: deadLetterTopic === name ? `dlq.${name}` : deadLetterTopic, partitions: 1, replicationFactor }
+  const dead = {
+    name: deadLetterTopic === name ? `dlq.${name}` : deadLetterTopic,
+    partitions: 1,
+    replicationFactor: topic?.replicationFactor ?? replicationFactor,
+  }
   const deadTopic = await existingTopic(client, dead.name)
 
   const groupChanges = (settings: readonly Setting[]): ResourceChanges => {
@@ -103,12 +112,10 @@ async function attemptCreation(client: AdminClient, queue: NewQueue, validateOnl
       : createTopic(client, it, { validateOnly: true })
   const missing: string[] = []
   const attempts = queue.attempts ?? (await defaultAttempts(client, name, group, broker))
-  const wanted = settingsOf(
-    queue,
-    dead.name,
-    attempts,
-    Number(topic?.settings.get('max.message.bytes') ?? broker.get('message.max.bytes') ?? 0),
-  )
+  const jobBytesMax = Number(topic?.settings.get('max.message.bytes') ?? broker.get('message.max.bytes') ?? 0)
+  // An existing dead-letter topic may be shared, so it need not be as durable as this queue.
+  const inherited = deadTopic === null ? topic?.settings.own : undefined
+  const wanted = settingsOf(queue, dead.name, attempts, deadLetterConfigs(inherited ?? new Map(), jobBytesMax))
   const main = { name, partitions, replicationFactor }
   const configs = await supported(wanted.topic, missing, (it) => validateTopic({ ...main, configs: it }, topic !== null))
   const groupConfigs = await supported(wanted.group, missing, (it) => alterConfigs(client, [groupChanges(it)], { validateOnly: true }))
@@ -129,26 +136,28 @@ async function attemptCreation(client: AdminClient, queue: NewQueue, validateOnl
   ]
   if (differences.length > 0) throw refusal(name, `it exists in part or whole, with other settings. ${differences.join(' ')}`)
 
-  const keepFinishedMs = Number(topic?.settings.get(queueKeys.keepFinishedMs) ?? queue.keepFinishedMs ?? -1)
-  const timers = newTimerTopic({
-    name,
-    replicationFactor: topic?.replicationFactor ?? replicationFactor,
-    keepFinishedMs: keepFinishedMs < 0 ? keepFinishedMsDefault : keepFinishedMs,
-    settings: topic?.settings,
-  })
+  const own = topic?.settings.own ?? new Map(configs.map((it) => [it.name, it.value]))
+  const timers = newTimerTopic(name, dead.replicationFactor, own)
   const isNew = topic === null || !isGroupReady
   const found = await lookUpTimerTopic(client, name)
   const hasTimers = found !== null && found !== 'forbidden'
   if (hasTimers && queue.jobDelays === false) throw refusal(name, `it exists in part or whole, with the timer topic ${timers.name}`)
+  const isPending = group.get(timersPendingKey) === 'true'
+  if (isPending && queue.jobDelays === false)
+    throw refusal(
+      name,
+      `it exists in part or whole, with job delays. ${differencesOf('group', name, group, [{ ...pendingTimers, value: 'false' }]).join()}`,
+    )
   const needsTimers = !hasTimers && (queue.jobDelays ?? isNew)
   const obstacle = needsTimers ? await timerObstacle(client, queue, timers, broker) : null
   const addsTimers = needsTimers && obstacle === null
+  const defersTimers = addsTimers && queue.jobDelays === undefined && (await supportsPendingTimers(client, name))
   const warning = topic === null ? await inheritedJobsWarning(client, name, found) : null
 
   const result = {
     name,
     deadLetterTopic: dead.name,
-    timerTopic: hasTimers || addsTimers ? timers.name : null,
+    timerTopic: hasTimers || (needsTimers ? addsTimers : isPending) ? timers.name : null,
     created: isNew || deadTopic === null || addsTimers,
     ...(warning === null ? {} : { warning }),
     missing: [
@@ -158,8 +167,9 @@ async function attemptCreation(client: AdminClient, queue: NewQueue, validateOnl
   }
   if (validateOnly) return result
   if (deadTopic === null) await createTopic(client, { ...dead, configs: wanted.dead })
-  if (addsTimers) await createTopic(client, timers)
-  if (!isGroupReady) await changeConfigs(client, groupChanges(newGroupConfigs))
+  if (defersTimers) newGroupConfigs.push(pendingTimers)
+  else if (addsTimers) await createTopic(client, timers)
+  if (!isGroupReady || defersTimers) await changeConfigs(client, groupChanges(newGroupConfigs))
   if (topic === null) await createTopic(client, { ...main, configs })
   await Promise.all([
     prepareCoordinator(client, shareKeyType, async () => `${name}:${(await describeTopic(client, name)).id}:0`),
@@ -200,7 +210,7 @@ function settingsOf(
   queue: NewQueue,
   deadLetterTopic: string,
   attempts: number,
-  jobBytesMax: number,
+  deadConfigs: ConfigLayer,
 ): Record<'topic' | 'group' | 'dead', Setting[]> {
   const option = (key: keyof typeof queueKeys, fallback?: number): Setting[] => {
     const value = queue[key] ?? fallback
@@ -222,7 +232,7 @@ function settingsOf(
     dead: [
       ...keepsRecords,
       { name: deadLetterKeys.topicEnable, value: 'true' },
-      { name: 'max.message.bytes', value: String(Math.max(deadLetterBytesMin, jobBytesMax + deadLetterHeaderBytes)), isDefault: true },
+      ...Array.from(deadConfigs, ([name, value]) => ({ name, value, isDefault: true })),
     ],
   }
 }

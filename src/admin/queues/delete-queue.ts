@@ -1,7 +1,7 @@
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError, hasCode } from '../../network/client/admin-error.ts'
 import { fetchOffsets } from '../../network/client/group-offsets.ts'
-import { moverGroupOf, timerTopicOf } from '../../protocol/queues/job-timers.ts'
+import { moverGroupOf, timersPendingKey, timerTopicOf } from '../../protocol/queues/job-timers.ts'
 import { unknownSetting } from '../../protocol/queues/layout.ts'
 import { deleteGroup } from '../groups/delete-group.ts'
 import { findGroup } from '../groups/describe-group.ts'
@@ -11,7 +11,7 @@ import { deleteTopic } from '../topic-changes.ts'
 import { describeTopics, type TopicDescription } from '../topics.ts'
 import { isGroupPaused, setGroupPaused } from './pause-queue.ts'
 import { findQueue, findTopic, layoutOf, type Queue, withDeadLetterTopics } from './queue.ts'
-import { lookUpTimerTopic } from './timer-topic.ts'
+import { findVisibleTimerTopic, lookUpTimerTopic } from './timer-topic.ts'
 
 export interface QueueDeletion extends Queue {
   /** Omits a dead-letter topic that other groups may use, or that is a queue itself. */
@@ -66,6 +66,12 @@ async function findLeftoverGroup(client: AdminClient, groupId: string): ReturnTy
 export async function deleteQueue(client: AdminClient, { name, topics, groupIds, groupKeys }: QueueDeletion): Promise<void> {
   // The timer topic goes first, so that no sender can add a delayed job to a queue that is half deleted.
   const timers = topics.filter((it) => it.name === timerTopicOf(name))
+  if (groupKeys.includes(timersPendingKey)) {
+    // Until the key is gone, a sender can still cause the topic's creation.
+    await changeConfigs(client, { type: 'group', name, changes: [{ name: timersPendingKey, operation: 'delete' }] })
+    const created = timers.length === 0 ? await findVisibleTimerTopic(client, name) : null
+    if (created !== null) timers.push(created)
+  }
   for (const topic of new Set([...timers, ...topics])) await deleteTopic(client, topic)
   for (const groupId of groupIds) {
     await deleteGroup(client, groupId).catch((error: unknown) => {

@@ -25,16 +25,9 @@ export interface NewQueue extends QueueOptions {
   readonly name: string
   readonly partitions?: number | undefined
   readonly replicationFactor?: number | undefined
-  /** Whether to create the timer topic. By default, a new queue gets it and an existing one does not. */
+  /** Whether to create the timer topic now. By default, a new queue gets it on first use, and an existing one stays as it is. */
   readonly jobDelays?: boolean | undefined
 }
-
-/** No topic of a queue may lose records to retention or compaction. */
-export const keepsRecords = [
-  { name: 'cleanup.policy', value: 'delete' },
-  { name: 'retention.ms', value: '-1' },
-  { name: 'retention.bytes', value: '-1' },
-] as const
 
 /** The configuration key of each option. */
 export const queueKeys = {
@@ -64,6 +57,10 @@ export class Settings {
   /** Null if the cluster does not report the key. */
   get(key: string): string | null {
     return this.entries.find((it) => it.name === key)?.value ?? null
+  }
+
+  get own(): ReadonlyMap<string, string> {
+    return new Map(this.ownKeys.map((key) => [key, this.get(key) ?? '']))
   }
 
   /** The keys that are set on the resource itself. */

@@ -1,22 +1,19 @@
 // The topic in which a queue's delayed jobs wait. Its name and one key identify it.
-import type { Millis } from '../../base/units.ts'
 import { resolvePosition } from '../../client/records/positions.ts'
 import type { ConfigLayer } from '../../config/primitives.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError, hasCode } from '../../network/client/admin-error.ts'
+import { alterConfigs } from '../../network/client/configs.ts'
 import { TRANSACTIONS_TOPIC } from '../../protocol/internal-topics.ts'
-import { timerPartitionCount, timersKey, timerTopicOf } from '../../protocol/queues/job-timers.ts'
+import { timerPartitionCount, timersKey, timersPendingKey, timerTopicOf } from '../../protocol/queues/job-timers.ts'
+import { timerTopicConfigs } from '../../protocol/queues/part-configs.ts'
 import { liveBrokers } from '../broker-settings.ts'
 import { counted } from '../counted.ts'
 import { createTopic, type NewTopic } from '../topic-changes.ts'
 import type { TopicDescription } from '../topics.ts'
-import { findTopic, keepsRecords, type NewQueue, Settings } from './queue.ts'
+import { findTopic, type NewQueue, Settings } from './queue.ts'
 
 export const transactionReplicasKey = 'transaction.state.log.replication.factor'
-/** Moved jobs leave the disk only with their whole segment, in each of the partitions. */
-const segmentBytes = 64 * 2 ** 20
-/** A job is as safe, and can be as large, while it waits as in the queue's topic. */
-const inheritedKeys = ['max.message.bytes', 'min.insync.replicas', 'unclean.leader.election.enable']
 
 /** Null if the queue has none. Rejects with TOPIC_AUTHORIZATION_FAILED if the user may not know. */
 export async function findTimerTopic(client: AdminClient, queue: string): Promise<TopicDescription | null> {
@@ -57,24 +54,23 @@ export async function inheritedJobsWarning(
   return `An earlier queue has left topic ${topic}, so this queue inherits its delayed jobs. To delete them, run "odradek queue purge ${queue}".`
 }
 
-interface TimedQueue {
-  readonly name: string
-  readonly replicationFactor: number | undefined
-  readonly keepFinishedMs: Millis
-  /** Those of the queue's topic, if it exists. */
-  readonly settings: Settings | undefined
+/** `settings` are those that the queue's topic has itself. */
+export function newTimerTopic(queue: string, replicationFactor: number | undefined, settings: ConfigLayer): NewTopic {
+  const configs = Array.from(timerTopicConfigs(settings), ([name, value]) => ({ name, value }))
+  return { name: timerTopicOf(queue), partitions: timerPartitionCount, replicationFactor, configs }
 }
 
-export function newTimerTopic({ name, replicationFactor, keepFinishedMs, settings }: TimedQueue): NewTopic {
-  const inherited = inheritedKeys.filter((key) => settings?.ownKeys.includes(key))
-  const configs = [
-    ...keepsRecords,
-    ...inherited.map((key) => ({ name: key, value: settings?.get(key) ?? '' })),
-    { name: 'message.timestamp.type', value: 'LogAppendTime' },
-    { name: 'segment.bytes', value: String(segmentBytes) },
-    { name: timersKey, value: String(Math.round(keepFinishedMs)) },
-  ]
-  return { name: timerTopicOf(name), partitions: timerPartitionCount, replicationFactor, configs }
+export const pendingTimers = { name: timersPendingKey, value: 'true', operation: 'set' } as const
+
+/** The controller refuses the key unless it and all brokers can create the topic on first use. */
+export async function supportsPendingTimers(client: AdminClient, queue: string): Promise<boolean> {
+  try {
+    await alterConfigs(client, [{ type: 'group', name: queue, changes: [pendingTimers] }], { validateOnly: true })
+    return true
+  } catch (error) {
+    if (!hasCode(error, 'INVALID_CONFIG')) throw error
+    return false
+  }
 }
 
 /** Why the queue must do without the topic, as a sentence, or null. An unrelated topic of that name fails `jobDelays: true`. */

@@ -23,7 +23,7 @@ export function addQueueCommands(program: Command, run: Run): void {
     .option('--delay <duration>', 'time from the sending of each job to its first attempt (default: none)', parseDurationOrZero)
     .option('--lock-duration <duration>', 'time after which the job of a silent worker goes to another one', parseDurationOrZero)
     .option('--keep-finished <duration>', 'age at which finished jobs are deleted (default: 1d)', parseDurationOrZero)
-    .option('--job-delays', 'add the timer topic, which delays single jobs, to an existing queue; a new queue has it by default')
+    .option('--job-delays', 'create the timer topic, which delays single jobs, now; by default a new queue gets it on first use')
     .option('--no-job-delays', 'create the queue without the timer topic and its 26 partitions')
     .option('-p, --partitions <n>', "number of partitions (default: the brokers' num.partitions)", integerParser(...ranges.partitionCount))
     .option(

@@ -342,7 +342,8 @@ export class Producer {
   private async lookUp(topic: TopicState): Promise<void> {
     topic.isLookingUp = true
     const failure = await findTopic(this.view, topic.name, {
-      creates: this.options.createsTopics !== false,
+      // A deleted timer topic must not come back as a plain one.
+      creates: this.options.createsTopics !== false && this.view.topic(topic.name)?.holdsTimers !== true,
       isWanted: () => topic.unplaced.length > 0 || this.queuesWithoutTopic(topic).length > 0,
       onRetry: (error) => this.options.onRetry?.((topic.lastError = error)),
     })

@@ -17,9 +17,9 @@ export const groupResourcesRows: readonly ConfigKey[] = [
     does: 'Time without a heartbeat after which a member is removed from the group.',
   }),
   // Internal, so that tools which copy every described config to a Kafka cluster keep working.
-  boolean('odradek.queue.timers.auto.create.enable', true, 'low', {
+  boolean('odradek.queue.timers.pending', false, 'low', {
     internal: true,
-    does: "Brokers create the queue's topic `QUEUE.timers` when a job first has to wait there. An existing timer topic stays in use.",
+    does: "Brokers create the queue's topic `QUEUE.timers` when a job first has to wait there. The creation deletes this key.",
   }),
   boolean('odradek.share.paused', false, 'medium', {
     internal: true,

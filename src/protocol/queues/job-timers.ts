@@ -7,8 +7,8 @@ export const jobDelayMsMax: Millis = 366 * 86_400_000
 export const timersKey = 'odradek.queue.timers.retention.ms'
 /** A group config. It stops the deliveries of a share group, and removes the members of a mover group. */
 export const pausedKey = 'odradek.share.paused'
-/** A group config. With `false`, brokers do not create the queue's timer topic. */
-export const jobDelaysKey = 'odradek.queue.timers.auto.create.enable'
+/** A group config: the queue gets its timer topic on first use. The creation deletes the key, so a deleted timer topic stays deleted. */
+export const timersPendingKey = 'odradek.queue.timers.pending'
 export const timerTopicSuffix = '.timers'
 export const moverGroupSuffix = ':timers'
 

@@ -1,11 +1,12 @@
 import { NO_UUID, type NodeId } from '../../../base/units.ts'
 import { blockedBrokers } from '../../../metadata/timeline.ts'
+import { queueOfTimerName } from '../../../metadata/timer-topics.ts'
 import type { TopicImage } from '../../../metadata/topics-image.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { type Access, accessOf } from '../../../network/server/authorization/access.ts'
 import type { Handler, RequestContext, RequestOf, ResponseDraftOf } from '../../../network/server/handlers.ts'
-import { senderKindOf } from '../../../protocol/senders.ts'
+import { isNodeClientId, senderKindOf } from '../../../protocol/senders.ts'
 import { hasTimersTag, timersTag } from '../../../protocol/queues/holds-timers.ts'
 import { isInternalTopic } from '../../../protocol/internal-topics.ts'
 import type { AutoTopicCreator } from '../../channels/auto-topics.ts'
@@ -18,7 +19,7 @@ type TopicEntry = NonNullable<ResponseDraftOf<'metadata'>['topics']>[number]
 /**
  * Metadata (3), versions 0–13. In version 0 an empty list selects all topics; later versions use null. Topic ids are accepted from version
  * 12. A missing topic is auto-created if the client and `auto.create.topics.enable` allow it. The reported controller is a random live
- * broker.
+ * broker. A queue's pending timer topic is created for a producer that may write to it, whatever that setting.
  *
  * Kafka returns UNKNOWN_TOPIC_OR_PARTITION while it creates a topic, which a kafkajs consumer does not retry. This response waits for the
  * topic, and has LEADER_NOT_AVAILABLE if the creation takes too long.
@@ -26,20 +27,30 @@ type TopicEntry = NonNullable<ResponseDraftOf<'metadata'>['topics']>[number]
 export function metadataHandler(broker: HandlerContext, topicCreator: AutoTopicCreator): Handler<'metadata'> {
   return (request, context) => {
     const topics = wantedTopics(broker, request, context)
-    const missing = mayAutoCreate(broker, request) ? topics.filter(isMissing).map((it) => it.name) : []
-    if (missing.length === 0) return responseOf(broker, topics, request, context)
-    return topicCreator.createMissing(missing, context).then((pending) => {
+    const absent = topics.filter(isMissing).map((it) => it.name)
+    const plain = absent.filter((it) => mayAutoCreate(broker, request, it))
+    const timers = absent.filter((it) => isFirstUseOfTimers(broker, request, context, it))
+    if (plain.length + timers.length === 0) return responseOf(broker, topics, request, context)
+    return Promise.all([topicCreator.createMissing(plain, context), topicCreator.createMissing(timers, null)]).then((pending) => {
       // All entries are built again, because leaders may have changed during the wait.
       const updated = wantedTopics(broker, request, context).map((it) =>
-        isMissing(it) && pending.has(it.name) ? { ...it, errorCode: ErrorCode.LEADER_NOT_AVAILABLE } : it,
+        isMissing(it) && pending.some((names) => names.has(it.name)) ? { ...it, errorCode: ErrorCode.LEADER_NOT_AVAILABLE } : it,
       )
       return responseOf(broker, updated, request, context)
     })
   }
 }
 
-function mayAutoCreate(broker: HandlerContext, request: RequestOf<'metadata'>): boolean {
-  return request.allowAutoTopicCreation && broker.config.autoCreateTopicsEnable
+/** A plain topic with the name of a queue's timer topic would accept delayed jobs that never run. */
+function mayAutoCreate(broker: HandlerContext, request: RequestOf<'metadata'>, topic: string): boolean {
+  return request.allowAutoTopicCreation && broker.config.autoCreateTopicsEnable && queueOfTimerName(broker.image, topic) === null
+}
+
+/** Kafka's producers allow auto-creation, and Odradek's sender sets the tag. Admin clients do neither. */
+function isFirstUseOfTimers({ image }: HandlerContext, request: RequestOf<'metadata'>, context: RequestContext, topic: string): boolean {
+  const queue = queueOfTimerName(image, topic)
+  if (queue === null || !(request.allowAutoTopicCreation || hasTimersTag(request)) || isNodeClientId(context.clientId)) return false
+  return [queue, topic].every((it) => accessOf(context).has({ operation: 'WRITE', resource: 'Topic' }, it))
 }
 
 function isMissing(entry: TopicEntry): entry is TopicEntry & { readonly name: string } {
@@ -105,7 +116,7 @@ function wantedTopics(broker: HandlerContext, request: RequestOf<'metadata'>, co
     if (!access.authorize(rules.topic, name))
       denied.push({ ...absentEntry(name, NO_UUID, ErrorCode.TOPIC_AUTHORIZATION_FAILED), isInternal: false })
     else if (topic !== undefined) entries.push(toEntry(topic))
-    else if (mayAutoCreate(broker, request) && !access.has(rules.createAny) && !access.authorize(rules.create, name))
+    else if (mayAutoCreate(broker, request, name) && !access.has(rules.createAny) && !access.authorize(rules.create, name))
       denied.push(absentEntry(name, NO_UUID, ErrorCode.TOPIC_AUTHORIZATION_FAILED))
     else {
       entries.push({

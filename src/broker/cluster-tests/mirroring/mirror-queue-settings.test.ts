@@ -34,7 +34,7 @@ async function sites(properties: Partial<Record<'east' | 'west', Record<string, 
     east: { properties: { ...coordinators, ...properties.east } },
     west: { properties: { ...coordinators, ...properties.west } },
   })
-  await east.run(createQueue(east.admin(), queue))
+  await east.run(createQueue(east.admin(), { ...queue, jobDelays: true }))
   /** Returns the link's problems. */
   const link = async (changes: LinkChanges = {}) => {
     await west.run(createLink(west.admin(), 'east', { bootstrapServers: bootstrapServersOf(east), topics: ['jobs'], ...changes }))

@@ -38,7 +38,7 @@ async function append(world: ClusterWorld, topic: string, partition = 0): Promis
 
 /** Creates the queue with one job in each of its two topics. */
 async function addQueue(world: ClusterWorld): Promise<void> {
-  await world.run(createQueue(world.admin(), { name: 'jobs', partitions: 1 }))
+  await world.run(createQueue(world.admin(), { name: 'jobs', partitions: 1, jobDelays: true }))
   for (const topic of ['jobs', timers.topic]) await append(world, topic)
 }
 

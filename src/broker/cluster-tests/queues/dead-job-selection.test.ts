@@ -30,7 +30,7 @@ async function start(letters: Parameters<typeof buildBatch>[1]) {
   const world = new ClusterWorld(1, 1, { ...Object.fromEntries(internal), 'transaction.state.log.min.isr': '1' })
   await world.startAll()
   const admin = world.admin()
-  await world.run(createQueue(admin, { name }))
+  await world.run(createQueue(admin, { name, jobDelays: true }))
   await produceRaw(world, 1, { topic: 'dlq.jobs', partition: 0 }, buildBatch({ timestamp: 7 }, letters))
   const read = async (topic: string) => {
     await admin.sleep(1_000)

@@ -203,7 +203,7 @@ test('a new queue warns of a leftover timer topic only if that has been used', a
     await run(deleteTopic(admin, await run(describeTopic(admin, name))))
     return create()
   }
-  await create()
+  await create({ jobDelays: true })
   assert.equal((await recreate()).warning, undefined)
   await run(client.send(name, { value: 'old', delay: '1h' }))
   assert.match((await recreate()).warning ?? '', /inherits.*queue purge jobs/)

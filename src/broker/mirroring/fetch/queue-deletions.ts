@@ -1,7 +1,10 @@
 import { type Millis, NEVER, type Offset } from '../../../base/units.ts'
+import { mayMirrorTopic } from '../../../metadata/mirror-patterns.ts'
 import type { MirrorLink } from '../../../metadata/mirrors.ts'
 import { followsQueue } from '../../../metadata/queue-parts.ts'
+import { hasPendingTimers } from '../../../metadata/timer-topics.ts'
 import type { AdminClient } from '../../../network/client/admin-client.ts'
+import { timerTopicOf } from '../../../protocol/queues/job-timers.ts'
 import { successorTopics } from '../../../protocol/queues/moves.ts'
 import { RepeatingTask } from '../../scheduling/repeating-task.ts'
 import { deadLetterTopicOfQueue, queuesOf } from '../../metadata/queues.ts'
@@ -10,6 +13,7 @@ import { SuccessorWait } from '../queues/successor-wait.ts'
 import { isExpected } from '../source-error.ts'
 import { checkClusterId, oneAttempt } from '../sync/cluster-state.ts'
 import { readQueueEnds } from '../sync/queue-ends.ts'
+import { describeTimerTopics } from '../sync/queue-settings.ts'
 
 interface Partition {
   readonly hosted: { readonly topic: string }
@@ -62,8 +66,13 @@ export class QueueDeletions {
       const { topic } = partition.hosted
       return { partition, start, awaited: successorTopics(queues, topic), queue: queues.find((it) => it.queueTopic === topic)?.queueTopic }
     })
+    const pending = requests
+      .flatMap(({ queue }) => (queue !== undefined && hasPendingTimers(context.view.image, queue) ? timerTopicOf(queue) : []))
+      .filter((it) => mayMirrorTopic(link, it, { isPartOfQueue: true }))
     this.requested.clear()
     if (client === null) return
+    // Successors can be in a timer topic that the source has created since the link's last copy of the topics.
+    const unmirrored = new Map(await describeTimerTopics(client, [...new Set(pending)]))
     const topics = [...new Set(requests.flatMap((it) => it.awaited.concat(it.queue ?? [])))]
     const metadata = await client.metadata(topics, oneAttempt)
     checkClusterId(link, metadata)
@@ -72,6 +81,7 @@ export class QueueDeletions {
     const topicOf = (name: string) => ({ name, partitionCount: Math.max(1, counts.get(name) ?? 0) })
     const ends = await readQueueEnds({ context, client, link }, topics.map(topicOf))
     for (const { partition, start, awaited, queue } of requests) {
+      if (queue !== undefined && unmirrored.get(timerTopicOf(queue)) === true) continue
       const wait = this.waits.get(partition) ?? new SuccessorWait<Offset>()
       this.waits.set(partition, wait)
       const successors = { topics: awaited.map(topicOf), queue: queue === undefined ? undefined : topicOf(queue) }

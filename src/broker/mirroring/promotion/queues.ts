@@ -2,7 +2,11 @@
 import { owningLink } from '../../../metadata/mirror-settings.ts'
 import { isNotice } from '../../../metadata/mirrors.ts'
 import { type Finding, finding } from '../../../metadata/promotions.ts'
+import { hasPendingTimers } from '../../../metadata/timer-topics.ts'
+import { apis } from '../../../protocol/apis.ts'
+import { timerTopicOf } from '../../../protocol/queues/job-timers.ts'
 import { queueLayoutIn } from '../../metadata/queues.ts'
+import { oneAttempt } from '../sync/cluster-state.ts'
 import { topicsOfLink } from '../sync/link-topics.ts'
 import { queueSign } from '../sync/queue-settings.ts'
 import type { SourceRound } from '../sync/round.ts'
@@ -20,8 +24,19 @@ export async function queueFindings(round: SourceRound): Promise<Finding[]> {
   const problems = (await copyTopics(round, sources)).filter((it) => !isNotice(it.problem))
   return [
     ...problems.map((it) => finding(it.problem === 'waiting' || it.topic === '' ? 'wait' : 'loss', it.problem, it.topic, it.detail)),
+    ...(await newTimerTopics(round, queues)),
     ...splitQueues(round),
   ]
+}
+
+/** A first use can come between the round's list of topics and its fence. Only some of the source's brokers may know of it yet. */
+async function newTimerTopics({ context, client, source }: SourceRound, queues: readonly string[]): Promise<Finding[]> {
+  const unlisted = queues.filter((it) => hasPendingTimers(context.view.image, it) && !source.topics.has(timerTopicOf(it)))
+  if (unlisted.length === 0) return []
+  const body = { topics: unlisted.map((it) => ({ name: timerTopicOf(it) })), allowAutoTopicCreation: false }
+  const responses = await Promise.all(source.brokers.map((id) => client.toBroker(id, apis.metadata, body, oneAttempt)))
+  const created = responses.flatMap((it) => it.topics).find((it) => it.partitions.length > 0)
+  return created === undefined ? [] : [finding('wait', 'topic-new', created.name ?? '', 'The link has yet to create the mirror topic.')]
 }
 
 /** A queue cannot write dead letters or delayed jobs to a topic that is a mirror here, or fenced on the source. */

@@ -4,11 +4,12 @@ import type { ConfigLayer } from '../../../config/primitives.ts'
 import { ResourceType } from '../../../metadata/configs-image.ts'
 import { owningLink } from '../../../metadata/mirror-settings.ts'
 import { isSwitched, mirrorOf } from '../../../metadata/mirrors.ts'
+import { hasPendingTimers } from '../../../metadata/timer-topics.ts'
 import type { AdminClient } from '../../../network/client/admin-client.ts'
 import { AdminError, hasCode } from '../../../network/client/admin-error.ts'
 import { alterConfigs, type ConfigChange, describeConfigs, ownSource } from '../../../network/client/configs.ts'
 import { timerTopicsAmong } from '../../../network/client/timer-topics.ts'
-import { timerTopicOf } from '../../../protocol/queues/job-timers.ts'
+import { timersPendingKey, timerTopicOf } from '../../../protocol/queues/job-timers.ts'
 import { type QueueLayout, queueLayout, type QueueSettings, type UnknownSetting, unknownSetting } from '../../../protocol/queues/layout.ts'
 import type { MirrorContext } from '../context.ts'
 import type { LinkProblem } from './problems.ts'
@@ -67,6 +68,8 @@ export async function copyQueueGroups(round: SourceRound, topics: ReadonlyMap<st
     const deadLetterTopic = deadLetterTopicOf(wanted)
     if (deadLetterTopic === null) continue
     queues.set(name, deadLetterTopic)
+    // The source deletes this key when it creates the timer topic. A failover before that topic's copy must leave the queue its delays.
+    if (!wanted.has(timersPendingKey) && hasPendingTimers(round.context.view.image, name)) wanted.set(timersPendingKey, 'true')
     const refusals = await alterGroup(round.context, name, changesBetween(localSettings(round.context, name), wanted))
     if (refusals.length > 0) problems.push(incompleteQueue(name, `This cluster refuses settings of the queue. ${refusals.join(' ')}`))
   }
@@ -110,7 +113,7 @@ export async function sourceLayouts({ client, source, shareGroups }: SourceRound
 }
 
 /** One refused topic does not keep the link from copying the parts of the other queues. */
-async function describeTimerTopics(client: AdminClient, names: readonly string[]): Promise<[string, true | UnknownSetting][]> {
+export async function describeTimerTopics(client: AdminClient, names: readonly string[]): Promise<[string, true | UnknownSetting][]> {
   try {
     return (await timerTopicsAmong(client, names)).map((name) => [name, true])
   } catch (error) {

@@ -1,6 +1,8 @@
 import type { MetadataRecord } from '../../../metadata/record-types.ts'
 import { describeLevels, ELR_VERSION, METADATA_VERSION, unsupportedLevels } from '../../../metadata/supported-features.ts'
+import { isFrozen } from '../../../metadata/timeline.ts'
 import { addClusterMinIsr } from '../configs/min-isr.ts'
+import { strengthenQueueParts } from '../configs/queue-settings.ts'
 import type { ControllerState, RecordBatch } from '../state.ts'
 
 /**
@@ -19,6 +21,7 @@ export function activate(state: ControllerState, bootstrap: readonly MetadataRec
     )
   }
   if (state.image.inTransaction) out.add('abortTransaction', { reason: 'Controller failover' })
+  else if (!isFrozen(state.image)) strengthenQueueParts(state, out)
   if (!state.image.isEmpty) return
   const records = bootstrap ?? []
   if (!records.some((record) => record.type === 'featureLevel' && record.message.name === METADATA_VERSION)) {

@@ -12,6 +12,7 @@ import type { ControllerState, RecordBatch } from '../state.ts'
 import { unsupportedKeyRefusal } from './key-support.ts'
 import { maintenanceRefusal } from './maintenance.ts'
 import { clearElr, MIN_ISR, minIsrRefusal } from './min-isr.ts'
+import { followQueueChanges } from './queue-settings.ts'
 import { repairStateKey } from '../../../config/tables/repair.ts'
 import { maybeSwitchFolder } from '../tiering/remote-folders.ts'
 import { tieringProblem } from '../tiering/tiering-rules.ts'
@@ -36,6 +37,7 @@ export function incrementalAlterConfigs(
   const responses = eachResource(request.resources, ({ resource, configs }) =>
     alterResource(state, resource, (before) => applyOperations(state, resource, before, configs), request.validateOnly, context, out),
   )
+  followQueueChanges(state, out)
   return { responses }
 }
 
@@ -44,6 +46,7 @@ export function alterConfigs(state: ControllerState, request: LegacyRequest, con
   const responses = eachResource(request.resources, ({ resource, configs }) =>
     alterResource(state, resource, (before) => replaceAll(before, configs), request.validateOnly, context, out),
   )
+  followQueueChanges(state, out)
   return { responses }
 }
 

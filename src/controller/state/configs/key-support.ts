@@ -1,10 +1,10 @@
 import type { BrokerImage } from '../../../metadata/brokers-image.ts'
 import { type ConfigResource, ResourceType } from '../../../metadata/configs-image.ts'
 import { isOdradekBroker } from '../../../metadata/session-times.ts'
-import { lacksQueueControl, SHARE_VERSION } from '../../../metadata/supported-features.ts'
+import { lacksQueueControl, runsTimers, SHARE_VERSION } from '../../../metadata/supported-features.ts'
 import { done, type Outcome, refused } from '../outcome.ts'
 import type { ControllerState } from '../state.ts'
-import { pausedKey, timersKey } from '../../../protocol/queues/job-timers.ts'
+import { pausedKey, timersKey, timersPendingKey } from '../../../protocol/queues/job-timers.ts'
 
 const deadLetterPrefix = 'errors.deadletterqueue.'
 /** The level of `share.version` with which Kafka 4.4.0 adds dead-letter topics. */
@@ -14,12 +14,17 @@ const deadLetterShareVersion = 2
 export function unsupportedKeyRefusal(state: ControllerState, { type }: ConfigResource, name: string, value: string | null): Outcome {
   if (value === null || type === ResourceType.BROKER) return done
   if (name === timersKey || name === pausedKey) return queueControlRefusal(state, name)
+  if (name === timersPendingKey) return queueControlRefusal(state, name, (it) => !runsTimers(it))
   return name.startsWith(deadLetterPrefix) ? deadLetterRefusal(state, name) : done
 }
 
 /** Another broker would deliver the jobs of a paused queue, or repeat delayed jobs by letting the movers' offsets expire. */
-function queueControlRefusal({ image }: ControllerState, name: string): Outcome {
-  const broker = [...image.brokers.all()].find(lacksQueueControl)
+function queueControlRefusal(
+  { image }: ControllerState,
+  name: string,
+  isTooOld: (broker: BrokerImage) => boolean = lacksQueueControl,
+): Outcome {
+  const broker = [...image.brokers.all()].find(isTooOld)
   if (broker === undefined) return done
   return refused(
     'INVALID_CONFIG',

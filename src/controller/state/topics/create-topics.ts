@@ -4,6 +4,9 @@ import { ResourceType } from '../../../metadata/configs-image.ts'
 import { deletedEpochsRecords, firstEpochOf } from '../../../metadata/deleted-epochs.ts'
 import { hasDirectories } from '../../../metadata/metadata-version.ts'
 import { isControllerKey } from '../../../metadata/controller-keys.ts'
+import { creatableTimerTopic, hasPendingTimers, mayHaveTimers, queueOfTimerName } from '../../../metadata/timer-topics.ts'
+import { hasTimersTag } from '../../../protocol/queues/holds-timers.ts'
+import { timersKey, timersPendingKey } from '../../../protocol/queues/job-timers.ts'
 import { topicNameLengthMax } from '../../../protocol/topic-names.ts'
 import { restoredMirror } from '../mirrors/restored-mirror.ts'
 import type { ControllerRequest, ControllerResponse, RequestContext } from '../commands.ts'
@@ -56,7 +59,8 @@ export function createTopics(state: ControllerState, request: Request, context: 
   const topics: Result[] = []
   for (const topic of uniqueByName(request.topics)) {
     const refusal = names.check(topic.name, restoreTopicField.read(topic)?.replacedTopicId)
-    const result = refusal === null ? createTopic(state, topic, context, request.validateOnly ? null : out) : refusal
+    const create = hasTimersTag(topic) && restoreTopicField.read(topic) === null ? createOnFirstUse : createTopic
+    const result = refusal ?? create(state, topic, context, request.validateOnly ? null : out)
     topics.push({ name: topic.name, ...result })
     if (result.errorCode === 0) names.taken(topic.name)
   }
@@ -108,6 +112,14 @@ class NameCheck {
 
 type TopicResult = Omit<Result, 'name'>
 
+/** The broker's metadata may be old: since then, the queue may have been changed, deleted, or fenced for a switch of sites. */
+function createOnFirstUse(state: ControllerState, { name }: Topic, context: RequestContext, out: RecordBatch | null): TopicResult {
+  const queue = queueOfTimerName(state.image, name)
+  if (queue === null || !mayHaveTimers(state.image, queue))
+    return refused('POLICY_VIOLATION', `Topic ${name} is not the pending timer topic of a writable queue.`)
+  return createTopic(state, creatableTimerTopic(state.image, queue), context, out)
+}
+
 /** A null `out` only validates. */
 function createTopic(state: ControllerState, topic: Topic, context: RequestContext, out: RecordBatch | null): TopicResult {
   const restore = restoreTopicField.read(topic)
@@ -139,6 +151,9 @@ function createTopic(state: ControllerState, topic: Topic, context: RequestConte
     const minIsr = Number(state.rules.topicValue(MIN_ISR, configs, state.image.configs.clusterDefaults()))
     const firstEpoch = Math.max(mirror.firstEpoch, firstEpochOf(state.image, topic.name, replaced))
     partitions.forEach((partition, at) => addPartition(state, { name: topic.name, topicId, minIsr, firstEpoch }, at, partition, out))
+    const queue = configs.has(timersKey) ? queueOfTimerName(state.image, topic.name) : null
+    if (queue !== null && hasPendingTimers(state.image, queue))
+      out.add('config', { resourceType: ResourceType.GROUP, resourceName: queue, name: timersPendingKey, value: null })
   }
   return {
     topicId: out === null ? NO_UUID : topicId,
