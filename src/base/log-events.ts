@@ -296,6 +296,8 @@ export const logEvents = {
   },
   'Dead-letter topics': {
     'dead-letters-held': 'Records of a share group cannot be written to its dead-letter topic. The line says what to do; retries continue.',
+    'job-copies-failed':
+      "Released jobs cannot be copied to their queue's timer topic, and wait in the leader's memory. The line says what to do.",
     'dead-letters-skipped': 'Held records were archived without a dead letter, because their group no longer names a dead-letter topic.',
     'dead-letters-without-copy': 'Dead letters have only headers, because retention or compaction removed their records first.',
   },

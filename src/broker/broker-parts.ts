@@ -44,6 +44,7 @@ import { WakeQueue } from './scheduling/wake-queue.ts'
 import type { CreateAnalyzer } from './schema-registry/contract.ts'
 import { SchemaRegistryService } from './schema-registry/registry-service.ts'
 import { SchemasLeader } from './schema-registry/schemas-leader.ts'
+import { TimerWriter } from './share/copies/timer-writer.ts'
 import { DeadLetterWriter } from './share/dead-letters/dead-letter-writer.ts'
 import { SharePartitionManager } from './share/share-partition-manager.ts'
 import { ShareStateService } from './share/share-state-service.ts'
@@ -155,7 +156,19 @@ export function createParts(nodePorts: Ports, config: ServerConfig, options: Bro
   const shareState = new ShareStateService(context, controller, { leaseUntil, confirmLeader, onDiskError })
   const { persister } = shareState
   const lost = new LostOffsets(ports)
-  const shares = new SharePartitionManager(context, { persister, deadLetters, lost, leaseUntil: readLeaseUntil, confirmLeader })
+  const timerWriter: TimerWriter = new TimerWriter(context, {
+    producer: deadLetters.producer,
+    topicCreator: shareState.topicCreator,
+    nextProducerId: (timeoutMs) => producerIds.next(timeoutMs),
+  })
+  const shares = new SharePartitionManager(context, {
+    persister,
+    deadLetters,
+    timers: timerWriter,
+    lost,
+    leaseUntil: readLeaseUntil,
+    confirmLeader,
+  })
   const shareStalls = new ShareStalls(ports.clock, shares)
   const shareProgress: ShareProgress = new ShareProgress({ ...ports, view, settings, persister, shares, lost, stalls: shareStalls })
   const groups = new GroupCoordinator({

@@ -459,7 +459,7 @@ export const privateFields = {
   WaitQuery: {
     messages: ['ShareFetchRequest', 'ShareAcknowledgeRequest'],
     sender: 'worker',
-    meaning: 'Asks for LeaderWaits and DueTimes.',
+    meaning: 'Asks for LeaderWaits.',
   },
   LeaderWaits: {
     messages: ['ShareFetchResponse', 'ShareAcknowledgeResponse'],
@@ -475,6 +475,11 @@ export const privateFields = {
     messages: ['ShareFetchResponse'],
     sender: 'broker',
     meaning: "The topic's delivery delay, and the due times of acquired jobs that waited in the leader's memory.",
+  },
+  SurplusOffsets: {
+    messages: ['DescribeSharePartitionsResponse'],
+    sender: 'broker',
+    meaning: "The markers, aborted records and copies of jobs that a queue's totals leave out.",
   },
   BrokerTime: {
     messages: ['ConsumerGroupHeartbeatResponse'],

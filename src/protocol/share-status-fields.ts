@@ -13,6 +13,9 @@ export const shareStallsField = new PrivateField('ShareStalls', {
   stalls: structs('0+', { reason: string('0+'), producerId: int64('0+', { default: -1 }) }),
 })
 
+/** In a partition of the response, for a queue: the markers, aborted records and copies of jobs that this leader has seen. */
+export const surplusOffsetsField = new PrivateField('SurplusOffsets', { added: int64('0+'), finished: int64('0+') })
+
 /** In the response of the group's coordinator: the members that have lost their connections to it. */
 export const disconnectedMembersField = new PrivateField('DisconnectedMembers', { memberIds: array('0+', 'string') })
 

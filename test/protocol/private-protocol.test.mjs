@@ -134,6 +134,7 @@ const pinnedTags = {
   LeaderWaits: 22_601,
   NotBefore: 22_602,
   DueTimes: 22_603,
+  SurplusOffsets: 22_604,
   InterruptedJobs: 22_635,
   TransactionNumber: 23_175,
   Resent: 23_176,

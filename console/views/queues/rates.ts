@@ -8,12 +8,13 @@ const windowMs = 30_000
 const spanMsMin = 1_000
 
 /** The growth of each counter per second, over the recent responses. Null until there are enough. */
-export function useRates(totals: Totals | null): Totals | null {
+export function useRates(totals: Totals | null): Omit<Totals, 'excluded'> | null {
   const [samples, setSamples] = useState<readonly (Totals & { readonly at: number })[]>([])
   useEffect(() => {
     const at = performance.now()
     if (totals === null) setSamples([])
-    else setSamples((old) => [...old.filter((it) => at - it.at <= windowMs), { ...totals, at }])
+    // A new leader lowers `excluded`, and the other counters jump.
+    else setSamples((old) => [...old.filter((it) => at - it.at <= windowMs && it.excluded <= totals.excluded), { ...totals, at }])
   }, [totals])
   const [first, last] = [samples[0], samples.at(-1)]
   if (first === undefined || last === undefined || last.at - first.at < spanMsMin) return null

@@ -6,7 +6,7 @@ import { earliestTimestamp, latestTimestamp, listOffsets } from '../../network/c
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode, errorName, type ErrorName } from '../../protocol/errors.ts'
 import type { Message } from '../../protocol/schema.ts'
-import { shareStallsField } from '../../protocol/share-status-fields.ts'
+import { shareStallsField, surplusOffsetsField } from '../../protocol/share-status-fields.ts'
 import { briefWait } from '../brief-wait.ts'
 import { firstTimestamps } from '../records/read-records.ts'
 import { describeTopic, nameOf } from '../topics.ts'
@@ -29,6 +29,7 @@ export interface SharePartitionCounts extends TopicPartition {
   readonly error: ErrorName | null
   /** Missing if the leader does not respond, or runs Kafka or an earlier release. */
   readonly status?: LeaderStatus
+  readonly surplus?: Message<typeof surplusOffsetsField.schema>
 }
 
 type LeaderStatus = Message<typeof shareStallsField.schema>
@@ -71,7 +72,8 @@ export async function describeSharePartitions(client: AdminClient, groupId: stri
       return fromLag.find((it) => it.partition === partition) ?? { ...known, ...unknown, error: errorName(errorCode) }
     const { waiting, delayed, running, archiving, lost, isExact } = counts
     const oldestTimestamp = counts.oldestTimestamp < 0 ? null : counts.oldestTimestamp
-    return { ...known, waiting, delayed, running, archiving, lost, oldestTimestamp, isExact, error: null }
+    const surplus = surplusOffsetsField.read(counts)
+    return { ...known, ...(surplus && { surplus }), waiting, delayed, running, archiving, lost, oldestTimestamp, isExact, error: null }
   })
 }
 

@@ -57,8 +57,11 @@ export interface QueueDescription extends QueueSummary {
   readonly settings: Readonly<Record<keyof typeof queueKeys, number | null>>
   /** The workers. Empty if their coordinator does not respond. */
   readonly members: readonly Pick<GroupMember, 'memberId' | 'clientId' | 'host'>[]
-  /** Counters from which to compute rates. They count the offsets of the queue's topic, which include transaction markers. */
-  readonly totals: { readonly added: number; readonly finished: number } | null
+  /**
+   * Counters from which to compute rates. They count the offsets of the queue's topic, without the transaction markers and the copies of
+   * retried jobs that the current leaders have seen. `excluded` counts those. If it falls, a leader has changed, and the counters jump.
+   */
+  readonly totals: { readonly added: number; readonly finished: number; readonly excluded: number } | null
 }
 
 /** Brokers describe this key only if it is set. */
@@ -100,7 +103,10 @@ async function totalsOf(client: AdminClient, partitions: readonly SharePartition
   const unfinished = sumOf(partitions.flatMap((it) => [it.waiting, it.delayed ?? 0, it.running ?? 0, it.archiving ?? 0]))
   if (unfinished === null) return null
   const added = sumOf((await offsetsAt(client, partitions, latestTimestamp)).map((it) => it.offset))
-  return added === null ? null : { added, finished: Math.max(0, added - unfinished) }
+  if (added === null) return null
+  const surplus = (key: 'added' | 'finished'): number => partitions.reduce((sum, it) => sum + (it.surplus?.[key] ?? 0), 0)
+  const excluded = surplus('finished')
+  return { added: added - surplus('added'), finished: Math.max(0, added - unfinished - excluded), excluded }
 }
 
 function sumOf(counts: readonly (number | null)[]): number | null {

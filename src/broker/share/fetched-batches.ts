@@ -55,7 +55,7 @@ function isMarker({ piece, from }: LocatedBatch): boolean {
   return (piece.readInt16BE(from + attributesAtByte) & controlBit) !== 0
 }
 
-function isTransactionalData(attributes: number): boolean {
+export function isTransactionalData(attributes: number): boolean {
   return (attributes & (transactionalBit | controlBit)) === transactionalBit
 }
 

@@ -31,13 +31,17 @@ import { readForConsumer } from '../replicas/consumer-read.ts'
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
 import type { Sleeper, WakeQueue } from '../scheduling/wake-queue.ts'
 import type { ArrivalTimes } from './arrival-times.ts'
+import { CopyIndex } from './copies/copy-index.ts'
+import { JobCopier } from './copies/job-copier.ts'
+import { RequestedRetries } from './copies/requested-retries.ts'
+import type { TimerWriter } from './copies/timer-writer.ts'
 import type { DeadLetters } from './dead-letters/dead-letter.ts'
 import { LastErrors, type ReportedErrors } from './dead-letters/last-errors.ts'
 import { bytesOfRanges, type LocatedBatch, locateBatches, maxTimestampOf, withMarkersArchived } from './fetched-batches.ts'
 import type { Persister } from '../coordinators/persister.ts'
 import { firstReusedOffset, latestEpochs } from './reused-offsets.ts'
 import type { ShareSettings } from './share-settings.ts'
-import { offsetCount } from './unfinished/count-records.ts'
+import { clipped, offsetCount } from './unfinished/count-records.ts'
 import type { LostOffsets } from './unfinished/lost-offsets.ts'
 import { type WriteFailure, WriteFailures } from './write-failures.ts'
 
@@ -48,6 +52,8 @@ export interface LeaderMemory {
   readonly arrivals: ArrivalTimes
   /** The groups whose share-partition was freed after all its back-offs had ended. They do not start again at the next load. */
   readonly idleGroups: Set<string>
+  /** The offsets that the queue's group has passed, but that were not the first or not the last record of a job. */
+  readonly surplus: { added: number; finished: number }
   /** When the first share-partition was loaded. Null before that. */
   firstLoadAt: Millis | null
 }
@@ -60,6 +66,7 @@ export interface SharePartitionDeps {
   readonly persister: Persister
   readonly decompressedBatches: DecompressedBatches
   readonly deadLetters: DeadLetters
+  readonly timers: TimerWriter
   readonly lost: Pick<LostOffsets, 'onArchived'>
   /** How far the clock of the record locks is ahead of the monotonic clock. Only a test cluster skips time. */
   skippedMs(): Millis
@@ -90,7 +97,15 @@ export interface DeliveryRequest {
   isWanted(): boolean
 }
 
+/** The private fields of a worker's acknowledgements, by offset. */
+export interface JobReports {
+  readonly errors?: ReportedErrors | undefined
+  readonly delays?: ReadonlyMap<Offset, Millis> | undefined
+}
+
 export interface Delivery {
+  /** For a worker. Null if no record has waited in memory. */
+  readonly dueTimes: { readonly delayMs: Millis; readonly jobs: readonly { readonly offset: Offset; readonly dueAt: number }[] } | null
   readonly acquired: readonly AcquiredRecords[]
   readonly mustRunAlone: readonly OffsetRange[]
   readonly recordCount: number
@@ -106,6 +121,8 @@ const moved: StateResult = {
 
 /** The pause before another attempt to load the state, and between checks of an expired lease. */
 const retryBackoffMs: Millis = 20
+/** A worker's next acknowledgements wait behind one with `RetryJob`, while their locks run out. */
+const copyWaitMsMax: Millis = 5_000
 /** A lookup by time in remote storage starts again after this time. */
 const remoteLookupMsMax: Millis = 30_000
 /** A read is sized from the previous one, because the broker reads and verifies every byte, also those that the member does not acquire. */
@@ -115,7 +132,7 @@ const readHeadroom = 1.1
 
 /**
  * One share-partition on the leader of its partition. It drives the `SharePartition` core: it loads and stores the state, reads the log,
- * and runs the lock timer and the dead letters.
+ * and runs the lock timer, the dead letters and the copies for the timer topic.
  *
  *   loading ──▶ active ──▶ discarded       loading ──▶ discarded, with `loadError` if the coordinator refused
  *
@@ -159,6 +176,9 @@ export class HostedSharePartition implements Sleeper {
   private readonly writeWaiters = new Map<number, ((result: StateResult) => void)[]>()
   private readonly deadLetterCancels = new Set<() => void>()
   private readonly lastErrors: LastErrors
+  private readonly copyIndex: CopyIndex
+  private copier: JobCopier | null = null
+  private readonly requestedRetries = new RequestedRetries()
   private readonly watchers = new Set<() => void>()
   private readonly trimmer: BatchTrimmer
   private reading: Promise<unknown> | null = null
@@ -173,6 +193,7 @@ export class HostedSharePartition implements Sleeper {
     this.hosted = hosted
     this.deps = deps
     this.lastErrors = new LastErrors(deps.deadLetters.errorMemory)
+    this.copyIndex = new CopyIndex(deps.clock)
     this.trimmer = new BatchTrimmer(deps.decompressedBatches)
     this.lastDeliveryAt = deps.clock.mono()
     this.writeFailures = new WriteFailures(deps, groupId, hosted.name)
@@ -248,9 +269,10 @@ export class HostedSharePartition implements Sleeper {
     const tiered = TieredRead.of(hosted, offset, request.reader, this)
     const source = tiered === null ? hosted : { log: tiered }
     const outcome = settings.readCommitted ? readCommitted(source, bounds) : readForConsumer(source.log, bounds)
-    const acquire = (read: Awaited<typeof outcome>): Delivery | null => (read.kind === 'read' ? this.acquire(request, offset, read) : null)
-    if (!(outcome instanceof Promise)) return acquire(outcome)
-    const delivery = outcome.then(acquire).finally(() => (this.reading = null))
+    const acquire = (read: Awaited<typeof outcome>) => (read.kind === 'read' ? this.scanAndAcquire(request, offset, read) : null)
+    const result = outcome instanceof Promise ? outcome.then(acquire) : acquire(outcome)
+    if (!(result instanceof Promise)) return result
+    const delivery = result.finally(() => (this.reading = null))
     // The caller handles the failure. Members that wait for this read then try their own.
     this.reading = delivery.catch(() => null)
     return delivery
@@ -260,17 +282,21 @@ export class HostedSharePartition implements Sleeper {
     memberId: string,
     batches: readonly AcknowledgementBatch[],
     cause: ReleaseCause,
-    errors?: ReportedErrors,
+    { errors, delays }: JobReports = {},
   ): StateResult | Promise<StateResult> {
     const { core } = this
     if (core === null) return { errorCode: ErrorCode.INVALID_RECORD_STATE, errorMessage: 'The member has acquired no records here.' }
-    const result = core.acknowledge(memberId, batches, this.now(), cause)
+    const hasNotes = (errors ?? delays) !== undefined && this.key.groupId === this.hosted.topic
+    const notes = hasNotes ? { delays, lastAttempts: this.settings.hasTimers ? errors : undefined } : undefined
+    const result = core.acknowledge(memberId, batches, this.now(), cause, notes)
     if (result.kind === 'refused') return result
     this.lastErrors.add(core.takeGivenUp(), errors)
-    const outcome = result.kind === 'done' ? succeeded : this.outcomeOfWrite(result.writeId)
+    const written = result.kind === 'done' ? succeeded : this.outcomeOfWrite(result.writeId)
+    const requested = core.takeRequestedRetries()
+    const outcome = requested.length === 0 ? written : this.outcomeOfCopies(requested, written)
     this.runEffects()
     // No write follows the return of a record.
-    if (cause === 'unstarted') this.notify()
+    if (cause === 'unstarted' || requested.length > 0) this.notify()
     return outcome
   }
 
@@ -359,6 +385,7 @@ export class HostedSharePartition implements Sleeper {
     this.deadLetterCancels.clear()
     this.lastErrors.clear()
     for (const writeId of this.writeWaiters.keys()) if (writeId !== this.writeInFlight) this.completeWrite(writeId, moved)
+    if (this.writeInFlight === null) this.requestedRetries.failAll(moved)
     this.deps.onDiscarded(this)
     this.notify()
   }
@@ -433,9 +460,29 @@ export class HostedSharePartition implements Sleeper {
       this.settings,
       this.now(),
     )
+    this.copier = this.key.groupId === this.hosted.topic ? this.createCopier(this.core) : null
     this.followLogStart()
     this.notify()
     return true
+  }
+
+  private createCopier(core: SharePartition): JobCopier {
+    const { clock, timers } = this.deps
+    return new JobCopier({
+      clock,
+      timers,
+      core,
+      hosted: this.hosted,
+      now: () => this.now(),
+      hasLease: () => this.hasLease(),
+      isDiscarded: () => this.isDiscarded,
+      onCopied: (offsets, outcome) => {
+        if (outcome === 'stored') this.deps.memoryOf(this.hosted).surplus.finished += offsets.length
+        if (outcome === 'uncopyable') this.requestedRetries.onUncopyable(offsets)
+        this.runEffects()
+        this.notify()
+      },
+    })
   }
 
   /** After an unclean election or a recovery, the log may have grown past the state again. Returns false if the check must be repeated. */
@@ -531,7 +578,7 @@ export class HostedSharePartition implements Sleeper {
   /** The offset at which the log has batches to acquire now, or null. */
   private fetchOffset(): Offset | null {
     if (this.settings.isPaused) return null
-    const offset = this.isDiscarded || this.isPreparing ? null : (this.core?.nextFetchOffset() ?? null)
+    const offset = this.isDiscarded || this.isPreparing ? null : (this.core?.nextFetchOffset(this.readableEnd()) ?? null)
     return offset !== null && offset < this.readableEnd() && this.hasLease() ? offset : null
   }
 
@@ -553,15 +600,27 @@ export class HostedSharePartition implements Sleeper {
     return Math.max(readBytesMin, Math.ceil(this.bytesPerOffset * records * readHeadroom) + this.batchBytes)
   }
 
-  private acquire(request: DeliveryRequest, fetchOffset: Offset, read: CommittedRead): Delivery | null {
+  private scanAndAcquire(request: DeliveryRequest, fetchOffset: Offset, read: CommittedRead): Delivery | null | Promise<Delivery | null> {
+    const { copyIndex } = this
+    const located = locateBatches(read)
+    if (!this.settings.hasTimers) return this.acquire(request, fetchOffset, read, located)
+    if (!located.some(copyIndex.needsScan)) return this.acquire(request, fetchOffset, read, copyIndex.withCopies(located))
+    // The log may reuse its buffers during the scan.
+    const own = locateBatches({ ...read, records: [Buffer.concat(read.records)] })
+    return copyIndex.scan(own).then(() => this.acquire(request, fetchOffset, read, copyIndex.withCopies(own)))
+  }
+
+  private acquire(request: DeliveryRequest, fetchOffset: Offset, read: CommittedRead, located: readonly LocatedBatch[]): Delivery | null {
     const { core } = this
     if (core === null || read.sizeBytes === 0 || this.fetchOffset() === null || !request.isWanted()) return null
-    const located = locateBatches(read)
     const batches = this.withDelays(this.settings.deadLetters ? withMarkersArchived(located) : located)
     this.bytesPerOffset = read.sizeBytes / (read.endOffset - read.startOffset)
     this.batchBytes = Math.ceil(read.sizeBytes / batches.length)
     const { memberId, maxRecords, batchSize, recordLimit, isWorker } = request
+    const { endOffset } = core
     const acquired = core.acquire({ memberId, fetchOffset, batches, maxRecords, batchSize, recordLimit, isWorker }, this.now())
+    this.lastErrors.add(core.takeGivenUp(), 'forgotten')
+    if (this.settings.hasTimers) this.countSurplus(batches, endOffset, core.endOffset)
     this.runEffects()
     if (this.isDiscarded) return null
     if (acquired.length === 0) {
@@ -573,7 +632,33 @@ export class HostedSharePartition implements Sleeper {
     const recordCount = offsetCount(acquired)
     this.lastDeliveryAt = this.deps.clock.mono()
     const mustRunAlone = isWorker ? core.mustRunAlone(acquired) : []
-    return { acquired, mustRunAlone, recordCount, records, sizeBytes: records.reduce((sum, it) => sum + it.length, 0) }
+    return {
+      // A worker adds the attempts of earlier copies itself, and claims a job with the record's own count.
+      acquired: isWorker || !this.settings.hasTimers ? acquired : core.withAttempts(acquired),
+      dueTimes: isWorker ? this.dueTimesOf(core, acquired) : null,
+      mustRunAlone,
+      recordCount,
+      records,
+      sizeBytes: records.reduce((sum, it) => sum + it.length, 0),
+    }
+  }
+
+  private countSurplus(batches: readonly LocatedBatch[], start: Offset, end: Offset): void {
+    for (const batch of batches) {
+      const ranges = batch.aborted ? [batch] : batch.copies
+      if (ranges === undefined || batch.firstOffset >= end) continue
+      const { surplus } = this.deps.memoryOf(this.hosted)
+      const count = offsetCount(clipped(ranges, start, end))
+      surplus.added += count
+      if (batch.aborted) surplus.finished += count
+    }
+  }
+
+  private dueTimesOf(core: SharePartition, acquired: readonly OffsetRange[]): Delivery['dueTimes'] {
+    const [times, delayMs] = [core.dueTimes(acquired), this.settings.deliveryDelayMs]
+    if (times.length === 0 && delayMs === 0) return null
+    const [now, wall] = [this.now(), this.deps.clock.wall()]
+    return { delayMs, jobs: times.map(({ offset, dueAt }) => ({ offset, dueAt: Math.floor(wall - Math.max(0, now - dueAt)) })) }
   }
 
   /** A delay counts from the batch's latest timestamp, or from its arrival if that is earlier or the batch has no timestamp. */
@@ -602,6 +687,7 @@ export class HostedSharePartition implements Sleeper {
     const write = core.takeWrite()
     if (write !== null) this.inBackground(this.store(core, write))
     for (const letter of core.takeDeadLetters()) this.writeDeadLetter(core, letter)
+    if (core.mayHaveCopies && this.copier?.isRunning === false) this.inBackground(this.copier.run())
     this.deps.wakeQueue.schedule(this)
     this.maybeDiscardIdle()
   }
@@ -622,6 +708,8 @@ export class HostedSharePartition implements Sleeper {
       this.storedEnd = Math.max(this.storedEnd, endOf(change))
     }
     this.completeWrite(id, { errorCode: core.onWritten(result.errorCode, this.now()), errorMessage: result.errorMessage })
+    this.requestedRetries.onCompleted(core.takeCompletedRetries())
+    if (this.isDiscarded) this.requestedRetries.failAll(moved)
     this.runEffects()
     this.notify()
   }
@@ -637,6 +725,12 @@ export class HostedSharePartition implements Sleeper {
 
   private outcomeOfWrite(writeId: number): Promise<StateResult> {
     return new Promise((resolve) => addTo(this.writeWaiters, writeId, resolve))
+  }
+
+  private async outcomeOfCopies(offsets: readonly Offset[], written: StateResult | Promise<StateResult>): Promise<StateResult> {
+    const timeoutMs = Math.min(copyWaitMsMax, this.settings.recordLockDurationMs / 3) - (this.copier?.stalledMs ?? 0)
+    const [result, failure] = await Promise.all([written, this.requestedRetries.wait(this.deps.clock, offsets, timeoutMs)])
+    return result.errorCode === ErrorCode.NONE ? (failure ?? result) : result
   }
 
   private completeWrite(writeId: number, result: StateResult): void {

@@ -16,13 +16,15 @@ import type { Confirmation, ConfirmLeader } from '../coordinators/leader-confirm
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
 import { hasUncleanChangeSince, isFirstEpoch } from '../replicas/lost-records.ts'
 import { ArrivalTimes } from './arrival-times.ts'
-import type { ReportedErrors } from './dead-letters/last-errors.ts'
-import { HostedSharePartition, type LeaderMemory, type SharePartitionDeps } from './hosted-share-partition.ts'
-import { type ShareGroupSettings, shareSettingsOf } from './share-settings.ts'
+import type { TimerWriter } from './copies/timer-writer.ts'
+import { HostedSharePartition, type JobReports, type LeaderMemory, type SharePartitionDeps } from './hosted-share-partition.ts'
+import { type ShareGroupSettings, type ShareSettings, shareSettingsOf } from './share-settings.ts'
 
 type Context = Pick<BrokerContext, 'ports' | 'view' | 'settings' | 'wakeQueue'>
 
-type ManagerDeps = Pick<SharePartitionDeps, 'persister' | 'deadLetters' | 'lost' | 'leaseUntil'> & { readonly confirmLeader: ConfirmLeader }
+type ManagerDeps = Pick<SharePartitionDeps, 'persister' | 'deadLetters' | 'timers' | 'lost' | 'leaseUntil'> & {
+  readonly confirmLeader: ConfirmLeader
+}
 
 const nothingAcquired = {
   errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
@@ -75,7 +77,7 @@ export class SharePartitionManager {
       wakeQueue,
       decompressedBatches: new DecompressedBatches(),
       skippedMs: () => this.skippedMs,
-      settingsOf: (groupId, hosted) => ({ ...this.settingsOf(groupId), deliveryDelayMs: this.delayOf(hosted) }),
+      settingsOf: (groupId, hosted) => this.withTopicSettings(this.settingsOf(groupId), groupId, hosted),
       memoryOf: (hosted) => this.updateMemory(hosted),
       hasSessions: (groupId) => this.sessions.hasGroup(groupId),
       isFirstEpoch: (hosted, leaderEpoch) => isFirstEpoch(view.image, hosted, leaderEpoch),
@@ -85,6 +87,10 @@ export class SharePartitionManager {
     this.unsubscribe = view.subscribe(() => this.onMetadataChanged())
     // The cache of topic settings is cleared after the image has changed.
     settings.onInvalidated(() => this.reconfigure())
+  }
+
+  get timers(): TimerWriter {
+    return this.deps.timers
   }
 
   get isEnabled(): boolean {
@@ -154,9 +160,10 @@ export class SharePartitionManager {
     hosted: HostedPartition,
     batches: readonly AcknowledgementBatch[],
     cause: ReleaseCause,
-    errors?: ReportedErrors,
+    reports?: JobReports,
   ): Promise<StateResult> {
-    const outcome = this.byGroup.get(session.groupId)?.get(hosted)?.acknowledge(session.memberId, batches, cause, errors) ?? nothingAcquired
+    const outcome =
+      this.byGroup.get(session.groupId)?.get(hosted)?.acknowledge(session.memberId, batches, cause, reports) ?? nothingAcquired
     const isWritten = outcome instanceof Promise
     if (!isWritten && (await replyTo<Confirmation>((resolve) => this.confirmLeader(hosted, resolve))) !== 'confirmed') return unconfirmed
     const result = await outcome
@@ -213,8 +220,24 @@ export class SharePartitionManager {
   private reconfigure(): void {
     for (const [groupId, ofGroup] of this.byGroup) {
       const settings = this.settingsOf(groupId)
-      for (const partition of ofGroup.values()) partition.reconfigure({ ...settings, deliveryDelayMs: this.delayOf(partition.hosted) })
+      for (const partition of ofGroup.values()) partition.reconfigure(this.withTopicSettings(settings, groupId, partition.hosted))
     }
+  }
+
+  private withTopicSettings(settings: ShareGroupSettings, groupId: string, hosted: HostedPartition): ShareSettings {
+    const isQueue = settings.deadLetters && groupId === hosted.topic
+    return {
+      ...settings,
+      deliveryDelayMs: this.delayOf(hosted),
+      hasTimers: isQueue && this.timers.hasTopic(groupId),
+      copiesBackoffs: isQueue && this.timers.takesBackoffs(groupId),
+    }
+  }
+
+  /** Null if this leader has counted none. */
+  surplusOf(hosted: HostedPartition): LeaderMemory['surplus'] | null {
+    const surplus = this.memories.get(hosted)?.surplus
+    return surplus !== undefined && surplus.added + surplus.finished > 0 ? surplus : null
   }
 
   delayOf(hosted: Pick<HostedPartition, 'topic'>): Millis {
@@ -227,7 +250,13 @@ export class SharePartitionManager {
     const memory =
       known?.leaderEpoch === leaderEpoch
         ? known
-        : { leaderEpoch, arrivals: new ArrivalTimes(), idleGroups: new Set<string>(), firstLoadAt: null }
+        : {
+            leaderEpoch,
+            arrivals: new ArrivalTimes(),
+            idleGroups: new Set<string>(),
+            surplus: { added: 0, finished: 0 },
+            firstLoadAt: null,
+          }
     if (memory !== known) this.memories.set(hosted, memory)
     memory.arrivals.observe(highWatermark, this.deps.clock.mono() + this.skippedMs, this.delayOf(hosted))
     return memory

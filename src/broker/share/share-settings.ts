@@ -11,13 +11,15 @@ import { pausedKey } from '../../protocol/queues/job-timers.ts'
 
 /** The effective configuration of one share group on the leaders of its partitions. */
 export interface ShareSettings extends SharePartitionSettings {
+  /** The group is this topic's queue and has a timer topic, so records can be copies. */
+  readonly hasTimers: boolean
   readonly isPaused: boolean
   readonly readCommitted: boolean
   readonly offsetReset: OffsetReset
 }
 
 /** The settings that do not come from the topic. */
-export type ShareGroupSettings = Omit<ShareSettings, 'deliveryDelayMs'>
+export type ShareGroupSettings = Omit<ShareSettings, 'deliveryDelayMs' | 'copiesBackoffs' | 'hasTimers'>
 
 /** A group's overrides, else the broker's values. Numbers are clamped to this broker's bounds, and unparsable overrides are ignored. */
 export function shareSettingsOf(layer: ConfigLayer | undefined, config: SharePartitionConfigs, deadLetters: boolean): ShareGroupSettings {

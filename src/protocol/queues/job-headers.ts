@@ -1,6 +1,9 @@
 // Reads and writes the headers that carry a job's state from one record to the next.
 import type { Int64 } from '../../base/int64.ts'
 import type { Offset } from '../../base/units.ts'
+import { deadLetterHeaderPrefix } from '../dead-letter-headers.ts'
+import { Reader } from '../reader.ts'
+import type { EncodedHeaders } from '../records/batch-builder.ts'
 import { jobHeaders } from './job-timers.ts'
 
 export interface JobHeader {
@@ -28,6 +31,10 @@ const keys: Record<Name, Buffer> = {
   retries: Buffer.from(jobHeaders.retries),
   origin: Buffer.from(jobHeaders.origin),
 }
+export const attemptsKey = keys.attempts
+const deadLetterKey = Buffer.from(`${deadLetterHeaderPrefix}topic`)
+/** A record can have millions of headers, and decoding them would stall a broker. */
+const decodedHeadersMax = 10_000
 const allKeys = Object.values(keys)
 /** Such a number is exact, also after the append time is added. */
 const digitsMax = 15
@@ -58,15 +65,47 @@ export function readJobHeader(headers: readonly JobHeader[], name: Exclude<Name,
   return value
 }
 
-/** The attempts of the job's earlier copies. An invalid header counts as none. */
-export function usedAttemptsOf({ headers }: WithHeaders): number {
-  const used = readJobHeader(headers, 'attempts') ?? 0
-  return used > usedAttemptsMax ? 0 : used
+/** Null if there are too many. @throws MalformedError */
+export function decodeHeaders(encoded: EncodedHeaders | undefined): JobHeader[] | null {
+  if (encoded === undefined) return []
+  if (encoded.count > decodedHeadersMax) return null
+  const reader = new Reader(encoded.bytes, 0)
+  return Array.from({ length: encoded.count }, () => {
+    const key = reader.slice(reader.varint())
+    const length = reader.varint()
+    return { key, value: length < 0 ? null : reader.slice(length) }
+  })
+}
+
+/** A dead-letter topic can be a queue itself. The headers before a dead letter's own describe the job in its former queue. */
+function sinceDeadLetter(headers: readonly JobHeader[]): readonly JobHeader[] {
+  const index = headers.findLastIndex(({ key }) => key.length === deadLetterKey.length && key.equals(deadLetterKey))
+  return index < 0 ? headers : headers.slice(index + 1)
+}
+
+/** The `queue retry` of release 0.6.0 removes the origin, but does not know these headers. */
+function readBesideOrigin({ headers }: WithHeaders, name: 'retries' | 'due'): number | null {
+  return headers.some((it) => isNamed(it, 'origin')) ? readJobHeader(sinceDeadLetter(headers), name) : null
+}
+
+/** The attempts of the job's earlier copies. Null unless the record is the copy of a released job, with a valid header. */
+export function copiedAttemptsOf({ headers }: WithHeaders): number | null {
+  const used = readJobHeader(sinceDeadLetter(headers), 'attempts')
+  return used !== null && used <= usedAttemptsMax ? used : null
+}
+
+export function usedAttemptsOf(record: WithHeaders): number {
+  return copiedAttemptsOf(record) ?? 0
 }
 
 /** How often a handler has thrown `RetryJob`. */
-export function retriesOf({ headers }: WithHeaders): number {
-  return readJobHeader(headers, 'retries') ?? 0
+export function retriesOf(record: WithHeaders): number {
+  return readBesideOrigin(record, 'retries') ?? 0
+}
+
+/** The due time of a job in the queue's topic that has come from the timer topic. */
+export function dueHeaderOf(record: WithHeaders): number | null {
+  return readBesideOrigin(record, 'due')
 }
 
 export function withoutJobHeaders<T extends WithHeaders>(record: T): T {

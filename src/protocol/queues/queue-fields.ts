@@ -40,7 +40,7 @@ export const notBeforeField = new PrivateField('NotBefore', {
   jobs: structs('0+', { topicId: uuid('0+'), partition: int32('0+'), offset: int64('0+'), delayMs: int64('0+') }),
 })
 
-/** In a partition of a ShareFetch response, after `waitQueryField`. */
+/** In a partition of a ShareFetch response to a worker. */
 export const dueTimesField = new PrivateField('DueTimes', {
   /** The topic's delivery delay. It counts from the timestamp of a record without a due time. */
   delayMs: int64('0+'),

@@ -60,8 +60,8 @@ const queueDetails = v.object({
   settings,
   members: described(v.array(v.object({ memberId: v.string(), clientId: v.string(), host: v.string() })), 'The workers.'),
   totals: described(
-    v.nullable(v.object({ added: v.number(), finished: v.number() })),
-    'Counters for rates. They include transaction markers.',
+    v.nullable(v.object({ added: v.number(), finished: v.number(), excluded: v.number() })),
+    'Counters for rates. They leave out `excluded` markers and copies of jobs, and jump when a leader change lowers that number.',
   ),
 })
 export type QueueDetails = Shape<typeof queueDetails>

@@ -2,7 +2,13 @@ import type { Millis, Offset } from '../../../base/units.ts'
 import type { Handler, ResponseDraftOf } from '../../../network/server/handlers.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { validStartOffsetField } from '../../../protocol/finished-ranges.ts'
-import { countFromField, disconnectedMembersField, recordCountField, shareStallsField } from '../../../protocol/share-status-fields.ts'
+import {
+  countFromField,
+  disconnectedMembersField,
+  recordCountField,
+  shareStallsField,
+  surplusOffsetsField,
+} from '../../../protocol/share-status-fields.ts'
 import type { MemberConnections } from '../../coordinators/member-connections.ts'
 import type { HostedPartition } from '../../replicas/hosted-partition.ts'
 import { isReadFailure } from '../../share/unfinished/count-records.ts'
@@ -77,7 +83,8 @@ async function describe(deps: Deps, groupId: string, hosted: HostedPartition, by
   const counts = await deps.counts.unfinished(groupId, hosted, bytesMax)
   const blocked = counts?.blocked ?? 0
   const stalls = stallsOf(deps, groupId, hosted, blocked)
-  const field = shareStallsField.write({ blocked, stalls })
+  const surplus = groupId === hosted.topic ? deps.shares.surplusOf(hosted) : null
+  const field = shareStallsField.write({ blocked, stalls }, surplus === null ? {} : surplusOffsetsField.write(surplus))
   if (counts === null) return { ...failed(ErrorCode.COORDINATOR_NOT_AVAILABLE), ...field }
   const fields = counts.finishedBelow === null ? field : validStartOffsetField.write({ offset: counts.finishedBelow }, field)
   const lost = deps.lost.countOf(groupId, hosted)

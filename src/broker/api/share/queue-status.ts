@@ -1,15 +1,21 @@
 import { deadLetterTopicOf } from '../../../config/dead-letter-configs.ts'
 import type { ShareSession } from '../../../coordinators/share/sessions/share-sessions.ts'
 import { ResourceType } from '../../../metadata/configs-image.ts'
-import { lacksQueueControl } from '../../../metadata/supported-features.ts'
+import { brokersRunTimers, lacksQueueControl } from '../../../metadata/supported-features.ts'
 import { type Access, accessOf } from '../../../network/server/authorization/access.ts'
 import type { RequestContext } from '../../../network/server/handlers.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { jobDelayMsMax, moverGroupOf, timerTopicOf } from '../../../protocol/queues/job-timers.ts'
-import { queueQueryField, queueStatusField, queueTimersField } from '../../../protocol/queues/queue-fields.ts'
+import {
+  leaderWaitsField,
+  queueQueryField,
+  queueStatusField,
+  queueTimersField,
+  waitQueryField,
+} from '../../../protocol/queues/queue-fields.ts'
 import type { Tagged } from '../../../protocol/schema.ts'
 import type { ShareRequestDeps } from './share-request.ts'
-import { deadLetterTopicOfQueue, timerTopicOfQueue } from '../../metadata/queues.ts'
+import { deadLetterTopicOfQueue } from '../../metadata/queues.ts'
 
 /** The member wants records only from a queue, and its group is none. */
 export function lacksQueue({ shares }: ShareRequestDeps, { groupId }: ShareSession, request: Tagged): boolean {
@@ -26,7 +32,7 @@ function hasMoverRights(access: Access, queue: string, deadLetterTopic: string):
   )
 }
 
-/** Adds the fields QueueStatus and QueueTimers to the response, if the request asks for them. */
+/** Adds the fields QueueStatus, LeaderWaits and QueueTimers to the response, if the request asks for them. */
 export function withQueueStatus<Response extends object>(
   { shares, view: { image } }: ShareRequestDeps,
   context: RequestContext,
@@ -40,12 +46,29 @@ export function withQueueStatus<Response extends object>(
     .filter((name) => name !== groupId && deadLetterTopicOf(image.configs.of(ResourceType.GROUP, name)) !== null)
     .filter((name) => accessOf(context).authorize(apis.shareFetch.rules.topic, name))
   const { deadLetters, deliveryCountLimit, readCommitted, retryBackoffMs, retryBackoffMaxMs } = shares.settingsOf(groupId)
-  const status = queueStatusField.write({ hasDeadLetterTopic: deadLetters, attempts: deliveryCountLimit, otherQueues }, response)
-  const deadLetterTopic = timerTopicOfQueue(image, groupId) === null ? null : deadLetterTopicOfQueue(image, groupId)
+  let status = queueStatusField.write({ hasDeadLetterTopic: deadLetters, attempts: deliveryCountLimit, otherQueues }, response)
+  const deadLetterTopic = deadLetterTopicOfQueue(image, groupId)
   if (deadLetterTopic === null) return { ...response, ...status }
+  const { topicCreator } = shares.timers.deps
+  const hasTimers = shares.timers.hasTopic(groupId)
+  const leaderDecides = brokersRunTimers(image)
+  if (leaderDecides && waitQueryField.read(request) !== null) {
+    const waits = {
+      takesNotBefore: hasTimers || topicCreator.mayHaveTimers(groupId),
+      needsMover: hasTimers && !shares.timers.brokersMoveJobs,
+    }
+    status = leaderWaitsField.write(waits, status)
+  } else if (leaderDecides && !hasTimers) {
+    // A worker of release 0.6.0 refuses `RetryJob` until the topic exists.
+    void topicCreator.createTimerTopic(groupId)
+  }
+  if (!hasTimers) return { ...response, ...status }
   // A failed job leaves the queue only if its worker can bring it back.
   const canMove =
-    readCommitted && ![...image.brokers.all()].some(lacksQueueControl) && hasMoverRights(accessOf(context), groupId, deadLetterTopic)
+    !leaderDecides &&
+    readCommitted &&
+    ![...image.brokers.all()].some(lacksQueueControl) &&
+    hasMoverRights(accessOf(context), groupId, deadLetterTopic)
   const timers = {
     deadLetterTopic,
     // A copy would also wait for the queue's delay.

@@ -1,5 +1,6 @@
 import { sleep } from '../../../base/time-slices.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
+import { dueTimesField } from '../../../protocol/queues/queue-fields.ts'
 import { claimResultsField, workerClaimsField } from '../../../protocol/share-claims.ts'
 import { queueFeaturesField } from '../../../protocol/share-returns.ts'
 import type { Handler, RequestContext, RequestOf, ResponseDraftOf } from '../../../network/server/handlers.ts'
@@ -115,6 +116,7 @@ function responseOf(
       currentLeader: leaderHintOf(hints, result, (error ?? outcome)?.errorCode ?? ErrorCode.NONE),
       records: delivery?.records ?? [],
       acquiredRecords: delivery?.acquired ?? [],
+      ...(delivery?.dueTimes && dueTimesField.write(delivery.dueTimes)),
     }
   })
   const { recordLockDurationMs: acquisitionLockTimeoutMs, offsetReset } = deps.shares.settingsOf(session.groupId)

@@ -4,7 +4,8 @@ import { grouped } from '../../../base/grouped.ts'
 import type { Uuid } from '../../../base/units.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { jobErrorsField } from '../../../protocol/queues/queue-fields.ts'
+import { jobDelayMsMax } from '../../../protocol/queues/job-timers.ts'
+import { jobErrorsField, notBeforeField } from '../../../protocol/queues/queue-fields.ts'
 import type { Tagged } from '../../../protocol/schema.ts'
 import { accessOf } from '../../../network/server/authorization/access.ts'
 import type { RequestContext } from '../../../network/server/handlers.ts'
@@ -84,6 +85,7 @@ export function acknowledgeAll(
 ): Promise<readonly PartitionOutcome[]> {
   const { topics, isRenewAck } = request
   const errors = grouped(jobErrorsField.read(request)?.errors ?? [], partitionKeyOf)
+  const delays = grouped(notBeforeField.read(request)?.jobs ?? [], partitionKeyOf)
   const entries = topics.flatMap(({ topicId, partitions }) =>
     partitions.map((it) => ({ topicId, partition: it.partitionIndex, batches: it.acknowledgementBatches })),
   )
@@ -93,7 +95,11 @@ export function acknowledgeAll(
     if (typeof hosted === 'number') return failure(hosted)
     if (!isRenewAck && batches.some((it) => it.acknowledgeTypes.includes(AcknowledgeType.RENEW))) return failure(ErrorCode.INVALID_REQUEST)
     const reported = errors.get(partitionKeyOf(id))
-    return deps.shares.acknowledge(session, hosted, batches, cause, reported && new Map(reported.map((it) => [it.offset, it])))
+    const delayed = delays.get(partitionKeyOf(id))
+    return deps.shares.acknowledge(session, hosted, batches, cause, {
+      errors: reported && new Map(reported.map((it) => [it.offset, it])),
+      delays: delayed && new Map(delayed.map((it) => [it.offset, Math.min(Math.max(0, it.delayMs), jobDelayMsMax)])),
+    })
   }
   // A partition has one outcome, so the batches of repeated entries succeed or fail together.
   const outcomes = [...grouped(entries, partitionKeyOf).values()].flatMap((same) =>

@@ -11,7 +11,7 @@ import { BrokerChannel } from '../../channels/broker-channel.ts'
 import { NoControllerError, type ControllerRequests } from '../../channels/controller-channel.ts'
 import { appendAndCommit, type AppendDeps } from '../../replicas/append-and-commit.ts'
 import type { HostedPartitions } from '../../replicas/hosted-partitions.ts'
-import type { Problem, Target } from './destination.ts'
+import type { Problem, WrittenPartition } from './destination.ts'
 
 type Context = Pick<BrokerContext, 'ports' | 'config' | 'view' | 'links' | 'settings'>
 
@@ -34,7 +34,7 @@ const adviceByError: ReadonlyMap<number, string> = new Map([
   [ErrorCode.RECORD_LIST_TOO_LARGE, tooLarge],
 ])
 
-/** Appends batches to dead-letter topics with acks=all, and creates such topics. Each method makes one attempt. */
+/** Appends batches to dead-letter and timer topics with acks=all, and creates dead-letter topics. Each method makes one attempt. */
 export class DeadLetterProducer {
   private readonly context: Context
   private readonly deps: DeadLetterProducerDeps
@@ -48,7 +48,7 @@ export class DeadLetterProducer {
   }
 
   /** Resolves with null when the batch is committed. After a problem, the batch may still be in the log. */
-  async produce(target: Target, records: Buffer): Promise<Problem | null> {
+  async produce(target: WrittenPartition, records: Buffer): Promise<Problem | null> {
     const failed = `The write to ${partitionName(target.topic, target.partition)} on broker ${target.leader} failed`
     try {
       const error = await (target.leader === this.context.config.nodeId ? this.append(target, records) : this.send(target, records))
@@ -74,7 +74,7 @@ export class DeadLetterProducer {
   }
 
   /** A broker does not connect to itself, because it may be unable to reach its own advertised address. */
-  private async append(target: Target, records: Buffer): Promise<number> {
+  private async append(target: WrittenPartition, records: Buffer): Promise<number> {
     const { ports, settings, view } = this.context
     const rules = produceRulesOf(settings.of(target.topic), apis.produce.versionMax, ports.clock.wall())
     const checked = await runInSlices(ports.clock, checkInPieces(records, rules, readSliceBytes))
@@ -85,7 +85,7 @@ export class DeadLetterProducer {
     return appendAndCommit(this.deps, partition, deadline, () => partition.appendAsLeader(checked.records, rules.now))
   }
 
-  private async send({ leader, topic, topicId, partition }: Target, records: Buffer): Promise<number> {
+  private async send({ leader, topic, topicId, partition }: WrittenPartition, records: Buffer): Promise<number> {
     const timeoutMs = this.context.view.config.requestTimeoutMs
     const request = { acks: acksAll, timeoutMs, topicData: [{ name: topic, topicId, partitionData: [{ index: partition, records }] }] }
     const response = await this.channel.request(leader, apis.produce, request, { timeoutMs })

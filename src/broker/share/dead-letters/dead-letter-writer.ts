@@ -15,12 +15,9 @@ import type { DeadLetter, DeadLetters } from './dead-letter.ts'
 import { buildDeadLetterBatch, type DeadLetterBatch } from './dead-letter-batch.ts'
 import { DeadLetterProducer, type DeadLetterProducerDeps } from './dead-letter-producer.ts'
 import { type Destination, destinationOf, type Problem, type Target } from './destination.ts'
-import { SourceRecords } from './source-records.ts'
+import { remoteReadMsMax, SourceRecords } from './source-records.ts'
 
 type Context = Pick<BrokerContext, 'ports' | 'config' | 'view' | 'links' | 'settings' | 'wakeQueue'>
-
-/** The download continues after this time, and the next attempt uses it. */
-const remoteReadMsMax = 5_000
 
 interface Job {
   readonly letter: DeadLetter
@@ -74,9 +71,9 @@ const warningIntervalMs: Millis = 60_000
  */
 export class DeadLetterWriter implements DeadLetters, Sleeper {
   readonly errorMemory = { bytes: 0 }
+  readonly producer: DeadLetterProducer
   private readonly context: Context
   private readonly deps: DeadLetterProducerDeps
-  private readonly producer: DeadLetterProducer
   private readonly queues = new Map<string, Queue>()
   private readonly ready = new Set<Queue>()
   private readonly running = new Set<Queue>()

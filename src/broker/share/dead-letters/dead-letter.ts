@@ -2,6 +2,7 @@ import type { Offset } from '../../../base/units.ts'
 import type { ArchivingRecords, DeadLetterCause } from '../../../coordinators/share/partition/types.ts'
 import type { SharePartitionKey } from '../../../coordinators/share/state/share-state.ts'
 import { deadLetterHeaderPrefix } from '../../../protocol/dead-letter-headers.ts'
+import { attemptsKey, decodeHeaders, isNamed, usedAttemptsOf } from '../../../protocol/queues/job-headers.ts'
 import type { JobError } from '../../../protocol/queues/queue-fields.ts'
 import type { NewRecord } from '../../../protocol/records/batch-builder.ts'
 import type { ErrorMemory } from './last-errors.ts'
@@ -40,19 +41,24 @@ export function deadLetterRecord(
   source: Pick<NewRecord, 'key' | 'value' | 'encodedHeaders'> | undefined,
   error: JobError | null,
 ): NewRecord {
+  const { key = null, value = null, encodedHeaders } = source ?? {}
+  const isCopy = letter.groupId === letter.topic && encodedHeaders?.bytes.includes(attemptsKey) === true
+  const ofCopy = isCopy ? decodeHeaders(encodedHeaders) : null
   const context = {
     topic: letter.topic,
     partition: letter.partition,
     offset,
     group: letter.groupId,
-    'delivery.count': letter.deliveryCount,
+    'delivery.count': letter.deliveryCount + (ofCopy === null ? (letter.usedAttempts ?? 0) : usedAttemptsOf({ headers: ofCopy })),
     message: causeMessages[letter.cause],
     ...(error !== null && { 'exception.message': error.message }),
     ...(error !== null && error.stack !== '' && { 'exception.stacktrace': error.stack }),
   }
-  const headers = Object.entries(context).map(([name, value]) => ({
+  const headers = Object.entries(context).map(([name, text]) => ({
     key: deadLetterHeaderPrefix + name,
-    value: Buffer.from(String(value)),
+    value: Buffer.from(String(text)),
   }))
-  return { key: null, value: null, ...source, headers }
+  // Readers add the header of a copy's attempts to the delivery count, which already includes them.
+  if (ofCopy !== null) return { key, value, headers: [...ofCopy.filter((it) => !isNamed(it, 'attempts')), ...headers] }
+  return { key, value, ...(encodedHeaders && { encodedHeaders }), headers }
 }

@@ -40,6 +40,8 @@ export interface Target {
   readonly batchBytesMax: number
 }
 
+export type WrittenPartition = Pick<Target, 'topic' | 'topicId' | 'partition' | 'leader'>
+
 export type Destination =
   | Target
   | { readonly type: 'none' }

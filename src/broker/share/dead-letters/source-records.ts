@@ -1,3 +1,4 @@
+import type { Int64 } from '../../../base/int64.ts'
 import type { Clock } from '../../../base/ports.ts'
 import { TimeSlices } from '../../../base/time-slices.ts'
 import type { Offset } from '../../../base/units.ts'
@@ -11,12 +12,15 @@ import { RecordCursor } from '../../../protocol/records/record-cursor.ts'
 import { recordBytesInSlices } from '../../../protocol/records/records.ts'
 
 export interface SourceRecord {
+  readonly timestamp: Int64
   readonly key: Buffer | null
   readonly value: Buffer | null
   /** A record can have millions of headers, and decoding them would stall the broker. */
   readonly encodedHeaders?: EncodedHeaders
 }
 
+/** The download continues after this time, and the next attempt uses it. */
+export const remoteReadMsMax = 5_000
 /** A batch may hold millions of records, so only this many offsets are indexed at a time. */
 const windowOffsetsMax = 10_000
 
@@ -43,9 +47,9 @@ export class SourceRecords {
     if (offset < this.windowStart || offset >= this.windowEnd) await this.load(offset)
     const found = this.window.get(offset)
     if (found === undefined) return undefined
-    const { key, value, encodedHeaders } = found
+    const { timestamp, key, value, encodedHeaders } = found
     const headers = encodedHeaders && { encodedHeaders: { ...encodedHeaders, bytes: Buffer.from(encodedHeaders.bytes) } }
-    return { key: key && Buffer.from(key), value: value && Buffer.from(value), ...headers }
+    return { timestamp, key: key && Buffer.from(key), value: value && Buffer.from(value), ...headers }
   }
 
   private async load(offset: Offset): Promise<void> {
@@ -71,6 +75,7 @@ export class SourceRecords {
         const { headerCount: count } = cursor
         const hasHeaders = this.copiesHeaders && count > 0
         this.window.set(own, {
+          timestamp: header.timestampType === 'LogAppendTime' ? header.maxTimestamp : cursor.timestamp(header.baseTimestamp),
           key: part(cursor.keyAt, cursor.keyLength),
           value: part(cursor.valueAt, cursor.valueLength),
           ...(hasHeaders && { encodedHeaders: { count, bytes: plain.subarray(cursor.headersAt, cursor.position) } }),

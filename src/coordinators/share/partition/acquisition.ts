@@ -1,5 +1,5 @@
 /** Chooses the records of one fetch and locks them. The sizes follow Kafka's SharePartition.acquire. */
-import { NO_BATCH, sizeOf, type InFlightRange, type InFlightRecords } from './in-flight-records.ts'
+import { attemptsOf, NO_BATCH, sizeOf, type InFlightRange, type InFlightRecords } from './in-flight-records.ts'
 import { RecordState, type AcquiredRecords, type AcquireRequest, type OffsetRange } from './types.ts'
 
 /** Redeliveries shrink after half of the delivery limit, but not before this many deliveries. */
@@ -82,15 +82,15 @@ export class Acquisition {
     const throttleAt = Math.max(MIN_THROTTLED_DELIVERY_COUNT, Math.ceil(deliveryCountLimit / 2))
     const candidates = this.records.overlapping(firstOffset, lastOffset).filter((range) => this.isAcquirable(range))
     const shrinks = this.request.isWorker !== true
-    const throttled = candidates.find((range) => shrinks && range.deliveryCount >= throttleAt)
+    const throttled = candidates.find((range) => shrinks && attemptsOf(range) >= throttleAt)
     let allowed = this.request.recordLimit ? this.remaining : Infinity
     if (throttled !== undefined) {
-      const halvings = throttled.deliveryCount - throttleAt + 1
+      const halvings = attemptsOf(throttled) - throttleAt + 1
       allowed = this.acquired.length > 0 ? 0 : Math.min(allowed, Math.max(1, Math.floor(throttled.batchSize / 2 ** halvings)))
     }
     let continues = false
     for (const range of candidates) {
-      if (shrinks && deliveryCountLimit > 2 && range.deliveryCount >= deliveryCountLimit - 1) allowed = continues ? 0 : Math.min(allowed, 1)
+      if (shrinks && deliveryCountLimit > 2 && attemptsOf(range) >= deliveryCountLimit - 1) allowed = continues ? 0 : Math.min(allowed, 1)
       if (allowed === 0) break
       const from = Math.max(firstOffset, range.firstOffset)
       const to = Math.min(lastOffset, range.lastOffset, from + allowed - 1)
@@ -106,6 +106,7 @@ export class Acquisition {
     for (const range of this.records.isolate(firstOffset, lastOffset)) {
       range.state = RecordState.ACQUIRED
       range.deliveryCount++
+      range.wasFetched = true
       range.memberId = this.request.memberId
       range.isDisconnected = false
       range.countsLoss = this.request.isWorker !== true

@@ -1,6 +1,11 @@
 import { bisect } from '../../../base/lists.ts'
 import { RecordState, type DeadLetterCause } from './types.ts'
 
+/** The reason for a released record's wait. `restarted` is the back-off of an earlier leader, and `requested` is `RetryJob`. */
+export type Retry = { readonly since: number; readonly isUncopyable?: boolean } & (
+  { readonly cause: 'failed' | 'restarted' } | { readonly cause: 'requested'; readonly delayMs: number }
+)
+
 /** Consecutive offsets with one state. */
 export interface InFlightRange {
   firstOffset: number
@@ -18,6 +23,12 @@ export interface InFlightRange {
   losses: number
   /** The start of the back-off or the delivery delay, or NOT_WAITING. Valid while AVAILABLE. */
   waitingSince: number
+  /** The latest wait after a delivery. It stays set during the next delivery. */
+  retry: Retry | null
+  /** The attempts of the job's earlier copies. Null unless the record is known to be a copy. */
+  usedAttempts: number | null
+  /** This object has delivered the record, and so knows whether it is a copy. */
+  wasFetched: boolean
   /** The first state write that carries this state, or 0 if the state needs no write. */
   writeId: number
   /** The bounds of the first acquisition (Kafka's InFlightBatch), which set the size of redeliveries. NO_BATCH before it. */
@@ -56,6 +67,9 @@ export class InFlightRecords {
       isDisconnected: false,
       losses: 0,
       waitingSince: NOT_WAITING,
+      retry: null,
+      usedAttempts: null,
+      wasFetched: false,
       writeId: 0,
       batchFirstOffset: NO_BATCH,
       batchSize: 0,
@@ -134,6 +148,11 @@ export class InFlightRecords {
 
 export function sizeOf(range: { readonly firstOffset: number; readonly lastOffset: number }): number {
   return range.lastOffset - range.firstOffset + 1
+}
+
+/** The deliveries of the job, over all its copies. */
+export function attemptsOf({ deliveryCount, usedAttempts }: InFlightRange): number {
+  return deliveryCount + (usedAttempts ?? 0)
 }
 
 export function isTerminal(range: InFlightRange): boolean {

@@ -10,6 +10,7 @@ import {
   RecordState,
   type ArchivingRecords,
   type FetchedBatch,
+  type JobCopy,
   type OffsetRange,
   type ReleaseCause,
   type SharePartitionSettings,
@@ -67,19 +68,30 @@ class Model {
   private readonly confirmed = new Set<number>()
   private readonly confirmedRejections = new Set<number>()
   private readonly deadLettered = new Set<number>()
+  /** Of the records that are copies. */
+  private readonly usedAttempts = new Map<number, number>()
+  private copying: JobCopy[] = []
+  private readonly copied = new Set<number>()
 
   constructor(seed: number) {
     const prng = (this.prng = new Prng(seed))
     const limits = { deliveryCountLimit: prng.pick([2, 3, 5]), maxRecordLocks: prng.pick([10, 40, 2_000]) }
     const waits = { retryBackoffMs: prng.pick([0, 100, 700]), retryBackoffMaxMs: 1_500, deliveryDelayMs: prng.pick([0, 0, 2_000]) }
     this.settings = { ...limits, ...waits, recordLockDurationMs: lockMs, renewEnabled: true, deadLetters: true }
+    const isQueue = seed % 2 === 0
+    if (isQueue && prng.chance(0.5))
+      this.settings = { ...this.settings, copiesBackoffs: true, retryBackoffMs: prng.pick([100, 40_000]), retryBackoffMaxMs: 100_000 }
     // A gap takes the later records past the offsets whose state is stored exactly.
     const farOffsets = prng.chance(0.05) ? 2_000 : 0
     let offset = 0
     while (offset < 120 + farOffsets) {
       const firstOffset = offset + (prng.chance(0.1) ? prng.between(1, 15) : 0) + (this.log.length === 5 ? farOffsets : 0)
       offset = firstOffset + prng.between(1, 8)
-      this.log.push({ firstOffset, lastOffset: offset - 1, aborted: prng.chance(0.1), delayedSince: prng.between(-4_000, 3_000) })
+      const copies = offsetsOf({ firstOffset, lastOffset: offset - 1 })
+        .filter(() => isQueue && prng.chance(0.3))
+        .map((it) => ({ firstOffset: it, lastOffset: it, usedAttempts: prng.below(4) }))
+      for (const it of copies) this.usedAttempts.set(it.firstOffset, it.usedAttempts)
+      this.log.push({ firstOffset, lastOffset: offset - 1, copies, aborted: prng.chance(0.1), delayedSince: prng.between(-4_000, 3_000) })
     }
     this.logEnd = offset
     this.partition = this.load()
@@ -98,12 +110,14 @@ class Model {
       else if (dice < 96) this.commitLateWrite()
       else if (dice < 98) this.reload(prng.chance(0.7))
       else this.removeRecords()
+      if (prng.chance(0.1)) this.endCopy()
       this.takeEffects()
       this.checkCounts()
     }
     for (let step = 0; this.store.startOffset < this.logEnd; step++) {
       assert.ok(step < 1_000, `stalled at ${this.store.startOffset}`)
-      this.advance(200)
+      this.advance(this.partition.inFlightCount === 0 ? 5_000 : 200)
+      this.endCopy()
       this.fetch('a')
       this.acknowledge('a', [ACCEPT])
       this.writeDeadLetter()
@@ -111,7 +125,7 @@ class Model {
       this.completeWrite(false)
     }
     for (const offset of this.log.filter((it) => !it.aborted).flatMap(offsetsOf)) {
-      assert.ok(offset < this.logStart || this.accepted.has(offset) || this.deadLettered.has(offset), `${offset} is lost`)
+      assert.ok(offset < this.logStart || [this.accepted, this.deadLettered, this.copied].some((it) => it.has(offset)), `${offset} is lost`)
     }
     for (const offset of this.confirmedRejections) assert.ok(this.deadLettered.has(offset), `${offset} has no dead letter`)
   }
@@ -132,6 +146,7 @@ class Model {
     this.partition = this.load()
     this.write = null
     this.letters = []
+    this.copying = []
     this.waiting = []
     this.locks.clear()
     this.retries.clear()
@@ -142,7 +157,7 @@ class Model {
   private fetch(memberId: string): void {
     const { prng, partition } = this
     partition.onLogStartOffset(this.logStart)
-    const fetchOffset = partition.nextFetchOffset()
+    const fetchOffset = partition.nextFetchOffset(this.logEnd)
     if (fetchOffset === null) return
     assert.ok(fetchOffset >= this.logStart)
     const batches = this.log.filter((it) => it.lastOffset >= fetchOffset).slice(0, prng.between(1, 6))
@@ -156,6 +171,8 @@ class Model {
     }
     const acquired = partition.acquire(request, this.now)
     const offsets = acquired.flatMap(offsetsOf)
+    const withAttempts = partition.withAttempts(acquired)
+    assert.deepEqual(withAttempts.flatMap(offsetsOf), offsets)
     assert.deepEqual(
       offsets,
       offsets.toSorted((a, b) => a - b),
@@ -164,17 +181,23 @@ class Model {
     assert.ok(!request.recordLimit || offsets.length <= request.maxRecords)
     for (const offset of offsets) {
       assert.ok(!this.locks.has(offset), `${offset} is held twice`)
+      assert.ok(!this.copying.some((it) => it.offset === offset), `${offset} is delivered while it is copied`)
       assert.ok(!this.confirmed.has(offset), `${offset} is delivered after its confirmation`)
       assert.ok(offset >= Math.max(this.logStart, batches[0]?.firstOffset ?? Infinity) && offset <= (batches.at(-1)?.lastOffset ?? -1))
       assert.ok(!batches.some((it) => it.aborted && it.firstOffset <= offset && offset <= it.lastOffset), `${offset} is aborted`)
       const count = acquired.find((it) => it.firstOffset <= offset && offset <= it.lastOffset)?.deliveryCount ?? 0
       const retry = this.retries.get(offset) ?? { count: 1, notBefore: 0 }
       assert.equal(count, retry.count, `the delivery count of ${offset}`)
+      this.locks.set(offset, { member: memberId, until: this.now + lockMs, count })
+      // The offset of a compacted copy is delivered as a gap, and its header is gone.
+      if (this.usedAttempts.has(offset) && !batches.some((it) => it.firstOffset <= offset && offset <= it.lastOffset)) continue
+      const attempt = count + (this.usedAttempts.get(offset) ?? 0)
+      assert.ok(count === 1 || attempt <= this.settings.deliveryCountLimit, `${offset} has attempt ${attempt}`)
+      assert.equal(withAttempts.find((it) => it.firstOffset <= offset && offset <= it.lastOffset)?.deliveryCount, attempt)
       assert.ok(this.now >= retry.notBefore, `${offset} is delivered during its back-off`)
       const { delayedSince = -Infinity } = batches.find((it) => it.firstOffset <= offset && offset <= it.lastOffset) ?? {}
-      const { deliveryDelayMs } = this.settings
+      const deliveryDelayMs = this.usedAttempts.has(offset) ? 0 : this.settings.deliveryDelayMs
       assert.ok(deliveryDelayMs === 0 || this.now >= delayedSince + deliveryDelayMs, `${offset} is delivered during its delay`)
-      this.locks.set(offset, { member: memberId, until: this.now + lockMs, count })
     }
   }
 
@@ -189,13 +212,23 @@ class Model {
     const batches = [{ ...range, acknowledgeTypes }]
     assert.equal(this.partition.acknowledge('stranger', batches, this.now).kind, 'refused')
     const cause = prng.pick(causes)
-    const result = this.partition.acknowledge(member, batches, this.now, cause)
-    const needsNoWrite = acknowledgeTypes.every((it) => it === RENEW || (it === RELEASE && cause === 'unstarted'))
+    const typeOf = (offset: number) => acknowledgeTypes[offset - firstOffset] ?? acknowledgeTypes[0]
+    const delayed = offsetsOf(range).filter(() => this.usedAttempts.size > 0 && prng.chance(0.3))
+    const delays = new Map(delayed.map((it) => [it, prng.pick([0, 500, 20_000])]))
+    const result = this.partition.acknowledge(member, batches, this.now, cause, delays.size > 0 ? { delays } : undefined)
+    assert.deepEqual(
+      this.partition.takeRequestedRetries(),
+      delayed.filter((it) => typeOf(it) === RELEASE),
+    )
+    const needsNoWrite = offsetsOf(range).every(
+      (it) => typeOf(it) === RENEW || (typeOf(it) === RELEASE && (cause === 'unstarted' || delays.has(it))),
+    )
     if (!needsNoWrite || firstOffset >= this.logStart) assert.equal(result.kind, needsNoWrite ? 'done' : 'pending')
     for (const offset of offsetsOf(range)) {
-      const type = acknowledgeTypes[offset - firstOffset] ?? acknowledgeTypes[0]
+      const type = typeOf(offset)
       const count = locks.get(offset)?.count ?? 0
       if (type === RELEASE) this.expectRetry(offset, count, cause, this.now)
+      if (type === RELEASE && delays.has(offset)) this.retries.set(offset, { count, notBefore: this.now + (delays.get(offset) ?? 0) })
       if (type === RENEW) locks.set(offset, { member, until: this.now + lockMs, count })
       else locks.delete(offset)
       if (type === ACCEPT) this.accepted.add(offset)
@@ -214,6 +247,7 @@ class Model {
       this.confirmed.add(offset)
       if (!this.accepted.has(offset)) this.confirmedRejections.add(offset)
     }
+    for (const offset of this.partition.takeCompletedRetries()) this.confirmed.add(offset)
     this.waiting = this.waiting.filter((it) => it.writeId !== write.id)
   }
 
@@ -226,6 +260,18 @@ class Model {
     if (letter === undefined) return
     for (const offset of offsetsOf(letter)) this.deadLettered.add(offset)
     this.partition.onDeadLetterWritten(letter)
+  }
+
+  private endCopy(): void {
+    const copy = this.copying.shift()
+    if (copy === undefined) return
+    const { offset, deliveryCount } = copy
+    const { count, notBefore } = this.retries.get(offset) ?? assert.fail(`${offset} is copied without a release`)
+    assert.equal(deliveryCount, count - 1)
+    assert.ok(copy.dueAt(this.usedAttempts.get(offset) ?? 0) >= notBefore - 0.001, `the copy of ${offset} is early`)
+    const outcome = this.prng.pick(['stored', 'stored', 'postponed', 'uncopyable'] as const)
+    if (outcome === 'stored') this.copied.add(offset)
+    this.partition.onCopied([offset], outcome, this.now)
   }
 
   private advance(ms: number): void {
@@ -251,7 +297,8 @@ class Model {
 
   private expectRetry(offset: number, count: number, cause: ReleaseCause, time: number): void {
     const { retryBackoffMs, retryBackoffMaxMs } = this.settings
-    const waitMs = cause === 'failed' ? Math.min(retryBackoffMaxMs / 1.2, retryBackoffMs * 2 ** (count - 1)) : 0
+    const waitMs =
+      cause === 'failed' ? Math.min(retryBackoffMaxMs / 1.2, retryBackoffMs * 2 ** (count + (this.usedAttempts.get(offset) ?? 0) - 1)) : 0
     this.retries.set(offset, { count: cause === 'unstarted' ? count : count + 1, notBefore: time + waitMs })
   }
 
@@ -270,6 +317,7 @@ class Model {
   private takeEffects(): void {
     this.write ??= this.partition.takeWrite()
     this.letters.push(...this.partition.takeDeadLetters())
+    this.copying.push(...this.partition.takeCopies(3))
   }
 }
 

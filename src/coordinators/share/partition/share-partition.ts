@@ -12,6 +12,14 @@
  *   ACQUIRED  → ARCHIVED      the same without a dead-letter topic; a gap
  *   ARCHIVING → ARCHIVED      the dead letter is written
  *
+ * A queue's released job waits in memory, or as a copy in the timer topic. "Copying" is AVAILABLE in the stored state:
+ *
+ *   ACQUIRED  → AVAILABLE     a release with a delay (`RetryJob`); like a return, it is not stored and the delivery count falls back
+ *   AVAILABLE → copying       that release, a long back-off, or any back-off above CROWDED_RECORDS
+ *   copying   → ACKNOWLEDGED  the copy is stored
+ *   copying   → AVAILABLE     the copy has failed; the wait continues
+ *   AVAILABLE → ARCHIVING     a fetch shows that the record is a copy, and that its last delivery was the job's last attempt
+ *
  * Invariants:
  * 1. At most one member holds an offset.
  * 2. Every transition except an acquisition and its return is stored, and has no consequence until its write commits: no confirmation, no
@@ -25,15 +33,20 @@
  * 7. An AVAILABLE record is not acquired before its back-off or the delivery delay has ended. A new leader shortens a long back-off
  *    (decision 0167).
  * 8. No fetch raises the number of incomplete records above INCOMPLETE_RECORDS_MAX, however large a batch is.
+ * 9. A record is neither acquired nor claimed while it is being copied, and uses no record lock. Its copy is due no earlier than it was.
+ * 10. The stored delivery count belongs to the record. The limit and the back-off add the attempts of earlier copies, but every record is
+ *    delivered at least once.
+ * 11. Where back-offs can be copied, due retries and new records alternate, so neither starves the other.
  *
- * After each input the caller runs `takeWrite` and `takeDeadLetters`, and sets a timer for `deadline`.
+ * After each input the caller runs `takeWrite`, `takeDeadLetters` and `takeCopies`, and sets a timer for `deadline`.
  */
 import { assert } from '../../../base/assert.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { Acquisition } from './acquisition.ts'
-import { InFlightRecords, isTerminal, NOT_WAITING, sizeOf, type InFlightRange } from './in-flight-records.ts'
+import { attemptsOf, InFlightRecords, isTerminal, NOT_WAITING, sizeOf, type InFlightRange } from './in-flight-records.ts'
 import { assertInvariants } from './invariants.ts'
 import { LOSSES_BEFORE_RUNNING_ALONE, LOSSES_KEPT_MS, LOSSES_PER_INTERRUPTION, RECONNECT_MS, UNCOUNTED_LOSSES_MAX } from './lost-workers.ts'
+import { copyOf, mayCopy, needsCopy, retryTimeOf, waitStartOf } from './retries.ts'
 import {
   AcknowledgeType,
   RecordState,
@@ -43,14 +56,17 @@ import {
   type AcquireRequest,
   type ArchivingRecords,
   type Claim,
+  type CopyOutcome,
   type DeadLetterCause,
   type DeliveryLimit,
   type FetchedBatch,
   type GivenUpRange,
+  type JobCopy,
   type LoadedState,
   type OffsetRange,
   type RecordCounts,
   type ReleaseCause,
+  type ReleaseNotes,
   type SharePartitionSettings,
   type StateWrite,
 } from './types.ts'
@@ -64,6 +80,8 @@ export const WRITE_RETRY_BACKOFF_MS = 100
  * bytes, and the state must fit in one record batch of 1 MiB.
  */
 export const INCOMPLETE_RECORDS_MAX = 20_000
+/** Above this many incomplete records, short back-offs go to the timer topic too. The rest of the limit absorbs failures meanwhile. */
+export const CROWDED_RECORDS = INCOMPLETE_RECORDS_MAX / 2
 /** The log is read past this many records that wait for the delivery delay. A read may add as many again. */
 export const DELAYED_RECORDS_AHEAD = 4_000
 /** From this distance to the start offset on, all complete records are stored alike, so the coordinator merges their state batches. */
@@ -79,12 +97,18 @@ const DONE: AcknowledgeResult = { kind: 'done' }
 export class SharePartition {
   /** Change them through `reconfigure`. */
   settings: SharePartitionSettings
+  /** False if `takeCopies` would return nothing. */
+  mayHaveCopies = false
   private readonly records: InFlightRecords
   private readonly waiting = new WaitingRecords()
   private lost: OffsetRange[] = []
   /** The loaded start offset, plus the number of later offsets that are stored as complete. */
   private completeCount: number
   private readonly givenUp: GivenUpRange[] = []
+  private readonly requestedRetries: number[] = []
+  private readonly completedRetries: number[] = []
+  /** The latest fetch acquired only retries, so the next one starts at the new records. */
+  private prefersNew = false
   private logStartOffset = 0
   private isFenced = false
   /** No lock expires before this time. */
@@ -114,8 +138,10 @@ export class SharePartition {
         range.deliveryCount = batch.deliveryCount
         range.batchFirstOffset = range.firstOffset
         range.batchSize = sizeOf(range)
-        if (batch.deliveryCount > 0 && loaded.restartsBackoffs === true)
+        if (batch.deliveryCount > 0 && loaded.restartsBackoffs === true) {
+          range.retry = { cause: 'restarted', since: now }
           for (const part of this.splitForJitter(range)) part.waitingSince = restartTimeOf(part, settings, now)
+        }
         // Kafka's format has no field for the cause.
         if (range.state === RecordState.ARCHIVING)
           range.cause = batch.deliveryCount >= settings.deliveryCountLimit ? 'delivery-limit' : 'rejected'
@@ -177,18 +203,24 @@ export class SharePartition {
   reconfigure(settings: SharePartitionSettings, now: number): void {
     const before = this.settings
     this.settings = settings
+    if (settings.copiesBackoffs !== before.copiesBackoffs) this.mayHaveCopies ||= this.hasBackoffs
     if (WAIT_SETTINGS.every((name) => settings[name] === before[name])) return
     this.restore(this.waiting.takeDue(Infinity))
     this.sweep(now)
   }
 
-  /** The offset at which to read the log, or null while nothing can be acquired. */
-  nextFetchOffset(): number | null {
+  /** The offset at which to read the log, or null while nothing can be acquired. New records below `readableEnd` can precede retries. */
+  nextFetchOffset(readableEnd = 0): number | null {
     if (this.isFenced || !this.startOffsetStored) return null
+    if (this.prefersNew && readableEnd > 0) {
+      const undelivered = this.records.ranges.find((it) => it.state === RecordState.AVAILABLE && it.deliveryCount === 0)
+      if (undelivered !== undefined) return undelivered.firstOffset
+      if (this.records.endOffset < readableEnd && this.mayExtend()) return this.records.endOffset
+    }
     for (const range of this.records.ranges) {
       if (range.state === RecordState.AVAILABLE && this.isDurable(range)) return range.firstOffset
     }
-    return this.freeLocks() > 0 && this.waiting.undelivered < DELAYED_RECORDS_AHEAD ? this.records.endOffset : null
+    return this.mayExtend() ? this.records.endOffset : null
   }
 
   /** Locks records of the fetched batches for a member. The result is sorted. If it is empty, `nextFetchOffset` may still have moved. */
@@ -198,9 +230,12 @@ export class SharePartition {
     if (this.isFenced || !this.startOffsetStored || first === undefined || request.maxRecords <= 0) return []
     if (request.fetchOffset > records.endOffset) return []
 
+    for (const batch of request.batches) this.noteCopies(batch, now)
     // At the limit of record locks, only offsets that are already in flight can be acquired.
     const freeLocks = this.freeLocks()
     const freeCapacity = this.freeCapacity()
+    const firstOffset = this.prefersNew ? Math.max(first.firstOffset, request.fetchOffset) : first.firstOffset
+    this.prefersNew = false
     this.archiveAvailable(request.fetchOffset, first.firstOffset - 1)
     const locksEnd = records.endOffset + freeLocks
     const capacityEnd = records.endOffset + freeCapacity
@@ -217,7 +252,7 @@ export class SharePartition {
 
     const lockDeadline = now + settings.recordLockDurationMs
     const acquired = new Acquisition(records, request, {
-      firstOffset: first.firstOffset,
+      firstOffset,
       lastOffset,
       maxRecords: finishesBatch ? Math.min(request.maxRecords, freeLocks) : request.maxRecords,
       deliveryCountLimit: settings.deliveryCountLimit,
@@ -225,6 +260,9 @@ export class SharePartition {
       committedWriteId: this.committedWriteId,
     }).run()
     if (acquired.length > 0) this.lockDeadline = Math.min(this.lockDeadline, lockDeadline)
+    for (const batch of batches) this.noteCopies(batch, now)
+    const alternates = settings.copiesBackoffs === true && settings.retryBackoffMs > 0 && freeCapacity > CROWDED_RECORDS / 2
+    this.prefersNew = alternates && acquired.length > 0 && acquired.every((it) => it.deliveryCount > 1)
 
     for (const batch of aborted) {
       if (batch.firstOffset <= Math.min(records.endOffset, lastOffset)) this.archiveAvailable(batch.firstOffset, batch.lastOffset)
@@ -233,7 +271,13 @@ export class SharePartition {
   }
 
   /** Applies all of the batches or none. As in Kafka, offsets below the start offset are ignored. */
-  acknowledge(memberId: string, batches: readonly AcknowledgementBatch[], now: number, cause: ReleaseCause = 'failed'): AcknowledgeResult {
+  acknowledge(
+    memberId: string,
+    batches: readonly AcknowledgementBatch[],
+    now: number,
+    cause: ReleaseCause = 'failed',
+    notes?: ReleaseNotes,
+  ): AcknowledgeResult {
     if (this.isFenced) return refused(ErrorCode.NOT_LEADER_OR_FOLLOWER, 'The share partition is fenced.')
     let previousLastOffset = -1
     for (const batch of batches) {
@@ -242,6 +286,8 @@ export class SharePartition {
       previousLastOffset = Math.max(previousLastOffset, batch.lastOffset)
     }
 
+    for (const offset of notes === undefined ? NO_RANGES : [...(notes.delays?.keys() ?? []), ...(notes.lastAttempts?.keys() ?? [])])
+      this.records.isolate(offset, offset)
     let changed = false
     for (const { firstOffset, lastOffset, acknowledgeTypes: types } of batches) {
       for (let from = 0, to = 1; from < types.length; from = to++) {
@@ -250,7 +296,7 @@ export class SharePartition {
         for (const range of this.records.isolate(firstOffset + from, to === types.length ? lastOffset : firstOffset + to - 1)) {
           if (type === AcknowledgeType.RELEASE && cause !== 'unstarted') range.losses = 0
           if (type === AcknowledgeType.ACCEPT) this.transition(range, RecordState.ACKNOWLEDGED)
-          else if (type === AcknowledgeType.RELEASE) this.release(range, cause, now)
+          else if (type === AcknowledgeType.RELEASE) this.releaseAsNoted(range, cause, now, notes)
           else if (type === AcknowledgeType.REJECT) this.giveUp(range, 'rejected')
           else if (type === AcknowledgeType.GAP) this.transition(range, RecordState.ARCHIVED)
           else this.renew(range, now)
@@ -258,6 +304,7 @@ export class SharePartition {
         }
       }
     }
+    if (notes?.delays !== undefined) this.sweep(now)
     return changed ? { kind: 'pending', writeId: this.nextWriteId } : DONE
   }
 
@@ -313,6 +360,67 @@ export class SharePartition {
       .flatMap((it) => this.records.overlapping(it.firstOffset, it.lastOffset))
       .filter((it) => it.losses >= LOSSES_BEFORE_RUNNING_ALONE)
       .map(({ firstOffset, lastOffset }) => ({ firstOffset, lastOffset }))
+  }
+
+  /** The acquired records, with delivery counts that include the attempts of earlier copies. */
+  withAttempts(acquired: readonly AcquiredRecords[]): readonly AcquiredRecords[] {
+    return acquired.flatMap((whole) => {
+      const parts = this.records.overlapping(whole.firstOffset, whole.lastOffset)
+      if (parts.every((it) => it.usedAttempts === null)) return whole
+      return parts.map((it) => ({ firstOffset: it.firstOffset, lastOffset: it.lastOffset, deliveryCount: attemptsOf(it) }))
+    })
+  }
+
+  /** When the acquired records that have waited for a retry became due. */
+  dueTimes(acquired: readonly OffsetRange[]): { offset: number; dueAt: number }[] {
+    const times = []
+    for (const range of acquired.flatMap((it) => this.records.overlapping(it.firstOffset, it.lastOffset))) {
+      if (range.retry === null) continue
+      const dueAt = retryTimeOf({ ...range, deliveryCount: range.deliveryCount - 1 }, this.settings)
+      for (let offset = range.firstOffset; offset <= range.lastOffset; offset++) times.push({ offset, dueAt })
+    }
+    return times
+  }
+
+  /** About `countMax` jobs for the timer topic. The caller reports each to `onCopied`. */
+  takeCopies(countMax: number): readonly JobCopy[] {
+    const { settings, waiting } = this
+    if (!this.mayHaveCopies || this.isFenced) return NO_RANGES
+    const completing = this.records.ranges.reduce((sum, it) => sum + (isTerminal(it) ? sizeOf(it) : 0), 0)
+    // An acknowledgement waits for a requested copy, so those go first.
+    const requested = waiting.startCopies(countMax, (it) => it.retry?.cause === 'requested' && mayCopy(it, settings))
+    const excess = this.excess() - completing - requested.length
+    const others = waiting.startCopies(
+      countMax - requested.length,
+      (it, count) => needsCopy(it, settings) || (count < excess && mayCopy(it, settings)),
+    )
+    this.mayHaveCopies = requested.length + others.length >= countMax
+    return [...requested, ...others].map((it) => copyOf(it, settings))
+  }
+
+  /** Ignores the offsets that already have an outcome. */
+  onCopied(offsets: readonly number[], outcome: CopyOutcome, now: number): void {
+    const ranges = this.waiting.endCopies(offsets)
+    if (ranges.length === 0) return
+    this.restore(ranges)
+    for (const range of ranges) {
+      // As after a delivery, so that this state outranks a late write from before the load.
+      if (outcome === 'stored') range.deliveryCount++
+      if (outcome === 'stored') this.transition(range, RecordState.ACKNOWLEDGED)
+      else if (range.lastOffset < this.logStartOffset) this.archiveAvailable(range.firstOffset, range.lastOffset)
+      else if (outcome === 'uncopyable') range.retry &&= { ...range.retry, isUncopyable: true }
+    }
+    if (outcome !== 'stored') this.sweep(now)
+  }
+
+  /** The offsets that were released with a delay since the last call. Their confirmation waits for `takeCompletedRetries`. */
+  takeRequestedRetries(): readonly number[] {
+    return this.requestedRetries.length === 0 ? NO_RANGES : this.requestedRetries.splice(0)
+  }
+
+  /** The offsets with a requested retry that have been stored as complete since the last call. */
+  takeCompletedRetries(): readonly number[] {
+    return this.completedRetries.length === 0 ? NO_RANGES : this.completedRetries.splice(0)
   }
 
   /** Releases expired locks, and ends waits and the pause after a failed write. Returns the number of offsets whose locks expired. */
@@ -409,7 +517,8 @@ export class SharePartition {
     const due: ArchivingRecords[] = []
     for (const range of this.records.ranges) {
       if (range.cause === null || !this.isDurable(range)) continue
-      due.push({ firstOffset: range.firstOffset, lastOffset: range.lastOffset, deliveryCount: range.deliveryCount, cause: range.cause })
+      const { firstOffset, lastOffset, deliveryCount, cause, usedAttempts } = range
+      due.push({ firstOffset, lastOffset, deliveryCount, cause, ...(usedAttempts !== null && { usedAttempts }) })
       range.cause = null
     }
     return due
@@ -468,6 +577,37 @@ export class SharePartition {
     this.lockDeadline = Math.min(this.lockDeadline, range.lockDeadline)
   }
 
+  private releaseAsNoted(range: InFlightRange, cause: ReleaseCause, now: number, notes: ReleaseNotes | undefined): void {
+    const delayMs = notes?.delays?.get(range.firstOffset)
+    if (delayMs !== undefined) {
+      this.release(range, 'unstarted', now)
+      range.retry = { cause: 'requested', since: now, delayMs }
+      range.waitingSince = now
+      this.requestedRetries.push(range.firstOffset)
+    } else if (cause === 'failed' && !range.wasFetched && notes?.lastAttempts?.has(range.firstOffset) === true) {
+      this.giveUp(range, 'delivery-limit')
+    } else {
+      this.release(range, cause, now)
+    }
+  }
+
+  /** Applies the attempts of earlier copies. A record that was released before this leader read it may have to wait longer, or be dead. */
+  private noteCopies({ copies }: FetchedBatch, now: number): void {
+    if (copies === undefined) return
+    let mayWait = false
+    for (const { firstOffset, lastOffset, usedAttempts } of copies) {
+      for (const range of this.records.isolate(firstOffset, lastOffset)) {
+        if (range.usedAttempts !== null) continue
+        range.usedAttempts = usedAttempts
+        if (range.state !== RecordState.AVAILABLE || range.deliveryCount === 0 || usedAttempts === 0) continue
+        if (attemptsOf(range) >= this.settings.deliveryCountLimit) this.giveUp(range, 'delivery-limit')
+        range.waitingSince = waitStartOf(range, this.settings)
+        mayWait = true
+      }
+    }
+    if (mayWait) this.sweep(now)
+  }
+
   private release(range: InFlightRange, cause: ReleaseCause, now: number): void {
     range.waitingSince = cause === 'failed' ? now : NOT_WAITING
     if (cause === 'unstarted' && range.lastOffset >= this.logStartOffset) {
@@ -476,7 +616,8 @@ export class SharePartition {
       range.deliveryCount--
       return
     }
-    if (cause !== 'unstarted' && range.deliveryCount >= this.settings.deliveryCountLimit) return this.giveUp(range, 'delivery-limit')
+    range.retry = cause === 'failed' ? { cause, since: now } : null
+    if (cause !== 'unstarted' && attemptsOf(range) >= this.settings.deliveryCountLimit) return this.giveUp(range, 'delivery-limit')
     this.transition(range, range.lastOffset < this.logStartOffset ? RecordState.ARCHIVED : RecordState.AVAILABLE)
     this.noteIfLost(range)
     if (range.waitingSince !== NOT_WAITING) this.splitForJitter(range)
@@ -493,12 +634,25 @@ export class SharePartition {
     return INCOMPLETE_RECORDS_MAX - this.waiting.size - this.inFlightCount
   }
 
+  /** The number of incomplete records above CROWDED_RECORDS. */
+  private excess(): number {
+    return this.waiting.size + this.inFlightCount - CROWDED_RECORDS
+  }
+
+  private mayExtend(): boolean {
+    return this.freeLocks() > 0 && this.waiting.undelivered < DELAYED_RECORDS_AHEAD
+  }
+
+  private dueRetryCount(): number {
+    return this.records.ranges.reduce((sum, it) => sum + (it.state === RecordState.AVAILABLE && it.deliveryCount > 0 ? sizeOf(it) : 0), 0)
+  }
+
   private freeLocks(): number {
     const { maxRecordLocks, retryBackoffMs, deliveryDelayMs } = this.settings
     // A leader that runs Kafka stops at a state that ends in more complete records than the limit, so other groups count as Kafka does.
     const used =
-      retryBackoffMs > 0 || deliveryDelayMs > 0
-        ? this.inFlightCount
+      retryBackoffMs > 0 || deliveryDelayMs > 0 || this.waiting.size > 0
+        ? this.inFlightCount - (this.prefersNew ? this.dueRetryCount() : 0)
         : Math.max(0, this.records.endOffset - Math.max(this.startOffset, this.logStartOffset))
     return Math.min(maxRecordLocks - used, this.freeCapacity())
   }
@@ -519,8 +673,11 @@ export class SharePartition {
       if (batch.firstOffset >= records.endOffset && (capacity <= 0 || batch.firstOffset >= locksEnd)) break
       this.archiveAvailable((batches[index - 1]?.lastOffset ?? Infinity) + 1, batch.firstOffset - 1)
       records.extendTo(Math.min(batch.lastOffset + 1, capacityEnd))
+      this.noteCopies(batch, now)
       for (const range of records.isolate(batch.firstOffset, batch.lastOffset)) {
         if (range.state !== RecordState.AVAILABLE || range.deliveryCount > 0) continue
+        // The job has had its delay before its first delivery.
+        if (range.usedAttempts !== null || range.retry !== null) continue
         range.waitingSince = batch.delayedSince
         capacity -= sizeOf(range)
         hasHeld = true
@@ -536,6 +693,7 @@ export class SharePartition {
     this.records.removeIf((range) => {
       if (!this.isDurable(range)) return false
       if (isTerminal(range)) this.completeCount += sizeOf(range)
+      if (isTerminal(range) && range.retry?.cause === 'requested') this.completedRetries.push(range.firstOffset)
       if (range.state !== RecordState.AVAILABLE) return isTerminal(range)
       const dueAt = dueTimeOf(range, this.settings)
       if (dueAt > now) waiting.push({ dueAt, range })
@@ -543,6 +701,9 @@ export class SharePartition {
       return dueAt > now
     })
     this.waiting.add(waiting)
+    if (waiting.length === 0) return
+    const isCrowded = this.settings.copiesBackoffs === true && this.hasBackoffs && this.excess() > 0
+    this.mayHaveCopies ||= isCrowded || waiting.some((it) => needsCopy(it.range, this.settings))
   }
 
   private restore(ranges: readonly InFlightRange[]): void {

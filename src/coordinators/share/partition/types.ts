@@ -28,6 +28,8 @@ export interface SharePartitionSettings {
   readonly retryBackoffMs: number
   readonly retryBackoffMaxMs: number
   readonly deliveryDelayMs: number
+  /** The group is this topic's queue, and its failed jobs may wait in the timer topic. */
+  readonly copiesBackoffs?: boolean
 }
 
 /** The state that the share coordinator returned. */
@@ -46,6 +48,32 @@ export interface FetchedBatch extends OffsetRange {
   readonly aborted: boolean
   /** The time from which the delivery delay counts. Without it the batch is not delayed. */
   readonly delayedSince?: number
+  readonly copies?: readonly CopiedRecords[]
+}
+
+/** Records that are copies of released jobs, and have returned from the timer topic. */
+export interface CopiedRecords extends OffsetRange {
+  readonly usedAttempts: number
+}
+
+/** A job that is to wait in the timer topic. */
+export interface JobCopy {
+  readonly offset: number
+  readonly deliveryCount: number
+  readonly isRequested: boolean
+  /** Takes the attempts in the record's header, which a new leader has not read yet. */
+  dueAt(usedAttempts: number): number
+}
+
+/** A `postponed` job is offered again. An `uncopyable` one spends this wait in memory. */
+export type CopyOutcome = 'stored' | 'postponed' | 'uncopyable'
+
+/** A worker's statements about the jobs of its own queue that it releases. */
+export interface ReleaseNotes {
+  /** The delays of `RetryJob`, by offset. */
+  readonly delays?: ReadonlyMap<number, number> | undefined
+  /** The offsets that have had their last attempt. It counts only for a claimed record, whose header this leader has not read. */
+  readonly lastAttempts?: ReadonlyMap<number, unknown> | undefined
 }
 
 export interface AcquireRequest {
@@ -123,4 +151,6 @@ export type DeadLetterCause = 'rejected' | 'delivery-limit'
 /** The range may include offsets whose records retention or compaction removed, and control records. */
 export interface ArchivingRecords extends AcquiredRecords {
   readonly cause: DeadLetterCause
+  /** The attempts of earlier copies, if this leader has read them. */
+  readonly usedAttempts?: number
 }

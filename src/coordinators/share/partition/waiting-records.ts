@@ -1,7 +1,7 @@
 import { bisect } from '../../../base/lists.ts'
 import type { Millis, Offset } from '../../../base/units.ts'
 import { backoffOf } from '../../../protocol/retry-backoff.ts'
-import { type InFlightRange, sizeOf } from './in-flight-records.ts'
+import { attemptsOf, type InFlightRange, sizeOf } from './in-flight-records.ts'
 import type { SharePartitionSettings } from './types.ts'
 
 /** Consecutive records that fail together return in at most this many parts. */
@@ -10,20 +10,23 @@ export const DUE_TIMES_PER_RANGE_MAX = 64
 const INSERTIONS_MAX = 100
 /** A longer back-off that every new leader started again would never end in a cluster that restarts daily. */
 export const RESTARTED_BACKOFF_MS_MAX = 3_600_000
+/** Only a copy counts a requested retry, so even a short one waits this long for its copy. */
+const REQUESTED_WAIT_MS_MIN = 10_000
 
 /** When an available range can be acquired: after the topic's delay if it was never delivered, else after its back-off. */
 export function dueTimeOf(range: InFlightRange, settings: SharePartitionSettings): Millis {
-  const { waitingSince, deliveryCount } = range
+  const { waitingSince, deliveryCount, retry } = range
+  if (retry?.cause === 'requested') return waitingSince + Math.max(retry.delayMs, REQUESTED_WAIT_MS_MIN)
   return deliveryCount <= 0
     ? waitingSince + settings.deliveryDelayMs
-    : waitingSince + backoffOf(range.deliveryCount, settings, jitterOf(range))
+    : waitingSince + backoffOf(attemptsOf(range), settings, jitterOf(range))
 }
 
 /** The time from which a new leader counts the back-off of a range that an earlier leader released. A shortened one keeps its jitter. */
 export function restartTimeOf(range: InFlightRange, settings: SharePartitionSettings, now: Millis): Millis {
-  const longestMs = backoffOf(range.deliveryCount, settings, 1)
+  const longestMs = backoffOf(attemptsOf(range), settings, 1)
   if (longestMs <= RESTARTED_BACKOFF_MS_MAX) return now
-  const backoffMs = backoffOf(range.deliveryCount, settings, jitterOf(range))
+  const backoffMs = backoffOf(attemptsOf(range), settings, jitterOf(range))
   return now - backoffMs + RESTARTED_BACKOFF_MS_MAX * (backoffMs / longestMs)
 }
 
@@ -48,6 +51,8 @@ export class WaitingRecords {
   firstOffset: Offset = Infinity
   /** Sorted by `dueAt`. */
   private readonly entries: WaitingRange[] = []
+  /** Single offsets whose copy is being written. They count as waiting, but only `endCopies` removes them. */
+  private readonly copying = new Map<Offset, InFlightRange>()
 
   get deadline(): Millis {
     return this.entries[0]?.dueAt ?? Infinity
@@ -84,6 +89,26 @@ export class WaitingRecords {
     return this.removed(taken)
   }
 
+  /** Selects ranges until it has `countMax` offsets, the latest due time first. Returns single offsets, in order. */
+  startCopies(countMax: number, isSelected: (range: InFlightRange, selectedCount: number) => boolean): readonly InFlightRange[] {
+    const started: InFlightRange[] = []
+    for (let index = this.entries.length - 1; index >= 0 && started.length < countMax; index--) {
+      const range = this.entries[index]?.range
+      if (range === undefined || !isSelected(range, started.length)) continue
+      this.entries.splice(index, 1)
+      for (let offset = range.firstOffset; offset <= range.lastOffset; offset++)
+        started.push({ ...range, firstOffset: offset, lastOffset: offset })
+    }
+    for (const range of started) this.copying.set(range.firstOffset, range)
+    return started.sort((a, b) => a.firstOffset - b.firstOffset)
+  }
+
+  endCopies(offsets: readonly Offset[]): readonly InFlightRange[] {
+    const ended = offsets.flatMap((it) => this.copying.get(it) ?? [])
+    for (const offset of offsets) this.copying.delete(offset)
+    return this.removed(ended)
+  }
+
   private countDue(now: Millis): number {
     return bisect(this.entries.length, (at) => (this.entries[at]?.dueAt ?? Infinity) <= now)
   }
@@ -91,12 +116,12 @@ export class WaitingRecords {
   private removed(ranges: readonly InFlightRange[]): readonly InFlightRange[] {
     for (const range of ranges) this.account(range, -1)
     if (ranges.some((it) => it.firstOffset === this.firstOffset))
-      this.firstOffset = this.entries.reduce((first, it) => Math.min(first, it.range.firstOffset), Infinity)
+      this.firstOffset = this.entries.reduce((first, it) => Math.min(first, it.range.firstOffset), Math.min(...this.copying.keys()))
     return ranges
   }
 
   private account(range: InFlightRange, sign: 1 | -1): void {
     this.size += sign * sizeOf(range)
-    if (range.deliveryCount <= 0) this.undelivered += sign * sizeOf(range)
+    if (range.deliveryCount <= 0 && range.retry === null) this.undelivered += sign * sizeOf(range)
   }
 }
