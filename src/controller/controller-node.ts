@@ -118,7 +118,7 @@ export class ControllerNode {
       image: () => this.image,
       isNode: (peer) => mayActAsNode(this.acls?.authorizer, peer),
     })
-    this.acls = aclLoaderFor(config)
+    this.acls = aclLoaderFor(config, () => this.image)
     this.ballast = new Ballast(ports, config.metadataLogDir, config.metadataBallastBytes)
     this.quorum = options.quorum ?? this.createRaftNode()
     this.quorum.brokerSessions?.useImage(() => this.image)

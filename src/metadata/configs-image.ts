@@ -1,3 +1,4 @@
+import { deadLetterKeys, deadLetterTopicOf } from '../config/dead-letter-configs.ts'
 import type { ChangeLog } from './changes.ts'
 import { newRecord } from './new-record.ts'
 import type { MetadataRecord } from './record-types.ts'
@@ -14,10 +15,13 @@ export interface ConfigResource {
 }
 
 const NOTHING: ReadonlyMap<string, string> = new Map()
+const NO_GROUPS: ReadonlySet<string> = new Set()
 
 /** Dynamic config overrides by resource. Defaults are not included. */
 export class ConfigsImage {
   private readonly resources = new Map<string, { readonly resource: ConfigResource; readonly values: Map<string, string> }>()
+  /** The authorizer needs this lookup for each request to a dead-letter topic. It has no empty sets. */
+  private readonly groupsByDeadLetterTopic = new Map<string, Set<string>>()
 
   /** Values by name; empty when nothing is set. */
   of(type: ResourceType, name: string): ReadonlyMap<string, string> {
@@ -33,6 +37,10 @@ export class ConfigsImage {
     return this.of(ResourceType.BROKER, '')
   }
 
+  groupsWithDeadLetterTopic(topic: string): ReadonlySet<string> {
+    return this.groupsByDeadLetterTopic.get(topic) ?? NO_GROUPS
+  }
+
   /** Resources with at least one override. */
   *all(): Iterable<ConfigResource> {
     for (const { resource } of this.resources.values()) yield resource
@@ -41,6 +49,8 @@ export class ConfigsImage {
   set(record: ConfigRecord, changes: ChangeLog): void {
     const { resourceType: type, resourceName: name, value } = record
     const key = keyOf(type, name)
+    const isIndexed = type === ResourceType.GROUP && record.name === deadLetterKeys.topicName
+    if (isIndexed) this.indexGroup(name, 'delete')
     let entry = this.resources.get(key)
     if (value === null) {
       entry?.values.delete(record.name)
@@ -49,7 +59,17 @@ export class ConfigsImage {
       if (entry === undefined) this.resources.set(key, (entry = { resource: { type, name }, values: new Map() }))
       entry.values.set(record.name, value)
     }
+    if (isIndexed) this.indexGroup(name, 'add')
     changes.configChanged({ type, name })
+  }
+
+  private indexGroup(group: string, change: 'add' | 'delete'): void {
+    const topic = deadLetterTopicOf(this.of(ResourceType.GROUP, group))
+    if (topic === null) return
+    const groups = this.groupsByDeadLetterTopic.get(topic) ?? new Set()
+    groups[change](group)
+    if (groups.size === 0) this.groupsByDeadLetterTopic.delete(topic)
+    else this.groupsByDeadLetterTopic.set(topic, groups)
   }
 
   /** Deleting a topic removes its configs implicitly, without ConfigRecords. */

@@ -65,7 +65,7 @@ export class MetadataView {
   constructor(staticConfig: ServerConfig) {
     this.staticConfig = staticConfig
     this.config = staticConfig
-    this.acls = aclLoaderFor(staticConfig)
+    this.acls = aclLoaderFor(staticConfig, () => this.image)
     this.cordonedLogDirs = cordonedLogDirsOf(staticConfig.staticConfig, staticConfig.logDirs)
   }
 

@@ -122,8 +122,8 @@ test('a job that the queue refuses becomes a dead letter, without its neighbours
 test('a mover without a right warns once, and moves the job when it has the right', async () => {
   const { admin, client, run, codes, arrived, startMover, wait } = await start()
   const entry = { principal: 'User:ANONYMOUS', host: '*', permission: 'ALLOW', resourceType: 'TOPIC', patternType: 'LITERAL' } as const
-  await run(createAcls(admin, [{ ...entry, operation: 'READ', resourceName: 'jobs' }]))
   await run(client.send('jobs', { value: 'a', delay: 100 }))
+  await run(createAcls(admin, [{ ...entry, operation: 'READ', resourceName: 'jobs' }]))
   startMover()
   await wait(70_000)
   assert.equal(arrived.length, 0)

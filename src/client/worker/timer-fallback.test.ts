@@ -37,6 +37,7 @@ test('a worker with only Read on the queue and its group retries after a long ba
       [...others, ...own].map((it) => ({ ...entry, operation: 'READ', resourceName: 'jobs', ...it })),
     ),
   )
+  await world.run(createAcls(admin, [{ ...entry, permission: 'DENY', operation: 'ALL', resourceType: 'GROUP', resourceName: 'jobs:' }]))
   assert.deepEqual(await work(2), ['retried', 'completed'])
   assert.deepEqual(errors.sort(), ['HANDLER_FAILED', 'TIMERS_FORBIDDEN'])
   // The broker has the same principal.

@@ -5,6 +5,7 @@ import type { Principal } from '../principal.ts'
 import { type Acl, CLUSTER_NAME, PermissionType, WILDCARD, WILDCARD_PRINCIPAL } from './acl.ts'
 import { hostsOverlap } from './acl-host.ts'
 import { AclIndex, isPrefixed } from './acl-index.ts'
+import type { HasAcl, QueueRights } from './queue-rights.ts'
 
 /** The sender of a request. */
 export interface Requester {
@@ -14,7 +15,7 @@ export interface Requester {
 }
 
 /** The reason for a decision: the ACL that matched, or the name that Kafka logs for a rule. */
-export type MatchingRule = Acl | 'SuperUser' | 'DefaultAllow' | 'DefaultDeny' | 'NotLoaded'
+export type MatchingRule = Acl | 'SuperUser' | 'DefaultAllow' | 'DefaultDeny' | 'NotLoaded' | 'QueueRight'
 
 /** An ALLOW for one of these operations also allows the key. A DENY implies nothing. */
 const impliedBy: Partial<Readonly<Record<Operation, readonly number[]>>> = {
@@ -26,14 +27,15 @@ const impliedBy: Partial<Readonly<Record<Operation, readonly number[]>>> = {
 const probeName = 'hardcode'
 
 /**
- * Kafka's StandardAuthorizer. The first of these rules that applies decides:
+ * Kafka's StandardAuthorizer, with rights on queues. The first of these rules that applies decides:
  *
  *  1. A super user is allowed.
  *  2. Everyone else is denied until the ACLs are loaded.
- *  3. A matching DENY denies.
+ *  3. A matching DENY denies. One on a queue's topic also matches its timer topic.
  *  4. A matching ALLOW allows.
- *  5. If the resource has no ACL for any principal, `allow.everyone.if.no.acl.found` decides.
- *  6. The request is denied.
+ *  5. ACLs on a queue, or for ClusterAction, allow the operations that `QueueRights` derives from them.
+ *  6. If the resource has no ACL for any principal, `allow.everyone.if.no.acl.found` decides. It opens a timer topic only as far as its queue.
+ *  7. The request is denied.
  *
  * The owner applies each committed batch or snapshot in one synchronous call, so no decision sees a part of one.
  */
@@ -41,14 +43,16 @@ export class Authorizer {
   /** False until the ACLs reflect the metadata log as it was when this node started. */
   isLoaded = false
   private readonly settings: AuthorizerConfig
+  private readonly queues: QueueRights | undefined
   private index = new AclIndex()
   private changes = 0
 
-  constructor(settings: AuthorizerConfig) {
+  constructor(settings: AuthorizerConfig, queues?: QueueRights) {
+    this.queues = queues
     this.settings = settings
   }
 
-  /** Increases whenever the ACLs change. */
+  /** Increases whenever the ACLs or the parts of queues change. */
   get version(): number {
     return this.changes
   }
@@ -68,6 +72,10 @@ export class Authorizer {
     this.changes += 1
   }
 
+  onQueuesChanged(): void {
+    this.changes += 1
+  }
+
   isSuperUser({ principal }: Requester): boolean {
     return this.settings.superUsers.has(principal.text)
   }
@@ -79,6 +87,24 @@ export class Authorizer {
   matchingRule(requester: Requester, operation: Operation, resource: Resource, name: string): MatchingRule {
     if (this.isSuperUser(requester)) return 'SuperUser'
     if (!this.isLoaded) return 'NotLoaded'
+    const own = this.ownRule(requester, operation, resource, name)
+    const { queues } = this
+    if (queues === undefined) return own
+    const queue = queues.queueBehind(operation, resource, name)
+    const ofQueue = queue === null ? own : this.ownRule(requester, operation, resource, queue)
+    const rule = own === 'DefaultAllow' || (typeof ofQueue !== 'string' && isDenial(ofQueue)) ? ofQueue : own
+    return rule === 'DefaultDeny' && queues.allows(this.aclsOf(requester), operation, resource, name) ? 'QueueRight' : rule
+  }
+
+  /** A default result does not count, or an open queue would open a part that has ACLs. */
+  private aclsOf(requester: Requester): HasAcl {
+    return (operation, resource, name) => {
+      const rule = this.ownRule(requester, operation, resource, name)
+      return typeof rule !== 'string' && !isDenial(rule)
+    }
+  }
+
+  private ownRule(requester: Requester, operation: Operation, resource: Resource, name: string): MatchingRule {
     const patterns = this.index.matching(AclResource[resource], name)
     if (patterns.length === 0) return this.settings.allowsIfNoAcl ? 'DefaultAllow' : 'DefaultDeny'
     let found: Acl | undefined
@@ -135,7 +161,7 @@ export function mayActAsNode(authorizer: Authorizer | undefined, requester: Requ
 }
 
 export function isAllowing(rule: MatchingRule): boolean {
-  return typeof rule === 'string' ? rule === 'SuperUser' || rule === 'DefaultAllow' : !isDenial(rule)
+  return typeof rule === 'string' ? rule === 'SuperUser' || rule === 'DefaultAllow' || rule === 'QueueRight' : !isDenial(rule)
 }
 
 /** A DENY if `found` is one or `acls` has one that matches; otherwise a matching ALLOW, if any. */

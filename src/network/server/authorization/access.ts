@@ -13,7 +13,7 @@ export interface Access {
   hasOnAny(right: Right): boolean
   /** The authorized operations, as a bit set of AclOperation. */
   operations(resource: Resource, name?: string): number
-  /** Changes whenever the ACLs change. */
+  /** Changes whenever the ACLs or the parts of queues change. */
   readonly aclVersion: number
 }
 

@@ -1,8 +1,11 @@
 import { authorizerConfigOf } from '../../../config/authorizer-configs.ts'
 import type { ServerConfig } from '../../../config/server-config.ts'
+import type { ClusterImage } from '../../../metadata/image.ts'
+import { partKeys } from '../../../metadata/queue-parts.ts'
 import { decodeRecord, recordTypeOf } from '../../../metadata/record-frame.ts'
 import type { MetadataRecord, RecordType } from '../../../metadata/record-types.ts'
 import { Authorizer } from '../../security/acls/authorizer.ts'
+import { QueueRights } from '../../security/acls/queue-rights.ts'
 
 const relevantTypes: ReadonlySet<RecordType | undefined> = new Set<RecordType>([
   'accessControlEntry',
@@ -13,13 +16,18 @@ const relevantTypes: ReadonlySet<RecordType | undefined> = new Set<RecordType>([
 ])
 
 /** Null without `authorizer.class.name`. */
-export function aclLoaderFor({ staticConfig }: ServerConfig): AclLoader | null {
+export function aclLoaderFor({ staticConfig }: ServerConfig, image: () => ClusterImage): AclLoader | null {
   const config = authorizerConfigOf(staticConfig)
-  return config === null ? null : new AclLoader(new Authorizer(config))
+  return config === null ? null : new AclLoader(new Authorizer(config, new QueueRights(image, staticConfig)))
+}
+
+/** Fetch sessions and regex subscriptions keep decisions. They notice created and deleted topics themselves. */
+function mayChangeQueueRights(record: MetadataRecord): boolean {
+  return record.type === 'config' && partKeys.has(record.message.name)
 }
 
 /**
- * Applies committed metadata to an authorizer (Kafka's AclPublisher). It does not read the metadata image, because a controller's image holds
+ * Applies committed metadata to an authorizer (Kafka's AclPublisher). It does not read ACLs from the image, because a controller's image holds
  * uncommitted records and parts of large batches: half of a batch that deletes a DENY and an ALLOW could allow what neither state allows.
  */
 export class AclLoader {
@@ -33,7 +41,7 @@ export class AclLoader {
 
   /** Applies one whole batch. */
   apply(records: Iterable<MetadataRecord>): void {
-    for (const record of records) if (relevantTypes.has(record.type)) this.applyOne(record)
+    for (const record of records) if (relevantTypes.has(record.type) || mayChangeQueueRights(record)) this.applyOne(record)
   }
 
   /** Like `apply`, but decodes only the records that concern ACLs. */
@@ -56,5 +64,6 @@ export class AclLoader {
     } else if (transaction !== null) transaction.push(record)
     else if (record.type === 'accessControlEntry') this.authorizer.add(record.message)
     else if (record.type === 'removeAccessControlEntry') this.authorizer.remove(record.message.id)
+    else this.authorizer.onQueuesChanged()
   }
 }
