@@ -46,6 +46,8 @@ export type AclFilter = { readonly [Field in keyof AclBinding]?: AclBinding[Fiel
 export interface AclSelection {
   readonly principals: readonly Pick<AclFilter, 'principal' | 'host' | 'permission'>[]
   readonly resources: readonly Pick<AclBinding, 'resourceType' | 'resourceName'>[]
+  /** Each stands for its topic and its group, as far as the operations or roles apply to them. */
+  readonly queues?: readonly string[] | undefined
   readonly patternType?: AclName<'patternType'> | undefined
   readonly operations: readonly AclName<'operation'>[]
   /** Instead of `operations`. */
@@ -75,7 +77,14 @@ function invalid(message: string): AdminError {
 }
 
 /** The filters of a selection, in which an empty list matches everything. */
-export function filtersOf({ principals, resources, patternType, operations, roles }: AclSelection): AclFilter[] {
+export function filtersOf(selection: AclSelection): AclFilter[] {
+  const { principals, patternType, operations, roles, queues = [] } = selection
+  const queueTypes = roles.length > 0 && !roles.includes('consumer') ? (['TOPIC'] as const) : (['TOPIC', 'GROUP'] as const)
+  const ofQueues = queues.flatMap((resourceName) => queueTypes.map((resourceType) => ({ resourceType, resourceName })))
+  const resources = [...selection.resources, ...ofQueues]
+  const queueGroups = new Set<AclFilter>(ofQueues.filter((it) => it.resourceType === 'GROUP'))
+  const applies = (resource: AclFilter, operation: AclFilter['operation'] = 'ALL'): boolean =>
+    !queueGroups.has(resource) || operation === 'ALL' || validOperations.GROUP?.includes(operation) === true
   if (roles.length > 0 && operations.length > 0) throw invalid('Name either operations or a role (producer, consumer), not both.')
   const types = new Set(resources.map((it) => it.resourceType))
   if (roles.length > 0 && !types.has('TOPIC')) throw invalid('The ACLs of a producer or consumer need a topic.')
@@ -92,15 +101,17 @@ export function filtersOf({ principals, resources, patternType, operations, role
   }
   const orAny = (filters: readonly AclFilter[]): readonly AclFilter[] => (filters.length > 0 ? filters : [{}])
   return orAny(resources).flatMap((resource) =>
-    operationsOn(resource.resourceType).flatMap((operation) =>
-      orAny(principals).map((principal) => ({
-        ...principal,
-        ...resource,
-        operation,
-        // The cluster has one fixed name, so a prefix means nothing for it.
-        patternType: resource.resourceType === 'CLUSTER' && patternType === 'PREFIXED' ? 'LITERAL' : patternType,
-      })),
-    ),
+    operationsOn(resource.resourceType)
+      .filter((it) => applies(resource, it))
+      .flatMap((operation) =>
+        orAny(principals).map((principal) => ({
+          ...principal,
+          ...resource,
+          operation,
+          // The cluster has one fixed name, so a prefix means nothing for it.
+          patternType: resource.resourceType === 'CLUSTER' && patternType === 'PREFIXED' ? 'LITERAL' : patternType,
+        })),
+      ),
   )
 }
 

@@ -17,6 +17,7 @@ export interface AclFlags {
   readonly consumer?: boolean
   readonly topic?: Names
   readonly group?: Names
+  readonly queue?: Names
   readonly transactionalId?: Names
   readonly delegationToken?: Names
   readonly userPrincipal?: Names
@@ -38,7 +39,7 @@ export async function create(context: Context, flags: AclFlags): Promise<void> {
 }
 
 export async function remove(context: Context, flags: AclFlags): Promise<void> {
-  const namesResource = selectionOf(flags).resources.length > 0
+  const namesResource = selectionOf(flags).resources.length > 0 || flags.queue !== undefined
   const selection = selectionOf({ resourcePatternType: namesResource ? 'literal' : 'any', ...flags })
   if (!namesResource && selection.principals.length === 0) throw usageError('Name a principal or a resource whose ACLs to delete.')
   const acls = await listAcls(context.client, filtersOf(selection))
@@ -76,6 +77,7 @@ function selectionOf(flags: AclFlags): AclSelection {
       ...resources('USER', flags.userPrincipal),
       ...resources('CLUSTER', flags.cluster === true ? [CLUSTER_NAME] : []),
     ],
+    queues: flags.queue,
     patternType: aclNames.patternType.find((it) => it.toLowerCase() === flags.resourcePatternType),
     operations: (flags.operation ?? []).flatMap((it) => it.split(',')).map(operationNamed),
     roles: (['producer', 'consumer'] as const).filter((it) => flags[it] === true),

@@ -5,7 +5,7 @@ import { clusterCommand, dryRunOption, type Run, yesOption } from './command.ts'
 
 const actions = () => import('./acl-actions.ts')
 
-/** The options have the names of kafka-acls.sh. */
+/** Except for --queue, the options have the names of kafka-acls.sh. */
 function aclCommand(acl: Command, name: 'list' | 'create' | 'delete', description: string): Command {
   const isFilter = name !== 'create'
   const patternType = new Option('--resource-pattern-type <type>', 'how resource names are compared')
@@ -24,6 +24,7 @@ function aclCommand(acl: Command, name: 'list' | 'create' | 'delete', descriptio
     .option('--consumer', 'read and describe on the topics; read on the groups')
     .addOption(listOption('--topic <topic>', "a topic, or '*' (repeatable)"))
     .addOption(listOption('--group <group>', "a group, or '*' (repeatable)"))
+    .addOption(listOption('--queue <queue>', "a queue's topic and group, which cover its parts on brokers after 0.6.0 (repeatable)"))
     .addOption(listOption('--transactional-id <id>', "a transactional id, or '*' (repeatable)"))
     .addOption(listOption('--delegation-token <id>', "a delegation token, or '*' (repeatable)"))
     .addOption(listOption('--user-principal <User:name>', 'a user as the owner of delegation tokens (repeatable)'))
