@@ -33,11 +33,18 @@ export function TopicsView() {
   return useLocation().searchParams.get('deleted') === 'true' ? <DeletedTopics /> : <ExistingTopics />
 }
 
+function subtitleOf({ total, hiddenInternal, hiddenQueueParts }: TopicList): string {
+  const internal = hiddenInternal > 0 ? `, ${count(hiddenInternal)} internal hidden` : ''
+  const parts = hiddenQueueParts > 0 ? `, ${plural(hiddenQueueParts, 'queue part')} hidden` : ''
+  return plural(total, 'topic') + internal + parts
+}
+
 function ExistingTopics() {
   const list = useServerList(sorts)
   const includeInternal = useLocation().searchParams.get('internal') === 'true'
+  const includeQueueParts = useLocation().searchParams.get('parts') === 'true'
   const page = useData<TopicList>('/topics', {
-    query: { ...list.query, includeInternal: String(includeInternal) },
+    query: { ...list.query, includeInternal: String(includeInternal), includeQueueParts: String(includeQueueParts) },
     refreshOn: ['metadata'],
     everyMs: refreshMs,
   })
@@ -52,13 +59,12 @@ function ExistingTopics() {
       </Button>
     </>
   )
-  const hidden = page.data?.hiddenInternal ?? 0
-  const subtitle = page.data && `${plural(page.data.total, 'topic')}${hidden > 0 ? `, ${count(hidden)} internal hidden` : ''}`
   return (
-    <Page title="Topics" subtitle={subtitle} actions={actions}>
+    <Page title="Topics" subtitle={page.data && subtitleOf(page.data)} actions={actions}>
       <div class="toolbar">
         <ListControls list={list} label="Search topics" />
         <Checkbox label="Show internal topics" checked={includeInternal} onValue={(it) => list.set('internal', it ? 'true' : '')} />
+        <Checkbox label="Show queue parts" checked={includeQueueParts} onValue={(it) => list.set('parts', it ? 'true' : '')} />
       </div>
       <Loaded of={page}>
         {({ topics, total }) => (

@@ -13,6 +13,8 @@ import { describeTopic, type PartitionDescription, type TopicDescription } from 
 export interface TopicSummary {
   readonly name: string
   readonly isInternal: boolean
+  /** Only for a timer topic or a dead-letter topic that serves one queue: the queue's name. */
+  readonly queue?: string
   readonly partitions: number
   readonly replicationFactor: number
   /** Partitions without a leader. */
@@ -21,16 +23,22 @@ export interface TopicSummary {
   readonly underReplicatedPartitions: number
 }
 
-export function summarizeTopic({ name, isInternal, partitions }: TopicDescription): TopicSummary {
+export function summarizeTopic({ name, isInternal, queue, partitions }: TopicDescription): TopicSummary {
   return {
     name,
     isInternal,
+    ...(queue === undefined ? {} : { queue }),
     partitions: partitions.length,
     // A partition that is being reassigned has extra replicas.
     replicationFactor: partitions.reduce((least, it) => Math.min(least, it.replicas.length), partitions[0]?.replicas.length ?? 0),
     offlinePartitions: partitions.filter((it) => it.leader === null).length,
     underReplicatedPartitions: partitions.filter((it) => it.leader !== null && it.isr.length < it.replicas.length).length,
   }
+}
+
+/** Lists show a queue instead of its parts, but they hide no problem. */
+export function isHealthyQueuePart({ queue, offlinePartitions, underReplicatedPartitions }: TopicSummary): boolean {
+  return queue !== undefined && offlinePartitions + underReplicatedPartitions === 0
 }
 
 export interface RemoteTier {

@@ -1,8 +1,8 @@
 import { partitionName } from '../base/units.ts'
 import type { AdminClient } from '../network/client/admin-client.ts'
 import { matching, pageOf, type PageQuery } from './paging.ts'
-import { leaderSizes, summarizeTopic, type TopicSizes, topicSizes, type TopicSummary } from './topic-details.ts'
-import { describeTopics, type TopicDescription } from './topics.ts'
+import { isHealthyQueuePart, leaderSizes, summarizeTopic, type TopicSizes, topicSizes, type TopicSummary } from './topic-details.ts'
+import { listTopics, type TopicDescription } from './topics.ts'
 
 export const topicSortKeys = [
   'name',
@@ -21,17 +21,20 @@ export interface TopicPage {
   readonly total: number
   /** Internal topics that match the search and were left out. */
   readonly hiddenInternal: number
+  /** The same for the parts of queues. */
+  readonly hiddenQueueParts: number
 }
 
 /** Asks the brokers only for the sizes on the page, unless the order depends on them. */
 export async function listTopicPage(
   client: AdminClient,
-  query: PageQuery<(typeof topicSortKeys)[number]> & { readonly includeInternal: boolean },
+  query: PageQuery<(typeof topicSortKeys)[number]> & { readonly includeInternal: boolean; readonly includeQueueParts?: boolean },
 ): Promise<TopicPage> {
-  const { sort } = query
-  const found = matching(await describeTopics(client, null), query.search, (it) => it.name)
-  const shown = found.filter((it) => query.includeInternal || !it.isInternal)
-  const counts = { total: shown.length, hiddenInternal: found.length - shown.length }
+  const { sort, includeQueueParts = true } = query
+  const found = matching(await listTopics(client), query.search, (it) => it.name)
+  const listed = found.filter((it) => query.includeInternal || !it.isInternal)
+  const shown = listed.filter((it) => includeQueueParts || !isHealthyQueuePart(summarizeTopic(it)))
+  const counts = { total: shown.length, hiddenInternal: found.length - listed.length, hiddenQueueParts: listed.length - shown.length }
   if (sort === 'sizeBytes') return { topics: pageOf(await withSizes(client, shown), query, (it) => it.sizeBytes), ...counts }
   const summaries = shown.map((topic) => ({ topic, value: summarizeTopic(topic)[sort] }))
   const page = pageOf(summaries, query, (it) => it.value).map((it) => it.topic)

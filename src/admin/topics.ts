@@ -1,6 +1,8 @@
 import { type NodeId, partitionName, type TopicPartition } from '../base/units.ts'
 import type { AdminClient } from '../network/client/admin-client.ts'
 import { AdminError, check, onlyResult } from '../network/client/admin-error.ts'
+import { ownerQueueField, ownerQueueQuery } from '../protocol/queues/owner-queue.ts'
+import type { Tagged } from '../protocol/schema.ts'
 
 export interface PartitionDescription {
   readonly partition: number
@@ -15,13 +17,15 @@ export interface TopicDescription {
   readonly name: string
   readonly id: string
   readonly isInternal: boolean
+  /** Only from `listTopics`: the queue of which this topic is a part. */
+  readonly queue?: string
   /** Ordered by partition. */
   readonly partitions: readonly PartitionDescription[]
 }
 
 /** Ordered by name. Null describes every topic that the user may describe. Rejects if a named topic does not exist. */
-export async function describeTopics(client: AdminClient, names: readonly string[] | null): Promise<TopicDescription[]> {
-  const { topics } = await client.metadata(names)
+export async function describeTopics(client: AdminClient, names: readonly string[] | null, tags: Tagged = {}): Promise<TopicDescription[]> {
+  const { topics } = await client.metadata(names, {}, tags)
   const described = topics.map((topic): TopicDescription => {
     const name = topic.name ?? ''
     if (names !== null) check(topic.errorCode, `describe topic ${name}`)
@@ -33,9 +37,20 @@ export async function describeTopics(client: AdminClient, names: readonly string
       isr: [...it.isrNodes],
       offlineReplicas: [...it.offlineReplicas],
     }))
-    return { name, id: topic.topicId, isInternal: topic.isInternal, partitions: partitions.sort((a, b) => a.partition - b.partition) }
+    return {
+      name,
+      id: topic.topicId,
+      isInternal: topic.isInternal,
+      ...ownerQueueField.read(topic),
+      partitions: partitions.sort((a, b) => a.partition - b.partition),
+    }
   })
   return described.sort((a, b) => (a.name < b.name ? -1 : 1))
+}
+
+/** Every topic that the user may describe. Kafka and releases up to 0.6.0 name no queues. */
+export function listTopics(client: AdminClient): Promise<TopicDescription[]> {
+  return describeTopics(client, null, ownerQueueQuery)
 }
 
 export async function describeTopic(client: AdminClient, name: string): Promise<TopicDescription> {

@@ -22,7 +22,7 @@ import { findQueue } from '../admin/queues/queue.ts'
 import { discardDeadJobs as discardSelectedJobs, retryQueue as retryNamedQueue } from '../admin/queues/retry-queue.ts'
 import * as topicChanges from '../admin/topic-changes.ts'
 import { describeTopicDetails, summarizeTopic } from '../admin/topic-details.ts'
-import { describeTopics } from '../admin/topics.ts'
+import { describeTopics, listTopics as listAllTopics } from '../admin/topics.ts'
 import type { AdminClient } from '../network/client/admin-client.ts'
 import { hasCode } from '../network/client/admin-error.ts'
 import type { ConfigChange } from '../network/client/configs.ts'
@@ -50,7 +50,7 @@ export async function health(client: AdminClient): Promise<Health> {
 }
 
 export async function listTopics(client: AdminClient): Promise<TopicSummary[]> {
-  return (await describeTopics(client, null)).map(summarizeTopic)
+  return (await listAllTopics(client)).map(summarizeTopic)
 }
 
 export async function describeTopic(client: AdminClient, name: unknown): Promise<TopicDescription> {

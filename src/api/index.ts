@@ -217,6 +217,8 @@ export interface TopicOptions {
 
 export interface TopicSummary {
   readonly name: string
+  /** Only for a timer topic or a dead-letter topic that serves one queue: the queue's name. */
+  readonly queue?: string
   readonly isInternal: boolean
   readonly partitions: number
   readonly replicationFactor: number
@@ -247,6 +249,8 @@ export interface PartitionDescription {
 
 export interface GroupSummary {
   readonly groupId: string
+  /** Only in a list, for a group that moves the delayed or dead jobs of a queue: the queue's name. */
+  readonly queue?: string
   /** `classic`, `consumer`, `share` or `streams`. */
   readonly type: string
   /** Such as `Stable` or `Empty`. */

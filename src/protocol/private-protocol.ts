@@ -491,6 +491,11 @@ export const privateFields = {
     sender: 'broker',
     meaning: "The number of partitions in the topic with the group's delayed jobs.",
   },
+  OwnerQueue: {
+    messages: ['MetadataRequest', 'MetadataResponse', 'ListGroupsRequest', 'ListGroupsResponse'],
+    sender: 'tool',
+    meaning: 'Empty in a request. The broker then names the queue in the entry of each topic or group that is a part of one.',
+  },
   HoldsTimers: {
     messages: ['MetadataRequest', 'MetadataResponse', 'CreateTopicsRequest'],
     sender: 'tool',

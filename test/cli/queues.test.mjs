@@ -44,6 +44,37 @@ test('startCluster creates a queue, whose jobs are counted', async () => {
   await assert.rejects(admin.describeQueue('dlq.mail'), { code: 'RESOURCE_NOT_FOUND' })
 })
 
+test('tables show a queue without its parts, and results for programs name their queue', async () => {
+  await admin.resetOffsets('mail:retry', { to: 'start', topics: ['dlq.mail'] })
+  for (const [kind, part] of [
+    ['topic', 'dlq.mail'],
+    ['group', 'mail:retry'],
+  ]) {
+    const { stdout, stderr } = await cli.run(`${kind} list`)
+    assert.ok(!String(stdout).includes(part))
+    assert.match(stderr, /^Add --queue-parts to show \d more/)
+    assert.ok((await cli.ok(`${kind} list --queue-parts`)).includes(part))
+    const fromApi = await (kind === 'topic' ? admin.listTopics() : admin.listGroups())
+    for (const list of [fromApi, await cli.json(`${kind} list`)])
+      assert.equal(list.find((it) => (it.name ?? it.groupId) === part).queue, 'mail')
+  }
+  assert.match(await cli.ok('topic list -o name'), /^dlq.mail$/m)
+})
+
+test('acl create --queue names the topic, and the group where an operation applies to it', async () => {
+  const expected = {
+    '--producer': 'WRITE TOPIC,DESCRIBE TOPIC,CREATE TOPIC',
+    '--consumer': 'READ TOPIC,DESCRIBE TOPIC,READ GROUP',
+    '--operation write,delete': 'WRITE TOPIC,DELETE TOPIC,DELETE GROUP',
+    '--allow-host *': 'ALL TOPIC,ALL GROUP',
+  }
+  for (const [flags, rights] of Object.entries(expected)) {
+    const acls = await cli.json(`acl create --allow-principal User:app --queue mail --dry-run ${flags}`)
+    assert.equal(acls.map((it) => `${it.operation} ${it.resourceType}`).join(), rights)
+    assert.ok(acls.every((it) => it.resourceName === 'mail'))
+  }
+})
+
 test('create can be repeated, run twice at once, and completes an interrupted run', async () => {
   const create = 'queue create jobs --attempts 5 --backoff 1s'
   assert.match(await cli.ok(`${create} --dry-run`), /^Would create queue jobs/)

@@ -135,6 +135,7 @@ const pinnedTags = {
   NotBefore: 22_602,
   DueTimes: 22_603,
   SurplusOffsets: 22_604,
+  OwnerQueue: 22_630,
   InterruptedJobs: 22_635,
   TransactionNumber: 23_175,
   Resent: 23_176,

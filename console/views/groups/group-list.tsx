@@ -1,8 +1,8 @@
 import type { GroupList as GroupPage } from '../../../src/admin/http/api/groups.ts'
 import { useData } from '../../lib/data.ts'
 import { count } from '../../lib/format.ts'
-import { href } from '../../lib/router.ts'
-import { Badge, Card, Empty, Loaded, Notice, Table, Text } from '../../ui/index.ts'
+import { href, useLocation } from '../../lib/router.ts'
+import { Badge, Card, Checkbox, Empty, Loaded, Notice, Table, Text } from '../../ui/index.ts'
 import { known } from '../lists/known.tsx'
 import { ListControls, Pager, useServerList } from '../lists/server-list.tsx'
 
@@ -27,11 +27,18 @@ function topicsText(topics: readonly string[]): string {
 /** With `topic`, lists the groups that read it. */
 export function GroupList({ topic }: { readonly topic?: string }) {
   const list = useServerList(sorts)
-  const page = useData<GroupPage>('/groups', { query: { ...list.query, topic }, everyMs: refreshMs })
+  const includeQueueParts = useLocation().searchParams.get('parts') === 'true' || topic !== undefined
+  const page = useData<GroupPage>('/groups', {
+    query: { ...list.query, topic, includeQueueParts: String(includeQueueParts) },
+    everyMs: refreshMs,
+  })
   return (
     <>
       <div class="toolbar">
         <ListControls list={list} label="Search groups" />
+        {topic === undefined && (
+          <Checkbox label="Show queue parts" checked={includeQueueParts} onValue={(it) => list.set('parts', it ? 'true' : '')} />
+        )}
       </div>
       <Loaded of={page}>
         {({ groups, total, unavailableBrokers }) => (

@@ -37,11 +37,11 @@ export interface GroupPage {
 /** With `topic`, covers only the groups that read it, and only their lag on it. */
 export async function listGroupPage(
   client: AdminClient,
-  query: PageQuery<(typeof groupSortKeys)[number]> & { readonly topic?: string | undefined },
+  query: PageQuery<(typeof groupSortKeys)[number]> & { readonly topic?: string | undefined; readonly includeQueueParts?: boolean },
 ): Promise<GroupPage> {
-  const { sort, topic } = query
+  const { sort, topic, includeQueueParts = true } = query
   const { groups, unavailableBrokers } = await listAvailableGroups(client)
-  const found = matching(groups, query.search, (it) => it.groupId)
+  const found = matching(groups, query.search, (it) => it.groupId).filter((it) => includeQueueParts || it.queue === undefined)
   const needsAllOffsets = sort === 'lag' || topic !== undefined
   const candidates = needsAllOffsets ? found : pageOf(found, query, (it) => it[sort])
   const { offsets, failedBrokers } = await fetchOffsets(client, candidates, topic)

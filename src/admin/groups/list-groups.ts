@@ -1,5 +1,6 @@
 import type { NodeId } from '../../base/units.ts'
 import { apis } from '../../protocol/apis.ts'
+import { ownerQueueField, ownerQueueQuery } from '../../protocol/queues/owner-queue.ts'
 import type { AdminClient, RetryOptions } from '../../network/client/admin-client.ts'
 import { check } from '../../network/client/admin-error.ts'
 import { briefWait, isUnavailable } from '../brief-wait.ts'
@@ -12,6 +13,8 @@ export interface GroupListing {
   /** Such as consumer or connect. Empty for a group that only stores offsets. */
   readonly protocolType: string
   readonly coordinator: NodeId
+  /** Only for a group that moves the delayed or dead jobs of a queue: the queue's name. */
+  readonly queue?: string
 }
 
 /** The groups of every type that the user may describe, ordered by id. */
@@ -37,14 +40,18 @@ export async function listAvailableGroups(client: AdminClient): Promise<{ groups
 }
 
 export async function groupsOf(client: AdminClient, broker: NodeId, options: RetryOptions): Promise<GroupListing[]> {
-  const { errorCode, groups } = await client.toBroker(broker, apis.listGroups, {}, { ...options, errorCodes: (it) => [it.errorCode] })
+  const { errorCode, groups } = await client.toBroker(broker, apis.listGroups, ownerQueueQuery, {
+    ...options,
+    errorCodes: (it) => [it.errorCode],
+  })
   check(errorCode, `list the groups of broker ${broker}`)
-  return groups.map(({ groupId, groupType, groupState, protocolType }) => ({
+  return groups.map(({ groupId, groupType, groupState, protocolType, ...tags }) => ({
     groupId,
     type: groupType.toLowerCase() || 'classic',
     state: groupState,
     protocolType,
     coordinator: broker,
+    ...ownerQueueField.read(tags),
   }))
 }
 

@@ -11,6 +11,7 @@ import { type Context, usageError } from './context.ts'
 import { counted, table } from './output.ts'
 
 export interface ListFlags {
+  readonly queueParts?: boolean
   readonly type?: string
   readonly state?: string
 }
@@ -32,12 +33,14 @@ export async function list(context: Context, flags: ListFlags): Promise<void> {
   if (flags.state !== undefined && state === undefined)
     throw usageError(`Unknown state '${flags.state}'. The states are ${states.join(', ')}.`)
   const groups = (await listGroups(context.client)).filter((it) => it.type === (flags.type ?? it.type) && it.state === (state ?? it.state))
+  const rows = groups.filter((it) => flags.queueParts === true || context.flags.output !== 'table' || it.queue === undefined)
   context.print(groups, () =>
     table(
       ['GROUP', 'TYPE', 'STATE', 'PROTOCOL', 'COORDINATOR'],
-      groups.map((it) => [it.groupId, it.type, it.state, it.protocolType || null, it.coordinator]),
+      rows.map((it) => [it.groupId, it.type, it.state, it.protocolType || null, it.coordinator]),
     ),
   )
+  if (rows.length < groups.length) context.note(`Add --queue-parts to show ${counted(groups.length - rows.length, 'more group')}.`)
 }
 
 export async function describe(context: Context, groupId: string): Promise<void> {

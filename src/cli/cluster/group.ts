@@ -11,6 +11,7 @@ export function addGroupCommands(program: Command, run: Run): void {
   clusterCommand(group, 'list', 'list the groups of all types')
     .addOption(new Option('--type <type>', 'only groups of this type').choices(['classic', 'consumer', 'share', 'streams']))
     .option('--state <state>', 'only groups in this state, such as Stable or Empty')
+    .option('--queue-parts', 'also show the timer and retry groups of queues in the table')
     .action((flags: ListFlags, command: Command) => run(command, async (context) => (await actions()).list(context, flags)))
 
   clusterCommand(group, 'describe', "show a group's state, members, offsets and lag")

@@ -2,8 +2,8 @@ import { countTopicLoss, deletionEffect, recountDeleted } from '../../admin/loss
 import { changeConfigs } from '../../admin/propagation.ts'
 import { hasCode } from '../../network/client/admin-error.ts'
 import { checkDeletable, createPartitions, createTopicOnce, deleteTopic, stateTopicsLast } from '../../admin/topic-changes.ts'
-import { describeTopicDetails, type RemoteTier, summarizeTopic, topicSizes } from '../../admin/topic-details.ts'
-import { describeTopic, describeTopics, type TopicDescription } from '../../admin/topics.ts'
+import { describeTopicDetails, type RemoteTier, isHealthyQueuePart, summarizeTopic, topicSizes } from '../../admin/topic-details.ts'
+import { describeTopic, describeTopics, listTopics, type TopicDescription } from '../../admin/topics.ts'
 import { type DeletedTopic, listDeletedTopics, purgeDeletedTopic } from '../../admin/restore/deleted-topics.ts'
 import { SCHEMAS_TOPIC, stateTopics } from '../../protocol/internal-topics.ts'
 import { changeLines, confirmSettings, deletionsOf, settingsOf } from './config-changes.ts'
@@ -36,6 +36,7 @@ export interface DeleteFlags {
 }
 
 export interface ListFlags {
+  readonly queueParts?: boolean
   readonly unhealthy?: boolean
   readonly excludeInternal?: boolean
 }
@@ -56,18 +57,20 @@ export async function create(context: Context, name: string, flags: CreateFlags)
   }
 }
 
-export async function list(context: Context, { unhealthy = false, excludeInternal = false }: ListFlags): Promise<void> {
-  const topics = (await describeTopics(context.client, null))
+export async function list(context: Context, { unhealthy = false, excludeInternal = false, queueParts = false }: ListFlags): Promise<void> {
+  const topics = (await listTopics(context.client))
     .map(summarizeTopic)
     .filter((it) => !(excludeInternal && it.isInternal) && (!unhealthy || it.offlinePartitions + it.underReplicatedPartitions > 0))
+  const rows = topics.filter((it) => queueParts || context.flags.output !== 'table' || !isHealthyQueuePart(it))
   context.print(topics, () =>
     context.flags.output === 'name'
       ? topics.map((it) => it.name)
       : table(
           ['NAME', 'PARTITIONS', 'REPLICATION-FACTOR', 'UNDER-REPLICATED', 'OFFLINE'],
-          topics.map((it) => [it.name, it.partitions, it.replicationFactor, it.underReplicatedPartitions, it.offlinePartitions]),
+          rows.map((it) => [it.name, it.partitions, it.replicationFactor, it.underReplicatedPartitions, it.offlinePartitions]),
         ),
   )
+  if (rows.length < topics.length) context.note(`Add --queue-parts to show ${counted(topics.length - rows.length, 'more topic')}.`)
 }
 
 export async function describe(context: Context, name: string): Promise<void> {

@@ -36,6 +36,7 @@ export function addTopicCommands(program: Command, run: Run): void {
   clusterCommand(topic, 'list', 'list topics', ['table', 'json', 'name'])
     .option('--unhealthy', 'only topics with offline or under-replicated partitions')
     .option('--exclude-internal', 'omit internal topics, such as __consumer_offsets')
+    .option('--queue-parts', 'also show the healthy timer and dead-letter topics of queues in the table')
     .action((flags: ListFlags, command: Command) => run(command, async (it) => (await actions()).list(it, flags)))
 
   clusterCommand(topic, 'describe', "show a topic's configuration, and the replicas, offsets and size of each partition")

@@ -11,7 +11,7 @@ import { clientApis } from '../../protocol/client-apis.ts'
 import { ErrorCode, isRetriable } from '../../protocol/errors.ts'
 import { isFromIsolatedBroker } from '../../protocol/isolated-broker.ts'
 import type { MetadataResponse } from '../../protocol/messages/metadata.ts'
-import type { Message, Schema } from '../../protocol/schema.ts'
+import type { Message, Schema, Tagged } from '../../protocol/schema.ts'
 import { AdminError, brokerError, check, hasCode, isBrokerUnavailable } from './admin-error.ts'
 import { bootstrapTimeoutMs, type ClusterView } from './cluster-view.ts'
 import { type CoordinatorKey, lookUpCoordinator } from './coordinator-lookup.ts'
@@ -179,8 +179,8 @@ export class AdminClient {
   }
 
   /** Null requests all topics. Never creates a topic. The caller checks each topic's error code. */
-  async metadata(topics: readonly string[] | null, options: RetryOptions = {}): Promise<MetadataResponse> {
-    const body = { topics: topics?.map((name) => ({ name })) ?? null, allowAutoTopicCreation: false }
+  async metadata(topics: readonly string[] | null, options: RetryOptions = {}, tags: Tagged = {}): Promise<MetadataResponse> {
+    const body = { topics: topics?.map((name) => ({ name })) ?? null, allowAutoTopicCreation: false, ...tags }
     const response = await this.toAny(clientApis.metadata, body, options)
     const hasMoved = isFromIsolatedBroker(response) && (await this.router.leaveIsolatedBroker(response))
     return this.router.rememberBrokers(hasMoved ? await this.toAny(clientApis.metadata, body, options) : response)

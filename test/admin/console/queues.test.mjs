@@ -36,6 +36,16 @@ test('shows the counts of a queue, retries its dead jobs after a confirmation, a
     } finally {
       await client.close()
     }
+    for (const [path, part] of [
+      ['/topics', 'dlq.jobs'],
+      ['/groups', 'jobs:retry'],
+    ]) {
+      await page.goto(new URL(path, cluster.consoleUrl).href)
+      await page.getByText(/queue parts hidden$|^No groups$/).waitFor()
+      assert.equal(await page.getByRole('link', { name: part }).count(), 0)
+      await page.getByLabel('Show queue parts').click()
+      await page.getByRole('link', { name: part }).waitFor()
+    }
     await page.close()
   } finally {
     t.after(() => Promise.all([browser.stop(), cluster.stop()]))

@@ -54,7 +54,7 @@ test('the topic list is searched, sorted and paged, and hides internal topics', 
   assert.deepEqual(await namesOf('search=LIST-&sort=partitions&order=desc'), ['List-c', 'list-a', 'list-b'])
   assert.deepEqual(await namesOf('search=list-&sort=partitions&offset=1&limit=1'), ['list-a'])
   assert.deepEqual(await namesOf('search=list-&sort=sizeBytes&order=desc&limit=1'), ['list-b'])
-  assert.deepEqual(await api.get('/topics?search=__consumer'), { topics: [], total: 0, hiddenInternal: 1 })
+  assert.deepEqual(await api.get('/topics?search=__consumer'), { topics: [], total: 0, hiddenInternal: 1, hiddenQueueParts: 0 })
   assert.deepEqual(await namesOf('search=__consumer&includeInternal=true'), ['__consumer_offsets'])
   assert.equal((await api.request('GET', '/topics?limit=0')).status, 400)
   assert.deepEqual(await refusal('GET', '/topics/missing'), [404, 'UNKNOWN_TOPIC_OR_PARTITION'])

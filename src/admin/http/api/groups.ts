@@ -11,8 +11,8 @@ import { applyReset, planReset, type ResetPlan } from '../../groups/reset-offset
 import { stringBytesMax } from '../../../protocol/writer.ts'
 import { commandLine, withOperand } from './command.ts'
 import { accepted } from './input.ts'
-import { change, described, integerField, pageParams, route, type Shape } from './route.ts'
-import { topicName } from './topics.ts'
+import { booleanParam, change, described, integerField, pageParams, route, type Shape } from './route.ts'
+import { ownerQueue, topicName } from './topics.ts'
 
 const positionCharsMax = 100
 
@@ -32,6 +32,7 @@ const groupList = v.object({
       state: v.string(),
       protocolType: v.string(),
       coordinator: v.number(),
+      queue: ownerQueue,
       topics: v.pipe(v.array(v.string()), v.description('The topics that are assigned or have committed offsets.')),
       lag: v.pipe(numberOrNull, v.description('In records. Null if no partition has a known lag, or if a broker does not respond.')),
       ...lagQualifiers,
@@ -168,6 +169,7 @@ export const groupRoutes = [
     summary: 'List one page of the groups, with their lag.',
     query: v.object({
       ...pageParams(groupSortKeys),
+      includeQueueParts: v.optional(booleanParam, 'true'),
       topic: v.optional(v.pipe(topicName, v.description('Only groups that read this topic, and only their lag on it.'))),
     }),
     response: groupList,

@@ -23,6 +23,7 @@ const remoteTier = v.object({
   uploadLagMs: v.number(),
   problem: v.nullable(v.string()),
 })
+export const ownerQueue = v.pipe(v.optional(v.string()), v.description("Only for a part of a queue: the queue's name."))
 const brokerIds = v.array(v.number())
 
 const topicList = v.object({
@@ -30,6 +31,7 @@ const topicList = v.object({
     v.object({
       name: v.string(),
       isInternal: v.boolean(),
+      queue: ownerQueue,
       partitions: v.number(),
       replicationFactor: v.number(),
       offlinePartitions: v.number(),
@@ -40,6 +42,7 @@ const topicList = v.object({
   ),
   total: v.pipe(v.number(), v.description('The topics that match, on all pages.')),
   hiddenInternal: v.pipe(v.number(), v.description('Internal topics that match the search and were left out.')),
+  hiddenQueueParts: v.pipe(v.number(), v.description('Healthy parts of queues that match the search and were left out.')),
 })
 export type TopicList = Shape<typeof topicList>
 
@@ -85,7 +88,11 @@ export const topicRoutes = [
     method: 'GET',
     path: '/topics',
     summary: 'List one page of the topics.',
-    query: v.object({ ...pageParams(topicSortKeys), includeInternal: v.optional(booleanParam, 'false') }),
+    query: v.object({
+      ...pageParams(topicSortKeys),
+      includeInternal: v.optional(booleanParam, 'false'),
+      includeQueueParts: v.optional(booleanParam, 'true'),
+    }),
     response: topicList,
     handle: ({ admin }, { query }) => listTopicPage(admin, query),
   }),

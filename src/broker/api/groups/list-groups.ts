@@ -1,5 +1,7 @@
+import { existingQueueOf, groupAsPart } from '../../../metadata/queue-parts.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { Handler } from '../../../network/server/handlers.ts'
+import { withOwnerQueues } from '../owner-queue.ts'
 import { groupCommand } from './group-command.ts'
 import type { GroupHandlersContext } from './context.ts'
 
@@ -15,7 +17,10 @@ export function listGroupsHandler(broker: GroupHandlersContext): Handler<'listGr
     const responses = await broker.groups.submitToAll(groupCommand('listGroups', request, context))
     const failure = responses.find((it) => it.errorCode !== ErrorCode.NONE)?.errorCode
     if (failure !== undefined) return { errorCode: retriable(failure), groups: [] }
-    return { errorCode: ErrorCode.NONE, groups: responses.flatMap((it) => it.groups ?? []) }
+    const { image } = broker
+    const listed = responses.flatMap((it) => it.groups ?? [])
+    const groups = withOwnerQueues(request, context, listed, (it) => existingQueueOf(image, groupAsPart(image, it.groupId)))
+    return { errorCode: ErrorCode.NONE, groups }
   }
 }
 

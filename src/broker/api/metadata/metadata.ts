@@ -1,4 +1,5 @@
 import { NO_UUID, type NodeId } from '../../../base/units.ts'
+import { deadLetterPrefixIn, ownerQueueOf } from '../../../metadata/queue-parts.ts'
 import { blockedBrokers } from '../../../metadata/timeline.ts'
 import { queueOfTimerName } from '../../../metadata/timer-topics.ts'
 import type { TopicImage } from '../../../metadata/topics-image.ts'
@@ -12,6 +13,7 @@ import { isInternalTopic } from '../../../protocol/internal-topics.ts'
 import type { AutoTopicCreator } from '../../channels/auto-topics.ts'
 import { queueOfTimerTopic } from '../../metadata/queues.ts'
 import type { HandlerContext } from '../context.ts'
+import { withOwnerQueues } from '../owner-queue.ts'
 import { absentEntry, absentTopicError, advertisedController, brokersOf, operationsOmitted, partitionEntry } from './topic-entries.ts'
 
 type TopicEntry = NonNullable<ResponseDraftOf<'metadata'>['topics']>[number]
@@ -74,7 +76,11 @@ function responseOf(
     brokers: alive.map(({ nodeId, host, port, rack }) => ({ nodeId, host, port, rack })),
     clusterId: broker.clusterId,
     controllerId: advertisedController(alive, broker.entropy.uint32()),
-    topics,
+    topics: withOwnerQueues(request, context, topics, ({ name, errorCode }) =>
+      errorCode === ErrorCode.NONE
+        ? ownerQueueOf(broker.image, name ?? '', deadLetterPrefixIn(broker.image, broker.config.staticConfig))
+        : null,
+    ),
     clusterAuthorizedOperations: includesClusterOperations ? clusterOperations(accessOf(context)) : operationsOmitted,
     errorCode: ErrorCode.NONE,
   }
