@@ -298,6 +298,7 @@ function createContext(
   const brokerPorts = withDialer({ ...ports, containedErrors: new ContainedErrors(ports.log) }, interBrokerSecurity(config))
   const links = new LinkMonitor(brokerPorts, view, events.hasSession)
   const recentChanges = new ChangeRecorder(ports.clock, config.nodeId)
+  recentChanges.hasMovers = () => view.config.queueTimersEnable
   links.onUnreachable((broker) => recentChanges.onUnreachable(broker))
   return {
     ports: brokerPorts,

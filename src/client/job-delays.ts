@@ -7,9 +7,9 @@ import type { ClusterView } from '../network/client/cluster-view.ts'
 import { ErrorCode } from '../protocol/errors.ts'
 import { jobDelayMsMax, timerPartitionCount, timerPartitionFor, timerTopicOf, timerTopicSuffix } from '../protocol/queues/job-timers.ts'
 import { isDate } from '../schemas/plain-values.ts'
-import { timerHeader } from './records/timer-record.ts'
 import type { RawHeader, RecordToProduce } from './records/topic-record.ts'
 import type { OutgoingRecord } from './types.ts'
+import { jobHeader } from '../protocol/queues/job-headers.ts'
 
 /** The place and the time header of a delayed job. */
 export interface Schedule {
@@ -44,7 +44,7 @@ export function withoutForwardedHeaders(topic: string, record: RoutedRecord): Ro
 export function routed(record: RecordToProduce, schedule: Schedule | undefined): RoutedRecord {
   if (schedule === undefined) return record
   const headers = [...record.headers.filter((it) => !isJobHeader(it)), schedule.header]
-  if (record.partition !== undefined) headers.push(timerHeader('partition', record.partition))
+  if (record.partition !== undefined) headers.push(jobHeader('partition', record.partition))
   return { key: record.key, value: record.value, headers, partition: schedule.partition, isTimer: true }
 }
 
@@ -73,12 +73,12 @@ export class JobDelays {
       const delayMs = typeof delay === 'string' ? millisOf(delay) : delay
       if (!(typeof delayMs === 'number' && delayMs >= 0 && delayMs <= jobDelayMsMax))
         throw invalid('The delay must be a number of milliseconds or a duration such as 30s or 5m, from 0ms to 366d.')
-      return { partition: timerPartitionFor(delayMs), header: timerHeader('delay', Math.ceil(delayMs)) }
+      return { partition: timerPartitionFor(delayMs), header: jobHeader('delay', Math.ceil(delayMs)) }
     }
     const dueAt = isDate(at) ? Math.max(0, at.getTime()) : NaN
     const remainingMs = dueAt - this.view.client.ports.clock.wall()
     if (!(remainingMs <= jobDelayMsMax)) throw invalid('The field `at` must be a valid Date, at most 366 days from now.')
-    return { partition: timerPartitionFor(remainingMs), header: timerHeader('due', dueAt) }
+    return { partition: timerPartitionFor(remainingMs), header: jobHeader('due', dueAt) }
   }
 
   /** Null if the queue is known to have timers. Otherwise the promise rejects unless it has. */

@@ -32,7 +32,7 @@ export interface LeaderAppend {
 
 /** Validates a leader's append. It changes no state and no bytes; `assignOffsets` does the latter. */
 export function planLeaderAppend(append: LeaderAppend, producers: ProducerState): AppendPlan | Duplicate | Refused {
-  const { records, config } = append
+  const { records, config, origin } = append
   const batches: BatchHeader[] = []
   const changed = new Map<number, ProducerEntry>()
   let offset = append.logEndOffset
@@ -41,7 +41,7 @@ export function planLeaderAppend(append: LeaderAppend, producers: ProducerState)
     const header = wholeBatch(records, at)
     if (header === null)
       return refused(ErrorCode.CORRUPT_MESSAGE, `incomplete or malformed record batch at byte ${at} of ${records.length}`)
-    if (header.sizeBytes > config.maxMessageBytes) {
+    if (header.sizeBytes > config.maxMessageBytes && origin.isSizeExempt !== true) {
       return refused(
         ErrorCode.MESSAGE_TOO_LARGE,
         `the record batch has ${header.sizeBytes} bytes, which exceeds max.message.bytes (${config.maxMessageBytes})`,

@@ -64,6 +64,8 @@ export interface ChangeEntry {
   readonly partitions: readonly PartitionTransition[]
   readonly deletedTopics: readonly string[]
   readonly moves?: readonly MoveStart[]
+  /** The queues whose delayed jobs another broker moves from now on. */
+  readonly newMovers?: readonly { readonly queue: string; readonly broker: NodeId }[]
   readonly switchSteps?: readonly SwitchStep[]
   /** The previous leaders of these partitions that this broker could not reach. */
   readonly brokenLinks?: { readonly from: NodeId; readonly to: readonly NodeId[] }

@@ -166,18 +166,18 @@ test('pause and resume report their change, and purge asks', async () => {
   assert.equal((await admin.describeQueue('flow')).waiting, 0)
 })
 
-test('timers moves delayed jobs without a worker, once the queue has a timer topic', async () => {
+test('timers waits for the timer topic, and stands by while a broker moves the jobs', async () => {
   assert.equal(await cli.ok('queue create flow'), 'Queue flow already exists.\n')
-  assert.match((await cli.run('queue timers flow')).stderr, /has no timer topic.*queue create flow --job-delays/)
-  assert.match(await cli.ok('queue create flow --job-delays'), /wait in topic flow.timers/)
-  await client.send('flow', [
-    { value: 'soon', delay: 1 },
-    { value: 'later', delay: '1d' },
-  ])
   const abort = new AbortController()
   const moving = cli.ok('queue timers flow', { signal: abort.signal })
   try {
+    assert.match(await cli.ok('queue create flow --job-delays'), /wait in topic flow.timers/)
+    await client.send('flow', [
+      { value: 'soon', delay: 1 },
+      { value: 'later', delay: '1d' },
+    ])
     await until('one job has moved', () => admin.describeQueue('flow').then((it) => it.waiting === 1 && it.delayed === 1))
+    await until('the command has joined', async () => (await admin.describeGroup('flow:timers')).members.length === 1)
     await assert.rejects(admin.deleteQueue('flow'), { code: 'NON_EMPTY_GROUP' })
   } finally {
     abort.abort()

@@ -22,6 +22,7 @@ const TONES: Readonly<Record<IncidentEvent['type'], Tone>> = {
   controllerElected: 'info',
   leaderElected: 'info',
   replicasMoving: 'info',
+  moverChanged: 'info',
   registered: 'neutral',
   unregistered: 'neutral',
   snapshot: 'neutral',

@@ -7,6 +7,7 @@ import { failedAt, IncidentState, type LeaderLoss, type Outage, type TimedEvent 
 import { brokersText, capitalized, controllerText, partitionsText, summaryOf, titleOf } from './wording.ts'
 import { addTo, grouped } from '../../base/grouped.ts'
 import { movePurposes } from '../../metadata/repair-state.ts'
+import { counted } from '../counted.ts'
 
 export const incidentsMax = 100
 const partitionsPerEventMax = 10
@@ -246,6 +247,11 @@ export class IncidentFold {
     for (const type of partitionEvents) {
       const list = changes.get(type)
       if (list !== undefined) this.addEvent(state, entry, type, partitionEventText(type, list), list)
+    }
+    const movers = (entry.newMovers ?? []).filter((it) => this.isVisible(it.queue))
+    if (movers.length > 0 && state === this.touched.keys().next().value) {
+      const text = `The timers of ${counted(movers.length, 'queue')} now run on ${brokersText(movers.map((it) => it.broker))}`
+      this.addEvent(state, entry, 'moverChanged', text)
     }
     if (entry.isFromSnapshot) {
       state.hasGap = true

@@ -36,6 +36,7 @@ export const eventTypes = [
   'isrShrunk',
   'isrExpanded',
   'replicasMoving',
+  'moverChanged',
   'snapshot',
   ...switchStepTypes,
 ] as const

@@ -73,11 +73,16 @@ export async function deleteQueue(client: AdminClient, { name, topics, groupIds,
     if (created !== null) timers.push(created)
   }
   for (const topic of new Set([...timers, ...topics])) await deleteTopic(client, topic)
-  for (const groupId of groupIds) {
-    await deleteGroup(client, groupId).catch((error: unknown) => {
-      // A group without members may go with its last offsets.
-      if (!hasCode(error, 'GROUP_ID_NOT_FOUND')) throw error
-    })
+  // A broker's mover may have joined after the plan, and leaves only when it sees the deletion.
+  for (const groupId of new Set([...groupIds, ...timers.map(() => moverGroupOf(name))])) {
+    const attempt = (): Promise<unknown> =>
+      deleteGroup(client, groupId).then(
+        () => null,
+        (error: unknown) => error,
+      )
+    const error = await client.retrying({ retry: groupId === moverGroupOf(name) }, attempt, (it) => hasCode(it, 'NON_EMPTY_GROUP'))
+    // A group without members may go with its last offsets.
+    if (error instanceof Error && !hasCode(error, 'GROUP_ID_NOT_FOUND')) throw error
   }
   if (await isGroupPaused(client, moverGroupOf(name))) await setGroupPaused(client, moverGroupOf(name), false)
   await changeConfigs(client, { type: 'group', name, changes: groupKeys.map((key) => ({ name: key, operation: 'delete' })) })

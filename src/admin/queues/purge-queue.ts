@@ -16,35 +16,44 @@ import { findTimerTopic } from './timer-topic.ts'
 
 /** A mover's session lasts 6 s. */
 const moverStopMsMax: Millis = 30_000
+const lossText = 'Apart from finished jobs, the purge removes'
 
 /** Counts the unfinished jobs. A running job counts too: it continues, but gets no further attempt. */
 export async function countPurge(client: AdminClient, name: string): Promise<RecordLoss> {
   await findQueue(client, name)
-  return countJobs(client, name, await findTimerTopic(client, name))
+  return lossOf(lossText, await countJobs(client, name, topicsOf(name, await findTimerTopic(client, name))))
 }
 
 /** Returns the count from just before the deletion. Dead jobs stay. It is safe to repeat after an error. */
 export async function purgeQueue(client: AdminClient, name: string): Promise<RecordLoss> {
   await findQueue(client, name)
-  const timers = await findTimerTopic(client, name)
-  const plan = async (): Promise<Deletion[]> =>
-    (await Promise.all(topicsOf(name, timers).map((topic) => planDeletion(client, { topic }, { type: 'end' })))).flat()
-  const purge = async (): Promise<RecordLoss> => {
-    const ends = await plan()
-    const loss = await countJobs(client, name, timers)
+  const plan = async (topics: readonly string[]): Promise<Deletion[]> =>
+    (await Promise.all(topics.map((topic) => planDeletion(client, { topic }, { type: 'end' })))).flat()
+  const remove = async (ends: readonly Deletion[]): Promise<void> => {
     // The position goes first, so that no mover finds its records missing.
     const changes = ends.filter((it) => it.topic !== name).map((it) => ({ ...it, newOffset: it.offset }))
     if (changes.length > 0) await applyReset(client, { groupId: moverGroupOf(name), changes })
     await deleteRecords(client, ends)
-    return loss
   }
-  if (timers === null) return purge()
-  // This deletes nothing. A mirror or a missing right must refuse the purge before the new position skips any job.
-  await deleteRecords(
-    client,
-    (await plan()).map((it) => ({ ...it, offset: 0, logStartOffset: -1 })),
-  )
-  return withoutMovers(client, name, timers, purge)
+  const parts: LossPart[] = []
+  const purge = async (timers: TopicDescription | null): Promise<void> => {
+    const ends = await plan(topicsOf(name, timers))
+    parts.push(...(await countJobs(client, name, topicsOf(name, timers))))
+    await remove(ends)
+    // Until its deletion, a running job could be copied to the timers.
+    if (timers !== null) await remove(await plan([timers.name]))
+  }
+  // Such a copy can also create the timer topic.
+  const timers = (await findTimerTopic(client, name)) ?? (await purge(null).then(() => findTimerTopic(client, name)))
+  if (timers !== null) {
+    // This deletes nothing. A mirror or a missing right must refuse the purge before the new position skips any job.
+    await deleteRecords(
+      client,
+      (await plan(topicsOf(name, timers))).map((it) => ({ ...it, offset: 0, logStartOffset: -1 })),
+    )
+    await withoutMovers(client, name, timers, () => purge(timers))
+  }
+  return lossOf(lossText, parts)
 }
 
 async function withoutMovers<T>(client: AdminClient, name: string, timers: TopicDescription, work: () => Promise<T>): Promise<T> {
@@ -79,13 +88,12 @@ async function resumeMovers(client: AdminClient, name: string): Promise<void> {
   }
 }
 
-async function countJobs(client: AdminClient, name: string, timers: TopicDescription | null): Promise<RecordLoss> {
-  const counts = await Promise.all(topicsOf(name, timers).map((it) => describeSharePartitions(client, name, it)))
-  const parts = counts.flat().map(({ topic, partition, waiting, delayed, running, archiving, error }): LossPart => {
+async function countJobs(client: AdminClient, name: string, topics: readonly string[]): Promise<LossPart[]> {
+  const counts = await Promise.all(topics.map((it) => describeSharePartitions(client, name, it)))
+  return counts.flat().map(({ topic, partition, waiting, delayed, running, archiving, error }): LossPart => {
     if (error !== null) return { topic, partition, records: null, reason: error }
     return { topic, partition, records: (waiting ?? 0) + (delayed ?? 0) + (running ?? 0) + (archiving ?? 0) }
   })
-  return lossOf('Apart from finished jobs, the purge removes', parts)
 }
 
 function topicsOf(name: string, timers: TopicDescription | null): string[] {

@@ -16,6 +16,7 @@ import type { CommittedBatch, MetadataSnapshot, QuorumLeader } from '../../metad
 import { SwitchTracker } from '../../metadata/switch-steps.ts'
 import type { Degradation } from '../../protocol/degradations.ts'
 import { PeerContacts } from './peer-contacts.ts'
+import { newMoversOf } from './mover-placement.ts'
 
 /** The recorder keeps this many changes, of about 100 bytes each. An entry itself counts as `entryWeight` changes. */
 const recentChangesMax = 100_000
@@ -39,6 +40,8 @@ export class ChangeRecorder implements RecentChanges {
   since: Timestamp | null = null
   /** From the latest heartbeat response. */
   sessionExtensionMs: Millis = 0
+  /** `odradek.queue.timers.enable` */
+  hasMovers = (): boolean => true
   /** The brokers that have become unreachable, and that no entry names yet. */
   private readonly unreachable = new Map<NodeId, Millis>()
   private readonly switches = new SwitchTracker()
@@ -154,6 +157,7 @@ export class ChangeRecorder implements RecentChanges {
     const switchSteps = this.switches.stepsOf(image, isFromSnapshot ? null : changes)
     if (controller === null && brokers.length + partitions.length + deletedTopics.length + switchSteps.length === 0) return
     const moves = moveStarts(changes, image)
+    const newMovers = this.hasMovers() ? newMoversOf(image, partitions) : []
     const { sessionExtensionMs } = this
     const isolation = controller !== null || brokers.some((it) => it.id === this.nodeId) ? this.takeIsolation() : {}
     this.keep({
@@ -165,6 +169,7 @@ export class ChangeRecorder implements RecentChanges {
       partitions,
       deletedTopics,
       ...(moves.length > 0 && { moves }),
+      ...(newMovers.length > 0 && { newMovers }),
       ...(switchSteps.length > 0 && { switchSteps }),
       ...(isLive && sessionExtensionMs > 0 && brokers.some((it) => it.type === 'fenced') && { sessionExtensionMs }),
       ...isolation,
@@ -210,7 +215,7 @@ export class ChangeRecorder implements RecentChanges {
   }
 }
 
-function weightOf({ brokers, partitions, deletedTopics, switchSteps = [] }: ChangeEntry): number {
+function weightOf({ brokers, partitions, deletedTopics, switchSteps = [], newMovers = [] }: ChangeEntry): number {
   const switched = switchSteps.reduce((sum, it) => sum + it.topics.length, 0)
-  return entryWeight + switched + brokers.length + partitions.length + deletedTopics.length
+  return entryWeight + switched + newMovers.length + brokers.length + partitions.length + deletedTopics.length
 }

@@ -10,7 +10,7 @@ import { timerTopicOf } from '../../protocol/queues/job-timers.ts'
 import { clientIdOf } from '../../protocol/senders.ts'
 import type { BrokerContext } from '../context/broker-context.ts'
 
-export type MoverContext = Pick<BrokerContext, 'ports' | 'config' | 'view' | 'identity'>
+export type MoverContext = Pick<BrokerContext, 'ports' | 'config' | 'view' | 'identity' | 'settings'>
 
 interface RunOptions {
   readonly signal: AbortSignal

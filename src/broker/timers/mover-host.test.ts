@@ -4,12 +4,25 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createQueue } from '../../admin/queues/create-queue.ts'
 import { startCluster } from '../../client/fixture.test.ts'
+import { IncidentFold } from '../../admin/incidents/fold.ts'
+import { findGroup } from '../../admin/groups/describe-group.ts'
+import { listGroups } from '../../admin/groups/list-groups.ts'
+import { changeConfigs } from '../../admin/propagation.ts'
+import { deleteQueue, planQueueDeletion } from '../../admin/queues/delete-queue.ts'
+import { purgeQueue } from '../../admin/queues/purge-queue.ts'
+import { alterQuotas } from '../../admin/quotas.ts'
+import { MetricWriter } from '../../base/metrics/writer.ts'
+import { OdradekError } from '../../base/odradek-error.ts'
+import { TransactionalProducer } from '../../client/records/transactional-producer.ts'
+import { runMover } from '../../client/worker/mover.ts'
+import { moverHostOf } from '../metadata/mover-placement.ts'
 
 async function start(options: Parameters<typeof startCluster>[0] = {}) {
-  const cluster = await startCluster(options)
+  const failures: string[] = []
+  const cluster = await startCluster({ ...options, onLine: (it) => void (it.event === 'queue-mover-failed' && failures.push(it.message)) })
   const { world, admin, run } = cluster
-  const { client } = await cluster.open()
-  await run(createQueue(admin, { name: 'jobs', jobDelays: true }))
+  const { client } = await cluster.open({ clientId: 'app' })
+  await run(createQueue(admin, { name: 'jobs', jobDelays: true, replicationFactor: options.brokers ?? 1 }))
   const arrived: { readonly key: string; readonly at: number; readonly due: number }[] = []
   const consumer = client.consume({ topics: ['jobs'] }, ({ key, headers }) => {
     arrived.push({ key: String(key), at: world.clock.wall(), due: Number(String(headers['__job.due'])) })
@@ -29,12 +42,148 @@ async function start(options: Parameters<typeof startCluster>[0] = {}) {
       assert.ok(lateMs >= 0 && lateMs <= lateMsMax, `job ${key} is ${lateMs} ms late`)
     }
   }
-  return { ...cluster, client, consumer, arrived, dueTimes, send, expectAll }
+  const startOtherMover = (): void =>
+    void runMover(world.admin(), { name: 'jobs', deadLetterTopic: 'dlq.jobs' }, { signal: new AbortController().signal, onError() {} })
+  /** The number of partitions of each member that is no broker. */
+  const otherShares = async () =>
+    (await run(findGroup(admin, 'jobs:timers')))?.members.map((it) => it.assignment.flatMap((own) => own.partitions).length)
+  const broker = (id: number) => world.node(id).incarnation?.broker ?? assert.fail('the broker is down')
+  return { ...cluster, failures, startOtherMover, otherShares, broker, client, consumer, arrived, dueTimes, send, expectAll }
 }
 
-test('jobs come due without a worker, and carry their due time', async () => {
-  const { arrived, dueTimes, send, expectAll } = await start()
+test('jobs come due without a worker, and carry their due time, whatever the default quotas', async () => {
+  const { admin, run, arrived, dueTimes, send, expectAll, broker } = await start()
+  const rates = (rate: number) => new Map(['producer_byte_rate', 'consumer_byte_rate'].map((it) => [it, rate]))
+  await run(alterQuotas(admin, { 'client-id': 'app' }, rates(1e9)))
+  await run(alterQuotas(admin, { 'client-id': null }, rates(1)))
   await send(900, 3_000, 7_000)
   await expectAll(700)
   for (const { key, due } of arrived) assert.ok(Math.abs(due - (dueTimes.get(key) ?? NaN)) < 200)
+  const writer = new MetricWriter()
+  await run(broker(1).collectMetrics(writer))
+  assert.match(writer.finish(), /^odradek_queue_movers 1$/m)
+})
+
+test('another member gets partitions only while the brokers are switched off', async () => {
+  const { admin, run, send, expectAll, startOtherMover, otherShares } = await start()
+  startOtherMover()
+  for (const [value, share] of [
+    ['true', 0],
+    ['false', 26],
+    ['true', 0],
+  ] as const) {
+    await send(100, 2_000)
+    await run(
+      changeConfigs(admin, { type: 'broker', name: '', changes: [{ name: 'odradek.queue.timers.enable', value, operation: 'set' }] }),
+    )
+    await expectAll(2_000)
+    assert.deepEqual(await otherShares(), [share])
+  }
+})
+
+test('a broker whose moves fail leaves the partitions to another member', async (t) => {
+  const { send, expectAll, startOtherMover, otherShares, failures } = await start()
+  startOtherMover()
+  const sendOffsets = t.mock.method(TransactionalProducer.prototype, 'sendOffsets')
+  sendOffsets.mock.mockImplementationOnce(() => Promise.reject(new OdradekError('POLICY_VIOLATION', 'refused')))
+  await send(2_000, 4_000)
+  await expectAll(2_500)
+  assert.deepEqual([await otherShares(), failures.length], [[26], 1])
+})
+
+test("a new coordinator waits neither for a killed mover's session nor for its transaction", async (t) => {
+  const { world, until, send, expectAll, broker, arrived } = await start({ brokers: 3 })
+  await send(0)
+  await expectAll(1_500)
+  const commit = t.mock.method(TransactionalProducer.prototype, 'commit')
+  commit.mock.mockImplementationOnce(() => new Promise(() => {}))
+  await send(0, 3_000)
+  await until(() => commit.mock.callCount() === 1)
+  const host = () => moverHostOf(world.image(), 'jobs')
+  const killed = host()
+  world.kill(killed)
+  await until(() => world.activeController() !== null && host() !== killed)
+  await until(() => arrived.length > 1, 1_000)
+  await expectAll(3_000)
+  const fold = new IncidentFold()
+  for (const entry of broker(host()).recentChanges.entries()) fold.apply(entry)
+  assert.equal(
+    fold.incidents(0)[0]?.events.find((it) => it.type === 'moverChanged')?.text,
+    `The timers of 1 queue now run on broker ${host()}`,
+  )
+})
+
+test('jobs with append times in the future keep their delay, and hold up no later job', async () => {
+  const { world, send, expectAll } = await start()
+  await world.clock.advance(1_000)
+  world.node(1).clock.wallShiftMs = 1_800_000
+  for (let count = 0; count < 4; count++) await send(10_000).then(() => world.clock.advance(700))
+  world.node(1).clock.wallShiftMs = 0
+  await send(500, 10_000)
+  await expectAll(1_700)
+})
+
+test("a move while the mover's clock is behind makes no job early or late", async () => {
+  const { world, send, expectAll } = await start()
+  await world.clock.advance(1_000)
+  await send(12_000)
+  await world.clock.advance(6_000)
+  // The first move is due 8 s after the send. Only the mover reads this clock before the transaction begins.
+  world.node(1).clock.wallShiftMs = -1_800_000
+  await world.clock.advance(2_060)
+  world.node(1).clock.wallShiftMs = 0
+  await expectAll(1_000)
+})
+
+test('a jump of the clock before the first move is no sign of lost offsets', async () => {
+  const { world, run, until, send, arrived, broker, failures } = await start()
+  await send(3_600_000)
+  world.node(1).clock.wallShiftMs = 86_400_000
+  await run(broker(1).skipTime(86_400_000))
+  await until(() => arrived.length === 1, 3_000)
+  assert.deepEqual(failures, [])
+})
+
+test("an accepted job runs, although its copy exceeds the topics' size limit", async () => {
+  const { world, admin, run, open, configure, arrived, failures } = await start()
+  for (const topic of ['jobs', 'jobs.timers']) await configure('topic', topic, { 'max.message.bytes': '4000' })
+  const { client } = await open({ codec: 'gzip' })
+  const value = Array.from({ length: 180 }, () => Buffer.from(admin.randomUuid(), 'base64url').toString('hex')).join('')
+  await run(
+    client.send(
+      'jobs',
+      ['a', 'b'].map((key) => ({ key, value, delay: 1_500 })),
+    ),
+  )
+  await assert.rejects(run((await open()).client.send('jobs', { value })), { code: 'MESSAGE_TOO_LARGE' })
+  await world.clock.advance(3_000)
+  assert.deepEqual([arrived.map((it) => it.key).sort(), failures], [['a', 'b'], []])
+})
+
+test('a refused job goes only to a topic that accepts dead letters', async () => {
+  const { world, client, run, until, configure, failures } = await start()
+  await configure('topic', 'dlq.jobs', { 'errors.deadletterqueue.group.enable': 'false' })
+  await configure('topic', 'jobs', { 'cleanup.policy': 'compact' })
+  await run(client.send('jobs', { value: 'without a key', delay: 1 }))
+  await world.clock.advance(2_000)
+  assert.deepEqual([world.wholeLog(1, 'dlq.jobs', 0).length, /INVALID_RECORD/.test(failures.join())], [0, true])
+  await configure('topic', 'dlq.jobs', { 'errors.deadletterqueue.group.enable': 'true' })
+  await until(() => failures.join().includes('JOB_DEAD'), 3_000)
+})
+
+test('a purge and a deletion succeed while the broker moves jobs', async () => {
+  const { world, admin, run, send, arrived, consumer, failures } = await start()
+  const delays = Array.from({ length: 30 }, (_, at) => 100 * at)
+  await send(...delays)
+  await world.clock.advance(1_000)
+  assert.equal((await world.run(purgeQueue(admin, 'jobs'), 1_500)).records, 30)
+  const count = arrived.length
+  await world.clock.advance(3_000)
+  assert.equal(arrived.length, count)
+  await send(...delays)
+  await world.until(() => arrived.length > count + 3, 1_000)
+  await run(consumer.close())
+  await run(deleteQueue(admin, await run(planQueueDeletion(admin, 'jobs'))))
+  await world.clock.advance(2_000)
+  assert.deepEqual([await run(listGroups(admin)), failures], [[], []])
 })

@@ -12,6 +12,7 @@ import { acceptsMoves, moverHostOf } from '../metadata/mover-placement.ts'
 import { RepeatingTask } from '../scheduling/repeating-task.ts'
 import type { MoverClient, MoverContext } from './mover-client.ts'
 import { deadLetterTopicOfQueue, queueOfTimerTopic } from '../metadata/queues.ts'
+import { destinationOf } from '../share/dead-letters/destination.ts'
 
 export interface MoverModule {
   readonly MoverClient: typeof MoverClient
@@ -19,7 +20,7 @@ export interface MoverModule {
 
 interface Plan {
   readonly name: string
-  readonly deadLetterTopic: string
+  readonly deadLetterTopic: string | undefined
   /** The mover restarts when this changes. */
   readonly version: string
 }
@@ -107,9 +108,13 @@ export class MoverHost {
     const { image, config, isSuspended } = this.context.view
     const name = queueOfTimerTopic(image, topic)
     if (name === null || !config.queueTimersEnable || isSuspended || moverHostOf(image, name) !== config.nodeId) return null
-    const deadLetterTopic = deadLetterTopicOfQueue(image, name)
-    if (deadLetterTopic === null || !acceptsMoves(image, name) || reasonToWait(image, name) !== null) return null
+    const named = deadLetterTopicOfQueue(image, name)
+    if (named === null || !acceptsMoves(image, name) || reasonToWait(image, name) !== null) return null
     if (this.yieldsUntil.has(name) || this.client?.isInOtherCluster === true) return null
+    // The group's setting could name any topic, and the mover writes with the broker's rights.
+    const destination = destinationOf(image, this.context.settings, name, 0)
+    const isAllowed = destination.type === 'ready' || (destination.type === 'blocked' && destination.problem.mayPass === true)
+    const deadLetterTopic = isAllowed ? named : undefined
     const version = [deadLetterTopic, image.topics.byName(topic)?.id, image.topics.byName(name)?.partitions.length].join()
     return { name, deadLetterTopic, version }
   }

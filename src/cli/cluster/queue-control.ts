@@ -5,8 +5,11 @@ import { findQueue } from '../../admin/queues/queue.ts'
 import { findTimerTopic } from '../../admin/queues/timer-topic.ts'
 import { runMover } from '../../client/worker/mover.ts'
 import { confirmLoss, noteFinalLoss } from './confirm-loss.ts'
-import { CommandError, type Context } from './context.ts'
+import type { Context } from './context.ts'
 import type { DryRunFlags } from './queue-actions.ts'
+import { isRetriableError } from '../../network/client/admin-error.ts'
+
+const timerTopicCheckMs = 1_000
 
 export async function pause(context: Context, name: string): Promise<void> {
   const { changed } = await setQueuePaused(context.client, name, true)
@@ -35,8 +38,17 @@ export async function purge(context: Context, name: string, { dryRun }: DryRunFl
 export async function timers(context: Context, name: string): Promise<void> {
   const { client, signal } = context
   const { deadLetterTopic } = await findQueue(client, name)
-  if ((await findTimerTopic(client, name)) === null)
-    throw new CommandError(`Queue ${name} has no timer topic. To add it, run: ${context.commandLine('queue create', name, '--job-delays')}`)
-  context.note(`Moving the delayed jobs of queue ${name} when they are due. Press Ctrl-C to stop.`)
+  context.note(`Moving the delayed jobs of queue ${name} when they are due, unless a broker does it. Press Ctrl-C to stop.`)
+  try {
+    if ((await findTimerTopic(client, name)) === null) context.note(`Queue ${name} has no timer topic yet. Waiting for it.`)
+    while ((await findTimerTopic(client, name).catch(nullIfRetriable)) === null) await client.sleep(timerTopicCheckMs)
+  } catch (error) {
+    if (!signal.aborted) throw error
+  }
   await runMover(context.newClient(), { name, deadLetterTopic }, { signal, onError: (error) => context.note(`Warning: ${error.message}`) })
+}
+
+function nullIfRetriable(error: unknown): null {
+  if (!isRetriableError(error)) throw error
+  return null
 }

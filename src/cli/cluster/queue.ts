@@ -86,7 +86,7 @@ export function addQueueCommands(program: Command, run: Run): void {
     .addOption(yesOption())
     .action((name: string, flags: DryRunFlags, command: Command) => run(command, async (it) => (await control()).purge(it, name, flags)))
 
-  clusterCommand(queue, 'timers', 'move delayed jobs into a queue that has no Node worker, until interrupted')
+  clusterCommand(queue, 'timers', 'move delayed jobs while no broker does, until interrupted')
     .argument('<queue>', 'name of the queue')
     .action((name: string, _flags: unknown, command: Command) => run(command, async (it) => (await control()).timers(it, name)))
 

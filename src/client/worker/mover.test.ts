@@ -11,7 +11,9 @@ import type { IncomingRecord } from '../types.ts'
 import { runMover } from './mover.ts'
 
 async function start() {
-  const cluster = await startCluster({ properties: { ...authorizerProperties, 'num.partitions': '3' } })
+  const cluster = await startCluster({
+    properties: { ...authorizerProperties, 'odradek.queue.timers.enable': 'false', 'num.partitions': '3' },
+  })
   const { world, admin, run } = cluster
   const { client, codes } = await cluster.open()
   const onError = (it: OdradekError): void => void codes.push(it.code)
@@ -67,7 +69,8 @@ test('a job waits for a mover, and keeps its bytes and its partition', async () 
   startMover()
   await wait(3_000)
   assert.deepEqual(values(), ['now', 'later'])
-  const { '__job.origin': origin, ...headers } = arrived[1]?.headers ?? {}
+  const { '__job.origin': origin, '__job.due': due, ...headers } = arrived[1]?.headers ?? {}
+  assert.equal(Number(String(due)), Number(String(origin).split('-')[2]) + 1_001)
   assert.match(String(origin), /^t1-0-\d+$/)
   assert.deepEqual([String(arrived[1]?.key), arrived[1]?.partition, headers], ['k', 2, { trace: Buffer.from('t') }])
 })

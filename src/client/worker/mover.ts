@@ -20,7 +20,8 @@ import { dueTimeOf, TimerGate } from './timer-gate.ts'
 
 export interface MovedQueue {
   readonly name: string
-  readonly deadLetterTopic: string
+  /** Without one, a job that the queue refuses holds up its timer partition. */
+  readonly deadLetterTopic: string | undefined
 }
 
 export interface MoverOptions {
@@ -157,7 +158,7 @@ export async function runMover(client: AdminClient, queue: MovedQueue, options: 
       const refusal = missingRight(error)
       const cause = error.code === 'HANDLER_FAILED' && error.cause instanceof OdradekError ? error.cause : error
       if (refusal !== null) onForbidden(refusal)
-      else if (!isBadJob(cause)) onError(cause)
+      else if (!isBadJob(cause) || queue.deadLetterTopic === undefined) onError(cause)
     },
   }
   signal.addEventListener('abort', () => wakeup.notify(), { once: true })

@@ -5,7 +5,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createQueue } from '../../admin/queues/create-queue.ts'
 import { BrokerGroupsContext } from '../../broker/coordinators/groups-context.ts'
-import { startCluster } from '../fixture.test.ts'
+import { startCluster, useOlderBrokers } from '../fixture.test.ts'
 import type { Job } from '../types.ts'
 import { RetryJob } from './retry-job.ts'
 
@@ -28,6 +28,7 @@ function keysOf(jobs: readonly Job[]): Set<string> {
 }
 
 test('after an older coordinator has expired the offsets, a mover reports the repeats and skips no job', async (t) => {
+  useOlderBrokers(t)
   const { world, client, codes, work } = await start()
   const moved = { value: 'moved', delay: 3_000 }
   await world.run(client.send('jobs', [moved, moved, { value: 'waiting', delay: '1d' }]))

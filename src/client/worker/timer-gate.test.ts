@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ManualClock } from '../../sim/manual-clock.ts'
-import { TimerGate } from './timer-gate.ts'
+import { dueTimeOf, TimerGate } from './timer-gate.ts'
+import { jobHeader } from '../../protocol/queues/job-headers.ts'
 
 test("a mover uses the coordinator's time for three seconds, and then has no time until the next heartbeat", async () => {
   const clock = new ManualClock()
@@ -14,4 +15,25 @@ test("a mover uses the coordinator's time for three seconds, and then has no tim
   assert.equal(gate.now(), null)
   gate.onBrokerTime(52_000)
   assert.equal(gate.now(), 52_000)
+})
+
+test('with a delay and a due time, the later one counts', () => {
+  const record = { partition: 0, offset: 0, timestamp: 0, headers: [jobHeader('delay', 100), jobHeader('due', 500)] }
+  assert.deepEqual([dueTimeOf(record, 0), dueTimeOf(record, 1_000)], [500, 1_101])
+})
+
+test('records from the future age together from their first sight, until the leader changes', async () => {
+  const clock = new ManualClock()
+  const gate = new TimerGate(clock)
+  const at = { topic: 'jobs.timers', topicId: 'id', partition: 3 }
+  const releases = () => [0, 1, 2].map((offset) => gate.releaseAt({ ...at, offset, timestamp: 9e6, headers: [jobHeader('delay', 9_000)] }))
+  gate.onBrokerTime(0)
+  gate.onEndOffset(at, 2, 0)
+  await clock.advance(1_000)
+  gate.onEndOffset(at, 3, 0)
+  await clock.advance(1_000)
+  gate.now()
+  assert.deepEqual(releases(), [4_000, 4_000, 5_000])
+  gate.onEndOffset(at, 3, 1)
+  assert.deepEqual(releases(), [6_000, 6_000, 6_000])
 })

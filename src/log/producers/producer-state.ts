@@ -41,11 +41,15 @@ export interface ProducerEntry {
 }
 
 /** The writer of a leader's append. A coordinator's batches have no sequences, so only their epochs are checked. */
-export type AppendOrigin =
+export type AppendOrigin = {
+  /** The batch may exceed `max.message.bytes`. */
+  readonly isSizeExempt?: boolean
+} & (
   | { readonly kind: 'client' }
   /** A client whose id another producer may have too. The caller has checked the order, and `copy` is the same batch in the log. */
   | { readonly kind: 'shared-id'; readonly copy: ProducerBatch | null }
   | { readonly kind: 'coordinator'; readonly transactionVersion: number }
+)
 
 export const fromClient: AppendOrigin = { kind: 'client' }
 

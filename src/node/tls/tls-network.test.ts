@@ -86,6 +86,15 @@ test('large and small writes arrive intact in both directions, under backpressur
   assert.equal(await server.next(), 'subject null')
 })
 
+test('a dial through another address checks the certificate against the dialled name', async (t) => {
+  const { network, port } = await echoServer(t, {}, authority.issue({ subject: 'CN=broker', hosts: ['localhost'] }))
+  const other = await echoServer(t, {}, stranger.issue({ subject: 'CN=other', hosts: ['localhost'] }))
+  const options = { timeoutMs: 30_000, tls: inlineSettings(null, authority.certificate), via: { host, port } }
+  const connection = await network.dial('localhost', other.port, options)
+  connection.destroy()
+  await assert.rejects(network.dial(host, other.port, options), { cause: 'ERR_TLS_CERT_ALTNAME_INVALID' })
+})
+
 test('a connection that is paused when it is accepted starts its handshake only when it is resumed', async (t) => {
   const network = new SystemNetwork({ write: () => {} })
   const accepted: Connection[] = []

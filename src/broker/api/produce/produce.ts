@@ -30,6 +30,8 @@ import { comparingDuplicates, type ProduceContext } from './stored-copies.ts'
 import { type AppendCheck, type BatchSource, type ProducedBatch, TransactionalAppends } from './transactional-appends.ts'
 import { type RequestRefusal, transactionalRefusal } from './transactional-request.ts'
 import type { ClientStateLimits } from '../../client-state/client-state-limits.ts'
+import { withJobSizes } from './job-sizes.ts'
+import { fromClient } from '../../../log/append-plan.ts'
 
 export interface ProduceDeps {
   readonly clock: Clock
@@ -371,10 +373,9 @@ class ProduceOperation implements BatchSource {
     if (leadership !== ErrorCode.NONE) return this.refusedWithHint(partition, leadership)
     const readOnly = partition.writeRefusal()
     if (readOnly !== null) return refused(index, readOnly.error, readOnly.message)
-    return {
-      partition,
-      rules: produceRulesOf(this.deps.settings.of(name), this.context.apiVersion, this.deps.clock.wall(), this.deps.decompressedBatchBytes),
-    }
+    const { settings, clock, decompressedBatchBytes, image } = this.deps
+    const rules = produceRulesOf(settings.of(name), this.context.apiVersion, clock.wall(), decompressedBatchBytes)
+    return { partition, rules: withJobSizes(rules, image, name, this.context) }
   }
 
   /** Checks again after a yield that the partition can take the append. Returns the error result, or null. */
@@ -406,7 +407,14 @@ class ProduceOperation implements BatchSource {
     const origin = mayBeShared ? this.sharedIds.admit(partition, header, this.context) : undefined
     if (origin !== undefined && 'error' in origin) return refusedBatch(partition, origin)
     try {
-      const outcome = partition.appendAsLeader(viewBytes(records), now, isLent, origin)
+      // Only a broker's copies of jobs pass the rules at this size. The log refuses a batch of several, which the mover then splits.
+      const isSizeExempt = header.recordCount === 1 && header.sizeBytes > partition.log.config.maxMessageBytes
+      const outcome = partition.appendAsLeader(
+        viewBytes(records),
+        now,
+        isLent,
+        isSizeExempt ? { ...(origin ?? fromClient), isSizeExempt } : origin,
+      )
       if (outcome.kind === 'refused') return refusedBatch(partition, outcome)
       if (mayBeShared) this.sharedIds.onStored(partition, header, this.context)
       const result: PartitionResult = {

@@ -23,14 +23,20 @@ import type { ClusterWorld } from '../../../sim/cluster-world.ts'
 import { bootstrapServersOf, startSites } from '../../../sim/scenario/sites.ts'
 import { timerTopicOfQueue } from '../../metadata/queues.ts'
 import { start } from '../backups/backup-restore-fixture.test.ts'
+import { openClient } from '../../../client/client.ts'
+import { describeQueue } from '../../../admin/queues/describe-queue.ts'
 
 const syncMs = 5_000
 const timers = { topic: 'jobs.timers', partition: 0 }
-const properties = Object.fromEntries(
-  ['transaction.state.log', 'share.coordinator.state.topic'].flatMap((topic) =>
-    ['num.partitions', 'replication.factor', 'min.isr'].map((key) => [`${topic}.${key}`, '1'] as const),
+/** The tests move the jobs themselves. */
+const properties = {
+  'odradek.queue.timers.enable': 'false',
+  ...Object.fromEntries(
+    ['transaction.state.log', 'share.coordinator.state.topic'].flatMap((topic) =>
+      ['num.partitions', 'replication.factor', 'min.isr'].map((key) => [`${topic}.${key}`, '1'] as const),
+    ),
   ),
-)
+}
 
 async function append(world: ClusterWorld, topic: string, partition = 0): Promise<void> {
   assert.equal((await produceRaw(world, 1, { topic, partition }, batchOf('job'))).errorCode, ErrorCode.NONE)
@@ -135,4 +141,44 @@ test('a restore renames the timer topic and its group with the queue, and repeat
   }
   assert.deepEqual(offsetsWithout('jobs'), { jobs: 1, 'jobs:timers': 0 })
   assert.deepEqual(offsetsWithout(timers.topic), { jobs: 0, 'jobs:timers': 0 })
+})
+
+const withMovers = { ...properties, 'odradek.queue.timers.enable': 'true' }
+
+/** Leaves one job moved, and one due in 13 s. */
+async function addDelayedJobs(world: ClusterWorld): Promise<void> {
+  await world.run(createQueue(world.admin(), { name: 'jobs', partitions: 1, jobDelays: true }))
+  const client = await world.run(openClient(world.clientPorts(), { bootstrap: world.endpoints, reporter: { emit() {}, onError() {} } }))
+  await world.run(
+    client.send(
+      'jobs',
+      [1, 15_000].map((delay) => ({ value: 'job', delay })),
+    ),
+  )
+  await world.clock.advance(2_000)
+}
+
+async function waitingAndDelayed(world: ClusterWorld, queue = 'jobs') {
+  const { waiting, delayed } = await world.run(describeQueue(world.admin(), queue))
+  return [waiting, delayed]
+}
+
+test('brokers move jobs only on the writable site, and a promotion repeats no move', async () => {
+  const { east, west } = await startSites({ east: { properties: withMovers }, west: { properties: withMovers } })
+  await addDelayedJobs(east)
+  await west.run(createLink(west.admin(), 'east', { bootstrapServers: bootstrapServersOf(east), topics: ['jobs'], groups: ['jobs'] }))
+  await west.clock.advance(syncMs)
+  await west.run(promote(west.admin(), 'east'))
+  await west.clock.advance(10_000)
+  assert.deepEqual(await waitingAndDelayed(west), [2, 0])
+  assert.match(east.lines.findLast((it) => it.includes('queue-mover')) ?? '', /queue-mover-stopped/)
+})
+
+test('a broker continues the moves of a restored queue at the restored position', async () => {
+  const { world, store, restore } = await start(1, withMovers)
+  await addDelayedJobs(world)
+  await world.run(createBackup(world.admin(), store, { topics: ['jobs'] }))
+  assert.deepEqual((await restore({ topics: ['jobs'], renames: new Map([['jobs', 'old']]) })).failed, [])
+  await world.clock.advance(14_000)
+  assert.deepEqual(await waitingAndDelayed(world, 'old'), [2, 0])
 })

@@ -23,6 +23,7 @@ const limit = { timeoutMs: 30_000 }
 
 async function start(timerConfigs: Record<string, string> = { [timersKey]: '5000' }) {
   const world = new ClusterWorld(1, 1, {
+    'odradek.queue.timers.enable': 'false',
     'log.retention.check.interval.ms': '500',
     'offsets.retention.minutes': '1',
     'offsets.retention.check.interval.ms': '5000',
@@ -134,6 +135,16 @@ test('without movers, their offsets stay, and late jobs are a stall instead of a
   await commit(5)
   assert.deepEqual(await describe(), [0])
   assert.doesNotMatch(await metrics(), /reason="timers-overdue"/)
+})
+
+test('a job with an append time in the future is overdue by the monotonic clock', async () => {
+  const { world, node, send, describe } = await start()
+  world.node(node).clock.wallShiftMs = 1_800_000
+  await send(1)
+  world.node(node).clock.wallShiftMs = 0
+  assert.deepEqual(await describe(), [1])
+  await world.clock.advance(31_000)
+  assert.deepEqual(await describe(), [1, 'timers-overdue'])
 })
 
 test("a record is deleted some time after its move, and after its partition's delay", async () => {

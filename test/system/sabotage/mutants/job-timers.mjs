@@ -39,7 +39,7 @@ export const jobTimerMutants = [
     name: "the mover extrapolates the coordinator's time without a limit",
     history: 'A mover with a fast clock and no heartbeats releases jobs early',
     rule: 'Q-12',
-    edits: [{ file: `${mover}.ts`, find: ' || ageMs > brokerTimeAgeMsMax', replace: '' }],
+    edits: [{ file: 'client/worker/timer-gate.ts', find: ' || ageMs > brokerTimeAgeMsMax', replace: '' }],
     detectors: [{ test: 'client/worker/timer-gate.test.ts' }],
   },
   {
