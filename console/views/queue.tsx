@@ -102,7 +102,7 @@ function Workers({ queue }: { readonly queue: QueueDetails }) {
   )
 }
 
-function Settings({ queue: { name, timerTopic, deadLetterTopic, settings } }: { readonly queue: QueueDetails }) {
+function Settings({ queue: { name, timerTopic, deadLetterTopic, settings, rateLimit } }: { readonly queue: QueueDetails }) {
   const time = (ms: number | null) => (ms ? duration(ms) : 'None')
   const link = (topic: string) => (
     <a href={href(['topics', topic])}>
@@ -117,6 +117,7 @@ function Settings({ queue: { name, timerTopic, deadLetterTopic, settings } }: { 
           ['Back-off', time(settings.backoffMs)],
           ['Max back-off', time(settings.maxBackoffMs)],
           ['Delay', time(settings.delayMs)],
+          ['Rate limit', rateLimit === null ? 'None' : `${count(rateLimit.max)} in ${duration(rateLimit.perMs)}`],
           ['Lock duration', known(settings.lockDurationMs, duration)],
           ['Keep finished', known(settings.keepFinishedMs, duration)],
           ['Topic', link(name)],

@@ -474,9 +474,15 @@ tests:
               summary: g has a lag of 50 on t and its start offsets do not move
               runbook: docs/operations/alerts.md#kafkasharegroupstuck
 
-  - name: KafkaShareGroupStuck ignores a pause, and a delay and a back-off unless due jobs do not run
+  - name: KafkaShareGroupStuck ignores a rate limit, a pause, and a delay and a back-off unless due jobs do not run
     interval: 1m
     input_series:
+      - series: 'kafka_sharegroup_lag_sum{job="odradek",instance="n1",group="limited",topic="t"}'
+        values: 50x50
+      - series: 'kafka_sharegroup_start_offset_sum{job="odradek",instance="n1",group="limited",topic="t"}'
+        values: 0x50
+      - series: 'odradek_queue_rate_limited{job="odradek",instance="n2",group="limited",topic="t",partition="0"}'
+        values: 1x50
       - series: 'kafka_sharegroup_lag_sum{job="odradek",instance="n1",group="paused",topic="t"}'
         values: 50x50
       - series: 'kafka_sharegroup_start_offset_sum{job="odradek",instance="n1",group="paused",topic="t"}'

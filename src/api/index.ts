@@ -325,6 +325,11 @@ export interface QueueOptions {
    * `group.share.record.lock.duration.ms`, normally 30 s.
    */
   readonly lockDuration?: Duration | undefined
+  /**
+   * All workers together get at most `max` jobs in any period of the length `per`, which can be up to 366 days. Retries count too. To change
+   * it later, set the group's `odradek.share.rate.limit` to a value such as `10/1m`. Default: no limit.
+   */
+  readonly rateLimit?: { readonly max: number; readonly per: Duration } | undefined
   /** The age at which finished jobs are deleted. Default: 1 day. */
   readonly keepFinished?: Duration | undefined
   /**
@@ -392,6 +397,8 @@ export interface QueueDescription extends QueueSummary {
   readonly settings: Readonly<
     Record<'attempts' | 'backoffMs' | 'maxBackoffMs' | 'delayMs' | 'lockDurationMs' | 'keepFinishedMs', number | null>
   >
+  /** The limit for all workers together. Null if the queue has none. */
+  readonly rateLimit: { readonly max: number; readonly perMs: number } | null
   /** The workers. Empty if their coordinator does not respond. */
   readonly members: readonly { readonly memberId: string; readonly clientId: string; readonly host: string }[]
   /** Counters from which to compute rates. They count the offsets of the queue's topic, which include transaction markers. */

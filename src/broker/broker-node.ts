@@ -131,6 +131,7 @@ export class BrokerNode {
    * work that depends on time. Broker sessions, replication and request timeouts are not affected.
    */
   async skipTime(ms: Millis): Promise<void> {
+    this.parts.shareState.coordinator.skipTime(ms)
     this.parts.shares.skipTime(ms)
     await this.parts.transactions.skipTime(ms)
     await this.parts.groups.skipTime(ms)

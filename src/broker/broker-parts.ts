@@ -154,7 +154,7 @@ export function createParts(nodePorts: Ports, config: ServerConfig, options: Bro
   const confirmLeader = confirmer.confirm
   const deadLetters = new DeadLetterWriter(context, { hosted, appendQueues, controller, onDiskError })
   const shareState = new ShareStateService(context, controller, { leaseUntil, confirmLeader, onDiskError })
-  const { persister } = shareState
+  const { persister, requestPermits } = shareState
   const lost = new LostOffsets(ports)
   const timerWriter: TimerWriter = new TimerWriter(context, {
     producer: deadLetters.producer,
@@ -165,6 +165,7 @@ export function createParts(nodePorts: Ports, config: ServerConfig, options: Bro
     persister,
     deadLetters,
     timers: timerWriter,
+    requestPermits,
     lost,
     leaseUntil: readLeaseUntil,
     confirmLeader,

@@ -1,5 +1,6 @@
 import { InvalidArgumentError, Option } from 'commander'
 import { readPosition, readTime } from '../admin/arguments/positions.ts'
+import { parseRateLimit, rateLimitForm } from '../config/queue-rate-limit.ts'
 import { longDurationMsMax, ranges, readDuration, readInteger, readRate, readSize, Refusal } from '../client/arguments/values.ts'
 
 function parserOf<T>(read: (text: string) => T | Refusal): (text: string) => T {
@@ -24,6 +25,7 @@ export const parsePartition = integerParser(...ranges.partition)
 export const parsePosition = parserOf((text) => readPosition(text, Date.now()))
 export const parseTime = parserOf((text) => readTime(text, Date.now()))
 export const parseRate = parserOf(readRate)
+export const parseQueueRateLimit = parserOf((text) => parseRateLimit(text) ?? new Refusal(rateLimitForm))
 export const parseSize = parserOf(readSize)
 export const parseDuration = durationParser(1)
 export const parseDurationOrZero = durationParser(0, longDurationMsMax)

@@ -1,5 +1,6 @@
 import { brokerConfigs } from './broker-configs.ts'
 import { deadLetterTopicProblem } from './dead-letter-configs.ts'
+import { parseRateLimit, rateLimitForm, rateLimitKey } from './queue-rate-limit.ts'
 import { brokerText } from './layers.ts'
 import type { ConfigLayer } from './primitives.ts'
 import { groupConfigs } from './topic-configs.ts'
@@ -28,7 +29,13 @@ export function validateGroupConfigs(configs: ConfigLayer, broker: ConfigLayer):
     const problem = boundsProblem(configs, broker, name)
     if (problem !== null) return problem
   }
-  return streamsProblem(configs) ?? sessionProblem(configs, broker) ?? deadLetterTopicProblem(configs)
+  return streamsProblem(configs) ?? sessionProblem(configs, broker) ?? deadLetterTopicProblem(configs) ?? rateLimitProblem(configs)
+}
+
+function rateLimitProblem(configs: ConfigLayer): string | null {
+  const text = configs.get(rateLimitKey)
+  if (text === undefined || parseRateLimit(text) !== null) return null
+  return `Invalid value ${text} for configuration ${rateLimitKey}: Expected ${rateLimitForm}. To remove the limit, delete the key.`
 }
 
 function boundsProblem(configs: ConfigLayer, broker: ConfigLayer, name: string): string | null {

@@ -1,5 +1,6 @@
 import { conditional, onCluster, onConfigs, onEach, onGroup } from './access-rules.ts'
 import { api, type Api, controllerApi, coordinatorApi, leaderApi, type ListenerKind, openApi, type Route } from './api-row.ts'
+import { acquireSharePermitsRequest, acquireSharePermitsResponse } from './messages/acquire-share-permits.ts'
 import { clientApis } from './client-apis.ts'
 import { addRaftVoterRequest, addRaftVoterResponse } from './messages/add-raft-voter.ts'
 import { allocateProducerIdsRequest, allocateProducerIdsResponse } from './messages/allocate-producer-ids.ts'
@@ -312,6 +313,7 @@ export const apis = {
   }),
   importScramUsers: api(importScramUsersRequest, importScramUsersResponse, 'forwarded', altersCluster),
   recordBackup: api(recordBackupRequest, recordBackupResponse, 'forwarded', { cluster: onCluster('ALTER_CONFIGS') }),
+  acquireSharePermits: api(acquireSharePermitsRequest, acquireSharePermitsResponse, 'broker', betweenNodes),
   reserveSchemaId: api(reserveSchemaIdRequest, reserveSchemaIdResponse, 'controller', betweenNodes),
 } as const
 

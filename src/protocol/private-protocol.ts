@@ -112,6 +112,21 @@ export const privateFields = {
     sender: 'tool or node',
     meaning: 'The principal and address of the broker that forwarded the request, and whether it is a super user.',
   },
+  ShareRateBudget: {
+    messages: ['ShareSnapshotValue', 'ShareUpdateValue'],
+    sender: 'coordinator',
+    meaning: "In the state of a topic's partition 0: the permits that count against the group's rate limit.",
+  },
+  QueueRateLimit: {
+    messages: ['ShareFetchResponse'],
+    sender: 'broker',
+    meaning: "The group's rate limit, which bounds a worker's prefetching.",
+  },
+  UnusedPermits: {
+    messages: ['ShareAcknowledgeRequest'],
+    sender: 'worker',
+    meaning: 'The returned jobs whose handler was not called. They do not count against the rate limit.',
+  },
   ShareLogEpochs: {
     messages: [
       'InitializeShareGroupStateRequest',
@@ -544,6 +559,10 @@ export const privateApis: Readonly<Record<string, Description>> = {
   SyncSchemas: { sender: 'broker', meaning: "Synchronizes a broker's registry with the leader of `_schemas`." },
   ReserveSchemaId: { sender: 'broker', meaning: 'Reserves a schema id at the controller.' },
   DescribeSharePartitions: { sender: 'tool', meaning: "Counts a share group's unfinished records on the leader of their partition." },
+  AcquireSharePermits: {
+    sender: 'broker',
+    meaning: "Asks a share coordinator for permits under a group's rate limit, and reports their use.",
+  },
   ListShareGroupTopics: { sender: 'broker', meaning: 'Asks a group coordinator for the topics of its share groups.' },
   DescribeTls: {
     sender: 'tool or node',

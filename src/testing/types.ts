@@ -62,6 +62,11 @@ export interface QueueOptions {
    * `group.share.record.lock.duration.ms`, normally 30 s.
    */
   readonly lockDuration?: Duration | undefined
+  /**
+   * All workers together get at most `max` jobs in any period of the length `per`, which can be up to 366 days. Retries count too. To change
+   * it later, set the group's `odradek.share.rate.limit` to a value such as `10/1m`. Default: no limit.
+   */
+  readonly rateLimit?: { readonly max: number; readonly per: Duration } | undefined
   /** The age at which finished jobs are deleted. Default: 1 day. */
   readonly keepFinished?: Duration | undefined
   /** Whether to create the timer topic, of 26 partitions, which `RetryJob` and a single job's `delay` or `at` need. Default: on first use. */
@@ -488,6 +493,7 @@ export type KafkaApiName =
   | 'ExportScramUsers'
   | 'ImportScramUsers'
   | 'RecordBackup'
+  | 'AcquireSharePermits'
 
 /** The errors of Kafka's protocol. */
 export type KafkaErrorName =

@@ -197,3 +197,16 @@ test('the HTTP API creates, describes and deletes a queue', async () => {
   assert.deepEqual((await api.request('DELETE', '/queues/web', {})).body.topics, ['web', 'dlq.web'])
   assert.equal((await api.request('GET', '/queues/web')).status, 404)
 })
+
+test('the command line, the Node API and the HTTP API agree on a rate limit', async () => {
+  const api = apiOf(new URL(cluster.consoleUrl).origin)
+  await cli.ok('queue create limited --rate-limit 10/1m')
+  assert.match(await cli.ok('queue describe limited'), /^Rate limit: +10\/1m$/m)
+  await cli.ok('config set --group limited odradek.share.rate.limit=1000/24h')
+  assert.equal((await admin.createQueue('limited', { rateLimit: { max: 1_000, per: '1d' } })).created, false)
+  await assert.rejects(admin.createQueue('limited', { rateLimit: { max: 5, per: '1s' } }), /odradek.share.rate.limit=5\/1s/)
+  await assert.rejects(admin.createQueue('limited', { rateLimit: { max: 0, per: '1s' } }), /rateLimit.max/)
+  const { rateLimit } = await api.get('/queues/limited')
+  assert.deepEqual(rateLimit, { max: 1_000, perMs: 86_400_000 })
+  assert.match((await api.request('POST', '/queues?dryRun=true', { name: 'other', rateLimit })).body.command, /--rate-limit 1000\/1d/)
+})

@@ -33,6 +33,7 @@ const pinnedKeys = {
   ExportScramUsers: 20_200,
   ImportScramUsers: 20_201,
   RecordBackup: 20_202,
+  AcquireSharePermits: 20_203,
 }
 const pinnedTags = {
   CommittedOffset: 20_292,
@@ -135,6 +136,9 @@ const pinnedTags = {
   NotBefore: 22_602,
   DueTimes: 22_603,
   SurplusOffsets: 22_604,
+  ShareRateBudget: 22_620,
+  QueueRateLimit: 22_621,
+  UnusedPermits: 22_622,
   OwnerQueue: 22_630,
   InterruptedJobs: 22_635,
   TransactionNumber: 23_175,

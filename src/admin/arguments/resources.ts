@@ -1,6 +1,7 @@
 // Checks the topics and queues that `odradek` and `odradek/testing` create.
 import { type ArgumentChecks, optional } from '../../client/arguments/checks.ts'
 import { longDurationMsMax, ranges } from '../../client/arguments/values.ts'
+import { rateLimitRanges } from '../../config/queue-rate-limit.ts'
 import type { NewQueue } from '../queues/queue.ts'
 import type { NewTopic } from '../topic-changes.ts'
 
@@ -12,6 +13,7 @@ const queueKeys = [
   'delay',
   'lockDuration',
   'keepFinished',
+  'rateLimit',
   'jobDelays',
   'partitions',
   'replicationFactor',
@@ -52,6 +54,13 @@ export function checkNewQueue(check: ArgumentChecks, queueName: unknown, options
     delayMs: duration('delay'),
     lockDurationMs: duration('lockDuration'),
     keepFinishedMs: duration('keepFinished'),
+    rateLimit: optional(given.rateLimit, (it) => {
+      const { max, per } = check.options(`rateLimit of ${queue}`, it, ['max', 'per'])
+      return {
+        max: check.integer(`rateLimit.max of ${queue}`, max, ...rateLimitRanges.max),
+        perMs: Math.ceil(check.duration(`rateLimit.per of ${queue}`, per, ...rateLimitRanges.perMs)),
+      }
+    }),
     jobDelays: optional(given.jobDelays, (it) => check.flag(`jobDelays of ${queue}`, it)),
     partitions: integer('partitions', ranges.partitionCount),
     replicationFactor: integer('replicationFactor', ranges.replicationFactor),

@@ -2,6 +2,7 @@
 // accepts a job has the settings. Each step is atomic, and a repeated call performs the missing ones.
 import { shellQuoted } from '../../base/shell-quoted.ts'
 import type { Millis } from '../../base/units.ts'
+import { isSameRateLimit, parseRateLimit, rateLimitKey, rateLimitText } from '../../config/queue-rate-limit.ts'
 import { deadLetterKeys, deadLetterPrefixOf } from '../../config/dead-letter-configs.ts'
 import type { ConfigLayer } from '../../config/primitives.ts'
 import { SHARE_VERSION } from '../../metadata/supported-features.ts'
@@ -228,6 +229,7 @@ function settingsOf(
       ...option('backoffMs', Math.min(backoffMsDefault, queue.maxBackoffMs ?? Infinity)),
       ...option('maxBackoffMs'),
       ...option('lockDurationMs'),
+      ...(queue.rateLimit === undefined ? [] : [{ name: rateLimitKey, value: rateLimitText(queue.rateLimit) }]),
     ],
     dead: [
       ...keepsRecords,
@@ -252,6 +254,8 @@ export async function supported(
     if (refused === undefined) throw error
     if (error.reason !== 'unknown-config' && error.reason !== 'config-needs-upgrade')
       throw new AdminError(error.code, error.message + limitAdvice(refused))
+    if (refused.name === rateLimitKey)
+      throw new AdminError(error.code, `${error.message} A queue's rate limit needs a release after Odradek 0.6.0 on every node.`)
     if (!consequences.has(refused.name))
       throw new AdminError(error.code, `${error.message} A queue needs Odradek, or Kafka 4.4 or later, on every node.`)
     missing.push(refused.name)
@@ -306,11 +310,15 @@ function layoutDifferences(wanted: NewQueue, topic: Pick<NewQueue, 'partitions' 
 }
 
 function differencesOf(type: 'topic' | 'group', name: string, actual: Settings, wanted: readonly Setting[]): string[] {
-  const differing = wanted.filter((it) => actual.get(it.name) !== it.value && !(it.isDefault === true && actual.ownKeys.includes(it.name)))
+  const differing = wanted.filter((it) => !hasValue(actual, it) && !(it.isDefault === true && actual.ownKeys.includes(it.name)))
   if (differing.length === 0) return []
   const values = differing.map((it) => `${it.name}=${actual.get(it.name) ?? ''} instead of ${it.value}`)
   const command = ['odradek config set', `--${type}`, shellQuoted(name), ...differing.map((it) => `${it.name}=${it.value}`)].join(' ')
   return [`${type === 'topic' ? 'Topic' : 'Group'} ${name} has ${values.join(', ')}; to change that, run "${command}".`]
+}
+
+function hasValue(actual: Settings, { name, value }: Setting): boolean {
+  return name === rateLimitKey ? isSameRateLimit(parseRateLimit(actual.get(name)), parseRateLimit(value)) : actual.get(name) === value
 }
 
 function upgradeAdvice(level: number): string {

@@ -1,5 +1,6 @@
 import { chunked } from '../../base/grouped.ts'
 import type { Millis } from '../../base/units.ts'
+import { parseRateLimit, type QueueRateLimit, rateLimitKey } from '../../config/queue-rate-limit.ts'
 import { groupConfigs } from '../../config/topic-configs.ts'
 import { keyOf } from '../../config/config-key.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
@@ -55,6 +56,7 @@ export interface QueueSummary extends Queue {
 export interface QueueDescription extends QueueSummary {
   /** Null for a setting that is off, or that the cluster does not report. */
   readonly settings: Readonly<Record<keyof typeof queueKeys, number | null>>
+  readonly rateLimit: QueueRateLimit | null
   /** The workers. Empty if their coordinator does not respond. */
   readonly members: readonly Pick<GroupMember, 'memberId' | 'clientId' | 'host'>[]
   /**
@@ -96,7 +98,8 @@ export async function describeQueue(client: AdminClient, name: string): Promise<
     keepFinishedMs: read(topic, 'keepFinishedMs'),
   }
   const members = (workers ?? []).map(({ memberId, clientId, host }) => ({ memberId, clientId, host }))
-  return { ...summary, settings, members, totals: await orUnknown(client, totalsOf(client, partitions)) }
+  const rateLimit = parseRateLimit(group.get(rateLimitKey))
+  return { ...summary, settings, rateLimit, members, totals: await orUnknown(client, totalsOf(client, partitions)) }
 }
 
 async function totalsOf(client: AdminClient, partitions: readonly SharePartitionCounts[]): Promise<QueueDescription['totals']> {

@@ -1,6 +1,7 @@
 // A queue is a topic and a share group of the same name, where the group has a dead-letter topic. It has no state beyond their settings.
 import type { Millis } from '../../base/units.ts'
 import { deadLetterKeys } from '../../config/dead-letter-configs.ts'
+import type { QueueRateLimit } from '../../config/queue-rate-limit.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError, hasCode } from '../../network/client/admin-error.ts'
 import { type ConfigEntry, type ConfigResource, describeConfigs, ownSource } from '../../network/client/configs.ts'
@@ -23,6 +24,7 @@ export interface QueueOptions {
 
 export interface NewQueue extends QueueOptions {
   readonly name: string
+  readonly rateLimit?: QueueRateLimit | undefined
   readonly partitions?: number | undefined
   readonly replicationFactor?: number | undefined
   /** Whether to create the timer topic now. By default, a new queue gets it on first use, and an existing one stays as it is. */

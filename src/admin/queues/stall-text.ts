@@ -9,7 +9,7 @@ export function stallText(reason: StallReason, producerId: number | null, transa
     case 'record-locks':
       return 'it has reached share.partition.max.record.locks, so new jobs wait. Look for jobs that do not end and for held dead letters, or raise the limit.'
     case 'state-writes':
-      return 'its leader cannot store the outcomes of jobs. Restore the replicas of __share_group_state, and search the log for share-state-write-failed.'
+      return 'its leader cannot store the outcomes of jobs, or the use of its rate limit. Restore the replicas of __share_group_state, and search the log for share-state-write-failed.'
     case 'timers-overdue':
       return 'no process moves its delayed jobs in time. Search the broker logs for queue-mover-failed. With release 0.6.0 or odradek.queue.timers.enable=false, start a Node worker or "odradek queue timers". After an interrupted purge, run "odradek queue resume".'
     case 'open-transaction':

@@ -1,6 +1,6 @@
 import type { Millis } from '../../base/units.ts'
 import type { ApiCommandOf, GroupApi, GroupResponse, TransactionMarker } from '../../coordinators/groups/commands.ts'
-import type { ShareStateReply, ShareStateRequest } from '../../coordinators/share/state/commands.ts'
+import type { PermitCommand, ShareStateReply, ShareStateRequest } from '../../coordinators/share/state/commands.ts'
 import type {
   KeyedCommand,
   ListTransactionsCommand,
@@ -70,5 +70,5 @@ export interface GroupCoordinatorPort {
 
 /** The handlers' view of the share coordinator. */
 export interface ShareCoordinatorPort {
-  submit(request: ShareStateRequest): Promise<ShareStateReply>
+  submit(request: ShareStateRequest | PermitCommand): Promise<ShareStateReply>
 }

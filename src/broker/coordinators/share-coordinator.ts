@@ -1,5 +1,7 @@
 import { DiskError } from '../../base/ports.ts'
 import { replyTo } from '../../base/reply-to.ts'
+import { parseRateLimit, rateLimitKey } from '../../config/queue-rate-limit.ts'
+import { ResourceType } from '../../metadata/configs-image.ts'
 import { type Millis, NEVER, NO_EPOCH, type Offset } from '../../base/units.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { SHARE_STATE_TOPIC } from '../../protocol/internal-topics.ts'
@@ -8,6 +10,7 @@ import { type BatchHeader, CODECS } from '../../protocol/records/batch-header.ts
 import { decodeRecords } from '../../protocol/records/records.ts'
 import {
   failureReply,
+  type PermitCommand,
   type ShareStateCommand,
   type ShareStateReply,
   type ShareStateRequest,
@@ -69,11 +72,16 @@ export class ShareCoordinator implements ShareCoordinatorPort {
     this.partitions.onTouched(partition)
   }
 
-  submit(request: ShareStateRequest): Promise<ShareStateReply> {
+  submit(request: ShareStateRequest | PermitCommand): Promise<ShareStateReply> {
     const topic = this.context.view.image.topics.byName(SHARE_STATE_TOPIC)
     const coordinated = topic && this.partitions.get(partitionOfKey(coordinatorKeyOf(request.key), topic.partitions.length))
     if (coordinated === undefined) return Promise.resolve(refusal('NOT_COORDINATOR'))
     return coordinated.request(request)
+  }
+
+  /** For a test cluster. */
+  skipTime(ms: Millis): void {
+    this.partitions.broadcast({ api: 'skipTime', ms })
   }
 
   wakeAt(): Millis {
@@ -162,6 +170,8 @@ export class ShareCoordinator implements ShareCoordinatorPort {
           coldSnapshotRecords: recordsPerPrune,
           batchBytesMax,
           wallTime: () => ports.clock.wall(),
+          monoTime: () => ports.clock.mono(),
+          rateLimitOf: (groupId) => parseRateLimit(view.image.configs.of(ResourceType.GROUP, groupId).get(rateLimitKey)),
           partitionCount: (topicId) => view.image.topics.byId(topicId)?.partitions.length ?? 0,
           leaderEpoch: ({ topicId, partition }) => view.image.partition(topicId, partition)?.leaderEpoch ?? NO_EPOCH,
         }),

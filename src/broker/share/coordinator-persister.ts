@@ -163,7 +163,8 @@ export class CoordinatorPersister implements Persister {
     }
   }
 
-  private coordinatorOf({ id }: Queue): { readonly leader: NodeId; readonly leaderEpoch: Epoch } {
+  /** `id` is a coordinator key. */
+  coordinatorOf({ id }: Pick<Queue, 'id'>): { readonly leader: NodeId; readonly leaderEpoch: Epoch } {
     const partitions = this.deps.image().topics.byName(SHARE_STATE_TOPIC)?.partitions ?? []
     return partitions[partitionOfKey(id, partitions.length)] ?? { leader: NO_NODE, leaderEpoch: NO_EPOCH }
   }

@@ -4,6 +4,7 @@ import { quoted } from '../../base/log-text.ts'
 import { type Clock, DiskError, type Log } from '../../base/ports.ts'
 import { sleep } from '../../base/time-slices.ts'
 import { type Epoch, type Millis, NEVER, NO_EPOCH, NO_OFFSET, type Offset } from '../../base/units.ts'
+import { isSameRateLimit } from '../../config/queue-rate-limit.ts'
 import { offsetForTimestamp, TieredRead } from '../../log/both-tiers.ts'
 import { CorruptLogError, RemoteTimeoutError, RemoteUnreadableError } from '../../log/outcomes.ts'
 import type { Reader } from '../../log/remote/download-cache.ts'
@@ -39,6 +40,7 @@ import type { DeadLetters } from './dead-letters/dead-letter.ts'
 import { LastErrors, type ReportedErrors } from './dead-letters/last-errors.ts'
 import { bytesOfRanges, type LocatedBatch, locateBatches, maxTimestampOf, withMarkersArchived } from './fetched-batches.ts'
 import type { Persister } from '../coordinators/persister.ts'
+import { RateGate, type RateGateDeps } from './rate-gate.ts'
 import { firstReusedOffset, latestEpochs } from './reused-offsets.ts'
 import type { ShareSettings } from './share-settings.ts'
 import { clipped, offsetCount } from './unfinished/count-records.ts'
@@ -58,7 +60,7 @@ export interface LeaderMemory {
   firstLoadAt: Millis | null
 }
 
-export interface SharePartitionDeps {
+export interface SharePartitionDeps extends RateGateDeps {
   readonly clock: Clock
   readonly log: Log
   readonly wakeQueue: WakeQueue
@@ -155,6 +157,8 @@ export class HostedSharePartition implements Sleeper {
   lastDeliveryAt: Millis
   loadError: StateResult | null = null
   isDiscarded = false
+  /** Null without a rate limit. */
+  rateGate: RateGate | null = null
   private readonly deps: SharePartitionDeps
   private settings: ShareSettings
   /** Follows the partition's epoch while this broker stays the leader, as in a reassignment. */
@@ -201,6 +205,7 @@ export class HostedSharePartition implements Sleeper {
     this.leaderEpoch = hosted.replica.leaderEpoch
     this.firstEpoch = this.leaderEpoch
     this.storedLeaderEpoch = this.leaderEpoch
+    this.replaceRateGate()
     this.inBackground(this.load())
   }
 
@@ -221,7 +226,7 @@ export class HostedSharePartition implements Sleeper {
 
   /** Null unless the state writes keep failing. */
   get writeFailure(): WriteFailure | null {
-    return this.writeFailures.current
+    return this.writeFailures.current ?? this.rateGate?.failures.current ?? null
   }
 
   /** The counts from the start offset to the end offset, which is exclusive. No later record was delivered. Null while loading. */
@@ -254,10 +259,12 @@ export class HostedSharePartition implements Sleeper {
       return null
     }
     if (this.reading !== null) return this.reading.then(() => this.deliver(request))
+    const maxRecords = this.admitted(request, offset)
+    if (maxRecords === 0) return null
     const { hosted, settings } = this
     const fetch = {
       offset,
-      maxBytes: Math.min(request.maxBytes, this.bytesFor(Math.min(request.maxRecords, settings.maxRecordLocks))),
+      maxBytes: Math.min(request.maxBytes, this.bytesFor(Math.min(maxRecords, settings.maxRecordLocks))),
       untilOffset: this.readableEnd(),
       minOneMessage: request.minOneMessage,
       apiVersion: apis.fetch.versionMax,
@@ -359,7 +366,9 @@ export class HostedSharePartition implements Sleeper {
     const before = this.core?.nextFetchOffset()
     const isResumed = this.settings.isPaused && !settings.isPaused
     const hasSameIsolation = settings.readCommitted === this.settings.readCommitted
+    const hasSameRateLimit = isSameRateLimit(settings.rateLimit, this.settings.rateLimit)
     this.settings = settings
+    if (!hasSameRateLimit) this.replaceRateGate()
     this.guarded(() => {
       this.core?.reconfigure(settings, this.now())
       this.runEffects()
@@ -381,6 +390,7 @@ export class HostedSharePartition implements Sleeper {
     this.isDiscarded = true
     this.deps.wakeQueue.cancel(this)
     this.trimmer.close()
+    this.rateGate?.close()
     for (const cancel of this.deadLetterCancels) cancel()
     this.deadLetterCancels.clear()
     this.lastErrors.clear()
@@ -595,6 +605,24 @@ export class HostedSharePartition implements Sleeper {
     this.deps.wakeQueue.schedule(this)
   }
 
+  private replaceRateGate(): void {
+    const partition = {
+      key: this.key,
+      name: this.hosted.name,
+      isReading: () => this.reading !== null,
+      notify: () => this.notify(),
+      onBug: (error: unknown) => this.onBug(error),
+    }
+    this.rateGate?.close()
+    this.rateGate = this.settings.rateLimit && new RateGate(this.deps, partition)
+    this.notify()
+  }
+
+  /** The number of records that the rate limit allows the request now. */
+  private admitted({ maxRecords }: DeliveryRequest, offset: Offset): number {
+    return this.rateGate?.admit(Math.min(maxRecords, this.settings.maxRecordLocks, this.readableEnd() - offset)) ?? maxRecords
+  }
+
   private bytesFor(records: number): number {
     if (this.bytesPerOffset === null) return firstReadBytes
     return Math.max(readBytesMin, Math.ceil(this.bytesPerOffset * records * readHeadroom) + this.batchBytes)
@@ -616,9 +644,13 @@ export class HostedSharePartition implements Sleeper {
     const batches = this.withDelays(this.settings.deadLetters ? withMarkersArchived(located) : located)
     this.bytesPerOffset = read.sizeBytes / (read.endOffset - read.startOffset)
     this.batchBytes = Math.ceil(read.sizeBytes / batches.length)
-    const { memberId, maxRecords, batchSize, recordLimit, isWorker } = request
+    const { memberId, batchSize, isWorker } = request
+    const maxRecords = this.admitted(request, fetchOffset)
+    // Under a rate limit, no fetch may exceed its permits to finish a batch.
+    const recordLimit = request.recordLimit || this.rateGate !== null
     const { endOffset } = core
     const acquired = core.acquire({ memberId, fetchOffset, batches, maxRecords, batchSize, recordLimit, isWorker }, this.now())
+    this.rateGate?.permits.use(memberId, acquired, this.deps.clock.mono())
     this.lastErrors.add(core.takeGivenUp(), 'forgotten')
     if (this.settings.hasTimers) this.countSurplus(batches, endOffset, core.endOffset)
     this.runEffects()

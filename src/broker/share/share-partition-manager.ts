@@ -22,7 +22,7 @@ import { type ShareGroupSettings, type ShareSettings, shareSettingsOf } from './
 
 type Context = Pick<BrokerContext, 'ports' | 'view' | 'settings' | 'wakeQueue'>
 
-type ManagerDeps = Pick<SharePartitionDeps, 'persister' | 'deadLetters' | 'timers' | 'lost' | 'leaseUntil'> & {
+type ManagerDeps = Pick<SharePartitionDeps, 'persister' | 'requestPermits' | 'deadLetters' | 'timers' | 'lost' | 'leaseUntil'> & {
   readonly confirmLeader: ConfirmLeader
 }
 
@@ -73,6 +73,7 @@ export class SharePartitionManager {
       ...deps,
       clock: ports.clock,
       log: ports.log,
+      entropy: ports.entropy,
       containedErrors: ports.containedErrors,
       wakeQueue,
       decompressedBatches: new DecompressedBatches(),

@@ -1,5 +1,6 @@
 import { groupOverride } from '../../config/group-rules.ts'
 import { noLayer } from '../../config/layers.ts'
+import { parseRateLimit, type QueueRateLimit, rateLimitKey } from '../../config/queue-rate-limit.ts'
 import { type OffsetReset, parseOffsetReset } from '../../config/offset-reset.ts'
 import type { ConfigLayer } from '../../config/primitives.ts'
 import type { BoundedDefault, SharePartitionConfigs } from '../../config/share-partition-configs.ts'
@@ -14,6 +15,7 @@ export interface ShareSettings extends SharePartitionSettings {
   /** The group is this topic's queue and has a timer topic, so records can be copies. */
   readonly hasTimers: boolean
   readonly isPaused: boolean
+  readonly rateLimit: QueueRateLimit | null
   readonly readCommitted: boolean
   readonly offsetReset: OffsetReset
 }
@@ -36,6 +38,7 @@ export function shareSettingsOf(layer: ConfigLayer | undefined, config: SharePar
     retryBackoffMs: orDefault('odradek.share.retry.backoff.ms'),
     retryBackoffMaxMs: orDefault('odradek.share.retry.backoff.max.ms'),
     isPaused: isPaused(own),
+    rateLimit: parseRateLimit(own.get(rateLimitKey)),
     readCommitted: readsCommitted(own),
     offsetReset: parseOffsetReset(text('share.auto.offset.reset')) ?? { kind: 'latest' },
   }

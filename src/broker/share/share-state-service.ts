@@ -1,3 +1,10 @@
+import { NO_NODE, type NodeId } from '../../base/units.ts'
+import { permitCommandOf } from '../../coordinators/share/state/commands.ts'
+import { permitLeaseMs, type PermitRequest, type Permits } from '../../coordinators/share/state/rate-budget.ts'
+import { coordinatorKeyOf } from '../../coordinators/share/state/share-state.ts'
+import { PeerError } from '../../network/client/peer.ts'
+import { apis } from '../../protocol/apis.ts'
+import { ErrorCode, errorName } from '../../protocol/errors.ts'
 import { SHARE_STATE_TOPIC } from '../../protocol/internal-topics.ts'
 import { AutoTopicCreator } from '../channels/auto-topics.ts'
 import type { ControllerRequests } from '../channels/controller-channel.ts'
@@ -16,6 +23,7 @@ export class ShareStateService {
   readonly persister: CoordinatorPersister
   readonly topicCreator: AutoTopicCreator
   private readonly channel: BrokerChannel
+  private readonly nodeId: NodeId
 
   constructor(context: Context, controller: ControllerRequests, options: CoordinatorOptions) {
     const { ports, config, view } = context
@@ -33,6 +41,7 @@ export class ShareStateService {
       },
       waitForMetadata: (offset, timeoutMs) => view.waitForOffset(ports.clock, offset, timeoutMs),
     })
+    this.nodeId = config.nodeId
     this.coordinator = new ShareCoordinator(context, options)
     this.channel = new BrokerChannel(context, 'sharePersister')
     this.persister = new CoordinatorPersister({
@@ -46,6 +55,25 @@ export class ShareStateService {
           : sendStateRequests(this.channel, brokerId, batch, timeoutMs),
     })
     view.subscribe(() => this.persister.onMetadata())
+  }
+
+  /** Resolves with the reason if the request fails. It bypasses the persister's queues, so no acknowledgement waits behind it. */
+  readonly requestPermits = async (request: PermitRequest): Promise<Permits | string> => {
+    const command = permitCommandOf(request)
+    const { leader } = this.persister.coordinatorOf({ id: coordinatorKeyOf(command.key) })
+    if (leader === NO_NODE) return `its partition of ${SHARE_STATE_TOPIC} has no leader`
+    const refusal = (errorCode: number): string => `broker ${leader} returned ${errorName(errorCode)}`
+    if (leader === this.nodeId) {
+      const { errorCode, permits } = await this.coordinator.submit(command)
+      return permits ?? refusal(errorCode)
+    }
+    try {
+      const response = await this.channel.request(leader, apis.acquireSharePermits, request, { timeoutMs: permitLeaseMs })
+      return response.errorCode === ErrorCode.NONE ? response : refusal(response.errorCode)
+    } catch (error) {
+      if (!(error instanceof PeerError)) throw error
+      return `the request to broker ${leader} failed (${error.message})`
+    }
   }
 
   stop(): void {

@@ -4,6 +4,7 @@ import { deleteQueue, planQueueDeletion } from '../../admin/queues/delete-queue.
 import { describeQueue, listQueues, type QueueSummary } from '../../admin/queues/describe-queue.ts'
 import { findQueues } from '../../admin/queues/queue.ts'
 import type { Millis } from '../../base/units.ts'
+import { type QueueRateLimit, rateLimitText } from '../../config/queue-rate-limit.ts'
 import { confirmLoss, noteFinalLoss } from './confirm-loss.ts'
 import type { Context } from './context.ts'
 import { counted, table, timeUnits } from './output.ts'
@@ -19,13 +20,14 @@ export interface CreateFlags extends DryRunFlags {
   readonly delay?: Millis
   readonly lockDuration?: Millis
   readonly keepFinished?: Millis
+  readonly rateLimit?: QueueRateLimit
   readonly jobDelays?: boolean
   readonly partitions?: number
   readonly replicationFactor?: number
 }
 
 export async function create(context: Context, name: string, flags: CreateFlags): Promise<void> {
-  const { attempts, partitions, replicationFactor, jobDelays, dryRun } = flags
+  const { attempts, partitions, replicationFactor, jobDelays, rateLimit, dryRun } = flags
   const times = {
     backoffMs: flags.backoff,
     maxBackoffMs: flags.maxBackoff,
@@ -33,7 +35,7 @@ export async function create(context: Context, name: string, flags: CreateFlags)
     lockDurationMs: flags.lockDuration,
     keepFinishedMs: flags.keepFinished,
   }
-  const wanted = { name, attempts, partitions, replicationFactor, jobDelays, ...times }
+  const wanted = { name, attempts, partitions, replicationFactor, jobDelays, rateLimit, ...times }
   const queue = await createQueue(context.client, wanted, { validateOnly: dryRun })
   for (const { message } of queue.missing) context.note(`Warning: ${message}`)
   if (queue.warning !== undefined) context.note(`Warning: ${queue.warning}`)
@@ -82,6 +84,7 @@ export async function describe(context: Context, name: string): Promise<void> {
         ['Back-off:', durationText(settings.backoffMs)],
         ['Max back-off:', durationText(settings.maxBackoffMs)],
         ['Delay:', durationText(settings.delayMs)],
+        ['Rate limit:', queue.rateLimit && rateLimitText(queue.rateLimit)],
         ['Lock duration:', durationText(settings.lockDurationMs)],
         ['Keep finished:', durationText(settings.keepFinishedMs)],
         ['Dead-letter topic:', deadLetterTopic],

@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
 import { ranges } from '../../client/arguments/values.ts'
-import { integerParser, parseDurationOrZero } from '../option-parsers.ts'
+import { integerParser, parseDurationOrZero, parseQueueRateLimit } from '../option-parsers.ts'
 import { clusterCommand, dryRunOption, type Run, yesOption } from './command.ts'
 import type { CreateFlags, DryRunFlags } from './queue-actions.ts'
 import type { ChangeFlags, DeadFlags } from './queue-dead.ts'
@@ -21,6 +21,11 @@ export function addQueueCommands(program: Command, run: Run): void {
     .option('--backoff <duration>', 'pause before the second attempt, which doubles with each one (default: 30s)', parseDurationOrZero)
     .option('--max-backoff <duration>', 'longest pause between two attempts (default: 15m)', parseDurationOrZero)
     .option('--delay <duration>', 'time from the sending of each job to its first attempt (default: none)', parseDurationOrZero)
+    .option(
+      '--rate-limit <n/period>',
+      'most jobs that all workers together get in any period, such as 10/1m (default: none)',
+      parseQueueRateLimit,
+    )
     .option('--lock-duration <duration>', 'time after which the job of a silent worker goes to another one', parseDurationOrZero)
     .option('--keep-finished <duration>', 'age at which finished jobs are deleted (default: 1d)', parseDurationOrZero)
     .option('--job-delays', 'create the timer topic, which delays single jobs, now; by default a new queue gets it on first use')

@@ -1,6 +1,7 @@
 // The acknowledgements of held jobs, as ShareFetch and ShareAcknowledge carry them.
 import { grouped } from '../../base/grouped.ts'
 import { type Offset, partitionName, type Uuid } from '../../base/units.ts'
+import { unusedPermitsField } from '../../protocol/queues/rate-limit-fields.ts'
 import { type AdminError, brokerError } from '../../network/client/admin-error.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { notBeforeField } from '../../protocol/queues/queue-fields.ts'
@@ -44,7 +45,9 @@ export function releaseFieldsOf(jobs: readonly HeldJob[]): Tagged {
     return notBeforeField.write({ jobs: jobs.map((it) => ({ ...idOf(it), delayMs: it.notBeforeMs ?? 0 })) })
   if (!jobs.some((it) => it.outcome === 'returned')) return {}
   const interrupted = jobs.filter((it) => it.isInterrupted).map(idOf)
-  return unstartedField.write({}, interrupted.length === 0 ? {} : interruptedField.write({ jobs: interrupted }))
+  const unused = jobs.filter((it) => it.returnsPermit).map(idOf)
+  const fields = unstartedField.write({}, interrupted.length === 0 ? {} : interruptedField.write({ jobs: interrupted }))
+  return unused.length === 0 ? fields : unusedPermitsField.write({ jobs: unused }, fields)
 }
 
 export function byTopic<T extends { readonly topicId: Uuid }, Entry>(items: readonly T[], entryOf: (item: T) => Entry) {

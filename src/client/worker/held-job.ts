@@ -30,6 +30,8 @@ export class HeldJob {
   dueAt: Timestamp = 0
   /** The broker refused a request with this job and others, without saying which of them it does not hold. */
   isSuspect = false
+  /** It was returned before its handler was called, so it does not count against the queue's rate limit. */
+  returnsPermit = false
   /** The member id of its session. Null while the job is one of the `DetachedJobs`. */
   holder: string | null = null
   /** For a job that may have crashed earlier workers: `required` by the broker, then `claimed` when no other job runs. */

@@ -8,6 +8,7 @@ import { clientApis } from '../../protocol/client-apis.ts'
 import { ErrorCode, isRetriable } from '../../protocol/errors.ts'
 import type { ShareFetchResponse } from '../../protocol/messages/share-fetch.ts'
 import { dueTimesField } from '../../protocol/queues/queue-fields.ts'
+import { queueRateLimitField } from '../../protocol/queues/rate-limit-fields.ts'
 import { ClaimResult, claimResultsField, workerClaimsField } from '../../protocol/share-claims.ts'
 import { queueFeaturesField, unstartedField } from '../../protocol/share-returns.ts'
 import type { Retries } from '../consumer/retries.ts'
@@ -111,6 +112,8 @@ export class ShareSession {
   hasQueueFeatures = false
   /** The broker has reported that the group has `share.auto.offset.reset=earliest`. */
   startsAtEarliest = false
+  /** The queue's rate limit. */
+  jobsPerMsMax = Infinity
   /** After a failure: the pause before the next session. */
   pauseMs: Millis = 0
   readonly memberId: string
@@ -221,6 +224,7 @@ export class ShareSession {
   /** Records the job's outcome, unless its lock is lost. */
   finish(job: HeldJob, outcome: HeldJob['outcome'], error?: unknown): void {
     if (!job.isOpen) return
+    job.returnsPermit = outcome === 'returned' && job.isUnstarted && this.jobsPerMsMax < Infinity
     job.state = 'finished'
     job.outcome = outcome
     job.error = error
@@ -377,6 +381,8 @@ export class ShareSession {
     this.registered = wanted
     this.queue.onFetched(response)
     const features = queueFeaturesField.read(response)
+    const rateLimit = queueRateLimitField.read(response)
+    this.jobsPerMsMax = rateLimit === null ? Infinity : rateLimit.max / rateLimit.perMs
     this.hasQueueFeatures = features !== null
     this.startsAtEarliest = features?.startsAtEarliest === true
     const lockMs = response.acquisitionLockTimeoutMs

@@ -391,7 +391,9 @@ export class Worker {
 
   /** A retried job may have crashed its last worker. On Kafka, another crash would use attempts of the jobs that wait behind it. */
   private jobsAhead(now: Millis): number {
-    const count = this.countQuickJobs(now, 0)
+    let count = this.countQuickJobs(now, 0)
+    // The queue's rate limit counts deliveries, so many jobs that wait here could start in a burst.
+    for (const it of this.sessions.values()) count = Math.min(count, Math.floor(it.jobsPerMsMax * aheadMs))
     if (count === 0 || [...this.running, ...this.waiting].some((it) => it.job.deliveryCount > 1)) return 0
     return Math.min(count, [...this.sessions.values()].every((it) => it.hasQueueFeatures) ? aheadJobsMax : this.options.concurrency)
   }

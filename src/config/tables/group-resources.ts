@@ -25,6 +25,10 @@ export const groupResourcesRows: readonly ConfigKey[] = [
     internal: true,
     does: 'The share group gets no records. Its members can still finish the records that they hold.',
   }),
+  string('odradek.share.rate.limit', null, 'medium', {
+    internal: true,
+    does: 'Most deliveries from one topic to the whole share group in any period, such as `10/1m`, `1000/1d` or `5000/1s`. Retries count too.',
+  }),
   long('odradek.share.retry.backoff.max.ms', 900000, 'medium', {
     valid: atLeast(0),
     internal: true,

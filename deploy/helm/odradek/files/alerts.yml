@@ -246,6 +246,7 @@ groups:
           and (max by (job, namespace, kafka_cluster, group, topic) (min_over_time(odradek_queue_jobs_waiting[10m])) == 0
           or max by (job, namespace, kafka_cluster, group, topic) (changes(odradek_queue_finished_offsets[10m])) > 0))
           unless max by (job, namespace, kafka_cluster, group, topic) (odradek_queue_paused) > 0
+          unless max by (job, namespace, kafka_cluster, group, topic) (odradek_queue_rate_limited) > 0
         for: 10m
         labels: { severity: warning }
         annotations:

@@ -1,5 +1,6 @@
 import * as v from 'valibot'
 import { stallReasons } from '../../../protocol/share-status-fields.ts'
+import { rateLimitRanges, rateLimitText } from '../../../config/queue-rate-limit.ts'
 import { longDurationMsMax, ranges } from '../../../client/arguments/values.ts'
 import { countTopicLoss, recountDeleted } from '../../loss/topic-loss.ts'
 import { createQueue } from '../../queues/create-queue.ts'
@@ -55,9 +56,12 @@ const settings = v.object({
   lockDurationMs: numberOrNull,
   keepFinishedMs: numberOrNull,
 })
+const rateLimit = v.strictObject({ max: integerField(...rateLimitRanges.max), perMs: integerField(...rateLimitRanges.perMs) })
+const rateLimitMeaning = 'All workers together get at most `max` jobs in any period of `perMs`.'
 const queueDetails = v.object({
   ...summary.entries,
   settings,
+  rateLimit: described(v.nullable(rateLimit), rateLimitMeaning),
   members: described(v.array(v.object({ memberId: v.string(), clientId: v.string(), host: v.string() })), 'The workers.'),
   totals: described(
     v.nullable(v.object({ added: v.number(), finished: v.number(), excluded: v.number() })),
@@ -75,6 +79,7 @@ const newQueue = v.strictObject({
   delayMs: duration,
   lockDurationMs: duration,
   keepFinishedMs: duration,
+  rateLimit: v.optional(described(rateLimit, rateLimitMeaning)),
   jobDelays: v.optional(v.boolean()),
   partitions: v.optional(integerField(...ranges.partitionCount)),
   replicationFactor: v.optional(integerField(...ranges.replicationFactor)),
@@ -96,6 +101,7 @@ export type QueuePurge = Shape<typeof queuePurge>
 function createOptions({ name: _name, ...options }: Shape<typeof newQueue>): string[] {
   return Object.entries(options).flatMap(([key, value]) => {
     const flag = key.replace(/Ms$/, '').replace(/[A-Z]/g, (it) => `-${it.toLowerCase()}`)
+    if (typeof value === 'object') return [`--${flag}`, rateLimitText(value)]
     return typeof value === 'boolean' ? `--${value ? '' : 'no-'}${flag}` : [`--${flag}`, String(value)]
   })
 }

@@ -59,6 +59,11 @@ export const shareFamilies = {
     'Offsets that a queue has finished. Unlike the start offset, it grows while an older job is in a back-off.',
     sharePartition,
   ),
+  rateLimited: gauge(
+    'odradek_queue_rate_limited',
+    "1 if the queue's rate limit has kept jobs from a worker in the last 5 s. Absent otherwise.",
+    sharePartition,
+  ),
   movers: gauge('odradek_queue_movers', 'Queues whose delayed jobs this broker moves. Absent without timer topics.'),
   moverErrors: counter('odradek_queue_mover_errors_total', 'Lasting or repeated errors while this broker moves delayed jobs.'),
   paused: gauge('odradek_queue_paused', '1 if the queue is paused. Absent otherwise.', sharePartition),

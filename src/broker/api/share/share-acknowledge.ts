@@ -1,5 +1,6 @@
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { interruptedField, unstartedField } from '../../../protocol/share-returns.ts'
+import { unusedPermitsField } from '../../../protocol/queues/rate-limit-fields.ts'
 import type { Handler } from '../../../network/server/handlers.ts'
 import { closingEpoch } from '../../../coordinators/share/sessions/share-sessions.ts'
 import { withQueueStatus } from './queue-status.ts'
@@ -24,6 +25,10 @@ export function shareAcknowledgeHandler(deps: ShareRequestDeps): Handler<'shareA
     }
     const isUnstarted = unstartedField.read(request) !== null
     const acknowledged = acknowledgeAll(deps, context, session, request, isUnstarted ? 'unstarted' : 'failed')
+    for (const { topicId, partition, offset } of unusedPermitsField.read(request)?.jobs ?? []) {
+      const hosted = deps.hosted.get(topicId, partition)
+      if (hosted !== undefined) shares.loaded(member.groupId, hosted)?.rateGate?.refund(member.memberId, offset)
+    }
     if (epoch === closingEpoch) shares.closeSession(session, isUnstarted ? 'unstarted' : 'closed')
     const hints = leaderHintsFor(deps, context)
     const responses = byTopic(await acknowledged, (it) => ({

@@ -34,7 +34,7 @@ interface Target {
 /** KIP-1206. */
 export const AcquireMode = { BATCH_OPTIMIZED: 0, RECORD_LIMIT: 1 } as const
 
-/** A fetch with a shorter `maxWaitMs` still waits this long for a share-partition's state, which normally takes a few milliseconds. */
+/** A fetch with a shorter `maxWaitMs` still waits this long for a share-partition's state or permits, which normally take a few milliseconds. */
 const preparationWaitMs: Millis = 200
 const movedCodes: ReadonlySet<unknown> = new Set([ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.FENCED_LEADER_EPOCH])
 
@@ -150,7 +150,7 @@ export class ShareFetchOperation implements Sleeper {
 
   private awaitsPreparation(): boolean {
     if (this.deps.clock.mono() >= this.startedAt + preparationWaitMs) return false
-    return this.isTouched || this.targets.some(({ share }) => share?.isPreparing === true)
+    return this.isTouched || this.targets.some(({ share }) => share?.isPreparing === true || share?.rateGate?.permits.areExpected === true)
   }
 
   /** Finds the target's share-partition, or its error. One that was discarded is loaded again. During a restore, it has neither. */
@@ -182,7 +182,9 @@ export class ShareFetchOperation implements Sleeper {
 
   private hasMinBytes(): boolean {
     const minBytes = Math.min(this.request.minBytes, this.bytesMax)
-    return minBytes <= 1 || this.targets.reduce((sum, { share }) => sum + (share?.availableBytes() ?? 0), 0) >= minBytes
+    // A rate limit's permits would expire during the wait.
+    if (minBytes <= 1 || this.targets.some(({ share }) => share?.rateGate)) return true
+    return this.targets.reduce((sum, { share }) => sum + (share?.availableBytes() ?? 0), 0) >= minBytes
   }
 
   /** One pass over the partitions. It awaits only reads from disk. */
@@ -191,9 +193,11 @@ export class ShareFetchOperation implements Sleeper {
     const reader = this.context.connection
     const decompression = new DecompressionBudget()
     const bytesMax = Math.min(this.bytesMax, consumerBytesMax(this.context.connection.responseMemory))
+    // Records whose permits are on their way. Without this count, every partition would request permits for the whole fetch.
+    let expectedRecords = 0
     for (const target of this.targets) {
       const { share } = target
-      const [maxRecords, maxBytes] = [request.maxRecords - this.acquiredRecords, bytesMax - this.heldBytes]
+      const [maxRecords, maxBytes] = [request.maxRecords - this.acquiredRecords - expectedRecords, bytesMax - this.heldBytes]
       if (maxRecords <= 0 || maxBytes <= 0) return
       if (share === null) continue
       if (this.permit?.acquire(Math.min(share.availableBytes(), share.hosted.log.config.maxMessageBytes)) === false) return
@@ -214,6 +218,7 @@ export class ShareFetchOperation implements Sleeper {
         target.share = null
         share.unwatch(this.onTouched)
       }
+      if (share.rateGate?.permits.areExpected === true) expectedRecords += share.rateGate.permits.wanted
       this.acquiredRecords += target.delivery?.recordCount ?? 0
       this.hold(target.delivery?.sizeBytes ?? 0)
     }

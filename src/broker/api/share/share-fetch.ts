@@ -1,6 +1,7 @@
 import { sleep } from '../../../base/time-slices.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { dueTimesField } from '../../../protocol/queues/queue-fields.ts'
+import { queueRateLimitField } from '../../../protocol/queues/rate-limit-fields.ts'
 import { claimResultsField, workerClaimsField } from '../../../protocol/share-claims.ts'
 import { queueFeaturesField } from '../../../protocol/share-returns.ts'
 import type { Handler, RequestContext, RequestOf, ResponseDraftOf } from '../../../network/server/handlers.ts'
@@ -119,7 +120,8 @@ function responseOf(
       ...(delivery?.dueTimes && dueTimesField.write(delivery.dueTimes)),
     }
   })
-  const { recordLockDurationMs: acquisitionLockTimeoutMs, offsetReset } = deps.shares.settingsOf(session.groupId)
+  const { recordLockDurationMs: acquisitionLockTimeoutMs, offsetReset, rateLimit } = deps.shares.settingsOf(session.groupId)
   const features = offsetReset.kind === 'earliest' ? queueFeatures.earliest : queueFeatures.other
-  return { errorCode: ErrorCode.NONE, acquisitionLockTimeoutMs, responses, nodeEndpoints: hints.endpoints(), ...features }
+  const tags = rateLimit === null ? features : queueRateLimitField.write(rateLimit, features)
+  return { errorCode: ErrorCode.NONE, acquisitionLockTimeoutMs, responses, nodeEndpoints: hints.endpoints(), ...tags }
 }

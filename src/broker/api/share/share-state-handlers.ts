@@ -1,6 +1,6 @@
 import type { Uuid } from '../../../base/units.ts'
 import type { Handlers } from '../../../network/server/handlers.ts'
-import type { ShareStateRequest } from '../../../coordinators/share/state/commands.ts'
+import { permitCommandOf, type ShareStateRequest } from '../../../coordinators/share/state/commands.ts'
 import type { SharePartitionKey } from '../../../coordinators/share/state/share-state.ts'
 import { stateVersionOf, stateVersionTag } from '../../../coordinators/share/state/state-version.ts'
 import { finishedRangesOf } from '../../../protocol/finished-ranges.ts'
@@ -47,5 +47,10 @@ export function shareStateHandlers(coordinator: ShareCoordinatorPort) {
       serve(request, (key, write) => ({ api: 'write', key, write: { ...write, version: stateVersionOf(write) } })),
     deleteShareGroupState: (request) => serve(request, (key, entry) => ({ api: 'delete', key, version: stateVersionOf(entry) })),
     readShareGroupStateSummary: (request) => serve(request, (key) => ({ api: 'readSummary', key })),
+    // AcquireSharePermits (20203): see `RateBudget`.
+    acquireSharePermits: async (request) => {
+      const { errorCode, permits } = await coordinator.submit(permitCommandOf(request))
+      return { errorCode, granted: 0, retryMs: 0, ...permits }
+    },
   } satisfies Handlers
 }

@@ -3,6 +3,8 @@
 // @seconds 2
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { describeQueue } from '../../../admin/queues/describe-queue.ts'
+import { deleteQueue, planQueueDeletion } from '../../../admin/queues/delete-queue.ts'
 import { createBackup } from '../../../admin/backup/create.ts'
 import { Repository } from '../../../admin/backup/repository.ts'
 import { planBackupRestore } from '../../../admin/backup/restore-plan.ts'
@@ -126,6 +128,16 @@ test('a group that reads the topic keeps it read-only, and a finished restore ne
   await world.run(commitCopiedOffsets(world.admin(), null, [offsetOf('reader', 2)], {}))
   const { plan, restored, failed } = await restore()
   assert.deepEqual([plan.topics[0]?.state, restored, failed, await committed('reader')], ['restored', [], [], 2])
+})
+
+test('a restored queue has its rate limit', async () => {
+  const { world, store, restore } = await start(1, { 'transaction.state.log.min.isr': '1', 'share.coordinator.state.topic.min.isr': '1' })
+  const [admin, rateLimit] = [world.admin(), { max: 1_000, perMs: 86_400_000 }]
+  await world.run(createQueue(admin, { name: 'jobs', partitions: 1, rateLimit, jobDelays: false }))
+  await world.run(createBackup(admin, store, {}))
+  await world.run(deleteQueue(admin, await world.run(planQueueDeletion(admin, 'jobs'))))
+  assert.deepEqual((await restore({ topics: ['jobs'] })).failed, [])
+  assert.deepEqual((await world.run(describeQueue(admin, 'jobs'))).rateLimit, rateLimit)
 })
 
 test('a cluster restores its own deleted queue, and a live topic whose open transaction then commits', async () => {

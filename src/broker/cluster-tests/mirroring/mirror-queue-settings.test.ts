@@ -19,7 +19,8 @@ import type { ClusterWorld } from '../../../sim/cluster-world.ts'
 import { bootstrapServersOf, startSites } from '../../../sim/scenario/sites.ts'
 
 const syncMs = 3_000
-const queue = { name: 'jobs', attempts: 8, backoffMs: 700, delayMs: 60_000, keepFinishedMs: 5_000, lockDurationMs: 20_000 }
+const rateLimit = { max: 10, perMs: 60_000 }
+const queue = { name: 'jobs', rateLimit, attempts: 8, backoffMs: 700, delayMs: 60_000, keepFinishedMs: 5_000, lockDurationMs: 20_000 }
 const wholeQueue = ['dlq.jobs', 'jobs', 'jobs.timers']
 const coordinators = {
   'transaction.state.log.num.partitions': '1',
@@ -49,7 +50,8 @@ async function sites(properties: Partial<Record<'east' | 'west', Record<string, 
 }
 
 async function settingsOf(site: ClusterWorld) {
-  return (await site.run(describeQueue(site.admin(), 'jobs'))).settings
+  const described = await site.run(describeQueue(site.admin(), 'jobs'))
+  return { ...described.settings, rateLimit: described.rateLimit }
 }
 
 function change(site: ClusterWorld, type: 'topic' | 'group', name: string, value?: string) {
@@ -71,7 +73,7 @@ test('a queue stays whole through a promotion, a failback and a failover that na
   await east.run(failback(east.admin(), plan))
   await east.clock.advance(syncMs)
   assert.deepEqual((await east.run(failover(east.admin(), 'west', { topics }))).topics.toSorted(), wholeQueue)
-  assert.deepEqual(await settingsOf(east), { ...(await settingsOf(west)), lockDurationMs: 30_000, delayMs: 0 })
+  assert.deepEqual(await settingsOf(east), { ...(await settingsOf(west)), lockDurationMs: 30_000, delayMs: 0, rateLimit })
 })
 
 test('a redirect takes the whole queue', async () => {

@@ -810,3 +810,17 @@ test('a claim stores no start offset while its worker waits for the queue', asyn
   await queue.member('1').acquire(workerClaimsField.write({ formerMemberIds: [], claims }, queueQueryField.write({ needsQueue: true })))
   assert.equal(await queue.storedStartOffset(), -1)
 })
+
+test('a rate limit cuts a batch, counts a redelivery, and serves a fetch that does not wait or wants many bytes', async () => {
+  const queue = await Queue.start({ group: { 'odradek.share.rate.limit': '5/10s' } })
+  await queue.produce(
+    buildBatch(
+      { timestamp: written },
+      Array.from({ length: 20 }, () => ({ key: null, value: Buffer.from('job') })),
+    ),
+  )
+  const member = queue.member('a')
+  assert.equal(await member.acquire({ maxWaitMs: 0 }), '0-4:1')
+  assert.equal(await member.acquire({ maxWaitMs: 9_000 }, [range(0, 4, AcknowledgeType.RELEASE)]), '')
+  assert.equal((await member.fetch({ maxWaitMs: 2_000, minBytes: 1_000_000 })).values.length, 5)
+})

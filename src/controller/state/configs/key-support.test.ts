@@ -70,3 +70,12 @@ test('a pause and a timer topic need the support of every broker, and a resume d
   controller.register(3)
   assert.equal(alter(controller, ResourceType.GROUP, pausedKey, null), ErrorCode.NONE)
 })
+
+test('a rate limit needs brokers that apply it, and its removal does not', () => {
+  const controller = new TestController()
+  const set = (value: string | null) => alter(controller, ResourceType.GROUP, 'odradek.share.rate.limit', value)
+  controller.register(1, { features: [queueControlFeature] })
+  assert.equal(set('10/1m'), ErrorCode.NONE)
+  controller.register(2, { features: [{ ...queueControlFeature, maxSupportedVersion: 1 }] })
+  assert.deepEqual([set('20/1m'), set(null)], [ErrorCode.INVALID_CONFIG, ErrorCode.NONE])
+})

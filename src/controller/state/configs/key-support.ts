@@ -1,5 +1,6 @@
 import type { BrokerImage } from '../../../metadata/brokers-image.ts'
 import { type ConfigResource, ResourceType } from '../../../metadata/configs-image.ts'
+import { rateLimitKey } from '../../../config/queue-rate-limit.ts'
 import { isOdradekBroker } from '../../../metadata/session-times.ts'
 import { lacksQueueControl, runsTimers, SHARE_VERSION } from '../../../metadata/supported-features.ts'
 import { done, type Outcome, refused } from '../outcome.ts'
@@ -14,11 +15,11 @@ const deadLetterShareVersion = 2
 export function unsupportedKeyRefusal(state: ControllerState, { type }: ConfigResource, name: string, value: string | null): Outcome {
   if (value === null || type === ResourceType.BROKER) return done
   if (name === timersKey || name === pausedKey) return queueControlRefusal(state, name)
-  if (name === timersPendingKey) return queueControlRefusal(state, name, (it) => !runsTimers(it))
+  if (name === timersPendingKey || name === rateLimitKey) return queueControlRefusal(state, name, (it) => !runsTimers(it))
   return name.startsWith(deadLetterPrefix) ? deadLetterRefusal(state, name) : done
 }
 
-/** Another broker would deliver the jobs of a paused queue, or repeat delayed jobs by letting the movers' offsets expire. */
+/** Another broker would ignore a pause or a rate limit, or repeat delayed jobs by letting the movers' offsets expire. */
 function queueControlRefusal(
   { image }: ControllerState,
   name: string,

@@ -1,5 +1,6 @@
 import type { Prng } from '../../../base/prng.ts'
 import type { Offset, Uuid } from '../../../base/units.ts'
+import type { QueueRateLimit } from '../../../config/queue-rate-limit.ts'
 import type { ShareStateCommand, ShareStateReply } from './commands.ts'
 import { decodeShareStateRecord, encodeShareStateRecord, type ShareStateRecord } from './records.ts'
 import { type ShareStateDeps, ShareStateMachine } from './share-state-machine.ts'
@@ -48,6 +49,7 @@ export class Shard {
   log: ShareStateRecord[] = []
   readonly topics = new Map<Uuid, number>([[topicId, 2]])
   time = 1_000
+  rateLimit: QueueRateLimit | null = null
   batchBytesMax = 1_000_000
   private endOffset: Offset = 0
   private readonly deps: ShareStateDeps
@@ -60,6 +62,8 @@ export class Shard {
       coldSnapshotRecords: 20,
       batchBytesMax: () => this.batchBytesMax,
       wallTime: () => this.time,
+      monoTime: () => this.time,
+      rateLimitOf: () => this.rateLimit,
       partitionCount: (id) => this.topics.get(id) ?? 0,
       leaderEpoch: () => -1,
     }
@@ -70,7 +74,7 @@ export class Shard {
     this.machine.expectOffset(this.endOffset)
     const { records, replies } = this.machine.decide(0, 1, command)
     this.append(records)
-    while (this.machine.wakeAt() === 0) {
+    while (this.machine.wakeAt() <= this.time) {
       this.machine.expectOffset(this.endOffset)
       this.append(this.machine.wake().records)
     }

@@ -1,5 +1,6 @@
 import { bisect, sum } from '../../../base/lists.ts'
 import type { Decision, Ticket } from '../../../base/machine.ts'
+import type { QueueRateLimit } from '../../../config/queue-rate-limit.ts'
 import {
   type Epoch,
   type Millis,
@@ -13,8 +14,16 @@ import {
 } from '../../../base/units.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { HostedStateMachine } from '../../../base/state-machine/state-machine-host.ts'
-import { failureReply, type ShareStateCommand, type ShareStateReply, type ShareStateRequest, successReply } from './commands.ts'
+import {
+  failureReply,
+  type PermitCommand,
+  type ShareStateCommand,
+  type ShareStateReply,
+  type ShareStateRequest,
+  successReply,
+} from './commands.ts'
 import { finishedBatchOf } from './finished-batches.ts'
+import { RateBudget, rateBudgetBytesMax, rateBudgetField, type StoredBudget, withBudgetOf } from './rate-budget.ts'
 import { type ShareSnapshot, type ShareStateChange, type ShareStateRecord, shareStateRecordBytesMax, type ShareUpdate } from './records.ts'
 import { coordinatorKeyOf, type SharePartitionKey, type StateBatch, type StateInitialization, type StateWrite } from './share-state.ts'
 import { combineBatches, normalizeBatches } from './state-batches.ts'
@@ -31,6 +40,8 @@ export interface ShareStateDeps {
   /** `max.message.bytes` of `__share_group_state`. */
   batchBytesMax(): number
   wallTime(): Timestamp
+  monoTime(): Millis
+  rateLimitOf(groupId: string): QueueRateLimit | null
   /** 0 if the topic does not exist. */
   partitionCount(topicId: Uuid): number
   /** The partition's current leader epoch, or -1. */
@@ -86,6 +97,8 @@ export class ShareStateMachine implements HostedStateMachine<ShareStateCommand, 
   private readonly deps: ShareStateDeps
   /** By coordinator key. */
   private readonly entries = new Map<string, Entry>()
+  /** By coordinator key, for the entries whose state has a budget. */
+  private readonly budgets = new Map<string, RateBudget>()
   /** The number of entries by topic id. */
   private readonly topics = new Map<Uuid, number>()
   /** The coordinator keys that `wake` deletes if their topic is gone, or else snapshots if they are cold. */
@@ -129,14 +142,24 @@ export class ShareStateMachine implements HostedStateMachine<ShareStateCommand, 
       if (entry === undefined) this.countTopic(key.topicId, 1)
       this.entries.set(id, { key, state: replaced(entry?.state, value), snapshotOffset: batchOffset, updatesSinceSnapshot: 0 })
     }
+    const stored = record.value && rateBudgetField.read(record.value)
+    if (stored !== null) {
+      const budget = this.budgets.get(id) ?? new RateBudget()
+      budget.replay(stored, this.deps.rateLimitOf(key.groupId), this.deps.monoTime())
+      this.budgets.set(id, budget)
+    } else if (record.type === 'snapshot') this.budgets.delete(id)
   }
 
   wakeAt(): Millis {
-    return this.backlog.size > 0 ? 0 : NEVER
+    let at = this.backlog.size > 0 ? 0 : NEVER
+    for (const { checkpointAt } of this.budgets.values()) at = Math.min(at, checkpointAt)
+    return at
   }
 
-  /** Writes one batch of the backlog. */
+  /** Writes one budget's checkpoint, or else one batch of the backlog. */
   wake(): Decision<ShareStateRecord, ShareStateReply> {
+    const checkpoint = this.dueCheckpoint()
+    if (checkpoint !== null) return { records: [{ ...checkpoint, batchOffset: this.nextOffset }], replies: [] }
     const records: ShareStateRecord[] = []
     let bytesLeft = this.recordBytesMax()
     for (const id of this.backlog) {
@@ -144,6 +167,7 @@ export class ShareStateMachine implements HostedStateMachine<ShareStateCommand, 
       if (change !== null) {
         bytesLeft -= shareStateRecordBytesMax(change.key, change.value?.stateBatches.length ?? 0)
         if (logEpochsOf(change.value ?? {}) !== undefined) bytesLeft -= logEpochsBytesMax
+        bytesLeft -= this.budgetBytesOf(change.key)
         if (bytesLeft < 0 && records.length > 0) break
         records.push({ ...change, batchOffset: this.nextOffset })
       }
@@ -154,6 +178,11 @@ export class ShareStateMachine implements HostedStateMachine<ShareStateCommand, 
 
   private outcomeOf(command: ShareStateCommand): Outcome {
     switch (command.api) {
+      case 'acquirePermits':
+        return this.acquirePermits(command)
+      case 'skipTime':
+        for (const budget of this.budgets.values()) budget.skipTime(command.ms)
+        return { reply: successReply }
       case 'removeDeletedTopics':
         return this.addToBacklog((entry) => this.isTopicDeleted(entry))
       case 'snapshotColdPartitions':
@@ -194,6 +223,38 @@ export class ShareStateMachine implements HostedStateMachine<ShareStateCommand, 
     }
   }
 
+  private acquirePermits({ key, request }: PermitCommand): Outcome {
+    const id = coordinatorKeyOf(key)
+    const entry = this.entries.get(id)
+    if (entry === undefined) return uninitialized('Write')
+    if (request.partition < 0 || !this.exists(request)) return unknownPartition
+    if (request.grantId <= 0 || request.closed.some((it) => it.grantId <= 0 || it.used < 0 || it.idleMs < 0))
+      return refusal(ErrorCode.INVALID_REQUEST, 'A grant id, a count or a time is out of range.')
+    const budget = this.budgets.get(id) ?? new RateBudget()
+    const { stored, ...permits } = budget.decide(request, this.deps.rateLimitOf(key.groupId), this.deps.monoTime())
+    return { reply: { ...successReply, permits }, ...(stored && { change: this.budgetChangeOf(entry, stored) }) }
+  }
+
+  private dueCheckpoint(): ShareStateChange | null {
+    const now = this.deps.monoTime()
+    for (const [id, budget] of this.budgets) {
+      const entry = budget.checkpointAt <= now ? this.entries.get(id) : undefined
+      if (entry !== undefined) return this.budgetChangeOf(entry, budget.checkpoint(this.deps.rateLimitOf(entry.key.groupId), now))
+    }
+    return null
+  }
+
+  /** For Kafka and earlier releases, which skip the field, the record changes nothing. */
+  private budgetChangeOf(entry: Entry, budget: StoredBudget): ShareStateChange {
+    const { snapshotEpoch, leaderEpoch, startOffset, deliveryCompleteCount } = entry.state
+    const unchanged = { snapshotEpoch, leaderEpoch, startOffset, deliveryCompleteCount, stateBatches: [] }
+    return this.changeOf(entry, { ...unchanged, ...rateBudgetField.write(budget) })
+  }
+
+  private budgetBytesOf(key: SharePartitionKey): number {
+    return this.budgets.size > 0 && this.budgets.has(coordinatorKeyOf(key)) ? rateBudgetBytesMax : 0
+  }
+
   private initialize(key: SharePartitionKey, old: ShareSnapshot | undefined, request: StateInitialization): Outcome {
     const { stateEpoch, startOffset, version } = request
     const order = old === undefined ? null : orderOf(version, old)
@@ -224,7 +285,7 @@ export class ShareStateMachine implements HostedStateMachine<ShareStateCommand, 
       createTimestamp: now,
       writeTimestamp: now,
       stateBatches,
-      ...logEpochsTag(request.logEpochs ?? logEpochsOf(old ?? {}), stateVersionTag(version)),
+      ...logEpochsTag(request.logEpochs ?? logEpochsOf(old ?? {}), withBudgetOf(old ?? {}, stateVersionTag(version))),
     })
     return { reply: successReply, change: this.snapshotOf(key, value) }
   }
@@ -268,7 +329,8 @@ export class ShareStateMachine implements HostedStateMachine<ShareStateCommand, 
   }
 
   private fits({ key, state }: Entry, update: ShareUpdate): boolean {
-    const fits = (batchCount: number): boolean => shareStateRecordBytesMax(key, batchCount) <= this.recordBytesMax()
+    const fits = (batchCount: number): boolean =>
+      shareStateRecordBytesMax(key, batchCount) + this.budgetBytesOf(key) <= this.recordBytesMax()
     // Each batch adds at most two boundaries. The bound spares ordinary writes a second combination.
     if (fits(2 * (state.stateBatches.length + update.stateBatches.length))) return true
     return fits(update.stateBatches.length) && fits(updated(state, update).stateBatches.length)
@@ -283,7 +345,8 @@ export class ShareStateMachine implements HostedStateMachine<ShareStateCommand, 
 
   /** A state at the size limit loses its log epochs, which can only cost repeats after an unclean election. */
   private snapshotOf(key: SharePartitionKey, value: ShareSnapshot): ShareStateChange {
-    const isFull = shareStateRecordBytesMax(key, value.stateBatches.length) + logEpochsBytesMax > this.recordBytesMax()
+    const isFull =
+      shareStateRecordBytesMax(key, value.stateBatches.length) + logEpochsBytesMax + this.budgetBytesOf(key) > this.recordBytesMax()
     return { type: 'snapshot', key, value: isFull && logEpochsOf(value) !== undefined ? { ...value, ...logEpochsTag([], value) } : value }
   }
 
@@ -335,7 +398,7 @@ function updated(state: ShareSnapshot, update: ShareUpdate): ShareSnapshot {
   const startOffset = update.startOffset === NO_OFFSET ? state.startOffset : update.startOffset
   return {
     ...state,
-    ...logEpochsTag(logEpochsOf(update), state),
+    ...logEpochsTag(logEpochsOf(update), withBudgetOf(update, state)),
     leaderEpoch: Math.max(state.leaderEpoch, update.leaderEpoch),
     startOffset,
     deliveryCompleteCount: update.deliveryCompleteCount,
