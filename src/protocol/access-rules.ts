@@ -64,6 +64,12 @@ export function conditional(operation: Operation, resource: Resource, usage: str
   return { scope: 'conditional', operation, resource, usage }
 }
 
+export const enablesTimers = conditional(
+  'ALTER_CONFIGS',
+  'Topic',
+  "In addition, on a queue's topic, to give it timers. WRITE, CREATE while it is missing, or ALTER on the cluster also suffices.",
+)
+
 export const onTransactionalId: RequestRule<'transactionalId'> = {
   scope: 'request',
   operation: 'WRITE',

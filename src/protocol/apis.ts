@@ -1,4 +1,4 @@
-import { conditional, onCluster, onConfigs, onEach, onGroup } from './access-rules.ts'
+import { conditional, enablesTimers, onCluster, onConfigs, onEach, onGroup } from './access-rules.ts'
 import { api, type Api, controllerApi, coordinatorApi, leaderApi, type ListenerKind, openApi, type Route } from './api-row.ts'
 import { acquireSharePermitsRequest, acquireSharePermitsResponse } from './messages/acquire-share-permits.ts'
 import { clientApis } from './client-apis.ts'
@@ -143,6 +143,7 @@ export const apis = {
     restore: conditional('ALTER', 'Cluster', 'In addition, for `topic restore`.'),
     replace: conditional('DELETE', 'Topic', 'In addition, for `topic restore --keep-as` or `--replace`.'),
     rename: conditional('READ', 'Topic', "In addition, on a tiered topic's first name, to restore it under another."),
+    enablesTimers,
     checkRestore: conditional('CLUSTER_ACTION', 'Cluster', 'Instead, to check or cancel a restore, which only brokers do.'),
   }),
   deleteTopics: controllerApi(deleteTopicsRequest, deleteTopicsResponse, 'forwarded', {
@@ -168,7 +169,7 @@ export const apis = {
   createAcls: api(createAclsRequest, createAclsResponse, 'forwarded', altersCluster),
   deleteAcls: api(deleteAclsRequest, deleteAclsResponse, 'forwarded', altersCluster),
   describeConfigs: clientApis.describeConfigs,
-  alterConfigs: api(alterConfigsRequest, alterConfigsResponse, 'forwarded', onConfigs('ALTER_CONFIGS')),
+  alterConfigs: api(alterConfigsRequest, alterConfigsResponse, 'forwarded', { ...onConfigs('ALTER_CONFIGS'), enablesTimers }),
   alterReplicaLogDirs: api(alterReplicaLogDirsRequest, alterReplicaLogDirsResponse, 'broker', {
     cluster: onCluster('ALTER'),
     restore: conditional('DESCRIBE', 'Topic', "In addition, on a deleted topic's name, for `topic restore`."),

@@ -1,4 +1,4 @@
-import { conditional, onConfigs, onEach, onGroup, onTransactionalId } from './access-rules.ts'
+import { conditional, enablesTimers, onConfigs, onEach, onGroup, onTransactionalId } from './access-rules.ts'
 import { api, coordinatorApi, leaderApi, openApi } from './api-row.ts'
 import { addOffsetsToTxnRequest, addOffsetsToTxnResponse } from './messages/add-offsets-to-txn.ts'
 import { addPartitionsToTxnRequest, addPartitionsToTxnResponse } from './messages/add-partitions-to-txn.ts'
@@ -105,6 +105,7 @@ export const clientApis = {
       'Cluster',
       'On a controller listener, for a broker logger resource, instead of the rule above.',
     ),
+    enablesTimers,
   }),
   describeCluster: api(describeClusterRequest, describeClusterResponse, 'both', {
     operations: conditional('DESCRIBE', 'Cluster', 'To see the authorized operations. A broker returns the rest to every client.'),

@@ -19,14 +19,19 @@ import { setQueuePaused } from '../../../admin/queues/pause-queue.ts'
 import { purgeQueue } from '../../../admin/queues/purge-queue.ts'
 import { discardDeadJobs, retryQueue } from '../../../admin/queues/retry-queue.ts'
 import { planDeletion } from '../../../admin/records/delete-records.ts'
-import { deleteTopic } from '../../../admin/topic-changes.ts'
+import { createTopic, deleteTopic } from '../../../admin/topic-changes.ts'
 import { describeTopic, listTopics } from '../../../admin/topics.ts'
 import { openClient } from '../../../client/client.ts'
 import { RejectJob } from '../../../client/worker/reject-job.ts'
 import { RetryJob } from '../../../client/worker/retry-job.ts'
 import { interBrokerSecurity } from '../../../config/node-security.ts'
+import { ResourceType } from '../../../metadata/configs-image.ts'
 import { AdminClient } from '../../../network/client/admin-client.ts'
+import { alterConfigs } from '../../../network/client/configs.ts'
 import { CLUSTER_NAME } from '../../../network/security/acls/acl.ts'
+import { apis } from '../../../protocol/apis.ts'
+import { errorName } from '../../../protocol/errors.ts'
+import { timersKey, timersPendingKey } from '../../../protocol/queues/job-timers.ts'
 import { bootstrapServersOf, Sites } from '../../../sim/scenario/sites.ts'
 import { singleBrokerProperties } from '../../../sim/single-broker.ts'
 
@@ -86,13 +91,14 @@ test('delayed and retried jobs run with the ACLs of a producer and a consumer', 
   const runs: string[] = []
   worker.work(name, ({ value, attempt }) => {
     if (String(value) === 'bad') throw new RejectJob('bad')
-    if (runs.push(`${value} ${attempt}`) < 3) throw new RetryJob({ after: '1s' })
+    if (runs.push(`${String(value)} ${attempt}`) < 3) throw new RetryJob({ after: '1s' })
   })
   await run(sender.send(name, [{ value: 'later', delay: '1s' }, ...[0, 1, 2].map((partition) => ({ value: 'bad', partition }))]))
   await world.until(() => runs.length === 3, 30_000)
   assert.deepEqual(runs, ['later 1', 'later 1', 'later 1'])
   assert.equal((await run(describeQueue(owner, name))).dead, 3)
-  assert.deepEqual([...errors.filter((it) => it !== 'JOB_REJECTED'), ...denials.filter((it) => /User:(broker|sender)|timers/.test(it))], [])
+  assert.deepEqual(new Set(errors), new Set(['JOB_REJECTED', 'JOB_DEAD']))
+  assert.doesNotMatch(denials.join('\n'), /User:(broker|sender)|timers/)
 })
 
 test("the queue's owner can run every command, and a worker can neither skip nor add jobs", async () => {
@@ -143,6 +149,29 @@ test('a backup and a switch of sites take the parts of the queue that their user
   await world.clock.advance(3_000)
   assert.deepEqual((await run(promote(west.admin(), 'east', { topics: [name] }))).topics.toSorted(), ['dlq.jobs', 'jobs', 'jobs.timers'])
   assert.equal((await run(describeQueue(west.admin(), name))).delayed, 1)
+})
+
+test('only a user who may change a topic can give it timers, whose records the brokers write to it', async () => {
+  const { run, root, adminOf, grant } = await start()
+  await run(createTopic(root, { name }))
+  await grant('worker', { queues: ['jobs.timers'], resources: [{ resourceType: 'GROUP', resourceName: '*' }] })
+  await grant('worker', { ...cluster, operations: ['CREATE'] })
+  const [worker, denied, configs] = [adminOf('worker'), { code: 'TOPIC_AUTHORIZATION_FAILED' }, [{ name: timersKey, value: '1' }]]
+  await assert.rejects(run(createTopic(worker, { name: 'jobs.timers', configs })), denied)
+  await run(createTopic(worker, { name: 'jobs.timers' }))
+  const resources = [{ resourceType: ResourceType.TOPIC, resourceName: 'jobs.timers', configs }]
+  const { responses } = await run(worker.toAny(apis.alterConfigs, { resources, validateOnly: false }))
+  assert.deepEqual(
+    responses.map((it) => errorName(it.errorCode)),
+    [denied.code],
+  )
+  const changes = [
+    { type: 'group', name, changes: [{ name: timersPendingKey, value: 'true', operation: 'set' }] },
+    { type: 'topic', name: 'jobs.timers', changes: [{ name: timersKey, value: '1', operation: 'set' }] },
+  ] as const
+  for (const change of changes) await assert.rejects(run(alterConfigs(worker, [change])), denied)
+  await grant('worker', { roles: ['producer'] })
+  await run(alterConfigs(worker, changes))
 })
 
 test('a list names the queue of a part only if the queue exists and the user may describe it', async () => {

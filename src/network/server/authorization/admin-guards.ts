@@ -8,7 +8,8 @@ import { checkRestoreField, openRestoreField, restoreTopicField } from '../../..
 import type { RequestOf } from '../handlers.ts'
 import type { Access } from './access.ts'
 import { type Denial, denialOf } from './denials.ts'
-import { type EntryCheck, type Guard, type Guards, mapOutcome } from './guard.ts'
+import { type EntryCheck, type Guard, type GuardedCall, type Guards, mapOutcome } from './guard.ts'
+import { type NewConfigs, timersDenial } from './timers-guard.ts'
 
 interface Named {
   readonly name: string
@@ -17,6 +18,10 @@ interface Named {
 interface ConfigResource {
   readonly resourceType: number
   readonly resourceName: string
+}
+
+interface ConfigChange extends ConfigResource {
+  readonly configs: NewConfigs
 }
 
 type ConfigRules = typeof apis.describeConfigs.rules
@@ -40,7 +45,7 @@ const createTopics: Guard<'createTopics'> = (request, call) => {
     if (folder !== null && folder.topic !== name && !access.authorize(rename, folder.topic)) return denialOf.Topic
     if (restored !== null && restored.replacedTopicId !== NO_UUID && !access.authorize(replace, name)) return denialOf.Topic
     return mayCreateAny || repeated.has(name) || name === metadataTopic || access.authorize(topic, name)
-      ? null
+      ? timersDenial(access, call.node.image(), { type: ResourceType.TOPIC, name }, entry.configs)
       : { ...denialOf.Topic, errorMessage: 'Authorization failed.' }
   })
   if (context.apiVersion < firstCreateTopicsWithConfigs) return outcome
@@ -97,6 +102,11 @@ function configCheck(access: Access, { topic, group, cluster }: ConfigRules): En
   }
 }
 
+function changeCheck({ access, node }: Pick<GuardedCall, 'access' | 'node'>, rules: ConfigRules): EntryCheck<ConfigChange> {
+  const check = configCheck(access, rules)
+  return (it) => check(it) ?? timersDenial(access, node.image(), { type: it.resourceType, name: it.resourceName }, it.configs)
+}
+
 function brokerConfigCheck(access: Access, rules: ConfigRules): EntryCheck<ConfigResource> {
   const check = configCheck(access, rules)
   return (resource) => (resource.resourceType === ResourceType.BROKER || isLogger(resource) ? check(resource) : null)
@@ -108,9 +118,9 @@ function isLogger({ resourceType }: ConfigResource): boolean {
 
 const incrementalAlterConfigs: Guard<'incrementalAlterConfigs'> = (request, call) => {
   const { rules } = apis.incrementalAlterConfigs
-  const check = configCheck(call.access, rules)
+  const check = changeCheck(call, rules)
   const checkLogger = (): Denial | null => (call.access.authorize(rules.controllerLoggers) ? null : denialOf.Cluster)
-  return call.filterEntries<ConfigResource>(request, (resource) => (isLogger(resource) ? checkLogger() : check(resource)), 'first')
+  return call.filterEntries<ConfigChange>(request, (resource) => (isLogger(resource) ? checkLogger() : check(resource)), 'first')
 }
 
 /** The conditional rules of the admin APIs (ControllerApis, ConfigHelper). */
@@ -123,7 +133,7 @@ export const adminGuards: Guards = {
   createPartitions,
   deleteTopics,
   describeConfigs: (request, call) => call.filterEntries(request, configCheck(call.access, apis.describeConfigs.rules)),
-  alterConfigs: (request, call) => call.filterEntries(request, configCheck(call.access, apis.alterConfigs.rules), 'first'),
+  alterConfigs: (request, call) => call.filterEntries(request, changeCheck(call, apis.alterConfigs.rules), 'first'),
   incrementalAlterConfigs,
   describeCluster: (request, call) => {
     const { operations, controller } = apis.describeCluster.rules
