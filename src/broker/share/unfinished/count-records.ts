@@ -1,7 +1,8 @@
 // Counts the records of a log that a share group has not finished.
+import { clipped, complement, offsetCount, type OffsetRange } from '../../../base/offset-ranges.ts'
 import { type Clock, DiskError } from '../../../base/ports.ts'
 import type { Millis, Offset, Timestamp } from '../../../base/units.ts'
-import { type OffsetRange, RecordState } from '../../../coordinators/share/partition/types.ts'
+import { RecordState } from '../../../coordinators/share/partition/types.ts'
 import type { StateBatch } from '../../../coordinators/share/state/share-state.ts'
 import { isOnlyRemote, offsetForTimestamp, readBatch } from '../../../log/both-tiers.ts'
 import { CorruptLogError, RemoteTimeoutError, RemoteUnreadableError } from '../../../log/outcomes.ts'
@@ -38,27 +39,10 @@ export function isReadFailure(error: unknown): boolean {
   return [DiskError, CorruptLogError, RemoteTimeoutError, RemoteUnreadableError].some((type) => error instanceof type)
 }
 
-export function offsetCount(ranges: readonly OffsetRange[]): number {
-  return ranges.reduce((sum, it) => sum + it.lastOffset - it.firstOffset + 1, 0)
-}
-
-/** The parts of the ranges from `start` to before `end`. */
-export function clipped(ranges: readonly OffsetRange[], start: Offset, end: Offset): OffsetRange[] {
-  return ranges
-    .map((it) => ({ firstOffset: Math.max(it.firstOffset, start), lastOffset: Math.min(it.lastOffset, end - 1) }))
-    .filter((it) => it.firstOffset <= it.lastOffset)
-}
-
 /** The offsets from the start offset on that are neither accepted nor archived. The last range has no end. */
 export function unfinishedRanges(startOffset: Offset, stateBatches: readonly StateBatch[]): OffsetRange[] {
-  const ranges: OffsetRange[] = []
-  let firstOffset = startOffset
-  for (const batch of stateBatches) {
-    if (batch.deliveryState !== RecordState.ACKNOWLEDGED && batch.deliveryState !== RecordState.ARCHIVED) continue
-    if (batch.firstOffset > firstOffset) ranges.push({ firstOffset, lastOffset: batch.firstOffset - 1 })
-    firstOffset = Math.max(firstOffset, batch.lastOffset + 1)
-  }
-  return [...ranges, { firstOffset, lastOffset: Infinity }]
+  const finished = stateBatches.filter((it) => it.deliveryState === RecordState.ACKNOWLEDGED || it.deliveryState === RecordState.ARCHIVED)
+  return complement(finished, startOffset, Infinity)
 }
 
 /** Leaves out markers, aborted or undecided records and compacted offsets. The ranges are sorted. Rejects as a read of either tier does. */

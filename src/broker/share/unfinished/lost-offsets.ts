@@ -2,11 +2,11 @@ import { limiterPerKind } from '../../../base/log-rate-limiter.ts'
 import { quoted } from '../../../base/log-text.ts'
 import { shareFamilies } from '../../../base/metrics/families/share-groups.ts'
 import { labels, type MetricWriter } from '../../../base/metrics/writer.ts'
+import { clipped, offsetCount } from '../../../base/offset-ranges.ts'
 import type { Clock, Log } from '../../../base/ports.ts'
 import type { Millis, Offset } from '../../../base/units.ts'
 import type { OffsetRange } from '../../../coordinators/share/partition/types.ts'
 import type { HostedPartition } from '../../replicas/hosted-partition.ts'
-import { clipped, offsetCount } from './count-records.ts'
 
 interface Loss {
   count: number

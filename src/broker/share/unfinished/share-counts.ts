@@ -1,9 +1,10 @@
+import { complement, offsetCount } from '../../../base/offset-ranges.ts'
 import type { Clock } from '../../../base/ports.ts'
 import type { Offset, Timestamp } from '../../../base/units.ts'
 import type { TopicSettingsCache } from '../../metadata/topic-settings.ts'
 import type { HostedPartition } from '../../replicas/hosted-partition.ts'
 import type { SharePartitionManager } from '../share-partition-manager.ts'
-import { clipped, countRecords, offsetCount, type RecordCounts, unfinishedRanges } from './count-records.ts'
+import { countRecords, type RecordCounts } from './count-records.ts'
 import type { Progress, ShareProgress } from './share-progress.ts'
 
 interface ShareCountsDeps {
@@ -115,6 +116,6 @@ export class ShareCounts {
   }
 
   private between(hosted: HostedPartition, start: Offset, end: Offset, bytesMax: number): Promise<RecordCounts> {
-    return countRecords(hosted, clipped(unfinishedRanges(start, []), start, end), { clock: this.deps.clock, readCommitted: true, bytesMax })
+    return countRecords(hosted, complement([], start, end), { clock: this.deps.clock, readCommitted: true, bytesMax })
   }
 }

@@ -1,4 +1,5 @@
 /** The inputs and effects of a SharePartition. Offset ranges are inclusive, as on the wire. */
+import type { OffsetRange } from '../../../base/offset-ranges.ts'
 import type { ErrorCode } from '../../../protocol/errors.ts'
 import type { StateBatch } from '../state/share-state.ts'
 
@@ -8,10 +9,7 @@ export const RecordState = { AVAILABLE: 0, ACQUIRED: 1, ACKNOWLEDGED: 2, ARCHIVI
 /** Kafka's AcknowledgeType ids. A client sends GAP for an acquired offset that holds no record, or a control record. */
 export const AcknowledgeType = { GAP: 0, ACCEPT: 1, RELEASE: 2, REJECT: 3, RENEW: 4 } as const
 
-export interface OffsetRange {
-  readonly firstOffset: number
-  readonly lastOffset: number
-}
+export type { OffsetRange }
 
 export interface AcquiredRecords extends OffsetRange {
   readonly deliveryCount: number
