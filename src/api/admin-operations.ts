@@ -17,6 +17,7 @@ import { deleteQueue as deletePlannedQueue, planQueueDeletion } from '../admin/q
 import { describeQueue as describeNamedQueue } from '../admin/queues/describe-queue.ts'
 import { setQueuePaused } from '../admin/queues/pause-queue.ts'
 import { countPurge, purgeQueue as purgeNamedQueue } from '../admin/queues/purge-queue.ts'
+import type { DeadSelection } from '../admin/queues/dead-letter.ts'
 import { countSelectedJobs, discardLoss, listDeadJobs as listSelectedJobs } from '../admin/queues/list-dead-jobs.ts'
 import { findQueue } from '../admin/queues/queue.ts'
 import { discardDeadJobs as discardSelectedJobs, retryQueue as retryNamedQueue } from '../admin/queues/retry-queue.ts'
@@ -30,7 +31,6 @@ import { check } from '../client/arguments/library-checks.ts'
 import type {
   CreatedQueue,
   DeadJobPage,
-  DeadJobSelection,
   QueueDescription,
   RetriedQueue,
   DrainResult,
@@ -44,6 +44,8 @@ import type {
 
 export { listGroups } from '../admin/groups/list-groups.ts'
 export { listQueues } from '../admin/queues/describe-queue.ts'
+import { withClusterDecoder } from '../admin/schema-registry/cluster-decoder.ts'
+import type { RecordDecoder } from '../client/records/decoded-record.ts'
 
 export async function health(client: AdminClient): Promise<Health> {
   return evaluateHealth(await readFullHealthState(client))
@@ -131,31 +133,38 @@ export async function createQueue(client: AdminClient, name: unknown, options?: 
 }
 
 export async function listDeadJobs(client: AdminClient, name: unknown, options?: unknown): Promise<DeadJobPage> {
-  const { limit, cursor, ...selection } = check.options('the options of listDeadJobs', options, ['ids', 'match', 'limit', 'cursor'])
-  return listSelectedJobs(client, check.string('name', name), {
-    selection: selection.ids === undefined && selection.match === undefined ? 'all' : selectionOf(selection),
-    limit: limit === undefined ? undefined : check.integer('options.limit', limit, 1, Number.MAX_SAFE_INTEGER),
-    cursor: cursor === undefined || cursor === null ? undefined : check.string('options.cursor', cursor),
-  })
+  const names = ['ids', 'match', 'limit', 'cursor', 'decode'] as const
+  const { limit, cursor, decode, ...selection } = check.options('the options of listDeadJobs', options, names)
+  return withClusterDecoder(client, (decoder) =>
+    listSelectedJobs(client, check.string('name', name), {
+      selection: selection.ids === undefined && selection.match === undefined ? 'all' : selectionOf(selection, decoder),
+      limit: limit === undefined ? undefined : check.integer('options.limit', limit, 1, Number.MAX_SAFE_INTEGER),
+      cursor: cursor === undefined || cursor === null ? undefined : check.string('options.cursor', cursor),
+      decoder: check.flag('options.decode', decode) === true ? decoder : undefined,
+    }),
+  )
 }
 
 export async function retryQueue(client: AdminClient, name: unknown, selection: unknown = 'all'): Promise<RetriedQueue> {
   // `names.map(admin.retryQueue)` passes an index.
-  return retryNamedQueue(client, check.string('name', name), { selection: typeof selection === 'number' ? 'all' : selectionOf(selection) })
+  const selected = typeof selection === 'number' ? 'all' : selection
+  return withClusterDecoder(client, (it) => retryNamedQueue(client, check.string('name', name), { selection: selectionOf(selected, it) }))
 }
 
 export async function discardDeadJobs(client: AdminClient, name: unknown, selection: unknown, options?: unknown): Promise<RecordLoss> {
-  const [selected, dryRun] = [selectionOf(selection), dryRunOf('discardDeadJobs', options)]
-  const queue = await findQueue(client, check.string('name', name))
-  if (dryRun === true) return discardLoss(queue, await countSelectedJobs(client, queue, selected))
-  return discardLoss(queue, (await discardSelectedJobs(client, queue.name, selected)).discarded)
+  return withClusterDecoder(client, async (decoder) => {
+    const [selected, dryRun] = [selectionOf(selection, decoder), dryRunOf('discardDeadJobs', options)]
+    const queue = await findQueue(client, check.string('name', name))
+    if (dryRun === true) return discardLoss(queue, await countSelectedJobs(client, queue, selected))
+    return discardLoss(queue, (await discardSelectedJobs(client, queue.name, selected)).discarded)
+  })
 }
 
-function selectionOf(selection: unknown): DeadJobSelection {
+function selectionOf(selection: unknown, decoder: RecordDecoder): DeadSelection {
   if (selection === 'all') return selection
   const { ids, match } = check.options('the selection', selection, ['ids', 'match'])
   if (Array.isArray(ids) && match === undefined) return { ids: ids.map((it) => check.string('each id', it)) }
-  if (ids === undefined && typeof match === 'string' && match !== '') return { match }
+  if (ids === undefined && typeof match === 'string' && match !== '') return { match, decoder }
   throw check.invalid('the selection', "'all', { ids } with an array, or { match } with a non-empty string", selection)
 }
 

@@ -405,7 +405,10 @@ export interface QueueDescription extends QueueSummary {
   readonly totals: { readonly added: number; readonly finished: number } | null
 }
 
-/** `match` is a case-sensitive part of the error message, key or value. An unknown id fails the call before any change. */
+/**
+ * `match` is a case-sensitive part of the error message, key or value, as stored or as the cluster's registry decodes it.
+ * An unknown id fails the call before any change.
+ */
 export type DeadJobSelection = { readonly ids: readonly string[] } | { readonly match: string } | 'all'
 
 export interface DeadJobOptions {
@@ -415,8 +418,10 @@ export interface DeadJobOptions {
   readonly match?: string
   /** The most jobs in a page. Default: 100. A page also ends at 16 MiB. */
   readonly limit?: number
-  /** From the previous page. A retry or a discard in between makes the list start again. */
+  /** From the previous page. A compaction of the dead letters in between makes the list start again. */
   readonly cursor?: string | null
+  /** Returns JSON text for the keys and values that name a schema of the cluster's registry. Default: false. */
+  readonly decode?: boolean
 }
 
 export interface DeadJobPage {
@@ -438,7 +443,7 @@ export interface DeadJob {
   readonly key: string | null
   readonly value: string | null
   readonly headers: readonly { readonly key: string; readonly value: string | null }[]
-  /** The record in the dead-letter topic, which has the original bytes. A retry or a discard of other jobs changes its offset. */
+  /** The record in the dead-letter topic, which has the original bytes. A compaction of the dead letters changes its offset. */
   readonly deadLetter: { readonly partition: number; readonly offset: number }
 }
 

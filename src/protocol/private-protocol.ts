@@ -420,6 +420,16 @@ export const privateFields = {
     sender: 'tool',
     meaning: 'Counts the committed records from an offset, such as the dead letters that no retry has passed.',
   },
+  CountExcept: {
+    messages: ['DescribeSharePartitionsRequest'],
+    sender: 'tool',
+    meaning: 'Offset ranges that CountFrom leaves out, such as retried and discarded dead letters.',
+  },
+  KeepsHandledLetters: {
+    messages: ['DescribeSharePartitionsResponse'],
+    sender: 'broker',
+    meaning: "Every broker honours the ranges of retried and discarded dead letters in the offsets of a queue's retry groups.",
+  },
   RecordCount: { messages: ['DescribeSharePartitionsResponse'], sender: 'broker', meaning: 'The result of CountFrom.' },
   TruncatedTopics: {
     messages: ['LeaveGroupRequest'],

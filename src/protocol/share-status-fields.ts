@@ -22,5 +22,13 @@ export const disconnectedMembersField = new PrivateField('DisconnectedMembers', 
 /** In a partition of the request: count the committed records from this offset, whatever the group's state. */
 export const countFromField = new PrivateField('CountFrom', { offset: int64('0+') })
 
+/** Beside `CountFrom`: leave out these offsets. */
+export const countExceptField = new PrivateField('CountExcept', {
+  ranges: structs('0+', { firstOffset: int64('0+'), lastOffset: int64('0+') }),
+})
+
+/** In the response: every broker honours the ranges of `queues/handled-letters.ts`. */
+export const keepsHandledField = new PrivateField('KeepsHandledLetters', {})
+
 /** The response to `CountFrom`. It has its own tag, because release 0.5.0 copies the request's tags to its response. */
 export const recordCountField = new PrivateField('RecordCount', { records: int64('0+') })

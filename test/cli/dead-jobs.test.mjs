@@ -1,5 +1,5 @@
 // @tier integration
-// @seconds 2
+// @seconds 4
 // The selection of dead jobs on the command line, and in the Node and HTTP APIs.
 import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
@@ -8,7 +8,7 @@ import { startCluster } from '../../dist/testing/index.js'
 import { apiOf } from '../rig/api.mjs'
 import { cliFor } from '../rig/cli.mjs'
 
-const cluster = await startCluster({ console: true, queues: { jobs: {} } })
+const cluster = await startCluster({ console: true, schemaRegistry: true, queues: { jobs: {}, orders: {} } })
 const admin = await connectAdmin({ bootstrapServers: cluster.bootstrapServers })
 const cli = cliFor(cluster.bootstrapServers)
 const api = apiOf(cluster.consoleUrl, { 'Content-Type': 'application/json' })
@@ -61,4 +61,41 @@ test('retry and discard change only the selected jobs', async () => {
     (await cluster.waitForRecords('jobs', 2)).map((it) => String(it.value)),
     ['bob', 'dan'],
   )
+})
+
+test('a compaction deletes the records of handled jobs, and discards no other job', async () => {
+  const stored = async () => (await cluster.records('dlq.jobs')).length
+  await cli.ok('queue discard jobs --compact --dry-run')
+  assert.equal(await stored(), 5)
+  assert.match(await cli.ok('queue discard jobs --compact'), /^Discarded 0 dead jobs .*\nCompacted/)
+  assert.deepEqual([await stored(), await deadIds()], [1, [ids[0]]])
+})
+
+test('Avro jobs are shown and matched as JSON, and retried as their bytes', async () => {
+  const schema = JSON.stringify({ type: 'record', name: 'Order', fields: [{ name: 'n', type: 'int' }] })
+  const request = { method: 'POST', headers: { 'Content-Type': 'application/json' }, body: JSON.stringify({ schema }) }
+  const { id } = JSON.parse(await (await fetch(`${cluster.schemaRegistryUrl}/subjects/orders-value/versions`, request)).text())
+  // The last one names a missing schema.
+  const values = [41, 42, 43, 44, 45].map((n) => Buffer.from([0, 0, 0, 0, n < 45 ? id : 99, 2 * n]))
+  const own = { '__dlq.errors.topic': 'orders', '__dlq.errors.group': 'orders' }
+  await cluster.produce(
+    'dlq.orders',
+    letters.map(({ headers }, at) => ({ value: values[at], headers: { ...headers, ...own } })),
+  )
+  const { stdout, stderr } = await cli.run('queue dead orders --match 42')
+  assert.match(stdout, /^ID .*\n0-1-.* \{"n":42\}\n$/)
+  assert.match(stderr, /Cannot decode the value at offset 4/)
+  assert.equal(await cli.ok('queue dead orders --match 42 --no-decode -o name'), '')
+  for (const decode of [false, true]) {
+    const pages = [
+      JSON.parse((await cli.run(`queue dead orders --match 42 -o json${decode ? ' --decode' : ''}`)).stdout),
+      await admin.listDeadJobs('orders', { match: '42', decode }),
+      await api.get(`/queues/orders/dead?match=42&decode=${decode}`),
+    ]
+    for (const { jobs } of pages) assert.deepEqual([jobs.length, jobs[0].value], [1, decode ? '{"n":42}' : String(values[1])])
+  }
+  assert.match((await cli.run('queue retry orders --match 42')).stdout, /^Retried 1 dead job /)
+  assert.deepEqual((await cluster.waitForRecords('orders', 1))[0].value, values[1])
+  assert.equal((await admin.discardDeadJobs('orders', { match: '43' })).records, 1)
+  assert.equal((await api.request('POST', '/queues/orders/discard', { match: '44' })).body.discarded, 1)
 })

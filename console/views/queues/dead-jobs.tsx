@@ -28,7 +28,7 @@ export function DeadJobs({ queue, onAction }: DeadJobsProps) {
   const [match, setMatch] = useQueryParam('match')
   const [cursors, setCursors] = useState<readonly string[]>([])
   const [opened, setOpened] = useState<Job>()
-  const query = { match: match || undefined, cursor: cursors.at(-1), limit: pageJobs }
+  const query = { decode: 'true', match: match || undefined, cursor: cursors.at(-1), limit: pageJobs }
   const page = useData<DeadJobPage>(apiPath('queues', queue.name, 'dead'), { query })
   // A search can read the whole topic, so it is not repeated for each job that dies.
   useEffect(() => void (match === '' && page.reload()), [queue.dead])

@@ -17,6 +17,7 @@ import {
   topicVersionsFolder,
 } from '../../log/remote/topic-object.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
+import { withinLog } from '../../network/client/share-progress.ts'
 import { abbreviated } from '../abbreviated.ts'
 import { type RetryDeps, RetryingStore } from '../store-retries.ts'
 import { historyOf, type PartitionHistory } from './history.ts'
@@ -105,7 +106,7 @@ export class Bucket {
     )
     const capped = <T extends (typeof groupOffsets)[number]>(entry: T, epoch: Epoch = Infinity): T => {
       const later = starts.get(entry.partition)?.filter((it) => it.epoch > epoch) ?? []
-      return { ...entry, offset: Math.min(entry.offset, ...later.map((it) => it.startOffset)) }
+      return withinLog(entry, Math.min(...later.map((it) => it.startOffset)))
     }
     const keyOf = (it: (typeof groupOffsets)[number]): string => [it.group, it.partition, it.offset].join()
     const lostEpochs = new Map(lostOffsets.map((it) => [keyOf(it), it.topicUncleanEpoch]))

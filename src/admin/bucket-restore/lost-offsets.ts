@@ -7,6 +7,7 @@ import { AdminError, hasCode } from '../../network/client/admin-error.ts'
 import type { GroupOffset } from '../../network/client/copied-offsets.ts'
 import { fetchOffsets } from '../../network/client/group-offsets.ts'
 import { latestTimestamp, listOffsets } from '../../network/client/offsets.ts'
+import { withinLog } from '../../network/client/share-progress.ts'
 import { describeLogs } from '../log-dirs.ts'
 import { checkOwnsRemoteStore } from '../remote-history.ts'
 import { Bucket, type BucketTopic } from './bucket.ts'
@@ -96,11 +97,9 @@ async function candidatesOf(client: AdminClient, bucket: Bucket, stored: BucketT
       throw new AdminError(error ?? 'OFFSET_NOT_AVAILABLE', `${partitionName(topic, partition)} is not available. Run "odradek health".`)
     ends.set(partition, offset)
   }
-  return [...new Map(entries.map((it) => [`${it.group}:${it.partition}`, it])).values()].map((it) => ({
-    ...it,
-    topic,
-    offset: Math.min(it.offset, ends.get(it.partition) ?? 0),
-  }))
+  return [...new Map(entries.map((it) => [`${it.group}:${it.partition}`, it])).values()].map((it) =>
+    withinLog({ ...it, topic }, ends.get(it.partition) ?? 0),
+  )
 }
 
 async function committedOffsets(client: AdminClient, groupId: string): Promise<ReadonlyMap<string, Offset>> {

@@ -1,42 +1,36 @@
-// The dead jobs of a queue are the records of its dead-letter topic from the offsets that `retryQueue` has committed.
-import type { Millis } from '../../base/units.ts'
+// The dead jobs of a queue are the records of its dead-letter topic that no retry or discard has committed as handled.
+import { sum } from '../../base/lists.ts'
+import { offsetCount } from '../../base/offset-ranges.ts'
+import type { Millis, TopicPartition } from '../../base/units.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { type ResolvedPosition, resolvePosition, selectPartitions } from '../../client/records/positions.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
-import { epochsIn } from '../../network/client/queue-retry.ts'
-import { countFromField, recordCountField } from '../../protocol/share-status-fields.ts'
+import { type VerifiedProgress, verifiedProgress } from '../../network/client/queue-retry.ts'
+import { countExceptField, countFromField, keepsHandledField, recordCountField } from '../../protocol/share-status-fields.ts'
 import { check, hasCode } from '../../network/client/admin-error.ts'
 import { fetchOffsets } from '../../network/client/group-offsets.ts'
-import { retryGroupsOf } from '../../protocol/queues/layout.ts'
+import { retryGroupsOf, retryIdOf } from '../../protocol/queues/layout.ts'
 import { offsetCommitOptions } from '../groups/reset-offsets.ts'
 import type { Queue } from './queue.ts'
-import { metadataOf, type RetryPosition, verifiedOffset } from './retry-position.ts'
+import { epochEnd, metadataOf, type RetryPosition } from './retry-position.ts'
 
-export interface DeadRange extends ResolvedPosition {
-  /** The committed position from which `offset` derives. Null if `offset` is the log start. */
-  readonly retried: RetryPosition | null
-}
+export type DeadRange = ResolvedPosition & VerifiedProgress
 
 /** The last version of OffsetCommit with a retention time. */
 const retentionVersionMax = 4
 const centuryMs: Millis = 100 * 365 * 86_400_000
+const markerPollMs: Millis = 20
+const markerWaitMsMax: Millis = 5_000
 
-/** For each partition of the dead-letter topic, the dead jobs are those from `offset` to `endOffset`. */
+/** For each partition of the dead-letter topic, the dead jobs are those from `offset` to `endOffset`, outside `handled`. */
 export async function deadRanges(client: AdminClient, queue: Queue, { requireStable = false } = {}): Promise<DeadRange[]> {
   const { name, deadLetterTopic: topic } = queue
   const committed = (await Promise.all(retryGroupsOf(name).map((it) => fetchOffsets(client, it, { requireStable })))).flat()
   const ranges = await resolvePosition(client, await selectPartitions(client, topic), { type: 'start' }, { readCommitted: true })
   const afterRetried = async (whole: ResolvedPosition): Promise<DeadRange> => {
-    let range: DeadRange = { ...whole, retried: null }
-    for (const { metadata, leaderEpoch: _leaderEpoch, ...at } of committed) {
-      if (at.topic !== topic || at.partition !== range.partition || at.offset <= range.offset) continue
-      const retried = { ...at, epochs: epochsIn(metadata) }
-      const offset = await verifiedOffset(client, retried)
-      // An offset beyond the end belongs to records that the log has lost, and must not hide their successors.
-      if (offset > range.offset && offset <= range.endOffset) range = { ...range, offset, retried }
-    }
-    return range
+    const own = committed.filter((it) => it.topic === topic && it.partition === whole.partition)
+    return { ...whole, ...(await verifiedProgress(own, whole, (epoch) => epochEnd(client, whole, epoch))) }
   }
   return Promise.all(ranges.map(afterRetried))
 }
@@ -45,13 +39,12 @@ export async function deadRanges(client: AdminClient, queue: Queue, { requireSta
 export async function countDeadJobs(client: AdminClient, queue: Queue): Promise<number> {
   const ranges = (await deadRanges(client, queue)).filter((it) => it.offset < it.endOffset)
   if (ranges.length === 0) return 0
-  const offsets = new Map(ranges.map((it) => [it.partition, it.offset]))
   // Leaders leave out markers, such as that of a restore. For Kafka and earlier releases, every offset counts.
   const counts = new Map<number, number | undefined>()
   await client.toLeaders(ranges, async (leader, own, attempt) => {
     const partitions = own.map((it) => ({
       partitionIndex: it.partition,
-      ...countFromField.write({ offset: offsets.get(it.partition) ?? 0 }),
+      ...countFromField.write({ offset: it.offset }, countExceptField.write({ ranges: it.handled })),
     }))
     const body = { groupId: queue.name, topics: [{ name: queue.deadLetterTopic, partitions }] }
     try {
@@ -62,15 +55,34 @@ export async function countDeadJobs(client: AdminClient, queue: Queue): Promise<
     }
     return own.map((it) => ({ ...it, errorCode: ErrorCode.NONE }))
   })
-  return ranges.reduce((sum, it) => sum + (counts.get(it.partition) ?? countOf([it])), 0)
+  return sum(ranges, (it) => counts.get(it.partition) ?? countOf([it]))
 }
 
 /** The offsets in the ranges, including those of markers. */
-export function countOf(ranges: readonly ResolvedPosition[]): number {
-  return ranges.reduce((sum, it) => sum + Math.max(0, it.endOffset - it.offset), 0)
+export function countOf(ranges: readonly DeadRange[]): number {
+  return sum(ranges, (it) => Math.max(0, it.endOffset - it.offset - offsetCount(it.handled)))
 }
 
-/** Keeps retried jobs that are still in the topic from counting as dead again after `offsets.retention.minutes`. */
+/** Markers follow the response to a commit. Until then, the letters that a compaction has appended are invisible. */
+export async function awaitMarkers(client: AdminClient, partitions: readonly TopicPartition[]): Promise<void> {
+  const endsOf = async (readCommitted: boolean): Promise<number> =>
+    sum(await resolvePosition(client, partitions, { type: 'start' }, { readCommitted }), (it) => it.endOffset)
+  const written = await endsOf(false)
+  const deadline = client.ports.clock.mono() + markerWaitMsMax
+  while ((await endsOf(true)) < written && client.ports.clock.mono() < deadline) await client.sleep(markerPollMs)
+}
+
+/** False while a broker runs Kafka or an earlier release. It would let an older `queue retry` send the handled jobs. */
+export async function brokersKeepHandled(client: AdminClient, name: string): Promise<boolean> {
+  try {
+    return keepsHandledField.read(await client.toAny(apis.describeSharePartitions, { groupId: retryIdOf(name), topics: [] })) !== null
+  } catch (error) {
+    if (!hasCode(error, 'UNSUPPORTED_VERSION')) throw error
+    return false
+  }
+}
+
+/** Kafka and earlier releases expire the transaction's offset. Handled letters that are still in the topic would then be dead again. */
 export async function keepOffset(client: AdminClient, name: string, at: RetryPosition): Promise<void> {
   const [, groupId] = retryGroupsOf(name)
   const topics = [

@@ -1,12 +1,16 @@
 // Interprets the records of a queue's dead-letter topic. Listing, retrying and discarding share these rules.
 import type { Offset } from '../../base/units.ts'
+import type { RecordDecoder } from '../../client/records/decoded-record.ts'
 import type { ConsumedRecord, RawHeader, RecordToProduce } from '../../client/records/topic-record.ts'
+import type { RetryProgress } from '../../network/client/queue-retry.ts'
 import { deadLetterHeaderPrefix } from '../../protocol/dead-letter-headers.ts'
+import { isJobHeader } from '../../protocol/queues/job-headers.ts'
 import { jobHeaders, moverGroupOf, timerTopicOf } from '../../protocol/queues/job-timers.ts'
 import { crc32c } from '../../protocol/records/crc32c.ts'
 
-/** `match` is a case-sensitive part of the error message, the key or the value. */
-export type DeadSelection = { readonly ids: readonly string[] } | { readonly match: string } | 'all'
+/** `match` is a case-sensitive part of the error message, the key or the value. The last two match as stored or as decoded. */
+export type DeadSelection =
+  { readonly ids: readonly string[] } | { readonly match: string; readonly decoder?: RecordDecoder | undefined } | 'all'
 
 export interface DeadLetter {
   readonly record: ConsumedRecord
@@ -17,7 +21,7 @@ export interface DeadLetter {
   /** The headers with which a retry sends the job. */
   readonly headers: readonly RawHeader[]
   readonly hasCopy: boolean
-  /** False for a duplicate, and for a letter that an earlier run has passed. */
+  /** False for a duplicate, and for a letter that an earlier run has handled. */
   readonly isDead: boolean
   readonly isSelected: boolean
 }
@@ -25,7 +29,7 @@ export interface DeadLetter {
 /** The previous offset of a dead letter that a run has appended again. It keeps the new one from counting as a duplicate. */
 const movedField = 'moved.from.offset'
 /** A retried job is a new one, with all its attempts and another idempotency key. */
-const resetHeaders: readonly string[] = [jobHeaders.attempts, jobHeaders.origin]
+const resetHeaders: readonly string[] = [jobHeaders.attempts, jobHeaders.retries, jobHeaders.origin]
 /** The two dead letters of one job are close together, so this many recent ones are compared. */
 const recentLettersMax = 100_000
 
@@ -34,17 +38,36 @@ export class DeadLetterReader {
   private readonly seenIds = new RecentKeys()
   private readonly deadIds = new RecentKeys()
   private readonly queue: string
-  private readonly firstDeadOffset: Offset
+  private readonly progress: RetryProgress
+  /** The index of the first handled range that the reader has not passed. */
+  private handledAt = 0
   private readonly selects: (id: string, record: ConsumedRecord) => boolean
+  private readonly decoder: RecordDecoder | undefined
 
-  constructor(queue: string, firstDeadOffset: Offset, selection: DeadSelection) {
+  constructor(queue: string, progress: RetryProgress, selection: DeadSelection) {
     this.queue = queue
-    this.firstDeadOffset = firstDeadOffset
+    this.progress = progress
     this.selects = selectorOf(selection)
+    this.decoder = selection !== 'all' && 'match' in selection ? selection.decoder : undefined
   }
 
-  /** Null for a record of another group or topic. */
-  read(record: ConsumedRecord): DeadLetter | null {
+  /** One entry for each record. It is null for a record of another group or topic. */
+  async read(records: readonly ConsumedRecord[]): Promise<(DeadLetter | null)[]> {
+    const letters = records.map((it) => this.letterOf(it))
+    if (this.decoder === undefined) return letters
+    const matches = new Set<Offset>()
+    for await (const page of this.decoder.decode(letters.flatMap((it) => (it?.isDead === true && !it.isSelected ? it.record : []))))
+      for (const it of page) if (this.selects('', it)) matches.add(it.offset)
+    return letters.map((it) => (it !== null && matches.has(it.record.offset) ? { ...it, isSelected: true } : it))
+  }
+
+  private isHandled({ offset }: ConsumedRecord): boolean {
+    const { handled } = this.progress
+    while ((handled[this.handledAt]?.lastOffset ?? Infinity) < offset) this.handledAt += 1
+    return offset < this.progress.offset || offset >= (handled[this.handledAt]?.firstOffset ?? Infinity)
+  }
+
+  private letterOf(record: ConsumedRecord): DeadLetter | null {
     const { queue } = this
     const { key, value } = record
     const [group, sourceTopic = ''] = [contextOf(record, 'group'), contextOf(record, 'topic')]
@@ -55,14 +78,15 @@ export class DeadLetterReader {
     const seed = crc32c(Buffer.from([sourceTopic, key?.length, value?.length].join()))
     const checksum = [key, value].reduce((crc, it) => (it === null ? crc : crc32c(it, crc)), seed) >>> 0
     const id = [contextOf(record, 'partition'), contextOf(record, 'offset'), checksum.toString(16).padStart(8, '0')].join('-')
-    const isNew = this.seenIds.add(id) || contextOf(record, movedField) !== undefined
+    const isNew = this.seenIds.add(id) || isMoved(record)
     return {
       record,
       id,
       sourceTopic,
-      headers: copied.filter((it) => !resetHeaders.includes(it.key.toString())),
+      // A job that returns to the timer topic still needs its time and partition.
+      headers: copied.filter((it) => (isTimer ? !resetHeaders.includes(it.key.toString()) : !isJobHeader(it))),
       hasCopy: key !== null || value !== null || copied.length > 0,
-      isDead: isNew && record.offset >= this.firstDeadOffset && this.deadIds.add(id),
+      isDead: isNew && !this.isHandled(record) && this.deadIds.add(id),
       isSelected: this.selects(id, record),
     }
   }
@@ -86,6 +110,10 @@ export function contextOf(record: ConsumedRecord, field: string): string | undef
 /** Other clients than Odradek's report no error, so their dead letters have only the broker's reason. */
 export function errorOf(record: ConsumedRecord): string {
   return contextOf(record, 'exception.message') ?? contextOf(record, 'message') ?? ''
+}
+
+export function isMoved(record: ConsumedRecord): boolean {
+  return contextOf(record, movedField) !== undefined
 }
 
 /** The copy that keeps a job dead when the committed offset passes its letter. */

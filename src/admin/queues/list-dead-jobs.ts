@@ -1,5 +1,6 @@
 // Lists and counts single dead jobs by reading the dead-letter topic.
 import type { Offset, Timestamp } from '../../base/units.ts'
+import type { RecordDecoder } from '../../client/records/decoded-record.ts'
 import { Fetcher } from '../../client/records/fetcher.ts'
 import { contentBytes } from '../../client/records/topic-record.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
@@ -7,7 +8,7 @@ import { AdminError } from '../../network/client/admin-error.ts'
 import { jobHeaders } from '../../protocol/queues/job-timers.ts'
 import { abbreviated } from '../abbreviated.ts'
 import { lossOf, type RecordLoss } from '../loss/record-loss.ts'
-import { countDeadJobs, deadRanges } from './dead-jobs.ts'
+import { awaitMarkers, countDeadJobs, type DeadRange, deadRanges } from './dead-jobs.ts'
 import { contextOf, type DeadLetter, DeadLetterReader, type DeadSelection, errorOf, headerOf } from './dead-letter.ts'
 import { findQueue, type Queue } from './queue.ts'
 
@@ -29,6 +30,8 @@ interface ListOptions {
   readonly selection?: DeadSelection
   readonly limit?: number | undefined
   readonly cursor?: string | undefined
+  /** Turns the keys and values that name a schema into JSON text. */
+  readonly decoder?: RecordDecoder | undefined
   /** Truncates keys, values and header values. */
   readonly fieldBytesMax?: number
 }
@@ -36,19 +39,21 @@ interface ListOptions {
 const pageJobsMaxDefault = 100
 /** A page ends with the job that reaches this size. */
 const pageBytesMax = 16 * 1024 * 1024
+const searchesMax = 3
 
 /** In log order. `cursor` is null on the last page. */
 export async function listDeadJobs(
   client: AdminClient,
   name: string,
-  { selection = 'all', limit = pageJobsMaxDefault, cursor, fieldBytesMax = Infinity }: ListOptions = {},
+  { selection = 'all', limit = pageJobsMaxDefault, cursor, decoder, fieldBytesMax = Infinity }: ListOptions = {},
 ): Promise<{ jobs: DeadJob[]; cursor: string | null }> {
   const jobs: DeadJob[] = []
   let bytes = 0
   for await (const letter of selectedLetters(client, await findQueue(client, name), selection, cursor)) {
-    const { record } = letter
+    let { record } = letter
     if (jobs.length >= limit || bytes >= pageBytesMax) return { jobs, cursor: `${record.partition}:${record.offset}` }
-    jobs.push(jobOf(letter, fieldBytesMax))
+    for await (const [decoded] of decoder?.decode([record]) ?? []) record = decoded ?? record
+    jobs.push(jobOf({ ...letter, record }, fieldBytesMax))
     bytes += contentBytes(record)
   }
   return { jobs, cursor: null }
@@ -72,23 +77,39 @@ async function* selectedLetters(client: AdminClient, queue: Queue, selection: De
   if (cursor !== undefined && !/^\d{1,9}:\d{1,15}$/.test(cursor))
     throw new AdminError('INVALID_REQUEST', 'The cursor is invalid. Pass the cursor of the previous page.')
   const [firstPartition = 0, firstOffset = 0] = cursor?.split(':').map(Number) ?? []
-  const missingIds = new Set(selection !== 'all' && 'ids' in selection ? selection.ids : [])
-  for (const range of (await deadRanges(client, queue)).toSorted((a, b) => a.partition - b.partition)) {
-    const offset = Math.max(range.logStartOffset, range.partition === firstPartition ? firstOffset : 0)
-    if (range.partition < firstPartition || Math.max(offset, range.offset) >= range.endOffset) continue
-    const reader = new DeadLetterReader(queue.name, range.offset, selection)
-    for await (const { records } of new Fetcher(client, [{ ...range, offset }], { toEnd: true, readCommitted: true }).pages()) {
-      for (const record of records) {
-        const letter = reader.read(record)
-        if (letter === null || !letter.isDead || !letter.isSelected) continue
+  const hasIds = selection !== 'all' && 'ids' in selection
+  const missingIds = new Set(hasIds ? selection.ids : [])
+  let isFound = false
+  let ranges = await deadRanges(client, queue)
+  for (let searches = 1; ; searches += 1) {
+    for (const range of ranges.toSorted((a, b) => a.partition - b.partition)) {
+      if (range.partition < firstPartition) continue
+      for await (const letter of lettersIn(client, queue, range, range.partition === firstPartition ? firstOffset : 0, selection)) {
+        if (hasIds && !missingIds.delete(letter.id)) continue
+        isFound = true
         yield letter
-        if (missingIds.delete(letter.id) && missingIds.size === 0) return
+        if (hasIds && missingIds.size === 0) return
       }
     }
+    if (selection === 'all' || cursor !== undefined || (hasIds ? missingIds.size === 0 : isFound)) return
+    if (searches === searchesMax) break
+    // A concurrent compaction may have moved the letters beyond the searched ranges.
+    await awaitMarkers(client, ranges)
+    const searchedEnds = new Map(ranges.map((it) => [it.partition, it.endOffset]))
+    ranges = await deadRanges(client, queue)
+    if (ranges.every((it) => it.endOffset === searchedEnds.get(it.partition))) break
   }
-  if (missingIds.size === 0 || cursor !== undefined) return
+  if (!hasIds) return
   const advice = 'It may have been retried or discarded. List the dead jobs again.'
   throw new AdminError('RESOURCE_NOT_FOUND', `Queue ${queue.name} has no dead job ${abbreviated([...missingIds])}. ${advice}`)
+}
+
+async function* lettersIn(client: AdminClient, queue: Queue, range: DeadRange, from: Offset, selection: DeadSelection) {
+  if (Math.max(from, range.offset) >= range.endOffset) return
+  const reader = new DeadLetterReader(queue.name, range, selection)
+  const offset = Math.max(from, range.logStartOffset)
+  for await (const { records } of new Fetcher(client, [{ ...range, offset }], { toEnd: true, readCommitted: true }).pages())
+    for (const letter of await reader.read(records)) if (letter?.isDead === true && letter.isSelected) yield letter
 }
 
 function jobOf({ id, record, headers }: DeadLetter, fieldBytesMax: number): DeadJob {

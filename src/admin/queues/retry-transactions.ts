@@ -16,7 +16,7 @@ const timeoutsInRowMax = 6
 
 export class RetryTransactions {
   private readonly view: ClusterView
-  private readonly id: TransactionalId
+  private id: TransactionalId
   private readonly limits = new TransactionLimits(firstTimeoutMs)
   private producer: TransactionalProducer | null = null
   private codec: Codec | undefined
@@ -32,7 +32,10 @@ export class RetryTransactions {
     return this.limits.bytes
   }
 
+  /** Also takes the transactional id back from a run that has fenced this one. */
   async fenceEarlierRuns(): Promise<void> {
+    this.close()
+    this.id = new TransactionalId(this.id.name, { staysFenced: true })
     await (await this.begin(undefined)).abort()
   }
 
@@ -62,6 +65,7 @@ export class RetryTransactions {
 
   close(): void {
     this.producer?.close()
+    this.producer = null
   }
 
   private async begin(codec: Codec | undefined): Promise<TransactionalProducer> {

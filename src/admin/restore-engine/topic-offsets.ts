@@ -5,6 +5,7 @@ import { hasCode } from '../../network/client/admin-error.ts'
 import type { GroupOffset } from '../../network/client/copied-offsets.ts'
 import { fetchOffsets } from '../../network/client/group-offsets.ts'
 import { Slots } from '../../base/concurrency/slots.ts'
+import { withinLog } from '../../network/client/share-progress.ts'
 import { shareOffsets } from '../groups/share-offsets.ts'
 import type { MirrorTopic } from '../mirrors/describe-mirrors.ts'
 import { commitOffsets, isTopicFailure } from './topic-steps.ts'
@@ -89,7 +90,7 @@ export class TopicOffsets {
       const entry = { group, topic: topic.name, offset: NO_OFFSET, metadata: '', isShare: true }
       return [...endOffsets.keys()].filter((it) => !started.has(it)).map((partition) => ({ ...entry, partition }))
     })
-    return [...entries.map((it) => ({ ...it, offset: Math.min(it.offset, endOffsets[it.partition] ?? 0) })), ...unstarted]
+    return [...entries.map((it) => withinLog(it, endOffsets[it.partition] ?? 0)), ...unstarted]
   }
 
   private async commit(topic: MirrorTopic, entries: readonly RestoredOffset[]): Promise<Set<string>> {

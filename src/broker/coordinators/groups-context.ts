@@ -11,8 +11,9 @@ import { OFFSETS_TOPIC } from '../../protocol/internal-topics.ts'
 import type { TopicSettingsCache } from '../metadata/topic-settings.ts'
 import { consumerGroupConfigOf, groupSettingsOf, moverGroupConfig, shareGroupConfigOf, streamsGroupConfigOf } from './group-settings.ts'
 import { movedGroups } from './moved-groups.ts'
-import { queueOfMoverGroup } from '../metadata/queues.ts'
+import { deadLetterTopicOfQueue, queueOfMoverGroup } from '../metadata/queues.ts'
 import { timerTopicOf } from '../../protocol/queues/job-timers.ts'
+import { parseCompanionGroup } from '../../protocol/queues/layout.ts'
 
 export interface BrokerView {
   readonly image: ClusterImage
@@ -67,6 +68,8 @@ export class BrokerGroupsContext implements GroupsDeps {
   }
 
   keepsOffsets(groupId: string, topic: string): boolean {
+    const companion = parseCompanionGroup(groupId)
+    if (companion?.role === 'retry') return topic === deadLetterTopicOfQueue(this.broker.image, companion.queue)
     const queue = queueOfMoverGroup(this.broker.image, groupId)
     return queue !== null && topic === timerTopicOf(queue)
   }

@@ -103,6 +103,18 @@ export function dryRunOption(): Option {
   return new Option('--dry-run', 'show the change without applying it').default(false)
 }
 
+export function withDecodeOptions(command: Command): Command {
+  const decodeOption = (flags: string, description: string) => new Option(flags, description).implies({ decode: true })
+  return command
+    .addOption(decodeOption('--schema-registry <url>', 'decode Avro, Protobuf and JSON Schema records with this registry'))
+    .option('--decode', "the same, with the registry of --command-config or the cluster's own")
+    .option('--no-decode', "do not decode with the cluster's registry")
+    .addOption(decodeOption('--value-schema-file <file>', 'decode the values with this .avsc, .proto or .json file'))
+    .addOption(decodeOption('--key-schema-file <file>', 'the same for the keys'))
+    .addOption(decodeOption('--value-message <name>', "Protobuf message in the values' file (default: as in the record, or the first)"))
+    .addOption(decodeOption('--key-message <name>', 'the same for the keys'))
+}
+
 export function excludeBrokerOption(description: string): Option {
   return new Option('--exclude-broker <id,…>', description)
     .argParser((text, before: readonly number[]) => [...before, ...text.split(',').map(parseNodeId)])

@@ -2,11 +2,10 @@ import { fstatSync } from 'node:fs'
 import type { Position } from '../../client/records/positions.ts'
 import { readInGroup } from '../../admin/group-consumer/read-in-group.ts'
 import { type ReadOptions, readRecords } from '../../admin/records/read-records.ts'
-import { hasClusterRegistry } from '../../admin/schema-registry/discovery.ts'
-import { namesSchema } from '../../client/registry/wire-format.ts'
 import { type Millis, partitionName, type TopicPartition } from '../../base/units.ts'
 import type { Context } from './context.ts'
 import { counted } from './output.ts'
+import { decoderFor } from './record-decoder.ts'
 import { type OutputFlags, recordFormatter } from './record-output.ts'
 import type { DecodeFlags } from './schemas.ts'
 
@@ -27,10 +26,9 @@ export async function consume(context: Context, topics: readonly string[], flags
   const { group: groupId, toEnd = false, fromBeginning = false, idleTimeout = Infinity } = flags
   const from: Position = flags.from ?? { type: toEnd || fromBeginning ? 'start' : 'end' }
   const format = recordFormatter(context, flags)
-  const openDecoder = async () => (await import('./schemas.ts')).openDecoder(context, flags)
-  let decoder = flags.decode === true ? await openDecoder() : null
   // JSON and raw output serve as exact copies, so they are decoded only on request.
-  let findsSchemas = flags.decode === undefined && flags.raw !== true && context.flags.output === 'text' && !context.namesSchemaRegistry
+  const isCopy = flags.raw === true || context.flags.output !== 'text'
+  const decoder = isCopy && flags.decode !== true ? undefined : await decoderFor(context, flags)
   const { stdout, stderr } = context.terminal
   const options: ReadOptions = {
     topic: topics,
@@ -64,10 +62,6 @@ export async function consume(context: Context, topics: readonly string[], flags
           ? `${partitionName(reset.topic, reset.partition)} was truncated below offset ${reset.from}. Continuing at offset ${reset.to}.`
           : `Offset ${reset.from} of ${partitionName(reset.topic, reset.partition)} is not in the log. Continuing at offset ${reset.to}.`,
       )
-    if (findsSchemas && records.some(namesSchema)) {
-      findsSchemas = false
-      if (await hasClusterRegistry(context.client)) decoder = await openDecoder()
-    }
     if (records.length > 0) for await (const part of decoder?.decode(records) ?? [records]) await context.write(format(part))
     count += records.length
     if (toEnd && stderr.isTTY === true && isFile(stdout))

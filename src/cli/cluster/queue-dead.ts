@@ -3,11 +3,14 @@ import type { DeadSelection } from '../../admin/queues/dead-letter.ts'
 import { countSelectedJobs, type DeadJob, discardLoss, listDeadJobs } from '../../admin/queues/list-dead-jobs.ts'
 import { findQueue } from '../../admin/queues/queue.ts'
 import { discardDeadJobs, retryQueue } from '../../admin/queues/retry-queue.ts'
+import type { RecordDecoder } from '../../client/records/decoded-record.ts'
 import { confirmLoss, noteFinalLoss } from './confirm-loss.ts'
 import { type Context, usageError } from './context.ts'
 import { counted, table } from './output.ts'
+import { decoderFor } from './record-decoder.ts'
+import type { DecodeFlags } from './schemas.ts'
 
-interface SelectionFlags {
+interface SelectionFlags extends DecodeFlags {
   readonly match?: string
   readonly all?: boolean
 }
@@ -19,12 +22,20 @@ export interface DeadFlags extends SelectionFlags {
 
 export interface ChangeFlags extends SelectionFlags {
   readonly dryRun: boolean
+  readonly compact?: boolean
 }
 
 const cellCharsMax = 60
 
 export async function list(context: Context, name: string, ids: readonly string[], flags: DeadFlags): Promise<void> {
-  const page = await listDeadJobs(context.client, name, { selection: selectionOf(ids, flags), limit: flags.limit, cursor: flags.cursor })
+  const decoder = await decoderFor(context, flags)
+  const page = await listDeadJobs(context.client, name, {
+    selection: selectionOf(ids, flags, decoder),
+    limit: flags.limit,
+    cursor: flags.cursor,
+    // Programs read the JSON output, so it is decoded only on request.
+    decoder: context.flags.output === 'table' || flags.decode === true ? decoder : undefined,
+  })
   const { jobs, cursor } = page
   context.print(page, () => {
     if (context.flags.output === 'name') return jobs.map((it) => it.id)
@@ -37,7 +48,7 @@ export async function list(context: Context, name: string, ids: readonly string[
 
 export async function retry(context: Context, name: string, ids: readonly string[], flags: ChangeFlags): Promise<void> {
   const { client } = context
-  const selection = selectionOf(ids, flags)
+  const selection = selectionOf(ids, flags, await decoderFor(context, flags))
   if (flags.dryRun) {
     const dead = await countSelectedJobs(client, await findQueue(client, name), selection)
     return context.print({ name, dead, retried: 0 }, () => [`Would retry up to ${counted(dead, 'dead job')} of queue ${name}.`])
@@ -59,24 +70,29 @@ export async function retry(context: Context, name: string, ids: readonly string
 
 export async function discard(context: Context, name: string, ids: readonly string[], flags: ChangeFlags): Promise<void> {
   const { client } = context
-  const { dryRun } = flags
-  const selection = selectionOf(ids, flags)
+  const { dryRun, compact = false } = flags
+  const selected = selectionOf(ids, flags, await decoderFor(context, flags))
+  const onlyCompacts = compact && selected === 'all' && flags.all !== true
+  const selection = onlyCompacts ? { ids: [] } : selected
   if ((selection === 'all') !== (flags.all === true))
     throw usageError('Select the dead jobs in one way: by ids, with --match, or with --all.')
   const queue = await findQueue(client, name)
   const count = async () => discardLoss(queue, await countSelectedJobs(client, queue, selection))
-  let loss = await confirmLoss(context, count, { question: `Discard these dead jobs of queue ${name}?`, dryRun })
-  if (!dryRun) loss = noteFinalLoss(context, loss, discardLoss(queue, (await discardDeadJobs(client, name, selection)).discarded))
+  const question = `Discard these dead jobs of queue ${name}?`
+  let loss = onlyCompacts ? discardLoss(queue, 0) : await confirmLoss(context, count, { question, dryRun })
+  if (!dryRun)
+    loss = noteFinalLoss(context, loss, discardLoss(queue, (await discardDeadJobs(client, name, selection, { compact })).discarded))
   context.print({ name, discarded: dryRun ? 0 : loss.records, loss }, () => [
     `${dryRun ? 'Would discard up to' : 'Discarded'} ${counted(loss.records, 'dead job')} of queue ${name}.`,
+    ...(compact ? [`${dryRun ? 'Would compact' : 'Compacted'} its dead letters in ${queue.deadLetterTopic}.`] : []),
   ])
 }
 
-function selectionOf(ids: readonly string[], { match }: SelectionFlags): DeadSelection {
+function selectionOf(ids: readonly string[], { match }: SelectionFlags, decoder: RecordDecoder | undefined): DeadSelection {
   if (match === undefined) return ids.length > 0 ? { ids } : 'all'
   if (ids.length > 0) throw usageError('Pass either ids or --match.')
   if (match === '') throw usageError('The text of --match is empty, so it would select every dead job.')
-  return { match }
+  return { match, decoder }
 }
 
 function detailsOf(job: DeadJob): string[] {

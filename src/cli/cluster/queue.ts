@@ -1,13 +1,13 @@
 import type { Command } from 'commander'
 import { ranges } from '../../client/arguments/values.ts'
 import { integerParser, parseDurationOrZero, parseQueueRateLimit } from '../option-parsers.ts'
-import { clusterCommand, dryRunOption, type Run, yesOption } from './command.ts'
+import { clusterCommand, dryRunOption, type Run, withDecodeOptions, yesOption } from './command.ts'
 import type { CreateFlags, DryRunFlags } from './queue-actions.ts'
 import type { ChangeFlags, DeadFlags } from './queue-dead.ts'
 
 const actions = () => import('./queue-actions.ts')
 const deadJobs = () => import('./queue-dead.ts')
-const matchHelp = 'only the jobs whose error message, key or value contains this text'
+const matchHelp = 'only the jobs whose error message, key or value contains this text, as stored or decoded'
 const control = () => import('./queue-control.ts')
 
 export function addQueueCommands(program: Command, run: Run): void {
@@ -47,7 +47,7 @@ export function addQueueCommands(program: Command, run: Run): void {
     .argument('<queue>', 'name of the queue')
     .action((name: string, _flags: unknown, command: Command) => run(command, async (it) => (await actions()).describe(it, name)))
 
-  clusterCommand(queue, 'dead', 'list the dead jobs with their errors', ['table', 'json', 'name'])
+  const dead = clusterCommand(queue, 'dead', 'list the dead jobs with their errors', ['table', 'json', 'name'])
     .argument('<queue>', 'name of the queue')
     .argument('[ids...]', 'show these jobs in full, with their stacks')
     .option('--match <text>', matchHelp)
@@ -57,7 +57,7 @@ export function addQueueCommands(program: Command, run: Run): void {
       run(command, async (it) => (await deadJobs()).list(it, name, ids, flags)),
     )
 
-  clusterCommand(queue, 'retry', 'send dead jobs to the queue again; safe to interrupt and to repeat')
+  const retry = clusterCommand(queue, 'retry', 'send dead jobs to the queue again; safe to interrupt and to repeat')
     .argument('<queue>', 'name of the queue')
     .argument('[ids...]', 'ids from "queue dead" (default: all dead jobs)')
     .option('--match <text>', matchHelp)
@@ -66,16 +66,19 @@ export function addQueueCommands(program: Command, run: Run): void {
       run(command, async (it) => (await deadJobs()).retry(it, name, ids, flags)),
     )
 
-  clusterCommand(queue, 'discard', 'delete dead jobs; asks first')
+  const discard = clusterCommand(queue, 'discard', 'delete dead jobs; asks first')
     .argument('<queue>', 'name of the queue')
     .argument('[ids...]', 'ids from "queue dead"')
     .option('--match <text>', matchHelp)
     .option('--all', 'all dead jobs')
+    .option('--compact', 'delete the records of all discarded and retried jobs, by writing the other dead letters again')
     .addOption(dryRunOption())
     .addOption(yesOption())
     .action((name: string, ids: string[], flags: ChangeFlags, command: Command) =>
       run(command, async (it) => (await deadJobs()).discard(it, name, ids, flags)),
     )
+
+  for (const it of [dead, retry, discard]) withDecodeOptions(it)
 
   clusterCommand(queue, 'pause', 'stop the delivery of jobs to all workers; sending and running jobs continue')
     .argument('<queue>', 'name of the queue')

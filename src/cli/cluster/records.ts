@@ -1,6 +1,6 @@
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import { integerParser, listOption, parseDuration, parsePartition, parsePartitions, parsePosition } from '../option-parsers.ts'
-import { clusterCommand, type Run } from './command.ts'
+import { clusterCommand, type Run, withDecodeOptions } from './command.ts'
 import type { ConsumeFlags } from './consume-action.ts'
 import type { ProduceFlags } from './produce-action.ts'
 
@@ -11,10 +11,6 @@ function parseSeparator(text: string): string {
 
 function encodeOption(flags: string, description: string): Option {
   return new Option(flags, description).implies({ encode: true })
-}
-
-function decodeOption(flags: string, description: string): Option {
-  return new Option(flags, description).implies({ decode: true })
 }
 
 export function addRecordCommands(program: Command, run: Run): void {
@@ -55,7 +51,7 @@ export function addRecordCommands(program: Command, run: Run): void {
       run(command, async (context) => (await import('./produce-action.ts')).produce(context, topic, flags)),
     )
 
-  clusterCommand(program, 'consume', 'print the records of topics', ['text', 'json'])
+  const consume = clusterCommand(program, 'consume', 'print the records of topics', ['text', 'json'])
     .argument('<topic...>', 'names of the topics')
     .addOption(
       new Option('-g, --group <group>', 'join this consumer group, resume at its offsets, and commit the printed records').conflicts(
@@ -85,14 +81,7 @@ export function addRecordCommands(program: Command, run: Run): void {
       ).conflicts('keySeparator'),
     )
     .option('--raw', 'print the exact bytes, without escaping control characters')
-    .addOption(decodeOption('--schema-registry <url>', 'decode Avro, Protobuf and JSON Schema records with this registry'))
-    .option('--decode', "the same, with the registry of --command-config or the cluster's own")
-    .option('--no-decode', "do not decode text output with the cluster's registry")
-    .addOption(decodeOption('--value-schema-file <file>', 'decode the values with this .avsc, .proto or .json file'))
-    .addOption(decodeOption('--key-schema-file <file>', 'the same for the keys'))
-    .addOption(decodeOption('--value-message <name>', "Protobuf message in the values' file (default: as in the record, or the first)"))
-    .addOption(decodeOption('--key-message <name>', 'the same for the keys'))
-    .action((topics: string[], flags: ConsumeFlags, command: Command) =>
-      run(command, async (context) => (await import('./consume-action.ts')).consume(context, topics, flags)),
-    )
+  withDecodeOptions(consume).action((topics: string[], flags: ConsumeFlags, command: Command) =>
+    run(command, async (context) => (await import('./consume-action.ts')).consume(context, topics, flags)),
+  )
 }

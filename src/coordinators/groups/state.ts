@@ -45,7 +45,7 @@ export interface GroupsDeps {
   consumerConfig(groupId: string): ConsumerGroupConfig
   shareConfig(groupId: string): ShareGroupConfig
   streamsConfig(groupId: string): StreamsGroupConfig
-  /** True if these offsets never expire. A queue would repeat its delayed jobs without the offsets of its timer topic. */
+  /** True if these offsets never expire. A queue would repeat jobs without its offsets in the timer and dead-letter topics. */
   keepsOffsets?(groupId: string, topic: string): boolean
   readonly topics: GroupTopics
   readonly movedGroups?: MovedGroups

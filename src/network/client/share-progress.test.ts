@@ -7,11 +7,11 @@ import { scriptedCluster } from './fixture.test.ts'
 import { fetchShareProgress, withinLog, withoutDeadJobs } from './share-progress.ts'
 
 const accepted = { firstOffset: 6, lastOffset: 9, isAccepted: true }
-const progress = { offset: 5, finished: [accepted, { firstOffset: 12, lastOffset: 12, isAccepted: false }] }
+const progress = { group: 'g', metadata: '', offset: 5, finished: [accepted, { firstOffset: 12, lastOffset: 12, isAccepted: false }] }
 
 test("a copy ends within the destination's log", () => {
-  assert.deepEqual(withinLog(progress, 8), { offset: 5, finished: [{ ...accepted, lastOffset: 7 }] })
-  assert.deepEqual(withinLog(progress, 3), { offset: 3, finished: [] })
+  assert.deepEqual(withinLog(progress, 8), { group: 'g', metadata: '', offset: 5, finished: [{ ...accepted, lastOffset: 7 }] })
+  assert.deepEqual(withinLog(progress, 3), { group: 'g', metadata: '', offset: 3, finished: [] })
 })
 
 test('a destination without the dead letters gets only the accepted ranges', () => {

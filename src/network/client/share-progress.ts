@@ -17,6 +17,7 @@ import {
   timerTopicField,
   validStartOffsetField,
 } from '../../protocol/finished-ranges.ts'
+import { metadataWithin } from '../../protocol/queues/handled-letters.ts'
 import { timerTopicOf } from '../../protocol/queues/job-timers.ts'
 import type { AdminClient, RetryOptions } from './admin-client.ts'
 import { hasCode } from './admin-error.ts'
@@ -94,12 +95,16 @@ async function validStartOffset(client: AdminClient, groupId: string, at: TopicP
   return results[0]
 }
 
-/** Limits a group's offset and its finished ranges to a log that ends at `endOffset`. */
-export function withinLog<T extends ShareProgress & { readonly offset: Offset }>(progress: T, endOffset: Offset): T {
+/** Limits a group's offset, and its finished or handled ranges, to a log that ends at `endOffset`. */
+export function withinLog<T extends ShareProgress & { readonly group: string; readonly offset: Offset; readonly metadata: string }>(
+  progress: T,
+  endOffset: Offset,
+): T {
   const finished = progress.finished
     ?.filter((it) => it.firstOffset < endOffset)
     .map((it) => ({ ...it, lastOffset: Math.min(it.lastOffset, endOffset - 1) }))
-  return { ...progress, offset: Math.min(progress.offset, endOffset), ...(finished && { finished }) }
+  const metadata = metadataWithin(progress, endOffset)
+  return { ...progress, offset: Math.min(progress.offset, endOffset), metadata, ...(finished && { finished }) }
 }
 
 /** For a destination without the dead letters. */

@@ -5,7 +5,7 @@ import type { QueueLayout, QueuePart, QueueRole } from './layout.ts'
 export const queueMoves = {
   workers: { reads: 'queueTopic', writes: ['deadLetterTopic', 'timerTopic'] },
   movers: { reads: 'timerTopic', writes: ['queueTopic', 'timerTopic', 'deadLetterTopic'] },
-  // A retry appends the jobs that stay dead again, and returns a job that died in a move to the timer topic.
+  // A retry can append the jobs that stay dead again, and returns a job that died in a move to the timer topic.
   retry: { reads: 'deadLetterTopic', writes: ['queueTopic', 'deadLetterTopic', 'timerTopic'] },
 } as const satisfies Record<QueueRole, { readonly reads: QueuePart; readonly writes: readonly QueuePart[] }>
 

@@ -9,6 +9,7 @@ import type { RequestContext } from './context.ts'
 import { ApiError } from './errors.ts'
 import { requireOnTopic } from './permissions.ts'
 import { recordLoss } from './record-loss.ts'
+import { decoderOf, externalUrls } from './registry-access.ts'
 import { change, described, integerParam, protocolText, route, type Shape } from './route.ts'
 import { topicName } from './topics.ts'
 
@@ -18,7 +19,10 @@ const fieldBytesMax = 4_096
 const params = v.object({ queue: topicName })
 const names = { name: v.string(), deadLetterTopic: v.string() }
 const textOrNull = v.nullable(v.string())
-const matchText = described(v.pipe(protocolText, v.minLength(1)), 'A case-sensitive part of the error message, key or value.')
+const matchText = described(
+  v.pipe(protocolText, v.minLength(1)),
+  'A case-sensitive part of the error message, key or value, as stored or decoded.',
+)
 const byIds = v.strictObject({ ids: v.pipe(v.array(protocolText), v.minLength(1), v.maxLength(pageJobsMax)) })
 const selectionBody = v.union(
   [byIds, v.strictObject({ match: matchText }), v.strictObject({ all: v.literal(true) })],
@@ -59,8 +63,8 @@ export type DiscardResult = Shape<typeof discardResult>
 
 type Body = { readonly ids?: readonly string[]; readonly match?: string; readonly all?: true } | undefined
 
-function selectionOf({ ids, match }: Body = {}): DeadSelection {
-  return ids !== undefined ? { ids } : match !== undefined ? { match } : 'all'
+function selectionOf(context: RequestContext, { ids, match }: Body = {}): DeadSelection {
+  return ids !== undefined ? { ids } : match !== undefined ? { match, decoder: decoderOf(context, {}) } : 'all'
 }
 
 /** The text of a match can be part of a record, so it stays out of the log. */
@@ -71,7 +75,7 @@ function auditText({ ids, match }: Body = {}): string {
 /** A change takes several requests, so a missing right must not stop it midway. */
 async function plan(context: RequestContext, verb: 'retry' | 'discard', name: string, body: Body) {
   const { deadLetterTopic } = await findQueue(context.admin, name)
-  const selection = selectionOf(body)
+  const selection = selectionOf(context, body)
   const action = verb === 'retry' ? `retry queue ${name}` : `discard jobs of queue ${name}`
   if (verb === 'retry') requireOnTopic(context, 'WRITE', name, action)
   if (selection !== 'all') requireOnTopic(context, 'WRITE', deadLetterTopic, action)
@@ -81,6 +85,8 @@ async function plan(context: RequestContext, verb: 'retry' | 'discard', name: st
   if (!context.caller.may('WRITE', 'TransactionalId', id))
     throw new ApiError(403, 'TRANSACTIONAL_ID_AUTHORIZATION_FAILED', `Cannot ${action}: this user lacks WRITE on transactional id ${id}.`)
   const options = body?.match !== undefined ? ['--match', body.match] : selection === 'all' && verb === 'discard' ? ['--all'] : []
+  const urls = externalUrls(context.node)
+  if (body?.match !== undefined && urls !== undefined) options.push('--schema-registry', urls.join())
   const command = commandLine(context, ['queue', verb, ...withOperand(name, options), ...(body?.ids ?? [])])
   return { queue: { name, deadLetterTopic }, selection, command }
 }
@@ -96,10 +102,14 @@ export const deadJobRoutes = [
       match: v.optional(matchText),
       limit: v.optional(integerParam(1, pageJobsMax), '50'),
       cursor: v.optional(v.string()),
+      decode: described(v.optional(v.picklist(['true', 'false']), 'false'), 'true returns JSON for keys and values that name a schema.'),
     }),
     response: deadJobPage,
-    handle: ({ admin }, { params: { queue }, query: { match, limit, cursor } }) =>
-      listDeadJobs(admin, queue, { selection: match === undefined ? 'all' : { match }, limit, cursor, fieldBytesMax }),
+    handle: (context, { params: { queue }, query: { match, limit, cursor, decode } }) => {
+      const decoder = decoderOf(context, {})
+      const selection = match === undefined ? 'all' : { match, decoder }
+      return listDeadJobs(context.admin, queue, { selection, limit, cursor, fieldBytesMax, ...(decode === 'true' && { decoder }) })
+    },
   }),
   change({
     id: 'retryQueue',

@@ -1,10 +1,15 @@
+import type { OffsetRange } from '../../../base/offset-ranges.ts'
 import type { Millis, Offset } from '../../../base/units.ts'
+import { brokersRunTimers } from '../../../metadata/supported-features.ts'
 import type { Handler, ResponseDraftOf } from '../../../network/server/handlers.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { validStartOffsetField } from '../../../protocol/finished-ranges.ts'
+import type { Tagged } from '../../../protocol/schema.ts'
 import {
+  countExceptField,
   countFromField,
   disconnectedMembersField,
+  keepsHandledField,
   recordCountField,
   shareStallsField,
   surplusOffsetsField,
@@ -31,6 +36,8 @@ interface Deps extends ShareRequestDeps {
 
 /** A description raises no alarm, so it names a stall sooner than `health` does. */
 const stallMsMin: Millis = 2_000
+/** Bounds the work for one partition. The offsets of the two retry groups hold fewer ranges. */
+const exceptedRangesMax = 4_096
 const noRecords = { waiting: 0, delayed: 0, running: 0, archiving: 0, lost: 0 }
 
 function failed(errorCode: ErrorCode): Result {
@@ -48,20 +55,21 @@ export function describeSharePartitionsHandler(deps: Deps): Handler<'describeSha
     const bytesMax = bytesForEachOf(partitionCount)
     const timerTopic = timerTopicOfQueue(deps.view.image, groupId)
     let positions: Promise<TimerPosition[]> | undefined
-    const count = async (hosted: HostedPartition, from: Offset | undefined): Promise<Result> => {
-      if (from !== undefined) return countFrom(deps, hosted, from, bytesMax)
+    const count = async (hosted: HostedPartition, fields: Tagged): Promise<Result> => {
+      const from = countFromField.read(fields)?.offset
+      if (from !== undefined) return countFrom(deps, hosted, from, countExceptField.read(fields)?.ranges ?? [], bytesMax)
       if (hosted.topic !== timerTopic) return describe(deps, groupId, hosted, bytesMax)
       positions ??= deps.timers.positionsOf(leadersInTopic(deps, hosted))
       return describeTimers(deps, hosted, await positions)
     }
     // A request may name a partition many times.
     const results = new Map<HostedPartition, Promise<Result>>()
-    const resultOf = async (name: string, index: number, from: Offset | undefined): Promise<Result> => {
+    const resultOf = async (name: string, index: number, fields: Tagged): Promise<Result> => {
       const topic = deps.view.image.topics.byName(name)
       if (topic?.partitions[index] === undefined) return failed(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
       const hosted = deps.hosted.get(topic.id, index)
       if (hosted === undefined || !knowsEnd(hosted)) return failed(ErrorCode.NOT_LEADER_OR_FOLLOWER)
-      const result = results.get(hosted) ?? orError(hosted, count(hosted, from))
+      const result = results.get(hosted) ?? orError(hosted, count(hosted, fields))
       results.set(hosted, result)
       return result
     }
@@ -70,12 +78,13 @@ export function describeSharePartitionsHandler(deps: Deps): Handler<'describeSha
       partitions: await Promise.all(
         partitions.map(async (it) => ({
           partitionIndex: it.partitionIndex,
-          ...(await resultOf(name, it.partitionIndex, countFromField.read(it)?.offset)),
+          ...(await resultOf(name, it.partitionIndex, it)),
         })),
       ),
     }))
     const memberIds = deps.memberConnections.disconnectedOf(groupId)
-    return { topics: await Promise.all(described), ...disconnectedMembersField.write({ memberIds }) }
+    const support = brokersRunTimers(deps.view.image) ? keepsHandledField.write({}) : {}
+    return { topics: await Promise.all(described), ...disconnectedMembersField.write({ memberIds }, support) }
   }
 }
 
@@ -117,8 +126,14 @@ async function describeTimers(deps: Deps, hosted: HostedPartition, positions: re
   }
 }
 
-async function countFrom(deps: Deps, hosted: HostedPartition, offset: Offset, bytesMax: number): Promise<Result> {
-  const { records, isExact } = await deps.counts.committedFrom(hosted, offset, bytesMax)
+async function countFrom(
+  deps: Deps,
+  hosted: HostedPartition,
+  offset: Offset,
+  except: readonly OffsetRange[],
+  bytesMax: number,
+): Promise<Result> {
+  const { records, isExact } = await deps.counts.committedFrom(hosted, offset, bytesMax, except.slice(0, exceptedRangesMax))
   return { errorCode: ErrorCode.NONE, ...noRecords, isExact, ...recordCountField.write({ records }) }
 }
 

@@ -15,6 +15,7 @@ import { countSelectedJobs } from '../../../admin/queues/list-dead-jobs.ts'
 import { discardDeadJobs, retryQueue } from '../../../admin/queues/retry-queue.ts'
 import { deleteRecords } from '../../../admin/records/delete-records.ts'
 import { AcknowledgeType } from '../../../coordinators/share/partition/types.ts'
+import { fetchOffsets } from '../../../network/client/group-offsets.ts'
 import { earliestTimestamp, listOffsets } from '../../../network/client/offsets.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
@@ -172,8 +173,8 @@ test('a promotion does not wait for dead letters that a retry deleted before the
 
 const selection = { match: 'selected' }
 const selectiveActions = {
-  retry: (world: ClusterWorld): Promise<unknown> => retryQueue(world.admin(), 'jobs', { selection }),
-  discard: (world: ClusterWorld): Promise<unknown> => discardDeadJobs(world.admin(), 'jobs', selection),
+  retry: (world: ClusterWorld, compact: boolean): Promise<unknown> => retryQueue(world.admin(), 'jobs', { selection, compact }),
+  discard: (world: ClusterWorld, compact: boolean): Promise<unknown> => discardDeadJobs(world.admin(), 'jobs', selection, { compact }),
 }
 
 function keptJobs(world: ClusterWorld, deadLetterTopic = 'dlq.jobs'): Promise<number> {
@@ -182,13 +183,13 @@ function keptJobs(world: ClusterWorld, deadLetterTopic = 'dlq.jobs'): Promise<nu
 
 for (const [action, act] of Object.entries(selectiveActions)) {
   for (const hasOldLetters of [true, false]) {
-    test(`a failover loses no job outside a selective ${action}, ${hasOldLetters ? 'with' : 'without'} the old letters in the mirror`, async () => {
+    test(`a failover loses no job outside a compacting ${action}, ${hasOldLetters ? 'with' : 'without'} the old letters in the mirror`, async () => {
       const { east, west, pause, resume } = await mirrored({ bytesPerSecond: 20 })
       if (!hasOldLetters) await pause('dlq.jobs')
       await run(east, 'dies_kept1', 'dies_selected', 'dies_kept2')
       await west.clock.advance(hasOldLetters ? 60_000 : syncMs)
       if (hasOldLetters) await pause('dlq.jobs')
-      await east.run(act(east))
+      await east.run(act(east, true))
       assert.equal(await logStart(east, 'dlq.jobs'), 3)
       // The throttle admits the moved letters, but not their commit marker.
       await resume('dlq.jobs')
@@ -200,7 +201,7 @@ for (const [action, act] of Object.entries(selectiveActions)) {
     })
   }
 
-  test(`a backup during a selective ${action} has the other dead jobs`, async () => {
+  test(`a backup during a compacting ${action} has the other dead jobs`, async () => {
     const { world, store, restore } = await start(1, properties)
     await addQueue(world)
     await run(world, 'dies_kept1', 'dies_kept2')
@@ -208,7 +209,7 @@ for (const [action, act] of Object.entries(selectiveActions)) {
     for (let leadMs = 0; leadMs <= 80; leadMs += 16) {
       await run(world, 'dies_selected')
       const backup = after(leadMs).then(() => createBackup(world.admin(), store))
-      await world.run(Promise.all([backup, after(-leadMs).then(() => act(world))]))
+      await world.run(Promise.all([backup, after(-leadMs).then(() => act(world, true))]))
       const copy = `dlq.copy${leadMs}`
       assert.deepEqual((await restore({ topics: ['dlq.jobs'], renames: new Map([['dlq.jobs', copy]]) })).failed, [])
       assert.equal(await keptJobs(world, copy), 2, copy)
@@ -216,6 +217,52 @@ for (const [action, act] of Object.entries(selectiveActions)) {
     }
   })
 }
+
+test('a mirror counts a job behind a dead one as retried only when the resent job has arrived', async () => {
+  const { east, west, pause, resume } = await mirrored()
+  await run(east, 'dies_kept')
+  // The first round has no stored offset, and the second changes only the metadata.
+  for (let round = 0; round < 2; round += 1) {
+    await run(east, `dies_${round}`)
+    await pause('jobs')
+    const before = await deadJobs(west)
+    await east.run(retryQueue(east.admin(), 'jobs', { selection: { match: `dies_${round}` } }))
+    await west.clock.advance(syncMs)
+    assert.equal(await deadJobs(west), before)
+    await resume('jobs')
+    await west.clock.advance(syncMs)
+    assert.equal(await deadJobs(west), before - 1)
+    await work(east)
+  }
+})
+
+test('a failback drops the handled ranges of the truncated dead letters', async () => {
+  const { east, west } = await mirrored()
+  await run(east, 'dies_kept')
+  await west.run(failover(west.admin(), 'east'))
+  await run(east, 'dies_selected')
+  await east.run(selectiveActions.discard(east, false))
+  await run(west, 'dies_kept')
+  const plan = await east.run(planFailback(east.admin(), 'west', { bootstrapServers: bootstrapServersOf(west) }))
+  await east.run(failback(east.admin(), plan))
+  await east.clock.advance(syncMs)
+  await east.run(promote(east.admin(), 'west'))
+  assert.match((await east.run(fetchOffsets(east.admin(), 'jobs:retry')))[0]?.metadata ?? '', /handled none$/)
+  assert.equal(await keptJobs(east), 2)
+})
+
+test('a restore keeps the handled ranges within its log, and no others', async () => {
+  const { world, backUp, restore, data } = await start()
+  const at = { topic: 'dlq.jobs', partition: 0 }
+  // The restored log continues in an epoch that the source has used for other records.
+  const metadata = `${Array.from({ length: 9 }, (_, epoch) => `epoch ${epoch} from ${Math.min(3, 3 * epoch)}`).join(', ')}; handled 1,1+5`
+  const topic = { name: at.topic, logs: [{ batches: [data(0, ['dead', 'discarded', 'dead'])] }] }
+  await backUp([topic], [{ ...at, group: 'jobs:retry', offset: 0, metadata, isShare: false }])
+  await restore()
+  assert.equal(await deadJobs(world), 2)
+  await produceRaw(world, 1, at, buildBatch({ timestamp: Math.floor(world.clock.wall()) }, [{ value: Buffer.from('dead') }]))
+  assert.equal(await deadJobs(world), 3)
+})
 
 test('a restore keeps thousands of finished jobs behind one back-off', async () => {
   const { world, store, restore } = await start()

@@ -8,8 +8,9 @@ import { evaluateHealth } from '../../../admin/health/evaluate.ts'
 import { readHealthState } from '../../../admin/health/read-state.ts'
 import { createQueue } from '../../../admin/queues/create-queue.ts'
 import { describeQueue } from '../../../admin/queues/describe-queue.ts'
+import { listDeadJobs } from '../../../admin/queues/list-dead-jobs.ts'
 import type { QueueOptions } from '../../../admin/queues/queue.ts'
-import { retryQueue } from '../../../admin/queues/retry-queue.ts'
+import { discardDeadJobs, retryQueue } from '../../../admin/queues/retry-queue.ts'
 import { deleteRecords } from '../../../admin/records/delete-records.ts'
 import { MetricWriter } from '../../../base/metrics/writer.ts'
 import { sleep } from '../../../base/time-slices.ts'
@@ -107,6 +108,19 @@ test('the counts are metrics without a worker too, and a retry ends the dead job
   await world.run(retryQueue(admin, name))
   await world.clock.advance(2_000)
   assert.equal(await metrics(), '5 waiting, 1 delayed, 3 running, 0 dead')
+})
+
+test('the metric of dead jobs leaves out a discarded one between others', async () => {
+  const { world, admin, send, metrics, join } = await start()
+  await send(3)
+  const worker = await join('a')
+  await worker.fetch(3)
+  await worker.acknowledge(0, 2, REJECT)
+  await world.clock.advance(500)
+  assert.match(await metrics(), / 3 dead/)
+  const { jobs } = await world.run(listDeadJobs(admin, name))
+  await world.run(discardDeadJobs(admin, name, { ids: jobs.slice(1, 2).map((it) => it.id) }))
+  assert.match(await metrics(), / 2 dead/)
 })
 
 test('an open transaction is named, and is a warning once it has held back other jobs for long', async () => {

@@ -11,7 +11,7 @@ import { changeConfigs } from '../../../admin/propagation.ts'
 import { createQueue } from '../../../admin/queues/create-queue.ts'
 import { deleteQueue, planQueueDeletion } from '../../../admin/queues/delete-queue.ts'
 import { describeQueue } from '../../../admin/queues/describe-queue.ts'
-import { retryQueue } from '../../../admin/queues/retry-queue.ts'
+import { discardDeadJobs, retryQueue } from '../../../admin/queues/retry-queue.ts'
 import { deleteTopic } from '../../../admin/topic-changes.ts'
 import { describeTopic } from '../../../admin/topics.ts'
 import { AdminClient } from '../../../network/client/admin-client.ts'
@@ -20,6 +20,7 @@ import { apis } from '../../../protocol/apis.ts'
 import { buildBatch } from '../../../protocol/records/batch-builder.ts'
 import { createTopic, produceRaw, requestMs } from '../../../sim/cluster-requests.ts'
 import { ClusterWorld, type ClusterWorldOptions } from '../../../sim/cluster-world.ts'
+import { BrokerGroupsContext } from '../../coordinators/groups-context.ts'
 
 const name = 'jobs'
 
@@ -91,7 +92,9 @@ test('a retry sends each job once, whenever a second one starts or a broker dies
   await assertRetriedOnce(world, count)
 })
 
-test('a cancelled retry continues where it stopped, also after its offsets have expired', async () => {
+test('a cancelled retry continues where it stopped, also after its offsets have expired', async (t) => {
+  // As in Kafka and earlier releases.
+  t.mock.method(BrokerGroupsContext.prototype, 'keepsOffsets', () => false)
   const world = await start(1, {}, { 'offsets.retention.minutes': '1', 'offsets.retention.check.interval.ms': '10000' })
   await world.run(createQueue(world.admin(), { name }))
   await addDeadLetters(world, 0, 5)
@@ -156,6 +159,21 @@ test('after an unclean election, a retry sends the dead letters at reused offset
   assert.equal((await world.run(describeQueue(world.admin(), name))).dead, 4)
   assert.equal((await world.run(retryQueue(world.admin(), name))).retried, 4)
   await assertRetriedOnce(world, 9)
+})
+
+test('discarded jobs hide no dead letter at a reused offset, and stay discarded in each leader epoch', async () => {
+  const world = await start(3)
+  const truncate = await prepareTruncation(world)
+  const discard = (match: string) => world.run(discardDeadJobs(world.admin(), name, { match }))
+  await discard('3')
+  await truncate()
+  assert.equal((await world.run(describeQueue(world.admin(), name))).dead, 6)
+  await discard('7')
+  // This run commits before it has read the second epoch.
+  const client = world.admin().fork()
+  await assert.rejects(world.run(retryQueue(client, name, { onProgress: client.close, transactionJobsMax: 1 })), { code: 'CANCELLED' })
+  await world.run(retryQueue(world.admin(), name))
+  assert.equal((await committedJobs(world)).map((it) => String(it.value)).join(' '), '0 1 5 6 8')
 })
 
 test('a retry needs only the rights that the manual lists', async () => {

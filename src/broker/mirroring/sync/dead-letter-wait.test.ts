@@ -116,3 +116,14 @@ test("movers and retries await the topics that they write, even before the queue
   assert.deepEqual(awaitedBy('q:timers', 'q.timers'), ['q', 'q.timers', 'dlq'])
   assert.deepEqual([awaitedBy('q:timers', 'dlq'), awaitedBy('q:retry', 'q')], [[], []])
 })
+
+test('the handled ranges of a retry wait for the resent jobs, also in a rewind, and end within the log', () => {
+  const copy = copier()
+  const position = { group: 'q:retry', topic: 't', partition: 0, resentTo: [{ name: 'dlq', partitionCount: 1 }] }
+  const handledAfter = (offset: number, ranges: string, source: number, local: number) =>
+    copy({ ...position, offset, metadata: `; handled ${ranges}` }, source, local)?.metadata.split(' ')[2]
+  assert.equal(handledAfter(5, '98+9', 1, 0), 'none')
+  assert.equal(handledAfter(5, '97+10', 2, 1), '98+1')
+  assert.equal(handledAfter(5, '97+10', 2, 1), '98+1')
+  assert.equal(handledAfter(2, '3', 3, 1), 'none')
+})

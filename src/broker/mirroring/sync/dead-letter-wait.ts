@@ -2,6 +2,7 @@ import { type Millis, NO_OFFSET, partitionName } from '../../../base/units.ts'
 import { acceptsDeadLetters } from '../../../config/dead-letter-configs.ts'
 import { mayMirrorTopic } from '../../../metadata/mirror-patterns.ts'
 import { withinLog, withoutDeadJobs } from '../../../network/client/share-progress.ts'
+import { hasHandled, metadataWithin } from '../../../protocol/queues/handled-letters.ts'
 import { timerTopicOf } from '../../../protocol/queues/job-timers.ts'
 import { parseCompanionGroup } from '../../../protocol/queues/layout.ts'
 import { queueMoves, topicsWrittenBy } from '../../../protocol/queues/moves.ts'
@@ -55,6 +56,15 @@ export function awaitedText({ deadLetterTopic, timerTopic, resentTo, queueTopic 
     .join(' or ')
 }
 
+function withoutRanges(offset: GroupOffset): GroupOffset {
+  return { ...offset, finished: [], metadata: metadataWithin(offset, 0) }
+}
+
+/** A retry of later dead letters changes only the metadata. */
+function isSamePosition(offset: GroupOffset, stored: GroupOffset | undefined): boolean {
+  return offset.offset === stored?.offset && (offset.metadata === stored.metadata || !hasHandled(offset))
+}
+
 /**
  * Delays the progress of share groups until the mirror has the dead letters of that progress. After a failover, a job would otherwise be
  * neither waiting nor dead.
@@ -78,10 +88,10 @@ export class DeadLetterWait {
       const it = read.deadLetterTopic === undefined || ends.mirrored.has(read.deadLetterTopic.name) ? read : withoutDeadJobs(read)
       const limitedTo = (safe: GroupOffset | undefined): GroupOffset[] => {
         // After a failed read, the destination may have progress that the first record must not replace.
-        if (safe === undefined) return destination.error === null ? [{ ...it, offset: NO_OFFSET, finished: [] }] : []
+        if (safe === undefined) return destination.error === null ? [{ ...withoutRanges(it), offset: NO_OFFSET }] : []
         if (it.offset >= safe.offset) return [safe]
         // A rewind does not wait.
-        return [it.timerTopic === undefined ? withoutDeadJobs(it) : { ...it, finished: [] }]
+        return [it.timerTopic === undefined && !hasHandled(it) ? withoutDeadJobs(it) : withoutRanges(it)]
       }
       const key = offsetKeyOf(it)
       if (it.requiredTopic !== undefined && !ends.mirrored.has(it.requiredTopic)) return limitedTo(stored.get(key))
@@ -90,7 +100,7 @@ export class DeadLetterWait {
       const [earlier, version] = [before.get(key), destination.versions.get(it.topic)]
       const wait = earlier !== undefined && earlier.version === version ? earlier.wait : new SuccessorWait<GroupOffset>()
       this.waits.set(key, { version, wait })
-      const isUnchanged = it.resentTo !== undefined && it.offset === stored.get(key)?.offset
+      const isUnchanged = it.resentTo !== undefined && isSamePosition(it, stored.get(key))
       const highWatermark = destination.highWatermarks.get(partitionName(it.topic, it.partition))
       // Limited now, because an unclean election at the source can still give the later offsets to other records.
       const change = isUnchanged || highWatermark === undefined ? null : withinLog(it, highWatermark)

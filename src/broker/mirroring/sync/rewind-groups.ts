@@ -1,5 +1,6 @@
 import { check } from '../../../network/client/admin-error.ts'
 import { forEachCoordinator } from '../../../network/client/copied-offsets.ts'
+import { withinLog } from '../../../network/client/share-progress.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { OFFSETS_TOPIC } from '../../../protocol/internal-topics.ts'
 import { truncatedTopicsField } from '../../../protocol/mirrored-offsets.ts'
@@ -36,9 +37,9 @@ async function lowerOffsets({ context, topics }: Round): Promise<void> {
   if (error !== null) throw error
   const ends = new Map(topics.map((it) => [it.name, it.mirror.truncateTo]))
   const lowered = offsets.flatMap((it) => {
-    const offset = Math.min(it.offset, ends.get(it.topic)?.[it.partition] ?? Infinity)
+    const kept = withinLog(it, ends.get(it.topic)?.[it.partition] ?? Infinity)
     // A share group may have acknowledged truncated records above its start offset. The link then copies the source's finished ranges.
-    return offset < it.offset || it.isShare === true ? [{ ...it, offset }] : []
+    return kept.offset < it.offset || kept.metadata !== it.metadata || it.isShare === true ? [kept] : []
   })
   const [group] = (await commitGroupOffsets(context, topics, lowered)).keys()
   if (group !== undefined)

@@ -15,7 +15,7 @@ import type { QueuePart } from '../../../protocol/queues/layout.ts'
 import type { SharePartitionManager } from '../share-partition-manager.ts'
 import { isReadFailure } from './count-records.ts'
 import { deadLetterTopicOfQueue, queuesOf } from '../../metadata/queues.ts'
-import { retriedOffset } from './retried-offset.ts'
+import { retryProgress } from './retry-progress.ts'
 import { bytesForEachOf, knowsEnd, type ShareCounts } from './share-counts.ts'
 import type { ShareStalls, Stall } from './share-stalls.ts'
 import { bytesForEachBacklog, type TimerProgress } from './timer-progress.ts'
@@ -137,9 +137,9 @@ export class QueueMonitor {
         samples.push({ ...it, family, value: own[family] })
     })
     await this.forEach(deadLetters, async (it) => {
-      const offset = await retriedOffset(this.channel, this.context.view.image, it.groupId, it.hosted)
-      if (offset === null) return
-      const { records } = await counts.committedFrom(it.hosted, offset, bytesForEachOf(deadLetters.length))
+      const progress = await retryProgress(this.channel, this.context.view.image, it.groupId, it.hosted)
+      if (progress === null) return
+      const { records } = await counts.committedFrom(it.hosted, progress.offset, bytesForEachOf(deadLetters.length), progress.handled)
       samples.push({ ...it, family: 'dead', value: records })
     })
     const positions = await timers.positionsOf(this.partitionsOf('timerTopic').map((it) => it.hosted))

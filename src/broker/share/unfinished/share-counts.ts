@@ -1,4 +1,4 @@
-import { complement, offsetCount } from '../../../base/offset-ranges.ts'
+import { complement, offsetCount, type OffsetRange } from '../../../base/offset-ranges.ts'
 import type { Clock } from '../../../base/ports.ts'
 import type { Offset, Timestamp } from '../../../base/units.ts'
 import type { TopicSettingsCache } from '../../metadata/topic-settings.ts'
@@ -85,13 +85,18 @@ export class ShareCounts {
   }
 
   /** The records from `offset` to the last stable offset. */
-  async committedFrom(hosted: HostedPartition, offset: Offset, bytesMax: number): Promise<RecordCounts> {
+  async committedFrom(
+    hosted: HostedPartition,
+    offset: Offset,
+    bytesMax: number,
+    except: readonly OffsetRange[] = [],
+  ): Promise<RecordCounts> {
     const { log, replica } = hosted
     const [start, end] = [Math.max(offset, log.logStartOffset), log.lastStableOffset(replica.highWatermark)]
-    const key = [start, end, replica.leaderEpoch].join()
+    const key = [start, end, replica.leaderEpoch, except.map((it) => [it.firstOffset, it.lastOffset])].join()
     const last = this.lastCommitted.get(hosted)
     if (last?.key === key) return last.counts
-    const counts = await this.between(hosted, start, end, bytesMax)
+    const counts = await this.between(hosted, start, end, bytesMax, except)
     if (counts.isExact || bytesMax >= requestBytesMax) this.lastCommitted.set(hosted, { key, counts })
     return counts
   }
@@ -115,7 +120,13 @@ export class ShareCounts {
     return oldestTimestamp ?? (await this.committedFrom(hosted, offset, requestBytesMax)).oldestTimestamp
   }
 
-  private between(hosted: HostedPartition, start: Offset, end: Offset, bytesMax: number): Promise<RecordCounts> {
-    return countRecords(hosted, complement([], start, end), { clock: this.deps.clock, readCommitted: true, bytesMax })
+  private between(
+    hosted: HostedPartition,
+    start: Offset,
+    end: Offset,
+    bytesMax: number,
+    except: readonly OffsetRange[] = [],
+  ): Promise<RecordCounts> {
+    return countRecords(hosted, complement(except, start, end), { clock: this.deps.clock, readCommitted: true, bytesMax })
   }
 }

@@ -2,6 +2,8 @@ import type { Decision } from '../../../base/machine.ts'
 import { NO_UUID, type Timestamp, type Uuid } from '../../../base/units.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { mirroredOffsetsField } from '../../../protocol/mirrored-offsets.ts'
+import { ignoresHandled } from '../../../protocol/queues/handled-letters.ts'
+import { parseCompanionGroup } from '../../../protocol/queues/layout.ts'
 import { refreshSession } from '../classic/session.ts'
 import type { GroupReply, GroupRequest, GroupResponse } from '../commands.ts'
 import type { OffsetsCaller } from '../group.ts'
@@ -100,11 +102,22 @@ function planCommit(state: GroupsState, group: Group | undefined, caller: Offset
   }))
   const refusal = group?.type === 'consumer' || group?.type === 'streams' ? errorOfTargets(group, caller, commits) : ErrorCode.NONE
   if (refusal !== ErrorCode.NONE) return rejected(refusal)
+  if (caller.isTransactional === true && isOutdatedRetry(state, request)) return rejected(ErrorCode.UNSUPPORTED_VERSION)
   if (awaitsCleanup(state, request.groupId, commits)) return rejected(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
 
   const records = recordsOf(request, commits, state.deps.wallTime())
   if (!fitInOneBatch(records, recordBatchBytesMax)) return rejected(ErrorCode.UNKNOWN_SERVER_ERROR)
   return { records, errorOf: (partition) => (isTooLarge(partition) ? ErrorCode.OFFSET_METADATA_TOO_LARGE : ErrorCode.NONE) }
+}
+
+/** Up to release 0.6.0, `queue retry` would send retried and discarded jobs above its offset. The refusal aborts its transaction. */
+function isOutdatedRetry({ offsets }: GroupsState, { groupId: group, topics }: Commit): boolean {
+  if (parseCompanionGroup(group)?.role !== 'retry') return false
+  return topics.some(({ name, partitions }) =>
+    partitions.some((it) =>
+      ignoresHandled({ group, metadata: offsets.get(group, name, it.partitionIndex)?.metadata ?? '' }, it.committedMetadata ?? ''),
+    ),
+  )
 }
 
 interface TopicCommit {

@@ -1,6 +1,7 @@
 import { NO_EPOCH, NO_UUID, type Offset } from '../../../base/units.ts'
 import type { OffsetsRestore } from '../../../protocol/deleted-topics.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
+import { metadataWithin } from '../../../protocol/queues/handled-letters.ts'
 import type { StagedOffsets } from '../commands.ts'
 import type { GroupRecord } from '../records/group-record.ts'
 import type { ResultBuilder } from '../result-builder.ts'
@@ -22,11 +23,12 @@ export function stageOffsets(state: GroupsState, result: ResultBuilder, restore:
   const keptAt = state.deps.wallTime()
   const restored = new Map<string, Map<number, Offset>>()
   const records: GroupRecord[][] = []
-  for (const { group, partition, metadata, ...committed } of positionsOf(state, restore)) {
+  for (const { group, partition, ...committed } of positionsOf(state, restore)) {
     const ends = restore.partitions[partition]
     if (ends === undefined || state.groups.get(group)?.type === 'share') continue
     // An offset beyond the restored records would skip the next ones that are written.
     const offset = Math.min(committed.offset, ends.endOffset)
+    const metadata = metadataWithin({ group, ...committed }, ends.endOffset)
     const leaderEpoch = offset === committed.offset ? committed.leaderEpoch : NO_EPOCH
     restored.set(group, (restored.get(group) ?? new Map<number, Offset>()).set(partition, offset))
     if (topicId === NO_UUID || state.offsets.kept.get(group, topicId, partition) !== undefined) continue
