@@ -182,13 +182,17 @@ for (const isWholeLink of [true, false])
 test("a mirror deletes no job before it has the source's new timer topic", async () => {
   const { east, west } = await mirrored()
   const first = { topic: name, partition: 0 }
+  const logStartLater = async () => {
+    await west.clock.advance(syncMs)
+    return (await west.run(listOffsets(west.admin(), [first], earliestTimestamp)))[0]?.offset
+  }
+  // This name collides with the timer topic's, so the link cannot create that.
+  await west.run(createTopic(west.admin(), { name: 'jobs_timers' }))
   await lookUp(east)
   await east.run(deleteRecords(east.admin(), [{ ...first, offset: 1, logStartOffset: 0, endOffset: 1 }]))
-  for (let waitedMs = 0; (await west.run(listOffsets(west.admin(), [first], earliestTimestamp)))[0]?.offset === 0; waitedMs += 100) {
-    assert.ok(waitedMs < 4 * syncMs)
-    await west.clock.advance(100)
-  }
-  assert.equal(partitionCount(west), 26)
+  assert.equal(await logStartLater(), 0)
+  await west.run(deleteTopic(west.admin(), await west.run(describeTopic(west.admin(), 'jobs_timers'))))
+  assert.deepEqual([await logStartLater(), partitionCount(west)], [1, 26])
 })
 
 test("a mirror without the source's timer topic can still get its own", async () => {
