@@ -81,7 +81,7 @@ async function startGroup(world: ClusterWorld): Promise<void> {
 }
 
 async function addQueue(world: ClusterWorld): Promise<void> {
-  await world.run(createQueue(world.admin(), { name: 'jobs', partitions: 1, backoffMs: 300_000 }))
+  await world.run(createQueue(world.admin(), { name: 'jobs', partitions: 1, backoffMs: 300_000, jobDelays: false }))
   await startGroup(world)
 }
 

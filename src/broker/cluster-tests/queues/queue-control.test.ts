@@ -18,6 +18,7 @@ import { planDeletion } from '../../../admin/records/delete-records.ts'
 import { createTopic, deleteTopic } from '../../../admin/topic-changes.ts'
 import { describeTopic, describeTopics } from '../../../admin/topics.ts'
 import { openClient } from '../../../client/client.ts'
+import { ResourceType } from '../../../metadata/configs-image.ts'
 import { pausedKey, timersKey } from '../../../protocol/queues/job-timers.ts'
 import { ClusterWorld } from '../../../sim/cluster-world.ts'
 
@@ -146,8 +147,7 @@ test('a purge that is interrupted, killed or refused leaves the delayed jobs to 
   await world.clock.advance(2_000)
   const abort = new AbortController()
   const interrupted = assert.rejects(purgeQueue(admin.fork(abort.signal), name), { code: 'CANCELLED' })
-  await world.clock.advance(500)
-  assert.equal(await run(isGroupPaused(admin, movers)), true)
+  await world.until(() => world.image().configs.of(ResourceType.GROUP, movers).has(pausedKey), 500)
   abort.abort()
   await run(interrupted)
   assert.equal(await run(isGroupPaused(admin, movers)), false)

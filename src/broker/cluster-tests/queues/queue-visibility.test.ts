@@ -34,7 +34,7 @@ async function start(options: QueueOptions = {}) {
   const world = new ClusterWorld(1, 1, { ...Object.fromEntries(internal), ...minIsr })
   await world.startAll()
   const admin = world.admin()
-  await world.run(createQueue(admin, { name, partitions: 1, backoffMs: 300_000, lockDurationMs: 60_000, ...options }))
+  await world.run(createQueue(admin, { name, partitions: 1, backoffMs: 300_000, lockDurationMs: 60_000, jobDelays: false, ...options }))
   const node = world.leaderOf(name, 0)
   const topicId = (await world.run(admin.metadata([name]))).topics[0]?.topicId ?? ''
   const reporter = { emit: () => {}, onError: () => {} }
