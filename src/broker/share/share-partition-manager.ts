@@ -199,6 +199,7 @@ export class SharePartitionManager {
   collectMetrics(writer: MetricWriter): void {
     writer.add(shareFamilies.sessions, this.sessions.size)
     writer.add(shareFamilies.sessionPartitions, this.sessions.partitionCount)
+    writer.add(shareFamilies.jobCopies, this.timers.storedCopies)
     writer.add(shareFamilies.sessionEvictions, this.sessionEvictions)
     for (const [ackType, type] of Object.entries(acknowledgeTypeNames))
       writer.add(shareFamilies.acknowledgements, this.acknowledged.get(type) ?? 0, labels({ ackType }))

@@ -14,6 +14,7 @@ import { mirroringMutants } from './mutants/mirroring.mjs'
 import { quorumMutants } from './mutants/quorum.mjs'
 import { repairMutants } from './mutants/repair.mjs'
 import { replicationMutants } from './mutants/replication.mjs'
+import { jobCopyMutants } from './mutants/job-copies.mjs'
 import { jobTimerMutants } from './mutants/job-timers.mjs'
 import { journalMutants } from './mutants/journal.mjs'
 import { shareMutants } from './mutants/share.mjs'
@@ -50,6 +51,7 @@ export const mutants = [
   ...of('Transactions', transactionMutants),
   ...of('Share groups', shareMutants),
   ...of('Delayed jobs', jobTimerMutants),
+  ...of('Copies of jobs', jobCopyMutants),
   ...of('Brokers', clusterMutants),
   ...of('Replica repair', repairMutants),
   ...of('Mirroring', mirroringMutants),

@@ -84,6 +84,7 @@ export const shareFamilies = {
   ),
   sessions: gauge('kafka_server_sharesessioncache_sharesessionscount', 'Share sessions. The limit is group.share.max.share.sessions.'),
   sessionPartitions: gauge('kafka_server_sharesessioncache_sharepartitionscount', 'Partitions in all share sessions.'),
+  jobCopies: counter('odradek_queue_job_copies_total', 'Released jobs that this broker has copied to timer topics.'),
   sessionEvictions: counter(
     'kafka_server_sharesessioncache_sharesessionevictions_total',
     'Share sessions that ended because their connection closed.',

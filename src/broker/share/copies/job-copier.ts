@@ -187,6 +187,7 @@ export class JobCopier {
     const problem = await this.send(target, batch, copies)
     if (problem === null) {
       producer.positions.set(key, { producerEpoch, baseSequence: addToSequence(baseSequence, copies.length) })
+      timers.storedCopies += copies.length
       this.report(copies, 'stored')
       return null
     }

@@ -25,6 +25,7 @@ const warningIntervalMs: Millis = 60_000
 
 /** The access of a broker's share-partitions to the timer topics of their queues. */
 export class TimerWriter {
+  storedCopies = 0
   readonly deps: TimerWriterDeps
   private readonly rounds = new Slots(roundsMax)
   private readonly roundsByQueue = new Map<string, { readonly slots: Slots; count: number }>()
