@@ -2,6 +2,17 @@ import type { Timestamp } from '../../base/units.ts'
 import type { ProduceRules } from '../../protocol/records/leader-checks.ts'
 import type { TopicSettings } from '../metadata/topic-settings.ts'
 
+/** A mover holds a batch in memory, and its copy must fit a segment of the timer topic even without compression. */
+export const timerBatchBytesMax = 32 * 1024 * 1024
+/** For the job headers, and the framing of a codec. */
+const addedBytesMax = 64 * 1024
+
+/** A broker's copy of a job may exceed the topic's size limits. */
+export function rulesForJobCopies(rules: ProduceRules): ProduceRules {
+  const maxMessageBytes = Math.max(rules.maxMessageBytes, timerBatchBytesMax) + addedBytesMax
+  return { ...rules, maxMessageBytes, maxDecompressedMessageBytes: Infinity }
+}
+
 /** The rules by which a leader validates a batch for a topic. */
 export function produceRulesOf(
   { topic, log, compressionLevel }: TopicSettings,

@@ -5,20 +5,13 @@ import type { RequestContext } from '../../../network/server/handlers.ts'
 import type { ProduceRules } from '../../../protocol/records/leader-checks.ts'
 import { isNodeClientId } from '../../../protocol/senders.ts'
 import { queueOfTimerTopic, timerTopicOfQueue } from '../../metadata/queues.ts'
-
-/** A mover holds a batch in memory, and its copy must fit a segment of the timer topic even without compression. */
-const timerBatchBytesMax = 32 * 1024 * 1024
-/** For the job headers, and the framing of a codec. */
-const addedBytesMax = 64 * 1024
+import { rulesForJobCopies, timerBatchBytesMax } from '../../replicas/produce-rules.ts'
 
 /** Lifts the size limits for a broker's copies of jobs, and bounds the decompressed size of other timer records. */
 export function withJobSizes(rules: ProduceRules, image: ClusterImage, topic: string, context: RequestContext): ProduceRules {
   const isTimerTopic = queueOfTimerTopic(image, topic) !== null
   // The prefix spares ordinary producers the other checks.
   const isBroker = context.clientId.startsWith('broker-') && isNodeClientId(context.clientId) && hasClusterAction(context)
-  if (isBroker && (isTimerTopic || timerTopicOfQueue(image, topic) !== null)) {
-    const maxMessageBytes = Math.max(rules.maxMessageBytes, timerBatchBytesMax) + addedBytesMax
-    return { ...rules, maxMessageBytes, maxDecompressedMessageBytes: Infinity }
-  }
+  if (isBroker && (isTimerTopic || timerTopicOfQueue(image, topic) !== null)) return rulesForJobCopies(rules)
   return isTimerTopic ? { ...rules, decompressedBatchBytes: Math.min(rules.decompressedBatchBytes ?? Infinity, timerBatchBytesMax) } : rules
 }

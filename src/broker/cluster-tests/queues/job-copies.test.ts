@@ -7,6 +7,7 @@ import { createQueue } from '../../../admin/queues/create-queue.ts'
 import { describeQueue } from '../../../admin/queues/describe-queue.ts'
 import { purgeQueue } from '../../../admin/queues/purge-queue.ts'
 import type { NewQueue } from '../../../admin/queues/queue.ts'
+import { Prng } from '../../../base/prng.ts'
 import { startCluster } from '../../../client/fixture.test.ts'
 import type { Job } from '../../../client/types.ts'
 import { RetryJob } from '../../../client/worker/retry-job.ts'
@@ -19,8 +20,8 @@ import { DeadLetterProducer } from '../../share/dead-letters/dead-letter-produce
 
 const lostResponse = { kind: 'unreachable', text: 'No response', mayPass: true }
 
-async function start(queue: Partial<NewQueue> = {}) {
-  const cluster = await startCluster()
+async function start(queue: Partial<NewQueue> = {}, brokers = 1) {
+  const cluster = await startCluster({ brokers })
   const { world, admin, run } = cluster
   await run(createQueue(admin, { name: 'jobs', ...queue }))
   const { client, events } = await cluster.open()
@@ -174,6 +175,17 @@ test('a job that fits only when it is compressed gets its copy', async () => {
   retryOnce(60_000)
   await until(() => confirmations().length > 0)
   assert.deepEqual(confirmations(), [true])
+})
+
+test('jobs at the size limit get their copies, on this broker and on others', async () => {
+  const { run, until, configure, client, work, confirmations } = await start({ jobDelays: true }, 3)
+  await configure('topic', 'jobs', { 'max.message.bytes': '2000' })
+  const prng = new Prng(1)
+  const value = Buffer.from(Array.from({ length: 1_920 }, () => prng.below(256)))
+  for (let key = 0; key < 6; key += 1) await run(client.send('jobs', { key: String(key), value }))
+  work((job) => Promise.reject(new RetryJob({ after: 60_000 * 2 ** Number(job.key) })))
+  await until(() => confirmations().length === 6)
+  assert.deepEqual(confirmations(), Array(6).fill(true))
 })
 
 test('the back-offs of a compacted queue stay in memory', async () => {

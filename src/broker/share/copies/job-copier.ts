@@ -18,6 +18,7 @@ import { jobDelayMsMax } from '../../../protocol/queues/job-timers.ts'
 import { BatchBuilder, type BatchOptions, buildBatch, type NewRecord, writeBatchHeader } from '../../../protocol/records/batch-builder.ts'
 import { batchHeaderBytes } from '../../../protocol/records/batch-header.ts'
 import type { HostedPartition } from '../../replicas/hosted-partition.ts'
+import { timerBatchBytesMax } from '../../replicas/produce-rules.ts'
 import type { Problem, WrittenPartition } from '../dead-letters/destination.ts'
 import { remoteReadMsMax, SourceRecords } from '../dead-letters/source-records.ts'
 import type { TimerWriter } from './timer-writer.ts'
@@ -160,7 +161,7 @@ export class JobCopier {
     return problem
   }
 
-  /** Null if the record has too many headers, or is missing. Only a fetch or the log start offset proves that it is gone. */
+  /** Null if the record is too large for a mover, has too many headers, or is missing. Only a fetch or the log start offset proves that it is gone. */
   private async copyOf(job: JobCopy, source: SourceRecords): Promise<(Copy & { readonly partition: number }) | Problem | null> {
     const { offset, deliveryCount, isRequested } = job
     try {
@@ -170,7 +171,8 @@ export class JobCopier {
       const record = { ...found, headers, offset, partition: this.deps.hosted.partition }
       const used = usedAttemptsOf(record)
       const delayMs = Math.min(jobDelayMsMax, Math.max(0, job.dueAt(used) - this.deps.now()))
-      return { ...delayedCopyOf(record, { delayMs, usedAttempts: used + deliveryCount, isRequested }), offset }
+      const copy = delayedCopyOf(record, { delayMs, usedAttempts: used + deliveryCount, isRequested })
+      return BatchBuilder.recordBytesBound(copy) > timerBatchBytesMax ? null : { ...copy, offset }
     } catch (error) {
       if (error instanceof FatalError || !(error instanceof Error)) throw error
       return { kind: 'source', text: `Offset ${offset} cannot be read: ${error.message}` }

@@ -5,7 +5,8 @@ import { readSliceBytes, runInSlices } from '../../../log/run-in-slices.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode, errorName } from '../../../protocol/errors.ts'
 import { checkInPieces } from '../../../protocol/records/leader-checks.ts'
-import { produceRulesOf } from '../../replicas/produce-rules.ts'
+import { queueOfTimerTopic } from '../../metadata/queues.ts'
+import { produceRulesOf, rulesForJobCopies } from '../../replicas/produce-rules.ts'
 import type { BrokerContext } from '../../context/broker-context.ts'
 import { BrokerChannel } from '../../channels/broker-channel.ts'
 import { NoControllerError, type ControllerRequests } from '../../channels/controller-channel.ts'
@@ -76,13 +77,16 @@ export class DeadLetterProducer {
   /** A broker does not connect to itself, because it may be unable to reach its own advertised address. */
   private async append(target: WrittenPartition, records: Buffer): Promise<number> {
     const { ports, settings, view } = this.context
-    const rules = produceRulesOf(settings.of(target.topic), apis.produce.versionMax, ports.clock.wall())
+    const isSizeExempt = queueOfTimerTopic(view.image, target.topic) !== null
+    const ofTopic = produceRulesOf(settings.of(target.topic), apis.produce.versionMax, ports.clock.wall())
+    const rules = isSizeExempt ? rulesForJobCopies(ofTopic) : ofTopic
     const checked = await runInSlices(ports.clock, checkInPieces(records, rules, readSliceBytes))
     if ('error' in checked) return checked.error
     const partition = this.deps.hosted.get(target.topicId, target.partition)
     if (partition === undefined) return ErrorCode.NOT_LEADER_OR_FOLLOWER
     const deadline = ports.clock.mono() + view.config.requestTimeoutMs
-    return appendAndCommit(this.deps, partition, deadline, () => partition.appendAsLeader(checked.records, rules.now))
+    const origin = { kind: 'client', isSizeExempt } as const
+    return appendAndCommit(this.deps, partition, deadline, () => partition.appendAsLeader(checked.records, rules.now, false, origin))
   }
 
   private async send({ leader, topic, topicId, partition }: WrittenPartition, records: Buffer): Promise<number> {

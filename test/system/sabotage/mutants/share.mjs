@@ -80,7 +80,11 @@ export const shareMutants = [
     name: 'the delivery limit allows one more delivery',
     history: 'An off-by-one error',
     rule: 'Q-5',
-    ...edit(partition, '&& attemptsOf(range) >= this.settings.deliveryCountLimit', 'range.deliveryCount > this.settings.deliveryCountLimit'),
+    ...edit(
+      partition,
+      '&& attemptsOf(range) >= this.settings.deliveryCountLimit',
+      'range.deliveryCount > this.settings.deliveryCountLimit',
+    ),
   },
   {
     name: 'a late write lowers the start offset',
