@@ -8,11 +8,25 @@ import { type BatchAt, batchHeaders } from '../../protocol/records/batch-header.
 export interface AcquiredRecord extends ConsumedRecord {
   /** With the offset, it identifies the record on every replica. */
   readonly leaderEpoch: Epoch
+  readonly isTransactional: boolean
 }
 
 /** Lists the fields, because V8 is several times slower with a spread that gains a field. */
-function withEpoch({ topic, partition, offset, timestamp, key, value, headers }: ConsumedRecord, leaderEpoch: Epoch): AcquiredRecord {
-  return { topic, partition, offset, timestamp, key, value, headers, leaderEpoch }
+function acquiredRecordOf(
+  { topic, partition, offset, timestamp, key, value, headers }: ConsumedRecord,
+  { header }: BatchAt,
+): AcquiredRecord {
+  return {
+    topic,
+    partition,
+    offset,
+    timestamp,
+    key,
+    value,
+    headers,
+    leaderEpoch: header.leaderEpoch,
+    isTransactional: header.isTransactional,
+  }
 }
 
 interface DecodedBatch {
@@ -57,7 +71,7 @@ export class AcquiredRecords {
       }
       if (decoded instanceof Error) return decoded
       const record = decoded.records[offset - decoded.baseOffset]
-      return record === undefined ? null : withEpoch(record, batch?.header.leaderEpoch ?? -1)
+      return record === undefined || batch === null ? null : acquiredRecordOf(record, batch)
     }
   }
 

@@ -1,8 +1,8 @@
 import { assert } from '../../base/assert.ts'
 import { OdradekError } from '../../base/odradek-error.ts'
 import { type Millis, type Offset, partitionName, type Timestamp } from '../../base/units.ts'
-import { readJobHeader, retriesOf, usedAttemptsOf } from '../../protocol/queues/job-headers.ts'
-import { firstTimestampOf, idempotencyKeyOf, isOrigin } from '../../protocol/queues/job-origin.ts'
+import { copiedAttemptsOf, dueHeaderOf, retriesOf, usedAttemptsOf } from '../../protocol/queues/job-headers.ts'
+import { firstTimestampOf, idempotencyKeyOf } from '../../protocol/queues/job-origin.ts'
 import type { AssignedPartition } from '../consumer/types.ts'
 import type { IncomingRecord, JobOutcome } from '../types.ts'
 import { type AnyRecord, copyOf } from '../values.ts'
@@ -174,10 +174,9 @@ export function placeOf({ at, offset }: HeldJob): string {
 }
 
 /** The due time of a record's first delivery. The topic's delay does not apply again to the copy of a job that has run. */
-export function firstDueTimeOf({ headers, timestamp }: AcquiredRecord, topicDelayMs: Millis): Timestamp {
-  // The `queue retry` of release 0.6.0 removes the origin, but keeps the due time.
-  if (!headers.some(isOrigin)) return Number(timestamp) + topicDelayMs
-  return (readJobHeader(headers, 'due') ?? Number(timestamp)) + (readJobHeader(headers, 'attempts') === null ? topicDelayMs : 0)
+export function firstDueTimeOf(record: AcquiredRecord, topicDelayMs: Millis): Timestamp {
+  const arrivedAt = Number(record.timestamp)
+  return topicDelayMs > 0 && copiedAttemptsOf(record) === null ? arrivedAt + topicDelayMs : (dueHeaderOf(record) ?? arrivedAt)
 }
 
 export function lockLost(job: HeldJob, reason: string): OdradekError {

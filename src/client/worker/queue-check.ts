@@ -16,6 +16,7 @@ import {
 } from '../../protocol/queues/queue-fields.ts'
 import type { Tagged } from '../../protocol/schema.ts'
 import { queueFeaturesField } from '../../protocol/share-returns.ts'
+import type { AcquiredRecord } from './acquired-records.ts'
 
 export interface QueueStatus {
   readonly hasDeadLetterTopic: boolean
@@ -123,6 +124,11 @@ export class QueueCheck {
 
   takesNotBefore(topic: string): boolean {
     return this.waits?.takesNotBefore === true && this.isOwnTopic(topic)
+  }
+
+  /** Otherwise the leader applies the limit of attempts only to the deliveries of this record. */
+  countsCopiedAttempts(record: AcquiredRecord | null): boolean {
+    return this.waits !== null && record?.isTransactional === true && this.isOwnTopic(record.topic)
   }
 
   /** `describe` must precede the next fetch. */

@@ -9,10 +9,12 @@ import { startCluster, useOlderBrokers } from '../fixture.test.ts'
 import type { Job } from '../types.ts'
 import { RetryJob } from './retry-job.ts'
 
-async function start() {
-  const { world, admin, run, open } = await startCluster({ properties: { 'offsets.retention.check.interval.ms': '1000' } })
-  await run(createQueue(admin, { name: 'jobs', backoffMs: 61_000 }))
-  const { client, codes } = await open()
+async function start(brokersMove = true) {
+  const { world, admin, run, open } = await startCluster({
+    properties: { 'offsets.retention.check.interval.ms': '1000', 'odradek.queue.timers.enable': String(brokersMove) },
+  })
+  await run(createQueue(admin, { name: 'jobs', backoffMs: 61_000, jobDelays: true }))
+  const { client, codes } = await open({ place: 'app' })
   const work = async (): Promise<Job[]> => {
     const jobs: Job[] = []
     const worker = client.work('jobs', {}, (it) => jobs.push(it))
@@ -29,7 +31,7 @@ function keysOf(jobs: readonly Job[]): Set<string> {
 
 test('after an older coordinator has expired the offsets, a mover reports the repeats and skips no job', async (t) => {
   useOlderBrokers(t)
-  const { world, client, codes, work } = await start()
+  const { world, client, codes, work } = await start(false)
   const moved = { value: 'moved', delay: 3_000 }
   await world.run(client.send('jobs', [moved, moved, { value: 'waiting', delay: '1d' }]))
   const first = await work()
@@ -54,8 +56,9 @@ for (const [cause, error, outageMs, completions] of [
   ['RetryJob', new RetryJob({ after: '1s' }), 40_000, 2],
   ['a long back-off', new Error('down'), 80_000, 2],
 ] as const) {
-  test(`after an outage of ${outageMs} ms during the copy for ${cause}, ${completions} run(s) follow with the job's key`, async () => {
-    const { world, client, codes } = await start()
+  test(`after an outage of ${outageMs} ms during the worker's copy for ${cause}, ${completions} run(s) follow with the job's key`, async (t) => {
+    useOlderBrokers(t)
+    const { world, client, codes } = await start(false)
     await world.run(client.send('jobs', { value: 'job' }))
     const runs: Job[] = []
     client.work('jobs', {}, (it) => runs.push(it) > 1 || Promise.reject(error))
@@ -71,6 +74,31 @@ for (const [cause, error, outageMs, completions] of [
     assert.match(runs[0]?.idempotencyKey ?? '', /^jobs:/)
   })
 }
+
+test("resets during the leader's copies repeat no job, and start none early", async () => {
+  const { world, client } = await start()
+  const count = 100
+  await world.run(
+    client.send(
+      'jobs',
+      Array.from({ length: count }, () => ({ value: 'job' })),
+    ),
+  )
+  const runs: Job[] = []
+  client.work('jobs', { concurrency: 3 }, (job) => {
+    runs.push(job)
+    if (job.retries === 0) throw new RetryJob({ after: '10s' })
+  })
+  for (let reset = 0; reset < 10; reset++) {
+    await world.until(() => runs.length > reset * 10, 3_000)
+    await world.clock.advance(reset % 5)
+    world.network.reset('app', world.placeOf(1), () => true)
+  }
+  await world.clock.advance(3_000)
+  assert.equal(runs.length, count)
+  await world.clock.advance(12_000)
+  assert.deepEqual([runs.length, keysOf(runs.slice(count)).size], [2 * count, count])
+})
 
 test('equal jobs have different keys, and so have different jobs with a forwarded header', async () => {
   const { world, client, work } = await start()

@@ -1,21 +1,29 @@
 // @tier integration
 import assert from 'node:assert/strict'
-import { test } from 'node:test'
+import { test, type TestContext } from 'node:test'
 import { createQueue } from '../../admin/queues/create-queue.ts'
 import type { NewQueue } from '../../admin/queues/queue.ts'
 import { sleep } from '../../base/time-slices.ts'
-import { startCluster } from '../fixture.test.ts'
+import { ClusterView } from '../../network/client/cluster-view.ts'
+import { jobHeader } from '../../protocol/queues/job-headers.ts'
+import { leaderWaitsField } from '../../protocol/queues/queue-fields.ts'
+import { type Settings, startCluster, useOlderBrokers } from '../fixture.test.ts'
+import { Producer } from '../records/producer.ts'
 import type { Job, WorkerOptions } from '../types.ts'
+import { MoverSwitch } from './mover-switch.ts'
 import { RetryJob } from './retry-job.ts'
 
 const headers = { traceparent: '00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01' }
 
-async function start(queue: Partial<NewQueue>, jobs = 1) {
-  const cluster = await startCluster()
+const withoutMovers = { 'odradek.queue.timers.enable': 'false' }
+
+async function start(queue: Partial<NewQueue>, jobs = 1, properties: Settings = {}) {
+  const cluster = await startCluster({ properties })
   const { world, admin, run } = cluster
   await run(createQueue(admin, { name: 'jobs', attempts: 2, backoffMs: 10, ...queue }))
   const [outcomes, starts]: [string[], number[]] = [[], []]
   const { client, host, codes } = await cluster.open({
+    place: 'app',
     emit: (it) => it.type === 'job-settled' && it.confirmed && outcomes.push(`${it.attempt} ${it.outcome}`),
   })
   await world.run(
@@ -38,58 +46,138 @@ async function start(queue: Partial<NewQueue>, jobs = 1) {
     const gapMs = (starts[to] ?? NaN) - (starts[from] ?? NaN)
     assert.ok(gapMs >= minMs && gapMs <= maxMs, `${gapMs} ms from start ${from} to start ${to}`)
   }
-  return { ...cluster, clock: host, work, outcomes, errors: codes, assertGap }
+  return { ...cluster, client, clock: host, work, outcomes, errors: codes, assertGap }
 }
 
-test('RetryJob uses no attempt, and the job returns on time with its original bytes and trace context', async () => {
-  const { work, outcomes, errors, assertGap } = await start({})
-  const seen: unknown[] = []
-  await work(4, {}, (job) => {
-    seen.push([String(job.key), String(job.value), Object.keys(job.headers), String(job.headers['traceparent'])])
-    job.value?.fill(0)
-    if (seen.length < 4) throw new RetryJob({ after: '2s' })
+function startOlder(t: TestContext, queue: Partial<NewQueue>) {
+  useOlderBrokers(t)
+  return start({ jobDelays: true, ...queue }, 1, withoutMovers)
+}
+
+for (const isOlder of [false, true]) {
+  const brokers = isOlder ? 'older brokers' : 'current brokers'
+  const startOn = (t: TestContext, queue: Partial<NewQueue>) => (isOlder ? startOlder(t, queue) : start(queue))
+  const backoff = isOlder ? 'delayed' : 'retried'
+
+  test(`RetryJob uses no attempt, and the job returns on time with its bytes, trace context and age (${brokers})`, async (t) => {
+    const { clock, work, outcomes, errors, assertGap } = await startOn(t, {})
+    const update = t.mock.method(MoverSwitch.prototype, 'update')
+    const seen: unknown[] = []
+    let sentAt: number | undefined
+    let dueAt: number | undefined
+    await work(4, {}, (job) => {
+      const isDue = job.dueAt >= (dueAt ?? job.timestamp) && job.dueAt <= clock.wall()
+      seen.push([String(job.key), String(job.value), Object.keys(job.headers), String(job.headers['traceparent']), job.timestamp, isDue])
+      sentAt ??= job.timestamp
+      dueAt = clock.wall() + 2_000
+      job.value?.fill(0)
+      if (job.retries < 3) throw new RetryJob({ after: '2s' })
+    })
+    assert.deepEqual([outcomes, errors], [['1 delayed', '1 delayed', '1 delayed', '1 completed'], []])
+    for (const it of seen) assert.deepEqual(it, ['key', 'job', ['traceparent'], headers.traceparent, sentAt, true])
+    for (const at of [0, 1, 2]) assertGap(at, at + 1, 2_000, 3_000)
+    const hasMoved = update.mock.calls.some((it) => it.arguments[0].includes('dlq.jobs'))
+    assert.equal(hasMoved, isOlder)
   })
-  assert.deepEqual([outcomes, errors], [['1 delayed', '1 delayed', '1 delayed', '1 completed'], []])
-  for (const it of seen) assert.deepEqual(it, ['key', 'job', ['traceparent'], headers.traceparent])
-  for (const at of [0, 1, 2]) assertGap(at, at + 1, 2_000, 3_000)
+
+  test(`attempts and back-offs count across the copies of a job (${brokers})`, async (t) => {
+    const { work, outcomes, errors, assertGap } = await startOn(t, { attempts: 3, backoffMs: 1_000 })
+    await work(4, {}, () => Promise.reject(outcomes.length === 1 ? new RetryJob({ after: 0 }) : new Error('down')))
+    assert.deepEqual(outcomes, ['1 retried', '2 delayed', `2 ${backoff}`, isOlder ? '3 rejected' : '3 retried'])
+    assert.deepEqual(errors, ['HANDLER_FAILED', 'HANDLER_FAILED', 'HANDLER_FAILED', 'JOB_DEAD'])
+    assertGap(2, 3, 2_000, 3_400)
+  })
+
+  test(`a back-off of over a minute waits in the timer topic, also after a timeout (${brokers})`, async (t) => {
+    const { clock, work, outcomes, assertGap } = await startOn(t, { backoffMs: 61_000 })
+    const runs: Job[] = []
+    await work(2, { timeout: 100 }, (job) => runs.push(job) > 1 || sleep(clock, 200))
+    assert.deepEqual(outcomes, [`1 ${backoff}`, '2 completed'])
+    assert.deepEqual([runs[1]?.offset, runs[1]?.timestamp, runs[1]?.retries], [1, runs[0]?.timestamp, 0])
+    assertGap(0, 1, 61_000, 75_000)
+  })
+
+  test(`RetryJob is a failed attempt without a timer topic (${brokers})`, async (t) => {
+    const { work, outcomes, errors } = await startOn(t, { jobDelays: false })
+    await work(2, {}, ({ attempt }) => attempt === 2 || Promise.reject(new RetryJob({ after: '1h' })))
+    assert.deepEqual(
+      [outcomes, errors],
+      [
+        ['1 retried', '2 completed'],
+        ['DELAY_UNSUPPORTED', 'HANDLER_FAILED'],
+      ],
+    )
+  })
+}
+
+test('dueAt is the end of the delays, of a back-off and of RetryJob', async () => {
+  const { client, clock, run, work } = await start({ delayMs: 2_000, backoffMs: 1_000 }, 0)
+  await run(client.send('jobs', [{ value: 'plain' }, { value: 'delayed', delay: 3_000 }]))
+  const lateness: number[] = []
+  await work(6, {}, ({ attempt, retries, dueAt }) => {
+    lateness.push(clock.wall() - dueAt)
+    if (retries === 0) throw attempt === 1 ? new Error('down') : new RetryJob({ after: 1_000 })
+  })
+  assert.ok(
+    lateness.every((it) => it >= 0 && it < 700),
+    lateness.join(),
+  )
 })
 
-test('attempts and back-offs count across the copies of a job', async () => {
-  const { work, outcomes, errors, assertGap } = await start({ attempts: 3, backoffMs: 1_000 })
-  await work(4, {}, () => Promise.reject(outcomes.length === 1 ? new RetryJob({ after: 0 }) : new Error('down')))
-  assert.deepEqual(outcomes, ['1 retried', '2 delayed', '2 delayed', '3 rejected'])
-  assert.deepEqual(errors, ['HANDLER_FAILED', 'HANDLER_FAILED', 'HANDLER_FAILED', 'JOB_DEAD'])
-  assertGap(2, 3, 2_000, 3_400)
+test('a job that has used attempts dies at the limit also if no mover has written it', async () => {
+  const { admin, run, work, outcomes } = await start({}, 0)
+  const copy = { key: null, value: Buffer.from('job'), headers: [jobHeader('attempts', 1)] }
+  await run(new Producer(new ClusterView(admin), {}).send('jobs', copy))
+  await work(1, {}, () => Promise.reject(new Error('down')))
+  assert.deepEqual(outcomes, ['2 rejected'])
 })
 
-test('a back-off of over a minute waits in the timer topic', async () => {
-  const { work, outcomes, assertGap } = await start({ backoffMs: 61_000 })
-  await work(2, {}, ({ attempt }) => assert.equal(attempt, 2))
-  assert.deepEqual(outcomes, ['1 delayed', '2 completed'])
-  assertGap(0, 1, 61_000, 75_000)
+test('a RetryJob that reaches an older leader after its handler has ended is not early, and uses no attempt', async (t) => {
+  const { world, work, outcomes, assertGap } = await startOlder(t, {})
+  const currentLeader = t.mock.method(leaderWaitsField, 'read', () => ({ takesNotBefore: true, needsMover: true }))
+  await work(2, {}, ({ value }) => {
+    if (outcomes.length > 0) return assert.equal(String(value), 'job')
+    value?.fill(0)
+    currentLeader.mock.restore()
+    world.network.reset('app', world.placeOf(1), () => true)
+    throw new RetryJob({ after: '3s' })
+  })
+  assert.deepEqual(outcomes, ['1 delayed', '1 completed'])
+  assertGap(0, 1, 3_000, 4_500)
 })
 
-test('a queue with its own delay leaves a long back-off to the broker', async () => {
-  const { work, outcomes } = await start({ backoffMs: 61_000, delayMs: 100 })
+test('a queue with its own delay leaves a long back-off to an older broker', async (t) => {
+  const { work, outcomes } = await startOlder(t, { backoffMs: 61_000, delayMs: 100 })
   await work(1, {}, () => Promise.reject(new Error('down')))
   assert.deepEqual(outcomes, ['1 retried'])
 })
 
-for (const [code, jobDelays] of [
-  ['DELAY_UNSUPPORTED', false],
-  ['DELAY_FAILED', true],
-] as const) {
-  test(`RetryJob is a failed attempt after ${code}`, async () => {
-    const { configure, work, outcomes, errors } = await start({ jobDelays })
-    if (jobDelays) await configure('topic', 'jobs.timers', { 'max.message.bytes': '80' })
-    await work(2, {}, ({ attempt }) => attempt === 2 || Promise.reject(new RetryJob({ after: '1h' })))
-    assert.deepEqual(outcomes, ['1 retried', '2 completed'])
-    assert.deepEqual(errors, [code, 'HANDLER_FAILED'])
-  })
-}
+test('RetryJob is a failed attempt if the worker cannot store its copy', async (t) => {
+  const { configure, work, outcomes, errors } = await startOlder(t, {})
+  await configure('topic', 'jobs.timers', { 'max.message.bytes': '80' })
+  await work(2, {}, ({ attempt }) => attempt === 2 || Promise.reject(new RetryJob({ after: '1h' })))
+  assert.deepEqual(
+    [outcomes, errors],
+    [
+      ['1 retried', '2 completed'],
+      ['DELAY_FAILED', 'HANDLER_FAILED'],
+    ],
+  )
+})
 
-test('a worker with moveTimers: false leaves delayed jobs to another worker', async () => {
-  const { work, outcomes } = await start({})
+test('a copy that the leader cannot store uses no attempt, and leaves other outcomes confirmed', async () => {
+  const { client, run, configure, work, outcomes, errors, assertGap } = await start({ jobDelays: true }, 0)
+  await configure('topic', 'jobs.timers', { 'max.message.bytes': '80' })
+  await run(client.send('jobs', [{ value: Buffer.alloc(10_000) }, { value: 'other' }]))
+  let runs = 0
+  await work(2, { concurrency: 2 }, () => runs++ > 0 || Promise.reject(new RetryJob({ after: '8s' })))
+  assert.deepEqual([outcomes, errors], [['1 completed', '1 completed'], ['OUTCOME_UNCONFIRMED']])
+  // The job stays with the leader until its next try of the copy.
+  assertGap(0, 2, 8_000, 13_000)
+})
+
+test('if the brokers move no jobs, a worker does, unless it has moveTimers: false', async () => {
+  const { work, outcomes } = await start({}, 1, withoutMovers)
   await work(1, { moveTimers: false }, () => Promise.reject(new RetryJob({ after: 0 })))
   assert.deepEqual(outcomes, ['1 delayed'])
   await work(2, {}, () => {})

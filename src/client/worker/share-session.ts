@@ -535,8 +535,8 @@ export class ShareSession {
       this.watchLock(job)
       return this.hooks.onReopened(this, job)
     }
-    // Such a leader counts only the deliveries of this copy.
-    if (this.queue.waits === null && job.attempt > job.deliveryCount && isFatal(job, this.queue.status)) job.outcome = 'rejected'
+    if (job.attempt > job.deliveryCount && isFatal(job, this.queue.status) && !this.queue.countsCopiedAttempts(job.record))
+      job.outcome = 'rejected'
     this.outbox.push(job)
   }
 
