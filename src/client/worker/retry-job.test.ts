@@ -6,7 +6,7 @@ import type { NewQueue } from '../../admin/queues/queue.ts'
 import { sleep } from '../../base/time-slices.ts'
 import { ClusterView } from '../../network/client/cluster-view.ts'
 import { jobHeader } from '../../protocol/queues/job-headers.ts'
-import { leaderWaitsField } from '../../protocol/queues/queue-fields.ts'
+import { leaderWaitsField, notBeforeField } from '../../protocol/queues/queue-fields.ts'
 import { type Settings, startCluster, useOlderBrokers } from '../fixture.test.ts'
 import { Producer } from '../records/producer.ts'
 import type { Job, WorkerOptions } from '../types.ts'
@@ -51,6 +51,7 @@ async function start(queue: Partial<NewQueue>, jobs = 1, properties: Settings = 
 
 function startOlder(t: TestContext, queue: Partial<NewQueue>) {
   useOlderBrokers(t)
+  t.mock.method(notBeforeField, 'read', () => null)
   return start({ jobDelays: true, ...queue }, 1, withoutMovers)
 }
 
