@@ -86,7 +86,7 @@ async function start(nodes = 1) {
 
 test('delayed and retried jobs run with the ACLs of a producer and a consumer', async () => {
   const { world, run, owner, clientOf, denials, errors } = await start(3)
-  await run(createQueue(owner, { name, partitions: 3, attempts: 2 }))
+  await run(createQueue(owner, { name, partitions: 3, attempts: 2, rateLimit: { max: 100, perMs: 1_000 } }))
   const [sender, worker] = [await clientOf('sender'), await clientOf('worker')]
   const runs: string[] = []
   worker.work(name, ({ value, attempt }) => {
