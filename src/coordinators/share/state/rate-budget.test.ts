@@ -166,9 +166,10 @@ test('a new coordinator continues the period from the last checkpoint, and an em
   assert.equal(take(10), 10)
 })
 
-test('merged grants count until the later one ends', () => {
-  const { shard, take } = limitedShard('200/200s')
+test('merged grants count until the later one ends, whatever reports are repeated', () => {
+  const { shard, submit, take } = limitedShard('200/200s')
   for (let second = 0; second < 200; second++, shard.time += 1_000) assert.equal(take(1), 1)
+  submit({ closed: Array.from({ length: 400 }, (_, at) => ({ grantId: at + 1, used: 1, idleMs: 0 })) })
   for (let second = 1, taken = 0; second <= 100; second++, shard.time += 1_000) {
     taken += take(200)
     assert.ok(taken <= second && taken > second - 16, `${taken} after ${second} s`)
