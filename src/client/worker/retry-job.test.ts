@@ -168,8 +168,9 @@ test('RetryJob is a failed attempt if the worker cannot store its copy', async (
 
 test('a copy that the leader cannot store uses no attempt, and leaves other outcomes confirmed', async () => {
   const { client, run, configure, work, outcomes, errors, assertGap } = await start({ jobDelays: true }, 0)
-  await configure('topic', 'jobs.timers', { 'max.message.bytes': '80' })
-  await run(client.send('jobs', [{ value: Buffer.alloc(10_000) }, { value: 'other' }]))
+  // A compacted topic refuses a record without a key.
+  await configure('topic', 'jobs.timers', { 'cleanup.policy': 'compact' })
+  await run(client.send('jobs', [{ value: 'retried' }, { value: 'other' }]))
   let runs = 0
   await work(2, { concurrency: 2 }, () => runs++ > 0 || Promise.reject(new RetryJob({ after: '8s' })))
   assert.deepEqual([outcomes, errors], [['1 completed', '1 completed'], ['OUTCOME_UNCONFIRMED']])
