@@ -1,14 +1,14 @@
 import type { OdradekError } from '../../base/odradek-error.ts'
-import type { DialOptions, OutgoingNetwork } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
 import { Fetcher } from '../../client/records/fetcher.ts'
 import { type MovedQueue, partitionBytesMax, runMover } from '../../client/worker/mover.ts'
 import { interBrokerSecurity } from '../../config/node-security.ts'
 import { AdminClient, type Endpoint } from '../../network/client/admin-client.ts'
-import { ClusterView, isSameEndpoint } from '../../network/client/cluster-view.ts'
+import { ClusterView } from '../../network/client/cluster-view.ts'
 import { timerTopicOf } from '../../protocol/queues/job-timers.ts'
 import { clientIdOf } from '../../protocol/senders.ts'
 import type { BrokerContext } from '../context/broker-context.ts'
+import { withLocalRoute } from '../channels/local-route.ts'
 
 export type MoverContext = Pick<BrokerContext, 'ports' | 'config' | 'view' | 'identity' | 'settings'>
 
@@ -19,7 +19,6 @@ interface RunOptions {
 }
 
 const timeoutMs: Millis = 30_000
-const loopbackOfWildcard: Readonly<Record<string, string>> = { '': '127.0.0.1', '0.0.0.0': '127.0.0.1', '::': '::1' }
 
 /** The connections, the metadata and the fetches that all movers of one broker share. */
 export class MoverClient {
@@ -29,8 +28,7 @@ export class MoverClient {
 
   constructor(context: MoverContext, advertised: Endpoint) {
     const { ports, config } = context
-    const { host, port } = config.listeners.find((it) => it.name === config.interBrokerListenerName) ?? advertised
-    const network = withLocalRoute(ports.network, advertised, { host: loopbackOfWildcard[host] ?? host, port: port || advertised.port })
+    const network = withLocalRoute(ports.network, context.view)
     const options = {
       bootstrap: [advertised],
       security: interBrokerSecurity(config),
@@ -56,20 +54,5 @@ export class MoverClient {
 
   close(): void {
     this.view.client.close()
-  }
-}
-
-/** A broker behind a port mapping may not reach its advertised address. That address comes first, because ACLs can name hosts. */
-function withLocalRoute(network: OutgoingNetwork, advertised: Endpoint, bound: Endpoint): OutgoingNetwork {
-  let usesBound = false
-  const dialOwn = (options: DialOptions) => {
-    const via = usesBound ? bound : undefined
-    return network.dial(advertised.host, advertised.port, { ...options, via }).catch((error: unknown) => {
-      usesBound = via === undefined
-      throw error
-    })
-  }
-  return {
-    dial: (host, port, options) => (isSameEndpoint(advertised, { host, port }) ? dialOwn(options) : network.dial(host, port, options)),
   }
 }

@@ -16,6 +16,7 @@ import { OdradekError } from '../../base/odradek-error.ts'
 import { TransactionalProducer } from '../../client/records/transactional-producer.ts'
 import { runMover } from '../../client/worker/mover.ts'
 import { moverHostOf } from '../metadata/mover-placement.ts'
+import { describeQueue } from '../../admin/queues/describe-queue.ts'
 
 async function start(options: Parameters<typeof startCluster>[0] = {}) {
   const failures: string[] = []
@@ -113,6 +114,17 @@ test("a new coordinator waits neither for a killed mover's session nor for its t
   )
 })
 
+test('the movers of two queues continue through a controlled shutdown, over ZooKeeper', async () => {
+  const { world, admin, client, run, send, expectAll, failures } = await start({ brokers: 3, quorum: 'zookeeper' })
+  await run(createQueue(admin, { name: 'other', jobDelays: true, replicationFactor: 3 }))
+  await run(client.send('other', { value: 'job', delay: 1_500 }))
+  await send(900, 1_000, 1_500)
+  await world.clock.advance(1_000)
+  await world.stop(moverHostOf(world.image(), 'jobs'))
+  await expectAll(1_500)
+  assert.deepEqual([(await run(describeQueue(admin, 'other'))).waiting, failures], [1, []])
+})
+
 test('jobs with append times in the future keep their delay, and hold up no later job', async () => {
   const { world, send, expectAll } = await start()
   await world.clock.advance(1_000)
@@ -136,10 +148,12 @@ test("a move while the mover's clock is behind makes no job early or late", asyn
 })
 
 test('a jump of the clock before the first move is no sign of lost offsets', async () => {
-  const { world, run, until, send, arrived, broker, failures } = await start()
+  const { world, run, until, send, arrived, broker, configure, failures } = await start()
+  await configure('group', 'jobs:timers', { 'odradek.share.paused': 'true' })
   await send(3_600_000)
   world.node(1).clock.wallShiftMs = 86_400_000
   await run(broker(1).skipTime(86_400_000))
+  await configure('group', 'jobs:timers', { 'odradek.share.paused': 'false' })
   await until(() => arrived.length === 1, 3_000)
   assert.deepEqual(failures, [])
 })

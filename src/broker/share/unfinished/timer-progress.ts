@@ -14,6 +14,9 @@ import { type Commit, epochEnd, fetchCommits } from './committed-offsets.ts'
 import { queueOfTimerTopic } from '../../metadata/queues.ts'
 import { bytesForEachOf, type ShareCounts } from './share-counts.ts'
 import { TimerAges } from '../../../protocol/queues/timer-ages.ts'
+import { withLocalRoute } from '../../channels/local-route.ts'
+import { withDialer } from '../../../network/client/dialer.ts'
+import { interBrokerSecurity } from '../../../config/node-security.ts'
 
 type Context = Pick<BrokerContext, 'ports' | 'view' | 'links'>
 
@@ -41,18 +44,26 @@ export function bytesForEachBacklog(positions: readonly TimerPosition[]): number
 export class TimerProgress {
   private readonly context: Context
   private readonly counts: ShareCounts
-  private readonly channel: BrokerChannel
+  private channel: BrokerChannel | null = null
+  private isStopped = false
   private readonly ages = new WeakMap<HostedPartition, TimerAges>()
   private readonly logLimiterOf = limiterPerKind(logIntervalMs)
 
   constructor(context: Context, counts: ShareCounts) {
     this.context = context
     this.counts = counts
-    this.channel = new BrokerChannel(context, 'consumerLag')
   }
 
   stop(): void {
-    this.channel.close()
+    this.isStopped = true
+    this.channel?.close()
+  }
+
+  /** This broker may be the coordinator itself. */
+  private openChannel(): BrokerChannel {
+    const { ports, view, links } = this.context
+    const routed = withDialer({ ...ports, network: withLocalRoute(ports.network, view) }, interBrokerSecurity(view.config))
+    return new BrokerChannel({ ports: routed, view, links }, 'consumerLag')
   }
 
   /** Leaves out the partitions of other topics, and those whose position is unreadable. An empty partition needs no request. */
@@ -101,6 +112,8 @@ export class TimerProgress {
   }
 
   private async positionsInQueue(groupId: string, partitions: readonly HostedPartition[]): Promise<TimerPosition[]> {
+    if (this.isStopped) return []
+    this.channel ??= this.openChannel()
     const used = partitions.filter((it) => it.log.logStartOffset < it.replica.highWatermark)
     const commits = await fetchCommits(this.channel, this.context.view.image, moverGroupOf(groupId), used)
     if (used.length > 0) this.maybeWarnOfOlderBroker(groupId)

@@ -33,7 +33,8 @@ export const jobTimerMutants = [
     name: 'the mover trusts its own wall clock',
     history: 'A worker whose clock is a day ahead gets no delayed job into the queue',
     rule: 'Q-11',
-    ...simulated(mover, 'Math.floor(this.brokerTime + ageMs)', 'Math.max(this.brokerTime + Math.floor(ageMs), this.clock.wall())', []),
+    edits: [{ file: 'client/worker/timer-gate.ts', find: 'this.isInCoordinator ?', replace: 'true ?' }],
+    detectors: [{ test: 'client/worker/timer-gate.test.ts' }],
   },
   {
     name: "the mover extrapolates the coordinator's time without a limit",
@@ -48,6 +49,20 @@ export const jobTimerMutants = [
     rule: 'Q-11',
     edits: [{ file: 'client/worker/worker.ts', find: 'entry.session.maintainLocks(now)', replace: '' }],
     detectors: [{ test: 'client/worker/locks.test.ts' }],
+  },
+  {
+    name: 'the mover stores a due time although the clocks disagree',
+    history: 'A job starts early after the clock is corrected',
+    rule: 'Q-12',
+    edits: [{ file: `${mover}.ts`, find: 'appendedAt === Number(record.timestamp)', replace: 'true' }],
+    detectors: [{ test: 'broker/timers/mover-host.test.ts' }],
+  },
+  {
+    name: "a broker's mover joins its group on a mirror or during a restore",
+    history: "The group refuses the movers' position, so moved jobs repeat",
+    rule: 'Q-11',
+    edits: [{ file: 'broker/timers/mover-host.ts', find: ' || !acceptsMoves(image, name)', replace: '' }],
+    detectors: [{ test: 'broker/cluster-tests/queues/copied-timers.test.ts' }],
   },
   {
     name: 'the mover skips the last timer partition',
