@@ -1,12 +1,14 @@
 // A redirect's part in a promotion: its check, the hold, and the release after a cancellation.
 import type { Millis, Offset } from '../../../base/units.ts'
-import { isMirrorable, matchesTopic } from '../../../metadata/mirror-patterns.ts'
+import { isMirrorable, matchesTopic, mayMirrorTopic } from '../../../metadata/mirror-patterns.ts'
 import { linkOf, mirrorOf } from '../../../metadata/mirrors.ts'
 import { type Finding, finding } from '../../../metadata/promotions.ts'
 import { redirectOf, type RedirectPhase } from '../../../metadata/redirect.ts'
+import { hasPendingTimers } from '../../../metadata/timer-topics.ts'
 import { hasCode } from '../../../network/client/admin-error.ts'
 import { isInternalTopic } from '../../../protocol/internal-topics.ts'
 import type { Redirect } from '../../../protocol/messages/redirects.ts'
+import { timerTopicOf } from '../../../protocol/queues/job-timers.ts'
 import { fencePrefix, needsWritableSource } from '../promotion/fence.ts'
 import type { LinkProblem } from '../sync/problems.ts'
 import type { SourceRound } from '../sync/round.ts'
@@ -44,9 +46,14 @@ export async function redirectFindings(round: SourceRound): Promise<Finding[]> {
   const names = [...new Set(profiles.flatMap((it) => it.topics))]
   const reserved = names.filter((it) => it.startsWith('__') && !isInternalTopic(it))
   const left = names.filter((it) => isMirrorable(it) && mirrorOf(image, it)?.link !== link.name && !isNew(it))
+  // A queue's first use creates its timer topic, which the link then adds even if no pattern matches it.
+  const unusedQueues = round.topics.map((it) => it.name).filter((it) => hasPendingTimers(image, it))
+  const newTimers = new Set(unusedQueues.map(timerTopicOf).filter((it) => mayMirrorTopic(link, it, { isPartOfQueue: true })))
   return [
     ...left.map((it) =>
-      blocker('The link does not mirror the topic, but a redirect moves all clients. Mirror it, or delete it on the source.', it),
+      newTimers.has(it)
+        ? finding('wait', 'topic-new', it, 'The link has yet to create the mirror topic.')
+        : blocker('The link does not mirror the topic, but a redirect moves all clients. Mirror it, or delete it on the source.', it),
     ),
     ...reserved.map((it) =>
       finding('loss', 'topic-left-behind', it, 'A link cannot mirror a topic with this name, but its clients will move.'),
