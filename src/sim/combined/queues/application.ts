@@ -50,11 +50,13 @@ export class SenderProcess {
   }
 
   /** Sends one job for each half second up to the longest delay, so that the next step meets moves of older jobs. */
-  async sendDelayed(): Promise<void> {
-    const { checker, options } = this.context
+  async sendDelayed(): Promise<TrackedJob[]> {
+    const { checker, options, timers } = this.context
+    if (!timers.areUsed) return []
     const delays = Array.from({ length: options.jobDelayMsMax / delayStepMs }, (_, at) => (at + 1) * delayStepMs)
     const records = delays.map((delay) => ({ value: checker.create('quick', delay).name, delay }))
-    if (records.length > 0) await (await this.client).send(queueName, records)
+    await (await this.client).send(queueName, records)
+    return records.map((it) => checker.named(it.value))
   }
 
   /** Ends the drawn sends and leaves no transaction open. `send` still works. */
@@ -64,9 +66,9 @@ export class SenderProcess {
   }
 
   private recordsOf(kinds: readonly JobKind[], mayDelay: boolean) {
-    const { checker, prng, options } = this.context
+    const { checker, prng, options, timers } = this.context
     return kinds.map((drawn) => {
-      const usesTimers = mayDelay && options.jobDelayMsMax > 0 && prng.chance(0.4)
+      const usesTimers = mayDelay && timers.areUsed && prng.chance(0.4)
       const kind = usesTimers && drawn === 'quick' && prng.chance(0.3) ? 'postponed' : drawn
       const delay = usesTimers && kind !== 'postponed' ? prng.between(1, options.jobDelayMsMax) : 0
       return { value: checker.create(kind, delay).name, partition: prng.below(options.queue.partitions), ...(delay > 0 && { delay }) }
@@ -127,7 +129,7 @@ export class WorkerProcess {
 
   private async handle({ value, partition, offset, attempt }: Job): Promise<void> {
     const { host, name } = this
-    const { checker, eventLog, prng, count, fail } = this.context
+    const { checker, eventLog, prng, count, fail, timers } = this.context
     const job = checker.named(String(value))
     const place = `${partition}:${offset}`
     eventLog.record('client', `${name} starts ${job.name} at ${place}, attempt ${attempt}`, true)
@@ -140,6 +142,7 @@ export class WorkerProcess {
     count(job.hasSucceeded ? 'repeated jobs' : 'attempts')
     this.runs.set(place, { job, startedAt: host.mono() })
     if (job.isDelayed) count('attempts of delayed jobs')
+    while (job.kind === 'postponed' && !timers.areUsed) await sleep(host, 5)
     if (checker.postpones(job, place, postponeMs)) {
       count('postponed jobs')
       throw new RetryJob({ after: postponeMs })
@@ -148,7 +151,7 @@ export class WorkerProcess {
     if (job.kind === 'busy') host.compute(busyMs)
     else await sleep(host, job.kind === 'long' ? lockDurationMs * 1.25 : prng.below(60))
     this.running.delete(job)
-    if (job.kind === 'rejected' || job.kind === 'failing' || (job.kind === 'flaky' && job.failures === 0)) {
+    if ((job.kind === 'rejected' && !job.isRepaired) || job.kind === 'failing' || (job.kind === 'flaky' && job.failures === 0)) {
       job.failures += 1
       const error = job.kind === 'rejected' ? new RejectJob(errorTextOf(job)) : new Error(errorTextOf(job))
       // The stack is sent to the broker, and a real one would make the run depend on the checkout's path.

@@ -12,6 +12,8 @@ export interface QueueContext {
   readonly eventLog: EventLog
   readonly prng: Prng
   readonly checker: JobChecker
+  /** The application delays no job until `areUsed` is set. */
+  readonly timers: { areUsed: boolean }
   /** Adds to an outcome of the report. */
   readonly count: (outcome: string) => void
   readonly countCommit: () => void

@@ -1,6 +1,7 @@
 import { assert } from '../../../base/assert.ts'
 import type { Clock } from '../../../base/ports.ts'
 import type { Millis } from '../../../base/units.ts'
+import type { ClockSteps } from '../../campaign/share/delays/clock-step.ts'
 import { checkRule } from '../../violation.ts'
 import type { QueueRunOptions } from './options.ts'
 
@@ -21,8 +22,10 @@ export interface TrackedJob {
   arrival: { readonly place: string; readonly at: Millis } | null
   /** The record for which the handler throws RetryJob. */
   postponedPlace: string | null
-  /** A failover may have repeated its moves, or RetryJob has copied it. */
+  /** A failover may have repeated its moves, or RetryJob or the operator has copied it. */
   mayHaveCopies: boolean
+  /** The operator has retried the rejected job, which now succeeds. */
+  isRepaired: boolean
   /** When the primary site first had the job. Null if a fault may have removed it. */
   storedAt: Millis | null
   /** When a broker confirmed the completion. Null if the job may run again. */
@@ -48,13 +51,17 @@ export class JobChecker {
   readonly dead = new Set<TrackedJob>()
   /** False while confirmed outcomes may still be lost. */
   keepsOutcomes = true
+  /** The clock of the queue's leader is ahead of the one that stamps its records. */
+  skipsQueueDelay = false
   /** Only the leader's memory has a job's error until the dead letter is written. */
   private readonly failedUnderEarlierLeader = new Set<TrackedJob>()
   private readonly clock: Clock
+  private readonly clockSteps: ClockSteps
   private readonly queue: QueueRunOptions['queue']
 
-  constructor(clock: Clock, queue: QueueRunOptions['queue']) {
+  constructor(clock: Clock, clockSteps: ClockSteps, queue: QueueRunOptions['queue']) {
     this.clock = clock
+    this.clockSteps = clockSteps
     this.queue = queue
   }
 
@@ -62,7 +69,7 @@ export class JobChecker {
     const name = `${kind} job ${this.jobs.size}`
     const state = { storedAt: null, finishedAt: null, retryAt: 0, hasSucceeded: false, failures: 0, interruptions: 0 }
     const timing = { dueAt: this.clock.mono() + delayMs, isDelayed: delayMs > 0, arrival: null, postponedPlace: null, mayHaveCopies: false }
-    const job = { name, kind, ...timing, ...state }
+    const job = { name, kind, ...timing, ...state, isRepaired: false }
     this.jobs.set(name, job)
     return job
   }
@@ -106,7 +113,9 @@ export class JobChecker {
   onStart(job: TrackedJob, place: string, attempt: number, now: Millis): void {
     const { name, failures, interruptions, finishedAt } = job
     const dueAt = place === job.postponedPlace ? 0 : job.dueAt
-    const earlyMs = Math.max(dueAt + this.queue.delayMs, job.retryAt) - now
+    const isCopy = job.postponedPlace !== null && place !== job.postponedPlace
+    const queueDelayMs = isCopy || this.skipsQueueDelay ? 0 : this.queue.delayMs
+    const earlyMs = Math.max(dueAt + queueDelayMs - this.clockSteps.allowedMs(name, 'early'), job.retryAt) - now
     checkRule(job.kind !== 'aborted', 'J-3', () => `${name} runs`)
     checkRule(earlyMs <= roundingMs, 'J-3', () => `attempt ${attempt} of ${name} starts ${earlyMs} ms early`)
     checkRule(finishedAt === null, 'J-4', () => `${name} runs again, although its completion was confirmed at ${finishedAt} ms`)

@@ -9,7 +9,7 @@ export const timerTopic = timerTopicOf(queueName)
 export const lockDurationMs: Millis = 2_000
 
 const dataSteps = ['promotion', 'redirect', 'failover', 'restore', 'uncleanElection', 'uncleanReturn'] as const
-const workerSteps = ['deploy', 'workerCrash', 'leaderMove', 'brokerRestart', 'reset', 'busyHandlers'] as const
+const workerSteps = ['deploy', 'workerCrash', 'leaderMove', 'brokerRestart', 'reset', 'busyHandlers', 'absence', 'clockStep'] as const
 export type Step = (typeof dataSteps)[number] | (typeof workerSteps)[number]
 
 export interface QueueRunOptions {
@@ -20,6 +20,10 @@ export interface QueueRunOptions {
   readonly concurrency: number
   /** The longest delay of a single job. With 0, no job has one. */
   readonly jobDelayMsMax: Millis
+  /** When the queue gets its timer topic. The last three refer to the first mirror or backup. */
+  readonly firstUse: 'creation' | 'start' | 'beforeCopy' | 'duringCopy' | 'afterCopy'
+  /** The operator retries or discards a dead job before each switch of sites and each backup. */
+  readonly handlesDeadJobs: boolean
   readonly queue: {
     readonly partitions: number
     readonly attempts: number
@@ -49,6 +53,8 @@ export function drawOptions(seed: number, overrides: Partial<QueueRunOptions>): 
       keepFinishedMs: prng.pick([200, 1_000, 4_000]),
     },
     jobDelayMsMax: prng.pick([0, 3_000, 12_000, 12_000]),
+    firstUse: prng.pick(['creation', 'start', 'start', 'beforeCopy', 'duringCopy', 'duringCopy', 'afterCopy']),
+    handlesDeadJobs: prng.chance(0.5),
     ...overrides,
   }
 }

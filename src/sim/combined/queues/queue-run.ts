@@ -8,11 +8,14 @@ import { failover, promote } from '../../../admin/mirrors/switch-over.ts'
 import { createQueue } from '../../../admin/queues/create-queue.ts'
 import { describeQueue } from '../../../admin/queues/describe-queue.ts'
 import { Settings } from '../../../admin/queues/queue.ts'
+import { OdradekError } from '../../../base/odradek-error.ts'
 import { sleep } from '../../../base/time-slices.ts'
 import type { Millis, NodeId } from '../../../base/units.ts'
 import { AdminError } from '../../../network/client/admin-error.ts'
+import { timersPendingKey } from '../../../protocol/queues/job-timers.ts'
 import { prngFor } from '../../campaign/clients/client.ts'
 import { between, NetworkFaults } from '../../campaign/network-faults.ts'
+import { ClockSteps, moverCoordinatorOf } from '../../campaign/share/delays/clock-step.ts'
 import { Driver } from '../../scenario/driver.ts'
 import { type RunReport, RunTracker } from '../../scenario/run-tracker.ts'
 import { bootstrapServersOf, Sites } from '../../scenario/sites.ts'
@@ -20,6 +23,7 @@ import { checkRule } from '../../violation.ts'
 import { eventually, replicaOn } from '../context.ts'
 import { SenderProcess, workerPlace, WorkerProcess } from './application.ts'
 import type { QueueContext } from './context.ts'
+import { DeadJobHandling } from './dead-jobs.ts'
 import { JobChecker, type JobKind } from './job-checker.ts'
 import { LogObserver } from './log-observer.ts'
 import { deadLetterTopic, lockDurationMs, queueName, type QueueRunOptions, type Step, timerTopic } from './options.ts'
@@ -32,7 +36,8 @@ const pauseTakesMsMax: Millis = 1_000
 const observationMsMax: Millis = 300
 /** Ends a run in which a call of the client or a command never returns. */
 const runMsMax: Millis = 300_000
-const queueTopics = [queueName, deadLetterTopic, timerTopic]
+/** A job that is late by this time still ends within the run. */
+const clockStepMs: Millis = 5_000
 /** The failing job keeps the start offset below the finished ones. */
 const jobsWithBackoff: readonly JobKind[] = ['failing', 'quick', 'quick', 'quick']
 
@@ -41,6 +46,8 @@ export class QueueRun {
   readonly tracker: RunTracker
   private readonly context: QueueContext
   private readonly driver: Driver
+  private readonly clockSteps: ClockSteps
+  private readonly deadJobs: DeadJobHandling
   private primary: Site
   /** Mirrors the primary. */
   private standby: Site | null = null
@@ -59,17 +66,20 @@ export class QueueRun {
       checkRule(this.now < runMsMax, 'J-1', () => 'the last step does not end')
       this.observer?.observe()
     })
+    this.clockSteps = new ClockSteps(this.tracker.eventLog)
     this.context = {
       options,
       sites,
       networkFaults: new NetworkFaults(sites.network),
       eventLog: this.tracker.eventLog,
       prng: prngFor(options.seed, 'queue run'),
-      checker: new JobChecker(sites.clock, options.queue),
+      checker: new JobChecker(sites.clock, this.clockSteps, options.queue),
+      timers: { areUsed: options.jobDelayMsMax > 0 && ['creation', 'start'].includes(options.firstUse) },
       count: this.tracker.count,
       countCommit: this.tracker.countCommit,
       fail: this.tracker.fail,
     }
+    this.deadJobs = new DeadJobHandling(this.context)
     this.primary = this.addSite()
   }
 
@@ -90,14 +100,18 @@ export class QueueRun {
   private async runSteps(): Promise<void> {
     const { options, prng } = this.context
     await this.primary.start()
-    await this.primary.command('queue create', (client) => createQueue(client, { name: queueName, lockDurationMs, ...options.queue }))
-    this.settings = await this.readSettings()
+    const queue = { name: queueName, lockDurationMs, ...options.queue, ...(options.firstUse === 'creation' && { jobDelays: true }) }
+    await this.primary.command('queue create', (client) => createQueue(client, queue))
     await this.becomePrimary(this.primary)
     this.restartApplication()
     for (const step of options.steps) {
       await this.sleep(prng.between(300, 900))
       this.tracker.onStep(step)
+      const before = this.primary
       await this.steps[step]()
+      if (this.primary === before) continue
+      await this.deadJobs.checkCopy(this.primary)
+      if (this.isFirstUse('afterCopy')) await this.useTimers()
     }
   }
 
@@ -138,18 +152,77 @@ export class QueueRun {
       await this.startJobs(Array.from({ length: this.context.options.concurrency }, () => 'busy'))
       await this.sleep(lockDurationMs)
     },
+    absence: async () => {
+      await this.closeWorkers()
+      const soonest = (await this.sender?.sendDelayed())?.slice(0, 3) ?? []
+      const haveArrived = () => soonest.every((it) => it.arrival !== null)
+      await eventually(this.primary.world, 'J-8', () => (haveArrived() ? null : 'due jobs do not reach a queue without workers'))
+      if (soonest.length > 0) this.context.count('arrivals without workers')
+      this.startWorkers()
+    },
+    clockStep: async () => {
+      const { prng, checker } = this.context
+      const { world } = this.primary
+      const leaders = Array.from({ length: this.context.options.queue.partitions }, (_, at) => world.leaderOf(queueName, at))
+      const mover = moverCoordinatorOf(world)
+      const [node, byMs] = [prng.pick([mover, ...leaders]), prng.pick([1, -1]) * clockStepMs]
+      await this.sender?.sendDelayed()
+      checker.skipsQueueDelay = byMs > 0 ? leaders.includes(node) : node === mover
+      await this.clockSteps.run({ world, queue: queueName, movers: 'brokers', node, byMs, forMs: prng.between(300, 1_500) })
+      await this.sleep(this.context.options.queue.delayMs)
+      checker.skipsQueueDelay = false
+    },
+  }
+
+  private isFirstUse(moment: QueueRunOptions['firstUse']): boolean {
+    const { options, timers } = this.context
+    return options.firstUse === moment && options.jobDelayMsMax > 0 && !timers.areUsed
+  }
+
+  private async useTimers(): Promise<void> {
+    const { timers, count } = this.context
+    timers.areUsed = true
+    count('late timer topics')
+    await this.sender?.sendDelayed()
+  }
+
+  /** Gives the next copy of the primary its delayed jobs and handled dead jobs, and reads the settings that it must have. */
+  private async prepareCopy(): Promise<void> {
+    const { options } = this.context
+    if (options.handlesDeadJobs) {
+      await this.startJobs(['rejected', 'rejected', 'rejected'])
+      await this.deadJobs.handle(this.primary)
+    }
+    await (this.isFirstUse('beforeCopy') ? this.useTimers() : this.sender?.sendDelayed())
+    // Its handler waits for the first use, so a job that the copy has moves to the new topic.
+    if (this.isFirstUse('duringCopy')) await this.sender?.send(['postponed'])
+    this.settings = await this.readSettings()
+  }
+
+  /** The site may refuse these jobs. Those that it acknowledges count as stored, even while no observer runs. */
+  private maybeUseTimersWithin(withinMs: Millis): void {
+    const { prng, checker, timers, count, fail } = this.context
+    if (!this.isFirstUse('duringCopy')) return
+    const use = async (): Promise<void> => {
+      await this.sleep(prng.below(withinMs))
+      timers.areUsed = true
+      count('late timer topics')
+      for (const job of (await this.sender?.sendDelayed()) ?? []) checker.onStored(job)
+    }
+    use().catch((error: unknown) => (error instanceof OdradekError ? count('refused first uses') : fail(error)))
   }
 
   private async promote(redirects: boolean): Promise<void> {
     const { checker } = this.context
     const [source, target] = [this.primary, await this.mirror()]
-    await this.sender?.sendDelayed()
+    await this.prepareCopy()
     await this.startJobs([...jobsWithBackoff, 'long'])
     const moves = this.workers.map((it) => it.moves)
     // The workers go on, so the outcomes during the command can miss the last copy.
     checker.keepsOutcomes = false
     checker.forgetOutcomes(this.now)
     this.observer = null
+    this.maybeUseTimersWithin(this.context.prng.pick([30, 300]))
     await eventually(target.world, 'M-10', async () => {
       try {
         await target.command('mirror promote', (client) => promote(client, source.name, { redirects }))
@@ -172,19 +245,24 @@ export class QueueRun {
   }
 
   private async failOver(): Promise<void> {
-    const { networkFaults, prng, options, checker } = this.context
+    const { networkFaults, prng, options, checker, timers } = this.context
     const [source, target] = [this.primary, await this.mirror()]
-    await this.sender?.sendDelayed()
+    await this.prepareCopy()
+    await this.untilMirrored(target)
     await this.startJobs(jobsWithBackoff)
     const copiedAt = this.now
     await this.sleep(mirrorLagMsMax)
     let missingFrom = Infinity
-    if (options.jobDelayMsMax > 0) {
+    if (timers.areUsed || options.handlesDeadJobs) {
       // Progress waits for the next copy while a move is under way.
       await this.sleep(mirrorLagMsMax)
-      const paused = prng.pick([null, queueName, queueName, timerTopic])
+      const paused = prng.pick([null, queueName, queueName, timers.areUsed ? timerTopic : null])
       if (paused === queueName) missingFrom = this.now + pauseTakesMsMax
       if (paused !== null) await this.delayMirror(target, paused)
+    }
+    if (this.isFirstUse('duringCopy')) {
+      this.maybeUseTimersWithin(1_500)
+      await this.sleep(1_500)
     }
     const reconnect = networkFaults.begin(between(source.nodes.places, target.nodes.places, { blocked: true }))
     await this.sleep(prng.pick([0, 800]))
@@ -201,7 +279,9 @@ export class QueueRun {
   /** Jobs move to a topic that the mirror no longer copies, while the other topics and the offsets go on. */
   private async delayMirror(site: Site, name: string): Promise<void> {
     await site.command('mirror pause', (client) => alterMirror(client, { operation: 'pause', link: this.primary.name, topics: [{ name }] }))
-    await this.sleep(2 * mirrorLagMsMax)
+    await this.sleep(pauseTakesMsMax)
+    if (name === queueName && this.context.options.handlesDeadJobs) await this.deadJobs.retryUncopied(this.primary)
+    await this.sleep(2 * mirrorLagMsMax - pauseTakesMsMax)
   }
 
   /** The sender must be paused. */
@@ -224,8 +304,17 @@ export class QueueRun {
     const topics = [queueName, deadLetterTopic]
     await site.start()
     await site.command('mirror create', (client) => createLink(client, name, { bootstrapServers: bootstrapServersOf(world), topics }))
-    await eventually(world, 'M-10', () => (queueTopics.every((it) => replicaOn(site.world, 1, it)) ? null : 'a mirror topic is missing'))
+    await this.untilMirrored(site)
     return site
+  }
+
+  private untilMirrored({ world }: Site): Promise<void> {
+    return eventually(world, 'M-10', () => (this.topics.every((it) => world.leaderOf(it, 0) >= 0) ? null : 'a mirror topic is missing'))
+  }
+
+  /** The queue's topics on the primary. */
+  private get topics(): string[] {
+    return [queueName, deadLetterTopic, ...(this.primary.world.partition(timerTopic, 0) === undefined ? [] : [timerTopic])]
   }
 
   private async failBack(site: Site): Promise<void> {
@@ -238,9 +327,10 @@ export class QueueRun {
   private async restore(): Promise<void> {
     const { sites, prng } = this.context
     const store = this.primary.world.bucket.open(sites.clock, null, 'file:///backups')
-    await this.sender?.sendDelayed()
+    await this.prepareCopy()
     await this.startJobs(jobsWithBackoff)
     const copiedAt = this.now
+    this.maybeUseTimersWithin(prng.pick([30, 150]))
     await this.primary.command('backup create', (client) => createBackup(client, store, {}))
     const missingFrom = this.now + observationMsMax
     await this.sleep(prng.pick([0, 800]))
@@ -311,7 +401,8 @@ export class QueueRun {
     checker.dead.clear()
     this.observer = new LogObserver(site.world, checker, options)
     const settings = await this.readSettings()
-    const missing = this.settings.filter((it) => !settings.includes(it))
+    const isObsolete = (it: string) => it.startsWith(timersPendingKey) && this.topics.includes(timerTopic)
+    const missing = this.settings.filter((it) => !settings.includes(it) && !isObsolete(it))
     checkRule(missing.length === 0, 'J-7', () => `${site.name} lacks ${missing.join(', ')}`)
   }
 
@@ -321,7 +412,7 @@ export class QueueRun {
         const settings = await Settings.of(client, type, name)
         return settings.ownKeys.map((key) => `${key}=${settings.get(key)} of ${type} ${name}`)
       }
-      return (await Promise.all([read('group', queueName), ...queueTopics.map((it) => read('topic', it))])).flat()
+      return (await Promise.all([read('group', queueName), ...this.topics.map((it) => read('topic', it))])).flat()
     })
   }
 

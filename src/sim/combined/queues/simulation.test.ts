@@ -1,6 +1,6 @@
 // @tier integration
 // @needs only-cpu
-// @seconds 6
+// @seconds 8
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { describeFailure } from '../../scenario/seed-result.ts'
@@ -8,19 +8,29 @@ import type { QueueRunOptions } from './options.ts'
 import { runSeed } from './run-seed.ts'
 
 async function reportOf(seed: number, overrides: Partial<QueueRunOptions>) {
-  const { report, failure } = await runSeed(seed, { overrides: { jobDelayMsMax: 0, ...overrides } })
+  const { report, failure } = await runSeed(seed, { overrides: { jobDelayMsMax: 0, handlesDeadJobs: false, ...overrides } })
   if (failure !== null) assert.fail(describeFailure(failure))
   assert.ok((report?.outcomes.get('attempts') ?? 0) > 0)
   return report
 }
 
 test('a queue with delayed jobs stays whole through a switch of sites and a restore', async () => {
-  const report = await reportOf(1, { steps: ['promotion', 'restore'], jobDelayMsMax: 12_000 })
-  assert.ok((report?.outcomes.get('attempts of delayed jobs') ?? 0) > 0)
+  const report = await reportOf(1, {
+    steps: ['promotion', 'absence', 'restore'],
+    jobDelayMsMax: 12_000,
+    firstUse: 'beforeCopy',
+    handlesDeadJobs: true,
+  })
+  for (const name of ['attempts of delayed jobs', 'late timer topics', 'arrivals without workers', 'handled dead jobs'])
+    assert.ok(report?.outcomes.has(name), name)
 })
 
 test('a redirected worker starts no second copy of a running job', async () => {
   await reportOf(4, { steps: ['redirect'], workers: 1 })
+})
+
+test('a redirect waits for a timer topic that appears just before it', async () => {
+  await reportOf(15, { steps: ['redirect'], workers: 1, jobDelayMsMax: 3_000, firstUse: 'beforeCopy' })
 })
 
 test('the finished jobs that a mirror has deleted do not count as lost after a failover', async () => {

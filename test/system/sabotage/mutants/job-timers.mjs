@@ -4,7 +4,7 @@ const mover = 'client/worker/mover'
 /** One edit, which the simulation of delayed jobs must detect. */
 const simulated = (module, find, replace, steps, overrides = {}) => ({
   edits: [{ file: `${module}.ts`, find, replace }],
-  detectors: [{ simulation: 'share-delays', seeds: 10, overrides: { steps, nodes: 1, ...overrides } }],
+  detectors: [{ simulation: 'share-delays', seeds: 10, overrides: { steps, nodes: 1, movers: 'brokers', ...overrides } }],
 })
 
 /** One edit of mirroring. Its test lets one topic lag. */
@@ -20,6 +20,7 @@ export const jobTimerMutants = [
     history: 'The next mover repeats the moved jobs',
     rule: 'Q-11',
     ...simulated('client/consumer/committer', 'await transactions.sendOffsets(this.deps.member, progress)', '', ['deploy'], {
+      movers: 'workers',
       interruptedAt: 'endTxn',
     }),
   },
@@ -27,7 +28,9 @@ export const jobTimerMutants = [
     name: 'timer records are deleted by their age alone',
     history: 'A month without workers loses the delayed jobs',
     rule: 'Q-11',
-    ...simulated('broker/share/unfinished/share-retention', 'Math.min(earlier.offset, expiredBelow)', 'expiredBelow', ['absence']),
+    ...simulated('broker/share/unfinished/share-retention', 'Math.min(earlier.offset, expiredBelow)', 'expiredBelow', ['absence'], {
+      movers: 'workers',
+    }),
   },
   {
     name: 'the mover trusts its own wall clock',
@@ -74,7 +77,7 @@ export const jobTimerMutants = [
     name: 'a move has a long transaction timeout',
     history: 'A killed worker holds up all jobs of the queue',
     rule: 'Q-13',
-    ...simulated(mover, 'firstMs: 3_000', 'firstMs: 12_000', ['moverCrash'], { interruptedAt: 'txnOffsetCommit' }),
+    ...simulated(mover, 'firstMs: 3_000', 'firstMs: 12_000', ['moverCrash'], { interruptedAt: 'produce', movers: 'workers' }),
   },
   {
     name: 'RetryJob uses an attempt',
@@ -82,6 +85,18 @@ export const jobTimerMutants = [
     rule: 'Q-14',
     edits: [{ file: 'client/worker/copy-fallback.ts', find: 'usedAttempts: attempt - 1', replace: 'usedAttempts: attempt' }],
     detectors: [{ test: 'client/worker/retry-job.test.ts' }],
+  },
+  {
+    name: 'the mover trusts an append time in the future',
+    history: "A short step of a broker's clock stops all later delayed jobs",
+    rule: 'Q-13',
+    ...simulated('client/worker/timer-gate', '? seenAt : Number(timestamp)', '? Number(timestamp) : Number(timestamp)', ['clockStep']),
+  },
+  {
+    name: "a leader's copy forgets the attempts of earlier copies",
+    history: 'A job that always fails on a Java worker never dies',
+    rule: 'Q-16',
+    ...simulated('broker/share/copies/job-copier', 'usedAttempts: used + deliveryCount', 'usedAttempts: deliveryCount', ['failingJobs']),
   },
   {
     name: 'a leader ignores the pause',

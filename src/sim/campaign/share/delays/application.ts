@@ -13,7 +13,7 @@ import type { ClusterWorld } from '../../../cluster-world.ts'
 import type { EventLog } from '../../../scenario/event-log.ts'
 import { SkewedClock } from '../../../skewed-clock.ts'
 import type { DelayChecker, JobKind } from './checker.ts'
-import { backoffMs, dayMs, delayMsMax, type DelayRunOptions, queueName } from './options.ts'
+import { dayMs, delayMsMax, type DelayRunOptions, queueName } from './options.ts'
 
 export const applicationPlace = 'application host'
 const sendPauseMsMax: Millis = 3_000
@@ -109,8 +109,6 @@ function handle({ checker, eventLog, prng, clock, fail }: DelayContext, worker: 
   }
   if (job.kind === 'flaky' && job.failures === (isCopy ? 1 : 0)) {
     job.failures += 1
-    // A copy with used attempts waits for its back-off in the timer topic.
-    if (isCopy) job.retries.push({ dueAt: clock.wall() + backoffMs, attempt: attempt + 1 })
     throw withFixedStack(new Error('the handler fails'))
   }
   if (job.kind !== 'plain' && !isCopy) {

@@ -1,8 +1,11 @@
 import { assert } from '../../../../base/assert.ts'
 import type { Clock } from '../../../../base/ports.ts'
 import type { Millis, Timestamp } from '../../../../base/units.ts'
+import type { Job } from '../../../../client/types.ts'
+import type { QueueRateLimit } from '../../../../config/queue-rate-limit.ts'
 import { checkRule } from '../../../violation.ts'
-import { keyOf, type Position } from '../checker.ts'
+import { keyOf } from '../checker.ts'
+import type { ClockSteps } from './clock-step.ts'
 
 /** The first record of a `postponed` job throws RetryJob. A `flaky` job also fails once before that, and once after it. */
 export type JobKind = 'plain' | 'postponed' | 'flaky' | 'aborted'
@@ -22,36 +25,44 @@ export interface TrackedJob {
   readonly records: string[]
   /** Each may have sent one copy to the timer topic. */
   readonly retries: { readonly dueAt: Timestamp; readonly attempt: number }[]
+  /** The `timestamp` that its first handler saw. */
+  timestamp: Timestamp | null
   failures: number
   hasSucceeded: boolean
 }
 
+/** The time from a delivery to the start of its handler. */
+export const transitMsMax: Millis = 20
 const lateMsMax: Millis = 1_000
 /** Timestamps are whole milliseconds. */
 const roundingMs: Millis = 1
 
-/** The model of every job that was sent (Q-11 to Q-15 in docs/internals/invariants.md). Its methods throw Violation. */
+/** The model of every job that was sent (Q-11 to Q-15 and Q-17 in docs/internals/invariants.md). Its methods throw Violation. */
 export class DelayChecker {
   readonly jobs = new Map<string, TrackedJob>()
   /** Infinity while the queue is not paused. */
   pausedAt: Timestamp = Infinity
+  /** With the monotonic times of the starts under it. */
+  rateLimit: (QueueRateLimit & { readonly starts: Millis[] }) | null = null
   /** A fault may have cost jobs an attempt. */
   hadFault = false
   /** The number of steps in progress that may hold up jobs for any time. */
   private outages = 0
   private readonly excusedUntil = { ordinary: 0, delayed: 0 }
   private readonly clock: Clock
+  private readonly clockSteps: ClockSteps
   private readonly count: (outcome: string) => void
 
   /** `clock` has the brokers' wall time. */
-  constructor(clock: Clock, count: (outcome: string) => void) {
+  constructor(clock: Clock, clockSteps: ClockSteps, count: (outcome: string) => void) {
     this.clock = clock
+    this.clockSteps = clockSteps
     this.count = count
   }
 
   create(kind: JobKind, delayMs: Millis | null, partition: number): TrackedJob {
     const name = `${kind} job ${this.jobs.size} (${delayMs === null ? 'no delay' : `${delayMs} ms`})`
-    const runs = { records: [], retries: [], failures: 0, hasSucceeded: false }
+    const runs = { records: [], retries: [], timestamp: null, failures: 0, hasSucceeded: false }
     const job: TrackedJob = { name, kind, delayMs, partition, sentAt: this.clock.wall(), acknowledgedAt: null, purged: 'no', ...runs }
     this.jobs.set(name, job)
     return job
@@ -63,9 +74,23 @@ export class DelayChecker {
     return job
   }
 
+  get unfinished(): TrackedJob[] {
+    return [...this.jobs.values()].filter((it) => it.purged === 'no' && !it.hasSucceeded && it.acknowledgedAt !== null)
+  }
+
   /** The jobs that are due and must still succeed. */
   get overdue(): TrackedJob[] {
-    return [...this.jobs.values()].filter((it) => it.purged === 'no' && !it.hasSucceeded && latestDueOf(it) <= this.clock.wall())
+    return this.unfinished.filter((it) => this.latestStartOf(it) <= this.clock.wall())
+  }
+
+  /** Returns the due jobs that have neither run nor a record among the queue's values. */
+  checkArrivals(values: ReadonlySet<string>): TrackedJob[] {
+    const missing = this.overdue.filter((it) => it.records.length === 0 && !values.has(it.name))
+    for (const job of missing) {
+      const lateMs = this.clock.wall() - Math.max(this.latestStartOf(job), this.excusedUntil.delayed)
+      checkRule(lateMs <= lateMsMax, 'Q-13', () => `without workers, ${job.name} is not in the queue ${lateMs} ms after its time`)
+    }
+    return missing
   }
 
   /** Jobs may wait this long from now on. */
@@ -92,14 +117,16 @@ export class DelayChecker {
   /** A job that was due by the end of the purge may be on its way to a handler. */
   onPurged(startedAt: Timestamp): void {
     for (const job of this.jobs.values()) {
-      const wasWaiting = (job.acknowledgedAt ?? Infinity) < startedAt && earliestDueOf(job) > this.clock.wall()
+      const wasWaiting =
+        (job.acknowledgedAt ?? Infinity) < startedAt &&
+        earliestDueOf(job) - this.clockSteps.allowedMs(job.name, 'early') > this.clock.wall()
       job.purged = wasWaiting || job.purged === 'yes' ? 'yes' : 'maybe'
       if (wasWaiting) this.count('purged jobs')
     }
   }
 
-  /** Returns whether the record is a copy that a worker has sent. */
-  onStart(job: TrackedJob, run: Position & { readonly attempt: number }): boolean {
+  /** Returns whether the record is a copy for RetryJob. */
+  onStart(job: TrackedJob, run: Job): boolean {
     const { name, records, retries, failures } = job
     const { attempt, partition } = run
     checkRule(job.kind !== 'aborted', 'Q-11', () => `${name} runs`)
@@ -111,10 +138,24 @@ export class DelayChecker {
     }
     const isCopy = records[0] !== keyOf(run)
     checkRule(isCopy || partition === job.partition, 'Q-11', () => `${name} is in partition ${partition}, not ${job.partition}`)
+    const isPostponed = !isCopy && !this.hadFault && retries.some((it) => it.dueAt - roundingMs > this.clock.wall())
+    checkRule(!isPostponed, 'Q-12', () => `the first record of ${name} runs again before the time of its RetryJob`)
     const attemptMin = isCopy ? Math.min(...retries.map((it) => it.attempt)) : 1
     const isRight = attempt >= attemptMin && (this.hadFault || attempt === 1 + failures)
     checkRule(isRight, 'Q-14', () => `${name} is in attempt ${attempt} after ${failures} failures`)
+    job.timestamp ??= run.timestamp
+    checkRule(run.timestamp === job.timestamp, 'Q-14', () => `the timestamp of ${name} changes from ${job.timestamp} to ${run.timestamp}`)
+    checkRule(run.retries === (isCopy ? 1 : 0), 'Q-14', () => `${isCopy ? 'the copy of ' : ''}${name} counts ${run.retries} retries`)
+    this.checkRate()
     return isCopy
+  }
+
+  private checkRate(): void {
+    if (this.rateLimit === null) return
+    const { max, perMs, starts } = this.rateLimit
+    const withinMs = this.clock.mono() - (starts.at(-max) ?? -Infinity)
+    checkRule(withinMs >= perMs - transitMsMax, 'Q-17', () => `${max + 1} jobs start within ${withinMs} ms, instead of ${perMs} ms`)
+    starts.push(this.clock.mono())
   }
 
   private checkTime(job: TrackedJob): void {
@@ -123,14 +164,20 @@ export class DelayChecker {
     const isCopy = retries.length > 0
     // Copies look alike, but at least as many must be due as have started.
     const dueAt = retries.map((it) => it.dueAt).sort((a, b) => a - b)[records.length - 2] ?? earliestDueOf(job)
-    checkRule(now >= dueAt - roundingMs, 'Q-12', () => `${name} starts ${dueAt - now} ms early`)
-    checkRule(dueAt <= this.pausedAt, 'Q-15', () => `${name} starts while the queue is paused`)
+    const earlyMsMax = this.clockSteps.allowedMs(name, 'early')
+    if (now < dueAt - roundingMs) this.count('early starts by a wrong clock')
+    checkRule(now >= dueAt - earlyMsMax - roundingMs, 'Q-12', () => `${name} starts ${dueAt - now} ms early`)
+    checkRule(dueAt - earlyMsMax <= this.pausedAt, 'Q-15', () => `${name} starts while the queue is paused`)
     const type = isCopy || job.delayMs !== null ? 'delayed' : 'ordinary'
     this.count(isCopy ? 'delayed retries' : `${type} jobs`)
     if (this.outages > 0) return
-    const lateMs = now - Math.max(latestDueOf(job), ...retries.map((it) => it.dueAt), this.excusedUntil[type])
+    const lateMs = now - Math.max(this.latestStartOf(job), this.excusedUntil[type])
     checkRule(lateMs <= lateMsMax, 'Q-13', () => `${isCopy ? 'the copy of ' : ''}${name} starts ${lateMs} ms late`)
     if (type === 'delayed' && dueAt > this.excusedUntil.delayed) this.count('delays without an excuse for lateness')
+  }
+
+  private latestStartOf(job: TrackedJob): Timestamp {
+    return Math.max(latestDueOf(job), ...job.retries.map((it) => it.dueAt)) + this.clockSteps.allowedMs(job.name, 'late')
   }
 }
 

@@ -1,14 +1,19 @@
+import { changeConfigs } from '../../../../admin/propagation.ts'
 import { createQueue } from '../../../../admin/queues/create-queue.ts'
 import { describeQueue } from '../../../../admin/queues/describe-queue.ts'
+import { listDeadJobs } from '../../../../admin/queues/list-dead-jobs.ts'
 import { setQueuePaused } from '../../../../admin/queues/pause-queue.ts'
 import { purgeQueue } from '../../../../admin/queues/purge-queue.ts'
 import { sleep } from '../../../../base/time-slices.ts'
-import type { Millis } from '../../../../base/units.ts'
+import type { Millis, NodeId } from '../../../../base/units.ts'
 import type { Client } from '../../../../client/types.ts'
+import { rateLimitKey, rateLimitText } from '../../../../config/queue-rate-limit.ts'
 import type { AdminClient } from '../../../../network/client/admin-client.ts'
 import type { Handlers } from '../../../../network/server/handlers.ts'
-import { timerTopicOf } from '../../../../protocol/queues/job-timers.ts'
+import { timerPartitionFor, timerTopicOf } from '../../../../protocol/queues/job-timers.ts'
+import { batchHeaders } from '../../../../protocol/records/batch-header.ts'
 import { eventually, replicaOn } from '../../../combined/context.ts'
+import { copyBatch, visibleRecordsOf } from '../../../mirroring/committed-log.ts'
 import { Driver } from '../../../scenario/driver.ts'
 import { type RunReport, RunTracker } from '../../../scenario/run-tracker.ts'
 import { Sites } from '../../../scenario/sites.ts'
@@ -23,7 +28,9 @@ import { NetworkFaults } from '../../network-faults.ts'
 import { Nodes } from '../../nodes.ts'
 import { obstacles } from '../../progress.ts'
 import { applicationPlace, type AppProcess, type DelayContext, keepSending, sendJobs, startProcess, startWorker } from './application.ts'
-import { DelayChecker } from './checker.ts'
+import { DelayChecker, type TrackedJob, transitMsMax } from './checker.ts'
+import { ClockSteps, moverCoordinatorOf } from './clock-step.ts'
+import { FailingJobs, failingQueue } from './failing-jobs.ts'
 import {
   backoffMs,
   dayMs,
@@ -35,6 +42,7 @@ import {
   queueName,
   type Step,
 } from './options.ts'
+import { PlainConsumer } from './plain-consumer.ts'
 
 /** Ends a run in which a call of the client or a command never returns. */
 const runMsMax: Millis = 300_000
@@ -44,7 +52,11 @@ const rebalanceMs: Millis = 3_000
 const lostMoverMs = { delayed: 7_000, ordinary: 3_000 }
 /** After node faults, clients back off and transactions have longer timeouts. */
 const recoveryMs: Millis = 15_000
+const clockStepsMs: readonly Millis[] = [5_000, 1_800_000]
 const laterFaultKinds: readonly FaultKind[] = ['kill', 'killAll', 'stop', 'freeze', 'isolate', 'isolateFromClients', 'resets']
+
+/** A worker, or the id of a broker. */
+type Mover = AppProcess | NodeId
 
 /** One seed's scenario: a queue with delayed jobs goes through a list of steps, and must then finish every job. */
 export class DelayRun {
@@ -53,8 +65,9 @@ export class DelayRun {
   private readonly driver: Driver
   private readonly nodes: Nodes
   private readonly faults: Faults
+  private readonly clockSteps: ClockSteps
   private readonly workers = new Set<AppProcess>()
-  private onMoveRequest: ((request: MoveRequest, worker: AppProcess) => void) | null = null
+  private onMoveRequest: ((request: MoveRequest, mover: Mover) => void) | null = null
   private workerCount = 0
 
   constructor(options: DelayRunOptions) {
@@ -73,7 +86,8 @@ export class DelayRun {
     })
     const clock = new SkewedClock(sites.clock, 1)
     const prng = prngFor(options.seed, 'delay run')
-    const checker = new DelayChecker(clock, this.tracker.count)
+    this.clockSteps = new ClockSteps(eventLog)
+    const checker = new DelayChecker(clock, this.clockSteps, this.tracker.count)
     this.context = { options, world, clock, eventLog, prng, checker, fail }
     const [networkFaults, corruption, clients] = [new NetworkFaults(sites.network), new CorruptionTracker(world), [applicationPlace]]
     const nodes = (this.nodes = new Nodes(world, networkFaults, eventLog, clients, corruption))
@@ -111,9 +125,12 @@ export class DelayRun {
       backoffMs,
       maxBackoffMs: backoffMs,
       keepFinishedMs: 500,
+      ...(options.createsTimersOnUse ? {} : { jobDelays: true }),
     }
     await this.command((it) => createQueue(it, queue))
     await this.startWorkers()
+    const hasTimers = context.world.partition(timerTopicOf(queueName), 0) !== undefined
+    checkRule(hasTimers !== options.createsTimersOnUse, 'Q-11', () => `the unused queue ${hasTimers ? 'has a' : 'lacks its'} timer topic`)
     const sender = await startProcess(context, 'sender', clock)
     const stop = new AbortController()
     const sending = keepSending(context, sender, stop.signal).catch(context.fail)
@@ -134,16 +151,19 @@ export class DelayRun {
       await this.untilMove()
       await Promise.all([this.closeWorkers(), this.startWorkers()])
     },
-    moverCrash: () => this.loseMover((host) => host.kill()),
-    moverFreeze: () =>
-      this.loseMover((host) => {
-        host.freeze()
-        // It returns within its transaction, after the transaction's timeout, or after the end of its session.
-        this.context.clock.after(this.context.prng.pick([1_000, 4_000, 7_500]), () => {
-          this.context.checker.excuseLateness(rebalanceMs, 0)
-          host.thaw()
-        })
-      }),
+    moverCrash: () => this.loseMover('kill'),
+    moverFreeze: () => this.loseMover('freeze'),
+    workerCrash: async () => {
+      const { options, prng } = this.context
+      await this.untilMove()
+      await this.sleep(prng.below(30))
+      const worker = prng.pick([...this.workers])
+      if (options.movers === 'workers') this.context.checker.excuseLateness(lostMoverMs.delayed, lostMoverMs.ordinary)
+      await this.loseWorker(worker, null)
+    },
+    clockStep: (sender) => this.stepClock(sender),
+    rateLimit: (sender) => this.context.checker.duringOutage(0, () => this.limitRate(sender)),
+    failingJobs: (sender) => this.failJobs(sender),
     nodeFaults: () => this.context.checker.duringOutage(recoveryMs, () => this.failNodes()),
     pause: (sender) => this.context.checker.duringOutage(0, () => this.pause(sender)),
     purge: async () => {
@@ -156,23 +176,155 @@ export class DelayRun {
     absence: () =>
       this.context.checker.duringOutage(rebalanceMs, async () => {
         await this.closeWorkers()
+        await this.awaitArrivals(2_000)
         this.jumpClocks(31 * dayMs)
         // Expiry and retention each run several times.
-        await this.sleep(3_000)
+        await this.awaitArrivals(3_000)
         await this.startWorkers()
       }),
   }
 
-  private async loseMover(interrupt: (host: AppProcess['host']) => void): Promise<void> {
-    const { checker } = this.context
-    const worker = await this.untilMove()
-    this.tracker.eventLog.record('fault', `${worker.name} stops at ${this.context.options.interruptedAt}`)
-    interrupt(worker.host)
-    checker.hadFault = true
+  /** No worker runs. Waits for at least `forMs`, and until the brokers have moved the due jobs. */
+  private async awaitArrivals(forMs: Millis): Promise<void> {
+    const { world, checker, options } = this.context
+    if (options.movers === 'workers') return this.sleep(forMs)
+    const valuesOf = (partition: number): string[] => {
+      const leader = world.leaderOf(queueName, partition)
+      const log = leader < 0 ? Buffer.alloc(0) : world.wholeLog(leader, queueName, partition)
+      return visibleRecordsOf([...batchHeaders(log)].map(({ at, header }) => copyBatch(log, at, header))).map((it) => it.value)
+    }
+    const missing = () => checker.checkArrivals(new Set(Array.from({ length: options.partitions }, (_, at) => valuesOf(at)).flat()))
+    for (const end = this.now + forMs; missing().length > 0 || this.now < end;) await this.sleep(250)
+    const due = checker.overdue.filter((it) => it.records.length === 0)
+    await eventually(world, 'Q-13', async () => {
+      const { waiting } = await this.command((it) => describeQueue(it, queueName))
+      return (waiting ?? 0) >= due.length ? null : `${due.length} jobs are due, but the queue reports ${waiting} as waiting`
+    })
+    if (due.some((it) => it.delayMs !== null)) this.tracker.count('arrivals without workers')
+  }
+
+  private async loseMover(kind: 'kill' | 'freeze'): Promise<void> {
+    const { checker, prng, options } = this.context
+    const mover = await this.untilMove()
+    // It returns within its transaction, after the transaction's timeout, or after the end of its session.
+    const forMs = prng.pick([1_000, 4_000, 7_500])
+    this.tracker.eventLog.record('fault', `the mover stops at ${options.interruptedAt}`)
+    if (typeof mover === 'number') return this.loseNode(mover, kind, forMs)
     checker.excuseLateness(lostMoverMs.delayed, lostMoverMs.ordinary)
-    if (worker.host.isDead) this.workers.delete(worker)
-    await this.startWorkers(1)
-    await this.until('Q-11', () => (worker.host.isStopped && !worker.host.isDead ? [`${worker.name} is frozen`] : []))
+    await this.loseWorker(mover, kind === 'freeze' ? forMs : null)
+  }
+
+  /** Kills the worker if `frozenMs` is null. Another one starts. */
+  private async loseWorker(worker: AppProcess, frozenMs: Millis | null): Promise<void> {
+    const { checker } = this.context
+    this.tracker.eventLog.record('fault', `${frozenMs === null ? 'kill' : 'freeze'} of ${worker.name}`)
+    checker.hadFault = true
+    if (frozenMs === null) {
+      worker.host.kill()
+      this.workers.delete(worker)
+      return this.startWorkers(1)
+    }
+    worker.host.freeze()
+    await Promise.all([this.startWorkers(1), this.sleep(frozenMs)])
+    checker.excuseLateness(rebalanceMs, 0)
+    worker.host.thaw()
+  }
+
+  /** The other nodes, if any, must take over without waiting for its return. */
+  private async loseNode(id: NodeId, kind: 'kill' | 'freeze', forMs: Millis): Promise<void> {
+    const { checker, options } = this.context
+    checker.hadFault = true
+    checker.excuseLateness(lostMoverMs.delayed + (options.nodes === 1 ? forMs : 0))
+    this.faults.begin({ number: 0, kind, target: { kind: 'node', id }, at: 0, forMs, amount: 0 })
+    await this.sleep(forMs)
+    this.faults.endAll()
+    await checker.duringOutage(rebalanceMs, () => this.startNodes())
+  }
+
+  /** The jobs that are sent after the correction wait behind records with wrong timestamps. */
+  private async stepClock(sender: Client): Promise<void> {
+    const { context } = this
+    const { world, prng, checker } = context
+    const node = prng.pick([moverCoordinatorOf(world), world.leaderOf(timerTopicOf(queueName), prng.below(3))])
+    const step = {
+      world,
+      queue: queueName,
+      movers: context.options.movers,
+      node,
+      byMs: prng.pick([1, 1, -1]) * prng.pick(clockStepsMs),
+      forMs: prng.between(300, 2_500),
+    }
+    const delays = [300, 1_000, 2_200]
+    await checker.duringOutage(rebalanceMs, () => Promise.all([this.clockSteps.run(step), sendJobs(context, sender, delays)]))
+    await sendJobs(context, sender, delays)
+    await this.sleep(rebalanceMs)
+  }
+
+  /** A backlog lasts for more than one period. The used budget must outlast a node. */
+  private async limitRate(sender: Client): Promise<void> {
+    const { context } = this
+    const { checker, prng, world } = context
+    const limit = { max: prng.between(2, 5), perMs: prng.pick([1_000, 4_000]) }
+    const change = (to: { operation: 'set'; value: string } | { operation: 'delete' }) =>
+      this.command((it) => changeConfigs(it, { type: 'group', name: queueName, changes: [{ name: rateLimitKey, ...to }] }))
+    await change({ operation: 'set', value: rateLimitText(limit) })
+    await this.sleep(transitMsMax)
+    const { starts } = (checker.rateLimit = { ...limit, starts: [] })
+    const untilStarts = (count: number) => this.until('Q-17', () => (starts.length >= count ? [] : [`${starts.length} jobs have started`]))
+    await sendJobs(
+      context,
+      sender,
+      Array.from({ length: 2 * limit.max }, () => null),
+    )
+    await untilStarts(limit.max)
+    if (prng.chance(0.5)) await this.loseNode(prng.pick([moverCoordinatorOf(world), prng.pick(this.nodes.ids)]), 'kill', 300)
+    await untilStarts(2 * limit.max)
+    checker.rateLimit = null
+    await change({ operation: 'delete' })
+    this.tracker.count('rate limits')
+  }
+
+  /** A second queue has only a plain share consumer. Its leader creates the timer topic for the first failed job. */
+  private async failJobs(sender: Client): Promise<void> {
+    const { context } = this
+    const { world, prng } = context
+    const name = `mail-${Math.round(this.now)}`
+    const model = new FailingJobs(context)
+    const stop = new AbortController()
+    await this.command((it) => createQueue(it, { ...failingQueue, name }))
+    await sender.send(
+      name,
+      [...model.jobs.keys()].map((value) => ({ value })),
+    )
+    new PlainConsumer(context, name, model.onDelivery).run(stop.signal).catch(context.fail)
+    if (prng.chance(0.5)) await this.killDuringCopy(name, model)
+    for (let deliveryCount = 1; deliveryCount <= failingQueue.attempts; deliveryCount += 1) {
+      if (deliveryCount > 1) this.jumpClocks(dayMs)
+      await this.until('Q-16', () => model.lacking(deliveryCount))
+      await eventually(world, 'Q-16', async () => {
+        const { waiting, running, archiving } = await this.command((it) => describeQueue(it, name))
+        return waiting === 0 && running === 0 && archiving === 0
+          ? null
+          : `${name} reports ${JSON.stringify({ waiting, running, archiving })}`
+      })
+      // The copies are stored meanwhile, and an early one would arrive.
+      await this.sleep(700)
+    }
+    model.checkDead((await this.command((it) => listDeadJobs(it, name))).jobs)
+    this.tracker.count('queues with a plain consumer')
+    stop.abort()
+  }
+
+  /** Kills the leader of the queue or of the timer partition, at the append of the first copy. */
+  private async killDuringCopy(queue: string, model: FailingJobs): Promise<void> {
+    const { world, prng } = this.context
+    const [timers, partition] = [timerTopicOf(queue), timerPartitionFor(failingQueue.backoffMs)]
+    const hasCopy = (id: NodeId): boolean => id >= 0 && (replicaOn(world, id, timers, partition)?.log.logEndOffset ?? 0) > 0
+    while (!hasCopy(world.leaderOf(timers, partition))) await this.sleep(1)
+    const id = prng.pick([world.leaderOf(queue, 0), world.leaderOf(timers, partition)])
+    model.hasLostLeader = id === world.leaderOf(queue, 0)
+    await this.loseNode(id, 'kill', 500)
+    await this.sleep(rebalanceMs)
   }
 
   /** The first fault kills a node during a move. */
@@ -203,10 +355,11 @@ export class DelayRun {
   /** Lets the longest delay pass. Once the queue is empty, a handler has seen each of its records, so Q-11 has counted them all. */
   private async drain(): Promise<void> {
     const { checker, world } = this.context
-    const unfinished = (): string[] => checker.overdue.map((it) => `${it.name} has not succeeded`)
-    await this.until('Q-11', unfinished)
-    this.jumpClocks(delayMsMax)
-    await this.until('Q-11', unfinished)
+    const describe = ({ name }: TrackedJob): string => `${name} has not succeeded`
+    await this.until('Q-11', () => checker.overdue.map(describe))
+    // A wrong clock may have lengthened the longest delay.
+    this.jumpClocks(delayMsMax + dayMs)
+    await this.until('Q-11', () => checker.unfinished.map(describe))
     await eventually(world, 'Q-11', async () => {
       const { waiting, delayed, running, dead, lost } = await this.command((it) => describeQueue(it, queueName))
       const counts = { waiting, delayed, running, dead, lost }
@@ -230,7 +383,12 @@ export class DelayRun {
     const { produce, txnOffsetCommit, endTxn } = handlers
     if (produce === undefined || txnOffsetCommit === undefined || endTxn === undefined) return handlers
     const report = (request: MoveRequest, clientId: string): void => {
-      for (const worker of this.workers) if (worker.name === clientId) this.onMoveRequest?.(request, worker)
+      const broker = this.nodes.ids.find((id) => clientId === `broker-${id}-timers`)
+      const mover = broker ?? [...this.workers].find((it) => it.name === clientId)
+      if (mover === undefined) return
+      const { options, fail } = this.context
+      if (options.movers !== (broker === undefined ? 'workers' : 'brokers')) fail(new Violation('Q-13', `${clientId} moves jobs`))
+      this.onMoveRequest?.(request, mover)
     }
     return {
       ...handlers,
@@ -250,11 +408,11 @@ export class DelayRun {
     }
   }
 
-  /** Resolves with a worker that waits for a response within a move. */
-  private untilMove(): Promise<AppProcess> {
+  /** Resolves with a mover that waits for a response within a move. */
+  private untilMove(): Promise<Mover> {
     return new Promise((resolve) => {
-      this.onMoveRequest = (request, worker) => {
-        if (request === this.context.options.interruptedAt) resolve(worker)
+      this.onMoveRequest = (request, mover) => {
+        if (request === this.context.options.interruptedAt) resolve(mover)
       }
     })
   }

@@ -7,11 +7,11 @@ export const backoffMs: Millis = 100
 export const dayMs: Millis = 86_400_000
 export const delayMsMax: Millis = 366 * dayMs
 
-const operations = ['deploy', 'pause', 'purge', 'absence'] as const
-const faults = ['moverCrash', 'moverFreeze', 'nodeFaults', 'nodeFaults'] as const
+const operations = ['deploy', 'pause', 'purge', 'absence', 'absence', 'failingJobs', 'rateLimit'] as const
+const faults = ['moverCrash', 'moverFreeze', 'workerCrash', 'nodeFaults', 'nodeFaults', 'clockStep', 'clockStep'] as const
 export type Step = (typeof operations)[number] | (typeof faults)[number]
 
-/** The requests of a mover's transaction, in order. */
+/** The requests of a mover's transaction. */
 const moveRequests = ['produce', 'txnOffsetCommit', 'endTxn'] as const
 export type MoveRequest = (typeof moveRequests)[number]
 
@@ -22,6 +22,10 @@ export interface DelayRunOptions {
   readonly nodes: number
   readonly workers: number
   readonly partitions: number
+  /** Workers move the jobs if the brokers' movers are switched off. */
+  readonly movers: 'brokers' | 'workers'
+  /** Otherwise `queue create` creates the timer topic. */
+  readonly createsTimersOnUse: boolean
   /** A mover crashes or freezes when a broker receives this request from it. */
   readonly interruptedAt: MoveRequest
 }
@@ -35,16 +39,18 @@ export function drawOptions(seed: number, overrides: Partial<DelayRunOptions>): 
     quorum: 'kraft',
     steps,
     // Replicating the timer topic takes most of a run's CPU time.
-    nodes: prng.chance(steps.includes('nodeFaults') ? 0.45 : 0.1) ? 3 : 1,
+    nodes: prng.chance(steps.some((it) => it !== 'workerCrash' && faults.some((fault) => fault === it)) ? 0.33 : 0.1) ? 3 : 1,
     workers: prng.between(1, 2),
     partitions: prng.between(1, 2),
     interruptedAt: prng.pick(moveRequests),
+    movers: !steps.includes('failingJobs') && prng.chance(0.15) ? 'workers' : 'brokers',
+    createsTimersOnUse: prng.chance(0.7),
     ...overrides,
   }
 }
 
 /** Expiry and retention run every second. The metadata quorum sends few requests. */
-export function propertiesOf({ nodes }: DelayRunOptions): Record<string, string> {
+export function propertiesOf({ nodes, movers }: DelayRunOptions): Record<string, string> {
   const minIsr = String(Math.min(nodes, 2))
   return {
     'default.replication.factor': String(nodes),
@@ -61,5 +67,6 @@ export function propertiesOf({ nodes }: DelayRunOptions): Record<string, string>
     'broker.heartbeat.interval.ms': '500',
     'metadata.max.idle.interval.ms': '0',
     'odradek.broker.stall.exclusion.max.ms': '5000',
+    'odradek.queue.timers.enable': String(movers === 'brokers'),
   }
 }

@@ -1,0 +1,115 @@
+import { sleep } from '../../../../base/time-slices.ts'
+import type { Millis, NodeId, Offset } from '../../../../base/units.ts'
+import { jobHeaders, timerTopicOf } from '../../../../protocol/queues/job-timers.ts'
+import { batchHeaders } from '../../../../protocol/records/batch-header.ts'
+import { type DecodedRecord, decodeRecords } from '../../../../protocol/records/records.ts'
+import type { ClusterWorld } from '../../../cluster-world.ts'
+import { replicaOn } from '../../../combined/context.ts'
+import type { EventLog } from '../../../scenario/event-log.ts'
+
+export interface ClockStep {
+  readonly world: ClusterWorld
+  readonly queue: string
+  readonly movers: keyof typeof moverLagMs
+  readonly node: NodeId
+  /** Negative if the clock is behind. */
+  readonly byMs: Millis
+  readonly forMs: Millis
+}
+
+interface ActiveStep extends ClockStep {
+  /** By partition: the offset up to which the log has been read. */
+  readonly ends: Map<string, Offset>
+  readonly early: Set<string>
+  readonly late: Set<string>
+  isCorrected: boolean
+}
+
+const scanMs: Millis = 100
+/** After the correction, a mover finishes its transaction. In a worker, it first needs a heartbeat with the new time. */
+const moverLagMs = { brokers: 200, workers: 1_200 }
+
+/** The broker whose clock releases delayed jobs. The simulated clusters have one offsets partition. */
+export function moverCoordinatorOf(world: ClusterWorld): NodeId {
+  return world.leaderOf('__consumer_offsets', 0)
+}
+
+/**
+ * Sets a broker's wall clock wrong for a while. A job may be off by the step only if the logs show that the wrong clock timed one of its
+ * records, and only in the direction that follows from that record. Jobs are identified by their values.
+ */
+export class ClockSteps {
+  private readonly eventLog: EventLog
+  private readonly steps: ActiveStep[] = []
+  private active: ActiveStep | null = null
+
+  constructor(eventLog: EventLog) {
+    this.eventLog = eventLog
+  }
+
+  async run(planned: ClockStep): Promise<void> {
+    const { world, node, byMs, forMs } = planned
+    const ends = new Map(leadersOf(planned).map(({ hosted }) => [hosted.name, hosted.log.logEndOffset]))
+    const step: ActiveStep = { ...planned, ends, early: new Set(), late: new Set(), isCorrected: false }
+    this.steps.push((this.active = step))
+    this.eventLog.record('fault', `the wall clock of node ${node} is off by ${byMs} ms for ${forMs} ms`)
+    world.node(node).clock.wallShiftMs += byMs
+    await this.keepScanning(world, forMs)
+    world.node(node).clock.wallShiftMs -= byMs
+    step.isCorrected = true
+    await this.keepScanning(world, moverLagMs[step.movers])
+    this.active = null
+  }
+
+  allowedMs(job: string, direction: 'early' | 'late'): Millis {
+    this.scan()
+    return this.steps.reduce((sum, it) => sum + (it[direction].has(job) ? Math.abs(it.byMs) : 0), 0)
+  }
+
+  private async keepScanning(world: ClusterWorld, forMs: Millis): Promise<void> {
+    for (let left = forMs; left > 0; left -= scanMs) {
+      await sleep(world.clock, Math.min(left, scanMs))
+      this.scan()
+    }
+  }
+
+  private scan(): void {
+    const step = this.active
+    if (step === null) return
+    for (const { id, hosted } of leadersOf(step)) {
+      const from = step.ends.get(hosted.name) ?? 0
+      if (hosted.log.logEndOffset === from) continue
+      const log = step.world.wholeLog(id, hosted.topic, hosted.partition)
+      for (const { at, header } of batchHeaders(log)) {
+        if (header.lastOffset < from) continue
+        step.ends.set(hosted.name, header.lastOffset + 1)
+        const append = { isTimer: hosted.topic !== step.queue, isTransactional: header.isTransactional, leader: id }
+        for (const record of header.isControl ? [] : decodeRecords(log, at)) onRecord(step, record, append)
+      }
+    }
+  }
+}
+
+function leadersOf({ world, queue }: ClockStep) {
+  const { topics } = world.image()
+  return [queue, timerTopicOf(queue)].flatMap((topic) =>
+    (topics.byName(topic)?.partitions ?? []).flatMap((state, partition) => {
+      const id = state?.leader ?? -1
+      const hosted = id < 0 ? undefined : replicaOn(world, id, topic, partition)
+      return hosted === undefined ? [] : [{ id, hosted }]
+    }),
+  )
+}
+
+function onRecord(step: ActiveStep, record: DecodedRecord, append: { isTimer: boolean; isTransactional: boolean; leader: NodeId }): void {
+  const has = (key: string): boolean => record.headers.some((it) => it.key === key)
+  const job = String(record.value)
+  const isAhead = step.byMs > 0
+  // A delay counts from the append time.
+  if (append.isTimer && has(jobHeaders.delay) && append.leader === step.node && !step.isCorrected) step[isAhead ? 'late' : 'early'].add(job)
+  const isMove = append.isTransactional && has(jobHeaders.origin)
+  if (!isMove || moverCoordinatorOf(step.world) !== step.node) return
+  if (isAhead && !append.isTimer) step.early.add(job)
+  // The mover has chosen a partition with too long a delay.
+  if (!isAhead && append.isTimer) step.late.add(job)
+}
