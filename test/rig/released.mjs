@@ -1,12 +1,21 @@
 // Builds each released commit from the git history, once.
-import { spawnSync } from 'node:child_process'
+import { execFile, spawnSync } from 'node:child_process'
 import { mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { promisify } from 'node:util'
 import { buildArchive } from '../../scripts/lib/release-archive.mjs'
 import { buildOnce, root, runOrThrow } from './peers.mjs'
 
 /** The commit of each release. */
-export const releases = { '0.1.0': 'cbc5820', '0.2.0': '1d6797f', '0.3.0': '40a2c57', '0.4.0': '73750198', '0.5.0': '46baac4b' }
+export const releases = {
+  '0.1.0': 'cbc5820',
+  '0.2.0': '1d6797f',
+  '0.3.0': '40a2c57',
+  '0.4.0': '73750198',
+  '0.5.0': '46baac4b',
+  '0.6.0': 'cbaace2f',
+}
 
 /** The value for a test's `skip` option. @param {string} commit @returns {false | string} */
 export function withoutHistory(commit) {
@@ -24,6 +33,16 @@ export function releasedMain(commit) {
     runOrThrow(join(root, 'node_modules', '.bin', 'tsc'), ['-p', out, '--noCheck', '--declaration', 'false', '--sourceMap', 'false'])
   })
   return join(directory, 'dist', 'cli', 'main.js')
+}
+
+/** Runs a command of a release, split at spaces. Rejects if it fails. @param {string} commit @param {string} command */
+export function runReleased(commit, command) {
+  return promisify(execFile)(process.execPath, [releasedMain(commit), ...command.split(' ')])
+}
+
+/** The module `odradek/client` of a release from 0.5.0 on. @param {string} commit */
+export function releasedClientUrl(commit) {
+  return new URL('../client/node/index.js', pathToFileURL(releasedMain(commit))).href
 }
 
 /** The archive of a release from 0.5.0 on, with its own packages. It needs the npm registry. @param {string} version */

@@ -1,4 +1,4 @@
-// @tier integration
+// @tier integration, full
 // @needs npm-registry
 // @alone keeps both cores busy
 // @seconds 130
@@ -14,6 +14,7 @@ import { startCluster, until } from '../../rig/cluster.mjs'
 import { releases, withoutHistory } from '../../rig/released.mjs'
 import { assertTransactions, loadProperties, startLoad } from '../../rig/steady-load.mjs'
 import { waitOnlyRemote } from '../../rig/tiered-cluster.mjs'
+import { runsAllVariants } from '../../rig/variants.mjs'
 import { ask } from '../../rig/wire.mjs'
 
 const newLevels = { 'metadata.version': 33, 'transaction.version': 2, 'share.version': 2, 'streams.version': 1 }
@@ -121,7 +122,7 @@ async function upgradeFrom(release, t) {
   }
 }
 
-for (const [release, commit] of Object.entries(releases))
+for (const [release, commit] of Object.entries(releases).filter(([it]) => runsAllVariants || it !== '0.6.0'))
   test(`a rolling upgrade from ${release} loses nothing, and then has all features`, { skip: withoutHistory(commit) }, (t) =>
     upgradeFrom(release, t),
   )

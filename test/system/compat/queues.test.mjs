@@ -1,11 +1,12 @@
 // @tier integration
-// @seconds 30
+// @seconds 36
 // Queues from `odradek queue create` with workers in Node, Java and Go, and a Node worker on Kafka.
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
 import { promisify } from 'node:util'
+import kafkajs from 'kafkajs'
 import { connect, RejectJob } from 'odradek/client'
 import { cliFor } from '../../rig/cli.mjs'
 import { until } from '../../rig/cluster.mjs'
@@ -92,6 +93,48 @@ describe('a queue on three brokers', { skip: without('java') }, () => {
     abort.abort()
     await Promise.all([moving, java.run('shareWorkersStop')])
   })
+
+  /** Each writes one job with its default settings. */
+  const producers = {
+    java: (topic, value, header) =>
+      java.run('produce', { bootstrap: cluster.bootstrap, topic, records: [{ partition: 0, value, headers: [header] }] }),
+    async kafkajs(topic, value, header) {
+      const producer = new kafkajs.Kafka({ brokers: cluster.bootstrapList, logLevel: kafkajs.logLevel.NOTHING }).producer()
+      await producer.connect()
+      await producer
+        .send({ topic, messages: [{ partition: 0, value, headers: Object.fromEntries([header]) }] })
+        .finally(() => producer.disconnect())
+    },
+    librdkafka(topic, value, header) {
+      const sent = promisify(execFile)('kcat', ['-P', '-b', cluster.bootstrap, '-t', topic, '-p', '0', '-H', header.join('=')])
+      sent.child.stdin.end(value)
+      return sent
+    },
+  }
+
+  for (const [name, produce] of Object.entries(producers))
+    test(
+      `${name} delays a queue's first job, and a Java worker alone runs it`,
+      { skip: name === 'librdkafka' && without('kcat') },
+      async () => {
+        const [queue, delayMs, runs] = [`delayed-by-${name}`, 1_000, []]
+        const timers = `${queue}.timers`
+        await createQueue(queue, '--partitions 1')
+        await startJavaWorker(queue, (run) => runs.push({ ...run, seenAt: Date.now() }))
+        await assert.rejects(cluster.partitions(timers), /error 3$/)
+        await produce(timers, 'ACCEPT', ['__job.delay.ms', String(delayMs)])
+        await until('the job has run', () => runs.length > 0, patience).finally(() => java.run('shareWorkersStop'))
+        // The topic's creation takes part of the call's time, so the delay counts from the append.
+        const stored = []
+        const consumer = client.consume({ topics: [timers], from: 'start' }, ({ timestamp }) => void stored.push(Number(timestamp)))
+        await until('the timer record is read', () => stored.length > 0, patience).finally(() => consumer.close())
+        assert.deepEqual(
+          runs.map(({ count }) => count),
+          [1],
+        )
+        assert.ok(runs[0].seenAt >= Math.min(...stored) + delayMs, 'the job is early')
+      },
+    )
 
   test('a job that a Go worker releases backs off', { skip: without('franz') }, () =>
     assertBackoff('go', async () => {
