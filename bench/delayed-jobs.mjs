@@ -23,6 +23,7 @@ const values = comparisonOptions({
 const { jobs, 'min-delay-ms': delayMsMin, 'max-delay-ms': delayMsMax, concurrency, 'job-bytes': jobBytes } = values
 if (delayMsMin > delayMsMax) throw new Error('--min-delay-ms must not exceed --max-delay-ms')
 const systems = systemsOf(values.systems)
+for (const { title, hasDelays } of systems) if (!hasDelays) throw new Error(`${title} cannot delay jobs`)
 
 const sum = (pids, measure) => pids.reduce((total, pid) => total + measure(pid), 0)
 const peakMiB = (pid) => numberIn(readFileSync(`/proc/${pid}/status`, 'utf8'), 'VmHWM') / 1024

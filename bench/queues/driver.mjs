@@ -19,6 +19,7 @@ const callSize = 100
 /** Limits the backlog, so that a window ends soon after its last send. */
 const unfinishedMax = 2000
 const pacedIntervalMs = 5
+const delayedIntervalMs = 100
 /** Both systems count in whole milliseconds. */
 const roundingMs = 1
 const stallMs = 60_000
@@ -29,7 +30,10 @@ class Load {
   early = 0
   /** @type {Set<number>} the ids of the jobs whose handler has not started */
   waiting = new Set()
+  /** Of ordinary jobs. */
   latencies = new Histogram()
+  /** Of delayed jobs. */
+  lateness = new Histogram()
   progress = new EventEmitter()
 
   /** @param {Library} library */
@@ -40,7 +44,8 @@ class Load {
       handler: async ({ id, sentAt, delayMs = 0 }) => {
         const lateMs = performance.now() - sentAt - delayMs
         if (lateMs < -roundingMs) this.early += 1
-        if (this.waiting.delete(id)) this.latencies.record(1000 * Math.max(0, lateMs))
+        const histogram = delayMs === 0 ? this.latencies : this.lateness
+        if (this.waiting.delete(id)) histogram.record(1000 * Math.max(0, lateMs))
       },
       onCompleted: () => {
         this.completed += 1
@@ -101,17 +106,25 @@ class Load {
     // A system that has fallen behind may take any time, while it makes progress.
     while (this.completed < jobs) await this.waitForUnfinished(Math.max(0, jobs - this.completed - unfinishedMax))
     await this.finish()
-    return { rate, storedMax, early: this.early, lateness: this.latencies }
+    return { rate, storedMax, early: this.early, lateness: this.lateness }
   }
 
-  /** A slow send does not delay the next one, which would hide the stall. */
-  async latency({ windowMs }) {
+  /**
+   * A slow send does not delay the next one, which would hide the stall.
+   * With `delayMsMax`, delayed jobs are sent too. They start that much earlier, so that they come due during the whole window.
+   */
+  async latency({ windowMs, delayMsMax = 0 }) {
     this.latencies = new Histogram()
     const sends = []
+    const sendDelayed = () => sends.push(this.send(1, () => randomInt(1, delayMsMax + 1)))
+    if (delayMsMax > 0) sendDelayed()
+    const timer = delayMsMax > 0 ? setInterval(sendDelayed, delayedIntervalMs) : undefined
+    await sleep(delayMsMax)
     for (let ms = 0; ms < windowMs; ms += pacedIntervalMs) {
       sends.push(this.send(1))
       await sleep(pacedIntervalMs)
     }
+    clearInterval(timer)
     await Promise.all(sends)
     await this.finish()
     return this.latencies

@@ -1,11 +1,12 @@
 import { subscribe } from 'node:diagnostics_channel'
-import { connect, json, topic } from 'odradek/client'
 import { serve } from './driver.mjs'
 
+const [bootstrapServers, library] = process.argv.slice(2)
+const { connect, json, topic } = await import(library)
 const queue = topic('jobs', { value: json() })
 
 await serve(async ({ concurrency, handler, onCompleted }) => {
-  const client = await connect({ bootstrapServers: process.argv[2], compression: 'none' })
+  const client = await connect({ bootstrapServers, compression: 'none' })
   subscribe('odradek:client', ({ type, outcome, confirmed }) => {
     if (type === 'job-settled' && outcome === 'completed' && confirmed) onCompleted()
   })
@@ -13,6 +14,6 @@ await serve(async ({ concurrency, handler, onCompleted }) => {
   return (jobs) =>
     client.send(
       queue,
-      jobs.map((value) => ({ value, delay: value.delayMs })),
+      jobs.map((value) => (value.delayMs === undefined ? { value } : { value, delay: value.delayMs })),
     )
 })

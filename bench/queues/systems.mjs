@@ -5,6 +5,7 @@ import { startCluster } from '../../test/rig/cluster.mjs'
 import { CommandProcess } from '../../test/rig/command-process.mjs'
 import { bullmqDirectory, missingTool } from '../../test/rig/peers.mjs'
 import { freePorts, spawnBound, temporaryDirectory, until } from '../../test/rig/processes.mjs'
+import { releasedClientUrl, releases, runReleased } from '../../test/rig/released.mjs'
 
 /** @type {(() => unknown)[]} */
 const stops = []
@@ -15,13 +16,16 @@ function startDriver(name, ...args) {
   return driver
 }
 
-async function startOdradek(nodes) {
+/** @param {number} nodes @param {string} [release] replaces this build in the brokers and the client */
+async function startOdradek(nodes, release) {
   // Without transactions, a queue gets no timer topic.
   const properties = { 'transaction.state.log.replication.factor': nodes, 'transaction.state.log.min.isr': Math.min(nodes, 2) }
-  const cluster = await startCluster({ kind: 'odradek', nodes, security: 'plaintext', properties })
+  const cluster = await startCluster({ kind: release ?? 'odradek', nodes, security: 'plaintext', properties })
   stops.push(() => cluster.stop())
-  await cliFor(cluster.bootstrap).ok('queue create jobs')
-  return { driver: startDriver('odradek', cluster.bootstrap), serverPids: cluster.nodes.map((it) => it.pid) }
+  if (release === undefined) await cliFor(cluster.bootstrap).ok('queue create jobs')
+  else await runReleased(releases[release], `queue create jobs -b ${cluster.bootstrap}`)
+  const library = release === undefined ? 'odradek/client' : releasedClientUrl(releases[release])
+  return { driver: startDriver('odradek', cluster.bootstrap, library), serverPids: cluster.nodes.map((it) => it.pid) }
 }
 
 /** Debian's configuration file does not change Redis's persistence, so the server runs without it. */
@@ -40,8 +44,8 @@ async function startBullmq(...flags) {
 }
 
 export const systems = {
-  'odradek-3': { title: 'Odradek, three replicas', survives: 'the loss of a host', start: () => startOdradek(3) },
-  'odradek-1': { title: 'Odradek, one replica', survives: 'a crash of the process', start: () => startOdradek(1) },
+  'odradek-3': { title: 'Odradek, three replicas', survives: 'the loss of a host', start: (release) => startOdradek(3, release) },
+  'odradek-1': { title: 'Odradek, one replica', survives: 'a crash of the process', start: (release) => startOdradek(1, release) },
   bullmq: { title: "BullMQ, Redis with Debian's defaults", survives: 'a crash only after the next snapshot', start: () => startBullmq() },
   'bullmq-fsync': {
     title: 'BullMQ, Redis with `appendfsync always`',
@@ -50,11 +54,19 @@ export const systems = {
   },
 }
 
-/** @param {string} list the value of `--systems` */
+/** @param {string} list the value of `--systems`, such as `odradek-1,odradek-1@0.5.0` */
 export function systemsOf(list) {
-  const names = list.split(',')
-  if (!names.every((name) => name in systems)) throw new Error(`--systems must be among ${Object.keys(systems).join()}`)
-  return names.map((name) => systems[name])
+  const known = Object.keys(releases)
+  const withQueues = known.slice(known.indexOf('0.5.0'))
+  return list.split(',').map((entry) => {
+    const [name, release] = entry.split('@')
+    if (!Object.hasOwn(systems, name)) throw new Error(`--systems must be among ${Object.keys(systems).join()}`)
+    if (release === undefined) return { ...systems[name], hasDelays: true }
+    if (!name.startsWith('odradek') || !withQueues.includes(release))
+      throw new Error(`in --systems, only Odradek takes a release, which must be among ${withQueues.join()}`)
+    const { title, survives, start } = systems[name]
+    return { title: `${title}, release ${release}`, survives, start: () => start(release), hasDelays: release !== '0.5.0' }
+  })
 }
 
 export async function stopSystems() {

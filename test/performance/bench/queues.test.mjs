@@ -13,6 +13,7 @@ for (const systems of [['odradek-1'], ...(runsAllVariants ? [['odradek-3', 'bull
     const args = [join(root, 'bench', 'queues.mjs'), '--rounds', '1', '--window-ms', '50', '--systems', systems.join()]
     const { stdout } = await promisify(execFile)(process.execPath, args)
     assert.equal(stdout.match(/\| [\d,.]+ \(.*\) \| [\d,.]+ ms \| [\d,.]+ ms \|$/gm)?.length, systems.length, stdout)
+    assert.equal(stdout.match(/ ms \| \d+\.\d\d \|$/gm)?.length, systems.length, stdout)
   })
 
 if (runsAllVariants)
