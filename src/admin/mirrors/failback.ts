@@ -4,13 +4,15 @@ import { partitionName } from '../../base/units.ts'
 import { matchesTopic, mayMirrorTopic } from '../../metadata/mirror-patterns.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
+import { timerTopicOf } from '../../protocol/queues/job-timers.ts'
 import { describeCluster } from '../cluster.ts'
 import { awaitMirrors, type WaitOptions } from './await-mirrors.ts'
 import { describeMirrors, type MirrorTopic, selectLink } from './describe-mirrors.ts'
 import { findDivergence, type TopicDivergence } from './divergence.ts'
+import type { DivergingJobs } from './diverging-jobs.ts'
 import { changeLink, checkSameSource, createLink, type Link, type LinkChanges, linkSettings, updateLink } from './links.ts'
 import { alterMirror, inspectSource, named } from './requests.ts'
-import { setAside, type SetAsideTopic } from './set-aside.ts'
+import { divergingJobsOf, setAside, type SetAsideTopic } from './set-aside.ts'
 import { pendingReason } from './switch-over.ts'
 import { queuePartsOf, selectedTopics } from './selected-topics.ts'
 
@@ -58,6 +60,14 @@ export async function planFailback(
       `No matching topic was switched from this cluster to ${settings.bootstrapServers.join()}. Run failback on the old source, after a promotion or a failover.`,
     )
   const epochs = new Map(switched.map((it) => [it.name, it.mirror?.promotionEpoch ?? -1]))
+  // Each site may have created the timer topic on its own first use. The queue's epoch decides the direction for it.
+  const unswitched = new Set(
+    source.topics.filter((it) => it.mirror === null && !taken.some(({ name }) => name === it.name)).map((it) => it.name),
+  )
+  const queues = [...epochs.keys()].filter((it) => unswitched.has(timerTopicOf(it)))
+  const localParts = await queuePartsOf(client, queues)
+  for (const timers of queues.map(timerTopicOf))
+    if (localParts.has(timers) && mayMirrorTopic(filter, timers, { isPartOfQueue: true })) epochs.set(timers, Infinity)
   const names = [...epochs.keys()].sort()
   const local = await awaitMirrors(client, { ...options, topics: names }, (all) => all.topics.flatMap(leaderlessPartitions))
   for (const topic of local.topics) checkCanFollow(topic, name, epochs.get(topic.name) ?? -1)
@@ -128,8 +138,15 @@ async function truncate(
   const diverged = await findDivergence(client, link, local.topics)
   await options.onCompared?.(diverged)
   const results: SetAsideTopic[] = []
+  // A queue sorts before its timer topic, so a job that has come due is saved with the queue's records.
+  const jobsByTimerTopic = new Map<string, DivergingJobs>()
   for (const topic of diverged) {
-    const result = options.discard === true ? { name: topic.name, records: 0, savedTo: null } : await setAside(client, topic, options)
+    // The source of a failed mirror has lost records, so its movers may have passed a job without its successor.
+    const own = state === 'fenced' && options.discard !== true ? await divergingJobsOf(client, topic, diverged) : null
+    if (own !== null) jobsByTimerTopic.set(timerTopicOf(topic.name), own)
+    const jobs = own ?? jobsByTimerTopic.get(topic.name)
+    jobsByTimerTopic.delete(topic.name)
+    const result = options.discard === true ? { name: topic.name, records: 0, savedTo: null } : await setAside(client, topic, options, jobs)
     if (result.savedTo !== null) options.onSetAside?.(result)
     results.push(result)
   }

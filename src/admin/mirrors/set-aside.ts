@@ -3,14 +3,17 @@ import type { Offset } from '../../base/units.ts'
 import { divergedTopicName } from '../../metadata/mirror-patterns.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
+import { timerTopicsAmong } from '../../network/client/timer-topics.ts'
 import { Fetcher } from '../../client/records/fetcher.ts'
 import { TopicWriter } from '../../client/records/topic-writer.ts'
 import type { ConsumedRecord, RecordToProduce } from '../../client/records/topic-record.ts'
+import { timerTopicOf } from '../../protocol/queues/job-timers.ts'
 import { crc32c } from '../../protocol/records/crc32c.ts'
 import { copyOf, createCopyTopic } from '../set-aside/copy-topic.ts'
 import { describeTopics } from '../topics.ts'
 import { awaitMirrors, type WaitOptions } from './await-mirrors.ts'
 import { isDiverging, type TopicDivergence } from './divergence.ts'
+import { DivergingJobs } from './diverging-jobs.ts'
 import { targetReplicationFactor } from '../rebalance/reassignments.ts'
 
 export const offsetHeader = 'odradek.mirror.offset'
@@ -23,14 +26,34 @@ export interface SetAsideTopic {
   readonly savedTo: string | null
 }
 
-export async function setAside(client: AdminClient, topic: TopicDivergence, options: WaitOptions): Promise<SetAsideTopic> {
+/** Null unless the topics include the queue's timer topic. */
+export async function divergingJobsOf(
+  client: AdminClient,
+  queue: TopicDivergence,
+  topics: readonly TopicDivergence[],
+): Promise<DivergingJobs | null> {
+  const timers = topics.find((it) => it.name === timerTopicOf(queue.name))
+  if (timers === undefined || (await timerTopicsAmong(client, [timers.name])).length === 0) return null
+  const jobs = new DivergingJobs(timers)
+  for (const topic of [queue, timers]) for await (const page of divergingRecords(client, topic, true)) for (const it of page) jobs.add(it)
+  await jobs.findShared(client)
+  return jobs
+}
+
+export async function setAside(
+  client: AdminClient,
+  topic: TopicDivergence,
+  options: WaitOptions,
+  jobs?: DivergingJobs,
+): Promise<SetAsideTopic> {
   const { name, topicId, version, partitions } = topic
   // A run continues an earlier copy only if both select the same records.
   const selection = JSON.stringify([topicId, version, partitions.map((it) => [it.divergesAt, it.aborted])])
   const savedTo = divergedTopicName(name, crc32c(Buffer.from(selection)))
   let target: { producer: TopicWriter; lastOffsets: Map<number, Offset> } | undefined
   let records = 0
-  for await (const page of divergingRecords(client, topic)) {
+  for await (const page of divergingRecords(client, topic, jobs !== undefined)) {
+    if (page.every((it) => jobs?.isRedundant(it))) continue
     if (target === undefined) {
       await createTarget(client, topic, savedTo)
       target = {
@@ -39,8 +62,12 @@ export async function setAside(client: AdminClient, topic: TopicDivergence, opti
       }
     }
     for (const record of page) {
+      if (jobs?.isRedundant(record) === true) continue
       records += 1
-      if (record.offset > (target.lastOffsets.get(record.partition) ?? -1)) target.producer.append(copyWithOffset(record), records)
+      // An interrupted run may have skipped this record in favour of one that it never stored, so the job does not count as safe.
+      if (record.offset <= (target.lastOffsets.get(record.partition) ?? -1)) continue
+      target.producer.append(copyWithOffset(record), records)
+      jobs?.markSafe(record)
     }
     await target.producer.send()
     options.onProgress?.(`Copying the diverging records of ${name} to ${savedTo}: ${records} so far.`)
@@ -53,12 +80,14 @@ export async function setAside(client: AdminClient, topic: TopicDivergence, opti
 async function* divergingRecords(
   client: AdminClient,
   { name: topic, partitions }: TopicDivergence,
+  marksTransactions: boolean,
 ): AsyncGenerator<readonly ConsumedRecord[]> {
   const stable = partitions.map((it) => ({ ...it, topic, endOffset: it.lastStableOffset }))
   const unstable = partitions.map((it) => ({ ...it, topic, offset: Math.max(it.offset, it.lastStableOffset) }))
   for (const ranges of [stable, unstable]) {
     const fetcher = new Fetcher(client, ranges, {
       toEnd: true,
+      marksTransactions,
       readCommitted: ranges === stable,
       selectsBatch: ({ partition }, header) => partitions[partition] !== undefined && isDiverging(partitions[partition], header),
     })

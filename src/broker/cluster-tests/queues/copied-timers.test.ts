@@ -7,9 +7,11 @@ import { createBackup } from '../../../admin/backup/create.ts'
 import { Repository } from '../../../admin/backup/repository.ts'
 import { planTimers } from '../../../admin/backup/restore-timers.ts'
 import { alterShareOffsets } from '../../../admin/groups/share-offsets.ts'
+import { failback, planFailback } from '../../../admin/mirrors/failback.ts'
 import { createLink, type LinkChanges } from '../../../admin/mirrors/links.ts'
 import { alterMirror } from '../../../admin/mirrors/requests.ts'
-import { promote } from '../../../admin/mirrors/switch-over.ts'
+import { failover, promote } from '../../../admin/mirrors/switch-over.ts'
+import { changeConfigs } from '../../../admin/propagation.ts'
 import { createQueue } from '../../../admin/queues/create-queue.ts'
 import { deleteRecords } from '../../../admin/records/delete-records.ts'
 import { createTopic } from '../../../admin/topic-changes.ts'
@@ -145,16 +147,17 @@ test('a restore renames the timer topic and its group with the queue, and repeat
 
 const withMovers = { ...properties, 'odradek.queue.timers.enable': 'true' }
 
+async function sendDelayed(world: ClusterWorld, value: string, delays: readonly number[]) {
+  const client = await world.run(openClient(world.clientPorts(), { bootstrap: world.endpoints, reporter: { emit() {}, onError() {} } }))
+  const jobs = delays.map((delay) => ({ value, delay }))
+  await world.run(client.send('jobs', jobs))
+  return client
+}
+
 /** Leaves one job moved, and one due in 13 s. */
 async function addDelayedJobs(world: ClusterWorld): Promise<void> {
   await world.run(createQueue(world.admin(), { name: 'jobs', partitions: 1, jobDelays: true }))
-  const client = await world.run(openClient(world.clientPorts(), { bootstrap: world.endpoints, reporter: { emit() {}, onError() {} } }))
-  await world.run(
-    client.send(
-      'jobs',
-      [1, 15_000].map((delay) => ({ value: 'job', delay })),
-    ),
-  )
+  await sendDelayed(world, 'job', [1, 15_000])
   await world.clock.advance(2_000)
 }
 
@@ -181,4 +184,52 @@ test('a broker continues the moves of a restored queue at the restored position'
   assert.deepEqual((await restore({ topics: ['jobs'], renames: new Map([['jobs', 'old']]) })).failed, [])
   await world.clock.advance(14_000)
   assert.deepEqual(await waitingAndDelayed(world, 'old'), [2, 0])
+})
+
+for (const isShared of [true, false])
+  test(`a failback saves only the lost jobs, once each, from ${isShared ? 'a mirrored' : "the site's own"} timer topic`, async () => {
+    const { east, west } = await startSites({ east: { properties: withMovers }, west: { properties: withMovers } })
+    await east.run(createQueue(east.admin(), { name: 'jobs', partitions: 1 }))
+    if (isShared) await sendDelayed(east, 'kept', [11_000, 3_600_000])
+    await west.run(createLink(west.admin(), 'east', { bootstrapServers: bootstrapServersOf(east), topics: ['jobs'] }))
+    await west.clock.advance(syncMs)
+    await west.run(failover(west.admin(), 'east'))
+    if (!isShared) await sendDelayed(west, 'kept', [3_000, 3_600_000])
+    const client = await sendDelayed(east, 'lost', [3_000, 3_000, 3_600_000])
+    const forwarded = { value: 'twin', partition: 0, headers: { '__job.origin': '0-0-1', '__job.delay.ms': '3600000' } }
+    await east.run(client.send(timers.topic, [forwarded, forwarded]))
+    await east.clock.advance(8_000)
+
+    const plan = await east.run(planFailback(east.admin(), 'west', { bootstrapServers: bootstrapServersOf(west) }))
+    const saved = await east.run(failback(east.admin(), plan))
+    assert.deepEqual(Object.fromEntries(saved.map((it) => [it.name, it.records])), { 'dlq.jobs': 0, jobs: 2, 'jobs.timers': 3 })
+    const values = east.recordsOf(1, saved[1]?.savedTo ?? '', 0).map((it) => String(it.value))
+    assert.deepEqual(values, ['lost', 'lost'])
+    await sendDelayed(west, 'later', [7_000])
+    await east.clock.advance(syncMs)
+    await east.run(promote(east.admin(), 'west'))
+    await east.clock.advance(syncMs)
+    assert.deepEqual(await waitingAndDelayed(east), [2, 1])
+  })
+
+test('a mirror and a restore take a moved job that exceeds max.message.bytes', async () => {
+  const moveLargeJob = async (world: ClusterWorld): Promise<void> => {
+    await world.run(createQueue(world.admin(), { name: 'jobs', partitions: 1 }))
+    await sendDelayed(world, 'job', [1_500])
+    const changes = [{ name: 'max.message.bytes', value: '80', operation: 'set' }] as const
+    await world.run(changeConfigs(world.admin(), { type: 'topic', name: 'jobs', changes }))
+    await world.clock.advance(3_000)
+  }
+  const { east, west } = await startSites({ east: { properties: withMovers }, west: { properties: withMovers } })
+  await moveLargeJob(east)
+  await west.run(createLink(west.admin(), 'east', { bootstrapServers: bootstrapServersOf(east), topics: ['jobs'] }))
+  await west.clock.advance(syncMs)
+  await west.run(promote(west.admin(), 'east'))
+  assert.deepEqual(await waitingAndDelayed(west), [1, 0])
+
+  const { world, store, restore } = await start(1, withMovers)
+  await moveLargeJob(world)
+  await world.run(createBackup(world.admin(), store, { topics: ['jobs'] }))
+  assert.deepEqual((await restore({ topics: ['jobs'], renames: new Map([['jobs', 'old']]) })).failed, [])
+  assert.deepEqual(await waitingAndDelayed(world, 'old'), [1, 0])
 })
