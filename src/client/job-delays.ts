@@ -9,7 +9,7 @@ import { jobDelayMsMax, timerPartitionCount, timerPartitionFor, timerTopicOf, ti
 import { isDate } from '../schemas/plain-values.ts'
 import type { RawHeader, RecordToProduce } from './records/topic-record.ts'
 import type { OutgoingRecord } from './types.ts'
-import { jobHeader } from '../protocol/queues/job-headers.ts'
+import { jobHeader, withoutJobHeaders } from '../protocol/queues/job-headers.ts'
 
 /** The place and the time header of a delayed job. */
 export interface Schedule {
@@ -23,7 +23,6 @@ export interface RoutedRecord extends RecordToProduce {
 
 /** The time that a broker may take to learn of a queue that has just been created. */
 const propagationMs: Millis = 1_000
-const jobHeaderPrefix = Buffer.from('__job.')
 
 export function isDelayed(record: unknown): record is OutgoingRecord {
   const given = record as Partial<OutgoingRecord> | null | undefined
@@ -31,19 +30,14 @@ export function isDelayed(record: unknown): record is OutgoingRecord {
   return given?.delay !== undefined || (given?.at !== undefined && typeof given === 'object' && !('length' in given))
 }
 
-function isJobHeader({ key }: RawHeader): boolean {
-  return key[0] === jobHeaderPrefix[0] && jobHeaderPrefix.equals(key.subarray(0, jobHeaderPrefix.length))
-}
-
 /** Forwarded job headers would give a new job the identity, attempts and due time of an earlier one. A timer topic needs them. */
 export function withoutForwardedHeaders(topic: string, record: RoutedRecord): RoutedRecord {
-  if (!record.headers.some(isJobHeader) || record.isTimer === true || topic.endsWith(timerTopicSuffix)) return record
-  return { ...record, headers: record.headers.filter((it) => !isJobHeader(it)) }
+  return record.isTimer === true || topic.endsWith(timerTopicSuffix) ? record : withoutJobHeaders(record)
 }
 
 export function routed(record: RecordToProduce, schedule: Schedule | undefined): RoutedRecord {
   if (schedule === undefined) return record
-  const headers = [...record.headers.filter((it) => !isJobHeader(it)), schedule.header]
+  const headers = [...withoutJobHeaders(record).headers, schedule.header]
   if (record.partition !== undefined) headers.push(jobHeader('partition', record.partition))
   return { key: record.key, value: record.value, headers, partition: schedule.partition, isTimer: true }
 }

@@ -1,5 +1,4 @@
 // The conditions under which a queue gets its timer topic on first use.
-import { deadLetterTopicOf } from '../config/dead-letter-configs.ts'
 import { TRANSACTIONS_TOPIC } from '../protocol/internal-topics.ts'
 import { timerPartitionCount, timersKey, timersPendingKey, timerTopicOf, timerTopicSuffix } from '../protocol/queues/job-timers.ts'
 import { timerTopicConfigs } from '../protocol/queues/part-configs.ts'
@@ -8,13 +7,14 @@ import { ResourceType } from './configs-image.ts'
 import type { ClusterImage } from './image.ts'
 import { isWritable, mirrorOf } from './mirrors.ts'
 import { targetReplicas } from './partition-image.ts'
+import { hasQueueGroup } from './queue-parts.ts'
 import { brokersRunTimers } from './supported-features.ts'
 
 /** The queue whose timer topic would have this name, or null. The group's settings are a queue's first and last part, so they decide. */
-export function queueOfTimerName({ configs }: ClusterImage, topic: string): string | null {
+export function queueOfTimerName(image: ClusterImage, topic: string): string | null {
   if (!topic.endsWith(timerTopicSuffix)) return null
   const queue = topic.slice(0, -timerTopicSuffix.length)
-  return deadLetterTopicOf(configs.of(ResourceType.GROUP, queue)) === null ? null : queue
+  return hasQueueGroup(image, queue) ? queue : null
 }
 
 /**
@@ -25,7 +25,7 @@ export function mayHaveTimers(image: ClusterImage, queue: string, transactionRep
   const { topics, configs } = image
   const name = timerTopicOf(queue)
   const group = configs.of(ResourceType.GROUP, queue)
-  if (topics.byName(queue) === undefined || deadLetterTopicOf(group) === null || !brokersRunTimers(image)) return false
+  if (topics.byName(queue) === undefined || !hasQueueGroup(image, queue) || !brokersRunTimers(image)) return false
   if (group.get('share.isolation.level')?.trim() !== 'read_committed' || !isWritable(mirrorOf(image, queue))) return false
   if (topics.byName(TRANSACTIONS_TOPIC) === undefined && transactionReplicas > [...image.brokers.all()].length) return false
   if (topics.byName(name) !== undefined) return configs.ofTopic(name).has(timersKey) && isWritable(mirrorOf(image, name))
