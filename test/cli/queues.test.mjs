@@ -166,8 +166,10 @@ test('pause and resume report their change, and purge asks', async () => {
   assert.equal((await admin.describeQueue('flow')).waiting, 0)
 })
 
-test('timers waits for the timer topic, and stands by while a broker moves the jobs', async () => {
+test('timers waits only for a pending timer topic, and stands by while a broker moves the jobs', async () => {
   assert.equal(await cli.ok('queue create flow'), 'Queue flow already exists.\n')
+  assert.match((await cli.run('queue timers flow')).stderr, /has no timer topic.*queue create flow --job-delays/)
+  await cli.ok('config set --group flow odradek.queue.timers.pending=true')
   const abort = new AbortController()
   const moving = cli.ok('queue timers flow', { signal: abort.signal })
   try {

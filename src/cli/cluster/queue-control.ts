@@ -2,10 +2,10 @@
 import { setQueuePaused } from '../../admin/queues/pause-queue.ts'
 import { countPurge, purgeQueue } from '../../admin/queues/purge-queue.ts'
 import { findQueue } from '../../admin/queues/queue.ts'
-import { findTimerTopic } from '../../admin/queues/timer-topic.ts'
+import { findTimerTopic, isTimerTopicPending } from '../../admin/queues/timer-topic.ts'
 import { runMover } from '../../client/worker/mover.ts'
 import { confirmLoss, noteFinalLoss } from './confirm-loss.ts'
-import type { Context } from './context.ts'
+import { CommandError, type Context } from './context.ts'
 import type { DryRunFlags } from './queue-actions.ts'
 import { isRetriableError } from '../../network/client/admin-error.ts'
 
@@ -37,10 +37,13 @@ export async function purge(context: Context, name: string, { dryRun }: DryRunFl
 /** Runs until a signal, which is its normal end. */
 export async function timers(context: Context, name: string): Promise<void> {
   const { client, signal } = context
-  const { deadLetterTopic } = await findQueue(client, name)
+  const { deadLetterTopic, group } = await findQueue(client, name)
+  const isMissing = (await findTimerTopic(client, name)) === null
+  if (isMissing && !isTimerTopicPending(group))
+    throw new CommandError(`Queue ${name} has no timer topic. To add it, run: ${context.commandLine('queue create', name, '--job-delays')}`)
   context.note(`Moving the delayed jobs of queue ${name} when they are due, unless a broker does it. Press Ctrl-C to stop.`)
   try {
-    if ((await findTimerTopic(client, name)) === null) context.note(`Queue ${name} has no timer topic yet. Waiting for it.`)
+    if (isMissing) context.note(`Queue ${name} has no timer topic yet. Waiting for it.`)
     while ((await findTimerTopic(client, name).catch(nullIfRetriable)) === null) await client.sleep(timerTopicCheckMs)
   } catch (error) {
     if (!signal.aborted) throw error

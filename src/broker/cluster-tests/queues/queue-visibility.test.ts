@@ -153,7 +153,7 @@ test('exhausted locks are a stall if they last, and the limit of back-offs is on
     await worker.acknowledge(offset, offset + 1_999, RELEASE)
     await worker.fetch(2_000)
   }
-  await assertStall(['incomplete-records'], /limit of jobs in a back-off/)
+  await assertStall(['incomplete-records'], /limit of jobs in a back-off.*--job-delays/)
 })
 
 test('failing state writes are a stall, even if the state cannot be read', async (t) => {
