@@ -102,7 +102,8 @@ function Workers({ queue }: { readonly queue: QueueDetails }) {
   )
 }
 
-function Settings({ queue: { name, timerTopic, deadLetterTopic, settings, rateLimit } }: { readonly queue: QueueDetails }) {
+function Settings({ queue }: { readonly queue: QueueDetails }) {
+  const { name, timerTopic, deadLetterTopic, settings, rateLimit } = queue
   const time = (ms: number | null) => (ms ? duration(ms) : 'None')
   const link = (topic: string) => (
     <a href={href(['topics', topic])}>
@@ -121,7 +122,7 @@ function Settings({ queue: { name, timerTopic, deadLetterTopic, settings, rateLi
           ['Lock duration', known(settings.lockDurationMs, duration)],
           ['Keep finished', known(settings.keepFinishedMs, duration)],
           ['Topic', link(name)],
-          ['Timer topic', timerTopic === null ? 'None' : link(timerTopic)],
+          ['Timer topic', timerTopic === null ? 'None' : queue.isTimerTopicPending ? 'Created on first use' : link(timerTopic)],
           ['Dead-letter topic', link(deadLetterTopic)],
         ]}
       />

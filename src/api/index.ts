@@ -362,6 +362,8 @@ export interface QueueSummary {
   readonly deadLetterTopic: string
   /** Null if single jobs cannot be delayed, or if the user may not describe that topic and its configuration. */
   readonly timerTopic: string | null
+  /** The timer topic does not exist yet. Brokers create it when a job first has to wait there. */
+  readonly isTimerTopicPending: boolean
   readonly paused: boolean
   readonly partitions: number
   readonly waiting: number | null

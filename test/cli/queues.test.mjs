@@ -169,7 +169,9 @@ test('pause and resume report their change, and purge asks', async () => {
 test('timers waits only for a pending timer topic, and stands by while a broker moves the jobs', async () => {
   assert.equal(await cli.ok('queue create flow'), 'Queue flow already exists.\n')
   assert.match((await cli.run('queue timers flow')).stderr, /has no timer topic.*queue create flow --job-delays/)
+  assert.equal((await admin.describeQueue('flow')).timerTopic, null)
   await cli.ok('config set --group flow odradek.queue.timers.pending=true')
+  assert.match(await cli.ok('queue describe flow'), /^Timer topic: +flow.timers \(created on first use\)$/m)
   const abort = new AbortController()
   const moving = cli.ok('queue timers flow', { signal: abort.signal })
   try {

@@ -11,7 +11,7 @@ import { AdminError, hasCode } from '../../network/client/admin-error.ts'
 import { alterConfigs, describeConfigs, type ResourceChanges } from '../../network/client/configs.ts'
 import { apis } from '../../protocol/apis.ts'
 import { SHARE_STATE_TOPIC } from '../../protocol/internal-topics.ts'
-import { moverGroupOf, timersKey } from '../../protocol/queues/job-timers.ts'
+import { moverGroupOf, timersKey, timersPendingKey } from '../../protocol/queues/job-timers.ts'
 import { deadLetterConfigs, keepFinishedMsDefault, keepsRecords } from '../../protocol/queues/part-configs.ts'
 import { briefWait } from '../brief-wait.ts'
 import { liveBrokers } from '../broker-settings.ts'
@@ -24,7 +24,6 @@ import { describeTopic } from '../topics.ts'
 import { findTopic, type NewQueue, type Queue, queueKeys, Settings } from './queue.ts'
 import {
   inheritedJobsWarning,
-  isTimerTopicPending,
   lookUpTimerTopic,
   newTimerTopic,
   pendingTimers,
@@ -144,7 +143,7 @@ async function attemptCreation(client: AdminClient, queue: NewQueue, validateOnl
   const found = await lookUpTimerTopic(client, name)
   const hasTimers = found !== null && found !== 'forbidden'
   if (hasTimers && queue.jobDelays === false) throw refusal(name, `it exists in part or whole, with the timer topic ${timers.name}`)
-  const isPending = isTimerTopicPending(group)
+  const isPending = group.isEnabled(timersPendingKey)
   if (isPending && queue.jobDelays === false)
     throw refusal(
       name,

@@ -7,6 +7,7 @@ import type { AdminClient } from '../../network/client/admin-client.ts'
 import { hasCode } from '../../network/client/admin-error.ts'
 import { latestTimestamp } from '../../network/client/offsets.ts'
 import { apis } from '../../protocol/apis.ts'
+import { pausedKey, timersPendingKey, timerTopicOf } from '../../protocol/queues/job-timers.ts'
 import { disconnectedMembersField, type StallReason, stallReasons } from '../../protocol/share-status-fields.ts'
 import { briefWait, isUnavailable } from '../brief-wait.ts'
 import { findGroup, type GroupMember } from '../groups/describe-group.ts'
@@ -14,7 +15,6 @@ import { describeSharePartitions, type SharePartitionCounts } from '../groups/sh
 import { offsetsAt } from '../loss/stored-records.ts'
 import { listTransactions } from '../transactions/coordinators.ts'
 import { countDeadJobs } from './dead-jobs.ts'
-import { isGroupPaused } from './pause-queue.ts'
 import { findQueue, findQueues, type Queue, queueKeys, Settings } from './queue.ts'
 import { stallText } from './stall-text.ts'
 import { findVisibleTimerTopic } from './timer-topic.ts'
@@ -33,6 +33,8 @@ export interface QueueStall {
 export interface QueueSummary extends Queue {
   /** Null if single jobs cannot be delayed, or if the user may not describe that topic and its configuration. */
   readonly timerTopic: string | null
+  /** The timer topic does not exist yet. Brokers create it when a job first has to wait there. */
+  readonly isTimerTopicPending: boolean
   readonly paused: boolean
   readonly partitions: number
   readonly waiting: number | null
@@ -118,20 +120,22 @@ function sumOf(counts: readonly (number | null)[]): number | null {
 
 async function summarize(client: AdminClient, queue: Queue) {
   const { name } = queue
-  const [partitions, timers, paused, dead, workers] = await Promise.all([
+  const [partitions, timers, group, dead, workers] = await Promise.all([
     describeSharePartitions(client, name, name),
     findVisibleTimerTopic(client, name).then((it) => (it === null ? [] : describeSharePartitions(client, name, it.name))),
-    isGroupPaused(client, name),
+    Settings.of(client, 'group', name),
     orUnknown(client, countDeadJobs(client, queue)),
     orUnknown(client, findWorkers(client, name)),
   ])
   const total = (key: 'waiting' | 'running' | 'archiving' | 'lost'): number | null => sumOf(partitions.map((it) => it[key]))
   const all = [...partitions, ...timers]
   const oldest = partitions.reduce((min, it) => Math.min(min, it.oldestTimestamp ?? Infinity), Infinity)
+  const isTimerTopicPending = timers.length === 0 && group.isEnabled(timersPendingKey)
   const summary: QueueSummary = {
     ...queue,
-    timerTopic: timers[0]?.topic ?? null,
-    paused,
+    timerTopic: timers.length > 0 || isTimerTopicPending ? timerTopicOf(name) : null,
+    isTimerTopicPending,
+    paused: group.isEnabled(pausedKey),
     partitions: partitions.length,
     waiting: total('waiting'),
     delayed: sumOf(all.map((it) => it.delayed)),

@@ -61,6 +61,10 @@ export class Settings {
     return this.entries.find((it) => it.name === key)?.value ?? null
   }
 
+  isEnabled(key: string): boolean {
+    return this.get(key)?.trim().toLowerCase() === 'true'
+  }
+
   get own(): ReadonlyMap<string, string> {
     return new Map(this.ownKeys.map((key) => [key, this.get(key) ?? '']))
   }

@@ -62,10 +62,6 @@ export function newTimerTopic(queue: string, replicationFactor: number | undefin
 
 export const pendingTimers = { name: timersPendingKey, value: 'true', operation: 'set' } as const
 
-export function isTimerTopicPending(group: Settings): boolean {
-  return group.get(timersPendingKey)?.trim().toLowerCase() === 'true'
-}
-
 /** The controller refuses the key unless it and all brokers can create the topic on first use. */
 export async function supportsPendingTimers(client: AdminClient, queue: string): Promise<boolean> {
   try {

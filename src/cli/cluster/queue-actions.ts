@@ -88,7 +88,7 @@ export async function describe(context: Context, name: string): Promise<void> {
         ['Lock duration:', durationText(settings.lockDurationMs)],
         ['Keep finished:', durationText(settings.keepFinishedMs)],
         ['Dead-letter topic:', deadLetterTopic],
-        ['Timer topic:', queue.timerTopic],
+        ['Timer topic:', queue.isTimerTopicPending ? `${queue.timerTopic} (created on first use)` : queue.timerTopic],
       ],
     ),
     ...(queue.paused ? [pauseText(context, name)] : []),

@@ -2,8 +2,9 @@
 import { setQueuePaused } from '../../admin/queues/pause-queue.ts'
 import { countPurge, purgeQueue } from '../../admin/queues/purge-queue.ts'
 import { findQueue } from '../../admin/queues/queue.ts'
-import { findTimerTopic, isTimerTopicPending } from '../../admin/queues/timer-topic.ts'
+import { findTimerTopic } from '../../admin/queues/timer-topic.ts'
 import { runMover } from '../../client/worker/mover.ts'
+import { timersPendingKey } from '../../protocol/queues/job-timers.ts'
 import { confirmLoss, noteFinalLoss } from './confirm-loss.ts'
 import { CommandError, type Context } from './context.ts'
 import type { DryRunFlags } from './queue-actions.ts'
@@ -39,7 +40,7 @@ export async function timers(context: Context, name: string): Promise<void> {
   const { client, signal } = context
   const { deadLetterTopic, group } = await findQueue(client, name)
   const isMissing = (await findTimerTopic(client, name)) === null
-  if (isMissing && !isTimerTopicPending(group))
+  if (isMissing && !group.isEnabled(timersPendingKey))
     throw new CommandError(`Queue ${name} has no timer topic. To add it, run: ${context.commandLine('queue create', name, '--job-delays')}`)
   context.note(`Moving the delayed jobs of queue ${name} when they are due, unless a broker does it. Press Ctrl-C to stop.`)
   try {

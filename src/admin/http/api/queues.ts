@@ -31,6 +31,7 @@ const timerTopic = described(v.nullable(v.string()), 'The topic of delayed jobs.
 const summary = v.object({
   ...names,
   timerTopic,
+  isTimerTopicPending: described(v.boolean(), 'The timer topic does not exist yet. Brokers create it on first use.'),
   paused: v.boolean(),
   partitions: v.number(),
   waiting: described(numberOrNull, 'Like the other counts, null if it is unknown.'),
