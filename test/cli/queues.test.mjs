@@ -170,6 +170,9 @@ test('timers waits only for a pending timer topic, and stands by while a broker 
   assert.equal(await cli.ok('queue create flow'), 'Queue flow already exists.\n')
   assert.match((await cli.run('queue timers flow')).stderr, /has no timer topic.*queue create flow --job-delays/)
   assert.equal((await admin.describeQueue('flow')).timerTopic, null)
+  // Brokers do not describe these keys while they are unset, or after a rollback.
+  await cli.ok('config delete --group flow odradek.share.rate.limit odradek.queue.timers.pending')
+  assert.match((await cli.run('config delete --group flow odradek.share.rate.limt')).stderr, /There is no property/)
   await cli.ok('config set --group flow odradek.queue.timers.pending=true')
   assert.match(await cli.ok('queue describe flow'), /^Timer topic: +flow.timers \(created on first use\)$/m)
   const abort = new AbortController()

@@ -8,6 +8,7 @@ import {
   resourceLabel,
 } from '../../network/client/configs.ts'
 import { closestName } from '../../base/spelling.ts'
+import { groupConfigs } from '../../config/topic-configs.ts'
 import { changeLines, confirmSettings, deletionsOf, settingsOf } from './config-changes.ts'
 import { CommandError, type Context, usageError } from './context.ts'
 import { table } from './output.ts'
@@ -51,7 +52,8 @@ export async function remove(context: Context, names: readonly string[], flags: 
   const [resource, deletions] = [resourceOf(flags), deletionsOf(names)]
   // A broker accepts the deletion of any name, which would hide a misspelling.
   const entries = await entriesOf(context, resource)
-  for (const name of names) entryNamed(entries, name, resource)
+  // After a rollback, brokers hide a later release's group keys, and refuse every change that keeps one.
+  for (const name of names) if (resource.type !== 'group' || !groupConfigs.has(name)) entryNamed(entries, name, resource)
   await change(context, deletions, flags)
 }
 

@@ -6,7 +6,7 @@ import { queueControlFeature } from '../../../metadata/supported-features.ts'
 import { creatableTimerTopic } from '../../../metadata/timer-topics.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { timersTag } from '../../../protocol/queues/holds-timers.ts'
-import { timersPendingKey } from '../../../protocol/queues/job-timers.ts'
+import { timersKey, timersPendingKey } from '../../../protocol/queues/job-timers.ts'
 import { TestController } from '../fixture.test.ts'
 import { queuePartFindings } from './queue-settings.ts'
 
@@ -14,7 +14,7 @@ const [flush, size] = ['flush.messages', 'max.message.bytes']
 const deadLetterBytes = String(96 * 2 ** 20)
 
 function setUp() {
-  const controller = new TestController()
+  const controller = new TestController({ elr: true })
   for (const id of [1, 2]) {
     controller.register(id, { features: [queueControlFeature] })
     controller.heartbeat(id)
@@ -53,9 +53,31 @@ test("the controller's metadata decides a first use, not the broker's request", 
 })
 
 test('a timer topic cannot be left to first use while a broker is older', () => {
-  const { controller, alter } = setUp()
+  const { controller, alter, warnings } = setUp()
+  assert.doesNotMatch(warnings().join(), /does not support/)
   controller.register(3, { features: [{ ...queueControlFeature, maxSupportedVersion: 1 }] })
   assert.equal(alter({ other: { [timersPendingKey]: 'true' } }, ResourceType.GROUP), ErrorCode.INVALID_CONFIG)
+  assert.match(warnings().join(), /Broker 3 does not support odradek.queue.timers.pending of group q.*--job-delays/)
+})
+
+test("a lower min.insync.replicas of the queue clears its timers' eligible leader replicas", () => {
+  const { controller, alter, firstUse } = setUp()
+  firstUse()
+  alter({ q: { 'min.insync.replicas': '2' } })
+  controller.alterIsr('q.timers', [controller.partition('q.timers').leader])
+  assert.equal(controller.partition('q.timers').eligibleLeaderReplicas.length, 1)
+  alter({ q: { 'min.insync.replicas': '1' } })
+  assert.deepEqual(controller.partition('q.timers').eligibleLeaderReplicas, [])
+})
+
+test('the key that marks a timer topic follows the retention of finished jobs, and outlasts it', () => {
+  const { alter, firstUse, ofParts } = setUp()
+  firstUse()
+  const marks = ['5000', '-1', '0', null].map((value) => {
+    alter({ q: { 'odradek.share.finished.retention.ms': value } })
+    return ofParts(timersKey)[0]
+  })
+  assert.deepEqual(marks, ['5000', '86400000', '0', '86400000'])
 })
 
 test('the parts follow changes and deletions, but keep the capacity for accepted jobs and their retention', () => {
