@@ -254,8 +254,8 @@ test('a failback drops the handled ranges of the truncated dead letters', async 
 test('a restore keeps the handled ranges within its log, and no others', async () => {
   const { world, backUp, restore, data } = await start()
   const at = { topic: 'dlq.jobs', partition: 0 }
-  // The restored log continues in an epoch that the source has used for other records.
-  const metadata = `${Array.from({ length: 9 }, (_, epoch) => `epoch ${epoch} from ${Math.min(3, 3 * epoch)}`).join(', ')}; handled 1,1+5`
+  // Without epochs, only the restore can limit the ranges.
+  const metadata = '; handled 1,1'
   const topic = { name: at.topic, logs: [{ batches: [data(0, ['dead', 'discarded', 'dead'])] }] }
   await backUp([topic], [{ ...at, group: 'jobs:retry', offset: 0, metadata, isShare: false }])
   await restore()
