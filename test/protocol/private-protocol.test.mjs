@@ -139,6 +139,8 @@ const pinnedTags = {
   ShareRateBudget: 22_620,
   QueueRateLimit: 22_621,
   UnusedPermits: 22_622,
+  CountExcept: 22_625,
+  KeepsHandledLetters: 22_626,
   OwnerQueue: 22_630,
   InterruptedJobs: 22_635,
   TransactionNumber: 23_175,

@@ -43,7 +43,7 @@ export function ignoresHandled(stored: Commit, next: string): boolean {
   return hasHandled(stored) && !next.includes(mark)
 }
 
-/** The metadata for a copy of the log that ends at `endOffset`. Its new dead letters can reuse both the offsets and the leader epochs. */
+/** The metadata for a copy of the log that ends at `endOffset`. New dead letters get the later offsets there. */
 export function metadataWithin(commit: Commit, endOffset: Offset): string {
   const { metadata } = commit
   return hasHandled(commit) ? withHandled(metadata, clipped(handledIn(metadata), 0, endOffset)) : metadata

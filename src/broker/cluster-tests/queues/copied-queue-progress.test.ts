@@ -255,7 +255,7 @@ test('a restore keeps the handled ranges within its log, and no others', async (
   const { world, backUp, restore, data } = await start()
   const at = { topic: 'dlq.jobs', partition: 0 }
   // Without epochs, only the restore can limit the ranges.
-  const metadata = '; handled 1,1'
+  const metadata = '; handled 1,1+5'
   const topic = { name: at.topic, logs: [{ batches: [data(0, ['dead', 'discarded', 'dead'])] }] }
   await backUp([topic], [{ ...at, group: 'jobs:retry', offset: 0, metadata, isShare: false }])
   await restore()
