@@ -1,4 +1,4 @@
-// @tier full
+// @tier integration
 // @needs npm-registry
 // @alone keeps both cores busy
 // @seconds 130
