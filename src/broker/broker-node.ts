@@ -95,6 +95,7 @@ export class BrokerNode {
   private async shutDown(): Promise<void> {
     const { parts } = this
     await parts.movers.stop()
+    await parts.shares.finishCopies()
     await parts.metadata.beginShutdown()
     parts.mirrors.stop()
     parts.redirect.stop()

@@ -214,6 +214,10 @@ export class HostedSharePartition implements Sleeper {
     return !this.isDiscarded && (this.storedStart === NO_OFFSET || this.verifications > 0)
   }
 
+  get isCopying(): boolean {
+    return this.core?.isCopying === true
+  }
+
   get inFlightCount(): number {
     return this.core?.inFlightCount ?? 0
   }

@@ -15,6 +15,7 @@ import type { BrokerContext } from '../context/broker-context.ts'
 import type { Confirmation, ConfirmLeader } from '../coordinators/leader-confirmation.ts'
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
 import { hasUncleanChangeSince, isFirstEpoch } from '../replicas/lost-records.ts'
+import { sleep } from '../../base/time-slices.ts'
 import { ArrivalTimes } from './arrival-times.ts'
 import type { TimerWriter } from './copies/timer-writer.ts'
 import { HostedSharePartition, type JobReports, type LeaderMemory, type SharePartitionDeps } from './hosted-share-partition.ts'
@@ -25,6 +26,10 @@ type Context = Pick<BrokerContext, 'ports' | 'view' | 'settings' | 'wakeQueue'>
 type ManagerDeps = Pick<SharePartitionDeps, 'persister' | 'requestPermits' | 'deadLetters' | 'timers' | 'lost' | 'leaseUntil'> & {
   readonly confirmLeader: ConfirmLeader
 }
+
+const finishCopiesMsMax: Millis = 1_000
+/** A slow shutdown copies again before a `RetryJob` times out, after which the next leader would start the job early. */
+const copyPauseMs: Millis = 3_000
 
 const nothingAcquired = {
   errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
@@ -188,6 +193,18 @@ export class SharePartitionManager {
     for (const partition of this.partitions()) {
       partition.wake(this.deps.clock.mono())
     }
+  }
+
+  get isCopying(): boolean {
+    return [...this.partitions()].some((it) => it.isCopying)
+  }
+
+  /** Precedes a transfer of leadership, which would repeat the jobs that are being copied. */
+  async finishCopies(): Promise<void> {
+    const { clock } = this.deps
+    const deadline = clock.mono() + finishCopiesMsMax
+    this.timers.suspend(copyPauseMs)
+    while (clock.mono() < deadline && this.isCopying) await sleep(clock, 5)
   }
 
   stop(): void {

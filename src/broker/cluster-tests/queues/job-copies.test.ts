@@ -8,6 +8,7 @@ import { describeQueue } from '../../../admin/queues/describe-queue.ts'
 import { purgeQueue } from '../../../admin/queues/purge-queue.ts'
 import type { NewQueue } from '../../../admin/queues/queue.ts'
 import { Prng } from '../../../base/prng.ts'
+import { sleep } from '../../../base/time-slices.ts'
 import { startCluster } from '../../../client/fixture.test.ts'
 import type { Job } from '../../../client/types.ts'
 import { RetryJob } from '../../../client/worker/retry-job.ts'
@@ -195,4 +196,25 @@ test('the back-offs of a compacted queue stay in memory', async () => {
   work(() => Promise.reject(new Error('down')))
   await world.clock.advance(4_000)
   assert.equal((await run(describeSharePartitions(admin, 'jobs', 'jobs')))[0]?.delayed, 1)
+})
+
+test('a controlled shutdown during copies neither repeats a job nor starts one early', async (t) => {
+  const { world, until, send, work, names } = await start({ jobDelays: true, replicationFactor: 3 }, 3)
+  const { produce } = Object.getOwnPropertyDescriptors(DeadLetterProducer.prototype)
+  const copies = t.mock.method(
+    DeadLetterProducer.prototype,
+    'produce',
+    async function (this: DeadLetterProducer, ...args: Parameters<DeadLetterProducer['produce']>) {
+      return produce.value?.apply(this, args).then((it) => sleep(world.clock, 300).then(() => it))
+    },
+  )
+  await send('a', 'b')
+  work(async (job) => {
+    if (String(job.key) === 'b') await sleep(world.clock, 150)
+    if (job.retries === 0) throw new RetryJob({ after: 1_000 })
+  })
+  await until(() => copies.mock.callCount() > 0)
+  await world.stop(world.leaderOf('jobs', 0))
+  await world.clock.advance(5_000)
+  assert.deepEqual(names().sort(), ['a 0', 'a 1', 'b 0', 'b 1'])
 })

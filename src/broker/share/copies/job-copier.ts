@@ -60,6 +60,7 @@ const sequenceErrors = ['OUT_OF_ORDER_SEQUENCE_NUMBER', 'UNKNOWN_PRODUCER_ID', '
 const problems = {
   topic: { kind: 'topic', text: 'The topic is missing or has no leader. Run "odradek health"', mayPass: true },
   paused: { kind: 'paused', text: 'A purge has paused the timers. If it was interrupted, run "odradek queue resume"', mayPass: true },
+  suspended: { kind: 'suspended', text: 'This broker is shutting down', mayPass: true },
   controller: { kind: 'controller', text: "Check this broker's connection to the controller", mayPass: true },
 } as const satisfies Record<string, Problem>
 
@@ -111,6 +112,7 @@ export class JobCopier {
   }
 
   private async runRound(): Promise<Problem | null> {
+    if (this.deps.timers.isSuspended) return problems.suspended
     const jobs = this.deps.isDiscarded() ? [] : this.deps.core.takeCopies(roundJobsMax)
     if (jobs.length === 0) return null
     const problem = this.obstacle() ?? (await this.copy(jobs))

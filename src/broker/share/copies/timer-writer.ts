@@ -26,6 +26,8 @@ const warningIntervalMs: Millis = 60_000
 /** The access of a broker's share-partitions to the timer topics of their queues. */
 export class TimerWriter {
   storedCopies = 0
+  /** No round starts before this monotonic time. */
+  private resumeAt: Millis = -Infinity
   readonly deps: TimerWriterDeps
   private readonly rounds = new Slots(roundsMax)
   private readonly roundsByQueue = new Map<string, { readonly slots: Slots; count: number }>()
@@ -39,6 +41,14 @@ export class TimerWriter {
 
   get brokersMoveJobs(): boolean {
     return this.context.view.config.queueTimersEnable
+  }
+
+  suspend(ms: Millis): void {
+    this.resumeAt = this.context.ports.clock.mono() + ms
+  }
+
+  get isSuspended(): boolean {
+    return this.context.ports.clock.mono() < this.resumeAt
   }
 
   async runRound<T>(queue: string, round: () => Promise<T>): Promise<T> {

@@ -109,6 +109,8 @@ export class SharePartition {
   private readonly completedRetries: number[] = []
   /** The latest fetch acquired only retries, so the next one starts at the new records. */
   private prefersNew = false
+  /** The write that completes the latest copied record. */
+  private copiedWriteId = 0
   private logStartOffset = 0
   private isFenced = false
   /** No lock expires before this time. */
@@ -410,7 +412,13 @@ export class SharePartition {
       else if (range.lastOffset < this.logStartOffset) this.archiveAvailable(range.firstOffset, range.lastOffset)
       else if (outcome === 'uncopyable') range.retry &&= { ...range.retry, isUncopyable: true }
     }
-    if (outcome !== 'stored') this.sweep(now)
+    if (outcome === 'stored') this.copiedWriteId = this.nextWriteId
+    else this.sweep(now)
+  }
+
+  /** A copy may exist whose original is not stored as complete, so the job would run twice after a leader change. */
+  get isCopying(): boolean {
+    return this.waiting.isCopying || this.committedWriteId < this.copiedWriteId
   }
 
   /** The offsets that were released with a delay since the last call. Their confirmation waits for `takeCompletedRetries`. */

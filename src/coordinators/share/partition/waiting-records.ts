@@ -54,6 +54,10 @@ export class WaitingRecords {
   /** Single offsets whose copy is being written. They count as waiting, but only `endCopies` removes them. */
   private readonly copying = new Map<Offset, InFlightRange>()
 
+  get isCopying(): boolean {
+    return this.copying.size > 0
+  }
+
   get deadline(): Millis {
     return this.entries[0]?.dueAt ?? Infinity
   }
