@@ -219,6 +219,10 @@ export class BrokerNode {
     return this.parts.transactions.isWritingMarkers
   }
 
+  get isCopyingJobs(): boolean {
+    return this.parts.shares.isCopying
+  }
+
   get metadataConflict(): MetadataConflict | null {
     const { view } = this.parts.context
     return conflictSeenBy(this.config.nodeId, view.blockReason === 'conflict', view.image)

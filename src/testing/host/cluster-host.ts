@@ -226,16 +226,22 @@ export class ClusterHost {
 
   /** Moves the wall clock and the deadlines of groups and transactions. Resolves when the running brokers have done the work that became due. */
   async advanceClock(ms: Millis): Promise<void> {
+    // A copy's delay counts from its append, so a copy in flight would miss the jump.
+    await this.waitWhile('isCopyingJobs')
     this.clock.advance(ms)
     await this.skipTime(this.nodes, ms)
     await this.awaitMarkers()
   }
 
   /** A commit or abort is acknowledged before its markers are written. This waits for them, unless a fault holds them up. */
-  async awaitMarkers(): Promise<void> {
+  awaitMarkers(): Promise<void> {
+    return this.waitWhile('isWritingMarkers')
+  }
+
+  private async waitWhile(activity: 'isWritingMarkers' | 'isCopyingJobs'): Promise<void> {
     const { clock } = this.clientPorts
     const limit = clock.mono() + markersWaitMsMax
-    const isWriting = (id: NodeId): boolean => this.state(id) === 'running' && this.brokerNode(id)?.isWritingMarkers === true
+    const isWriting = (id: NodeId): boolean => this.state(id) === 'running' && this.brokerNode(id)?.[activity] === true
     while (this.brokerIds.some(isWriting) && clock.mono() < limit) await new Promise<void>((resolve) => void clock.after(1, resolve))
   }
 
