@@ -201,3 +201,32 @@ test('a purge and a deletion succeed while the broker moves jobs', async () => {
   await world.clock.advance(2_000)
   assert.deepEqual([await run(listGroups(admin)), failures], [[], []])
 })
+
+test('an offline partition holds up only its own jobs', async () => {
+  const { world, admin, run, until, open } = await startCluster({ brokers: 3 })
+  await run(createQueue(admin, { name: 'jobs', jobDelays: true, partitions: 3, replicationFactor: 1 }))
+  const { client } = await open()
+  const stopped = world.leaderOf('jobs.timers', 1)
+  const arrived: number[] = []
+  await run(client.consume({ topics: ['jobs'] }, ({ partition }) => void arrived.push(partition)).ready)
+  // These jobs start in timer partition 2, and would continue in partition 1.
+  await run(
+    client.send(
+      'jobs',
+      [0, 1, 2].map((partition) => ({ value: 'job', partition, delay: 3_200 })),
+    ),
+  )
+  const online = [0, 1, 2].filter((it) => world.leaderOf('jobs', it) !== stopped)
+  await world.stop(stopped)
+  await world.clock.advance(4_500)
+  assert.deepEqual(
+    arrived.toSorted((a, b) => a - b),
+    online,
+  )
+  world.start(stopped)
+  await until(() => arrived.length >= 3, 10_000)
+  assert.deepEqual(
+    arrived.toSorted((a, b) => a - b),
+    [0, 1, 2],
+  )
+})

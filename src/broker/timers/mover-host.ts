@@ -3,7 +3,8 @@ import { quoted } from '../../base/log-text.ts'
 import { shareFamilies } from '../../base/metrics/families/share-groups.ts'
 import type { MetricWriter } from '../../base/metrics/writer.ts'
 import type { OdradekError } from '../../base/odradek-error.ts'
-import { type Millis, NEVER } from '../../base/units.ts'
+import { type Millis, NEVER, NO_NODE, partitionName } from '../../base/units.ts'
+import type { MovedQueue } from '../../client/worker/mover.ts'
 import type { ClusterChanges } from '../../metadata/changes.ts'
 import { moverGroupOf, timerTopicOf, timerTopicSuffix } from '../../protocol/queues/job-timers.ts'
 import { reasonToWait } from '../api/groups/mover-heartbeats.ts'
@@ -18,9 +19,7 @@ export interface MoverModule {
   readonly MoverClient: typeof MoverClient
 }
 
-interface Plan {
-  readonly name: string
-  readonly deadLetterTopic: string | undefined
+interface Plan extends MovedQueue {
   /** The mover restarts when this changes. */
   readonly version: string
 }
@@ -115,8 +114,11 @@ export class MoverHost {
     const destination = destinationOf(image, this.context.settings, name, 0)
     const isAllowed = destination.type === 'ready' || (destination.type === 'blocked' && destination.problem.mayPass === true)
     const deadLetterTopic = isAllowed ? named : undefined
-    const version = [deadLetterTopic, image.topics.byName(topic)?.id, image.topics.byName(name)?.partitions.length].join()
-    return { name, deadLetterTopic, version }
+    const offline = [name, topic].flatMap(
+      (it) => image.topics.byName(it)?.partitions.flatMap((own, at) => (own?.leader === NO_NODE ? partitionName(it, at) : [])) ?? [],
+    )
+    const version = [deadLetterTopic, image.topics.byName(topic)?.id, image.topics.byName(name)?.partitions.length, offline].join()
+    return { name, deadLetterTopic, version, offline: offline.length > 0 ? new Set(offline) : undefined }
   }
 
   private startMover(client: MoverClient, plan: Plan): void {

@@ -4,13 +4,14 @@ import { OdradekError } from '../../base/odradek-error.ts'
 import { type Millis, partitionName, type Timestamp } from '../../base/units.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { ClusterView } from '../../network/client/cluster-view.ts'
-import { moverGroupOf, timerPartitionFor, timerTopicOf } from '../../protocol/queues/job-timers.ts'
+import { moverGroupOf, timerDelayMs, timerPartitionCount, timerPartitionFor, timerTopicOf } from '../../protocol/queues/job-timers.ts'
 import { Consumer } from '../consumer/consumer.ts'
 import type { ConsumerHost, RawHandler } from '../consumer/types.ts'
 import { Wakeup } from '../../base/concurrency/wakeup.ts'
 import type { Reporter } from '../events.ts'
 import { HandlerBudget } from '../handler-budget.ts'
 import { HandlerScope } from '../handler-scope.ts'
+import { choosePartition } from '../records/partitioner.ts'
 import type { ProducerOptions } from '../records/producer.ts'
 import type { ConsumedRecord, RecordToProduce } from '../records/topic-record.ts'
 import { headersWithOrigin, isOrigin } from '../../protocol/queues/job-origin.ts'
@@ -22,6 +23,8 @@ export interface MovedQueue {
   readonly name: string
   /** Without one, a job that the queue refuses holds up its timer partition. */
   readonly deadLetterTopic: string | undefined
+  /** The partitions without a leader, by name. One write to them would hold up every move. */
+  readonly offline?: ReadonlySet<string> | undefined
 }
 
 export interface MoverOptions {
@@ -37,6 +40,8 @@ export interface MoverOptions {
 /** The open transaction of a killed mover holds up ordinary jobs for this long. Slow transactions raise it. */
 const transactionTimeout = { firstMs: 3_000, maxMs: 12_000 }
 export const partitionBytesMax = 256 * 1024
+/** A job for an offline partition is tried again at doubling intervals, up to the delay of this timer partition (32 s). */
+const postponedPartitionMax = 6
 const closeMs: Millis = 1_000
 const forbiddenPauseMs: Millis = 60_000
 /** With these, the job itself is the cause. Every other failure is retried without end. */
@@ -69,8 +74,26 @@ function nextTimer(record: ConsumedRecord, appendedAt: Timestamp, dueAt: Timesta
   return { key, value, headers, partition, timestamp: now }
 }
 
+/** The next record of a due job whose partition is offline. */
+function postponed(record: ConsumedRecord, now: Timestamp): RecordToProduce {
+  const partition = Math.min(record.partition + 1, postponedPartitionMax)
+  const headers = [...headersWithOrigin(record).filter((it) => !isNamed(it, 'delay')), jobHeader('delay', timerDelayMs(partition) - 1)]
+  return { key: record.key, value: record.value, headers, partition, timestamp: now }
+}
+
+/** A lower timer partition only costs further moves. In a higher one, the job can be late. */
+function toOnlineTimer(record: RecordToProduce, topic: string, offline: ReadonlySet<string>): RecordToProduce {
+  const { partition: wanted = 0 } = record
+  for (let step = 0; step < timerPartitionCount; step += 1) {
+    const partition = step <= wanted ? wanted - step : step
+    if (!offline.has(partitionName(topic, partition))) return { ...record, partition }
+  }
+  return record
+}
+
 /** Stages exactly one successor for each record. */
-function moveHandler(view: ClusterView, queue: string, gate: TimerGate): RawHandler {
+function moveHandler(view: ClusterView, { name: queue, offline }: MovedQueue, gate: TimerGate): RawHandler {
+  const timers = timerTopicOf(queue)
   return (records, from, to, { stage }) => {
     assert(stage !== null, 'a move is part of a transaction')
     const now = gate.releasedAt
@@ -86,11 +109,20 @@ function moveHandler(view: ClusterView, queue: string, gate: TimerGate): RawHand
         const wanted = readJobHeader(record.headers, 'partition') ?? Infinity
         const kept = headersWithOrigin(record).filter((it) => !isNamed(it, 'due') && !isNamed(it, 'delay') && !isNamed(it, 'partition'))
         const headers = [...kept, jobHeader('due', dueAt)]
-        due.push({ key: record.key, value: record.value, headers, partition: wanted < partitionCount ? wanted : undefined, timestamp: now })
+        const job = {
+          key: record.key,
+          value: record.value,
+          headers,
+          partition: wanted < partitionCount ? wanted : undefined,
+          timestamp: now,
+        }
+        if (offline?.has(partitionName(queue, job.partition ?? choosePartition('java', queue, job, partitionCount) ?? -1)) === true)
+          waiting.push(postponed(record, now))
+        else due.push(job)
       }
     }
     if (due.length > 0) stage(queue, due)
-    if (waiting.length > 0) stage(timerTopicOf(queue), waiting)
+    if (waiting.length > 0) stage(timers, offline === undefined ? waiting : waiting.map((it) => toOnlineTimer(it, timers, offline)))
   }
 }
 
@@ -123,7 +155,7 @@ function startConsumer(view: ClusterView, queue: MovedQueue, reporter: Reporter,
       host,
       partitionBytesMax,
     },
-    moveHandler(view, queue.name, gate),
+    moveHandler(view, queue, gate),
   )
   return async () => {
     await consumer.close(closeMs)
