@@ -111,3 +111,15 @@ test("only the copies in a batch skip the topic's delay", () => {
   const { fetch } = start({ deliveryDelayMs: 6_000 }, [], [{ firstOffset: 3, lastOffset: 4, usedAttempts: 0 }])
   assert.deepEqual(fetch(10), [{ firstOffset: 3, lastOffset: 4, deliveryCount: 1 }])
 })
+
+test('a long back-off stays in memory if the topic has a delivery delay', () => {
+  const copies = [0, 5].map((deliveryDelayMs) => {
+    const { fetch, release, copy } = start({ retryBackoffMs: 120_000, deliveryDelayMs })
+    release(fetch(1, 10))
+    return [fetch(1, 10)[0]?.firstOffset, copy()]
+  })
+  assert.deepEqual(copies, [
+    [1, 1],
+    [1, 0],
+  ])
+})

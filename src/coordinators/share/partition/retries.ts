@@ -16,7 +16,9 @@ export function mayCopy({ retry }: InFlightRange, settings: SharePartitionSettin
 /** Whether it should do so although memory is free. A restarted back-off stays, because a worker may still run and claim the record. */
 export function needsCopy(range: InFlightRange, settings: SharePartitionSettings): boolean {
   if (!mayCopy(range, settings) || range.retry?.cause === 'restarted') return false
-  return range.retry?.cause === 'requested' || backoffOf(attemptsOf(range), settings, 0) > MEMORY_BACKOFF_MS_MAX
+  if (range.retry?.cause === 'requested') return true
+  // A copy would return behind the records that wait for the topic's delay, and the leader reads past only some of those.
+  return settings.deliveryDelayMs === 0 && backoffOf(attemptsOf(range), settings, 0) > MEMORY_BACKOFF_MS_MAX
 }
 
 /** The value of `waitingSince` for the range's current number of attempts. */
