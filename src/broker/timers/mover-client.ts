@@ -18,6 +18,8 @@ interface RunOptions {
   readonly topicAgeMs: () => Millis
 }
 
+/** Release 0.6.0 accepted any number. Such a record holds up its timer partition, instead of exhausting the heap. */
+const headersMax = 100_000
 const timeoutMs: Millis = 30_000
 
 /** The connections, the metadata and the fetches that all movers of one broker share. */
@@ -38,7 +40,7 @@ export class MoverClient {
     const client = new AdminClient({ ...ports, network }, options)
     this.context = context
     this.view = new ClusterView(client)
-    this.fetcher = new Fetcher(client, [], { toEnd: false, readCommitted: true, partitionBytesMax, view: this.view })
+    this.fetcher = new Fetcher(client, [], { toEnd: false, readCommitted: true, partitionBytesMax, headersMax, view: this.view })
   }
 
   /** A broker of an earlier release redirects this client like an application. */

@@ -230,3 +230,13 @@ test('an offline partition holds up only its own jobs', async () => {
     [0, 1, 2],
   )
 })
+
+test('a delayed job can have 1,000 headers, because the broker must decode them', async () => {
+  const { client, run, until, arrived } = await start()
+  const send = (length: number) =>
+    run(client.send('jobs', { value: 'job', delay: 1_500, headers: Object.fromEntries(Array.from({ length }, (_, at) => [at, ''])) }))
+  // The delay is a header too.
+  await assert.rejects(send(1_000), { code: 'INVALID_RECORD' })
+  await send(999)
+  await until(() => arrived.length === 1, 3_000)
+})

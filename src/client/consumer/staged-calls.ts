@@ -12,6 +12,8 @@ export interface StagedCall extends Committed {
 }
 
 const recordOverheadBytes = 200
+/** Empty headers need memory too. */
+const headerOverheadBytes = 25
 
 export function bytesOf(calls: readonly StagedCall[]): number {
   return calls.reduce((sum, it) => sum + it.bytes, 0)
@@ -32,7 +34,8 @@ export class StagedCalls {
 
   add(runner: PartitionRunner, outputs: readonly Output[]): void {
     let bytes = 0
-    for (const { records } of outputs) for (const it of records) bytes += contentBytes(it) + recordOverheadBytes
+    for (const { records } of outputs)
+      for (const it of records) bytes += contentBytes(it) + Math.max(recordOverheadBytes, it.headers.length * headerOverheadBytes)
     const { offset, leaderEpoch } = positionOf(runner)
     this.calls.push({ runner, outputs, bytes, offset, leaderEpoch })
     this.bytes += bytes

@@ -4,7 +4,7 @@ import type { Offset } from '../../base/units.ts'
 import { deadLetterHeaderPrefix } from '../dead-letter-headers.ts'
 import { Reader } from '../reader.ts'
 import type { EncodedHeaders } from '../records/batch-builder.ts'
-import { jobHeaders } from './job-timers.ts'
+import { jobHeaders, jobHeadersMax } from './job-timers.ts'
 
 export interface JobHeader {
   readonly key: Buffer
@@ -33,8 +33,7 @@ const keys: Record<Name, Buffer> = {
 }
 export const attemptsKey = keys.attempts
 const deadLetterKey = Buffer.from(`${deadLetterHeaderPrefix}topic`)
-/** A record can have millions of headers, and decoding them would stall a broker. */
-const decodedHeadersMax = 10_000
+const decodedHeadersMax = jobHeadersMax + Object.keys(keys).length
 const allKeys = Object.values(keys)
 /** Such a number is exact, also after the append time is added. */
 const digitsMax = 15

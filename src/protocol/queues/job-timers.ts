@@ -3,6 +3,8 @@ import type { Millis } from '../../base/units.ts'
 
 export const timerPartitionCount = 26
 export const jobDelayMsMax: Millis = 366 * 86_400_000
+/** A broker decodes the headers of a timer record, and a small compressed batch can have millions. */
+export const jobHeadersMax = 1_000
 /** A topic with the suffix is a timer topic only if it sets this key itself, to any value. */
 export const timersKey = 'odradek.queue.timers.retention.ms'
 /** A group config. It stops the deliveries of a share group, and removes the members of a mover group. */

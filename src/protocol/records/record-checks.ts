@@ -15,6 +15,7 @@ export interface RecordRules {
   /** `message.timestamp.before.max.ms`, `message.timestamp.after.max.ms` */
   readonly timestampBeforeMaxMs: number
   readonly timestampAfterMaxMs: number
+  readonly headersMax?: number
 }
 
 export interface RecordError {
@@ -97,6 +98,7 @@ class RecordsWalk {
     if (!this.checkHeaders(until)) return false
     const { rules, plain } = this
     const { recordCount, exactBaseTimestamp } = this.header
+    const { headersMax = Infinity } = rules
     const wantsKey = rules.compacted
     const checksTime = rules.timestampType === 'CreateTime'
     const hasWrongTimestampType = !checksTime && this.header.timestampType === 'LogAppendTime'
@@ -112,6 +114,7 @@ class RecordsWalk {
       if (wantsKey && cursor.keyLength < 0) this.fail(i, 'Compacted topic cannot accept message without key.')
       else if (checksTime && timestamp !== NO_TIMESTAMP && isOutOfRange(timestamp, rules)) this.failTimestamp(i, timestamp)
       else if (hasWrongTimestampType) this.failTimestampType(i)
+      else if (cursor.headerCount > headersMax) this.fail(i, `A record of this topic can have at most ${headersMax} headers.`)
     }
     this.maxTimestamp = greatest
     this.next = i
