@@ -218,3 +218,15 @@ test('a controlled shutdown during copies neither repeats a job nor starts one e
   await world.clock.advance(5_000)
   assert.deepEqual(names().sort(), ['a 0', 'a 1', 'b 0', 'b 1'])
 })
+
+test('a copy that is being resent does not outlive a purge', async (t) => {
+  const { world, admin, run, until, send, retryOnce, names } = await start({ jobDelays: true })
+  const { mock } = t.mock.method(DeadLetterProducer.prototype, 'produce', () => Promise.resolve(lostResponse))
+  await send('a')
+  retryOnce(0)
+  await until(() => mock.callCount() > 0)
+  await run(purgeQueue(admin, 'jobs'))
+  mock.restore()
+  await world.clock.advance(4_000)
+  assert.deepEqual(names(), ['a 0'])
+})
