@@ -106,6 +106,9 @@ test('a call with an invalid time, or for a topic that is no queue, stores nothi
 
 test('a job that the queue refuses becomes a dead letter, without its neighbours', async () => {
   const { admin, client, run, configure, codes, arrived, startMover, wait } = await start()
+  await run(createQueue(admin, { name: 'jobs', jobDelays: true }))
+  // Without a limit of its own, the timer topic follows the queue, and refuses the job at once.
+  await configure('topic', 'jobs.timers', { 'max.message.bytes': '5000' })
   await configure('topic', 'jobs', { 'max.message.bytes': '500' })
   const large = Array.from({ length: 50 }, () => admin.randomUuid()).join()
   const jobs = ['a', large, 'c'].map((value, key) => ({ key: String(key), value, delay: 100 }))
