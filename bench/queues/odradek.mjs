@@ -10,7 +10,8 @@ await serve(async ({ concurrency, handler, onCompleted }) => {
   subscribe('odradek:client', ({ type, outcome, confirmed }) => {
     if (type === 'job-settled' && outcome === 'completed' && confirmed) onCompleted()
   })
-  await client.work(queue, { concurrency }, ({ value }) => handler(value)).ready
+  // Release 0.5.0 has only this form of the call.
+  await client.work({ group: queue.name, topics: [queue], concurrency }, ({ value }) => handler(value)).ready
   return (jobs) =>
     client.send(
       queue,
