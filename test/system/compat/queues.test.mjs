@@ -1,5 +1,5 @@
 // @tier integration
-// @seconds 36
+// @seconds 40
 // Queues from `odradek queue create` with workers in Node, Java and Go, and a Node worker on Kafka.
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'

@@ -89,7 +89,7 @@ export const jobTimerMutants = [
   {
     name: 'the mover trusts an append time in the future',
     history: "A short step of a broker's clock stops all later delayed jobs",
-    rule: 'Q-13',
+    rule: 'Q-11',
     ...simulated('client/worker/timer-gate', '? seenAt : Number(timestamp)', '? Number(timestamp) : Number(timestamp)', ['clockStep']),
   },
   {
@@ -108,7 +108,7 @@ export const jobTimerMutants = [
     name: 'a purge leaves the timer topic',
     history: 'Purged jobs run when they are due',
     rule: 'Q-15',
-    ...simulated('admin/queues/purge-queue', '[name, timers.name]', '[name]', ['purge']),
+    ...simulated('admin/queues/purge-queue', 'withoutMovers(client, name, timers, () => purge(timers))', 'purge(null)', ['purge']),
   },
   {
     name: "a mirror copies the movers' position before the moved jobs",
