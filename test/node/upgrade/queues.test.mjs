@@ -105,7 +105,11 @@ test(`an upgrade from ${release} and its rollback lose no job, and start none ea
   const clients = []
   t.after(async () => {
     stop.abort()
-    await Promise.all(clients.map(({ client }) => client.close())).finally(() => cluster.stop())
+    try {
+      await Promise.all(clients.map(({ client }) => client.close()))
+    } finally {
+      await cluster.stop()
+    }
   })
   for (const [name, library] of [
     [release, await import(releasedClientUrl(commit))],

@@ -101,9 +101,11 @@ describe('a queue on three brokers', { skip: without('java') }, () => {
     async kafkajs(topic, value, header) {
       const producer = new kafkajs.Kafka({ brokers: cluster.bootstrapList, logLevel: kafkajs.logLevel.NOTHING }).producer()
       await producer.connect()
-      await producer
-        .send({ topic, messages: [{ partition: 0, value, headers: Object.fromEntries([header]) }] })
-        .finally(() => producer.disconnect())
+      try {
+        await producer.send({ topic, messages: [{ partition: 0, value, headers: Object.fromEntries([header]) }] })
+      } finally {
+        await producer.disconnect()
+      }
     },
     librdkafka(topic, value, header) {
       const sent = promisify(execFile)('kcat', ['-P', '-b', cluster.bootstrap, '-t', topic, '-p', '0', '-H', header.join('=')])
