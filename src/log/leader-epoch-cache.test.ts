@@ -193,3 +193,13 @@ test('recovery keeps a checkpointed epoch that starts in a gap inside a segment'
   world.disk.replaceSmallSync('logs/t-0/leader-epoch-checkpoint', '0\n3\n0 0\n2 1\n4 4\n')
   assert.equal((await world.open({ cleanedOffset: 0 })).epochForOffset(1), 2)
 })
+
+test('a log whose records are all deleted opens without a warning', async () => {
+  const world = new LogWorld()
+  const log = await world.open()
+  log.appendAsLeader(buildTestBatch({ records: 3 }), 2, 0)
+  log.advanceLogStartOffset(3)
+  await log.close()
+  const again = await world.open({ cleanShutdown: true, recoveryPoint: 3, logStartOffset: 3 })
+  assert.deepEqual([again.logStartOffset, again.logEndOffset, world.warnings], [3, 3, []])
+})

@@ -343,7 +343,8 @@ async function findCleanEnd(recovery: Recovery): Promise<void> {
   if (end.problem !== null || end.nextOffset !== recovery.recoveryPoint) return findEnd(recovery, firstUnflushed(recovery))
   // The epoch checkpoint has no checksum, so a corrupt file may still parse. Compare it with the last batch.
   if (end.leaderEpoch >= 0 && recovery.epochs.epochForOffset(end.nextOffset - 1) !== end.leaderEpoch) {
-    warnOfEpochMismatch(recovery)
+    // If all records are deleted, as in an idle queue, the file rightly starts after that batch. The scan still restores its epoch.
+    if (end.nextOffset > recovery.logStartOffset) warnOfEpochMismatch(recovery)
     lowerRecoveryPoint(recovery, 0)
     return findEnd(recovery, 0)
   }
