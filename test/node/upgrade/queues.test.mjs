@@ -1,7 +1,7 @@
-// @tier integration
+// @tier integration, full
 // @needs npm-registry
 // @alone keeps both cores busy
-// @seconds 130
+// @seconds 25
 // In release 0.6.0, workers move delayed jobs and copy failed ones. Brokers take over both tasks in an upgrade, and return them in a rollback.
 import assert from 'node:assert/strict'
 import { randomInt } from 'node:crypto'
@@ -14,14 +14,17 @@ import { until } from '../../rig/cluster.mjs'
 import { releasedClientUrl, releases, runReleased, withoutHistory } from '../../rig/released.mjs'
 import { startSteadyCluster } from '../../rig/steady-cluster.mjs'
 import { loadProperties } from '../../rig/steady-load.mjs'
+import { runsAllVariants } from '../../rig/variants.mjs'
 
 const release = '0.6.0'
 const commit = releases[release]
 const attempts = 4
+/** Only the full tier has a mixed cluster and long waits. It takes two minutes. */
+const { nodes, longWaitMs, delayMsMax, retryAfterMs } = runsAllVariants
+  ? { nodes: 3, longWaitMs: 61_000, delayMsMax: 20_000, retryAfterMs: 2_000 }
+  : { nodes: 1, longWaitMs: 5_000, delayMsMax: 4_000, retryAfterMs: 500 }
 /** By queue. A back-off of over a minute waits in the timer topic. Queue `added` is created after the upgrade. */
-const backoffsMs = { jobs: 500, slow: 61_000, added: 500 }
-const retryAfterMs = 2_000
-const delayMsMax = 20_000
+const backoffsMs = { jobs: 500, slow: longWaitMs, added: 500 }
 const roundingMs = 1
 const patience = { timeoutMs: 150_000, everyMs: 250 }
 
@@ -31,7 +34,7 @@ const placeOf = ({ topic, partition, offset }) => `${topic}-${partition}@${offse
 /** A `flaky` job fails once, and a `failing` one always. A `postponed` job throws RetryJob, and only its copy succeeds. */
 class Application {
   jobs = []
-  /** The number of nodes that have been swapped. */
+  /** Rises at the start and at the end of each node's swap. */
   phase = 0
   /** By place. */
   lastRuns = new Map()
@@ -97,8 +100,13 @@ function assertRuns(job, isDead) {
 }
 
 test(`an upgrade from ${release} and its rollback lose no job, and start none early`, { skip: withoutHistory(commit) }, async (t) => {
-  const properties = { ...loadProperties, 'share.coordinator.state.topic.num.partitions': 3 }
-  const cluster = await startSteadyCluster({ kinds: [release, release, release], security: 'plaintext', properties })
+  const properties = {
+    ...loadProperties,
+    'share.coordinator.state.topic.num.partitions': 3,
+    'transaction.state.log.replication.factor': nodes,
+    'transaction.state.log.min.isr': Math.min(nodes, 2),
+  }
+  const cluster = await startSteadyCluster({ kinds: Array(nodes).fill(release), security: 'plaintext', properties })
   const cli = cliFor(cluster.bootstrap)
   const application = new Application()
   const stop = new AbortController()
@@ -130,6 +138,8 @@ test(`an upgrade from ${release} and its rollback lose no job, and start none ea
   }
 
   async function swap(node, kind) {
+    await application.send(newer.client, 'jobs', ['plain'], () => delayMsMax)
+    application.phase += 1
     await cluster.swap(node, kind)
     await cluster.waitReady()
     await cluster.waitInSync('jobs', 'jobs.timers', 'slow.timers', '__consumer_offsets', '__transaction_state', '__share_group_state')
@@ -147,7 +157,7 @@ test(`an upgrade from ${release} and its rollback lose no job, and start none ea
     // The older sender is the first to need this timer topic. After the rollback, only the newer worker can move its jobs.
     await cli.ok(createCommand('added'))
     await application.work(newer, 'added')
-    await application.send(older.client, 'added', ['plain'], () => 60_000)
+    await application.send(older.client, 'added', ['plain'], () => longWaitMs)
     busyQueues.push('added')
     await sleep(2 * retryAfterMs)
     for (const node of cluster.nodes) await swap(node, release)
@@ -172,10 +182,10 @@ test(`an upgrade from ${release} and its rollback lose no job, and start none ea
     }
     await until('every job has succeeded or is dead', isDrained, patience)
     for (const job of jobs) assertRuns(job, dead.has(job.id))
-    for (let phase = 0; phase < application.phase; phase += 1)
+    for (let phase = 0; phase < application.phase; phase += 2)
       assert.ok(
         jobs.some((it) => it.delay > 0 && it.phase <= phase && it.runs[0].phase > phase),
-        `no delayed job waited through swap ${phase + 1}`,
+        `no delayed job waited at the end of phase ${phase}`,
       )
     const runs = jobs.flatMap((it) => it.runs)
     const unconfirmed = runs.filter((it) => !it.isConfirmed).length
