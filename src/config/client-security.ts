@@ -8,7 +8,7 @@ import type { ConfigLayer, ConfigProblem, PropertyEntry, ReportProblem } from '.
 import type { SaslClientSettings } from './sasl-settings.ts'
 import { mechanismProblem, saslMechanisms, usesSasl } from './sasl-mechanisms.ts'
 import { securityConfigs } from './security-configs.ts'
-import { checkTls, tlsSettingsOf } from './tls-configs.ts'
+import { checkClientTls, tlsSettingsOf } from './tls-configs.ts'
 import { validateValue } from './values.ts'
 
 /** The security settings of outgoing connections. They are plain data, so they can be sent to another thread. */
@@ -52,7 +52,7 @@ export function parseClientProperties(
     report('security.protocol', `must be one of ${securityProtocols.join(', ')}`)
     return { problems }
   }
-  checkTls(layer, { name: owner, protocol }, false, report)
+  checkClientTls(layer, { name: owner, protocol }, report)
   const tls = tlsSettingsOf(layer, { name: owner, protocol })
   const mechanism = 'OAUTHBEARER'
   if (getToken !== undefined && !usesSasl(protocol)) report('security.protocol', 'must be SASL_SSL or SASL_PLAINTEXT for oauthToken')

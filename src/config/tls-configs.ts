@@ -114,23 +114,31 @@ const javaOnlyKeys: ReadonlyMap<string, RegExp> = new Map([
 
 /** Checks the TLS settings of a listener, without reading its files. `accepts` is false if this node only connects to it. */
 export function checkTls(layer: ConfigLayer, listener: NamedListener, accepts: boolean, report: ReportProblem): void {
-  const settings = tlsSettingsOf(layer, listener, report)
+  const settings = checkClientTls(layer, listener, report)
   if (settings === undefined) return
   const values = new ListenerValues(layer, listener.name)
   if (accepts && settings.keystore === null) {
     const remedy = 'set it, or set ssl.keystore.key and ssl.keystore.certificate.chain'
     report(values.sourceOf('ssl.keystore.location'), `is required, because listener ${listener.name} uses ${listener.protocol}; ${remedy}`)
   }
+  const mapping = parsePrincipalMapping(values.text('ssl.principal.mapping.rules') ?? '')
+  if ('problem' in mapping) report(values.sourceOf('ssl.principal.mapping.rules'), mapping.problem)
+}
+
+/** The checks that clients share with nodes. They are apart, so that an application's bundle has no regular-expression compiler. */
+export function checkClientTls(layer: ConfigLayer, listener: NamedListener, report: ReportProblem): TlsSettings | undefined {
+  const settings = tlsSettingsOf(layer, listener, report)
+  if (settings === undefined) return undefined
+  const values = new ListenerValues(layer, listener.name)
   for (const [name, builtIn] of javaOnlyKeys) {
     const value = values.text(name)
     if (value !== null && !builtIn.test(value)) {
       report(values.sourceOf(name), `names ${value}, but Java classes and security providers cannot be loaded; remove it`, 'java-plugin')
     }
   }
-  const mapping = parsePrincipalMapping(values.text('ssl.principal.mapping.rules') ?? '')
-  if ('problem' in mapping) report(values.sourceOf('ssl.principal.mapping.rules'), mapping.problem)
   const algorithm = givenSetting(values, 'ssl.endpoint.identification.algorithm')
   if (algorithm !== null && !/^(?:https|ldaps?)$/i.test(algorithm.value)) {
     report(algorithm.name, `is ${algorithm.value}; use https, or an empty value to turn off host name verification`)
   }
+  return settings
 }
