@@ -272,6 +272,8 @@ export const logEvents = {
     'share-records-expiring': "A share group's unfinished records have used half of their topic's retention.",
     'queue-mover-started': 'This broker now moves the delayed jobs of a queue.',
     'queue-mover-stopped': 'This broker no longer moves the delayed jobs of a queue, for example during a purge or after an election.',
+    'broker-clock-skew':
+      "This broker's clock has differed from other brokers' by over a second for 10 s. Checked while a timer topic exists.",
     'queue-mover-failed': 'A move of delayed jobs has a lasting error, or jobs may repeat. The broker keeps trying.',
     'queue-timers-forbidden': "The broker may not read the movers' offsets, so it neither counts delayed jobs nor deletes moved ones.",
     'queue-timers-unsupported':

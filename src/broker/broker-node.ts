@@ -106,6 +106,7 @@ export class BrokerNode {
     parts.shareRetention.stop()
     parts.queueMonitor.stop()
     parts.timerProgress.stop()
+    parts.context.clusterClock.stop()
     await parts.logDirs.stop()
     parts.context.links.stop()
     parts.verifierChannel.close()
@@ -132,6 +133,7 @@ export class BrokerNode {
    * work that depends on time. Broker sessions, replication and request timeouts are not affected.
    */
   async skipTime(ms: Millis): Promise<void> {
+    this.parts.context.clusterClock.skipTime()
     this.parts.shareState.coordinator.skipTime(ms)
     this.parts.shares.skipTime(ms)
     await this.parts.transactions.skipTime(ms)

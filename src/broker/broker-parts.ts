@@ -12,6 +12,7 @@ import { withDialer } from '../network/client/dialer.ts'
 import { apis } from '../protocol/apis.ts'
 import type { RequestedLogs } from '../protocol/log-end-fields.ts'
 import { addPartitionsToTxn } from './api/transactions/add-partitions-to-txn.ts'
+import { ClusterClock } from './channels/cluster-clock.ts'
 import { BrokerChannel } from './channels/broker-channel.ts'
 import { ClientStateLimits } from './client-state/client-state-limits.ts'
 import { ClientWorkarounds } from './client-workarounds/client-workarounds.ts'
@@ -301,9 +302,16 @@ function createContext(
   const recentChanges = new ChangeRecorder(ports.clock, config.nodeId)
   recentChanges.hasMovers = () => view.config.queueTimersEnable
   links.onUnreachable((broker) => recentChanges.onUnreachable(broker))
+  const clusterClock = new ClusterClock({
+    ports: brokerPorts,
+    // A missing sample is no reason to report a broken link.
+    channel: new BrokerChannel({ ports: brokerPorts, view, links: { watch: (_id, _ms, it) => it, onUnreachable() {} } }, 'broker'),
+    peers: () => [...view.image.brokers.all()].filter((it) => !it.fenced && it.id !== config.nodeId).map((it) => it.id),
+  })
   return {
     ports: brokerPorts,
     links,
+    clusterClock,
     config,
     options,
     identity,

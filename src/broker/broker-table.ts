@@ -62,7 +62,7 @@ import type { RemoteLogManager } from './tiered-storage/remote-log-manager.ts'
 
 /** The handler table of a broker's listeners. A request passes the stages of `pipeline.ts` first. */
 export function brokerTable(parts: BrokerParts, tiering: () => RemoteLogManager | null): HandlerTable {
-  const { ports, identity, view, settings, wakeQueue, recentChanges, clientState } = parts.context
+  const { ports, identity, view, settings, wakeQueue, recentChanges, clientState, clusterClock } = parts.context
   const { hosted, sessions, leaderThrottle, longAppends, appendQueues } = parts.replicas
   const { transactions, shareState, shareRetention } = parts
   const { endOffsets, offsetsBeyondEnd } = parts.exporterMetrics
@@ -81,6 +81,7 @@ export function brokerTable(parts: BrokerParts, tiering: () => RemoteLogManager 
     appendQueues,
     verifier: parts.verifier,
     clientState,
+    clusterClock,
     decompressedBatchBytes: view.config.memory.decompressedBatchBytes,
     fetchIdleMaxWaitMs: view.config.fetchIdleMaxWaitMs,
     fetchMaxBytes: view.config.fetchMaxBytes,
@@ -186,6 +187,7 @@ function handlerContext(
     entropy: ports.entropy,
     tlsStores: ports.tlsStores,
     hungPeers,
+    clusterClock: context.clusterClock,
     findings: () => [
       ...hungPeers.findings(),
       // Without a session, the list may be outdated.

@@ -507,9 +507,9 @@ export const privateFields = {
     meaning: "The markers, aborted records and copies of jobs that a queue's totals leave out.",
   },
   BrokerTime: {
-    messages: ['ConsumerGroupHeartbeatResponse'],
+    messages: ['ConsumerGroupHeartbeatResponse', 'DescribeClusterRequest', 'DescribeClusterResponse'],
     sender: 'broker',
-    meaning: 'The time by which a worker decides that a delayed job is due.',
+    meaning: "The time by which a mover decides that a job is due. In DescribeCluster, it requests and returns one broker's own time.",
   },
   TimerTopic: {
     messages: ['DescribeShareGroupOffsetsResponse'],

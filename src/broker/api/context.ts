@@ -13,6 +13,7 @@ import type { ErrorCode } from '../../protocol/errors.ts'
 import type { NodeFinding, TieredTopicHealth } from '../../protocol/health-fields.ts'
 import type { UnreachableBroker } from '../../protocol/unreachable-brokers.ts'
 import type { RemoteStatus } from '../../protocol/remote-status.ts'
+import type { ClusterClock } from '../channels/cluster-clock.ts'
 import type { ForwardingContext } from '../channels/forwarding.ts'
 import type { DeletedLogs } from '../log-dirs/deleted-logs.ts'
 import type { SetAsideManager } from '../replicas/set-aside-manager.ts'
@@ -94,6 +95,7 @@ export interface HandlerContext extends ForwardingContext {
   readonly entropy: Entropy
   readonly tlsStores?: TlsStores | undefined
   readonly hungPeers?: Pick<HungPeers, 'onReport'>
+  readonly clusterClock?: Pick<ClusterClock, 'earliest'>
   readonly findings?: () => readonly NodeFinding[]
   /** The active controller's API versions, if they are known. */
   readonly controllerVersions?: () => PeerVersions | null

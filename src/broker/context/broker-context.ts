@@ -5,6 +5,7 @@ import type { DirectoryIdentity, LogDirectory } from '../../log/log-directory.ts
 import type { OpenFiles } from '../../log/open-files.ts'
 import type { Histogram } from '../../base/metrics/histogram.ts'
 import type { BrokerLinks } from '../channels/broker-channel.ts'
+import type { ClusterClock } from '../channels/cluster-clock.ts'
 import type { BrokerOptions } from './broker-options.ts'
 import type { ChangeRecorder } from '../metadata/change-recorder.ts'
 import type { MetadataView } from '../metadata/metadata-view.ts'
@@ -26,6 +27,7 @@ export interface BrokerContext {
   readonly files: OpenFiles
   readonly view: MetadataView
   readonly links: BrokerLinks
+  readonly clusterClock: ClusterClock
   readonly recentChanges: ChangeRecorder
   readonly audit: AuditTrail
   readonly settings: TopicSettingsCache

@@ -7,10 +7,10 @@ export const timerBatchBytesMax = 32 * 1024 * 1024
 /** For the job headers, and the framing of a codec. */
 const addedBytesMax = 64 * 1024
 
-/** A broker's copy of a job may exceed the topic's size limits. */
+/** A broker's copy of a job may exceed the topic's size limits. Its timestamp is not checked, because the leader's clock may be wrong. */
 export function rulesForJobCopies(rules: ProduceRules): ProduceRules {
   const maxMessageBytes = Math.max(rules.maxMessageBytes, timerBatchBytesMax) + addedBytesMax
-  return { ...rules, maxMessageBytes, maxDecompressedMessageBytes: Infinity }
+  return { ...rules, maxMessageBytes, maxDecompressedMessageBytes: Infinity, timestampBeforeMaxMs: Infinity, timestampAfterMaxMs: Infinity }
 }
 
 /** The rules by which a leader validates a batch for a topic. */

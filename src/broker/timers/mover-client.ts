@@ -1,5 +1,5 @@
 import type { OdradekError } from '../../base/odradek-error.ts'
-import type { Millis } from '../../base/units.ts'
+import type { Millis, Timestamp } from '../../base/units.ts'
 import { Fetcher } from '../../client/records/fetcher.ts'
 import { type MovedQueue, partitionBytesMax, runMover } from '../../client/worker/mover.ts'
 import { interBrokerSecurity } from '../../config/node-security.ts'
@@ -10,7 +10,7 @@ import { clientIdOf } from '../../protocol/senders.ts'
 import type { BrokerContext } from '../context/broker-context.ts'
 import { withLocalRoute } from '../channels/local-route.ts'
 
-export type MoverContext = Pick<BrokerContext, 'ports' | 'config' | 'view' | 'identity' | 'settings'>
+export type MoverContext = Pick<BrokerContext, 'ports' | 'config' | 'view' | 'identity' | 'settings' | 'clusterClock'>
 
 interface RunOptions {
   readonly signal: AbortSignal
@@ -51,7 +51,8 @@ export class MoverClient {
   run(queue: MovedQueue, { topicAgeMs, ...options }: RunOptions): Promise<void> {
     const { context, view, fetcher } = this
     const isCurrent = (topicId: string): boolean => context.view.image.topics.byName(timerTopicOf(queue.name))?.id === topicId
-    return runMover(view.client, queue, { ...options, view, host: { fetcher, isCurrent, topicAgeMs } })
+    const now = (): Timestamp | null => (context.clusterClock.isConfirmed() ? context.clusterClock.earliest() : null)
+    return runMover(view.client, queue, { ...options, view, host: { fetcher, isCurrent, topicAgeMs, now } })
   }
 
   close(): void {

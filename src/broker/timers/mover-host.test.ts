@@ -20,7 +20,8 @@ import { describeQueue } from '../../admin/queues/describe-queue.ts'
 
 async function start(options: Parameters<typeof startCluster>[0] = {}) {
   const failures: string[] = []
-  const cluster = await startCluster({ ...options, onLine: (it) => void (it.event === 'queue-mover-failed' && failures.push(it.message)) })
+  const warnings = ['queue-mover-failed', 'broker-clock-skew']
+  const cluster = await startCluster({ ...options, onLine: (it) => void (warnings.includes(it.event) && failures.push(it.message)) })
   const { world, admin, run } = cluster
   const { client } = await cluster.open({ clientId: 'app' })
   await run(createQueue(admin, { name: 'jobs', jobDelays: true, replicationFactor: options.brokers ?? 1 }))
@@ -145,6 +146,66 @@ test("a move while the mover's clock is behind makes no job early or late", asyn
   await world.clock.advance(2_060)
   world.node(1).clock.wallShiftMs = 0
   await expectAll(1_000)
+})
+
+test('one wrong clock among three makes no job early or late, and is logged if it lasts', async () => {
+  const { world, client, run, send, dueTimes, expectAll, failures } = await start({ brokers: 3 })
+  const host = moverHostOf(world.image(), 'jobs')
+  // Each broker leads one of the first three timer partitions.
+  const sendBothKinds = async (): Promise<void> => {
+    await send(400, 1_200, 2_500)
+    const [key, at] = [String(dueTimes.size), Math.floor(world.clock.wall()) + 1_500]
+    dueTimes.set(key, at)
+    await run(client.send('jobs', { key, value: 'job', at: new Date(at) }))
+  }
+  await world.clock.advance(1_000)
+  for (const [id, hours] of [
+    [host, 2],
+    [(host % 3) + 1, 2],
+    [host, -2],
+    [world.leaderOf('jobs', 0), -2],
+  ] as const) {
+    await sendBothKinds()
+    for (const it of world.brokerIds) world.node(it).clock.wallShiftMs = 0
+    await world.clock.advance(1_100)
+    world.node(id).clock.wallShiftMs = hours * 3_600_000
+    await sendBothKinds()
+    await expectAll(1_500)
+  }
+  assert.equal(failures.join(), '')
+  await world.clock.advance(9_000)
+  assert.match(failures.join('\n'), /^This broker's clock is 7200 s behind the clocks of other brokers \(\d,\d\).*$/)
+})
+
+test('a jump of all clocks releases the jobs within a second', async () => {
+  const { world, run, until, send, arrived, broker } = await start({ brokers: 3 })
+  await send(3_600_000)
+  await world.clock.advance(1_500)
+  for (const id of world.brokerIds) world.node(id).clock.wallShiftMs = 3_600_000
+  await run(Promise.all(world.brokerIds.map((id) => broker(id).skipTime(3_600_000))))
+  await until(() => arrived.length === 1, 1_100)
+})
+
+test('a move does not commit its position to a timer topic that was recreated meanwhile', async (t) => {
+  const { world, until, send, broker, arrived } = await start()
+  const { topics } = broker(1).metadata.image
+  const byName = topics.byName.bind(topics)
+  const { sendOffsets } = Object.getOwnPropertyDescriptors(TransactionalProducer.prototype)
+  const moves = t.mock.method(
+    TransactionalProducer.prototype,
+    'sendOffsets',
+    async function (this: TransactionalProducer, ...args: Parameters<TransactionalProducer['sendOffsets']>) {
+      await sendOffsets.value?.apply(this, args)
+      // Only the broker's image has the new id yet. The mover's own metadata is older.
+      const recreated = { ...(byName('jobs.timers') ?? assert.fail('no timer topic')), id: world.admin().randomUuid() }
+      t.mock.method(topics, 'byName', (name: string) => (name === recreated.name ? recreated : byName(name)))
+    },
+    { times: 1 },
+  )
+  await send(900)
+  await until(() => moves.mock.callCount() > 0)
+  await world.clock.advance(500)
+  assert.deepEqual(arrived, [])
 })
 
 test('a jump of the clock before the first move is no sign of lost offsets', async () => {

@@ -34,7 +34,7 @@ export interface MoverOptions {
   readonly view?: ClusterView | undefined
   readonly producerOptions?: ProducerOptions | undefined
   /** Set in a broker. The age is that of the timer topic by the monotonic clock, or Infinity if it is unknown. */
-  readonly host?: ConsumerHost & { topicAgeMs(): Millis }
+  readonly host?: ConsumerHost & { topicAgeMs(): Millis; readonly now: () => Timestamp | null }
 }
 
 /** The open transaction of a killed mover holds up ordinary jobs for this long. Slow transactions raise it. */
@@ -130,7 +130,7 @@ function moveHandler(view: ClusterView, { name: queue, offline }: MovedQueue, ga
 function startConsumer(view: ClusterView, queue: MovedQueue, reporter: Reporter, options: MoverOptions): () => Promise<void> {
   const { clock } = view.client.ports
   const { host } = options
-  const gate = new TimerGate(clock, host !== undefined)
+  const gate = new TimerGate(clock, host?.now)
   const scope = new HandlerScope(new HandlerBudget(clock))
   const unwatch = view.watch(queue.name)
   const consumer = new Consumer(

@@ -20,21 +20,21 @@ export function dueTimeOf({ headers }: TimerRecord, appendedAt: Timestamp): Time
   return delayMs === null && due !== null ? due : Math.max(due ?? 0, appendedAt + 1 + (delayMs ?? 0))
 }
 
-/** Releases timer records by the coordinator's clock. Its time counts from the receipt of a heartbeat, so it is never ahead. */
+/** Releases timer records by the coordinator's time. That counts from the receipt of a heartbeat, so it is never ahead. */
 export class TimerGate implements ReleaseGate {
   /** The latest result of `now`, by which the records of the current call were released. */
   releasedAt: Timestamp = 0
   private releasedAtMono: Millis = 0
   private readonly clock: Clock
-  private readonly isInCoordinator: boolean
+  private readonly hostTime: (() => Timestamp | null) | undefined
   private readonly ages: TimerAges[] = []
   private brokerTime: Timestamp | null = null
   private receivedAt: Millis = 0
 
-  /** In the coordinator's process, a correction of the clock applies at once. */
-  constructor(clock: Clock, isInCoordinator = false) {
+  /** In the coordinator's process, `hostTime` replaces the heartbeat's time, so a correction applies at once. */
+  constructor(clock: Clock, hostTime?: () => Timestamp | null) {
     this.clock = clock
-    this.isInCoordinator = isInCoordinator
+    this.hostTime = hostTime
   }
 
   readonly onBrokerTime = (time: Timestamp | null): void => {
@@ -54,8 +54,10 @@ export class TimerGate implements ReleaseGate {
   now(): Timestamp | null {
     const ageMs = this.clock.mono() - this.receivedAt
     if (this.brokerTime === null || ageMs > brokerTimeAgeMsMax) return null
+    const time = this.hostTime === undefined ? this.brokerTime + ageMs : this.hostTime()
+    if (time === null) return null
     this.releasedAtMono = this.receivedAt + ageMs
-    return (this.releasedAt = Math.floor(this.isInCoordinator ? this.clock.wall() : this.brokerTime + ageMs))
+    return (this.releasedAt = Math.floor(time))
   }
 
   /** The record's timestamp, or the time at which it was first seen if the clocks disagree. Call `now` first. */

@@ -48,7 +48,7 @@ export const dueTimesField = new PrivateField('DueTimes', {
   jobs: structs('0+', { offset: int64('0+'), dueAt: int64('0+') }),
 })
 
-/** In the ConsumerGroupHeartbeat responses of a mover group: the coordinator's wall-clock time. */
+/** In the ConsumerGroupHeartbeat responses of a mover group: the cluster's time. In DescribeCluster, on request: the broker's own. */
 export const brokerTimeField = new PrivateField('BrokerTime', { now: int64('0+') })
 
 /** In ShareAcknowledge: the errors of the jobs that this request rejects, or releases for the last time. */

@@ -14,7 +14,7 @@ import { hasClusterAction } from '../../../network/server/authorization/access.t
 
 type HeartbeatHandler = Handler<'consumerGroupHeartbeat'>
 
-/** Sends movers the broker's time. While they must not move jobs, it refuses their heartbeats, so their sessions expire and fence them. */
+/** Sends movers the cluster's time. While they must not move jobs, it refuses their heartbeats, so their sessions expire and fence them. */
 export function servingMovers(broker: GroupHandlersContext, handler: HeartbeatHandler): HeartbeatHandler {
   return async (request, context) => {
     const queue = queueOfMoverGroup(broker.image, request.groupId)
@@ -32,7 +32,7 @@ export function servingMovers(broker: GroupHandlersContext, handler: HeartbeatHa
     }
     const response = await handler(request, context)
     if (typeof response === 'symbol') return response
-    return { ...response, ...brokerTimeField.write({ now: Math.floor(broker.clock.wall()) }, response) }
+    return { ...response, ...brokerTimeField.write({ now: Math.floor(broker.clusterClock?.earliest() ?? broker.clock.wall()) }, response) }
   }
 }
 

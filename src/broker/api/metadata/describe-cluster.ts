@@ -2,6 +2,7 @@ import { conflictSeenBy } from '../../../metadata/timeline.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { hungDirectoryField } from '../../../protocol/hung-directory.ts'
+import { brokerTimeField } from '../../../protocol/queues/queue-fields.ts'
 import { timelineConflictField } from '../../../protocol/timeline-fields.ts'
 import type { Tagged } from '../../../protocol/schema.ts'
 import { accessOf } from '../../../network/server/authorization/access.ts'
@@ -27,6 +28,7 @@ export function describeClusterHandler(broker: HandlerContext): Handler<'describ
     const all = brokersOf(broker.image, context.connection.listenerName)
     const alive = all.filter((it) => !it.fenced)
     const withFenced = context.apiVersion >= 2
+    const tags = conflictField(broker)
     return {
       errorCode: ErrorCode.NONE,
       errorMessage: null,
@@ -41,7 +43,7 @@ export function describeClusterHandler(broker: HandlerContext): Handler<'describ
         ...(withFenced ? { isFenced: fenced } : {}),
       })),
       clusterAuthorizedOperations: request.includeClusterAuthorizedOperations ? accessOf(context).operations('Cluster') : operationsOmitted,
-      ...conflictField(broker),
+      ...(brokerTimeField.read(request) === null ? tags : brokerTimeField.write({ now: Math.floor(broker.clock.wall()) }, tags)),
     }
   }
 }

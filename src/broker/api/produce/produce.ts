@@ -30,11 +30,13 @@ import { comparingDuplicates, type ProduceContext } from './stored-copies.ts'
 import { type AppendCheck, type BatchSource, type ProducedBatch, TransactionalAppends } from './transactional-appends.ts'
 import { type RequestRefusal, transactionalRefusal } from './transactional-request.ts'
 import type { ClientStateLimits } from '../../client-state/client-state-limits.ts'
-import { withJobSizes } from './job-sizes.ts'
+import type { ClusterClock } from '../../channels/cluster-clock.ts'
+import { withJobRules } from './job-rules.ts'
 import { fromClient } from '../../../log/append-plan.ts'
 
 export interface ProduceDeps {
   readonly clock: Clock
+  readonly clusterClock: Pick<ClusterClock, 'latest'>
   readonly log: Log
   readonly image: ClusterImage
   readonly view: { readonly site: Site; readonly config: { readonly transactionMaxTimeoutMs: Millis } }
@@ -373,9 +375,9 @@ class ProduceOperation implements BatchSource {
     if (leadership !== ErrorCode.NONE) return this.refusedWithHint(partition, leadership)
     const readOnly = partition.writeRefusal()
     if (readOnly !== null) return refused(index, readOnly.error, readOnly.message)
-    const { settings, clock, decompressedBatchBytes, image } = this.deps
+    const { settings, clock, decompressedBatchBytes } = this.deps
     const rules = produceRulesOf(settings.of(name), this.context.apiVersion, clock.wall(), decompressedBatchBytes)
-    return { partition, rules: withJobSizes(rules, image, name, this.context) }
+    return { partition, rules: withJobRules(rules, this.deps, name, this.context) }
   }
 
   /** Checks again after a yield that the partition can take the append. Returns the error result, or null. */

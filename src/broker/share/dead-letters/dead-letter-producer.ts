@@ -14,7 +14,7 @@ import { appendAndCommit, type AppendDeps } from '../../replicas/append-and-comm
 import type { HostedPartitions } from '../../replicas/hosted-partitions.ts'
 import type { Problem, WrittenPartition } from './destination.ts'
 
-type Context = Pick<BrokerContext, 'ports' | 'config' | 'view' | 'links' | 'settings'>
+type Context = Pick<BrokerContext, 'ports' | 'config' | 'view' | 'links' | 'clusterClock' | 'settings'>
 
 export interface DeadLetterProducerDeps extends AppendDeps {
   readonly hosted: Pick<HostedPartitions, 'get'>
@@ -76,10 +76,10 @@ export class DeadLetterProducer {
 
   /** A broker does not connect to itself, because it may be unable to reach its own advertised address. */
   private async append(target: WrittenPartition, records: Buffer): Promise<number> {
-    const { ports, settings, view } = this.context
+    const { ports, settings, view, clusterClock } = this.context
     const isSizeExempt = queueOfTimerTopic(view.image, target.topic) !== null
     const ofTopic = produceRulesOf(settings.of(target.topic), apis.produce.versionMax, ports.clock.wall())
-    const rules = isSizeExempt ? rulesForJobCopies(ofTopic) : ofTopic
+    const rules = isSizeExempt ? rulesForJobCopies({ ...ofTopic, now: clusterClock.latest() }) : ofTopic
     const checked = await runInSlices(ports.clock, checkInPieces(records, rules, readSliceBytes))
     if ('error' in checked) return checked.error
     const partition = this.deps.hosted.get(target.topicId, target.partition)

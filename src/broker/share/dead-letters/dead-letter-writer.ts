@@ -17,7 +17,7 @@ import { DeadLetterProducer, type DeadLetterProducerDeps } from './dead-letter-p
 import { type Destination, destinationOf, type Problem, type Target } from './destination.ts'
 import { remoteReadMsMax, SourceRecords } from './source-records.ts'
 
-type Context = Pick<BrokerContext, 'ports' | 'config' | 'view' | 'links' | 'settings' | 'wakeQueue'>
+type Context = Pick<BrokerContext, 'ports' | 'config' | 'view' | 'links' | 'clusterClock' | 'settings' | 'wakeQueue'>
 
 interface Job {
   readonly letter: DeadLetter

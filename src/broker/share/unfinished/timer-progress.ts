@@ -18,7 +18,7 @@ import { withLocalRoute } from '../../channels/local-route.ts'
 import { withDialer } from '../../../network/client/dialer.ts'
 import { interBrokerSecurity } from '../../../config/node-security.ts'
 
-type Context = Pick<BrokerContext, 'ports' | 'view' | 'links'>
+type Context = Pick<BrokerContext, 'ports' | 'view' | 'links' | 'clusterClock'>
 
 export interface TimerPosition {
   /** The queue. */
@@ -79,7 +79,7 @@ export class TimerProgress {
 
   /** Whether a mover should have taken the first job long ago. Rejects as a read of either tier does. */
   async isOverdue({ groupId, hosted, offset, leaderEpoch }: TimerPosition): Promise<boolean> {
-    const { view, ports } = this.context
+    const { view, ports, clusterClock } = this.context
     if (!isWritable(hosted.mirror) || isPaused(view.image.configs.of(ResourceType.GROUP, groupId))) return false
     const ages = this.ages.get(hosted) ?? new TimerAges(hosted.partition)
     this.ages.set(hosted, ages)
@@ -88,7 +88,8 @@ export class TimerProgress {
     if (appendedAt === null) return false
     // Without a job, the position can rest before a marker, whose age says nothing about a later job.
     ages.onEndOffset(String(leaderEpoch), end, ports.clock.mono())
-    return Math.max(ports.clock.wall() - appendedAt, ages.ageOf(offset, ports.clock.mono())) > timerDelayMs(hosted.partition) + overdueMs
+    const ageMs = Math.max(clusterClock.earliest() - appendedAt, ages.ageOf(offset, ports.clock.mono()))
+    return ageMs > timerDelayMs(hosted.partition) + overdueMs
   }
 
   private warnOfMissingRight(groupId: string): void {

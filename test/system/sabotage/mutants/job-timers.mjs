@@ -36,7 +36,7 @@ export const jobTimerMutants = [
     name: 'the mover trusts its own wall clock',
     history: 'A worker whose clock is a day ahead gets no delayed job into the queue',
     rule: 'Q-11',
-    edits: [{ file: 'client/worker/timer-gate.ts', find: 'this.isInCoordinator ?', replace: 'true ?' }],
+    edits: [{ file: 'client/worker/timer-gate.ts', find: 'this.brokerTime + ageMs', replace: 'this.clock.wall()' }],
     detectors: [{ test: 'client/worker/timer-gate.test.ts' }],
   },
   {
@@ -45,6 +45,54 @@ export const jobTimerMutants = [
     rule: 'Q-12',
     edits: [{ file: 'client/worker/timer-gate.ts', find: ' || ageMs > brokerTimeAgeMsMax', replace: '' }],
     detectors: [{ test: 'client/worker/timer-gate.test.ts' }],
+  },
+  {
+    name: 'a broker releases jobs by its outvoted clock',
+    history: 'A coordinator whose clock is ahead starts jobs early',
+    rule: 'Q-12',
+    edits: [{ file: 'broker/timers/mover-client.ts', find: 'context.clusterClock.earliest()', replace: 'context.ports.clock.wall()' }],
+    detectors: [{ test: 'broker/timers/mover-host.test.ts' }],
+  },
+  {
+    name: 'a leader appends timer records by its outvoted clock',
+    history: 'A leader whose clock is behind shortens delays',
+    rule: 'Q-12',
+    edits: [{ file: 'broker/api/produce/job-rules.ts', find: 'clusterClock.latest()', replace: 'ofTopic.now' }],
+    detectors: [{ test: 'broker/timers/mover-host.test.ts' }],
+  },
+  {
+    name: 'a leader validates moves by its outvoted clock',
+    history: 'A leader whose clock is two hours behind stops all moves',
+    rule: 'Q-13',
+    edits: [
+      {
+        file: 'broker/replicas/produce-rules.ts',
+        find: 'timestampAfterMaxMs: Infinity',
+        replace: 'timestampAfterMaxMs: rules.timestampAfterMaxMs',
+      },
+    ],
+    detectors: [{ test: 'broker/timers/mover-host.test.ts' }],
+  },
+  {
+    name: 'a leader copies jobs without its lease',
+    history: 'Two leaders copy the same job',
+    rule: 'Q-11',
+    edits: [{ file: 'broker/share/copies/job-copier.ts', find: 'this.deps.hasLease() ?', replace: 'true ?' }],
+    detectors: [{ test: 'broker/share/copies/job-copier.test.ts' }],
+  },
+  {
+    name: 'a leader copies jobs before workers can claim them',
+    history: 'A running job gets a copy after a failover',
+    rule: 'Q-11',
+    edits: [{ file: 'broker/share/copies/job-copier.ts', find: '? RECONNECT_MS : 0', replace: '? 0 : 0' }],
+    detectors: [{ test: 'broker/share/copies/job-copier.test.ts' }],
+  },
+  {
+    name: 'a move commits to a recreated timer topic',
+    history: 'The old position skips the jobs of the new topic',
+    rule: 'Q-11',
+    edits: [{ file: 'client/consumer/committer.ts', find: '!host.isCurrent(it.topicId)', replace: 'false' }],
+    detectors: [{ test: 'broker/timers/mover-host.test.ts' }],
   },
   {
     name: 'a worker copies a job whose lock has expired',

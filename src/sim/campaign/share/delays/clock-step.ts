@@ -22,6 +22,7 @@ interface ActiveStep extends ClockStep {
   readonly ends: Map<string, Offset>
   readonly early: Set<string>
   readonly late: Set<string>
+  readonly isOutvoted: boolean
   isCorrected: boolean
 }
 
@@ -36,7 +37,8 @@ export function moverCoordinatorOf(world: ClusterWorld): NodeId {
 
 /**
  * Sets a broker's wall clock wrong for a while. A job may be off by the step only if the logs show that the wrong clock timed one of its
- * records, and only in the direction that follows from that record. Jobs are identified by their values.
+ * records, and only in the direction that follows from that record. Jobs are identified by their values. Among three brokers, no
+ * job may be off.
  */
 export class ClockSteps {
   private readonly eventLog: EventLog
@@ -50,7 +52,8 @@ export class ClockSteps {
   async run(planned: ClockStep): Promise<void> {
     const { world, node, byMs, forMs } = planned
     const ends = new Map(leadersOf(planned).map(({ hosted }) => [hosted.name, hosted.log.logEndOffset]))
-    const step: ActiveStep = { ...planned, ends, early: new Set(), late: new Set(), isCorrected: false }
+    const isOutvoted = world.brokerIds.filter((it) => world.image().brokers.isActive(it)).length >= 3
+    const step: ActiveStep = { ...planned, ends, early: new Set(), late: new Set(), isOutvoted, isCorrected: false }
     this.steps.push((this.active = step))
     this.eventLog.record('fault', `the wall clock of node ${node} is off by ${byMs} ms for ${forMs} ms`)
     world.node(node).clock.wallShiftMs += byMs
@@ -75,7 +78,7 @@ export class ClockSteps {
 
   private scan(): void {
     const step = this.active
-    if (step === null) return
+    if (step === null || step.isOutvoted) return
     for (const { id, hosted } of leadersOf(step)) {
       const from = step.ends.get(hosted.name) ?? 0
       if (hosted.log.logEndOffset === from) continue
