@@ -479,7 +479,7 @@ export const privateFields = {
   QueueTimers: {
     messages: ['ShareFetchResponse', 'ShareAcknowledgeResponse'],
     sender: 'broker',
-    meaning: 'The queue has a timer topic, so the worker moves its delayed jobs. It names the dead-letter topic.',
+    meaning: 'The queue has a timer topic, whose jobs the worker moves unless brokers do. It names the dead-letter topic.',
   },
   WaitQuery: {
     messages: ['ShareFetchRequest', 'ShareAcknowledgeRequest'],

@@ -16,7 +16,7 @@ export const queueStatusField = new PrivateField('QueueStatus', {
   otherQueues: array('0+', 'string'),
 })
 
-/** Beside `queueStatusField`, if the group is a queue with a timer topic. The worker then moves its delayed jobs. */
+/** Beside `queueStatusField`, if the group is a queue with a timer topic. The worker moves its jobs unless brokers do. */
 export const queueTimersField = new PrivateField('QueueTimers', {
   deadLetterTopic: string('0+'),
   /** 0 leaves all back-offs to the broker. */
