@@ -41,6 +41,7 @@ const candidates = [
   'earliest',
   'read_committed',
   '200',
+  '10/1m',
 ]
 /** Read by name from the merged layers, without a typed field. */
 const readByName = [
@@ -51,6 +52,7 @@ const readByName = [
   'unclean.leader.election.enable',
   'odradek.broker.demotion.enable',
   'odradek.internal.topic.protection.enable',
+  'odradek.queue.timers.pending',
   'odradek.unclean.recovery.enable',
   'odradek.unclean.recovery.wait.ms',
   'remote.log.delete.on.disable',

@@ -192,6 +192,13 @@ describe('Prometheus', { skip: without('prometheus') }, () => {
       },
       { everyMs: 200 },
     )
+
+    await configure(cluster, 'group', 'slow', { 'odradek.share.rate.limit': '1/1d' })
+    await until('the rate limit keeps jobs from the consumer', async () => {
+      await addJobs()
+      await slow.fetch()
+      return (await query('odradek_queue_rate_limited{group="slow"}')).includes(1)
+    })
   })
 
   test('every metric in the rules exists, and every panel of the dashboard has data', async () => {
@@ -208,7 +215,8 @@ describe('Prometheus', { skip: without('prometheus') }, () => {
         /\b(?!kafka_cluster\b|odradek_tls_|odradek_mirror_|odradek_remote_|odradek_controller_degraded_|odradek_share_records_|odradek_share_partition_stalled)(kafka|odradek|nodejs|process)_\w+/g,
       ),
     ))
-      await hasData(name)
+      // The previous test has seen this one, which ends with the consumer's fetches.
+      await hasData(name === 'odradek_queue_rate_limited' ? `last_over_time(${name}[10m])` : name)
     for (const expression of panelQueries) await (expression.includes('odradek_mirror_') ? query : hasData)(expression)
   })
 
