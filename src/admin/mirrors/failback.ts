@@ -61,13 +61,16 @@ export async function planFailback(
     )
   const epochs = new Map(switched.map((it) => [it.name, it.mirror?.promotionEpoch ?? -1]))
   // Each site may have created the timer topic on its own first use. The queue's epoch decides the direction for it.
-  const unswitched = new Set(
-    source.topics.filter((it) => it.mirror === null && !taken.some(({ name }) => name === it.name)).map((it) => it.name),
-  )
+  const mirrored = new Set([...source.topics.filter((it) => it.mirror !== null), ...taken].map((it) => it.name))
+  const unswitched = new Set((await client.metadata(null)).topics.map((it) => it.name ?? '').filter((it) => !mirrored.has(it)))
   const queues = [...epochs.keys()].filter((it) => unswitched.has(timerTopicOf(it)))
   const localParts = await queuePartsOf(client, queues)
-  for (const timers of queues.map(timerTopicOf))
-    if (localParts.has(timers) && mayMirrorTopic(filter, timers, { isPartOfQueue: true })) epochs.set(timers, Infinity)
+  for (const queue of queues) {
+    const timers = timerTopicOf(queue)
+    if (!localParts.has(timers) || !mayMirrorTopic(filter, timers, { isPartOfQueue: true })) continue
+    if (!source.topics.some((it) => it.name === timers)) throw missingTimersError(queue)
+    epochs.set(timers, Infinity)
+  }
   const names = [...epochs.keys()].sort()
   const local = await awaitMirrors(client, { ...options, topics: names }, (all) => all.topics.flatMap(leaderlessPartitions))
   for (const topic of local.topics) checkCanFollow(topic, name, epochs.get(topic.name) ?? -1)
@@ -83,6 +86,16 @@ export async function planFailback(
       local.topics.filter((it) => independentStates.includes(it.state)),
     ),
   }
+}
+
+/** The local timer topic would keep its jobs unsaved, and would block the mirror of the source's later one. */
+function missingTimersError(queue: string): AdminError {
+  const timers = timerTopicOf(queue)
+  return new AdminError(
+    'UNKNOWN_TOPIC_OR_PARTITION',
+    `Cannot fail back queue ${queue}: the other cluster lacks its timer topic ${timers}, or hides it from the link's user. ` +
+      `Run "odradek queue create ${queue} --job-delays" there and repeat the failback, or exclude ${timers}.`,
+  )
 }
 
 function checkCanFollow(

@@ -212,6 +212,25 @@ for (const isShared of [true, false])
     assert.deepEqual(await waitingAndDelayed(east), [2, 1])
   })
 
+test('a failback does not leave out a timer topic that only the returning site has', async () => {
+  const { east, west } = await startSites({ east: { properties: withMovers }, west: { properties: withMovers } })
+  await east.run(createQueue(east.admin(), { name: 'jobs', partitions: 1 }))
+  await west.run(createLink(west.admin(), 'east', { bootstrapServers: bootstrapServersOf(east), topics: ['jobs'] }))
+  await west.clock.advance(syncMs)
+  await west.run(failover(west.admin(), 'east'))
+  await sendDelayed(east, 'lost', [3_600_000])
+  const plan = () => east.run(planFailback(east.admin(), 'west', { bootstrapServers: bootstrapServersOf(west) }))
+  await assert.rejects(plan(), /queue create jobs --job-delays/)
+
+  await west.run(createQueue(west.admin(), { name: 'jobs', jobDelays: true }))
+  const saved = await east.run(failback(east.admin(), await plan()))
+  assert.equal(saved.find((it) => it.name === timers.topic)?.records, 1)
+  await sendDelayed(west, 'later', [3_600_000, 3_600_000])
+  await east.clock.advance(syncMs)
+  await east.run(failover(east.admin(), 'west'))
+  assert.deepEqual(await waitingAndDelayed(east), [0, 2])
+})
+
 test('a mirror and a restore take a moved job that exceeds max.message.bytes', async () => {
   const moveLargeJob = async (world: ClusterWorld): Promise<void> => {
     await world.run(createQueue(world.admin(), { name: 'jobs', partitions: 1 }))

@@ -320,7 +320,13 @@ export class QueueRun {
   private async failBack(site: Site): Promise<void> {
     const { name, world } = this.primary
     const address = { bootstrapServers: bootstrapServersOf(world) }
-    await site.command('mirror failback', async (client) => failback(client, await planFailback(client, name, address)))
+    const run = () => site.command('mirror failback', async (client) => failback(client, await planFailback(client, name, address)))
+    await run().catch(async (error: unknown) => {
+      // Only the returning site has a timer topic, so the operator follows the advice.
+      if (!(error instanceof AdminError) || !error.message.includes('--job-delays')) throw error
+      await this.primary.command('queue create', (client) => createQueue(client, { name: queueName, jobDelays: true }))
+      await run()
+    })
     this.standby = site
   }
 
