@@ -4,6 +4,7 @@ import { isOnlyRemote } from '../../../log/both-tiers.ts'
 import { compactionEnd } from '../../../log/compaction/compaction-state.ts'
 import { OldFormatError } from '../../../log/old-format.ts'
 import { type AbortedTransaction, CorruptLogError, RemoteUnreadableError } from '../../../log/outcomes.ts'
+import type { ClusterImage } from '../../../metadata/image.ts'
 import { isRestoring } from '../../../metadata/mirrors.ts'
 import { type CompactionState, compactionStateField } from '../../../protocol/compaction-state.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
@@ -13,6 +14,7 @@ import type { ResponseDraftOf, ResponseMemory } from '../../../network/server/ha
 import type { HostedPartition } from '../../replicas/hosted-partition.ts'
 import type { LeaderHints } from '../leader-hints.ts'
 import type { CommittedRead } from '../../replicas/committed-read.ts'
+import { mayHaveLostRecords } from '../../replicas/lost-records.ts'
 import { followsSource } from '../../replicas/mirror-rules.ts'
 
 export type FetchedPartition = NonNullable<NonNullable<ResponseDraftOf<'fetch'>['responses']>[number]['partitions']>[number]
@@ -66,6 +68,7 @@ export function withoutRecords(partition: number, errorCode: ErrorCode): Fetched
  * follower fetch also acknowledges all records below its fetch offset.
  */
 export function admitFetch(
+  image: ClusterImage,
   hosted: HostedPartition,
   requested: PartitionFetch,
   fetcher: Fetcher,
@@ -77,6 +80,10 @@ export function admitFetch(
   if (refused !== null) return refused
   const diverging = checkDivergence(hosted, requested, isFollower(fetcher))
   if (diverging !== null) return diverging
+  if (isFollower(fetcher) && maySkipReusedOffsets(image, hosted, requested, fetcher)) {
+    const divergingEpoch = { epoch: log.latestEpoch, endOffset: log.logStartOffset }
+    return { ...withLogOffsets(hosted, withoutRecords(requested.partition, ErrorCode.NONE)), divergingEpoch }
+  }
   if (isFollower(fetcher) && isOnlyRemote(log, requested.fetchOffset)) (hosted.rebuildingFollowers ??= new Set()).add(fetcher.replicaId)
   const startOffset = isFollower(fetcher) ? log.localLogStartOffset : log.logStartOffset
   // A restore commits the offsets before it copies the records. An error would make the consumer reset its position.
@@ -95,6 +102,18 @@ export function admitFetch(
     })
   }
   return isOutdated ? startOver(hosted, requested, fetcher) : null
+}
+
+/**
+ * A follower whose records are all deleted has no epoch to compare. After an unclean election, this log can have other records at its
+ * deleted offsets, and the follower must not join the ISR without them.
+ */
+function maySkipReusedOffsets(image: ClusterImage, hosted: HostedPartition, requested: PartitionFetch, { replicaId }: Fetcher): boolean {
+  const { log, replica, topicId, partition } = hosted
+  const { lastFetchedEpoch, fetchOffset } = requested
+  if (lastFetchedEpoch >= 0 || fetchOffset <= log.logStartOffset || replica.maximalIsr.includes(replicaId)) return false
+  // Records in an old format have no epoch, so their follower sends none either.
+  return log.epochForOffset(fetchOffset - 1) >= 0 && mayHaveLostRecords(image, topicId, partition, 0)
 }
 
 /** False if compaction has made the follower's log unusable (decision 0160). */

@@ -399,7 +399,7 @@ class FetchOperation implements FetchWaiter, Sleeper {
     const hosted = this.deps.hosted.get(requested.topicId, requested.partition)
     if (hosted === undefined) return found(requested, this.notHosted(requested))
     if (!this.admitted) this.highWatermarksOnArrival?.set(requested, hosted.replica.highWatermark)
-    const refused = admitFetch(hosted, requested, this.fetcher, this.hints, !this.admitted)
+    const refused = admitFetch(this.deps.image, hosted, requested, this.fetcher, this.hints, !this.admitted)
     if (refused !== null) return this.refuse(hosted, requested, refused)
     const preferred =
       this.location === null ? NO_NODE : preferredReadReplica(this.deps.image.brokers, hosted.replica, this.location, requested.fetchOffset)

@@ -196,6 +196,27 @@ test('a replica that returns after its records were deleted sets nothing aside',
   assert.deepEqual([await problems(), await list(), textsOf(world.recordsOf(3, 't', 0))], [[], [], ['c']])
 })
 
+for (const hasCrashed of [false, true])
+  test(`an emptied replica that returns from a ${hasCrashed ? 'crash' : 'shutdown'} copies the records that reuse its offsets`, async () => {
+    const { world, untilIsr, write, loseRecords } = await setUp('kraft', {
+      'log.retention.check.interval.ms': '500',
+      'log.initial.task.delay.ms': '500',
+    })
+    await loseRecords(async () => {
+      await write('b', 'c')
+      const topics = [{ name: 't', partitions: [{ partitionIndex: 0, offset: 3 }] }]
+      await ask(world, 2, apis.deleteRecords, { topics, timeoutMs: 5_000 })
+      // Retention removes the last segment.
+      await world.clock.advance(2_000)
+      if (!hasCrashed) await world.stop(3)
+    })
+    await write('y')
+    await write('z')
+    world.start(3)
+    await untilIsr(3, 4)
+    assert.deepEqual(textsOf(world.recordsOf(3, 't', 0)), ['a', 'x', 'y', 'z'])
+  })
+
 /** Broker 2 returns from a crash, during which its replica was moved away. */
 async function withSpareCopy() {
   const cluster = await setUp()
