@@ -386,7 +386,13 @@ export class CampaignRun {
       this.startAll(null)
       this.restartNodesWithOfflineDirectories(this.nodes.ids)
       const undelivered = this.quorumChecker instanceof EnsembleChecker ? this.quorumChecker.undelivered() : []
-      return [...obstacles(world, this.nodes.ids), ...laggingNodes(world, this.nodes.ids), ...undelivered, ...this.corruption.describe()]
+      const stuck = [
+        ...obstacles(world, this.nodes.ids),
+        ...laggingNodes(world, this.nodes.ids),
+        ...undelivered,
+        ...this.corruption.describe(),
+      ]
+      return stuck.length > 0 ? stuck : this.replicaChecker.unreplicatedShareState()
     }, healMsMax + scrubMsMax)
   }
 }

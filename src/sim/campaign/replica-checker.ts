@@ -73,6 +73,13 @@ export class ReplicaChecker {
     }
   }
 
+  /** The share coordinator writes snapshots on a timer, so even a cluster without clients can have a batch in flight. */
+  unreplicatedShareState(): string[] {
+    return [...this.replicas()]
+      .filter(([, all]) => all[0]?.hosted.topic === shareStateTopic && new Set(all.map((it) => it.hosted.log.logEndOffset)).size > 1)
+      .map(([key]) => `the replicas of ${key} end at different offsets`)
+  }
+
   /** Call when the cluster is idle. All replicas must be identical, apart from differences in compaction. @throws Violation */
   checkAtEnd(): void {
     this.check()
