@@ -177,10 +177,6 @@ export class SharePartitionManager {
     return result
   }
 
-  onInterrupted({ groupId, memberId }: ShareSession, hosted: HostedPartition, offset: number): void {
-    this.byGroup.get(groupId)?.get(hosted)?.onInterrupted(memberId, offset)
-  }
-
   onPartitionChanged(hosted: HostedPartition): void {
     if (hosted.isLeader && this.delayOf(hosted) > 0) this.updateMemory(hosted)
     const partitions = this.byPartition.get(hosted)

@@ -21,7 +21,7 @@ export function shareAcknowledgeHandler(deps: ShareRequestDeps): Handler<'shareA
     if (typeof session === 'number') return { errorCode: session, responses: [], nodeEndpoints: [] }
     for (const { topicId, partition, offset } of interruptedField.read(request)?.jobs ?? []) {
       const hosted = deps.hosted.get(topicId, partition)
-      if (hosted !== undefined) shares.onInterrupted(session, hosted, offset)
+      if (hosted !== undefined) shares.loaded(member.groupId, hosted)?.onInterrupted(member.memberId, offset)
     }
     const isUnstarted = unstartedField.read(request) !== null
     const acknowledged = acknowledgeAll(deps, context, session, request, isUnstarted ? 'unstarted' : 'failed')
