@@ -1,5 +1,6 @@
 // Bundles the compiled modules of dist/ into dist/app/.
 import { copyFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { createRequire } from 'node:module'
 import { basename, join } from 'node:path'
 import { esbuild } from './compile.mjs'
 import { dist, root } from './paths.mjs'
@@ -72,6 +73,8 @@ export function bundle() {
   mkdirSync(app)
   for (const [name, directory] of Object.entries(libraries)) writeFileSync(join(app, `${name}.d.cts`), declarationsOf(directory))
   copyFileSync(join(app, 'testing.d.cts'), join(app, 'testing.d.ts'))
+  const { ownSupport, supportPath } = createRequire(import.meta.url)(join(dist, 'admin', 'release-support.js'))
+  writeFileSync(join(root, supportPath), JSON.stringify(ownSupport))
   const build = (entries, options) =>
     esbuild().buildSync({
       absWorkingDir: root,

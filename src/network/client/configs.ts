@@ -77,20 +77,23 @@ interface DescribeOptions extends RetryOptions {
   /** Omits the groups and brokers that the user may not describe. */
   readonly ignoreForbidden?: boolean
   readonly includeSynonyms?: boolean
+  /** The broker to ask, where any could respond. */
+  readonly via?: NodeId
 }
 
 /** In the given order. */
 export async function describeConfigs(
   client: AdminClient,
   resources: readonly ConfigResource[],
-  { keys, ignoreMissing = false, ignoreForbidden = false, includeSynonyms = false, ...retry }: DescribeOptions = {},
+  { keys, ignoreMissing = false, ignoreForbidden = false, includeSynonyms = false, via, ...retry }: DescribeOptions = {},
 ): Promise<ResourceConfigs[]> {
   const described = new Map<ConfigResource, ResourceConfigs>()
   await inBatches(resources, async (broker, batch) => {
     const body = { resources: batch.map((it) => ({ ...wireResource(it), configurationKeys: keys ?? null })), includeSynonyms }
-    const { results } = await (broker === null
+    const node = broker ?? via
+    const { results } = await (node === undefined
       ? client.toAny(clientApis.describeConfigs, body, retry)
-      : client.toNode(broker, clientApis.describeConfigs, body, retry))
+      : client.toNode(node, clientApis.describeConfigs, body, retry))
     for (const [resource, result] of matched(batch, results)) {
       if (ignoreMissing && result.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) continue
       if (ignoreForbidden && forbiddenCodes.includes(result.errorCode)) continue

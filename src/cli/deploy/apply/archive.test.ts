@@ -6,9 +6,10 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { test, type TestContext } from 'node:test'
 import { gunzipSync, gzipSync } from 'node:zlib'
+import { releasedSupport, supportPath } from '../../../admin/release-support.ts'
 import { skipOutsideLinux } from '../../../node/system/platform-fixture.test.ts'
 import { releaseIn } from './archive.ts'
-import { archiveOf } from './packed-release.ts'
+import { archiveOf, supportOf } from './packed-release.ts'
 
 /** GNU tar packed odradek-1 with the file dist/main, which holds "x", and the link bin/odradek to it. */
 const linked = Buffer.from(
@@ -53,4 +54,17 @@ test('a damaged archive, and one without exactly one release, are refused', asyn
   for (const bytes of damaged) await assert.rejects(archiveOf(bytes, 'a'), { exitCode: 64, message: /^Cannot unpack a: / })
   const { pack } = tree(t, ['r/bin/odradek', 'other/file'])
   for (const top of ['.', 'other']) await assert.rejects(archiveOf(pack(top), 'a'), /a is not a release archive/)
+})
+
+test('the files of an archive tell what it supports, whatever its name', skipOutsideLinux('needs GNU tar'), async (t) => {
+  const { cwd, pack } = tree(t, ['r/bin/odradek', 'r/dist/app/main.js'])
+  const supportWith = async (path: string, text: string) => {
+    writeFileSync(join(cwd, 'r', path), text)
+    return supportOf(await archiveOf(pack('.'), 'a'))
+  }
+  assert.equal(await supportWith('package.json', '{"version":"9.0.0"}'), releasedSupport['0.5.0'])
+  assert.equal(await supportWith('dist/app/host-program.cjs', ''), releasedSupport['0.6.0'])
+  const stated = { features: [{ name: 'f', min: 1, max: 2 }], queueControl: 3, keys: ['k'] }
+  assert.deepEqual(await supportWith(supportPath, JSON.stringify({ ...stated, later: true })), stated)
+  await assert.rejects(supportWith(supportPath, '{}'), /Cannot read dist\/app\/support.json of r: /)
 })

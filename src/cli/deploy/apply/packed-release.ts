@@ -2,6 +2,8 @@
 import { posix } from 'node:path'
 import { gunzipSync } from 'node:zlib'
 import { unpackTar } from 'modern-tar'
+import * as v from 'valibot'
+import { releasedSupport, type Support, supportPath } from '../../../admin/release-support.ts'
 import { messageOf } from '../../../base/log-text.ts'
 import { usageProblem } from '../../../node/exit-codes.ts'
 import { type FileContent, isReleased, releaseNameAmong, releaseOf } from './archive.ts'
@@ -20,6 +22,25 @@ export async function archiveOf(bytes: Buffer, label: string): Promise<Archive> 
   )
   const released = paths.flatMap(([top, ...rest]) => (top === name && rest.every(isReleased) ? rest.join('/') : []))
   return { ...releaseOf(name, released, (path) => files.get(`${name}/${path}`) ?? ''), bytes }
+}
+
+const supportSchema = v.object({
+  features: v.array(v.object({ name: v.string(), min: v.number(), max: v.number() })),
+  queueControl: v.number(),
+  keys: v.array(v.string()),
+})
+
+/** @throws StartProblem */
+export async function supportOf({ name, bytes }: Archive): Promise<Support> {
+  const files = new Map([...(await filesIn(bytes))].map(([path, content]) => [path.slice(path.indexOf('/') + 1), content]))
+  const stated = files.get(supportPath)
+  // An archive can have any name. Release 0.5.0 had the first archive, and 0.6.0 the first program for hosts.
+  if (stated === undefined) return releasedSupport[files.has('dist/app/host-program.cjs') ? '0.6.0' : '0.5.0']
+  try {
+    return v.parse(supportSchema, JSON.parse(Buffer.from(stated).toString()))
+  } catch (error) {
+    throw usageProblem(`Cannot read ${supportPath} of ${name}: ${messageOf(error)}`)
+  }
 }
 
 /** Everything but the directories, by path. Rejects if the archive is damaged, or has a special file. */
