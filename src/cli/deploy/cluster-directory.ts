@@ -1,10 +1,9 @@
 // The directory that `odradek init` creates: one folder for each host, and `admin`.
-import { existsSync, readFileSync } from 'node:fs'
+import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { addressOf } from '../../base/address.ts'
 import { usageProblem } from '../../node/exit-codes.ts'
 import { adminUser } from '../../node/generated-security.ts'
-import { decodeText } from '../../node/text-encoding.ts'
 import { authorityText, certificatesText, readAuthority, readCertificates } from './authority.ts'
 import type { CaFlags } from './certificate-options.ts'
 import {
@@ -17,9 +16,11 @@ import {
   type NodeDescription,
   parseManifest,
   readDescription,
+  readJson,
   readManifest,
+  secretsSchema,
 } from './description.ts'
-import { createDirectory, type Folder, updateFolder } from './files.ts'
+import { createDirectory, type Folder, linkFile, textIn, updateFolder } from './files.ts'
 import {
   type Cluster,
   type ClusterTls,
@@ -33,20 +34,57 @@ import {
 } from './host-folder.ts'
 import { archiveName } from './install-script.ts'
 import { type SettingValues, withSettings } from './merge-settings.ts'
-import { nextRevision } from './revisions.ts'
+import { nextRevision, unlessDamaged } from './revisions.ts'
 import { readPublicCa } from './public-ca.ts'
+import { type Secrets, secretsName, withoutSecrets, withSecrets } from './secrets.ts'
 
 export type { Cluster }
 
 const clientConfigName = 'client.properties'
+const ignoreRules = `# Only these files have no secrets.
+*
+!/.gitignore
+!/admin/
+!/admin/cluster.json
+!/admin/ca.pem
+!/admin/node-ca.pem
+`
 
 export function clientConfigOf(directory: string): string {
   return join(directory, adminFolderName, clientConfigName)
 }
 
-/** @throws StartProblem */
-export function readDescriptionIn(directory: string): ClusterDescription {
-  return readDescription(join(directory, adminFolderName, 'cluster.json'))
+export function descriptionPathOf(directory: string): string {
+  return join(directory, adminFolderName, 'cluster.json')
+}
+
+export function readSecrets(directory: string): { credentials: ClusterDescription['credentials']; settings: Secrets } {
+  const path = join(directory, adminFolderName, secretsName)
+  return existsSync(path) ? readJson(path, secretsSchema, 'the secrets of the cluster') : { credentials: [], settings: {} }
+}
+
+/** Resolves the secrets that the directory or `known` has. @throws StartProblem */
+export function readDescriptionIn(directory: string, known: Secrets = {}): ClusterDescription {
+  const { credentials, settings } = readSecrets(directory)
+  const description = withSecrets(readDescription(descriptionPathOf(directory)), { ...settings, ...known })
+  return description.credentials.length > 0 ? description : { ...description, credentials }
+}
+
+/** Earlier secrets stay in their file, because a revert in git refers to them again. */
+export function writeDescription(directory: string, given: ClusterDescription, known: Secrets = {}): void {
+  const admin = join(directory, adminFolderName)
+  const before = unlessDamaged(() => readDescription(descriptionPathOf(directory)))
+  let description = given
+  if (given.version === 3) {
+    // A user's own rules come last, so they win.
+    const rules = textIn(directory, '.gitignore') ?? ''
+    if (!/^\*$/m.test(rules)) updateFolder(directory, { '.gitignore': ignoreRules + rules })
+    const hidden = withoutSecrets(given, { ...unlessDamaged(() => readSecrets(directory))?.settings, ...known }, before)
+    updateFolder(admin, { [secretsName]: jsonText({ credentials: given.credentials, settings: hidden.secrets }) })
+    description = hidden.description
+  }
+  const text = descriptionText(description)
+  if (before === null || descriptionText(before) !== text) updateFolder(admin, { 'cluster.json': text })
 }
 
 /** `flags` may give new paths for the files of an existing CA, which `writeCluster` then stores. @throws StartProblem */
@@ -65,8 +103,7 @@ export function readCluster(directory: string, flags?: CaFlags): Cluster {
 export function writeCluster(directory: string, cluster: Cluster): void {
   const { description, tls } = cluster
   const formerAddresses = description.nodes.flatMap((it) => it.formerClientAddresses ?? []).map(addressOf)
-  const path = clientConfigOf(directory)
-  const before = existsSync(path) ? decodeText(path, readFileSync(path)) : ''
+  const before = textIn(clientConfigOf(directory)) ?? ''
   updateFolder(join(directory, adminFolderName), {
     ...(tls === null
       ? {}
@@ -76,8 +113,8 @@ export function writeCluster(directory: string, cluster: Cluster): void {
       // Inline, so that the file works wherever it is copied.
       ...(tls === null ? {} : { 'ssl.truststore.type': 'PEM', 'ssl.truststore.certificates': clientTrustOf(tls) }),
     }),
-    'cluster.json': descriptionText(description),
   })
+  writeDescription(directory, description)
 }
 
 /** Starts the client configuration, which `writeCluster` completes. */
@@ -98,7 +135,7 @@ export function writeAdminLogin(directory: string, password: string): void {
  */
 export function writeHostFolder(directory: string, cluster: Cluster, node: NodeDescription, edits: SettingValues = new Map()): string {
   const { [configName]: _config, ...created } = hostFolder(cluster, node)
-  const manifest = parseManifest(manifestName, String(created[manifestName]))
+  const manifest = parseManifest(manifestName, created[manifestName] ?? '')
   const files = { ...created, [manifestName]: jsonText({ ...manifest, ...nextRevision(directory) }) }
   if (readFolderConfig(directory, node) !== null) return writeFolder(directory, node, files)
   const generated = serverProperties(cluster.description, node)
@@ -109,11 +146,12 @@ export function writeHostFolder(directory: string, cluster: Cluster, node: NodeD
 export function writeFolder(directory: string, { host }: NodeDescription, files: Folder): string {
   const path = join(directory, folderNameOf(host))
   const archive = join(directory, adminFolderName, archiveName)
-  const all: Folder = { ...(existsSync(archive) ? { [archiveName]: readFileSync(archive) } : {}), ...files }
-  const isStored = (file: string, content: string | Buffer): boolean => existsSync(file) && readFileSync(file).equals(Buffer.from(content))
-  const folder = Object.fromEntries(Object.entries(all).filter(([name, content]) => !isStored(join(path, name), content)))
-  if (existsSync(path)) updateFolder(path, folder)
-  else createDirectory(path, (temporary) => updateFolder(temporary, folder))
+  const fill = (folder: string): void => {
+    if (existsSync(archive)) linkFile(archive, join(folder, archiveName))
+    updateFolder(folder, files)
+  }
+  if (existsSync(path)) fill(path)
+  else createDirectory(path, fill)
   return path
 }
 
@@ -126,10 +164,7 @@ export interface FolderConfig {
 
 /** Null if the node has no folder, or no configuration in it. */
 export function readFolderConfig(directory: string, node: NodeDescription): FolderConfig | null {
-  const read = (name: string): string | null => {
-    const path = join(directory, folderNameOf(node.host), name)
-    return existsSync(path) ? decodeText(path, readFileSync(path)) : null
-  }
+  const read = (name: string): string | null => textIn(directory, folderNameOf(node.host), name)
   const text = hasHostFolder(directory, node) ? read(configName) : null
   return text === null ? null : { text, base: read(generatedName), initial: read(initialName) }
 }

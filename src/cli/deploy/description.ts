@@ -4,6 +4,7 @@ import * as v from 'valibot'
 import { addressOf } from '../../base/address.ts'
 import { usageProblem } from '../../node/exit-codes.ts'
 import { decodeText, readUserFile } from '../../node/text-encoding.ts'
+import { parseJson, strictObject } from './json-file.ts'
 
 const hostNameCharsMax = 253
 const label = /^[a-z\d](?:[a-z\d-]{0,61}[a-z\d])?$/
@@ -25,26 +26,28 @@ const hostNames = v.pipe(v.array(hostName), v.readonly())
 const exactNumber = v.pipe(v.number(), v.minValue(Number.MIN_SAFE_INTEGER), v.maxValue(Number.MAX_SAFE_INTEGER))
 const settingValue = v.pipe(v.union([v.string(), v.boolean(), exactNumber]), v.transform(String))
 
-const nodeSchema = v.object({
+const nodeSchema = strictObject({
   id: integer(0, 2 ** 31 - 1),
   host: hostName,
   /** Further names and addresses in this node's certificates. */
   names: v.optional(hostNames),
   /** The address that the broker advertises to clients, if it is not `host` with the client port. */
-  clientAddress: v.optional(v.object({ host: hostName, port })),
+  clientAddress: v.optional(strictObject({ host: hostName, port })),
   /** They stay in the certificates and among the administrator's bootstrap servers until the user removes them. */
-  formerClientAddresses: v.optional(v.pipe(v.array(v.object({ host: hostName, port })), v.readonly())),
+  formerClientAddresses: v.optional(v.pipe(v.array(strictObject({ host: hostName, port })), v.readonly())),
   roles: v.pipe(v.array(v.picklist(['broker', 'controller'])), v.nonEmpty(), v.readonly()),
   rack: v.nullable(v.pipe(v.string(), v.regex(rackPattern))),
   /** The id of the data directory. A replacement gets a new one, even if it keeps the node id. */
   directoryId: uuid,
   /** False for a node that joined the running cluster. */
   isInitialVoter: v.boolean(),
-  /** `node join` has prepared the node, and has not yet seen it in sync. */
+  /** `node join` has prepared the node, and has not seen it in sync. `apply` may have finished the join since. */
   isJoining: v.optional(v.boolean()),
+  /** These override the cluster's settings and the generated ones. Null removes a setting. */
+  settings: v.optional(v.record(v.string(), v.nullable(settingValue))),
 })
 
-const memberSchema = v.object({
+const memberSchema = strictObject({
   ...nodeSchema.entries,
   /** The previous holder of the node id. */
   replaced: v.optional(nodeSchema),
@@ -60,26 +63,30 @@ const credentialSchema = v.object({
   serverKey: base64,
 })
 
-const descriptionSchema = v.object({
+const descriptionSchema = strictObject({
   /** See `descriptionText`. */
-  version: v.picklist([1, 2]),
+  version: v.picklist([1, 2, 3]),
   clusterId: uuid,
+  release: v.nullish(strictObject({ name: v.string(), digest: v.string() })),
   isSecure: v.boolean(),
-  ports: v.object({ client: port, controller: port, internal: port, http: port, schemaRegistry: v.nullable(port) }),
+  ports: strictObject({ client: port, controller: port, internal: port, http: port, schemaRegistry: v.nullable(port) }),
   dataDirectory: v.pipe(v.string(), v.regex(directoryPattern)),
   /** Further properties of every node. */
   settings: v.record(v.pipe(v.string(), v.regex(settingNamePattern)), settingValue),
   /** Absolute paths of the files of an existing CA. Its key is never copied. */
-  publicCa: v.nullable(v.object({ certificate: v.string(), key: v.string(), passwordFile: v.nullable(v.string()) })),
+  publicCa: v.nullable(strictObject({ certificate: v.string(), key: v.string(), passwordFile: v.nullable(v.string()) })),
   /** `id@host:port:directory-id,…`. It never changes, because all initial voters must be formatted with the same list. */
   initialControllers: v.string(),
-  credentials: v.array(credentialSchema),
+  /** Version 3 stores them in secrets.json. */
+  credentials: v.optional(v.array(credentialSchema), []),
   nodes: v.pipe(v.array(memberSchema), v.nonEmpty(), v.readonly()),
   /** Further names and addresses in every node's certificates, such as that of a load balancer. */
   names: v.optional(hostNames),
   /** Former members. They have no folder, and their ids are not used again. */
-  removedNodes: v.optional(v.pipe(v.array(nodeSchema), v.readonly())),
+  removedNodes: v.optional(v.pipe(v.array(memberSchema), v.readonly())),
 })
+
+export const secretsSchema = v.object({ credentials: v.array(credentialSchema), settings: v.record(v.string(), v.string()) })
 
 /** `node.json` in a host's folder: the arguments with which the host formats its data directory. */
 const manifestSchema = v.object({
@@ -115,24 +122,21 @@ export function readJson<T>(path: string, schema: v.GenericSchema<unknown, T>, s
   return parseJson(path, decodeText(path, readUserFile(path, subject)), schema)
 }
 
-function parseJson<T>(path: string, text: string, schema: v.GenericSchema<unknown, T>): T {
-  let value: unknown
-  try {
-    value = JSON.parse(text)
-  } catch {
-    throw usageProblem(`${path} is not valid JSON. Correct it, or restore it from a copy.`)
-  }
-  const result = v.safeParse(schema, value)
-  if (result.success) return result.output
-  throw usageProblem(`${path}: ${v.getDotPath(result.issues[0]) ?? 'the content'} is missing or invalid.`)
-}
-
-export function jsonText(value: ClusterDescription | Manifest): string {
+export function jsonText(value: object): string {
   return `${JSON.stringify(value, null, 2)}\n`
 }
 
-/** Release 0.5.0 drops unknown fields when it writes the file. A description that has any gets version 2, which that release refuses. */
+export function withOwnSettings(
+  { settings: _settings, ...node }: NodeDescription,
+  settings: NodeDescription['settings'] = {},
+): NodeDescription {
+  return Object.keys(settings).length === 0 ? node : { ...node, settings }
+}
+
+/** Earlier releases drop unknown fields when they write the file. Release 0.5.0 refuses version 2, and release 0.6.0 version 3. */
 export function descriptionText(description: ClusterDescription): string {
+  // The schema gives the fields one order, which keeps diffs small.
+  if (description.version === 3) return jsonText({ ...v.parse(descriptionSchema, description), credentials: undefined })
   const { names = [], removedNodes = [], nodes } = description
   const isExtended = names.length + removedNodes.length > 0 || nodes.some((it) => (it.names?.[0] ?? it.clientAddress) !== undefined)
   return jsonText({ ...description, version: isExtended ? 2 : 1 })

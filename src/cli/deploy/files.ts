@@ -6,15 +6,20 @@ import {
   fchmodSync,
   fchownSync,
   fsyncSync,
+  linkSync,
   mkdirSync,
   mkdtempSync,
   openSync,
+  readFileSync,
+  realpathSync,
   renameSync,
   rmdirSync,
   rmSync,
+  statSync,
   writeFileSync,
 } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
+import { decodeText } from '../../node/text-encoding.ts'
 
 /** File contents by name. */
 export type Folder = Readonly<Record<string, string | Buffer>>
@@ -43,10 +48,42 @@ export function replaceFile(path: string, content: string | Buffer, mode = 0o600
   syncDirectory(dirname(path))
 }
 
-/** Replaces the given files in their order, and keeps the others. */
+/** The file's text with LF as the line end, or null if it is missing. */
+export function textIn(...parts: string[]): string | null {
+  const path = join(...parts)
+  return existsSync(path) ? decodeText(path, readFileSync(path)) : null
+}
+
+/** Line ends count only in a script, because git may convert them. */
+export function hasContent(path: string, content: string | Buffer): boolean {
+  if (typeof content === 'string' && basename(path) !== installScriptName) return textIn(path) === content
+  return existsSync(path) && readFileSync(path).equals(Buffer.from(content))
+}
+
+/** Replaces the files that differ, in their order. A file keeps its mode and its group, and a symbolic link stays one. */
 export function updateFolder(path: string, folder: Folder): void {
   mkdirSync(path, { recursive: true, mode: 0o700 })
-  for (const [name, content] of Object.entries(folder)) replaceFile(join(path, name), content, name === installScriptName ? 0o700 : 0o600)
+  for (const [name, content] of Object.entries(folder)) {
+    const file = join(path, name)
+    if (!existsSync(file)) replaceFile(file, content, name === installScriptName ? 0o700 : 0o600)
+    else if (!hasContent(file, content)) {
+      const { mode, uid, gid } = statSync(file)
+      const owner = process.getuid?.() === 0 ? { uid, gid } : process.getgroups?.().includes(gid) === true ? { uid: -1, gid } : null
+      replaceFile(realpathSync(file), content, mode & (owner === null ? 0o707 : 0o777), owner)
+    }
+  }
+}
+
+/** Makes `path` a hard link, or a copy if the file system refuses that. */
+export function linkFile(source: string, path: string): void {
+  const content = readFileSync(source)
+  if (hasContent(path, content)) return
+  try {
+    linkSync(realpathSync(source), `${path}.new`)
+    renameSync(`${path}.new`, path)
+  } catch {
+    replaceFile(path, content)
+  }
 }
 
 /** Fills a hidden directory and renames it, so that `path` is complete or absent. Fails if `path` exists and is not empty. */

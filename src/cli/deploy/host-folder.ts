@@ -3,11 +3,12 @@ import type { X509Certificate } from 'node:crypto'
 import { addressOf } from '../../base/address.ts'
 import { nodeCertificateUser } from '../../network/security/principal.ts'
 import { adminUser } from '../../node/generated-security.ts'
+import type { HostFiles } from './apply/host.ts'
 import { type Authority, certificatesText, issueCertificate, nodeMappingRules } from './authority.ts'
 import { addressesOf, clientAddressOf, type ClusterDescription, jsonText, type NodeDescription } from './description.ts'
-import { type Folder, installScriptName } from './files.ts'
+import { installScriptName } from './files.ts'
 import { installScript } from './install-script.ts'
-import { escapeValue } from './merge-settings.ts'
+import { escapeValue, withSettings } from './merge-settings.ts'
 import { namesOf } from './names.ts'
 
 export { escapeValue }
@@ -44,7 +45,7 @@ type Properties = Readonly<Record<string, string | number>>
 /** Kafka's default of one minute would stop the first host before the second one is installed. */
 const registrationTimeoutMs = 24 * 3_600_000
 
-export function hostFolder(cluster: Cluster, node: NodeDescription, now = Date.now()): Folder {
+export function hostFolder(cluster: Cluster, node: NodeDescription, now = Date.now()): HostFiles {
   const { clusterId, initialControllers, credentials } = cluster.description
   const bootstrap = node.isInitialVoter ? { initialControllers, credentials } : { initialControllers: null, credentials: [] }
   return {
@@ -56,7 +57,7 @@ export function hostFolder(cluster: Cluster, node: NodeDescription, now = Date.n
 }
 
 /** Issues new certificates on each call. */
-export function tlsFiles({ description, tls }: Cluster, node: NodeDescription): Folder {
+export function tlsFiles({ description, tls }: Cluster, node: NodeDescription): HostFiles {
   if (tls === null) return {}
   const { clusterId } = description
   const named = { ...node, names: namesOf(description, node) }
@@ -72,9 +73,10 @@ export function serverProperties(description: ClusterDescription, node: NodeDesc
     ['Security', description.isSecure ? securityProperties(description, node) : {}],
     ['Settings of the cluster', description.settings],
   ] as const
-  return sections
+  const text = sections
     .flatMap(([title, properties]) => (Object.keys(properties).length === 0 ? [] : [`# ${title}\n${propertiesText(properties)}`]))
     .join('\n')
+  return withSettings(text, new Map(Object.entries(node.settings ?? {})))
 }
 
 /** The properties that do not come from the description's settings. */

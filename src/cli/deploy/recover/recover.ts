@@ -242,7 +242,7 @@ class Recovery {
   }
 
   private newCertificates({ node }: InstalledNode): HostFiles {
-    return Object.fromEntries(Object.entries(tlsFiles(this.cluster(), node)).map(([name, text]) => [name, text.toString()]))
+    return tlsFiles(this.cluster(), node)
   }
 
   /** Until the clients trust the new CA, its key is not in `ca.key`, so no other command can issue a certificate with it. */
