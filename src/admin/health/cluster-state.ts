@@ -63,7 +63,7 @@ export interface ClusterState {
   readonly clusterId: string
   readonly brokers: readonly BrokerState[]
   readonly partitions: readonly PartitionState[]
-  /** The host of each broker whose host is not its own id. Read only for the planner. */
+  /** The host of each broker whose host is not its own id. Read only for the planner and for rolls. */
   readonly hosts?: ReadonlyMap<NodeId, NodeId>
 }
 
@@ -85,6 +85,16 @@ export function isUp(broker: BrokerState): boolean {
 
 export function isInMaintenance({ brokers }: ClusterState, id: NodeId): boolean {
   return brokers.some((it) => it.id === id && it.inMaintenance === true)
+}
+
+/**
+ * The further brokers that stop and start with a node (`odradek.server.brokers`). They have its host id and its host name. Other nodes can
+ * share the host id alone, through `odradek.host.id`.
+ */
+export function furtherBrokers({ brokers, hosts }: ClusterState, id: NodeId): readonly BrokerState[] {
+  const nameOf = (broker?: BrokerState): string | undefined => broker?.address?.replace(/:\d+$/, '')
+  const [host, name] = [hosts?.get(id) ?? id, nameOf(brokers.find((it) => it.id === id))]
+  return brokers.filter((it) => it.id > id && hosts?.get(it.id) === host && (nameOf(it) ?? name) === name)
 }
 
 export function isReassigning({ adding, removing }: PartitionState): boolean {

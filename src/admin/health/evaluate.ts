@@ -5,7 +5,15 @@ import { abbreviated } from '../abbreviated.ts'
 import { brokersText, capitalized } from '../incidents/wording.ts'
 import { backupWarnings } from './backup-findings.ts'
 import { clientFindings } from './client-findings.ts'
-import { type BrokerState, type HealthState, isReassigning, isUp, type PartitionState, type VoterState } from './cluster-state.ts'
+import {
+  type BrokerState,
+  furtherBrokers,
+  type HealthState,
+  isReassigning,
+  isUp,
+  type PartitionState,
+  type VoterState,
+} from './cluster-state.ts'
 import { diskFindings } from './disk-findings.ts'
 import { conflictProblems } from './conflict-findings.ts'
 import { mirrorWarnings } from './mirror-findings.ts'
@@ -31,6 +39,11 @@ export interface Health {
 export interface StopCheck {
   readonly safe: boolean
   readonly reasons: readonly Problem[]
+}
+
+export interface StopObstacle {
+  readonly message: string
+  readonly isPermanent: boolean
 }
 
 export function evaluateHealth(state: HealthState): Health {
@@ -97,21 +110,33 @@ export function evaluateHealth(state: HealthState): Health {
 }
 
 /** Stopping a node is safe if its partitions keep a leader and `min.insync.replicas`, and the quorum keeps its majority. */
-export function evaluateStop(state: HealthState, id: NodeId): StopCheck {
+export function evaluateStop(state: HealthState, id: NodeId, further: readonly BrokerState[] = []): StopCheck {
+  const stopped = new Set([id, ...further.map((it) => it.id)])
   // A broker that has just died is listed in ISRs until its session expires.
-  const gone = new Set([id, ...state.brokers.filter((it) => !isUp(it)).map((it) => it.id)])
+  const gone = new Set([...stopped, ...state.brokers.filter((it) => !isUp(it)).map((it) => it.id)])
   const remaining = (it: PartitionState): number => it.isr.filter((replica) => !gone.has(replica)).length
-  const held = state.partitions.filter((it) => it.leader >= 0 && it.isr.includes(id))
+  const held = state.partitions.filter((it) => it.leader >= 0 && it.isr.some((replica) => stopped.has(replica)))
   const offline = held.filter((it) => remaining(it) === 0)
   const underMinIsr = held.filter((it) => remaining(it) > 0 && remaining(it) < minIsrOf(state, it))
   const others = (it: PartitionState): readonly NodeId[] =>
-    it.replicas.filter((replica) => replica !== id && !it.adding.includes(replica) && (gone.has(replica) || !it.isr.includes(replica)))
+    it.replicas.filter(
+      (replica) => !stopped.has(replica) && !it.adding.includes(replica) && (gone.has(replica) || !it.isr.includes(replica)),
+    )
   const reasons = [
     ...majorityProblems(state, id),
     ...byCause(state, 'offline', offline, others, 'going to be offline'),
     ...byCause(state, 'under-min-isr', underMinIsr, others, 'going to be under min ISR'),
   ]
   return { safe: reasons.length === 0, reasons }
+}
+
+/** The reasons why a roll must not stop a node with all its brokers. `state` comes from `readRollState`, or says why that failed. */
+export function rollObstacles(state: HealthState | string, id: NodeId): readonly StopObstacle[] {
+  if (typeof state === 'string') return [{ message: state, isPermanent: false }]
+  return evaluateStop(state, id, furtherBrokers(state, id)).reasons.map((it) => ({
+    message: it.message,
+    isPermanent: isPermanentObstacle(it),
+  }))
 }
 
 /** Whether waiting cannot remove a reason of a `StopCheck`: no node is missing, so there are too few replicas or voters. */

@@ -32,7 +32,10 @@ export function probeTimeoutMs(client: AdminClient): Millis {
 
 /** Rejects without an active controller. */
 export async function readClusterState(client: AdminClient): Promise<ClusterState> {
-  const state = await readWith(client, await listReassignments(client), true)
+  return withHosts(client, await readWith(client, await listReassignments(client), true))
+}
+
+export async function withHosts<S extends ClusterState>(client: AdminClient, state: S): Promise<S> {
   return { ...state, hosts: await readHosts(client, state.brokers.filter(isUp)) }
 }
 
@@ -73,6 +76,10 @@ export async function readHealthState(client: AdminClient, { sizes = false } = {
 export async function readFreshHealthState(client: AdminClient): Promise<HealthState> {
   await waitForVoterFetches(client)
   return readHealthState(client)
+}
+
+export async function readRollState(client: AdminClient): Promise<HealthState> {
+  return withHosts(client, await readFreshHealthState(client))
 }
 
 /** Adds the parts that cause only warnings. */

@@ -1,6 +1,6 @@
 // The host side of "odradek apply", in a scratch directory. Scripts stand in for ssh, sudo, systemctl and the releases.
 import assert from 'node:assert/strict'
-import { execFileSync, spawnSync } from 'node:child_process'
+import { execFileSync, spawn, spawnSync } from 'node:child_process'
 import {
   existsSync,
   mkdirSync,
@@ -406,4 +406,28 @@ test('a rollback replays a journal that starts just before the stop', linux, asy
   write('calls', '')
   await upgrade(host, older)
   assert.deepEqual(calls(), ['stop', 'replay', 'restart'])
+})
+
+void test('a host reports the processes of its brokers, and a crash of the service', linux, async (t) => {
+  const { connect, write, tool } = machine(t)
+  const host = await connect()
+  // This process stands for the supervisor.
+  write('shown', `MainPID=${process.pid}`)
+  tool('systemctl', 'cat "$ROOT/shown"')
+  const start = (word, detached) => spawn('sh', ['-c', 'read line', word], { detached })
+  const children = [start('server', true), start('server', false), start('helper', true)]
+  try {
+    const { process: main, hasCrashed } = await host.inspect()
+    assert.deepEqual([main.brokers.map((it) => parseInt(it)), hasCrashed], [[children[0].pid], false])
+  } finally {
+    for (const child of children) child.kill()
+  }
+  for (const [restarts, result, expected] of [
+    [0, 'success', false],
+    [10, 'success', true],
+    [0, 'signal', true],
+  ]) {
+    write('shown', `NRestarts=${restarts}\nResult=${result}\n`)
+    assert.equal((await host.inspect()).hasCrashed, expected)
+  }
 })

@@ -148,17 +148,19 @@ async function execute(deps: ApplyDeps, flags: ApplyFlags, goal: Goal, plan: Sur
   const stored = (flags.archive ?? flags.set ?? flags.unset) === undefined ? null : await readStoredGoal(directory)
   const unfinished = before.isUnfinished ? before.undo : null
   const undo = flags.rollback === true ? before.undo : await prepareUndo(directory, stored ?? goal, plan.steps, unfinished, cluster)
-  journal.update({ restarts: plan.restarts, ...(undo !== null && { undo, isUnfinished: true }) })
+  await journal.update({ restarts: plan.restarts, ...(undo !== null && { undo, isUnfinished: true }) })
   writeGoal(directory, withKeptEdits(flags, goal, plan.steps))
 
   for (const host of plan.retired) await host.disable()
   for (const step of steps) await writeFiles(context, directory, goal, step)
   // The first voters wait for all others.
-  const awaited = steps.filter((it) => isWhole || it.action !== 'install' || !it.node.isInitialVoter)
-  const { failures, hasChanged } = await new Roll(cluster, context, flags).run(awaited)
+  const awaited = plan.steps.filter((it) => isWhole || it.action !== 'install' || !it.node.isInitialVoter)
+  const { failures, hasChanged } = await new Roll(cluster, journal, context, flags).run(awaited)
   if (failures.length === 0) {
     const restarts = Object.entries(plan.restarts).filter(([host]) => !plan.steps.some((it) => it.node.host === host))
-    journal.update(isWhole ? { restarts: {}, isUnfinished: false, failure: null } : { restarts: Object.fromEntries(restarts) })
+    await journal.update(
+      isWhole ? { restarts: {}, updated: {}, isUnfinished: false, failure: null } : { restarts: Object.fromEntries(restarts) },
+    )
     return deleteUnusedArchives(directory, journal.state.undo)
   }
   const failure = failures.join(' ')
@@ -166,14 +168,14 @@ async function execute(deps: ApplyDeps, flags: ApplyFlags, goal: Goal, plan: Sur
   const hasRecorded = steps.some((it) => it.action === 'update' && appliedName in it.configFiles)
   if (stored !== null && !hasRecorded && !hasChanged && !before.isUnfinished) {
     restoreGoal(directory, withKeptEdits(flags, stored, plan.steps))
-    journal.update({ ...before, drained: journal.state.drained })
+    await journal.update({ ...before, drained: journal.state.drained })
     throw new CommandError(
       `${failure} The roll has stopped. Neither a node nor the cluster directory keeps the change, so it needs no rollback.`,
     )
   }
   if (undo === null || flags.rollback === true)
     throw new CommandError(`${failure} The roll has stopped. Run the command again to continue.`)
-  journal.update({ failure })
+  await journal.update({ failure })
   const remedy = `Try again with "${deploymentLine(flags, 'apply')}", or undo it with "${deploymentLine(flags, 'apply', '--rollback')}".`
   throw new CommandError(`${failure} The roll has stopped, and the cluster directory still holds the change. ${remedy}`)
 }

@@ -49,6 +49,7 @@ export function addApplyCommand(program: Command): void {
     .addOption(new Option('--keep-edits', 'copy settings that were edited on a host into the cluster directory').conflicts('discardEdits'))
     .option('--discard-edits', 'overwrite settings that were edited on a host')
     .option('--allow-downtime', 'restart a node although a topic or the quorum has too few replicas to work without it')
+    .option('--ignore-crashes', 'continue although a node that already has the change has crashed')
     .option('--all-at-once', 'restart the nodes together, without checking that it is safe; for a cluster that is down')
     .addOption(
       new Option('--timeout <duration>', 'time limit for each node to become safe to stop, and to be in sync again')

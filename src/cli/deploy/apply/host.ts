@@ -30,6 +30,8 @@ export interface NodeProcess {
   readonly settings: string | null
   /** False if the release was switched after the start. */
   readonly hasCurrentRelease: boolean
+  /** The ids of the broker processes that this one supervises, if any (`odradek.server.brokers`). */
+  readonly brokers?: readonly string[]
 }
 
 export interface ServiceState {
@@ -56,6 +58,8 @@ export interface HostState extends ServiceState {
   readonly release: Release | null
   /** The process may have logs to recover: the node was down before its start, or no run has started it. */
   readonly mayBeRecovering: boolean
+  /** The main process has failed since the boot, or since a run or an operator last started the service. */
+  readonly hasCrashed?: boolean
   readonly hasSystemd: boolean
   /** False with node.json, if the installation was interrupted. Repeat `install` then. */
   readonly hasUnit: boolean

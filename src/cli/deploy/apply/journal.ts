@@ -22,13 +22,15 @@ const journalSchema = v.object({
   restarts: v.record(v.string(), v.object({ processId: v.string(), requestedAt: v.number() })),
   /** The brokers that a run, and not an operator, has put into maintenance. */
   drained: v.array(v.number()),
+  /** The processes that an unfinished roll has started, by host. The main process is first. */
+  updated: v.optional(v.record(v.string(), v.array(v.string())), {}),
 })
 
 export type Undo = v.InferOutput<typeof undoSchema>
 export type JournalState = Readonly<v.InferOutput<typeof journalSchema>>
 
 export class Journal {
-  state: JournalState = { undo: null, isUnfinished: false, failure: null, restarts: {}, drained: [] }
+  state: JournalState = { undo: null, isUnfinished: false, failure: null, restarts: {}, drained: [], updated: {} }
   private readonly path: string
 
   constructor(directory: string) {
@@ -36,9 +38,10 @@ export class Journal {
     if (existsSync(this.path)) this.state = readJson(this.path, journalSchema, 'the journal of "odradek apply"')
   }
 
-  update(change: Partial<JournalState>): void {
+  update(change: Partial<JournalState>): Promise<void> {
     const state = { ...this.state, ...change }
     if (JSON.stringify(state) !== JSON.stringify(this.state)) replaceFile(this.path, `${JSON.stringify(state, null, 2)}\n`)
     this.state = state
+    return Promise.resolve()
   }
 }

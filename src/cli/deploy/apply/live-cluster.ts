@@ -1,8 +1,8 @@
 // The running cluster as "odradek apply" uses it. The checks are those of "node drain" and "node wait-in-sync".
 import { listFeatures } from '../../../admin/features.ts'
-import { type HealthState, isInMaintenance, isUp } from '../../../admin/health/cluster-state.ts'
-import { evaluateStop, isPermanentObstacle } from '../../../admin/health/evaluate.ts'
-import { readFreshHealthState, readHealthState } from '../../../admin/health/read-state.ts'
+import { furtherBrokers, type HealthState, isInMaintenance, isUp } from '../../../admin/health/cluster-state.ts'
+import { rollObstacles } from '../../../admin/health/evaluate.ts'
+import { readHealthState, readRollState, withHosts } from '../../../admin/health/read-state.ts'
 import type { RecordLoss } from '../../../admin/loss/record-loss.ts'
 import { countSettingLoss } from '../../../admin/loss/setting-loss.ts'
 import { endMaintenance, startMaintenance } from '../../../admin/maintenance.ts'
@@ -65,10 +65,10 @@ export class LiveCluster implements AppliedCluster {
   }
 
   async observe(): Promise<ClusterView> {
-    const state = await readFreshHealthState(this.client).catch(reasonOf)
+    const state = await readRollState(this.client).catch(reasonOf)
     if (typeof state === 'string') {
-      const obstacle = { message: `${state}.`, isPermanent: false }
-      return { controller: null, members: [], stopObstacles: () => [obstacle], syncProblem: () => Promise.resolve(state) }
+      const stopObstacles = (id: NodeId) => rollObstacles(`${state}.`, id)
+      return { controller: null, members: [], held: [], neededBrokers: () => [], stopObstacles, syncProblem: () => Promise.resolve(state) }
     }
     const { quorum, brokers, clusterId } = state
     if (clusterId !== this.clusterId)
@@ -76,13 +76,25 @@ export class LiveCluster implements AppliedCluster {
     return {
       controller: quorum.kind === 'unavailable' ? null : quorum.leader,
       members: [...brokers, ...(quorum.kind === 'kraft' ? quorum.voters : [])].map((it) => it.id),
-      stopObstacles: (id) => evaluateStop(state, id).reasons.map((it) => ({ message: it.message, isPermanent: isPermanentObstacle(it) })),
-      syncProblem: async (node) => this.joinProblem(node) ?? (await this.syncProblem(state, node).catch(reasonOf)),
+      held: brokers.filter((it) => it.inMaintenance).map((it) => it.id),
+      neededBrokers: (id) => furtherBrokers(state, id).flatMap((it) => (holdsReplicas(state, it.id) ? it.id : [])),
+      stopObstacles: (id) => rollObstacles(state, id),
+      syncProblem: async (node, count) => this.joinProblem(node) ?? (await this.hostProblem(state, node, count).catch(reasonOf)),
     }
   }
 
-  private async syncProblem(state: HealthState, { id, roles }: NodeDescription): Promise<string | null> {
+  private async hostProblem(state: HealthState, { id, roles }: NodeDescription, brokerCount: number): Promise<string | null> {
     if (roles.includes('broker') && !state.brokers.some((it) => it.id === id)) return 'it is not registered'
+    // A broker that a lower `odradek.server.brokers` leaves out stays registered, without replicas.
+    const further = furtherBrokers(state, id).filter((it) => isUp(it) || holdsReplicas(state, it.id))
+    for (const broker of [id, ...further.map((it) => it.id)]) {
+      const problem = await this.syncProblem(state, broker)
+      if (problem !== null) return broker === id ? problem : `broker ${broker}: ${problem}`
+    }
+    return further.length + 1 < brokerCount ? `only ${further.length + 1} of its ${brokerCount} brokers are up` : null
+  }
+
+  private syncProblem(state: HealthState, id: NodeId): Promise<string | null> {
     // A partition that waits for another broker says nothing about this one.
     const down = state.brokers.filter((it) => it.id !== id && !isUp(it))
     const partitions = state.partitions.filter((it) => it.leader !== NO_NODE || !down.some((other) => it.replicas.includes(other.id)))
@@ -105,29 +117,21 @@ export class LiveCluster implements AppliedCluster {
   }
 
   /** Uses maintenance, because a plain drain that is killed leaves the replicas in another order. */
-  async drain(id: NodeId): Promise<string | null> {
-    try {
-      const state = await readHealthState(this.client)
-      if (isInMaintenance(state, id) || planLeaderDrain(state, id).length === 0) return null
-      this.journal.update({ drained: [...new Set([...this.journal.state.drained, id])] })
+  drain(node: NodeId): Promise<string | null> {
+    return forEachBroker(this.client, node, async (state, id) => {
+      if (isInMaintenance(state, id) || planLeaderDrain(state, id).length === 0) return
+      await this.journal.update({ drained: [...new Set([...this.journal.state.drained, id])] })
       await startMaintenance(this.client, state, id)
-      return null
-    } catch (error) {
-      return reasonOf(error)
-    }
+    })
   }
 
-  async undrain(id: NodeId): Promise<string | null> {
+  undrain(node: NodeId): Promise<string | null> {
     const { cleanupClient: client, journal } = this
-    try {
-      const state = await readHealthState(client)
+    return forEachBroker(client, node, async (state, id) => {
       if (journal.state.drained.includes(id) && state.brokers.some((it) => it.id === id)) await endMaintenance(client, state, id)
       else if (!isInMaintenance(state, id)) await restoreLeaders(client, state, id)
-      journal.update({ drained: journal.state.drained.filter((it) => it !== id) })
-      return null
-    } catch (error) {
-      return reasonOf(error)
-    }
+      await journal.update({ drained: journal.state.drained.filter((it) => it !== id) })
+    })
   }
 
   async featureLevels(): Promise<Record<string, number>> {
@@ -151,6 +155,20 @@ export class LiveCluster implements AppliedCluster {
       after === null ? { name, operation: 'delete' } : { name, operation: 'set', value: after },
     )
     return countSettingLoss(this.client, { type: 'broker', name: String(id ?? ''), changes }, 'staticConfig')
+  }
+}
+
+function holdsReplicas({ partitions }: HealthState, id: NodeId): boolean {
+  return partitions.some((it) => it.replicas.includes(id))
+}
+
+async function forEachBroker(client: AdminClient, node: NodeId, change: (state: HealthState, id: NodeId) => Promise<void>) {
+  try {
+    const state = await withHosts(client, await readHealthState(client))
+    for (const id of [node, ...furtherBrokers(state, node).map((it) => it.id)]) await change(state, id)
+    return null
+  } catch (error) {
+    return reasonOf(error)
   }
 }
 

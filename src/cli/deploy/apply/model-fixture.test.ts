@@ -52,6 +52,9 @@ export class Machine {
   isLocked = false
   isMember = true
   isDrained = false
+  hasCrashed = false
+  /** The ids of its broker processes. */
+  brokers: string[] = []
 
   get config(): string {
     return this.files[configName] ?? ''
@@ -147,14 +150,26 @@ export class World {
     const isKnown = started.followsStop !== undefined || started.settings === it.config
     return {
       isEnabled,
-      process: { id, settings: isKnown ? started.settings : null, hasCurrentRelease: started.release?.digest === it.release?.digest },
+      process: {
+        id,
+        brokers: it.brokers,
+        settings: isKnown ? started.settings : null,
+        hasCurrentRelease: started.release?.digest === it.release?.digest,
+      },
     }
   }
 
   /** Without `followsStop`, the host has no record of the start, as after a reboot. */
   start(it: Machine, followsStop?: boolean): ServiceState {
+    it.hasCrashed = false
     it.started = { at: (this.now += 1), settings: it.config, release: it.release, ...(followsStop !== undefined && { followsStop }) }
     return this.service(it)
+  }
+
+  /** systemd starts the node again. */
+  crash(it: Machine): void {
+    this.start(it)
+    it.hasCrashed = true
   }
 
   private host(name: string): Host {
@@ -177,9 +192,11 @@ export class World {
           files: it.files,
           release: it.release,
           unconfirmed: unconfirmed(),
+          hasCrashed: it.hasCrashed || (it.has('crash') && this.now >= (it.started?.at ?? 0) + crashAfterMs),
           mayBeRecovering: it.started?.followsStop !== true,
         }),
       service: () => {
+        if (!it.isReachable) return Promise.reject(new HostError(name, 'unreachable', 'The session has ended.'))
         it.polls += 1
         this.now += it.pollMs
         return Promise.resolve(this.service(it))
@@ -225,7 +242,7 @@ export class World {
   private cluster(journal: Journal): AppliedCluster {
     const deadline = this.now + runMsMax
     const setDrained = (id: number, isDrained: boolean): null => {
-      journal.update({ drained: [...journal.state.drained.filter((it) => it !== id), ...(isDrained ? [id] : [])] })
+      void journal.update({ drained: [...journal.state.drained.filter((it) => it !== id), ...(isDrained ? [id] : [])] })
       this.node(id).isDrained = isDrained
       return null
     }
@@ -244,6 +261,11 @@ export class World {
         return Promise.resolve({
           controller: this.hasMajority() ? isInSync.indexOf(true) + 1 : null,
           members: this.machines.flatMap((it, at) => (it.isMember ? at + 1 : [])),
+          held: this.machines.flatMap((it, at) => (it.isDrained ? at + 1 : [])),
+          neededBrokers: (id) =>
+            this.node(id)
+              .brokers.slice(1)
+              .map((_, at) => id + 1000 * (at + 1)),
           stopObstacles: (id) => (isSafe[id - 1] === true ? [] : [{ message: 'No majority.', isPermanent: isInSync.every(Boolean) }]),
           syncProblem: ({ id }) => Promise.resolve(isInSync[id - 1] === true ? null : 'it is fenced'),
         })

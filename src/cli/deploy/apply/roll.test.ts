@@ -89,3 +89,95 @@ test('the model fails a run that does not end', async () => {
   const world = await installed()
   await assert.rejects(world.apply({ set: [`${faultKey}=hang`], timeout: Infinity }), /the run has not ended/)
 })
+
+const crashOfNode2 = /the last log line[^]*a process of node 2 has exited.*--ignore-crashes/
+const crashes = {
+  node: (world: World) => world.crash(world.node(2)),
+  'further broker': (world: World) => void (world.node(2).brokers = ['first', 'second again']),
+}
+
+/** Only node 2 has the change. */
+async function halfRolled(): Promise<World> {
+  const world = await installed()
+  world.node(2).brokers = ['first', 'second']
+  assert.equal(await world.apply({ ...change, host: ['h2'] }), 'ok', world.output)
+  return world
+}
+
+for (const [name, crash] of Object.entries(crashes)) {
+  test(`the crash of an updated ${name} fails the run, up to its last step`, async () => {
+    for (const [moment, restarts] of Object.entries({ 'drain 3': [2], 'restart 3': [2, 3], 'confirm 1': [2, 3, 1] })) {
+      const world = await installed(moment === 'drain 3' ? 5 : 3)
+      world.node(2).brokers = ['first', 'second']
+      world.onEvent = (event) => void (event === moment && crash(world))
+      assert.equal(await world.apply(change), 'failed')
+      assert.match(world.output, crashOfNode2)
+      assert.deepEqual([world.restarts, world.node(3).undo, world.node(3).isDrained], [restarts, null, false])
+      world.onEvent = () => {}
+      assert.equal(await world.apply(), moment === 'confirm 1' ? 'ok' : 'failed')
+    }
+  })
+
+  test(`the crash of an updated ${name} between two runs stops each run until it is ignored`, async () => {
+    const world = await halfRolled()
+    crash(world)
+    for (const flags of [{}, change]) {
+      assert.deepEqual([await world.apply(flags), world.restarts], ['failed', []])
+      assert.match(world.output, crashOfNode2)
+    }
+    assert.deepEqual([await world.apply({ ignoreCrashes: true }), world.restarts], ['ok', [3, 1]])
+  })
+}
+
+test('a crash stops the roll, wherever the run before it was killed', async () => {
+  for (const moment of ['restart 2', 'undrain 2', 'confirm 2']) {
+    const world = await installed()
+    world.onEvent = (event) => assert.notEqual(event, moment, 'killed')
+    await assert.rejects(world.apply(change), /killed/)
+    world.onEvent = () => {}
+    world.crash(world.node(2))
+    for (const flags of [{}, change]) assert.deepEqual([await world.apply(flags), world.restarts], ['failed', []], moment)
+  }
+})
+
+test('a rollback or a repair is not stopped by a crash, and reaches the crashed node first', async () => {
+  for (const flags of [{ rollback: true }, { set: [`${faultKey}=repaired`] }]) {
+    const world = await halfRolled()
+    await world.apply({ host: ['h3'] })
+    world.crash(world.node(3))
+    world.now += world.node(3).startMs
+    assert.deepEqual([await world.apply(flags), world.restarts.slice(0, 2)], ['ok', [3, 2]])
+  }
+})
+
+test('a reboot between two runs, or a crash after a finished roll, stops nothing', async () => {
+  const world = await halfRolled()
+  world.start(world.node(2))
+  assert.equal(await world.apply(), 'ok')
+  world.crash(world.node(2))
+  world.node(3).edit(faultKey, 'edited')
+  assert.deepEqual([await world.apply({ keepEdits: true }), world.restarts], ['ok', [3]])
+})
+
+test('the loss of an updated host stops the roll', async () => {
+  const world = await installed()
+  world.onEvent = (event) => void (event === 'restart 3' && (world.node(2).isReachable = false))
+  assert.deepEqual([await world.apply(change), world.restarts, world.node(3).undo], ['failed', [2, 3], null])
+  assert.match(world.output, /Node 2 has the change, and may have crashed/)
+})
+
+test('a node is reverted if a broker that started after the first one exits', async () => {
+  const world = await installed()
+  world.onEvent = (event) => void (event === 'undrain 2' && (world.node(2).brokers = ['first', 'second']))
+  whileSettling(world, () => (world.node(2).brokers = ['first']))
+  assert.equal(await world.apply(change), 'failed')
+  assert.match(world.output, /node 2 exited after its start. It has its previous release/)
+})
+
+test('fewer brokers are refused while the last one holds replicas', async () => {
+  const world = await installed()
+  world.node(2).brokers = ['first', 'second', 'third']
+  assert.equal(await world.apply({ set: ['odradek.server.brokers=3'] }), 'ok')
+  assert.deepEqual([await world.apply({ set: ['odradek.server.brokers=2'] }), world.events], ['failed', []])
+  assert.deepEqual(world.output.match(/node drain \d+/g), ['node drain 2002'])
+})

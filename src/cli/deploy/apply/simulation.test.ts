@@ -186,7 +186,7 @@ test('no node stops while another is down, and a recovering node is not restarte
 
 test('a node that fails during a drain prevents the stop', async () => {
   const world = await installed()
-  world.onEvent = (event) => void (event === 'drain 3' && (world.node(2).started = null))
+  world.onEvent = (event) => void (event === 'drain 3' && (world.node(2).startMs = Infinity))
   await fails(world, { restart: true }, /not safe to stop/)
   assert.deepEqual([world.restarts, world.node(3).isDrained], [[2], false])
 })

@@ -14,7 +14,7 @@ import type { AppliedCluster } from './live-cluster.ts'
 import { overrideWarnings } from './overrides.ts'
 import { hostEdits, needsRestart, planHost, planInstall, settingRefusals } from './plan.ts'
 import { requestRestarts } from './restart-requests.ts'
-import type { ClusterView, Step } from './roll.ts'
+import { brokerRefusals, type ClusterView, type Step } from './roll.ts'
 
 export interface Session {
   readonly host: Host
@@ -182,7 +182,7 @@ function certificateEdits({ node, files }: IntendedFolder, state: HostState): st
 
 function stepRefusals(flags: ApplyFlags, journal: JournalState, step: SurveyedStep, view: ClusterView | null): string[] {
   const { node, state, action, release, edits } = step
-  const found: string[] = []
+  const found = brokerRefusals(step, view)
   if (!state.hasSystemd) found.push("The host has no systemd. Copy the host's folder there, and run its install script.")
   if (edits.length > 0 && flags.keepEdits !== true && flags.discardEdits !== true)
     found.push(

@@ -1,7 +1,7 @@
 // The loop of "odradek kubernetes guard".
 import { rmSync, writeFileSync } from 'node:fs'
 import { isUp } from '../../../admin/health/cluster-state.ts'
-import { readFreshHealthState } from '../../../admin/health/read-state.ts'
+import { readRollState } from '../../../admin/health/read-state.ts'
 import { messageOf } from '../../../base/log-text.ts'
 import type { Millis } from '../../../base/units.ts'
 import type { Context } from '../../cluster/context.ts'
@@ -26,7 +26,7 @@ export async function runGuard(context: Context, name: string, { render, readyFi
   try {
     for (;;) {
       const { client } = session
-      const cluster = await readFreshHealthState(client).catch(messageOf)
+      const cluster = await readRollState(client).catch(messageOf)
       if (signal.aborted) return
       const { isDone, message } = await guard.reconcile(cluster).catch((error: unknown) => {
         if (!(error instanceof KubernetesError)) throw error

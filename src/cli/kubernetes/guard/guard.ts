@@ -6,6 +6,8 @@ import type { KubernetesApi, ObjectMeta } from '../api.ts'
 import { neededPods, planStep, type PodState } from './plan.ts'
 
 const renderAnnotation = 'odradek.io/render'
+/** Half the age at which the chart rejects the count (odradek.countMaxAgeSeconds). Each write makes Argo CD refresh. */
+const countRefreshSeconds = 30
 
 interface StatefulSet {
   readonly metadata: ObjectMeta & { readonly generation: number }
@@ -14,11 +16,12 @@ interface StatefulSet {
 }
 
 interface Pod {
-  readonly metadata: ObjectMeta & { readonly uid: string; readonly deletionTimestamp?: string }
+  readonly metadata: ObjectMeta & { readonly uid: string; readonly creationTimestamp: string; readonly deletionTimestamp?: string }
   readonly status: {
     readonly conditions?: readonly { readonly type: string; readonly status: string; readonly lastTransitionTime?: string }[]
     readonly containerStatuses?: readonly {
       readonly name: string
+      readonly restartCount: number
       readonly started?: boolean
       readonly state?: { readonly running?: object }
     }[]
@@ -27,7 +30,7 @@ interface Pod {
 
 interface StatusMap {
   readonly metadata: ObjectMeta
-  readonly data?: { readonly replicas?: string; readonly minReplicas?: string }
+  readonly data?: { readonly replicas?: string; readonly minReplicas?: string; readonly checkedAt?: string }
 }
 
 export interface GuardStatus {
@@ -110,7 +113,9 @@ export class Guard {
     }
     if (measured !== null) {
       const data = { replicas: String(replicas), minReplicas: String(measured), checkedAt: String(Math.floor(this.clock.wall() / 1000)) }
-      await this.api.patch(path, { data })
+      const isSame = recorded?.data?.replicas === data.replicas && recorded.data.minReplicas === data.minReplicas
+      const isRecent = Math.abs(Number(data.checkedAt) - Number(recorded?.data?.checkedAt)) < countRefreshSeconds
+      if (!isSame || !isRecent) await this.api.patch(path, { data })
     }
     return null
   }
@@ -119,7 +124,7 @@ export class Guard {
     const name = `${this.name}-${id}`
     const pod = pods.get(name)
     if (pod === undefined || pod.metadata.deletionTimestamp !== undefined)
-      return { id, name, phase: 'absent', isOutdated: false, unchangedMs: 0 }
+      return { id, name, phase: 'absent', isOutdated: false, createdAt: 0, restarts: 0, unchangedMs: 0 }
     const ready = pod.status.conditions?.find((it) => it.type === 'Ready')
     const key = [pod.metadata.uid, ready?.status, ready?.lastTransitionTime].join()
     const before = this.readiness.get(name)
@@ -130,13 +135,19 @@ export class Guard {
       name,
       phase: ready?.status === 'True' ? 'ready' : failingPhase(pod),
       isOutdated: pod.metadata.labels?.['controller-revision-hash'] !== set.status.updateRevision,
+      createdAt: Date.parse(pod.metadata.creationTimestamp),
+      restarts: containerOf(pod)?.restartCount ?? 0,
       unchangedMs: this.clock.mono() - since,
     }
   }
 }
 
-function failingPhase({ status }: Pod): PodState['phase'] {
-  const container = status.containerStatuses?.find((it) => it.name === 'odradek')
+function containerOf({ status }: Pod) {
+  return status.containerStatuses?.find((it) => it.name === 'odradek')
+}
+
+function failingPhase(pod: Pod): PodState['phase'] {
+  const container = containerOf(pod)
   if (container?.state?.running === undefined) return 'stopped'
   return container.started === true ? 'unready' : 'starting'
 }

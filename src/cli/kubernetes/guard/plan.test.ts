@@ -15,7 +15,15 @@ function plan(
   unchangedMs = minReadyMs,
 ): string {
   const step = planStep(
-    phases.map((phase, id) => ({ id, name: `pod-${id}`, phase, isOutdated: !updated.includes(id), unchangedMs })),
+    phases.map((phase, id) => ({
+      id,
+      name: `pod-${id}`,
+      phase,
+      isOutdated: !updated.includes(id),
+      createdAt: 0,
+      restarts: 0,
+      unchangedMs,
+    })),
     cluster,
   )
   return step.kind === 'done' ? 'done' : step.kind === 'wait' ? step.reason : `${step.kind} ${step.pods.map((it) => it.id).join()}`

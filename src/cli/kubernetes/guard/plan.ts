@@ -1,7 +1,7 @@
 // Decides which pods an update may replace now, and how many pods the cluster needs. See docs/decisions/0180-update-guard.md.
-import type { HealthState } from '../../../admin/health/cluster-state.ts'
-import { evaluateStop, isPermanentObstacle } from '../../../admin/health/evaluate.ts'
-import type { Millis, NodeId } from '../../../base/units.ts'
+import { furtherBrokers, type HealthState, isUp } from '../../../admin/health/cluster-state.ts'
+import { outOfSync, rollObstacles } from '../../../admin/health/evaluate.ts'
+import type { Millis, NodeId, Timestamp } from '../../../base/units.ts'
 
 /** The StatefulSet's minReadySeconds, which Kubernetes does not apply to evictions. */
 export const minReadyMs: Millis = 10_000
@@ -14,6 +14,10 @@ export interface PodState {
   /** `absent` is missing or terminating, `stopped` has no process, and `starting` has not passed its startup probe. */
   readonly phase: 'absent' | 'stopped' | 'starting' | 'unready' | 'ready'
   readonly isOutdated: boolean
+  /** In the API server's clock. */
+  readonly createdAt: Timestamp
+  /** How often the kubelet has restarted the node's container. */
+  readonly restarts: number
   /** Time since the pod's readiness changed. */
   readonly unchangedMs: Millis
 }
@@ -27,18 +31,44 @@ export type Step =
 /** `pods` has one entry for each ordinal, in order. `cluster` is the cluster's state, or the reason why it is unknown. */
 export function planStep(pods: readonly PodState[], cluster: HealthState | string): Step {
   const failing = pods.filter((it) => it.phase !== 'ready')
-  if (failing.length > 0) return planRepair(pods, failing, cluster)
+  const crash = crashPause(pods)
+  if (failing.length > 0) return planRepair(pods, failing, cluster, crash)
   const next = pods.findLast((it) => it.isOutdated)
   if (next === undefined) return { kind: 'done' }
+  if (crash !== null) return crash
   if (pods.some((it) => it.unchangedMs < minReadyMs)) return wait(`Waiting until all pods have been ready for ${minReadyMs / 1000} s.`)
-  return refusal(next, pods, cluster) ?? { kind: 'evict', pods: [next] }
+  return syncPause(pods, cluster) ?? refusal(next, pods, cluster) ?? { kind: 'evict', pods: [next] }
+}
+
+/** The pods that an unfinished update has created. In a rollback, pods that never left the revision are older than the outdated ones. */
+function replacedPods(pods: readonly PodState[]): readonly PodState[] {
+  const outdated = pods.filter((it) => it.isOutdated)
+  return outdated.length === 0 ? [] : pods.filter((pod) => !pod.isOutdated && outdated.every((it) => it.createdAt <= pod.createdAt))
+}
+
+function crashPause(pods: readonly PodState[]): Step | null {
+  const name = replacedPods(pods).find((it) => it.restarts > 0)?.name
+  if (name === undefined) return null
+  return wait(
+    `The update is paused, because ${name} has restarted with it. "kubectl logs --previous ${name}" shows why. ` +
+      `Correct the update or roll it back. If it is not the cause, continue with "kubectl delete pod ${name}".`,
+  )
+}
+
+/** A pod's readiness covers only its first broker. */
+function syncPause(pods: readonly PodState[], cluster: HealthState | string): Step | null {
+  if (typeof cluster === 'string') return null
+  const behind = replacedPods(pods)
+    .flatMap((it) => furtherBrokers(cluster, it.id))
+    .find((broker) => cluster.partitions.some((it) => (isUp(broker) ? outOfSync(it) : it.replicas).includes(broker.id)))
+  return behind === undefined ? null : wait(`Waiting for broker ${behind.id} of an updated pod to be in sync.`)
 }
 
 /** Failing pods get the change first, because it may be their repair. */
-function planRepair(pods: readonly PodState[], failing: readonly PodState[], cluster: HealthState | string): Step {
+function planRepair(pods: readonly PodState[], failing: readonly PodState[], cluster: HealthState | string, crash: Step | null): Step {
   const outdated = failing.filter((it) => it.isOutdated && it.phase !== 'absent')
   // An absent pod returns on the new revision, unless a quota or an admission policy refuses that revision.
-  const mayBeBadUpdate = outdated.length < failing.length
+  const mayBeBadUpdate = outdated.length < failing.length || crash !== null
   // A starting pod serves no clients, but it may be a vote that the quorum needs.
   const hasNoQuorum = failing.length === pods.length && (typeof cluster === 'string' || cluster.quorum.kind === 'unavailable')
   const down = outdated.filter((it) =>
@@ -50,15 +80,14 @@ function planRepair(pods: readonly PodState[], failing: readonly PodState[], clu
   // The choice does not depend on the cluster's state, so two guards choose the same pod.
   const next = outdated.at(-1)
   if (next === undefined || mayBeBadUpdate)
-    return wait(`Waiting for ${failing.map((it) => it.name).join(', ')} to become ready. "kubectl logs" shows why a pod is not.`)
+    return crash ?? wait(`Waiting for ${failing.map((it) => it.name).join(', ')} to become ready. "kubectl logs" shows why a pod is not.`)
   return refusal(next, pods, cluster) ?? { kind: 'delete', pods: [next] }
 }
 
 function refusal(pod: PodState, pods: readonly PodState[], cluster: HealthState | string): Step | null {
   // Waiting creates no spare for a single node, a single voter or a single replica.
   if (pods.length === 1) return null
-  const reason =
-    typeof cluster === 'string' ? cluster : evaluateStop(cluster, pod.id).reasons.find((it) => !isPermanentObstacle(it))?.message
+  const reason = rollObstacles(cluster, pod.id).find((it) => !it.isPermanent)?.message
   if (reason === undefined) return null
   return wait(`${pod.name} is not safe to stop. ${reason} To update it anyway, run "kubectl delete pod ${pod.name}".`)
 }
@@ -71,5 +100,5 @@ function wait(reason: string): Step {
 export function neededPods(cluster: HealthState | string, podCount: number): number | null {
   if (typeof cluster === 'string' || cluster.quorum.kind !== 'kraft') return null
   const ids = new Set([...cluster.quorum.voters.map((it) => it.id), ...cluster.partitions.flatMap((it) => it.replicas)])
-  return Math.max(0, ...[...ids].filter((id) => id < podCount)) + 1
+  return Math.max(0, ...[...ids].flatMap((id) => [id, cluster.hosts?.get(id) ?? id]).filter((id) => id < podCount)) + 1
 }

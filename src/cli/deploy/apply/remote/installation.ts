@@ -14,7 +14,7 @@ import type { Archive, Change, CommandResult, Host, HostFiles, HostState, Releas
 import { decode, encode, type Step } from '../session-protocol.ts'
 import { addedDirectories, directoryProblems, formatDirectories, logDirectories } from './added-directories.ts'
 import { findJournaled } from './journaled-directories.ts'
-import { mainProcess } from './main-process.ts'
+import { brokerProcesses, hasCrashed, mainProcess } from './main-process.ts'
 import { Releases } from './releases.ts'
 import { startCommand } from './start-command.ts'
 
@@ -65,6 +65,7 @@ export class Installation implements Steps {
       files: this.files(),
       release: this.release(),
       mayBeRecovering: record?.id !== service.process?.id || record?.followsStop !== true,
+      hasCrashed: hasSystemd(this.root) && hasCrashed(),
       hasSystemd: hasSystemd(this.root),
       hasUnit: this.unit() !== null,
       startCommand: startCommand(this.root, upgradedUnit(this.unit() ?? '', null, join(link, programPath)), link),
@@ -75,9 +76,10 @@ export class Installation implements Steps {
   service(): ServiceState {
     const started = this.started()
     const hasCurrentRelease = started?.target === this.releases.current()
+    const brokers = started === null ? [] : brokerProcesses(started.id)
     const enabled = this.run(['systemctl', 'is-enabled', 'odradek'])
     return {
-      process: started && { id: started.id, settings: started.settings ?? null, hasCurrentRelease },
+      process: started && { id: started.id, settings: started.settings ?? null, hasCurrentRelease, ...(brokers.length > 0 && { brokers }) },
       // "enable --runtime" lasts only until the next boot.
       isEnabled: enabled.status === 0 && enabled.stdout.trim() !== 'enabled-runtime',
     }
