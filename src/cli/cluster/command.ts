@@ -11,6 +11,8 @@ export interface ClusterFlags {
   /** Undefined unless the option or its variable is set. */
   readonly bootstrapServer?: readonly Endpoint[]
   readonly commandConfig?: string
+  /** Hosts, separated by commas. */
+  readonly ssh?: string
   readonly output: string
   readonly timeout: Millis
   readonly yes?: boolean
@@ -43,6 +45,7 @@ export function clusterCommand(parent: Command, name: string, description: strin
       .env('ODRADEK_BOOTSTRAP_SERVER')
       .argParser(parseEndpoints),
     new Option('--command-config <file>', 'client properties file with TLS and SASL settings').env('ODRADEK_COMMAND_CONFIG'),
+    new Option('--ssh <host,…>', 'connect from these hosts over ssh; without --command-config, log in as their node').env('ODRADEK_SSH'),
     outputOption(formats),
     new Option('--timeout <duration>', 'time limit of each request, with its retries')
       .argParser(parseDuration)
@@ -83,7 +86,7 @@ export function withOptionalDirectory(command: Command): Command {
 
 function maybeUseClientConfig(command: Command): void {
   const directory: unknown = command.getOptionValue('cluster')
-  if (typeof directory === 'string' && command.getOptionValueSource('commandConfig') !== 'cli')
+  if (typeof directory === 'string' && !command.getOptionValue('ssh') && command.getOptionValueSource('commandConfig') !== 'cli')
     command.setOptionValue('commandConfig', join(directory, 'admin', 'client.properties'))
 }
 
@@ -126,8 +129,8 @@ export function withSharedOptionsLast(args: readonly string[]): string[] {
   let count = 0
   for (;;) {
     const word = args[count] ?? ''
-    if (/^(?:-[bo]|--(?:bootstrap-server|command-config|output|timeout))$/.test(word)) count += 2
-    else if (/^(?:-[bo].|--(?:bootstrap-server|command-config|output|timeout)=)/.test(word)) count += 1
+    if (/^(?:-[bo]|--(?:bootstrap-server|command-config|ssh|output|timeout))$/.test(word)) count += 2
+    else if (/^(?:-[bo].|--(?:bootstrap-server|command-config|ssh|output|timeout)=)/.test(word)) count += 1
     else break
   }
   const rest = args.slice(count)

@@ -2,6 +2,7 @@ import { addressOf } from '../../base/address.ts'
 import { AdminClient, type AdminClientOptions } from '../../network/client/admin-client.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
 import { jsonText } from '../../base/json.ts'
+import type { OutgoingNetwork } from '../../base/ports.ts'
 import { shellQuoted } from '../../base/shell-quoted.ts'
 import type { Millis } from '../../base/units.ts'
 import type { ConfigLayer } from '../../config/primitives.ts'
@@ -25,7 +26,7 @@ export function usageError(message: string): CommandError {
   return new CommandError(message, exitCodes.usage)
 }
 
-type Connection = Pick<AdminClientOptions, 'bootstrap' | 'security'>
+export type Connection = Pick<AdminClientOptions, 'bootstrap' | 'security'> & { readonly network?: OutgoingNetwork }
 
 /** Without a terminal, progress takes one line per interval. */
 const progressIntervalMs: Millis = 5_000
@@ -43,9 +44,8 @@ export class Context {
   readonly schemaRegistryOptions: () => ConfigLayer
   private readonly ports = clientPorts()
   private readonly connection: Connection
-  private readonly clients: AdminClient[] = []
-  private showsProgress = false
-  private nextProgressAt: Millis = 0
+  private readonly clients: (AdminClient | Context)[] = []
+  private progressLine = { isShown: false, nextAt: 0 }
 
   constructor(
     terminal: Terminal,
@@ -65,12 +65,21 @@ export class Context {
   /** Another client, which `signal` does not cancel: for cleaning up after an interrupt. It is closed when the command ends. */
   newClient(options?: Partial<AdminClientOptions>): AdminClient {
     const onClusterChanged = (message: string): void => this.note(message)
+    const { network = this.ports.network, ...connection } = this.connection
     const client =
       options === undefined
         ? this.client.fork()
-        : new AdminClient(this.ports, { ...this.connection, timeoutMs: this.flags.timeout, onClusterChanged, ...options })
+        : new AdminClient({ ...this.ports, network }, { ...connection, timeoutMs: this.flags.timeout, onClusterChanged, ...options })
     this.clients.push(client)
     return client
+  }
+
+  /** The same command with another way to the cluster. It is closed when the command ends. */
+  withConnection(connection: Connection, timeout = this.flags.timeout): Context {
+    const context = new Context(this.terminal, { ...this.flags, timeout }, connection, this.signal, this.schemaRegistryOptions)
+    context.progressLine = this.progressLine
+    this.clients.push(context)
+    return context
   }
 
   /** Whether `--command-config` names a schema registry, whose ids may differ from those of the cluster's own. */
@@ -85,12 +94,13 @@ export class Context {
 
   /** A command to advise, with the options that lead to the same cluster. */
   commandLine(command: string, ...args: readonly (string | number)[]): string {
-    const { bootstrapServer, commandConfig } = this.flags
+    const { bootstrapServer, commandConfig, ssh } = this.flags
     const addresses = bootstrapServer?.map(addressOf).join()
     const words = [
       ...args.map(String),
       ...(addresses ? ['-b', addresses] : []),
       ...(commandConfig ? ['--command-config', commandConfig] : []),
+      ...(ssh ? ['--ssh', ssh] : []),
     ]
     return ['odradek', command, ...words.map((it) => shellQuoted(it))].join(' ')
   }
@@ -128,9 +138,9 @@ export class Context {
     const { stderr, env } = this.terminal
     if (stderr.isTTY === true && env['TERM'] !== 'dumb') {
       stderr.write(clearLine + escapeText(line).slice(0, (stderr.columns || 80) - 1))
-      this.showsProgress = true
-    } else if (this.ports.clock.mono() >= this.nextProgressAt) {
-      this.nextProgressAt = this.ports.clock.mono() + progressIntervalMs
+      this.progressLine.isShown = true
+    } else if (this.ports.clock.mono() >= this.progressLine.nextAt) {
+      this.progressLine.nextAt = this.ports.clock.mono() + progressIntervalMs
       this.note(line)
     }
   }
@@ -167,7 +177,7 @@ export class Context {
   }
 
   private clearProgress(): void {
-    if (this.showsProgress) this.terminal.stderr.write(clearLine)
-    this.showsProgress = false
+    if (this.progressLine.isShown) this.terminal.stderr.write(clearLine)
+    this.progressLine.isShown = false
   }
 }

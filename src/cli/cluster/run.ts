@@ -32,7 +32,9 @@ export async function runCommand(
   let status: number
   try {
     const context = await openContext(terminal, flags, abort.signal, warn)
-    status = (await work(context).finally(() => context.close())) ?? exitCodes.ok
+    const { ssh } = flags
+    const running = ssh ? import('../deploy/relay.ts').then((it) => it.throughSsh(context, ssh.split(','), work)) : work(context)
+    status = (await running.finally(() => context.close())) ?? exitCodes.ok
     await new Promise((resolve) => terminal.stdout.write('', resolve))
   } catch (error) {
     if (!hasCode(error, 'CANCELLED')) return fail(error instanceof StartProblem ? error.lines : [messageOf(error, flags)], statusOf(error))

@@ -203,15 +203,13 @@ test('an upgrade keeps a unit that was edited', linux, async (t) => {
   assert.match(read(unitPath), /LimitNOFILE=7/)
 })
 
-test('checks, commands and installations get private copies of their files', linux, async (t) => {
+test('checks and installations get private copies of their files', linux, async (t) => {
   const { connect, archive, tool, write, path } = machine(t)
   const host = await connect()
   write('etc/default/odradek', 'SITE="a b"\n')
   tool('npm odradek', 'echo "$SITE" "$(cat "$(cut -d= -f2 "$3")")"; exit 1')
   const files = { ...settings('key=/etc/odradek/node.pem\n'), 'node.pem': 'new' }
   assert.deepEqual(await host.check({ release: null, files }), ['"odradek config check" failed: a b new'])
-  tool('npm odradek', 'echo "$1"; cat "$ODRADEK_COMMAND_CONFIG" -')
-  assert.equal((await host.odradek(['$a'], { commandConfig: 'b', input: 'c' })).stdout, '$a\nbc')
   await host.install({ install: 'true' }, await archive('# 1'))
   await assert.rejects(host.install({ install: 'echo "$@"; exit 70' }, await archive('# 2')), /--user kafka/)
   assert.equal(readlinkSync(path('opt/odradek/current')), 'odradek-1')

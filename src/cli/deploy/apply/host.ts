@@ -1,6 +1,7 @@
 // One host of a cluster, as "odradek apply" and "odradek recover" see it. Each step is durable and can be repeated.
 //
 // A change that needs a restart has these steps: stage, check, switchTo, restart, and then confirm or revert.
+import type { Duplex } from 'node:stream'
 
 /** Text by file name, for the files of /etc/odradek. */
 export type HostFiles = Readonly<Record<string, string>>
@@ -52,7 +53,7 @@ export interface StartCommand {
 }
 
 export interface HostState extends ServiceState {
-  /** The *.properties, *.pem and *.json files, with their secrets. A host without node.json is not installed. */
+  /** The *.properties, *.pem and *.json files, with their secrets, but see `inspect`. A host without node.json is not installed. */
   readonly files: HostFiles
   /** The release of the next start. Null if there is none, or if npm installed the program. */
   readonly release: Release | null
@@ -81,11 +82,25 @@ export interface CommandResult {
   readonly stderr: string
 }
 
-/** Holds the host's lock until it is closed. Every method but `close` rejects with a HostError. */
-export interface Host {
+export interface DialTarget {
+  readonly host: string
+  readonly port: number
+  /** The host adds TLS with its node's present certificate, and expects this name in the server's. */
+  readonly certifiedHost?: string
+}
+
+/** Opens connections from a host, also during a step and after an interrupt. */
+export interface Relay {
   readonly name: string
-  /** Changes nothing but a cache in /run. */
-  inspect(): Promise<HostState>
+  isOpen(): boolean
+  /** The stream has the events of a socket. It fails with a NetworkError if the session is lost. */
+  dial(target: DialTarget): Duplex
+}
+
+/** Holds the host's lock until it is closed. Every step rejects with a HostError. */
+export interface Host extends Relay {
+  /** Changes nothing but a cache in /run. The *.pem files pass through `withoutKey`, unless `withKeys` is set. */
+  inspect(options?: { readonly withKeys: boolean }): Promise<HostState>
   /** Cheap enough to poll. After `restart`, a missing process or another id means that the node has exited. */
   service(): Promise<ServiceState>
   /** Unpacks the release beside the current one, unless the host has it. Rejects if it does not run there. */
@@ -113,8 +128,6 @@ export interface Host {
   enable(): Promise<void>
   /** Stops the node, and keeps it from starting at boot. The data stays. */
   disable(): Promise<void>
-  /** Runs the host's odradek as root. `commandConfig` is the text of its client file, which can name /etc/odradek/node.pem. */
-  odradek(words: readonly string[], options?: { readonly commandConfig?: string; readonly input?: string }): Promise<CommandResult>
   /** Packs one of the host's releases. */
   fetchRelease(release: Release): Promise<Archive>
   close(): Promise<void>

@@ -233,7 +233,8 @@ export class World {
       logTail: () => Promise.resolve('the last log line'),
       enable: () => this.change(`enable ${id}`, () => void (it.isEnabled = true)),
       disable: () => this.change(`disable ${id}`, () => void (it.started = null)),
-      odradek: () => assert.fail(),
+      isOpen: () => true,
+      dial: () => assert.fail(),
       fetchRelease: () => assert.fail(),
       close: () => Promise.resolve(),
     }

@@ -4,6 +4,7 @@ import type { NodeDescription } from '../description.ts'
 import { configName, controllerListKey } from '../host-folder.ts'
 import { appliedName } from '../installed-settings.ts'
 import { diffSettings, mergeSettings, type SettingChange, settingsOf, valuesAfter, withSettings } from '../merge-settings.ts'
+import { withoutKey } from '../without-key.ts'
 import type { HostFiles, HostState, Release } from './host.ts'
 
 export interface Target {
@@ -68,7 +69,9 @@ export function planHost(target: Target, state: HostState): HostPlan {
   const applied = files[appliedName] ?? target.initialConfig
   const isRecorded = inFile.length + diffSettings(applied, config).length === 0
   const release = target.release?.digest === state.release?.digest ? null : target.release
-  const tlsFiles = Object.fromEntries(Object.entries(target.tlsFiles).filter(([name, content]) => files[name] !== content))
+  const tlsFiles = Object.fromEntries(
+    Object.entries(target.tlsFiles).filter(([name, content]) => withoutKey(files[name] ?? '') !== withoutKey(content)),
+  )
   const actionOf = (): Action => {
     if (process === null) return 'start'
     const isOutdated = process.settings === null || !process.hasCurrentRelease || process.id === target.outdatedProcess

@@ -1,5 +1,6 @@
-// The messages of an ssh session: one line for each request and response. An empty line is the client's heartbeat.
-import type { Host, HostErrorKind } from './host.ts'
+// The messages of an ssh session: one line for each request, response and event of a relayed connection. An empty line is the client's heartbeat.
+import { isIP } from 'node:net'
+import type { DialTarget, Host, HostErrorKind, Relay } from './host.ts'
 
 /** Precedes each response, because a login shell can print anything. */
 export const responseMarker = 'odradek-response:'
@@ -7,15 +8,28 @@ export const heartbeatMs = 5_000
 /** A host releases its lock after this time without a byte from the client. */
 export const silenceMsMax = 120_000
 
-export type Step = Exclude<keyof Host, 'name' | 'close'>
+export type Step = Exclude<keyof Host, keyof Relay | 'close'>
 
 export type Request =
-  | { readonly step: 'lock'; readonly values: readonly [root: string, holder: string] }
-  | { readonly step: Step; readonly values: readonly unknown[] }
+  | { readonly step: 'lock'; readonly values: readonly [root: string, holder: string | null] }
+  | { readonly step: Step | 'listeners'; readonly values: readonly unknown[] }
 
 export interface Response {
   readonly value?: unknown
   readonly error?: { readonly kind: HostErrorKind; readonly message: string }
+}
+
+/** The client numbers its connections. Their events overtake the steps. */
+export type RelayEvent = { readonly connection: number } & (
+  | { readonly event: 'dial'; readonly root: string; readonly target: DialTarget }
+  | { readonly event: 'connect' | 'secureConnect' | 'close' }
+  | { readonly event: 'data'; readonly bytes: Buffer }
+  | { readonly event: 'error'; readonly code: string | undefined; readonly message: string }
+)
+
+/** Options of `tls.connect`. SNI does not allow IP addresses. */
+export function serverNameOf(host: string): { host: string; servername?: string } {
+  return isIP(host) === 0 ? { host, servername: host } : { host }
 }
 
 /** No file name contains a slash, so no other object has this key. */

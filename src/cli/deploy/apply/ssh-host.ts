@@ -5,17 +5,21 @@ import { setMaxListeners } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { createInterface } from 'node:readline'
+import { Duplex } from 'node:stream'
+import { NetworkError } from '../../../base/ports.ts'
 import { shellQuoted } from '../../../base/shell-quoted.ts'
-import { type Change, type Connect, type Host, HostError } from './host.ts'
-import { decode, encode, heartbeatMs, type Request, type Response, responseMarker, type Step } from './session-protocol.ts'
+import { type Change, type Connect, type DialTarget, type Host, HostError } from './host.ts'
+import { decode, encode, heartbeatMs, type RelayEvent, type Request, type Response, responseMarker, type Step } from './session-protocol.ts'
 
 export interface SshOptions {
   readonly user?: string | undefined
   /** Values of `ssh -o`. They override the defaults. */
   readonly options?: readonly string[] | undefined
   readonly env?: Readonly<Record<string, string | undefined>> | undefined
-  /** Closes the sessions, so that an interrupted command does not wait for a slow step. */
+  /** Fails the steps, so that an interrupted command does not wait for a slow one. Connections remain, for its cleanup. */
   readonly signal?: AbortSignal
+  /** Takes no lock, and allows only the steps that change nothing. */
+  readonly readOnly?: boolean | undefined
   /** The directory that holds the host's etc/, opt/ and run/. */
   readonly root?: string
 }
@@ -25,6 +29,8 @@ const stepMsMax = 300_000
 /** For steps that transfer a release or stop the node. It exceeds the unit's TimeoutStopSec. */
 const longStepMsMax = 1_200_000
 const closeMsMax = 5_000
+/** The sshd of a jump host drops connections while ten others are logging in (MaxStartups). */
+const parallelLoginsMax = 8
 const stderrCharsMax = 4_096
 const stderrLinesShown = 3
 
@@ -46,7 +52,8 @@ if (parseInt(process.versions.node) < 20) {
 const lines = require("readline").createInterface({ input: process.stdin })
 lines.once("line", (line) => {
   lines.close()
-  setImmediate(new Function("require", Buffer.from(line, "base64").toString()), require)
+  const text = Buffer.from(line, "base64").toString()
+  setImmediate(new Function("require", "programText", text), require, text)
 })
 console.log("${responseMarker}{}")`
 
@@ -58,20 +65,39 @@ cd /
 exec "$@" "$node" -e '${loader}'
 }`
 
+const logins = new Set<Promise<unknown>>()
+
 export function sshConnector(options: SshOptions): Connect {
-  return async (name) => {
-    options.signal?.throwIfAborted()
-    const program = remoteProgram()
-    const session = new Session(name, options)
-    try {
-      await session.exchange('login', loginScript, loginMsMax)
-      await session.exchange('login', program, loginMsMax)
-      await session.request({ step: 'lock', values: [options.root ?? '/', `process ${process.pid} on ${hostname()}`] }, loginMsMax)
-      return hostOf(name, session)
-    } catch (error) {
-      await session.close()
-      throw error
-    }
+  return async (name) => hostOf(name, await logIn(name, options))
+}
+
+/** A session without the lock. `config` has the node's listeners. */
+export async function sshRelay(name: string, options: SshOptions): Promise<Host & { readonly config: string }> {
+  const session = await logIn(name, { ...options, readOnly: true })
+  try {
+    return { ...hostOf(name, session), config: String(await session.request({ step: 'listeners', values: [] }, loginMsMax)) }
+  } catch (error) {
+    await session.close()
+    throw error
+  }
+}
+
+async function logIn(name: string, options: SshOptions): Promise<Session> {
+  while (logins.size >= parallelLoginsMax) await Promise.race(logins).catch(() => {})
+  options.signal?.throwIfAborted()
+  const program = remoteProgram()
+  const session = new Session(name, options)
+  const login: Promise<unknown> = session.exchange('login', loginScript, loginMsMax).finally(() => logins.delete(login))
+  logins.add(login)
+  try {
+    await login
+    await session.exchange('login', program, loginMsMax)
+    const holder = options.readOnly === true ? null : `process ${process.pid} on ${hostname()}`
+    await session.request({ step: 'lock', values: [options.root ?? '/', holder] }, loginMsMax)
+    return session
+  } catch (error) {
+    await session.close()
+    throw error
   }
 }
 
@@ -91,6 +117,8 @@ function hostOf(name: string, session: Session): Host {
   })
   return {
     name,
+    isOpen: () => session.isOpen,
+    dial: (target) => session.dial(target),
     inspect: remote('inspect'),
     service: remote('service'),
     stage: remote('stage', longStepMsMax),
@@ -104,23 +132,31 @@ function hostOf(name: string, session: Session): Host {
     logTail: remote('logTail'),
     enable: remote('enable'),
     disable: remote('disable', longStepMsMax),
-    odradek: remote('odradek'),
     fetchRelease: remote('fetchRelease', longStepMsMax),
     close: () => session.close(),
   }
 }
 
+/** The steps that still run after an interrupt, with a short time limit. */
+const cleanupSteps: ReadonlySet<Request['step']> = new Set(['service'])
+const interrupted = 'The command was interrupted.'
+
 class Session {
+  private readonly root: string
   private readonly host: string
   private readonly ssh: ChildProcessWithoutNullStreams
   private readonly closed: Promise<unknown>
   /** The host responds in the order of the requests. */
   private readonly waiting: ((response: Response) => void)[] = []
+  private readonly connections = new Map<number, Duplex>()
+  private connectionCount = 0
+  private isInterrupted = false
   private failure: Response | null = null
   private heartbeat: NodeJS.Timeout | undefined
   private stderr = ''
 
-  constructor(host: string, { user, options = [], env, signal }: SshOptions) {
+  constructor(host: string, { user, options = [], env, signal, root = '/' }: SshOptions) {
+    this.root = root
     this.host = host
     const words = [...[...options, ...defaultOptions].flatMap((it) => ['-o', it]), ...(user === undefined ? [] : ['-l', user])]
     // Ctrl-C must leave the session to the command. An ssh that may ask questions needs the terminal, though.
@@ -129,7 +165,7 @@ class Session {
     this.closed = new Promise((resolve) => this.ssh.once('exit', resolve).once('close', resolve))
     if (signal !== undefined) {
       setMaxListeners(0, signal)
-      signal.addEventListener('abort', () => void this.close(), { once: true })
+      signal.addEventListener('abort', () => this.onInterrupt(), { once: true })
     }
     this.ssh.stdin.on('error', () => {})
     this.ssh.stderr.setEncoding('utf8').on('data', (text: string) => (this.stderr = (this.stderr + text).slice(-stderrCharsMax)))
@@ -140,9 +176,33 @@ class Session {
     this.ssh.on('exit', () => setTimeout(() => this.fail(this.exitProblem()), closeMsMax).unref())
   }
 
+  get isOpen(): boolean {
+    return this.failure === null
+  }
+
+  dial(target: DialTarget): Duplex {
+    const connection = this.connectionCount++
+    // The host recognises an event by its first key.
+    const send = (event: RelayEvent): void => void this.ssh.stdin.write(`${encode(event)}\n`)
+    const stream = new Duplex({
+      allowHalfOpen: false,
+      read: () => {},
+      write: (bytes: Buffer, _encoding, done) => {
+        send({ connection, event: 'data', bytes })
+        done()
+      },
+    })
+    stream.on('close', () => this.connections.delete(connection) && send({ connection, event: 'close' }))
+    this.connections.set(connection, stream)
+    if (this.isOpen) send({ connection, event: 'dial', root: this.root, target })
+    else this.failConnections()
+    return stream
+  }
+
   request(request: Request, limitMs: number): Promise<unknown> {
     if (this.failure === null) this.heartbeat ??= setInterval(() => this.ssh.stdin.write('\n'), heartbeatMs).unref()
-    return this.exchange(request.step, encode(request), limitMs)
+    if (this.isInterrupted && !cleanupSteps.has(request.step)) return Promise.reject(new HostError(this.host, 'unreachable', interrupted))
+    return this.exchange(request.step, encode(request), this.isInterrupted ? closeMsMax : limitMs)
   }
 
   async exchange(step: string, text: string, limitMs: number): Promise<unknown> {
@@ -168,11 +228,31 @@ class Session {
     end()
   }
 
+  private onInterrupt(): void {
+    if (this.heartbeat === undefined) return void this.close()
+    this.isInterrupted = true
+    for (const resolve of this.waiting) resolve({ error: { kind: 'unreachable', message: interrupted } })
+  }
+
+  private onRelayEvent(message: RelayEvent): void {
+    const stream = this.connections.get(message.connection)
+    if (stream === undefined || stream.destroyed) return
+    if (message.event === 'data') stream.push(message.bytes)
+    else if (message.event === 'close') stream.push(null)
+    else if (message.event === 'error') stream.destroy(Object.assign(new Error(message.message), { code: message.code }))
+    else stream.emit(message.event)
+  }
+
+  private failConnections(): void {
+    for (const it of this.connections.values()) it.destroy(new NetworkError('EHOSTUNREACH', `the ssh session to ${this.host} has ended`))
+  }
+
   private onLine(line: string): void {
     const at = line.indexOf(responseMarker)
     if (at === -1) return
     try {
-      const response = decode(line.slice(at + responseMarker.length)) as Response
+      const response = decode(line.slice(at + responseMarker.length)) as Response | RelayEvent
+      if ('connection' in response) return queueMicrotask(() => this.onRelayEvent(response))
       this.stderr = ''
       this.waiting.shift()?.(response)
     } catch {
@@ -187,6 +267,7 @@ class Session {
     this.ssh.kill('SIGKILL')
     for (const stream of this.ssh.stdio) stream?.destroy()
     for (const resolve of this.waiting.splice(0)) resolve(this.failure)
+    this.failConnections()
   }
 
   private exitProblem(): string {

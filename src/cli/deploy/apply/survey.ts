@@ -6,6 +6,7 @@ import { manifestName, tlsFileNames } from '../host-folder.ts'
 import { adoptEdits, type IntendedFolder, type Intent } from '../intended-folders.ts'
 import { type SettingChange, valuesAfter, withSettings } from '../merge-settings.ts'
 import { replacementProblem } from '../revisions.ts'
+import { withoutKey } from '../without-key.ts'
 import type { ApplyFlags } from './command.ts'
 import { type Goal, previousArchivePath } from './goal.ts'
 import type { Host, HostState } from './host.ts'
@@ -173,7 +174,7 @@ function folderProblem({ node, files }: IntendedFolder, state: HostState): strin
 function certificateEdits({ node, files }: IntendedFolder, state: HostState): string[] {
   if (manifestIn(files, node)?.writtenAt !== manifestIn(state.files, node)?.writtenAt) return []
   return tlsFileNames
-    .filter((it) => it in files && it in state.files && String(files[it]) !== state.files[it])
+    .filter((it) => it in files && it in state.files && withoutKey(String(files[it])) !== withoutKey(state.files[it] ?? ''))
     .map(
       (it) =>
         `${node.host}: ${it} was edited on the host or in its folder. Copy the host's file into the folder, or overwrite it with --discard-edits.`,

@@ -16,6 +16,10 @@ import { type NodeDescription, parseManifest, readManifest } from '../descriptio
 import { tlsFileNames } from '../host-folder.ts'
 import { init, type InitFlags } from '../init.ts'
 import { replacementProblem } from '../revisions.ts'
+import { withoutKey } from '../without-key.ts'
+import { isUsable } from './certificate-plan.ts'
+import type { InstalledNode } from './installed-node.ts'
+import type { ClusterAccess } from './node-login.ts'
 import { recover, type RecoverFlags } from './recover.ts'
 
 const root = mkdtempSync(join(tmpdir(), 'odradek-recover-'))
@@ -66,18 +70,36 @@ class Site {
     return this.machines.filter((it) => it.runs && (trust === undefined || accepts(it.files[file])))
   }
 
-  private respond(on: Machine, noun = '', input = ''): unknown {
-    const up = this.acceptedBy(on.files['ca.pem'])
-    const nodes = this.machines.map((it) => it.node)
-    if (up.length < 2) return undefined
-    if (noun === 'user') return (this.password = input)
-    if (noun === 'node') return nodes.map((it) => ({ ...it, address: `${it.host}:1094` }))
-    if (noun === 'quorum') return { voters: nodes.slice(0, 3).map((it) => ({ ...it, endpoints: [it] })) }
-    return this.machines.map((it) => {
-      const [certificates, trusted] = ['node.pem', 'ca.pem'].map((name) => pem(it.files[name]).map((one) => summaryOf(one)))
-      const state = up.includes(it) ? 'ok' : 'unreachable'
-      return { id: it.node.id, state, stores: [{ owners: [], certificates, trusted }], problems: [], lastFailure: null }
-    })
+  /** The nodes that the first working one of `nodes` reaches. Null without a quorum. */
+  private reachedFrom(nodes: readonly InstalledNode[]): Machine[] | null {
+    const usable = nodes.filter((it) => it.state.process !== null && (!('node.pem' in it.state.files) || isUsable(it, Date.now())))
+    return usable.map((it) => this.acceptedBy(this.at(it.host.name).files['ca.pem'])).find((it) => it.length >= 2) ?? null
+  }
+
+  private readonly access: ClusterAccess = {
+    readMembers: async (nodes) =>
+      this.reachedFrom(nodes) &&
+      this.machines.map(({ node: { id, host, roles, rack, directoryId } }) => ({
+        id,
+        host,
+        roles,
+        rack,
+        directoryId: id > 3 ? null : directoryId,
+      })),
+    readLoadedTls: async (nodes) => {
+      const up = this.reachedFrom(nodes)
+      if (up === null) return null
+      return this.machines.map((it) => {
+        const [certificates = [], trusted = []] = ['node.pem', 'ca.pem'].map((name) => pem(it.files[name]).map((one) => summaryOf(one)))
+        const state = up.includes(it) ? 'ok' : 'unreachable'
+        return { id: it.node.id, state, stores: [{ owners: [], certificates, trusted }], problems: [], lastFailure: null }
+      })
+    },
+    setPassword: async (nodes, password) => {
+      assert.ok(this.reachedFrom(nodes))
+      this.password = `${password}\n`
+    },
+    canLogIn: async (_nodes, file) => read(file).includes(`password="${this.password.trim()}"`),
   }
 
   private async connect(name: string): Promise<Host> {
@@ -87,7 +109,10 @@ class Site {
     const fixed = { release, mayBeRecovering: false, hasSystemd: true, hasUnit: true, startCommand: null, unconfirmed: null }
     return {
       name,
-      inspect: async () => ({ ...service(), ...fixed, files: it.files }),
+      inspect: async (options) => {
+        const files = Object.entries(it.files).map(([file, text]) => [file, options?.withKeys === true ? text : withoutKey(text)] as const)
+        return { ...service(), ...fixed, files: Object.fromEntries(files) }
+      },
       writeFiles: async (files) => {
         it.files = { ...it.files, ...files }
         this.afterWrite()
@@ -97,7 +122,8 @@ class Site {
         it.runs = true
         return service()
       },
-      odradek: async ([noun], options) => ({ status: 0, stdout: JSON.stringify(this.respond(it, noun, options?.input)) ?? '', stderr: '' }),
+      isOpen: () => true,
+      dial: () => assert.fail(),
       fetchRelease: async () => ({ ...release, bytes: Buffer.from('release') }),
       close: async () => {},
       service: unexpected,
@@ -117,9 +143,8 @@ class Site {
     let output = ''
     const stream = new PassThrough().on('data', (it) => (output += String(it)))
     const terminal = { stdin: new PassThrough(), stdout: stream, stderr: stream, env: {}, onInterrupt: () => {}, exit: () => {} }
-    const canLogIn = async (_context: unknown, file: string) => read(file).includes(`password="${this.password.trim()}"`)
     await runCommand(terminal, { output: 'table', timeout: 1000, yes }, (context) =>
-      recover(context, { cluster: this.out, from: ['h1'], wait: 0, ...flags }, (name) => this.connect(name), canLogIn),
+      recover(context, { cluster: this.out, from: ['h1'], wait: 0, ...flags }, (name) => this.connect(name), this.access),
     )
     return output
   }

@@ -2,18 +2,15 @@
 //
 // Steps: write the directory; make the nodes trust the CA, and give rejected nodes a certificate; restore the administrator's login;
 // replace the other certificates; drop the former CAs. Each step follows from the hosts' files, so a repeated run continues.
-import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { describeCluster } from '../../../admin/cluster.ts'
 import type { Millis } from '../../../base/units.ts'
-import { hasCode } from '../../../network/client/admin-error.ts'
 import { exitCodes } from '../../../node/exit-codes.ts'
 import { adminUser, generatePassword } from '../../../node/generated-security.ts'
 import { summaryOf } from '../../../node/tls/certificate-summary.ts'
 import { leadsTo } from '../../../node/tls/certificates.ts'
 import { CommandError, type Context, usageError } from '../../cluster/context.ts'
 import { type DeploymentFlags, deploymentLine, withClusterLock } from '../../cluster/deployment.ts'
-import { openContext } from '../../cluster/run.ts'
 import { waitFor } from '../../cluster/wait.ts'
 import type { Connect, Host, HostFiles } from '../apply/host.ts'
 import { type Authority, authorityText, caFilesOf, certificatesText, createAuthority, readAuthority } from '../authority.ts'
@@ -27,7 +24,7 @@ import { archiveName } from '../install-script.ts'
 import { unlessDamaged } from '../revisions.ts'
 import { isIssuedBy, isUsable, planCertificates } from './certificate-plan.ts'
 import { certificatesOf, type InstalledNode, installedNodeOf } from './installed-node.ts'
-import { readLoadedTls, readMembers, runAsNode } from './node-login.ts'
+import { type ClusterAccess, clusterAccess } from './node-login.ts'
 import { describeHosts, removeFormerFolders, writeInstalledFolder } from './rebuild.ts'
 import { type Survey, survey, type SurveyFlags } from './survey.ts'
 
@@ -37,9 +34,7 @@ export interface RecoverFlags extends DeploymentFlags, SurveyFlags, CaFlags {
   readonly wait: Millis
 }
 
-const loginTimeoutMs: Millis = 30_000
-
-export async function recover(context: Context, flags: RecoverFlags, connect: Connect, canLogIn = logsIn): Promise<void> {
+export async function recover(context: Context, flags: RecoverFlags, connect: Connect, access = clusterAccess(context)): Promise<void> {
   const sessions = new Map<string, Promise<Host>>()
   const connectOnce: Connect = (name) => {
     const session = sessions.get(name) ?? connect(name)
@@ -49,10 +44,10 @@ export async function recover(context: Context, flags: RecoverFlags, connect: Co
   const prepare = async (): Promise<Recovery> => {
     context.progress('Reading the hosts.')
     const known = unlessDamaged(() => readDescriptionIn(flags.cluster))
-    const found = await survey(connectOnce, flags, known)
+    const found = await survey(connectOnce, flags, known, access.readMembers)
     // An interrupt closes the sessions, so the survey takes their hosts for unreachable.
     context.signal.throwIfAborted()
-    return new Recovery(context, flags, found, known)
+    return new Recovery(context, flags, found, known, access)
   }
   try {
     checkDirectory(flags.cluster)
@@ -70,7 +65,7 @@ export async function recover(context: Context, flags: RecoverFlags, connect: Co
       if (recovery.found.members === null) throw new CommandError('The cluster has lost its quorum again. Repeat this command.')
       await recovery.reconnect()
     }
-    await recovery.restoreLogin(canLogIn)
+    await recovery.restoreLogin()
     recovery.report(await recovery.changeCa())
   } catch (error) {
     if (!context.signal.aborted) throw error
@@ -83,6 +78,7 @@ export async function recover(context: Context, flags: RecoverFlags, connect: Co
 class Recovery {
   readonly found: Survey
   private readonly context: Context
+  private readonly access: ClusterAccess
   private readonly flags: RecoverFlags
   private readonly description: ClusterDescription
   private readonly rejected: ReadonlySet<number>
@@ -91,7 +87,8 @@ class Recovery {
   /** Follows the changes of the hosts. */
   private nodes: readonly InstalledNode[]
 
-  constructor(context: Context, flags: RecoverFlags, found: Survey, known: ClusterDescription | null) {
+  constructor(context: Context, flags: RecoverFlags, found: Survey, known: ClusterDescription | null, access: ClusterAccess) {
+    this.access = access
     this.context = context
     this.flags = flags
     this.found = found
@@ -138,6 +135,7 @@ class Recovery {
   async reconnect(): Promise<void> {
     const { context, flags, description, tls } = this
     const archive = await fetchRelease(this.nodes)
+    for (const it of this.nodes) await this.refresh(it)
     mkdirSync(this.adminPath(''), { recursive: true, mode: 0o700 })
     await withClusterLock(context, flags, () => {
       if (archive === null) rmSync(this.adminPath(archiveName), { force: true })
@@ -161,25 +159,24 @@ class Recovery {
 
   async waitForQuorum(): Promise<void> {
     const obstacle = 'The cluster has no active controller.'
-    const read = () => readMembers(this.nodes)
+    const read = () => this.access.readMembers(this.nodes)
     if ((await waitFor(this.context, this.flags, read, (it) => (it === null ? obstacle : null))) !== null) return
     throw new CommandError(
       `${obstacle} Read "journalctl -u odradek" on the hosts. Then repeat this command, and name a broker and all controllers with --from.`,
     )
   }
 
-  async restoreLogin(canLogIn: typeof logsIn): Promise<void> {
+  async restoreLogin(): Promise<void> {
     const { context, flags, tls } = this
     if (tls === null) return
     await this.waitForStep('trust', tls.ca)
-    if (await canLogIn(context, clientConfigOf(flags.cluster))) return
+    if (await this.access.canLogIn(this.nodes, clientConfigOf(flags.cluster))) return
     const password = generatePassword()
     await withClusterLock(context, flags, () => {
       writeAdminLogin(flags.cluster, password)
       this.writeAdmin()
     })
-    const { status, stderr } = await runAsNode(this.nodes, ['user', 'create', adminUser], `${password}\n`)
-    if (status !== 0) throw new CommandError(`Cannot set the password of ${adminUser}: ${stderr.trim()} Repeat this command.`)
+    await this.access.setPassword(this.nodes, password)
     context.note(`The user ${adminUser} has a new password, which is in ${this.adminPath('password')}.`)
   }
 
@@ -261,17 +258,17 @@ class Recovery {
     await this.refresh(it, outcome)
   }
 
-  private async refresh({ host, node }: InstalledNode, outcome: string): Promise<void> {
-    const state = await host.inspect()
+  private async refresh({ host, node }: InstalledNode, outcome?: string): Promise<void> {
+    const state = await host.inspect({ withKeys: true })
     this.nodes = this.nodes.map((it) => (it.host === host ? (installedNodeOf(host, state) ?? it) : it))
-    this.context.note(`Node ${node.id} on ${node.host} ${outcome}.`)
+    if (outcome !== undefined) this.context.note(`Node ${node.id} on ${node.host} ${outcome}.`)
   }
 
   /** A node that is down cannot be cut off. A node that runs on a host without a session blocks the step. */
   private async waitForStep(step: CaStep, ca: Authority): Promise<void> {
     const runs = (id: number): boolean => this.nodes.some((it) => it.node.id === id && it.state.process !== null)
     const read = async (): Promise<string[]> => {
-      const loaded = (await readLoadedTls(this.nodes))?.filter((it) => it.state !== 'unreachable' || runs(it.id))
+      const loaded = (await this.access.readLoadedTls(this.nodes))?.filter((it) => it.state !== 'unreachable' || runs(it.id))
       return loaded === undefined ? ['No broker responds.'] : stepObstacles(step, loaded, summaryOf(ca.chain[0]))
     }
     const obstacles = await waitFor(this.context, this.flags, read, (it) => it[0] ?? null)
@@ -310,21 +307,6 @@ function publicCaOf(flags: CaFlags, nodes: readonly InstalledNode[], known: Clus
   if (other !== undefined)
     throw usageError(`The certificate that clients see on ${other.node.host} is not from ${files.certificate}. Pass its CA with --ca-cert.`)
   return { files, authority }
-}
-
-async function logsIn({ terminal, flags, signal }: Context, commandConfig: string): Promise<boolean> {
-  if (!readFileSync(commandConfig, 'utf8').includes('security.protocol')) return false
-  const context = await openContext(terminal, { ...flags, commandConfig, timeout: loginTimeoutMs }, signal)
-  try {
-    await describeCluster(context.client)
-    return true
-  } catch (error) {
-    // A failed TLS handshake has the same code, and is no reason to change the password.
-    if (hasCode(error, 'AUTHENTICATION_FAILED') && error.reason === 'login-failed') return false
-    throw error
-  } finally {
-    context.close()
-  }
 }
 
 function checkDirectory(directory: string): void {

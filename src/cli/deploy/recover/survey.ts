@@ -6,7 +6,7 @@ import { type ClusterDescription, parseHost } from '../description.ts'
 import { controllerListKey } from '../host-folder.ts'
 import { settingsOf } from '../merge-settings.ts'
 import { type InstalledNode, installedNodeOf } from './installed-node.ts'
-import { type Member, readMembers } from './node-login.ts'
+import type { ClusterAccess, Member } from './node-login.ts'
 
 export interface Survey {
   readonly clusterId: string
@@ -24,7 +24,12 @@ export interface SurveyFlags {
 }
 
 /** `connect` returns the same session for the same name. `known` may be outdated. */
-export async function survey(connect: Connect, flags: SurveyFlags, known: ClusterDescription | null): Promise<Survey> {
+export async function survey(
+  connect: Connect,
+  flags: SurveyFlags,
+  known: ClusterDescription | null,
+  readMembers: ClusterAccess['readMembers'],
+): Promise<Survey> {
   const visited = new Set(flags.skip?.map(parseHost))
   const problems = new Map([...visited].map((it) => [it, `${it}: skipped.`]))
   const visit = async (name: string): Promise<InstalledNode[]> => {

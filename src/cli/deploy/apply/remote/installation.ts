@@ -6,9 +6,10 @@ import { parseEnv } from 'node:util'
 import type { ConfigFinding } from '../../../../node/config-check.ts'
 import { decodeText } from '../../../../node/text-encoding.ts'
 import { type Folder, installScriptName, type Owner, replaceFile, syncDirectory, updateFolder } from '../../files.ts'
-import { diffSettings, valuesAfter, withSettings } from '../../merge-settings.ts'
+import { diffSettings, settingsOf, valuesAfter, withSettings } from '../../merge-settings.ts'
 import { unitTemplate } from '../../program-files.ts'
 import { hasSystemd, runTool, serviceOf, startUnit, unitFile, unitText, upgradedUnit, withDirectories } from '../../service.ts'
+import { omittedKeyLabel, withoutKey } from '../../without-key.ts'
 import { programPath } from '../archive.ts'
 import type { Archive, Change, CommandResult, Host, HostFiles, HostState, Release, ServiceState, Snapshot } from '../host.ts'
 import { decode, encode, type Step } from '../session-protocol.ts'
@@ -57,12 +58,12 @@ export class Installation implements Steps {
     this.releases = new Releases(join(root, 'opt/odradek'), join(root, 'run/odradek-apply-digests'))
   }
 
-  inspect(): HostState {
+  inspect({ withKeys } = { withKeys: false }): HostState {
     const { link } = this.releases
     const [service, record] = [this.service(), this.load('started')]
     return {
       ...service,
-      files: this.files(),
+      files: this.files(withKeys),
       release: this.release(),
       mayBeRecovering: record?.id !== service.process?.id || record?.followsStop !== true,
       hasCrashed: hasSystemd(this.root) && hasCrashed(),
@@ -71,6 +72,12 @@ export class Installation implements Steps {
       startCommand: startCommand(this.root, upgradedUnit(this.unit() ?? '', null, join(link, programPath)), link),
       unconfirmed: this.load('undo')?.snapshot ?? null,
     }
+  }
+
+  /** The settings that say how to reach the node. None of them is secret. */
+  listeners(): string {
+    const pattern = /listeners$|listener\.names?$|protocol\.map$|keystore\.location$/
+    return withSettings('', new Map([...settingsOf(this.text(configName))].filter(([name]) => pattern.test(name))))
   }
 
   service(): ServiceState {
@@ -204,14 +211,6 @@ export class Installation implements Steps {
     runTool('systemctl', 'stop', 'odradek')
   }
 
-  odradek(...[words, options]: Parameters<Host['odradek']>): CommandResult {
-    const text = options?.commandConfig
-    if (text === undefined) return this.run([...this.program(), ...words], options?.input)
-    return this.withFolder({ 'client.properties': text }, (folder) =>
-      this.run([...this.program(), ...words], options?.input, { ODRADEK_COMMAND_CONFIG: join(folder, 'client.properties') }),
-    )
-  }
-
   fetchRelease(release: Release): Archive {
     return this.releases.pack(release)
   }
@@ -339,9 +338,9 @@ export class Installation implements Steps {
     runTool('systemctl', 'daemon-reload')
   }
 
-  private files(): HostFiles {
+  private files(withKeys: boolean): HostFiles {
     const names = existsSync(this.directory) ? readdirSync(this.directory).filter((it) => fileName.test(it)) : []
-    return Object.fromEntries(names.map((it) => [it, this.text(it)]))
+    return Object.fromEntries(names.map((it) => [it, withKeys || !it.endsWith('.pem') ? this.text(it) : withoutKey(this.text(it))]))
   }
 
   private text(name: string): string {
@@ -412,6 +411,8 @@ export class Installation implements Steps {
 function inWriteOrder<T>(files: Readonly<Record<string, T>>): readonly [string, T][] {
   const other = Object.keys(files).find((it) => !fileName.test(it))
   if (other !== undefined) throw new Error(`${JSON.stringify(other)} is not a configuration file.`)
+  const keyless = Object.keys(files).find((it) => typeof files[it] === 'string' && files[it].includes(omittedKeyLabel))
+  if (keyless !== undefined) throw new Error(`The new ${keyless} lacks its private key.`)
   const rankOf = (name: string): number => writeOrder.findIndex((it) => it.test(name))
   return Object.entries(files).sort(([a], [b]) => rankOf(a) - rankOf(b))
 }
