@@ -9,6 +9,7 @@ import { processTerminal } from './cluster/terminal.ts'
 import { addApplyCommand } from './deploy/apply/command.ts'
 import { addInitCommand, addInstallCommand } from './deploy/commands.ts'
 import { addRecoverCommand } from './deploy/recover/command.ts'
+import { addUninstallCommand } from './deploy/uninstall/command.ts'
 import type { LayoutOptions } from './dev/layout.ts'
 import type { FromZooKeeperFlags, MigrateFlags } from './migrate-command.ts'
 import { type DeclaredTopic, integerParser, listOption, parseDeclaredTopics } from './option-parsers.ts'
@@ -28,6 +29,7 @@ export function createProgram(mainPath: string): Command {
   addInitCommand(program, mainPath, repeated('--set <name=value>', 'set a configuration property on every node (repeatable)'))
   addApplyCommand(program)
   addRecoverCommand(program)
+  addUninstallCommand(program)
   addServerCommand(program)
   addClusterCommands(program, processTerminal)
   addInstallCommand(program, mainPath, async (file) =>

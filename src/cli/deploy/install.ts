@@ -34,6 +34,7 @@ import {
   unitFile,
   unitText,
 } from './service.ts'
+import { tombstoneName, uninstalledProblem } from './uninstall/tombstone.ts'
 import { wrongHostWarning } from './wrong-host.ts'
 
 export interface InstallFlags {
@@ -134,6 +135,7 @@ async function planOf(folder: string, prefix: string, flags: InstallFlags): Prom
   await checkFolder(folder, text)
   const target = join(prefix, configDirectory)
   const file = join(target, configName)
+  if (existsSync(join(target, tombstoneName(manifest.directoryId)))) throw refusal(uninstalledProblem)
   const installed = existsSync(join(target, manifestName)) ? readManifest(join(target, manifestName)) : null
   const remedy = (): string => wrongFolderRemedy(target, existsSync(file) ? directoriesOf(loadServerConfig(file, [], silentLog)) : [])
   if (installed !== null && installed.clusterId !== manifest.clusterId)

@@ -2,6 +2,7 @@
 //
 // A change that needs a restart has these steps: stage, check, switchTo, restart, and then confirm or revert.
 import type { Duplex } from 'node:stream'
+import type { Identity, Inventory } from '../uninstall/removal.ts'
 
 /** Text by file name, for the files of /etc/odradek. */
 export type HostFiles = Readonly<Record<string, string>>
@@ -122,6 +123,10 @@ export interface Host extends Relay {
    * `settings` then replaces server.properties, which is saved as server.properties.edited.
    */
   revert(settings?: string): Promise<ServiceState>
+  /** Lists the data that `erase` would delete. */
+  inventory(node: Identity): Promise<Inventory>
+  /** Deletes the stopped node with its data. Returns the paths that stay. */
+  erase(node: Identity): Promise<readonly string[]>
   /** The last lines of the service's log. Empty if the host has no journal. */
   logTail(lines: number): Promise<string>
   /** Makes the node start at boot. */

@@ -235,6 +235,8 @@ export class World {
       disable: () => this.change(`disable ${id}`, () => void (it.started = null)),
       isOpen: () => true,
       dial: () => assert.fail(),
+      inventory: () => assert.fail(),
+      erase: () => assert.fail(),
       fetchRelease: () => assert.fail(),
       close: () => Promise.resolve(),
     }

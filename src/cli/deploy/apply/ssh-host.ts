@@ -129,6 +129,8 @@ function hostOf(name: string, session: Session): Host {
     restart: remote('restart', longStepMsMax),
     confirm: remote('confirm'),
     revert: remote('revert', longStepMsMax),
+    inventory: remote('inventory'),
+    erase: remote('erase', longStepMsMax),
     logTail: remote('logTail'),
     enable: remote('enable'),
     disable: remote('disable', longStepMsMax),

@@ -7,6 +7,7 @@ import { adoptEdits, type IntendedFolder, type Intent } from '../intended-folder
 import { type SettingChange, valuesAfter, withSettings } from '../merge-settings.ts'
 import { replacementProblem } from '../revisions.ts'
 import { withoutKey } from '../without-key.ts'
+import { tombstoneName, uninstalledProblem } from '../uninstall/tombstone.ts'
 import type { ApplyFlags } from './command.ts'
 import { type Goal, previousArchivePath } from './goal.ts'
 import type { Host, HostState } from './host.ts'
@@ -159,9 +160,11 @@ function holds({ files }: HostState, node: NodeDescription): boolean {
 }
 
 function folderProblem({ node, files }: IntendedFolder, state: HostState): string | null {
+  if (tombstoneName(node.directoryId) in state.files) return uninstalledProblem
   const [ours, theirs] = [manifestIn(files, node), manifestIn(state.files, node)]
   if (ours === null || theirs === null) return null
-  if (ours.clusterId !== theirs.clusterId) return `The host belongs to cluster ${theirs.clusterId}, not to ${ours.clusterId}.`
+  if (ours.clusterId !== theirs.clusterId)
+    return `The host belongs to cluster ${theirs.clusterId}, not to ${ours.clusterId}. If that cluster is not needed, delete it with "odradek uninstall".`
   const problem = replacementProblem(
     { manifest: ours, trusted: files['ca.pem']?.toString() ?? null },
     { manifest: theirs, trusted: state.files['ca.pem'] ?? null },

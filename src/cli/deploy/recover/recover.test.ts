@@ -134,6 +134,8 @@ class Site {
       confirm: unexpected,
       enable: unexpected,
       revert: unexpected,
+      inventory: unexpected,
+      erase: unexpected,
       logTail: unexpected,
       disable: unexpected,
     }

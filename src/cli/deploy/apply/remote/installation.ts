@@ -10,6 +10,7 @@ import { diffSettings, settingsOf, valuesAfter, withSettings } from '../../merge
 import { unitTemplate } from '../../program-files.ts'
 import { hasSystemd, runTool, serviceOf, startUnit, unitFile, unitText, upgradedUnit, withDirectories } from '../../service.ts'
 import { omittedKeyLabel, withoutKey } from '../../without-key.ts'
+import { erase, type Identity, type Inventory, inventory } from '../../uninstall/removal.ts'
 import { programPath } from '../archive.ts'
 import type { Archive, Change, CommandResult, Host, HostFiles, HostState, Release, ServiceState, Snapshot } from '../host.ts'
 import { decode, encode, type Step } from '../session-protocol.ts'
@@ -194,6 +195,14 @@ export class Installation implements Steps {
     const state = undo !== null && mainProcess()?.id === undo.processId ? this.service() : this.restart()
     if (undo !== null) remove(this.recordFile('undo'))
     return state
+  }
+
+  inventory(node: Identity): Inventory {
+    return inventory(this.root, this.text(configName), node)
+  }
+
+  erase(node: Identity): readonly string[] {
+    return erase(this.root, this.releases, node, this.inventory(node))
   }
 
   logTail(lines: number): string {

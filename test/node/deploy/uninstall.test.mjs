@@ -1,0 +1,176 @@
+// "odradek uninstall" on hosts that are scratch directories without systemd. The host's steps run in this process.
+import assert from 'node:assert/strict'
+import fs from 'node:fs'
+import { syncBuiltinESMExports } from 'node:module'
+import { tmpdir } from 'node:os'
+import { dirname, join } from 'node:path'
+import { PassThrough } from 'node:stream'
+import { describe, test } from 'node:test'
+import { fileURLToPath } from 'node:url'
+import { runCommand } from '../../../dist/cli/cluster/run.js'
+import { HostError } from '../../../dist/cli/deploy/apply/host.js'
+import { Installation } from '../../../dist/cli/deploy/apply/remote/installation.js'
+import { init } from '../../../dist/cli/deploy/init.js'
+import { install } from '../../../dist/cli/deploy/install.js'
+import { uninstall } from '../../../dist/cli/deploy/uninstall/uninstall.js'
+
+const mainPath = fileURLToPath(import.meta.url)
+const segment = '00000000000000000000.log'
+
+/** Installs a cluster. A host named "typo" does not exist. */
+async function setUp(t, hosts = ['h1', 'h2', 'h3']) {
+  const root = fs.realpathSync(fs.mkdtempSync(join(tmpdir(), 'uninstall-')))
+  t.after(() => fs.rmSync(root, { recursive: true }))
+  const path = (...names) => join(root, ...names)
+  const write = (name, text = '') => {
+    fs.mkdirSync(dirname(path(name)), { recursive: true })
+    fs.writeFileSync(path(name), text)
+  }
+  const files = (name) =>
+    fs
+      .readdirSync(path(name), { recursive: true })
+      .filter((it) => !fs.lstatSync(path(name, it)).isDirectory())
+      .sort()
+  const installHost = (host, out = 'cluster') => install(path(out, host), { prefix: path(host), start: false }, mainPath, () => {})
+  const create = async (out, names) => {
+    const flags = { hosts: names, out: path(out), port: 9092, controllerPort: 9093, internalPort: 9094, httpPort: 9644 }
+    await init({ stdout: new PassThrough(), stderr: new PassThrough() }, { ...flags, dataDir: '/data', set: [] }, mainPath)
+    for (const host of names.filter((it) => it !== 'typo')) await installHost(host, out)
+    return JSON.parse(fs.readFileSync(path(out, 'admin/cluster.json'), 'utf8'))
+  }
+  const { clusterId, nodes } = await create('cluster', hosts)
+  const use = () => {
+    for (const host of hosts) {
+      fs.rmSync(path(host, 'data/.odradek-formatted'), { force: true })
+      write(`${host}/data/orders-0/${segment}`, 'records')
+    }
+  }
+  const run = async (flags = {}, { members = null, down = ['typo'], onQuestion, disable } = {}) => {
+    const connect = async (name) => {
+      if (down.includes(name)) throw new HostError(name, 'unreachable', 'No route.')
+      const steps = Object.assign(new Installation(path(name)), { service: () => ({ process: null, isEnabled: false }) })
+      return {
+        name,
+        inspect: async () => ({ ...steps.inspect(), hasSystemd: disable !== undefined }),
+        inventory: async (node) => steps.inventory(node),
+        erase: async (node) => steps.erase(node),
+        disable: async () => disable(name),
+        close: async () => {},
+      }
+    }
+    let output = ''
+    const stdin = Object.assign(new PassThrough(), { isTTY: onQuestion !== undefined })
+    const stream = new PassThrough().on('data', (text) => {
+      output += text
+      if (text.includes('[y/N]')) setImmediate(() => stdin.write(`${onQuestion()}\n`))
+    })
+    const terminal = { stdin, stdout: stream, stderr: stream, env: {}, onInterrupt: () => {} }
+    const all = { output: 'table', yes: onQuestion === undefined, cluster: path('cluster'), ...flags }
+    const status = await runCommand(terminal, all, (context) => uninstall(context, all, connect, async () => members))
+    return `${output}status ${status}`
+  }
+  const assertKept = async (pattern, ...options) => {
+    const before = files('.')
+    assert.match(await run(...options), pattern)
+    assert.deepEqual(files('.'), before)
+  }
+  const assertErased = (host) => assert.match(files(host).join(), /^etc\/odradek\/uninstalled-[\w-]+\.json$/)
+  return { clusterId, nodes, path, write, files, create, installHost, use, run, assertKept, assertErased }
+}
+
+describe('uninstall', { skip: process.platform !== 'linux' }, () => {
+  test('a set-up with a mistyped host is removed without its directory, and only a new cluster can follow', async (t) => {
+    const { run, path, create, installHost, assertKept, assertErased } = await setUp(t, ['h1', 'h2', 'typo'])
+    await assertKept(/typo: No route.*--skip[^]*status 1/)
+    const flags = { cluster: path('gone'), host: ['h1', 'h2'] }
+    await assertKept(/pass --yes[^]*status 64/, { ...flags, yes: false })
+    await assertKept(/Not confirmed/, flags, { onQuestion: () => 'n' })
+    assert.match(await run(flags), /never joined a quorum[^]*status 0/)
+    for (const host of flags.host) assertErased(host)
+    await assertKept(/No node is installed.\nstatus 0/, flags)
+    await assert.rejects(installHost('h1'), /was uninstalled here/)
+    await create('corrected', ['h1', 'h2', 'h3'])
+  })
+
+  test('a cluster that has started needs its id, and all its nodes must stop', async (t) => {
+    const { clusterId, run, use, assertKept, assertErased } = await setUp(t)
+    assert.match(await run({}, { onQuestion: () => (use(), 'y') }), /--cluster-id[^]*status 1/)
+    await assertKept(/delete topic orders: 1 log, 7 B[^]*status 0/, { dryRun: true })
+    await assertKept(/--cluster-id[^]*status 1/)
+    await assertKept(/not to other/, { clusterId: 'other' })
+    await assertKept(/No data was deleted/, { clusterId }, { disable: (host) => assert.notEqual(host, 'h3') })
+    await assertKept(/--skip cannot name it/, { clusterId, skip: ['h3'] })
+    assert.match(await run({ clusterId, skip: ['h3'] }, { down: ['h3'] }), /status 0/)
+    assertErased('h1')
+  })
+
+  test('one node goes only if the cluster shows that it is no member', async (t) => {
+    const { clusterId, nodes, path, run, use, files, assertKept, assertErased } = await setUp(t)
+    use()
+    const flags = { clusterId, cluster: path('gone'), host: ['h3'] }
+    const withThird = (member) => ({ members: [...nodes.slice(0, 2), member] })
+    await assertKept(/node 3 is a member[^]*including h1, h2/, flags, { members: nodes })
+    await assertKept(/does not respond/, flags)
+    await assertKept(/may continue on h1/, flags, { down: ['h1', 'h2'] })
+    await assertKept(/is a member/, flags, withThird({ id: 1003, host: 'h3', directoryId: null }))
+    await assertKept(/may continue on h4/, { clusterId }, { members: [...nodes, { id: 4, host: 'h4' }], down: ['h4'] })
+    const before = files('h1')
+    assert.match(await run(flags, withThird({ id: 3, host: 'h7', directoryId: 'replacement' })), /status 0/)
+    assertErased('h3')
+    assert.deepEqual(files('h1'), before)
+  })
+
+  test("the operator's files, other nodes' data and a directory in use stay", async (t) => {
+    const { clusterId, path, write, run, assertKept } = await setUp(t, ['h1'])
+    const others = [
+      'data/notes-1',
+      'data/disk-2/meta.properties',
+      'other/a-0/x',
+      'second/a-0/x',
+      'etc/odradek/my.pem',
+      'opt/odradek/my/x',
+      'usr/local/bin/odradek',
+    ]
+    for (const name of others) write(`h1/${name}`)
+    write('h1/other/meta.properties', 'cluster.id=other\nnode.id=1')
+    write('h1/second/meta.properties', `cluster.id=${clusterId}\nnode.id=2`)
+    fs.symlinkSync(path('h1/other/a-0'), path('h1/data/a-0'))
+    fs.appendFileSync(
+      path('h1/etc/odradek/server.properties'),
+      `log.dirs=${['data', 'other', 'second', 'unmounted'].map((it) => path('h1', it))}`,
+    )
+    const lock = fs.openSync(path('h1/data/.lock'), 'w')
+    await assertKept(new RegExp(`Process ${process.pid} still uses`), { clusterId })
+    fs.closeSync(lock)
+    assert.match(await run({ clusterId }), /keep \S+unmounted[^]*Kept .*notes-1.*my\.pem.*\nstatus 0/)
+    for (const name of others) assert.ok(fs.existsSync(path('h1', name)), name)
+    write('h1/etc/odradek/server.properties', 'node.id=1')
+    await assertKept(/by hand[^]*status 1/)
+  })
+
+  test('a run that fails after each deletion finishes, and never leaves a part of the data usable', async (t) => {
+    const { clusterId, path, write, use, run, files, installHost, assertErased } = await setUp(t, ['h1'])
+    use()
+    write('h1/data/node.1001/meta.properties', `cluster.id=${clusterId}\nnode.id=1001`)
+    for (const name of ['node.1001/a-0', 'a.b-0.12ab-delete', 'a.b-1-stray']) write(`h1/data/${name}/${segment}`)
+    write('h1/opt/odradek/odradek-1/.staged')
+    write('h1/etc/odradek/apply/started.json', '{}')
+    const { rmSync } = fs
+    t.mock.method(fs, 'rmSync', (file, options) => {
+      const existed = fs.existsSync(file)
+      rmSync(file, options)
+      if (existed) throw new Error('Power loss')
+    })
+    syncBuiltinESMExports()
+    try {
+      assert.match(await run({ clusterId }), /Power loss/)
+      await assert.rejects(installHost('h1'), /was uninstalled here/)
+      while (/Power loss/.test(await run())) assert.doesNotMatch(files('h1').join(), /meta\.properties/)
+    } finally {
+      t.mock.restoreAll()
+      syncBuiltinESMExports()
+    }
+    assertErased('h1')
+    assert.deepEqual(fs.readdirSync(path('h1/data')), [])
+  })
+})
