@@ -59,6 +59,7 @@ export function addInstallCommand(program: Command, mainPath: string, runServer:
     .addOption(new Option('--restart', 'restart a running node, as after an upgrade').conflicts(['prefix', 'start']))
     .option('--update-settings', "give an installed node the folder's changed settings, for its next start")
     .option('--force', 'replace the TLS files although the host has a change that this folder lacks')
+    .option('--check', 'only check that the folder can be installed here')
     .option('--no-start', 'do not start the node')
     .action(async (folder: string, flags: InstallFlags) => {
       const file = await (await import('./install.ts')).runInstall(processTerminal, folder, flags, mainPath)

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { appendFileSync, cpSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { appendFileSync, cpSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { PassThrough } from 'node:stream'
@@ -93,4 +93,12 @@ test('install refuses an advertised name that the certificate lacks', async () =
   const { out, run } = setUp()
   appendFileSync(join(out, host, 'server.properties'), `advertised.listeners=CLIENT://127.0.0.9:9092,INTERNAL://${host}:9094\n`)
   await assert.rejects(run(), /lacks that name/)
+})
+
+test('--check refuses as an installation would, and writes nothing', async () => {
+  const { prefix, run } = setUp()
+  await run(undefined, { check: true })
+  assert.deepEqual(readdirSync(prefix), [])
+  await run()
+  await assert.rejects(run(join(setUp().out, host), { check: true }), /belongs to cluster/)
 })

@@ -33,6 +33,7 @@ import {
   startUnit,
   unitFile,
   unitText,
+  userIdOf,
 } from './service.ts'
 import { tombstoneName, uninstalledProblem } from './uninstall/tombstone.ts'
 import { wrongHostWarning } from './wrong-host.ts'
@@ -45,6 +46,7 @@ export interface InstallFlags {
   readonly restart?: boolean
   readonly start: boolean
   readonly updateSettings?: boolean
+  readonly check?: boolean
   readonly force?: boolean
 }
 
@@ -95,6 +97,8 @@ export async function install(
   const usesSystemd = flags.prefix === undefined && flags.foreground !== true && hasSystemd()
   if (usesSystemd) checkVisibleToService([...program, ...directories])
   else if (flags.restart === true) throw usageProblem('--restart needs systemd. Install without it, and restart the node yourself.')
+  if (plan.configText !== null) for (const directory of directories) checkOwnable(directory, user)
+  if (flags.check === true) return null
 
   const warning = plan.configText === null ? null : ((await checkHost?.(plan.configText)) ?? null)
   if (warning !== null) print(`${warning} ${wrongFolderRemedy(plan.target, directories)}`)
@@ -281,10 +285,7 @@ function writeFiles({ folder, manifest, target, config, configText, isStale, upd
   const write = (name: string, content: string | Buffer): void =>
     replaceFile(join(target, name), content, owner === null ? 0o600 : 0o640, readers)
   const writeManifest = (): void => write(manifestName, jsonText({ ...manifest, credentials: [] }))
-  if (configText !== null) {
-    for (const directory of directoriesOf(config)) checkOwnable(directory, owner)
-    createOwned(target, readers, owner === null ? 0o700 : 0o750)
-  }
+  if (configText !== null) createOwned(target, readers, owner === null ? 0o700 : 0o750)
   const changed = tlsFileNames.filter(
     (it) =>
       existsSync(join(folder, it)) &&
@@ -309,9 +310,9 @@ function writeFiles({ folder, manifest, target, config, configText, isStale, upd
 }
 
 /** A mistyped data directory, such as /var, must not be given to the service user. */
-function checkOwnable(directory: string, owner: Owner | null): void {
+function checkOwnable(directory: string, user: string | null): void {
   // Windows has no user ids.
-  const uid = owner?.uid ?? process.getuid?.()
+  const uid = user === null ? process.getuid?.() : userIdOf(user)
   if (uid === undefined || !existsSync(directory) || statSync(directory).uid === uid) return
   if (readdirSync(directory).some((it) => it !== 'lost+found'))
     throw refusal(`${directory} is not empty, and belongs to another user. Choose an empty directory for log.dirs.`)

@@ -32,9 +32,15 @@ export function runTool(tool: string, ...words: readonly string[]): string {
   throw new StartProblem(exitCodes.failed, `"${[tool, ...words].join(' ')}" failed: ${error?.message ?? stderr.trim()}`)
 }
 
+/** -1, which owns no file, if the user is missing. */
+export function userIdOf(name: string): number {
+  const { status, stdout } = spawnSync('id', ['-u', '--', name], { encoding: 'utf8' })
+  return status === 0 ? Number(stdout) : -1
+}
+
 export function ensureUser(name: string, home: string): Owner {
   if (!/^[a-z_][\w.-]*$/i.test(name)) throw usageProblem(`${JSON.stringify(name)} is not a user name.`)
-  if (spawnSync('id', ['-u', name]).status !== 0)
+  if (userIdOf(name) === -1)
     runTool('useradd', '--system', '--user-group', '--no-create-home', '--home-dir', home, '--shell', '/usr/sbin/nologin', name)
   return { uid: Number(runTool('id', '-u', name)), gid: Number(runTool('id', '-g', name)) }
 }

@@ -429,3 +429,14 @@ void test('a host reports the processes of its brokers, and a crash of the servi
     assert.equal((await host.inspect()).hasCrashed, expected)
   }
 })
+
+test("a whole folder gets the install's checks, if the release has them", linux, async (t) => {
+  const { connect, archive } = machine(t)
+  const host = await connect()
+  const check = async (help) => {
+    const release = await archive(`case "$*" in *--help) echo ${help} ;; *'--user kafka --check') echo Not empty. >&2; exit 70 ;; esac`)
+    await host.stage(release)
+    return host.check({ release, files: { ...settings(''), install: installScript } })
+  }
+  assert.deepEqual([await check('--check'), await check('--force')], [['Not empty.'], []])
+})

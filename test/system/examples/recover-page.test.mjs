@@ -76,5 +76,13 @@ test(
       assert.match(read('cluster/h2/server.properties'), /^num\.partitions=7$/m)
       assert.doesNotMatch(await admin.run('odradek apply --dry-run --host h1 --host h2'), /restart/i)
     })
+
+    await t.test('an uninstall refuses one member, and then removes the whole cluster for good', async () => {
+      const uninstall = `odradek uninstall --yes --skip h3 --ssh-option ConnectTimeout=3 --cluster-id=${JSON.parse(read('cluster/admin/cluster.json')).clusterId}`
+      assert.match(await admin.shell.fail(`${uninstall} --host h2`), /node 2 is a member/)
+      assert.match(await admin.run(uninstall), /delete topic orders/)
+      await machines.h1.run('test $(systemctl is-active odradek) = inactive && test ! -L /usr/local/bin/odradek && rmdir /var/lib/odradek')
+      assert.match(await admin.shell.fail('odradek apply --yes --ssh-option ConnectTimeout=3'), /h1: This node was uninstalled here/)
+    })
   },
 )

@@ -106,7 +106,7 @@ export interface Host extends Relay {
   service(): Promise<ServiceState>
   /** Unpacks the release beside the current one, unless the host has it. Rejects if it does not run there. */
   stage(archive: Archive): Promise<void>
-  /** Runs "config check" as if the change were made, also on a new host. Returns the errors. */
+  /** Runs "config check" as if the change were made, or the checks of `install` if the files are a whole folder. Returns the errors. */
   check(change: Change): Promise<readonly string[]>
   /** Runs the install script of a host's folder, which also starts the node. Without an archive, it uses the host's program. */
   install(folder: Readonly<Record<string, string | Buffer>>, archive: Archive | null): Promise<void>

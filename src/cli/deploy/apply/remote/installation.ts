@@ -100,6 +100,12 @@ export class Installation implements Steps {
   check({ release, files }: Change): readonly string[] {
     const program = release === null ? this.program() : [this.releases.pathOf(this.releases.targetOf(release), programPath)]
     return this.withFolder(files, (folder) => {
+      const install = [...program, 'node', 'install', folder, '--program', join(this.releases.link, programPath), ...this.userOption()]
+      // Releases up to 0.6.0 lack the option.
+      if (installScriptName in files && this.run([...install, '--help']).stdout.includes('--check')) {
+        const result = this.run([...install, '--check'], '', this.variables())
+        return result.status === 0 ? [] : [outputOf(result).replaceAll(folder, this.directory)]
+      }
       const settings = (files[configName] ?? this.text(configName)).replaceAll(/\/etc\/odradek\/([\w.-]+)/g, (path, name: string) =>
         Object.hasOwn(files, name) ? join(folder, name) : path,
       )
@@ -111,9 +117,8 @@ export class Installation implements Steps {
   }
 
   install(folder: Folder, archive: Archive | null): void {
-    const [before, unit] = [this.releases.current(), this.unit()]
+    const [before, user] = [this.releases.current(), this.userOption()]
     if (archive !== null) this.releases.select(this.releases.stage(archive))
-    const user = unit === null ? [] : ['--user', serviceOf(unit).user]
     // /run is usually mounted with noexec.
     const result = this.withFolder(folder, (path) => this.run(['sh', join(path, installScriptName), ...user], '', this.variables()))
     if (result.status === 0) return this.saveStarted()
@@ -327,6 +332,11 @@ export class Installation implements Steps {
   private program(): readonly string[] {
     const [unit, linked] = [this.unit(), join(this.releases.link, programPath)]
     return unit === null ? [existsSync(linked) ? linked : 'odradek'] : serviceOf(unit).program
+  }
+
+  private userOption(): readonly string[] {
+    const unit = this.unit()
+    return unit === null ? [] : ['--user', serviceOf(unit).user]
   }
 
   private unit(): string | null {
