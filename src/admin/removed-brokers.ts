@@ -53,6 +53,11 @@ function reasonOf(error: unknown): string {
 }
 
 async function entriesOf(client: AdminClient, id: NodeId): Promise<readonly string[]> {
+  return (await readRemovedBrokers(client)).filter((it) => it.split(':')[0] === String(id))
+}
+
+/** Each entry is `id` or `id:directory-id`. */
+export async function readRemovedBrokers(client: AdminClient): Promise<readonly string[]> {
   const resources = [{ ...clusterDefaults, configurationKeys: [removedBrokersKey.name] }]
   const { results } = await client.toAny(apis.describeConfigs, { resources })
   for (const it of results) check(it.errorCode, 'read the removed brokers', it.errorMessage)
@@ -60,7 +65,7 @@ async function entriesOf(client: AdminClient, id: NodeId): Promise<readonly stri
   // A broker hides the value of a key that it does not know.
   if (value === null)
     throw new AdminError('UNSUPPORTED_VERSION', 'Cannot read the removed brokers from Kafka or an older release. Upgrade first.')
-  return value?.split(',').filter((it) => it.split(':')[0] === String(id)) ?? []
+  return value?.split(',') ?? []
 }
 
 async function alterList(client: AdminClient, configOperation: number, entries: readonly string[]): Promise<void> {

@@ -84,6 +84,12 @@ export function intendedKey(name: string): string | undefined {
   return brokerKey(name) === undefined && knownPurpose(name) === undefined ? closestName(normalized(name), brokerConfigs.keys()) : undefined
 }
 
+/** The advice for a name that was meant to be another broker key: a misspelling, or the key of a topic or a client. */
+export function mistakeIn(name: string): string | undefined {
+  const isMisplaced = brokerKey(name) === undefined && (clientKeys.has(name) || topicConfigs.has(name))
+  return isMisplaced || intendedKey(name) !== undefined ? adviceFor(name, '').message.replace(' and is ignored', '') : undefined
+}
+
 function knownPurpose(name: string): string | undefined {
   const replacement = replacements.get(name)
   if (replacement !== undefined) return `was removed from Kafka and is ignored; use ${replacement}`

@@ -12,6 +12,7 @@ import { ManualClock } from '../../sim/manual-clock.ts'
 import { MemoryNetwork } from '../../sim/memory-network.ts'
 import { readCluster, writeCluster } from '../deploy/cluster-directory.ts'
 import { init } from '../deploy/init.ts'
+import { readIntent, writeIntent } from '../deploy/intent.ts'
 import { cancelJoinFolder, planJoinFolder, removeFolder, writeJoinFolder } from '../deploy/join-folder.ts'
 import { withNode } from '../deploy/join-plan.ts'
 import { Context } from './context.ts'
@@ -63,6 +64,33 @@ test('a joining node gets a retention that was edited on the hosts, also below a
   await assert.rejects(world.run(completeJoin(context, node, { cluster, wait: 200 })), /has not started yet/)
 })
 
+for (const hours of ['720', '-1', undefined])
+  test(`a join takes the retention ${hours} that was applied without a restart`, async (t) => {
+    const { world, cluster, context, run } = await start(t, { 'log.retention.hours': '1' })
+    const { intent } = readIntent(cluster, null)
+    writeIntent(cluster, { ...intent, settings: { ...intent.settings, ...(hours && { 'log.retention.hours': hours }) } }, null, null)
+    if (hours !== undefined) await assert.rejects(run(), /log.retention.hours is 1 on node 1/)
+    const changes = [{ name: 'log.retention.ms', operation: 'set', value: String(Math.max(-1, Number(hours ?? 168) * 3_600_000)) }] as const
+    await world.run(alterConfigs(context.client, [{ type: 'broker', name: '', changes }]))
+    await world.run(context.client.sleep(1000))
+    await run()
+    assert.equal(/^log.retention.hours=(.*)$/m.exec(configOf(cluster, 'h4'))?.[1], hours)
+  })
+
+test('cluster.json has the whole join, so a checkout can continue or cancel it', async (t) => {
+  const { cluster, run } = await start(t, { 'log.retention.hours': '%id' })
+  const remove = (...names: string[]) => names.forEach((it) => rmSync(joinPath(cluster, it), { recursive: true }))
+  remove('h1', 'h2', 'h3')
+  await run({ set: ['log.retention.hours=3'] })
+  remove('h4')
+  assert.equal(readIntent(cluster, null).intent.hosts['h4']?.['log.retention.hours'], '3')
+  await run()
+  assert.match(configOf(cluster, 'h4'), /^log.retention.hours=3$/m)
+  remove('h4', 'admin/ca.key')
+  await run({ cancel: true })
+  assert.equal(readIntent(cluster, null).description.nodes.length, 3)
+})
+
 test('a join changes nothing while the brokers disagree, and --set decides', async (t) => {
   const { cluster, run } = await start(t, { 'log.retention.hours': '%id' })
   await assert.rejects(run(), /log.retention.hours differs: 1 on node 1, 2 on node 2, 3 on node 3[^]*--set/)
@@ -85,6 +113,6 @@ for (const host of ['h2', 'h4'])
     writeJoinFolder(directory, { ...cluster, description }, node, planJoinFolder(directory, description, node, new Map(), new Map()).edits)
     removeFolder(directory, replaced)
     assert.match(configOf(directory, host), /^num.partitions=7$/m)
-    cancelJoinFolder(directory, cluster, node)
+    cancelJoinFolder(directory, cluster.description, node)
     assert.equal(configOf(directory, 'h2'), before)
   })

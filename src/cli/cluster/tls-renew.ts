@@ -10,6 +10,7 @@ import {
   checkCanIssue,
   createAuthority,
   endOf,
+  isOwnAuthority,
   readAuthority,
   readCertificates,
   shortLifeWarnings,
@@ -22,9 +23,11 @@ import { adminFolderName, type ClusterDescription, folderNameOf, type NodeDescri
 import { replaceFile } from '../deploy/files.ts'
 import type { ClusterTls } from '../deploy/host-folder.ts'
 import { oldCopyEvidence } from '../deploy/installed-certificates.ts'
+import { hasJoined, type LiveCluster } from '../deploy/join-plan.ts'
 import { withFormerAddresses, withNames } from '../deploy/names.ts'
 import { CommandError, type Context, usageError } from './context.ts'
 import { checkClusterId, type DeploymentFlags, deploymentLine, withClusterLock } from './deployment.ts'
+import { readLive } from './node-join.ts'
 import { waitFor } from './wait.ts'
 
 export interface RenewFlags extends DeploymentFlags, NameFlags, CaFlags {
@@ -103,6 +106,7 @@ async function replaceExpiredCa(context: Context, flags: RenewFlags, { tls: { ca
   })
   context.print({ step: 'finish', folders, isComplete: false }, () => [
     `Replaced the expired CA. Wrote ${folders.join(', ')}.`,
+    keyAdvice(flags, 'ca.key'),
     'Copy each folder to its host, and run its install script there with --restart.',
     ...(publicCa === null ? [`Give ${adminPath(flags, 'ca.pem')} to every client.`] : []),
   ])
@@ -124,11 +128,12 @@ async function takeStep(context: Context, flags: RenewFlags, deployment: Deploym
   const { tls } = deployment
   const isCheck = step === 'finish' && lastStep === 'finish'
   // New certificates would need one more installation.
-  if (isCheck && hasFinishedFolders(flags, deployment, absentNodes(deployment, nodes))) {
+  if (isCheck && hasFinishedFolders(flags, deployment, nodes)) {
     await waitForStep(context, flags, step, tls.ca)
     return context.print({ step, folders: [], isComplete: true }, () => ['All nodes trust only the current CA.'])
   }
-  if (step !== lastStep) await checkReady(context, flags, deployment, step)
+  const live = step === lastStep ? null : await readLive(context)
+  if (live !== null) await checkReady(context, flags, deployment, step, live)
   const absent = absentNodes(deployment, await readTlsStatus(context.client))
   const folders = await withClusterLock(context, flags, () => {
     // Another command may have changed the directory during the checks.
@@ -136,23 +141,32 @@ async function takeStep(context: Context, flags: RenewFlags, deployment: Deploym
     if (current.lastStep !== lastStep || current.tls.ca.chain[0].fingerprint256 !== tls.ca.chain[0].fingerprint256)
       throw new CommandError(`Another command has taken the step "${current.lastStep}" meanwhile. Nothing was changed.`)
     const { description } = current
-    if (step !== lastStep) checkNoJoin(flags, description)
+    if (live !== null) checkNoJoin(flags, description, live)
     return writeFolders(context, flags, description, writeStep(flags, description, current.tls, current.next, step), absent)
   })
   if (isCheck) await waitForStep(context, flags, step, tls.ca)
   context.print({ step, folders, isComplete: false }, () => [
     `${outcomes[step]} Wrote ${folders.join(', ')}.`,
+    ...(step === 'finish' ? [] : [keyAdvice(flags, step === 'trust' ? 'next-ca.key' : 'ca.key')]),
     installAdvice(flags),
     ...(tls.publicCa === null ? clientAdvice(flags, step) : []),
     `Then run "${deploymentLine(flags, 'tls renew', '--new-ca', step === 'finish' ? step : stepAfter[step])}"${step === 'finish' ? ' again, to check the result' : ''}.`,
   ])
 }
 
-function hasFinishedFolders({ cluster }: RenewFlags, { description, tls }: Deployment, absent: readonly NodeDescription[]): boolean {
-  return description.nodes.every((node) => {
+function hasFinishedFolders({ cluster }: RenewFlags, deployment: Deployment, nodes: readonly NodeTls[]): boolean {
+  const [ca] = deployment.tls.ca.chain
+  return deployment.description.nodes.every((node) => {
     const path = join(cluster, folderNameOf(node.host), 'ca.pem')
-    return absent.includes(node) || (existsSync(path) && readCertificates(path).every((it) => it.raw.equals(tls.ca.chain[0].raw)))
+    if (absentNodes(deployment, nodes).includes(node)) return true
+    return existsSync(path)
+      ? readCertificates(path).every((it) => it.raw.equals(ca.raw))
+      : stepObstacles('finish', nodes, summaryOf(ca)).length === 0
   })
+}
+
+function keyAdvice(flags: RenewFlags, name: 'ca.key' | 'next-ca.key'): string {
+  return `Back up ${adminPath(flags, name)} now. It is the only copy of the new CA's key, and git ignores it.`
 }
 
 const outcomes: Readonly<Record<CaStep, string>> = {
@@ -168,7 +182,7 @@ function clientAdvice(flags: RenewFlags, step: CaStep): string[] {
   return step === 'finish' ? [`${path} now holds only the new CA. Give it to the clients, so that they stop trusting the old one.`] : []
 }
 
-function adminPath({ cluster }: RenewFlags, name: 'ca.pem' | 'next-ca.key'): string {
+function adminPath({ cluster }: RenewFlags, name: 'ca.pem' | 'ca.key' | 'next-ca.key'): string {
   return join(cluster, adminFolderName, name)
 }
 
@@ -178,6 +192,11 @@ function readDeployment(flags: RenewFlags): Deployment {
   const path = adminPath(flags, 'next-ca.key')
   const description = withFormerAddresses(stored, withNames(stored, flags))
   const next = existsSync(path) ? readAuthority(path) : null
+  // Otherwise the old CA would count as the new one, and "finish" would keep it.
+  if (next === null && endOf(tls.ca) > Date.now() && tls.trusted.findLast(isOwnAuthority)?.raw.equals(tls.ca.chain[0].raw) === false)
+    throw usageError(
+      `The CA is being changed, but ${flags.cluster} lacks the new CA's key. Restore ${path}, or the newer ca.key after the step "issue". If it is lost, run "${deploymentLine(flags, 'recover', '--from', 'HOST')}".`,
+    )
   const lastStep = lastStepOf({
     signer: tls.ca.chain[0].fingerprint256,
     trusted: tls.trusted.map((it) => it.fingerprint256),
@@ -191,16 +210,17 @@ async function checkReady(
   flags: RenewFlags,
   { description, tls, next, lastStep }: Deployment,
   step: CaStep,
+  live: LiveCluster,
 ): Promise<void> {
-  checkNoJoin(flags, description)
+  checkNoJoin(flags, description, live)
   await waitForStep(context, flags, lastStep, next ?? tls.ca)
   if (step === 'issue' && tls.publicCa === null)
     await context.confirm(`Does every client have the new ${adminPath(flags, 'ca.pem')}?`, { optional: true })
 }
 
 /** The cluster does not list a node that has not started, although its host may have an outdated folder. */
-function checkNoJoin(flags: RenewFlags, { nodes }: ClusterDescription): void {
-  const joining = nodes.find((it) => it.isJoining === true)
+function checkNoJoin(flags: RenewFlags, { nodes }: ClusterDescription, live: LiveCluster): void {
+  const joining = nodes.find((it) => !hasJoined(it, live))
   if (joining !== undefined)
     throw new CommandError(
       `Node ${joining.id} is still joining. Finish with "${deploymentLine(flags, 'node join', joining.host)}", or add --cancel.`,
@@ -250,5 +270,6 @@ function writeFolders(
   writeCluster(cluster, { description, tls })
   for (const { id, host } of absent) context.note(`Skipped ${host}, because node ${id} is not in the cluster.`)
   const nodes = description.nodes.filter((node) => !absent.some((it) => it.directoryId === node.directoryId))
-  return nodes.map((node) => writeHostFolder(cluster, { description, tls }, node))
+  // A new server.properties would withdraw the edits that the hosts keep.
+  return nodes.map((node) => writeHostFolder(cluster, { description, tls }, node, description.version < 3 ? new Map() : null))
 }

@@ -15,7 +15,7 @@ export function addTlsCommands(program: Command, run: Run): void {
     .option('--cluster <directory>', 'compare with this directory of "odradek init" (default: that of --command-config, or ./cluster)')
     .hook('preAction', (command) => {
       const { cluster } = command.opts<StatusFlags>()
-      if (cluster !== undefined && command.getOptionValueSource('commandConfig') !== 'cli')
+      if (cluster !== undefined && !command.getOptionValue('ssh') && command.getOptionValueSource('commandConfig') !== 'cli')
         command.setOptionValue('commandConfig', join(cluster, 'admin', 'client.properties'))
     })
     .action((flags: StatusFlags, command: Command) =>

@@ -45,6 +45,11 @@ export function createAuthority(clusterId: string, now = Date.now()): Authority 
   }
 }
 
+/** False for a CA that a user has added to a trust store. */
+export function isOwnAuthority({ subject }: X509Certificate): boolean {
+  return subject.includes('CN=Odradek CA ')
+}
+
 /**
  * Returns a PEM key store: a new key, a certificate for the node's host and further names, and the intermediate CAs.
  * A certificate for `server` use cannot authenticate its holder as a client. @throws StartProblem if the CA is not valid now

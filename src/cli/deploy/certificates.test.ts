@@ -2,7 +2,18 @@
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { X509Certificate } from 'node:crypto'
-import { appendFileSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import {
+  appendFileSync,
+  mkdtempSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+  chmodSync,
+  existsSync,
+  lstatSync,
+  symlinkSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { PassThrough } from 'node:stream'
@@ -13,11 +24,11 @@ import { openContext } from '../cluster/run.ts'
 import { renew, type RenewFlags } from '../cluster/tls-renew.ts'
 import { advertisedNameProblems } from './advertised-names.ts'
 import { authorityText, createAuthority } from './authority.ts'
-import { readCluster } from './cluster-directory.ts'
+import { readCluster, writeCluster } from './cluster-directory.ts'
 import { updateFolder } from './files.ts'
 import { init, type InitFlags } from './init.ts'
 import { oldCopyEvidence } from './installed-certificates.ts'
-import { intendedFolders } from './intended-folders.ts'
+import { readIntent, writeIntent } from './intent.ts'
 
 const root = mkdtempSync(join(tmpdir(), 'odradek-certificates-'))
 after(() => rmSync(root, { recursive: true }))
@@ -48,10 +59,48 @@ test('names survive renewals, and a former client address stays until it is remo
   assert.equal(namesIn(out, 'h1/node.pem'), 'h1, new, old, 10.0.0.1, kafka')
   assert.match(read(out, 'admin/client.properties'), /=new:9092,h2:9092,h3:9092,old:19092$/m)
   assert.match(read(out, 'h1/server.properties'), /=CLIENT:\/\/new:9092,INTERNAL:\/\/h1:.*num\.partitions=7/s)
-  assert.equal(intendedFolders(out, readCluster(out)).folders[0]?.config, read(out, 'h1/server.properties'))
+  assert.deepEqual(readIntent(out, null).intent.hosts, { h1: { 'num.partitions': '7' } })
   await assert.rejects(renewIn(out, { removeName: ['new'] }), /address of node 1/)
   await renewIn(out, { removeName: ['old', 'kafka'] })
   assert.equal(namesIn(out, 'h1/node.pem'), 'h1, new, 10.0.0.1')
+})
+
+test("a renewal in a checkout writes only keys, and changes a node's own listeners", async () => {
+  const { out } = initialize()
+  appendFileSync(join(out, 'h1/server.properties'), 'advertised.listeners=CLIENT://h1:9092,INTERNAL://h1:19094\n')
+  writeIntent(out, readIntent(out, null).intent, null, null)
+  rmSync(join(out, 'h1'), { recursive: true })
+  await renewIn(out, { clientAddress: ['h1=new'] })
+  assert.deepEqual([namesIn(out, 'h1/node.pem'), existsSync(join(out, 'h1/server.properties'))], ['h1, new', false])
+  assert.deepEqual(readIntent(out, null).intent.hosts, { h1: { 'advertised.listeners': 'CLIENT://new:9092,INTERNAL://h1:19094' } })
+})
+
+test("a link to the CA's key and a group's access survive a renewal", { skip: process.platform === 'win32' }, async () => {
+  const { out } = initialize()
+  const [key, text] = [join(out, 'admin/ca.key'), read(out, 'admin/ca.key').trim()]
+  writeFileSync(`${out}.key`, text)
+  rmSync(key)
+  symlinkSync(`${out}.key`, key)
+  chmodSync(join(out, 'h1/node.pem'), 0o640)
+  await renewIn(out)
+  assert.deepEqual([lstatSync(key).isSymbolicLink(), read(key), lstatSync(join(out, 'h1/node.pem')).mode & 0o777], [true, text, 0o640])
+})
+
+test('a key or a list of CAs from before a change of CA issues nothing', async () => {
+  const { out } = initialize()
+  const { description, tls } = readCluster(out)
+  assert.ok(tls !== null)
+  const { chain } = createAuthority(description.clusterId)
+  const both = { ...tls, trusted: [...tls.trusted, ...chain] }
+  writeCluster(out, { description, tls: both })
+  await assert.rejects(renewIn(out), /lacks the new CA's key/)
+  writeCluster(out, { description, tls: { ...tls, trusted: chain } })
+  await assert.rejects(renewIn(out), /belongs to no CA/)
+  const stores = [{ owners: [], certificates: [], trusted: chain.map(summaryOf) }]
+  assert.match(
+    oldCopyEvidence([{ id: 1, state: 'ok', stores, problems: [], lastFailure: null }], description, both) ?? '',
+    /no longer trusts/,
+  )
 })
 
 test('init refuses names and users that cannot work', () => {
@@ -81,7 +130,7 @@ test("an existing CA's files can move, and only issuing needs them", async () =>
   for (const path of [first, other]) writeFileSync(path, authorityText(createAuthority('company')))
   const { out } = initialize({ caCert: first, extraName: ['kafka'] })
   renameSync(first, moved)
-  assert.equal(intendedFolders(out, readCluster(out)).folders.length, 3)
+  assert.equal(readIntent(out, null).description.nodes.length, 3)
   await assert.rejects(renewIn(out), /first\.pem is missing.*--ca-cert/)
   await assert.rejects(renewIn(out, { caCert: other }), /clients would refuse/)
   await renewIn(out, { caCert: moved })

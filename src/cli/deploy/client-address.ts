@@ -3,8 +3,7 @@ import { readFolderConfig, writeFolder } from './cluster-directory.ts'
 import { type ClusterDescription, clientAddressOf, type NodeDescription } from './description.ts'
 import { configName, generatedName, initialName, serverProperties } from './host-folder.ts'
 import { settingsOf, withSettings } from './merge-settings.ts'
-
-const key = 'advertised.listeners'
+import { advertisedKey, withClientListener } from './names.ts'
 
 /** Keeps the user's edits, also those of other listeners. `before` is the stored description. */
 export function writeClientAddress(directory: string, before: ClusterDescription, node: NodeDescription): void {
@@ -13,10 +12,8 @@ export function writeClientAddress(directory: string, before: ClusterDescription
   const stored = readFolderConfig(directory, node)
   if (stored === null || address === clientAddressOf(before, previous)) return
   const changed = (text: string): string => {
-    const value = settingsOf(text)
-      .get(key)
-      ?.replace(/(?<=^|[\s,])CLIENT:\/\/[^,]*/i, `CLIENT://${address}`)
-    return withSettings(text, new Map([[key, value ?? null]]))
+    const value = settingsOf(text).get(advertisedKey)
+    return value === undefined ? text : withSettings(text, new Map([[advertisedKey, withClientListener(value, address)]]))
   }
   writeFolder(directory, node, {
     ...(stored.base === null ? { [initialName]: stored.initial ?? stored.text } : {}),

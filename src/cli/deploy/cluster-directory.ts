@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { addressOf } from '../../base/address.ts'
 import { usageProblem } from '../../node/exit-codes.ts'
 import { adminUser } from '../../node/generated-security.ts'
-import { authorityText, certificatesText, readAuthority, readCertificates } from './authority.ts'
+import { authorityText, certificatesText, endOf, readAuthority, readCertificates } from './authority.ts'
 import type { CaFlags } from './certificate-options.ts'
 import {
   addressesOf,
@@ -87,16 +87,21 @@ export function writeDescription(directory: string, given: ClusterDescription, k
   if (before === null || descriptionText(before) !== text) updateFolder(admin, { 'cluster.json': text })
 }
 
-/** `flags` may give new paths for the files of an existing CA, which `writeCluster` then stores. @throws StartProblem */
+/** For issuing certificates. `flags` may give new paths for the files of an existing CA, which `writeCluster` then stores. @throws StartProblem */
 export function readCluster(directory: string, flags?: CaFlags): Cluster {
   const admin = join(directory, adminFolderName)
   const stored = readDescriptionIn(directory)
   const { files, authority: publicCa } = readPublicCa(stored.publicCa, join(admin, 'ca.pem'), flags)
   const description = { ...stored, publicCa: files }
   if (!description.isSecure) return { description, tls: null }
-  if (!existsSync(join(admin, 'ca.key')))
-    throw usageProblem(`${join(admin, 'ca.key')} is missing. Restore it from a copy, or run "odradek recover --from HOST" to its end.`)
-  return { description, tls: { ca: readAuthority(join(admin, 'ca.key')), trusted: readCertificates(join(admin, 'node-ca.pem')), publicCa } }
+  const [keyPath, trustPath] = [join(admin, 'ca.key'), join(admin, 'node-ca.pem')]
+  if (!existsSync(keyPath))
+    throw usageProblem(`${keyPath} is missing. Restore it from a copy, or run "odradek recover --from HOST" to its end.`)
+  const [ca, trusted] = [readAuthority(keyPath), readCertificates(trustPath)]
+  // Only one of the files is in git. An expired key issues nothing, and is left over if its replacement was interrupted.
+  if (endOf(ca) > Date.now() && !trusted.some((it) => it.raw.equals(ca.chain[0].raw)))
+    throw usageProblem(`${keyPath} belongs to no CA in ${trustPath}, so one of them is outdated. Get the current version of both.`)
+  return { description, tls: { ca, trusted, publicCa } }
 }
 
 /** Writes the administrator's folder. In the client configuration it changes only the brokers and the CAs. */
@@ -104,10 +109,10 @@ export function writeCluster(directory: string, cluster: Cluster): void {
   const { description, tls } = cluster
   const formerAddresses = description.nodes.flatMap((it) => it.formerClientAddresses ?? []).map(addressOf)
   const before = textIn(clientConfigOf(directory)) ?? ''
+  const stored = tls && unlessDamaged(() => readAuthority(join(directory, adminFolderName, 'ca.key')))
   updateFolder(join(directory, adminFolderName), {
-    ...(tls === null
-      ? {}
-      : { 'node-ca.pem': certificatesText(tls.trusted), 'ca.pem': clientTrustOf(tls), 'ca.key': authorityText(tls.ca) }),
+    ...(tls === null ? {} : { 'node-ca.pem': certificatesText(tls.trusted), 'ca.pem': clientTrustOf(tls) }),
+    ...(tls === null || stored?.chain[0].raw.equals(tls.ca.chain[0].raw) === true ? {} : { 'ca.key': authorityText(tls.ca) }),
     [clientConfigName]: withProperties(before, {
       'bootstrap.servers': [addressesOf(description, 'broker'), ...formerAddresses].join(','),
       // Inline, so that the file works wherever it is copied.
@@ -131,13 +136,18 @@ export function writeAdminLogin(directory: string, password: string): void {
 
 /**
  * Creates a host's folder, or replaces the files in it. A node keeps its configuration, which users edit; a new configuration starts with
- * `edits`. Returns the folder's path.
+ * `edits`, and null creates none. Returns the folder's path.
  */
-export function writeHostFolder(directory: string, cluster: Cluster, node: NodeDescription, edits: SettingValues = new Map()): string {
+export function writeHostFolder(
+  directory: string,
+  cluster: Cluster,
+  node: NodeDescription,
+  edits: SettingValues | null = new Map(),
+): string {
   const { [configName]: _config, ...created } = hostFolder(cluster, node)
   const manifest = parseManifest(manifestName, created[manifestName] ?? '')
   const files = { ...created, [manifestName]: jsonText({ ...manifest, ...nextRevision(directory) }) }
-  if (readFolderConfig(directory, node) !== null) return writeFolder(directory, node, files)
+  if (edits === null || readFolderConfig(directory, node) !== null) return writeFolder(directory, node, files)
   const generated = serverProperties(cluster.description, node)
   return writeFolder(directory, node, { [configName]: withSettings(generated, edits), [generatedName]: generated, ...files })
 }

@@ -41,7 +41,7 @@ export function addInitCommand(program: Command, mainPath: string, settings: Opt
       ]),
     )
     .action((flags: InitFlags, command: Command) =>
-      runOn(processTerminal)(command, async ({ terminal }) => (await import('./init.ts')).init(terminal, flags, mainPath)),
+      runOn(processTerminal)(command, async ({ terminal }) => (await import('./init.ts')).initPinned(terminal, flags, mainPath)),
     )
 }
 

@@ -56,9 +56,9 @@ const installIn = (prefix: string, folder: string) => install(folder, { prefix, 
 test('a host gets a certificate for itself alone, and no secret of the administrator', () => {
   const hosts = ['admin', '10.0.0.2', 'fd00::3']
   const out = initialize({ hosts })
-  assert.deepEqual(readdirSync(out).sort(), ['10.0.0.2', 'admin', 'admin_host', 'fd00__3'])
+  assert.deepEqual(readdirSync(out).sort(), ['.gitignore', '10.0.0.2', 'admin', 'admin_host', 'fd00__3'])
   const secrets = [read(out, 'admin/password').trim(), read(out, 'admin/ca.key').split('\n')[2] ?? '']
-  for (const folder of readdirSync(out))
+  for (const folder of readdirSync(out).filter((it) => it !== '.gitignore'))
     for (const name of readdirSync(join(out, folder))) {
       // Windows has no file modes.
       if (process.platform !== 'win32') assert.equal(statSync(join(out, folder, name)).mode & 0o077, 0, name)

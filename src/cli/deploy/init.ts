@@ -12,6 +12,8 @@ import { loadServerConfig } from '../../node/server-properties.ts'
 import { SystemEntropy } from '../../node/system/entropy.ts'
 import { readUserFile } from '../../node/text-encoding.ts'
 import type { Terminal } from '../cluster/terminal.ts'
+import type { Archive } from './apply/host.ts'
+import { archiveOf } from './apply/packed-release.ts'
 import { caFilesOf, createAuthority, readAuthority, shortLifeWarnings } from './authority.ts'
 import type { CaFlags, NameFlags } from './certificate-options.ts'
 import { clientConfigOf, writeAdminLogin, writeCluster, writeHostFolder } from './cluster-directory.ts'
@@ -54,15 +56,27 @@ const saltBytes = 24
 const replicationFactor = 3
 const repairDelayMs = 900_000
 
+/** Also records the release's digest in cluster.json. @throws StartProblem */
+export async function initPinned(terminal: Terminal, flags: InitFlags, mainPath: string): Promise<void> {
+  const bytes = readArchive(flags, mainPath)
+  init(terminal, flags, mainPath, bytes && (await archiveOf(bytes, flags.archive ?? 'this release')))
+}
+
 /** @throws StartProblem */
-export function init({ stdout, stderr }: Pick<Terminal, 'stdout' | 'stderr'>, flags: InitFlags, mainPath: string): void {
+export function init(
+  { stdout, stderr }: Pick<Terminal, 'stdout' | 'stderr'>,
+  flags: InitFlags,
+  mainPath: string,
+  pinned: Archive | null = null,
+): void {
   const out = resolve(flags.out)
   if (existsSync(out) && (!lstatSync(out).isDirectory() || readdirSync(out).length > 0 || out === process.cwd()))
     throw usageProblem(`${flags.out} already exists. Choose a new directory with --out, or add a host with "odradek node join".`)
   const password = generatePassword()
   const plainUsers = createPlainUsers(flags.plainUser ?? [])
-  const cluster = withAuthorities(describeCluster(flags, password, plainUsers))
-  const archive = flags.archive === undefined ? ownArchive(mainPath) : readArchive(flags.archive)
+  const release = pinned && { name: pinned.name, digest: pinned.digest }
+  const cluster = withAuthorities({ ...describeCluster(flags, password, plainUsers), release })
+  const archive = pinned?.bytes ?? readArchive(flags, mainPath)
   const warnings = new Set(cluster.tls === null ? [] : shortLifeWarnings(cluster.tls))
   createDirectory(out, (directory) => {
     if (cluster.tls !== null) writeAdminLogin(directory, password)
@@ -93,7 +107,7 @@ export function describeCluster(flags: InitFlags, password: string, plainUsers: 
     throw usageProblem('--data-dir must be an absolute path of letters, digits and "._+@-", such as /var/lib/odradek.')
   const settings = Object.fromEntries(flags.set.map(splitSetting))
   const description: ClusterDescription = {
-    version: 1,
+    version: 3,
     clusterId: entropy.uuid(),
     isSecure,
     ports: portsOf(flags),
@@ -113,7 +127,8 @@ export function describeCluster(flags: InitFlags, password: string, plainUsers: 
   }
   const generated = nodes.flatMap((it) => Object.keys(generatedProperties(description, it)))
   const clash = [...generated, ...Object.keys(plainSettings(plainUsers))].find((it) => Object.hasOwn(settings, it))
-  const remedy = clash === 'advertised.listeners' ? 'Pass --client-address HOST=NAME.' : `Edit ${configName} in the hosts' folders.`
+  const remedy =
+    clash === 'advertised.listeners' ? 'Pass --client-address HOST=NAME.' : `Put it into the nodes' "settings" in cluster.json.`
   if (clash !== undefined) throw usageProblem(`--set cannot change ${clash}, which init generates. ${remedy}`)
   return withNames(description, flags)
 }
@@ -173,7 +188,8 @@ function withAuthorities(description: ClusterDescription): Cluster {
   return { description, tls: { ca, trusted: ca.chain, publicCa } }
 }
 
-function readArchive(path: string): Buffer {
+function readArchive({ archive: path }: InitFlags, mainPath: string): Buffer | null {
+  if (path === undefined) return ownArchive(mainPath)
   const bytes = readUserFile(path, 'the release archive')
   if (bytes.toString('hex', 0, 2) !== '1f8b') throw usageProblem(`${path} is not a release archive (odradek-VERSION.tar.gz).`)
   return bytes
@@ -197,6 +213,7 @@ function nextSteps(
     isSecure
       ? `Keep ${admin} private, and back it up: it has the CA's key and the password of the user ${adminUser}.`
       : `Back up ${admin}.`,
+    `You can commit ${out}. Its .gitignore leaves out all keys and passwords, so git is no backup of them, and "git clean -x" deletes them.`,
     ...plainUser.map(
       (it) => `${join(admin, plainFileNameOf(it))} has the login of ${it}, for "kcat -F". Give that user rights with "odradek acl create".`,
     ),

@@ -49,16 +49,41 @@ test('a renewal in an old copy cannot overwrite newer keys, and the current fold
   assert.equal(read(etc, 'node.pem'), read(copy, host, 'node.pem'))
 })
 
+test('a host takes new keys from any checkout, and keeps its settings', async () => {
+  const { out, etc, run } = setUp()
+  await run()
+  const [copy, config] = [scratch(), read(etc, 'server.properties')]
+  cpSync(out, copy, { recursive: true })
+  for (const directory of [copy, out, copy]) {
+    rmSync(join(directory, host), { recursive: true })
+    const cluster = readCluster(directory)
+    assert.match(
+      await run(cluster.description.nodes.map((it) => writeHostFolder(directory, cluster, it, null)).join()),
+      /Updated node\.pem/,
+    )
+  }
+  assert.deepEqual([read(etc, 'server.properties'), read(etc, 'applied.properties')], [config, config])
+})
+
+test('install refuses a reference to a secret', async () => {
+  const { out, run } = setUp()
+  appendFileSync(join(out, host, 'server.properties'), 'ssl.key.password=${secrets.json:0a}\n')
+  await assert.rejects(run(), /lacks the secret ssl.key.password/)
+})
+
 test('revisions do not depend on the clock, and survive an install by release 0.5.0', () => {
   const kindOf = (ours: Revision, theirs: Revision, [mine = null, other = null]: (string | null)[] = []) =>
     replacementProblem({ manifest: ours, trusted: mine }, { manifest: theirs, trusted: other })?.kind
-  const directory = scratch()
+  const directory = setUp().out
   const [first, second] = [nextRevision(directory, [], 9_000_000), nextRevision(directory, [], 5)]
   assert.deepEqual([kindOf(second, first), kindOf(first, second)], [undefined, 'older'])
   assert.equal(kindOf({ writtenAt: 30, earlier: [10, 20] }, { writtenAt: 20 }), undefined)
   assert.equal(kindOf({ writtenAt: 30, earlier: [10] }, { writtenAt: 20 }), 'diverged')
   const [a = '', b = ''] = ['a', 'b'].map((it) => createAuthority(it).chain[0].toString())
-  assert.equal(kindOf({ writtenAt: 30 }, { writtenAt: 20 }, [a + b, b]), undefined)
+  assert.equal(kindOf({ writtenAt: 30 }, { writtenAt: 20 }, [a + b, a]), undefined)
+  assert.equal(kindOf({ writtenAt: 30 }, { writtenAt: 20 }, [b, a + b]), undefined)
+  assert.equal(kindOf({ writtenAt: 30 }, { writtenAt: 20 }, [a, a + b]), 'diverged')
+  for (const earlier of [[], [20]]) assert.equal(kindOf({ writtenAt: 30, earlier }, { writtenAt: 20 }, [a + b, b]), 'diverged')
   assert.equal(kindOf({ writtenAt: 30 }, { writtenAt: 20 }, [a, b]), 'diverged')
 })
 

@@ -17,12 +17,13 @@ import { decodeText, readUserFile } from '../../node/text-encoding.ts'
 import type { Terminal } from '../cluster/terminal.ts'
 import { advertisedNameProblems } from './advertised-names.ts'
 import { jsonText, type Manifest, readManifest } from './description.ts'
-import { type Owner, replaceFile } from './files.ts'
+import { type Owner, replaceFile, textIn } from './files.ts'
 import { configDirectory, configName, escapeValue, initialName, manifestName, tlsFileNames } from './host-folder.ts'
 import { appliedName, compareSettings, differenceLines } from './installed-settings.ts'
 import { settingsOf, valuesAfter, withSettings } from './merge-settings.ts'
 import { unitTemplate } from './program-files.ts'
 import { replacementProblem } from './revisions.ts'
+import { secretIdOf } from './secrets.ts'
 import {
   asOwner,
   checkVisibleToService,
@@ -134,13 +135,15 @@ function startService({ start, restart }: InstallFlags, print: Print): void {
 async function planOf(folder: string, prefix: string, flags: InstallFlags): Promise<Plan> {
   if (prefix.includes(',')) throw usageProblem('--prefix cannot contain a comma, which separates the paths of log.dirs.')
   const manifest = readManifest(join(folder, manifestName))
-  const source = join(folder, configName)
-  const text = decodeText(source, readUserFile(source, 'the configuration'))
-  await checkFolder(folder, text)
   const target = join(prefix, configDirectory)
   const file = join(target, configName)
   if (existsSync(join(target, tombstoneName(manifest.directoryId)))) throw refusal(uninstalledProblem)
   const installed = existsSync(join(target, manifestName)) ? readManifest(join(target, manifestName)) : null
+  // In a git checkout, "tls renew" writes folders without a configuration.
+  const hasOnlyKeys = installed?.directoryId === manifest.directoryId && !existsSync(join(folder, configName))
+  const source = hasOnlyKeys ? file : join(folder, configName)
+  const text = decodeText(source, readUserFile(source, 'the configuration'))
+  await checkFolder(folder, source, text)
   const remedy = (): string => wrongFolderRemedy(target, existsSync(file) ? directoriesOf(loadServerConfig(file, [], silentLog)) : [])
   if (installed !== null && installed.clusterId !== manifest.clusterId)
     throw refusal(`${target} belongs to cluster ${installed.clusterId}, but this folder is for cluster ${manifest.clusterId}. ${remedy()}`)
@@ -157,7 +160,9 @@ async function planOf(folder: string, prefix: string, flags: InstallFlags): Prom
     const keepsFiles = isStale && flags.force !== true
     const initial = textIn(folder, initialName)
     const applied = textIn(target, appliedName) ?? (initial === null ? null : withValues(initial, movedProperties(initial, prefix)))
-    const update = settingsUpdate(file, applied, configText, flags.updateSettings === true && !keepsFiles)
+    const update: Plan['update'] = hasOnlyKeys
+      ? { files: {}, lines: [] }
+      : settingsUpdate(file, applied, configText, flags.updateSettings === true && !keepsFiles)
     const updated = update.files[configName]
     const config = updated === undefined ? loadServerConfig(file, [], silentLog) : loadUpdatedConfig(file, updated, manifest)
     if (identityIn(config.metadataLogDir, manifest) === null)
@@ -207,7 +212,11 @@ function settingsUpdate(file: string, applied: string | null, wanted: string, is
   }
   return {
     files: { [configName]: withSettings(installed, valuesAfter(pending)), [appliedName]: wanted },
-    lines: [...differenceLines("These settings get the folder's values at the node's next start:", pending), ...kept],
+    lines: [
+      ...differenceLines("These settings get the folder's values at the node's next start:", pending),
+      'A dynamic value, which "odradek apply" or "odradek config set" may have written, overrides the file.',
+      ...kept,
+    ],
   }
 }
 
@@ -218,11 +227,6 @@ function loadUpdatedConfig(file: string, text: string, manifest: Manifest): Serv
   const unformatted = directoriesOf(config).find((it) => identityIn(it, manifest) === null)
   if (unformatted !== undefined) throw refusal(`The new settings use ${unformatted}, which is not formatted. Mount or format it first.`)
   return config
-}
-
-function textIn(directory: string, name: string): string | null {
-  const path = join(directory, name)
-  return existsSync(path) ? decodeText(path, readFileSync(path)) : null
 }
 
 function wrongFolderRemedy(target: string, directories: readonly string[]): string {
@@ -244,11 +248,13 @@ function identityIn(directory: string, { clusterId, nodeId }: Manifest, remedy =
 }
 
 /** A restart would load a damaged certificate, so the folder's stores are checked where they are. */
-async function checkFolder(folder: string, text: string): Promise<void> {
+async function checkFolder(folder: string, file: string, text: string): Promise<void> {
+  const missing = readProperties(text).find((it) => secretIdOf(it.value) !== undefined)
+  if (missing !== undefined) throw usageProblem(`${file} lacks the secret ${missing.name}. Enter its value, or use "odradek apply".`)
   const overrides = readProperties(text).flatMap(({ name, value }) =>
     tlsFileNames.filter((it) => value === `${configDirectory}/${it}`).map((it) => `${name}=${join(folder, it)}`),
   )
-  const errors = (await checkConfig({ file: join(folder, configName), fromEnv: false, overrides }, {})).filter((it) => it.level === 'error')
+  const errors = (await checkConfig({ file, fromEnv: false, overrides }, {})).filter((it) => it.level === 'error')
   const problems =
     errors.length > 0 ? errors.map((it) => `${it.place}: ${it.message}`) : advertisedNameProblems(text, (it) => textIn(folder, it))
   if (problems.length > 0) throw usageProblem([`Cannot install ${folder}:`, ...problems.map((it) => `  ${it}`)])

@@ -35,6 +35,8 @@ export function oldCopyEvidence(nodes: readonly NodeTls[], description: ClusterD
   const members = [...description.nodes, ...(description.removedNodes ?? [])]
   for (const { id, stores } of nodes) {
     if (stores.some((it) => it.trusted.some((ca) => isOwn(ca) && isNewer(ca)))) return `Node ${id} trusts a newer CA.`
+    if (stores.some((it) => known.filter(isOwn).findIndex((ca) => it.trusted.some((one) => one.fingerprint === ca.fingerprint)) > 0))
+      return `Node ${id} no longer trusts the older CA of node-ca.pem.`
     if (!members.some((it) => it.id === id) && stores.some((it) => it.certificates.some(isOwn)))
       return `Node ${id} is in the cluster, but not in cluster.json.`
   }

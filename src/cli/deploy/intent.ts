@@ -3,7 +3,7 @@
 import { existsSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { printable } from '../../config/look-alikes.ts'
-import { intendedKey } from '../../config/unknown-names.ts'
+import { mistakeIn } from '../../config/unknown-names.ts'
 import { withoutUnit } from '../../config/value-units.ts'
 import { usageProblem } from '../../node/exit-codes.ts'
 import { readProperties } from '../../node/properties-file.ts'
@@ -72,7 +72,6 @@ export interface StoredIntent {
   readonly description: ClusterDescription
   /** Includes the edits of the folders. */
   readonly intent: Intent
-  /** Only the parts that are in use. */
   readonly local: LocalParts
   readonly warnings: readonly string[]
   /** The file and line that set a value. */
@@ -80,6 +79,8 @@ export interface StoredIntent {
   /** The base of a merge on a host that has recorded none, because release 0.5.0 installed it. */
   readonly initialConfigOf: (node: NodeDescription) => string
 }
+
+const earlierSecretsMax = 50
 
 /**
  * Without `kept`, an unknown secret stays a reference. `flags` are not applied; they only settle a conflict between a folder and cluster.json.
@@ -89,6 +90,10 @@ export function readIntent(directory: string, kept: LocalParts | null, flags: Se
   const path = descriptionPathOf(directory)
   const description = readDescriptionIn(directory, kept?.secrets)
   const { nodes, settings, release = null } = description
+  if (description.version < 3 && nodes.every((it) => readFolderConfig(directory, it) === null))
+    throw usageProblem(
+      `${directory} lacks the hosts' folders, which have their settings. Run "odradek apply --save" in the complete directory, or "odradek recover --from HOST".`,
+    )
   const exposed = description.version < 3 ? [] : allSettings(readDescription(path)).filter((it) => isPlainSecret(...it))
   const warnings = exposed.map(([name]) => `${path} has the secret ${name}. Before you commit it, run "odradek apply --save".`)
   const decided = requestedValues(flags)
@@ -150,9 +155,12 @@ function byHost(nodes: readonly NodeDescription[], valuesOf: (node: NodeDescript
   return Object.fromEntries(nodes.map((it) => [it.host, valuesOf(it)] as const).filter(([, values]) => Object.keys(values).length > 0))
 }
 
+/** Also has the most recent earlier secrets, to which a revert in git refers again. */
 function usedSecrets(directory: string, kept: LocalParts | null): Secrets {
   const ids = allSettings(readDescription(descriptionPathOf(directory))).map(([, value]) => secretIdOf(value))
-  return Object.fromEntries(Object.entries({ ...readSecrets(directory).settings, ...kept?.secrets }).filter(([id]) => ids.includes(id)))
+  const earlier = Object.entries(kept?.secrets ?? {}).filter(([id]) => !ids.includes(id))
+  const used = Object.entries({ ...readSecrets(directory).settings, ...kept?.secrets }).filter(([id]) => ids.includes(id))
+  return Object.fromEntries([...earlier.slice(-earlierSecretsMax), ...used])
 }
 
 /** The flags also remove the hosts' own values. @throws StartProblem */
@@ -210,12 +218,9 @@ export function settingProblems(
   const text = ({ name, message }: Pick<PlacedProblem, 'name' | 'message'>): string =>
     printable(`${placeOf(name)?.concat(': ') ?? ''}${name} ${message}`)
   const found = warnings.filter((it) => changed.includes(it.name))
-  const typos = found.filter((it) => intendedKey(it.name) !== undefined)
-  const refusals = [
-    ...problems.filter((it) => settings.get(it.name)?.includes('${') !== true),
-    ...typos.map(({ name }) => ({ name, message: `is not a known configuration; did you mean ${intendedKey(name)}?` })),
-  ]
-  return { refusals: refusals.map(text), warnings: found.filter((it) => !typos.includes(it)).map(text) }
+  const mistakes = found.map(({ name }) => ({ name, message: mistakeIn(name) ?? '' })).filter((it) => it.message !== '')
+  const refusals = [...problems.filter((it) => settings.get(it.name)?.includes('${') !== true), ...mistakes]
+  return { refusals: refusals.map(text), warnings: found.filter((it) => mistakeIn(it.name) === undefined).map(text) }
 }
 
 /**

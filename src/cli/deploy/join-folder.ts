@@ -2,12 +2,13 @@
 import { existsSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import type { NodeId } from '../../base/units.ts'
+import type { ConfigLayer } from '../../config/primitives.ts'
 import { usageProblem } from '../../node/exit-codes.ts'
-import { hasHostFolder, readFolderConfig, writeFolder, writeHostFolder } from './cluster-directory.ts'
-import { type ClusterDescription, folderNameOf, type NodeDescription } from './description.ts'
-import { type Cluster, configName, controllerListKey, serverProperties } from './host-folder.ts'
-import { checkSettings } from './intended-folders.ts'
-import { carriedSettings, type NodeSettings, type RunningSettings } from './join-settings.ts'
+import { hasHostFolder, readCluster, readFolderConfig, writeFolder, writeHostFolder } from './cluster-directory.ts'
+import { type ClusterDescription, folderNameOf, type NodeDescription, withOwnSettings } from './description.ts'
+import { type Cluster, controllerListKey, serverProperties } from './host-folder.ts'
+import { settingProblems } from './intent.ts'
+import { carriedSettings, type NodeSettings, type RunningSettings, withAppliedValues } from './join-settings.ts'
 import { diffSettings, mergeSettings, settingsOf, type SettingValues, valuesAfter, withSettings } from './merge-settings.ts'
 
 /** The configuration of the replaced node, which `--cancel` restores. */
@@ -20,6 +21,7 @@ export function planJoinFolder(
   node: NodeDescription,
   running: ReadonlyMap<NodeId, RunningSettings>,
   chosen: SettingValues,
+  dynamic: ConfigLayer = new Map(),
 ): { readonly edits: SettingValues; readonly warnings: readonly string[] } {
   const generated = serverProperties(description, node)
   const isPeer = ({ id, roles, isJoining }: NodeDescription): boolean =>
@@ -28,12 +30,11 @@ export function planJoinFolder(
     ...description.nodes.filter((it) => it.id !== node.id && isPeer(it)),
     ...(node.replaced === undefined ? [] : [node.replaced]),
   ]
-  const nodes = members.map((it): NodeSettings => ({
-    id: it.id,
-    generated: settingsOf(serverProperties(description, it)),
-    folder: settingsOf(configOf(directory, description, it)),
-    running: running.get(it.id) ?? null,
-  }))
+  const nodes = members.map((it): NodeSettings => {
+    const [folder, settings] = [settingsOf(currentConfig(directory, description, it)), running.get(it.id)]
+    const base = settingsOf(serverProperties(description, withOwnSettings(it)))
+    return { id: it.id, generated: base, folder, running: settings === undefined ? null : withAppliedValues(settings, folder, dynamic) }
+  })
   const standard = settingsOf(generated)
   for (const [id, settings] of running)
     if (!members.some((it) => it.id === id)) nodes.push({ id, generated: standard, folder: standard, running: settings })
@@ -46,21 +47,29 @@ export function planJoinFolder(
       `Or make the hosts and ${directory} agree first: "odradek apply --keep-edits" copies the hosts' edits, including secrets,`,
       'and "odradek apply --set NAME=VALUE" gives all nodes one value.',
     ])
-  const warnings = checkSettings(join(directory, folderNameOf(node.host), configName), withSettings(generated, edits), chosen)
-  return { edits, warnings }
+  const config = withSettings(generated, edits)
+  const { refusals, warnings } = settingProblems(config, [...chosen.keys()], () => null)
+  if (refusals.length > 0) throw usageProblem([`Invalid configuration for ${node.host}:`, ...refusals.map((it) => `  ${it}`)])
+  return { edits: valuesAfter(diffSettings(generated, config)), warnings }
 }
 
 export function writeJoinFolder(directory: string, cluster: Cluster, node: NodeDescription, edits: SettingValues): void {
-  if (node.replaced !== undefined) writeFolder(directory, node, { [replacedName]: configOf(directory, cluster.description, node.replaced) })
+  if (node.replaced !== undefined)
+    writeFolder(directory, node, { [replacedName]: currentConfig(directory, cluster.description, node.replaced) })
   writeHostFolder(directory, cluster, node, edits)
 }
 
-/** Undoes `writeJoinFolder`. `cluster` has the replaced node again. */
-export function cancelJoinFolder(directory: string, cluster: Cluster, node: NodeDescription): void {
-  if (node.replaced !== undefined) {
+/** Undoes `writeJoinFolder`. `description` has the replaced node again. */
+export function cancelJoinFolder(directory: string, description: ClusterDescription, node: NodeDescription): void {
+  if (node.replaced !== undefined && (description.version < 3 || hasHostFolder(directory, node))) {
     const path = join(directory, folderNameOf(node.host), replacedName)
-    const edits = existsSync(path) ? diffSettings(serverProperties(cluster.description, node.replaced), readFileSync(path, 'utf8')) : []
-    writeHostFolder(directory, cluster, node.replaced, valuesAfter(edits.filter((it) => it.name !== controllerListKey)))
+    const edits = existsSync(path) ? diffSettings(serverProperties(description, node.replaced), readFileSync(path, 'utf8')) : []
+    writeHostFolder(
+      directory,
+      { ...readCluster(directory), description },
+      node.replaced,
+      valuesAfter(edits.filter((it) => it.name !== controllerListKey)),
+    )
   }
   removeFolder(directory, node)
 }
@@ -70,7 +79,7 @@ export function removeFolder(directory: string, node: NodeDescription): void {
   if (hasHostFolder(directory, node)) rmSync(join(directory, folderNameOf(node.host)), { recursive: true })
 }
 
-function configOf(directory: string, description: ClusterDescription, node: NodeDescription): string {
+export function currentConfig(directory: string, description: ClusterDescription, node: NodeDescription): string {
   const generated = serverProperties(description, node)
   const stored = readFolderConfig(directory, node)
   return stored === null ? generated : mergeSettings(stored.base ?? generated, stored.text, generated).text

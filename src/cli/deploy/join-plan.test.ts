@@ -126,3 +126,15 @@ test('a voter that returns during its replacement is not removed, and the join c
   assert.deepEqual(withoutNode(pending, live({ voters: [replica(3)] }), successor), description)
   assert.throws(() => withoutNode(pending, live({ observers: [started] }), successor), /already joined/)
 })
+
+test('a replacement that only the cluster knows as finished cannot be cancelled, and gets a new disk after its death', () => {
+  const node: NodeDescription = { ...successor, roles: ['broker'] }
+  const [from, pending] = [withNode(description, node), live({ voters: [] })]
+  const finished = { ...pending, removed: ['3:disk-3'] }
+  assert.deepEqual(withoutNode(from, pending, node), description)
+  assert.throws(() => withoutNode(from, finished, node), /already joined/)
+  assert.deepEqual(
+    [pending, finished].map((it) => plan({ host: 'h9', replace: 3 }, from, it).kind),
+    ['resume', 'replace'],
+  )
+})

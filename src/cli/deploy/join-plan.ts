@@ -8,10 +8,12 @@ import { lossOf, type RecordLoss } from '../../admin/loss/record-loss.ts'
 import type { QuorumDescription, QuorumReplica } from '../../admin/quorum.ts'
 import type { Millis, NodeId, Uuid } from '../../base/units.ts'
 import { usageProblem } from '../../node/exit-codes.ts'
-import { type ClusterDescription, type NodeDescription, rackPattern } from './description.ts'
+import { type ClusterDescription, type NodeDescription, rackPattern, withOwnSettings } from './description.ts'
 
 export interface LiveCluster extends Pick<HealthState, 'brokers' | 'partitions'> {
   readonly quorum: Pick<QuorumDescription, 'voters' | 'observers'>
+  /** The entries of the cluster's list of removed brokers. */
+  readonly removed?: readonly string[]
 }
 
 export interface JoinRequest {
@@ -42,8 +44,8 @@ export function planJoin(description: ClusterDescription, live: LiveCluster, req
   const nodes = currentNodes(description, live)
   const onHost = nodes.find((it) => it.host === host)
   if (onHost !== undefined && isRepeated(onHost, live, request)) return { kind: 'resume', node: checkSameRequest(onHost, request) }
-  const address = addressOf({ host, port: description.ports.client })
-  const owner = onHost?.id ?? live.brokers.find((it) => it.address === address)?.id
+  const addresses = [description.ports.client, description.ports.internal].map((port) => addressOf({ host, port }))
+  const owner = onHost?.id ?? live.brokers.find((it) => addresses.includes(it.address ?? ''))?.id
   if (owner !== undefined && owner !== replace) throw usageProblem(`${host} is already the host of node ${owner}. Choose another host.`)
   const fresh = { host, directoryId, isInitialVoter: false, isJoining: true }
   if (replace === undefined) {
@@ -56,7 +58,7 @@ export function planJoin(description: ClusterDescription, live: LiveCluster, req
   if (old === undefined) throw usageProblem(`There is no node ${replace} to replace. The nodes are ${nodes.map((it) => it.id).join(', ')}.`)
   const { replaced: _replaced, ...replaced } = old
   // Further names and the client address lead to the old host.
-  const kept = host === old.host ? replaced : { id: old.id, roles: old.roles }
+  const kept = host === old.host ? withOwnSettings(replaced) : { id: old.id, roles: old.roles }
   return { kind: 'replace', node: { ...kept, rack: request.rack ?? old.rack, ...fresh, replaced } }
 }
 
@@ -70,8 +72,19 @@ function isRepeated(node: NodeDescription, live: LiveCluster, { replace }: JoinR
   if (replace === undefined) return true
   if (replace !== node.id || node.replaced === undefined) return false
   // A replacement that has died too, after it finished or became a voter, can be replaced on the same host.
+  return ownReplica(node, live)?.isCaughtUp === true || !hasJoined(node, live)
+}
+
+/** Whether the cluster has accepted the node's disk. `apply` finishes a join without changing the description. */
+export function hasJoined(node: NodeDescription, live: LiveCluster): boolean {
+  const { id, replaced } = node
   const own = ownReplica(node, live)
-  return own?.isCaughtUp === true || (node.isJoining === true && !live.quorum.voters.some((it) => it === own))
+  if (node.isJoining !== true || live.quorum.voters.some((it) => it === own)) return true
+  if (replaced === undefined) return live.brokers.some((it) => it.id === id)
+  // A replacement shares its id with the old node's registration. The last step of its join lists the old disk, where the cluster can.
+  return (
+    live.removed?.includes(`${id}:${replaced.directoryId}`) === true || (own?.isCaughtUp === true && !node.roles.includes('controller'))
+  )
 }
 
 function checkSameRequest(node: NodeDescription, { role, rack }: JoinRequest): NodeDescription {
@@ -96,9 +109,7 @@ export function withNode(description: ClusterDescription, node: NodeDescription)
 
 /** Undoes `withNode`. @throws StartProblem if the node has already joined */
 export function withoutNode(description: ClusterDescription, live: LiveCluster, node: NodeDescription): ClusterDescription {
-  const own = ownReplica(node, live)
-  const isRegistered = node.replaced === undefined && live.brokers.some((it) => it.id === node.id)
-  if (node.isJoining !== true || isRegistered || (own !== undefined && (own.isCaughtUp || live.quorum.voters.includes(own))))
+  if (hasJoined(node, live) || ownReplica(node, live)?.isCaughtUp === true)
     throw usageProblem(
       `Node ${node.id} on ${node.host} has already joined the cluster. Remove it with "odradek node remove" or "odradek quorum remove".`,
     )

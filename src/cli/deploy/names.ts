@@ -7,6 +7,12 @@ import { type ClusterDescription, clientAddressOf, type NodeDescription, parseHo
 
 type Address = NonNullable<NodeDescription['clientAddress']>
 
+export const advertisedKey = 'advertised.listeners'
+
+export function withClientListener(listeners: string, address: string): string {
+  return listeners.replace(/(?<=^|[\s,])CLIENT:\/\/[^,]*/i, `CLIENT://${address}`)
+}
+
 /** The node's host comes first. */
 export function namesOf({ names = [] }: ClusterDescription, node: NodeDescription): string[] {
   const addresses = [node, node.clientAddress ?? node, ...(node.formerClientAddresses ?? [])]
@@ -32,7 +38,11 @@ export function withNames(description: ClusterDescription, flags: NameFlags, joi
     const address = parseAddress(value, description.ports.client)
     result = changeNodes(result, host, (node) => {
       if (!node.roles.includes('broker')) throw usageProblem(`${host} runs no broker, so it has no client address.`)
-      return { ...node, clientAddress: address }
+      const own = node.settings?.[advertisedKey]
+      const settings = typeof own === 'string' && {
+        settings: { ...node.settings, [advertisedKey]: withClientListener(own, addressOf(address)) },
+      }
+      return { ...node, ...settings, clientAddress: address }
     })
   }
   for (const { host, value } of entriesOf('--extra-name', flags.extraName)) {

@@ -39,7 +39,7 @@ export function restoreNode(directory: string, id: NodeId, directoryId?: Uuid): 
   // The cluster lists a broker only after its start, and "apply" starts an unlisted node only if it is joining.
   const joining = removed.roles.includes('broker') && { isJoining: true }
   // A new disk must never be formatted as one of the first voters.
-  const node = { ...removed, ...joining, directoryId: directoryId ?? removed.directoryId, isInitialVoter: false }
+  const node = { ...removed, ...joining, replaced: undefined, directoryId: directoryId ?? removed.directoryId, isInitialVoter: false }
   const { description, tls } = readCluster(directory)
   const members = { nodes: [...nodes, node].sort((a, b) => a.id - b.id), removedNodes: removedNodes.filter((it) => it !== removed) }
   const cluster = { description: { ...description, ...members }, tls }

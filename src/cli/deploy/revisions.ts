@@ -1,12 +1,16 @@
-// Decides whether a host's folder may replace the files on that host.
+// Decides whether a host's folder may replace the keys on that host.
 //
 // Each write of a folder is a revision, and its manifest lists the earlier revisions of the same cluster directory. A folder may replace
 // only a revision that it lists, so a copy of the directory that missed a change cannot undo it, whatever its clock shows.
+// A git checkout has no revisions. Its folders are accepted if they are newer, and have the newest CA that the host trusts.
 // The id of a revision is the manifest's `writtenAt`, because release 0.5.0 installs that field and drops unknown ones.
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import type { CertificateSummary } from '../../base/tls-settings.ts'
 import { StartProblem } from '../../node/exit-codes.ts'
+import { summaryOf } from '../../node/tls/certificate-summary.ts'
 import { readPem } from '../../node/tls/pem.ts'
+import { isOwnAuthority } from './authority.ts'
 import { adminFolderName, folderNameOf, jsonText, type NodeDescription, readManifest } from './description.ts'
 import { updateFolder } from './files.ts'
 import { manifestName } from './host-folder.ts'
@@ -37,19 +41,29 @@ const idSpreadMs = 60_000
 /** Null if `folder` may replace `installed`. Both belong to one cluster. Pure. */
 export function replacementProblem(folder: FolderState, installed: FolderState): ReplacementProblem | null {
   const [ours, theirs] = [folder.manifest, installed.manifest]
-  if (idsOf(ours).includes(theirs.writtenAt)) return null
-  const remedy = 'Use the current cluster directory, or update this one with "odradek recover --from HOST".'
+  const remedy =
+    'Use the current cluster directory, or update this one with "odradek recover --from HOST". If it is in git, pull, and delete the host folders.'
+  const withdrawn: ReplacementProblem | null = restoresWithdrawnCa(folder.trusted ?? '', installed.trusted ?? '')
+    ? { kind: 'diverged', message: `The folder has a CA that the host no longer trusts. ${remedy}` }
+    : null
+  // git can bring back an old list of CAs in a directory whose revisions are current.
+  if (idsOf(ours).includes(theirs.writtenAt)) return withdrawn
   if (theirs.earlier?.includes(ours.writtenAt) ?? theirs.writtenAt > ours.writtenAt)
     return { kind: 'older', message: `The host was installed from a newer folder. ${remedy}` }
   if (theirs.writtenAt > (ours.earlier?.[0] ?? ours.writtenAt))
     return { kind: 'diverged', message: `The host was changed from another copy of the cluster directory. ${remedy}` }
-  if (folder.trusted === null || installed.trusted === null || sharesAuthority(folder.trusted, installed.trusted)) return null
-  return { kind: 'diverged', message: `The folder has none of the CAs that the host trusts. ${remedy}` }
+  const newest = ownAuthorities(installed.trusted ?? '').findLast((it) => it.expiresAt > ours.writtenAt)
+  if (newest === undefined || ownAuthorities(folder.trusted ?? '').some((it) => it.fingerprint === newest.fingerprint)) return withdrawn
+  return { kind: 'diverged', message: `The folder lacks the newest CA that the host trusts. ${remedy}` }
 }
 
-function sharesAuthority(ours: string, theirs: string): boolean {
-  const { certificates } = readPem(theirs)
-  return readPem(ours).certificates.some(({ raw }) => certificates.some((it) => it.raw.equals(raw)))
+/** Compares two trust stores. Each lists the oldest CA first, and a change of CA removes that one. */
+export function restoresWithdrawnCa(ours: string, theirs: string): boolean {
+  return ownAuthorities(ours).findIndex((ca) => ownAuthorities(theirs).some((it) => it.fingerprint === ca.fingerprint)) > 0
+}
+
+function ownAuthorities(pem: string): CertificateSummary[] {
+  return readPem(pem).certificates.filter(isOwnAuthority).map(summaryOf)
 }
 
 function idsOf({ earlier = [], writtenAt }: Revision): number[] {
@@ -70,13 +84,13 @@ export function nextRevision(
   return { writtenAt, earlier }
 }
 
-/** The folders count too, because release 0.5.0 writes them without recording a revision. */
+/** The folders count too, because release 0.5.0 writes them without recording a revision. Without any, the directory is like a checkout. */
 function readRevisions(directory: string): number[] {
   const path = join(directory, adminFolderName, revisionsName)
   const recorded = existsSync(path) ? (readFileSync(path, 'utf8').match(/\d+/g) ?? []).map(Number) : []
   const manifests = (existsSync(directory) ? readdirSync(directory) : []).map((it) => join(directory, it, manifestName))
   const written = manifests.flatMap((it) => unlessDamaged(() => readManifest(it))?.writtenAt ?? [])
-  return [...recorded, ...written.sort((a, b) => b - a)]
+  return written.length === 0 ? [] : [...recorded, ...written.sort((a, b) => b - a)]
 }
 
 /** Gives a folder a new revision, after a change that did not write its manifest. Returns the manifest's text. */

@@ -106,7 +106,7 @@ export class LiveCluster implements AppliedCluster {
     if (node.isJoining !== true || this.joins.get(node.id) === null) return null
     if (!this.isJoinRunning) {
       this.isJoinRunning = true
-      void completeJoin(this.context, node, { cluster: this.directory, isLocked: true })
+      void completeJoin(this.context, node, { cluster: this.directory })
         .then(() => null, messageOf)
         .then((problem) => {
           this.joins.set(node.id, problem)

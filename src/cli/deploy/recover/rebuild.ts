@@ -2,12 +2,21 @@
 import { existsSync, readdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { SystemEntropy } from '../../../node/system/entropy.ts'
-import type { HostFiles } from '../apply/host.ts'
+import type { Host, HostFiles, Release } from '../apply/host.ts'
 import { writeFolder } from '../cluster-directory.ts'
-import { type ClusterDescription, directoryPattern, folderNameOf, jsonText, readManifest, settingNamePattern } from '../description.ts'
+import {
+  type ClusterDescription,
+  directoryPattern,
+  folderNameOf,
+  jsonText,
+  readManifest,
+  settingNamePattern,
+  withOwnSettings,
+} from '../description.ts'
 import { installScriptName } from '../files.ts'
 import {
   configName,
+  controllerListKey,
   generatedName,
   generatedProperties,
   initialName,
@@ -16,7 +25,7 @@ import {
   tlsFileNames,
 } from '../host-folder.ts'
 import { installScript } from '../install-script.ts'
-import { settingsOf } from '../merge-settings.ts'
+import { diffSettings, settingsOf, valuesAfter } from '../merge-settings.ts'
 import { nextRevision } from '../revisions.ts'
 import { type InstalledNode, listenerOf } from './installed-node.ts'
 import type { Survey } from './survey.ts'
@@ -50,7 +59,7 @@ export function describeHosts(
   const removedNodes = former.filter(({ id }) => !current.some((it) => it.id === id))
   const description: ClusterDescription = {
     ...known,
-    version: 1,
+    version: 3,
     clusterId,
     isSecure: nodes.some((it) => it.state.files['node.pem'] !== undefined),
     ports: {
@@ -74,7 +83,24 @@ export function describeHosts(
   const settings = [...(all[0] ?? [])].filter(
     ([name, value]) => settingNamePattern.test(name) && !generated.has(name) && all.every((it) => it.get(name) === value),
   )
-  return { ...description, settings: Object.fromEntries(settings) }
+  const common = { ...description, release: commonRelease(nodes)?.release ?? null, settings: Object.fromEntries(settings) }
+  const described = current.map((node) => {
+    const config = nodes.find((it) => it.node.id === node.id)?.config
+    if (config === undefined) return node
+    const edits = diffSettings(serverProperties(common, node), config).filter((it) => it.name !== controllerListKey)
+    return withOwnSettings(node, Object.fromEntries(valuesAfter(edits)))
+  })
+  return { ...common, nodes: described }
+}
+
+/** The release that most hosts have, and one of these hosts. Undefined if npm installed the program. */
+export function commonRelease(nodes: readonly InstalledNode[]): { host: Host; release: Release } | undefined {
+  const held = nodes.flatMap(({ host, state }) => {
+    const { release } = state.unconfirmed ?? state
+    return release === null ? [] : [{ host, release: { name: release.name, digest: release.digest } }]
+  })
+  const countOf = (digest: string): number => held.filter((it) => it.release.digest === digest).length
+  return held.toSorted((a, b) => countOf(b.release.digest) - countOf(a.release.digest))[0]
 }
 
 /** Writes a folder with the host's own settings and TLS files, and with `changes`. Returns the files that the host needs for them. */
@@ -88,7 +114,7 @@ export function writeInstalledFolder(
   const folder = writeFolder(directory, node, {
     ...Object.fromEntries(Object.entries(state.files).filter(([name]) => tlsFileNames.some((it) => it === name))),
     [configName]: config,
-    [generatedName]: serverProperties(description, node),
+    [generatedName]: serverProperties(description, description.nodes.find((it) => it.id === node.id) ?? node),
     [installScriptName]: installScript,
     ...changed,
   })

@@ -15,6 +15,7 @@ import { readCluster, writeCluster, writeHostFolder } from '../cluster-directory
 import { type NodeDescription, parseManifest, readManifest } from '../description.ts'
 import { tlsFileNames } from '../host-folder.ts'
 import { init, type InitFlags } from '../init.ts'
+import { readIntent } from '../intent.ts'
 import { replacementProblem } from '../revisions.ts'
 import { withoutKey } from '../without-key.ts'
 import { isUsable } from './certificate-plan.ts'
@@ -192,10 +193,14 @@ test('a lost directory is rebuilt, and no interruption cuts off a node or a clie
   assert.ok(!existsSync(site.out))
   assert.match(await site.recoverWithInterruptions(check), /not finished.*--clients-ready/)
   assert.throws(() => readCluster(site.out), /odradek recover/)
+  writeFileSync(join(site.out, 'admin/apply.json'), '{}')
   clientTrust = read(site.out, 'admin/ca.pem')
   assert.match(await site.recoverWithInterruptions(check, { clientsReady: true }), /Recovered/)
   site.assertRecovered()
-  assert.deepEqual(readCluster(site.out).description, { ...description, credentials: [], removedNodes: [] })
+  const nodes = description.nodes.map((it) => (it.host === 'h2' ? { ...it, settings: { 'num.partitions': '7' } } : it))
+  assert.deepEqual(readIntent(site.out, null).local.folderEdits, {})
+  assert.ok(!existsSync(join(site.out, 'admin/apply.json')))
+  assert.deepEqual(readCluster(site.out).description, { ...description, nodes, release, credentials: [], removedNodes: [] })
   assert.equal(read(site.out, 'admin/odradek.tar.gz'), 'release')
 })
 

@@ -25,7 +25,7 @@ import { unlessDamaged } from '../revisions.ts'
 import { isIssuedBy, isUsable, planCertificates } from './certificate-plan.ts'
 import { certificatesOf, type InstalledNode, installedNodeOf } from './installed-node.ts'
 import { type ClusterAccess, clusterAccess } from './node-login.ts'
-import { describeHosts, removeFormerFolders, writeInstalledFolder } from './rebuild.ts'
+import { commonRelease, describeHosts, removeFormerFolders, writeInstalledFolder } from './rebuild.ts'
 import { type Survey, survey, type SurveyFlags } from './survey.ts'
 
 export interface RecoverFlags extends DeploymentFlags, SurveyFlags, CaFlags {
@@ -134,13 +134,17 @@ class Recovery {
   /** Writes the directory, and makes the changes that cannot disturb a working connection. */
   async reconnect(): Promise<void> {
     const { context, flags, description, tls } = this
-    const archive = await fetchRelease(this.nodes)
+    const source = commonRelease(this.nodes)
+    const archive = source === undefined ? null : (await source.host.fetchRelease(source.release)).bytes
     for (const it of this.nodes) await this.refresh(it)
     mkdirSync(this.adminPath(''), { recursive: true, mode: 0o700 })
     await withClusterLock(context, flags, () => {
       if (archive === null) rmSync(this.adminPath(archiveName), { force: true })
       else replaceFile(this.adminPath(archiveName), archive)
       this.writeAdmin()
+      // Release 0.6.0 kept the last change here, and the hosts may have had others since.
+      for (const name of readdirSync(this.adminPath('')))
+        if (/^(?:apply\.json|previous-\w+\.tar\.gz)$/.test(name)) rmSync(this.adminPath(name))
       removeFormerFolders(flags.cluster, description)
       for (const it of this.nodes) writeInstalledFolder(flags.cluster, description, it)
     })
@@ -282,17 +286,6 @@ class Recovery {
 /** A node with an expired certificate exits at its start, and an interrupted run may have replaced that certificate already. */
 function needsStart({ state }: InstalledNode): boolean {
   return state.hasSystemd && state.process === null
-}
-
-/** The release that most hosts have. Null if npm installed the program. */
-async function fetchRelease(nodes: readonly InstalledNode[]): Promise<Buffer | null> {
-  const held = nodes.flatMap(({ host, state }) => {
-    const { release } = state.unconfirmed ?? state
-    return release === null ? [] : [{ host, release }]
-  })
-  const countOf = (digest: string): number => held.filter((it) => it.release.digest === digest).length
-  const [best] = held.toSorted((a, b) => countOf(b.release.digest) - countOf(a.release.digest))
-  return best === undefined ? null : (await best.host.fetchRelease(best.release)).bytes
 }
 
 function publicCaOf(flags: CaFlags, nodes: readonly InstalledNode[], known: ClusterDescription | null) {
