@@ -1,12 +1,16 @@
 // The properties of brokers with their documentation, and the consequences of changing them.
 import type { NodeId } from '../base/units.ts'
 import { boundAtStart, perListenerOnly } from '../config/alter.ts'
+import { brokerSynonyms } from '../config/broker-configs.ts'
+import { clusterWideSettings } from '../config/cluster-wide.ts'
 import { isSensitive, type UpdateMode } from '../config/config-key.ts'
 import { documentationOf } from '../config/effective.ts'
 import { brokerKey, noLayer, topicValue } from '../config/layers.ts'
+import type { ConfigLayer } from '../config/primitives.ts'
 import { serverSynonym, topicConfigs } from '../config/topic-configs.ts'
 import type { AdminClient } from '../network/client/admin-client.ts'
 import { alterConfigs, type ConfigEntry, describeConfigs, type ResourceChanges, type ResourceConfigs } from '../network/client/configs.ts'
+import { briefWait, isUnavailable } from './brief-wait.ts'
 import { type ConfigDifference, configWarning } from './topic-impact.ts'
 
 export interface BrokerSetting extends Omit<ConfigEntry, 'isReadOnly'> {
@@ -14,8 +18,49 @@ export interface BrokerSetting extends Omit<ConfigEntry, 'isReadOnly'> {
   readonly documentation: string
 }
 
+export interface ClusterDefaults {
+  /** The cluster-wide dynamic values. */
+  readonly values: ConfigLayer
+  /** The keys that every responding broker can change while it runs. An older release has fewer. */
+  readonly changeableKeys: ReadonlySet<string>
+  /** The dynamic values that are not among `clusterWideSettings`, with the keys of a file that each overrides. */
+  readonly overrides: readonly { id: NodeId; name: string; keys: readonly string[]; isClusterWide: boolean }[]
+}
+
 export async function liveBrokers(client: AdminClient): Promise<NodeId[]> {
   return (await client.metadata([])).brokers.map((it) => it.nodeId).sort((a, b) => a - b)
+}
+
+/** Omits a broker that has just died, and is still listed. */
+async function describeLiveBrokers(client: AdminClient): Promise<ResourceConfigs[]> {
+  const describe = (id: NodeId) =>
+    describeConfigs(client, [{ type: 'broker', name: String(id) }], briefWait(client)).catch((error: unknown) => {
+      if (!isUnavailable(error)) throw error
+      return []
+    })
+  return (await Promise.all((await liveBrokers(client)).map(describe))).flat()
+}
+
+export async function readClusterDefaults(client: AdminClient): Promise<ClusterDefaults> {
+  const defaults = (await describeConfigs(client, [{ type: 'broker', name: '' }])).flatMap((it) => it.configs)
+  const brokers = await describeLiveBrokers(client)
+  const names = clusterWideSettings.map((it) => it.name)
+  const overrides = brokers.flatMap((broker) =>
+    broker.configs.flatMap(({ name, source }) => {
+      const isClusterWide = source === 'DYNAMIC_DEFAULT_BROKER_CONFIG'
+      const isOverride = isClusterWide
+        ? !names.includes(name) && defaults.some((it) => it.name === name)
+        : source === 'DYNAMIC_BROKER_CONFIG'
+      return isOverride ? { id: Number(broker.name), name, keys: brokerSynonyms(name), isClusterWide } : []
+    }),
+  )
+  return {
+    values: new Map(defaults.flatMap(({ name, value }) => (value === null ? [] : [[name, value] as const]))),
+    changeableKeys: new Set(
+      names.filter((name) => brokers.every(({ configs }) => configs.some((it) => it.name === name && !it.isReadOnly))),
+    ),
+    overrides,
+  }
 }
 
 export async function describeBrokerSettings(client: AdminClient, broker: NodeId): Promise<BrokerSetting[]> {
@@ -47,11 +92,7 @@ export async function previewBrokerChanges(
 ): Promise<{ changes: ConfigDifference[]; warnings: string[] }> {
   await alterConfigs(client, [resource], { validateOnly: true })
   const isClusterWide = resource.name === ''
-  const names = isClusterWide ? (await liveBrokers(client)).map(String) : [resource.name]
-  const brokers = await describeConfigs(
-    client,
-    names.map((name) => ({ type: 'broker', name })),
-  )
+  const brokers = await (isClusterWide ? describeLiveBrokers(client) : describeConfigs(client, [resource]))
   const warnings = new Set<string | null>()
   const changes = resource.changes.map(({ name, value: newValue = null }) => {
     const entryOf = (broker: ResourceConfigs | undefined) => broker?.configs.find((it) => it.name === name)

@@ -11,7 +11,7 @@ import { StartProblem } from '../../node/exit-codes.ts'
 import { summaryOf } from '../../node/tls/certificate-summary.ts'
 import { readPem } from '../../node/tls/pem.ts'
 import { isOwnAuthority } from './authority.ts'
-import { adminFolderName, folderNameOf, jsonText, type NodeDescription, readManifest } from './description.ts'
+import { adminFolderName, readManifest } from './description.ts'
 import { updateFolder } from './files.ts'
 import { manifestName } from './host-folder.ts'
 
@@ -91,14 +91,6 @@ function readRevisions(directory: string): number[] {
   const manifests = (existsSync(directory) ? readdirSync(directory) : []).map((it) => join(directory, it, manifestName))
   const written = manifests.flatMap((it) => unlessDamaged(() => readManifest(it))?.writtenAt ?? [])
   return written.length === 0 ? [] : [...recorded, ...written.sort((a, b) => b - a)]
-}
-
-/** Gives a folder a new revision, after a change that did not write its manifest. Returns the manifest's text. */
-export function stampFolder(directory: string, { host }: Pick<NodeDescription, 'host'>): string {
-  const folder = join(directory, folderNameOf(host))
-  const text = jsonText({ ...readManifest(join(folder, manifestName)), ...nextRevision(directory) })
-  updateFolder(folder, { [manifestName]: text })
-  return text
 }
 
 /** Null if a file of the cluster directory is missing or invalid. */

@@ -1,105 +1,101 @@
-// `odradek apply` (decision 0176): inspect, plan, ask, check on every host, record the intent, write files, roll.
-// The intent is recorded after the checks and before the first change of a node, so a run without flags continues an interrupted one.
-import { join } from 'node:path'
+// `odradek apply` (decision 0176): inspect, plan, check, ask, and then execute.
+import { isHarmless, type RecordLoss } from '../../../admin/loss/record-loss.ts'
 import { grouped } from '../../../base/grouped.ts'
-import { DiskError } from '../../../base/ports.ts'
+import { clusterWideSettings } from '../../../config/cluster-wide.ts'
 import { exitCodes } from '../../../node/exit-codes.ts'
-import { type FileLock, lockFile } from '../../../node/system/directory-lock.ts'
 import { confirmLoss } from '../../cluster/confirm-loss.ts'
 import { CommandError, type Context, usageError } from '../../cluster/context.ts'
-import { deploymentLine } from '../../cluster/deployment.ts'
 import { counted } from '../../cluster/output.ts'
 import { readDescriptionIn } from '../cluster-directory.ts'
-import { adminFolderName, jsonText, parseHost, parseManifest } from '../description.ts'
-import { installScriptName } from '../files.ts'
-import { configName, manifestName } from '../host-folder.ts'
-import { installScript } from '../install-script.ts'
-import { appliedName } from '../installed-settings.ts'
-import { stampFolder } from '../revisions.ts'
+import { type NodeDescription, parseHost } from '../description.ts'
+import { configOf, requestedValues } from '../intent.ts'
+import { type SettingChange, settingsOf } from '../merge-settings.ts'
+import { relayedContext } from '../relay.ts'
+import { checkPlan, undoneChanges } from './checks.ts'
 import type { ApplyFlags } from './command.ts'
-import { planData, planLines } from './display.ts'
-import { deleteUnusedArchives, type Goal, prepareUndo, readGoal, readStoredGoal, restoreGoal, writeGoal } from './goal.ts'
-import { type Connect, type Host, HostError } from './host.ts'
+import { planData, planLines, printHistory } from './display.ts'
+import { checkHosts, execute, refuse, type Run, writeDefaults, writeDirectory } from './execute.ts'
+import { checkSettings, type Goal, readGoal } from './goal.ts'
+import { type Connect, type Host, HostError, type Session } from './host.ts'
 import { Journal } from './journal.ts'
 import { type AppliedCluster, LiveCluster } from './live-cluster.ts'
-import { checkUnedited, Roll, type Step } from './roll.ts'
 import { sshConnector } from './ssh-host.ts'
-import { type Session, type Survey, survey, type SurveyedStep, withKeptEdits } from './survey.ts'
+import { type Survey, survey, type SurveyedStep } from './survey.ts'
 
 export interface ApplyDeps {
   readonly context: Context
   readonly connect: Connect
-  readonly cluster: AppliedCluster
-  readonly journal: Journal
+  readonly openCluster: (journal: Journal, sessions: readonly Session[], goal: Goal) => AppliedCluster
 }
 
 export async function apply(context: Context, flags: ApplyFlags): Promise<void> {
-  const { clusterId } = readDescriptionIn(flags.cluster)
-  const lock = flags.dryRun === true ? null : lockDirectory(flags.cluster)
+  const { terminal, signal } = context
+  const readOnly = flags.dryRun === true || flags.history === true
+  const connect = sshConnector({ user: flags.sshUser, options: flags.sshOption, env: terminal.env, signal, readOnly })
+  const openCluster: ApplyDeps['openCluster'] = (journal, sessions, { stored: { description }, intent }) => {
+    const intended = (node: NodeDescription): string => configOf(description, intent, node)
+    return new LiveCluster(relayedContext(context, flags.cluster, sessions, intended), flags.cluster, description.clusterId, journal)
+  }
   try {
-    const journal = new Journal(flags.cluster)
-    const user = flags.sshUser === undefined ? {} : { user: flags.sshUser }
-    const connect = sshConnector({ ...user, options: flags.sshOption ?? [], env: context.terminal.env, signal: context.signal })
-    await applyWith({ context, connect, journal, cluster: new LiveCluster(context, flags.cluster, clusterId, journal) }, flags)
+    await applyWith({ context, connect, openCluster }, flags)
   } catch (error) {
-    if (!context.signal.aborted) throw error
-    // Ctrl-C also ends ssh, whose error would hide the cause.
-    throw new CommandError('Interrupted. Run the command again to continue.', exitCodes.interrupted)
-  } finally {
-    lock?.release()
+    // An interrupted step fails with an error that would hide the cause.
+    throw signal.aborted ? new CommandError('Interrupted. Run the command again to continue.', exitCodes.interrupted) : error
   }
 }
 
-function lockDirectory(directory: string): FileLock {
-  try {
-    return lockFile(join(directory, adminFolderName, '.lock'))
-  } catch (error) {
-    if (!(error instanceof DiskError) || error.code !== 'EAGAIN') throw error
-    throw new CommandError(`Another command is changing ${directory}. Run this command again when that one has ended.`)
-  }
-}
-
-export async function applyWith(deps: ApplyDeps, given: ApplyFlags): Promise<void> {
-  const { context, cluster, journal } = deps
+export async function applyWith({ context, connect, openCluster }: ApplyDeps, given: ApplyFlags): Promise<void> {
   const flags = { ...given, ...(given.host && { host: given.host.map(parseHost) }) }
-  const goal = await readGoal(flags, journal.state.undo)
-  const { nodes, removedNodes = [] } = goal.intent.cluster.description
+  if (flags.exitCode === true && flags.dryRun !== true) throw usageError('--exit-code needs --dry-run.')
+  if (flags.save === true) return save(context, flags)
+  const description = readDescriptionIn(flags.cluster)
+  const { nodes, removedNodes = [] } = description
   const names = [...new Set([...nodes, ...removedNodes].map((it) => it.host))]
   const unknown = flags.host?.find((it) => !names.includes(it))
   if (unknown !== undefined) throw usageError(`${flags.cluster} has no host ${unknown}. Its hosts are ${names.join(', ')}.`)
   const opened: Host[] = []
   try {
-    const { sessions, errors } = await inspectAll(deps, names, opened)
+    const { sessions, errors } = await inspectAll(connect, names, opened)
     context.signal.throwIfAborted()
     const missed = errors.filter(({ host }) => nodes.some((it) => it.host === host) && (flags.host?.includes(host) ?? true))
     const unreachable = missed.map((it) => it.host)
     for (const { message } of missed) context.note(message)
-    const plan = await survey(flags, goal, journal.state, sessions, cluster)
-    context.print(planData(plan, unreachable), () => planLines(plan, unreachable))
-    refuse(context, plan.refusals)
-    const count = plan.steps.filter((it) => it.action !== 'none').length + plan.retired.length
-    await confirmSettings(deps, flags, plan.steps)
-    if (flags.dryRun !== true && plan.steps.length + count > 0) {
-      if (count > 0) await context.confirm(`Change ${counted(count, 'host')}?`)
-      const isWhole = unreachable.length === 0 && nodes.every((it) => flags.host?.includes(it.host) ?? true)
-      try {
-        await execute(deps, flags, goal, plan, isWhole)
-      } finally {
-        await endDrains(deps)
-      }
-    }
-    if (unreachable.length > 0)
-      throw new CommandError(
-        `Could not reach ${unreachable.join(', ')}. Run the command again when that is fixed, or replace or remove a host that is gone.`,
-      )
-    if (count === 0) context.note('Nothing to change.')
-    else context.note(flags.dryRun === true ? 'This was a dry run. Nothing was changed.' : `Changed ${counted(count, 'host')}.`)
+    const journal = new Journal(flags.cluster, description, sessions, (it) => context.note(it))
+    if (flags.history === true && journal.hasMajority) return printHistory(context, journal.state)
+    if (flags.history === true || sessions.length === 0) throw unreachableError(unreachable)
+    const goal = await readGoal(flags, journal, sessions)
+    const run = { context, flags, journal, cluster: openCluster(journal, sessions, goal) }
+    const plan = await survey(flags, goal, journal.state, sessions, run.cluster)
+    const change = await runPlan(run, plan, unreachable)
+    if (flags.dryRun !== true && (plan.dynamic.deletions.length > 0 || (plan.view === null && plan.dynamic.postponed.length > 0)))
+      await finishDynamicSettings(run, plan, sessions)
+    if (unreachable.length > 0) throw unreachableError(unreachable)
+    if (flags.exitCode === true && (change !== null || plan.dynamic.edits.length > 0))
+      throw new CommandError(`The cluster differs from ${flags.cluster}. Nothing was changed.`, exitCodes.unhealthy)
+    if (flags.exitCode === true && plan.view === null) throw new CommandError('The cluster does not respond, so its settings are unknown.')
+    if (change === null) context.note('Nothing to change.')
+    else context.note(flags.dryRun === true ? 'This was a dry run. Nothing was changed.' : `Changed ${change}.`)
   } finally {
     await Promise.all(opened.map((it) => it.close()))
   }
 }
 
-async function inspectAll({ connect }: ApplyDeps, names: readonly string[], opened: Host[]) {
+/** Without the hosts, every setting counts as changed. */
+async function save(context: Context, flags: ApplyFlags): Promise<void> {
+  const goal = await readGoal(flags, null, [])
+  const warnings = [...goal.warnings, ...checkSettings(flags, goal, (_, config) => [...settingsOf(config).keys()])]
+  if (flags.dryRun !== true) await writeDirectory(context, flags, goal, null)
+  const outcome = flags.dryRun === true ? 'The settings are valid. Nothing was changed.' : `Saved ${flags.cluster}. No host was changed.`
+  context.print({ warnings }, () => [...warnings.map((it) => `Warning: ${it}`), outcome])
+}
+
+function unreachableError(hosts: readonly string[]): CommandError {
+  return new CommandError(
+    `Could not reach ${hosts.join(', ')}. Run the command again when that is fixed, or replace or remove a host that is gone.`,
+  )
+}
+
+async function inspectAll(connect: Connect, names: readonly string[], opened: Host[]) {
   const inspect = async (name: string): Promise<Session> => {
     const host = await connect(name)
     opened.push(host)
@@ -115,108 +111,69 @@ async function inspectAll({ connect }: ApplyDeps, names: readonly string[], open
   return { sessions, errors }
 }
 
-function refuse(context: Context, reasons: readonly string[]): void {
-  for (const reason of reasons) context.note(reason)
-  if (reasons.length > 0) throw new CommandError('Nothing was changed.')
+/** Returns the extent of the change, such as "3 hosts", or null. */
+async function runPlan(run: Run, plan: Survey, unreachable: readonly string[]): Promise<string | null> {
+  const { context, flags, journal, cluster } = run
+  const { writes, deletions } = plan.dynamic
+  const findings = await checkPlan(flags, plan, journal.state, cluster)
+  context.print(planData(plan, findings, unreachable), () => planLines(plan, findings, unreachable))
+  refuse(context, findings.refusals)
+  await confirmLosses(run, plan)
+  const count = plan.steps.filter((it) => it.action !== 'none').length + plan.retired.length
+  const change = count > 0 ? counted(count, 'host') : writes.length + deletions.length > 0 ? 'the metadata log' : null
+  if (flags.dryRun === true) {
+    // A dry run neither unpacks a release nor issues a certificate.
+    const steps = plan.steps.filter((it) => it.action !== 'install' && it.release === null)
+    await checkHosts(run, { ...plan, steps })
+  } else if (plan.steps.length + count > 0) {
+    if (change !== null) await context.confirm(`Change ${change}?`)
+    await execute(run, plan)
+  }
+  return change
 }
 
-async function confirmSettings(
-  { context, cluster }: ApplyDeps,
-  { dryRun = false }: ApplyFlags,
-  steps: readonly SurveyedStep[],
-): Promise<void> {
+/** A cluster that was down accepts its settings only after the roll. A deletion also waits until all nodes run with their files. */
+async function finishDynamicSettings(run: Run, first: Survey, sessions: readonly Session[]): Promise<void> {
+  const { context, journal, cluster } = run
+  const flags = { ...run.flags, restart: false, keepEdits: false }
+  const present = await Promise.all(sessions.map(async ({ host }) => ({ host, state: await host.inspect() })))
+  const plan = await survey(flags, first.goal, journal.state, present, cluster)
+  if (plan.view === null)
+    throw new CommandError('The cluster does not respond, so the metadata log keeps its values. Run the command again.')
+  const { writes, deletions } = plan.dynamic
+  const isSettled =
+    [...plan.steps, ...plan.others].filter((it) => it.action === 'none').length === plan.goal.stored.description.nodes.length
+  if (first.view === null) await confirmLosses(run, { ...plan, undo: first.undo })
+  await writeDefaults(run, [...writes, ...(isSettled ? deletions.map((name) => ({ name, before: null, after: null })) : [])])
+  if (!isSettled) for (const name of deletions) context.note(`${name} keeps its value in the metadata log until all hosts have the change.`)
+}
+
+/** A pipeline always passes `--yes`. So that flag accepts no loss from a checkout, from a copy that may be outdated, or from a discarded value. */
+async function confirmLosses({ context, flags, journal, cluster }: Run, plan: Survey): Promise<void> {
+  const { writes, deletions, edits: dynamicEdits } = plan.dynamic
+  const { dryRun = false } = flags
+  const keysOf = (name: string) => clusterWideSettings.find((it) => it.name === name)?.keys ?? [name]
+  const restored = undoneChanges(flags, plan, journal.state).flatMap((it) => it.parts)
+  const isCheckout = plan.steps.every((it) => Object.keys(it.folder).length === 0)
+  const isUnasked = ({ name }: SettingChange): boolean =>
+    flags.rollback !== true &&
+    !keysOf(name).some((it) => requestedValues(flags).has(it)) &&
+    (isCheckout || keysOf(name).some((it) => restored.includes(it)) || dynamicEdits.some((it) => it.name === name))
+  const confirm = async (changes: readonly SettingChange[], count: (changes: readonly SettingChange[]) => Promise<RecordLoss>) => {
+    const unasked = dryRun || context.asks || flags.allowLoss === true ? null : await count(changes.filter(isUnasked))
+    if (unasked !== null && !isHarmless(unasked)) refuse(context, [`${unasked.message} To accept that, pass --allow-loss.`])
+    await confirmLoss(context, () => count(changes), { question: 'Accept this loss of records?', dryRun, onlyForLoss: true })
+  }
+  await confirm(writes, (it) => cluster.countLoss(null, it, 'dynamicDefault'))
+  const brokers = [...plan.steps, ...plan.others].filter((it) => it.node.roles.includes('broker') && it.action !== 'install')
+  for (const { name, valueIn } of clusterWideSettings.filter((it) => deletions.includes(it.name)))
+    for (const { node, config } of brokers)
+      await confirm([{ name, before: null, after: valueIn(settingsOf(config)) }], (it) => cluster.countLoss(node.id, it, 'dynamicDefault'))
   // An edit on a host may take effect only with this restart.
-  const changesOf = ({ edits, settings }: SurveyedStep) => [
-    ...edits.filter(({ name }) => !settings.some((it) => it.name === name)),
-    ...settings,
-  ]
-  const brokers = steps.filter((it) => it.node.roles.includes('broker') && changesOf(it).length > 0)
-  for (const [first, ...others] of grouped(brokers, (it) => JSON.stringify(changesOf(it))).values()) {
-    if (first === undefined) continue
-    const count = () => cluster.countLoss(others.length === 0 ? first.node.id : null, changesOf(first))
-    await confirmLoss(context, count, { question: 'Accept this loss of records?', dryRun, onlyForLoss: true })
-  }
-}
-
-async function execute(deps: ApplyDeps, flags: ApplyFlags, goal: Goal, plan: Survey, isWhole: boolean): Promise<void> {
-  const { context, cluster, journal } = deps
-  const { cluster: directory } = flags
-  const steps = plan.steps.filter((it) => it.action !== 'none')
-  await checkHosts(context, goal, steps)
-
-  const before = journal.state
-  const stored = (flags.archive ?? flags.set ?? flags.unset) === undefined ? null : await readStoredGoal(directory)
-  const unfinished = before.isUnfinished ? before.undo : null
-  const undo = flags.rollback === true ? before.undo : await prepareUndo(directory, stored ?? goal, plan.steps, unfinished, cluster)
-  await journal.update({ restarts: plan.restarts, ...(undo !== null && { undo, isUnfinished: true }) })
-  writeGoal(directory, withKeptEdits(flags, goal, plan.steps))
-
-  for (const host of plan.retired) await host.disable()
-  for (const step of steps) await writeFiles(context, directory, goal, step)
-  // The first voters wait for all others.
-  const awaited = plan.steps.filter((it) => isWhole || it.action !== 'install' || !it.node.isInitialVoter)
-  const { failures, hasChanged } = await new Roll(cluster, journal, context, flags).run(awaited)
-  if (failures.length === 0) {
-    const restarts = Object.entries(plan.restarts).filter(([host]) => !plan.steps.some((it) => it.node.host === host))
-    await journal.update(
-      isWhole ? { restarts: {}, updated: {}, isUnfinished: false, failure: null } : { restarts: Object.fromEntries(restarts) },
-    )
-    return deleteUnusedArchives(directory, journal.state.undo)
-  }
-  const failure = failures.join(' ')
-  // A host that was edited to the new value has recorded it as applied. A later run would remove a withdrawn value there unasked.
-  const hasRecorded = steps.some((it) => it.action === 'update' && appliedName in it.configFiles)
-  if (stored !== null && !hasRecorded && !hasChanged && !before.isUnfinished) {
-    restoreGoal(directory, withKeptEdits(flags, stored, plan.steps))
-    await journal.update({ ...before, drained: journal.state.drained })
-    throw new CommandError(
-      `${failure} The roll has stopped. Neither a node nor the cluster directory keeps the change, so it needs no rollback.`,
-    )
-  }
-  if (undo === null || flags.rollback === true)
-    throw new CommandError(`${failure} The roll has stopped. Run the command again to continue.`)
-  await journal.update({ failure })
-  const remedy = `Try again with "${deploymentLine(flags, 'apply')}", or undo it with "${deploymentLine(flags, 'apply', '--rollback')}".`
-  throw new CommandError(`${failure} The roll has stopped, and the cluster directory still holds the change. ${remedy}`)
-}
-
-async function checkHosts(context: Context, { archive }: Goal, steps: readonly Step[]): Promise<void> {
-  if (steps.length > 0) context.note(`Checking the release and the settings on ${steps.map((it) => it.node.host).join(', ')}.`)
-  const check = async ({ host, release, tlsFiles, configFiles }: Step): Promise<string[]> => {
-    try {
-      if (release !== null && archive !== null) await host.stage(archive)
-      return (await host.check({ release, files: { ...tlsFiles, ...configFiles } })).map((it) => `${host.name}: ${it}`)
-    } catch (error) {
-      if (error instanceof HostError) return [error.message]
-      throw error
-    }
-  }
-  refuse(context, (await Promise.all(steps.map(check))).flat())
-}
-
-/** Each host gets a new revision before its first change, so that no older copy of the directory can undo the change. */
-async function writeFiles(context: Context, directory: string, { archive }: Goal, step: Step): Promise<void> {
-  const { host, node, action, tlsFiles, configFiles } = step
-  context.signal.throwIfAborted()
-  const manifest = stampFolder(directory, node)
-  if (action === 'install') {
-    context.note(`${node.host}: installing node ${node.id}.`)
-    await host.install({ ...tlsFiles, ...configFiles, [installScriptName]: installScript, [manifestName]: manifest }, archive)
-    // Release 0.5.0 records no base, so a later change of the folder would look like an edit on the host.
-    return host.writeFiles({ [appliedName]: configFiles[configName] ?? '' })
-  }
-  const keepsRunning = action === 'update' || action === 'await'
-  if (keepsRunning) await checkUnedited(step)
-  const installed = jsonText({ ...parseManifest(manifestName, manifest), credentials: [] })
-  await host.writeFiles({ ...tlsFiles, ...(keepsRunning && configFiles), [manifestName]: installed })
-  if (keepsRunning && !step.state.isEnabled) await host.enable()
-  if (action === 'update') context.note(`${node.host}: updated the files.`)
-}
-
-/** Also ends the drains of a run that was killed. */
-async function endDrains({ context, cluster, journal }: ApplyDeps): Promise<void> {
-  for (const id of journal.state.drained) {
-    const problem = await cluster.undrain(id)
-    if (problem !== null) context.note(`Broker ${id} may stay in maintenance until the next run: ${problem}.`)
-  }
+  const changesOf = ({ edits, settings, liveKeys }: SurveyedStep) =>
+    [...edits.filter(({ name }) => !settings.some((it) => it.name === name)), ...settings].filter((it) => !liveKeys.includes(it.name))
+  const selected = brokers.filter((it) => plan.steps.includes(it))
+  for (const [first, ...others] of grouped(selected, (it) => JSON.stringify(changesOf(it))).values())
+    if (first !== undefined)
+      await confirm(changesOf(first), (it) => cluster.countLoss(others.length === 0 ? first.node.id : null, it, 'staticConfig'))
 }

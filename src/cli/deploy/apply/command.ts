@@ -1,16 +1,20 @@
 // Declares `odradek apply`. Every start of the program loads this file.
-import { join } from 'node:path'
 import { type Command, Option } from 'commander'
 import type { Millis } from '../../../base/units.ts'
 import { dryRunOption, outputOption, yesOption } from '../../cluster/command.ts'
 import { processTerminal } from '../../cluster/terminal.ts'
 import { listOption, parseDuration } from '../../option-parsers.ts'
-import type { SettingFlags } from '../intended-folders.ts'
+import type { SettingFlags } from '../intent.ts'
 import type { RollOptions } from './roll.ts'
 
 export interface ApplyFlags extends SettingFlags, RollOptions {
   readonly cluster: string
   readonly dryRun?: boolean
+  readonly exitCode?: boolean
+  readonly save?: boolean
+  readonly history?: boolean
+  readonly allowLoss?: boolean
+  readonly skipReleaseCheck?: boolean
   readonly archive?: string
   readonly rollback?: boolean
   readonly restart?: boolean
@@ -36,6 +40,8 @@ export function addSshOptions(command: Command): Command {
 }
 
 export function addApplyCommand(program: Command): void {
+  const changes = ['set', 'unset', 'archive']
+  const needHosts = ['rollback', 'restart', 'host', 'keepEdits', 'discardEdits', 'exitCode']
   const command = program
     .command('apply')
     .description('make the hosts match the cluster directory over ssh, restarting one node at a time; safe to repeat')
@@ -43,12 +49,20 @@ export function addApplyCommand(program: Command): void {
     .addOption(listOption('--set <name=value>', 'set a configuration property on every node (repeatable)'))
     .addOption(listOption('--unset <name>', 'remove a configuration property from every node (repeatable)'))
     .option('--archive <file>', 'switch to the release in this archive')
-    .addOption(new Option('--rollback', 'undo the last change of the release or the settings').conflicts(['set', 'unset', 'archive']))
+    .addOption(new Option('--rollback', 'undo the last change of the release or the settings').conflicts(changes))
+    .addOption(new Option('--save', 'only check and write the cluster directory, for a commit; contact no host').conflicts(needHosts))
+    .addOption(new Option('--history', 'list the last changes').conflicts([...changes, ...needHosts, 'save']))
     .option('--restart', 'also restart the nodes that are up to date')
     .addOption(listOption('--host <host>', 'change only this host for now (repeatable)'))
-    .addOption(new Option('--keep-edits', 'copy settings that were edited on a host into the cluster directory').conflicts('discardEdits'))
-    .option('--discard-edits', 'overwrite settings that were edited on a host')
+    .addOption(
+      new Option('--keep-edits', 'copy settings that were edited on a host or in the cluster into the cluster directory').conflicts(
+        'discardEdits',
+      ),
+    )
+    .option('--discard-edits', 'overwrite settings that were edited on a host or in the cluster')
     .option('--allow-downtime', 'restart a node although a topic or the quorum has too few replicas to work without it')
+    .option('--allow-loss', 'with --yes, also apply a commit or an older copy whose settings delete records')
+    .option('--skip-release-check', 'switch the release although the cluster may use something that it lacks')
     .option('--ignore-crashes', 'continue although a node that already has the change has crashed')
     .option('--all-at-once', 'restart the nodes together, without checking that it is safe; for a cluster that is down')
     .addOption(
@@ -58,11 +72,12 @@ export function addApplyCommand(program: Command): void {
     )
   addSshOptions(command)
     .addOption(dryRunOption())
+    .option('--exit-code', 'with --dry-run, exit with status 2 if the cluster differs from the directory')
     .addOption(yesOption())
     .addOption(outputOption())
     .action(async (flags: ApplyFlags & { readonly output: string }) => {
       const [{ runCommand }, { apply }] = await Promise.all([import('../../cluster/run.ts'), import('./apply.ts')])
-      const connection = { ...flags, commandConfig: join(flags.cluster, 'admin', 'client.properties'), timeout: requestTimeoutMs(flags) }
+      const connection = { ...flags, timeout: requestTimeoutMs(flags) }
       processTerminal.exit(await runCommand(processTerminal, connection, (context) => apply(context, flags)))
     })
 }

@@ -1,6 +1,12 @@
-// The plan as the user sees it. Neither form holds a secret.
-import { mayBeSecret } from '../../../admin/broker-settings.ts'
-import type { SettingChange } from '../merge-settings.ts'
+// The plan and the history as the user sees them. No form holds a secret.
+import type { Context } from '../../cluster/context.ts'
+import type { Undo } from '../history.ts'
+import { configOf } from '../intent.ts'
+import { type SettingChange, settingsOf } from '../merge-settings.ts'
+import { isSecret } from '../secrets.ts'
+import type { Findings } from './checks.ts'
+import type { Goal } from './goal.ts'
+import type { JournalState } from './journal.ts'
 import type { Action } from './plan.ts'
 import type { Survey, SurveyedStep } from './survey.ts'
 
@@ -13,13 +19,22 @@ const actionTexts: Readonly<Record<Action, string>> = {
   none: 'up to date',
 }
 
-export function planData({ steps, retired, warnings, refusals }: Survey, unreachable: readonly string[]): unknown {
-  return { hosts: steps.map(hostData), removed: retired.map((it) => it.name), unreachable, warnings, refusals }
+const text = ({ name, before, after }: SettingChange): string => `${name}: ${before ?? '(not set)'} -> ${after ?? '(not set)'}`
+
+export function planData({ steps, retired, dynamic }: Survey, findings: Findings, unreachable: readonly string[]): unknown {
+  const edits = dynamic.edits.map(({ name, before, after }) => ({ name, before, after }))
+  const cluster = { settings: dynamic.writes, deleted: dynamic.deletions, edits }
+  return { cluster, hosts: steps.map(hostData), removed: retired.map((it) => it.name), unreachable, ...findings }
 }
 
-export function planLines({ steps, retired, warnings }: Survey, unreachable: readonly string[]): string[] {
-  const text = ({ name, before, after }: SettingChange): string => `${name}: ${before ?? '(not set)'} -> ${after ?? '(not set)'}`
+export function planLines({ steps, retired, dynamic }: Survey, { warnings }: Findings, unreachable: readonly string[]): string[] {
+  const shared = [
+    ...dynamic.writes.map((it) => `  ${text(it)}`),
+    ...dynamic.deletions.map((it) => `  ${it}: deleted after the restarts, because the hosts have different values`),
+    ...dynamic.edits.map((it) => `  edited in the cluster: ${text(it)}`),
+  ]
   return [
+    ...(shared.length === 0 ? [] : ['All brokers at once, through the metadata log:', ...shared]),
     ...steps
       .map(hostData)
       .flatMap(({ host, id, action, release, settings, files, enablesService, edits, undoneOnFailure }) => [
@@ -35,6 +50,26 @@ export function planLines({ steps, retired, warnings }: Survey, unreachable: rea
     ...unreachable.map((it) => `${it}: not reached`),
     ...warnings.map((it) => `Warning: ${it}`),
   ]
+}
+
+export function changeSummary({ stored: { description }, intent }: Goal, { release, settings }: Undo): string[] {
+  const lines = Object.entries(settings).flatMap(([name, byHost]) =>
+    description.nodes.flatMap((node) => {
+      const [before, after = null] = [byHost[node.host], settingsOf(configOf(description, intent, node)).get(name)]
+      const place = intent.hosts[node.host]?.[name] === undefined ? '' : ` on ${node.host}`
+      return before === undefined || before === after ? [] : text(withoutSecret({ name, before, after })) + place
+    }),
+  )
+  return [...(release === undefined ? [] : [`release: ${release?.name ?? '(none)'} -> ${intent.release?.name}`]), ...new Set(lines)]
+}
+
+export function printHistory(context: Context, { changes, isUnfinished }: JournalState): void {
+  const entries = changes.toReversed().map(({ undo: _undo, ...it }, at) => ({ ...it, isUnfinished: isUnfinished && at === 0 }))
+  const linesOf = (it: (typeof entries)[number]): string[] => [
+    `${it.at} by ${it.by}${it.isRolledBack ? ', rolled back' : ''}${it.isUnfinished ? ', unfinished' : ''}`,
+    ...it.summary.map((line) => `  ${line}`),
+  ]
+  context.print(entries, () => (entries.length === 0 ? ['The hosts record no change.'] : entries.flatMap(linesOf)))
 }
 
 function hostData({ node, action, state, release, settings, tlsFiles, edits, fallback }: SurveyedStep) {
@@ -53,6 +88,7 @@ function hostData({ node, action, state, release, settings, tlsFiles, edits, fal
   }
 }
 
-function withoutSecret(change: SettingChange): SettingChange {
-  return mayBeSecret(change.name) ? { ...change, before: change.before && '(hidden)', after: change.after && '(hidden)' } : change
+function withoutSecret({ name, before, after }: SettingChange): SettingChange {
+  const shown = (value: string | null) => (value !== null && isSecret(name, value) ? '(hidden)' : value)
+  return { name, before: shown(before), after: shown(after) }
 }

@@ -25,7 +25,12 @@ for (const quorum of ['kraft', 'zookeeper'] as const) {
     const context = await openContext(terminal, { output: 'table', timeout: 10_000 }, new AbortController().signal)
     const { directory } = new World()
     const { clusterId } = await world.run(readRollState(client))
-    const cluster = new LiveCluster(Object.assign(context, { client }), directory, clusterId, new Journal(directory))
+    const cluster = new LiveCluster(
+      Object.assign(context, { client }),
+      directory,
+      clusterId,
+      new Journal(directory, readDescriptionIn(directory), [], () => {}),
+    )
     const observe = () => world.run(cluster.observe())
     const syncProblem = async (id: number, brokers: number) =>
       world.run((await observe()).syncProblem(readDescriptionIn(directory).nodes[id - 1] ?? assert.fail(), brokers))

@@ -1,126 +1,126 @@
-// The intended state of one run: the cluster directory with the flags applied. Also records it, with the way back.
-import { existsSync, readdirSync, rmSync } from 'node:fs'
+// The intended state of one run: the cluster directory with the flags applied, and the files of its release. It writes nothing.
+import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
-import { StartProblem } from '../../../node/exit-codes.ts'
+import { fileURLToPath } from 'node:url'
+import { usageProblem } from '../../../node/exit-codes.ts'
 import { readUserFile } from '../../../node/text-encoding.ts'
 import { CommandError } from '../../cluster/context.ts'
-import { readCluster } from '../cluster-directory.ts'
-import { adminFolderName, folderNameOf } from '../description.ts'
-import { replaceFile } from '../files.ts'
-import { type Cluster, configName, generatedProperties } from '../host-folder.ts'
+import { adminFolderName, type ClusterDescription } from '../description.ts'
+import { type Baseline, undone, undoOf } from '../history.ts'
+import { configName } from '../host-folder.ts'
 import { archiveName } from '../install-script.ts'
-import { adoptEdits, intendedFolders, type Intent, writeIntent } from '../intended-folders.ts'
-import { diffSettings, settingsOf } from '../merge-settings.ts'
+import { appliedName } from '../installed-settings.ts'
+import { configOf, type Intent, readIntent, requestedValues, settingProblems, type StoredIntent, withFlags } from '../intent.ts'
+import { ownArchive } from '../program-files.ts'
 import type { ApplyFlags } from './command.ts'
-import type { Archive } from './host.ts'
-import type { Undo } from './journal.ts'
-import type { AppliedCluster } from './live-cluster.ts'
+import { type Archive, HostError, type Release, type Session } from './host.ts'
+import type { Journal, JournalState } from './journal.ts'
 import { archiveOf } from './packed-release.ts'
-import { needsRestart } from './plan.ts'
-import type { Step } from './roll.ts'
+import { holds, isNewer } from './plan.ts'
 
 export interface Goal {
+  readonly stored: StoredIntent
+  readonly storedArchive: Archive | null
+  /** The directory before and after the flags. */
+  readonly before: Intent
+  readonly after: Intent
+  /** For the hosts. It differs from `after` only in a rollback, which ignores the directory's other differences. */
   readonly intent: Intent
+  /** Null if no reached host needs it. */
   readonly archive: Archive | null
+  readonly warnings: readonly string[]
 }
 
-/** Writes nothing. */
-export async function readGoal(
-  flags: Pick<ApplyFlags, 'cluster' | 'set' | 'unset' | 'archive' | 'rollback'>,
-  undo: Undo | null,
-): Promise<Goal> {
-  const { cluster: directory } = flags
-  const cluster = readCluster(directory)
-  const stored = join(directory, adminFolderName, archiveName)
-  const read = (path = existsSync(stored) ? stored : null): Promise<Archive | null> =>
-    path === null ? Promise.resolve(null) : archiveOf(readUserFile(path, 'the release archive'), path)
-  if (flags.rollback !== true) return { intent: intendedFolders(directory, cluster, flags), archive: await read(flags.archive) }
-  if (undo === null) throw new CommandError(`${directory} records no change to roll back. Use --archive, --set or --unset.`)
-  const digest = undo.release?.digest
-  if (digest === null) throw new CommandError('npm installed the previous release. Pass an archive of that release with --archive.')
-  return { intent: undoneIntent(directory, cluster, undo), archive: await read(digest && previousArchivePath(directory, digest)) }
-}
-
-/** The goal without the flags. Null if the directory is valid only with them. */
-export async function readStoredGoal(directory: string): Promise<Goal | null> {
-  try {
-    return await readGoal({ cluster: directory }, null)
-  } catch (error) {
-    if (error instanceof StartProblem) return null
-    throw error
+/** `journal` is null for a command that contacts no host. */
+export async function readGoal(flags: ApplyFlags, journal: Journal | null, sessions: readonly Session[]): Promise<Goal> {
+  const stored = readIntent(flags.cluster, journal?.state.local ?? null, flags)
+  const { description } = stored
+  const path = join(flags.cluster, adminFolderName, archiveName)
+  const storedArchive = existsSync(path) ? await readArchive(path) : null
+  const given = flags.archive === undefined ? null : await readArchive(flags.archive)
+  const before = withRelease(stored.intent, stored.intent.release ?? storedArchive)
+  const changed = withFlags(description, withRelease(before, given), flags)
+  const warnings = [...stored.warnings, ...changed.warnings]
+  if (given === null && storedArchive !== null && before.release !== null && isNewer(storedArchive, before.release))
+    warnings.push(`${path} is ${storedArchive.name}, but cluster.json names ${before.release.name}. To switch, pass it with --archive.`)
+  let [after, intent] = [changed.intent, changed.intent]
+  if (flags.rollback === true && journal !== null) {
+    const undo = journal.state.changes.at(-1)?.undo
+    if (!journal.hasMajority) throw new CommandError('Too few hosts respond to know the last change. Use --archive, --set or --unset.')
+    if (undo === undefined) throw new CommandError('The hosts record no change to roll back. Use --archive, --set or --unset.')
+    if (undo.release === null) throw new CommandError('npm installed the previous release. Pass an archive of that release with --archive.')
+    const unapplied = undoOf(description, before, baselineOf(description, journal.state, sessions, appliedName))
+    after = undone(description, before, undo)
+    intent = undone(description, undone(description, before, unapplied), undo)
   }
-}
-
-/** The value of most hosts becomes the cluster's, so it also reaches a host that has joined since. */
-function undoneIntent(directory: string, cluster: Cluster, { settings }: Undo): Intent {
-  const { description } = cluster
-  const generated = description.nodes.flatMap((it) => Object.keys(generatedProperties(description, it)))
-  const set: string[] = []
-  const unset: string[] = []
-  for (const [name, byHost] of Object.entries(settings)) {
-    if (generated.includes(name)) continue
-    const values = Object.values(byHost)
-    const common = values.find((value) => values.filter((it) => it === value).length > values.length / 2) ?? null
-    if (common === null) unset.push(name)
-    else set.push(`${name}=${common}`)
-  }
-  let intent = intendedFolders(directory, cluster, { set, unset })
-  for (const [name, byHost] of Object.entries(settings))
-    for (const [host, after] of Object.entries(byHost)) intent = adoptEdits(intent, host, [{ name, after }])
-  return { ...intent, warnings: [] }
-}
-
-export function writeGoal(directory: string, { intent, archive }: Goal): void {
-  if (archive !== null) replaceFile(join(directory, adminFolderName, archiveName), archive.bytes)
-  writeIntent(directory, intent)
-}
-
-/** Returns to `stored` after `writeGoal`. The folders keep their manifests, which the hosts have by now. */
-export function restoreGoal(directory: string, { intent, archive }: Goal): void {
-  if (archive === null)
-    for (const folder of [adminFolderName, ...intent.folders.map((it) => folderNameOf(it.node.host))])
-      rmSync(join(directory, folder, archiveName), { force: true })
-  writeGoal(directory, { archive, intent: { ...intent, folders: intent.folders.map((it) => ({ ...it, files: {} })) } })
-}
-
-/** Extends the way back of an unfinished change by `steps`, and saves the release that they replace. Null if nothing changes. */
-export async function prepareUndo(
-  directory: string,
-  stored: Goal,
-  steps: readonly Step[],
-  unfinished: Undo | null,
-  cluster: AppliedCluster,
-): Promise<Undo | null> {
-  const installed = steps.filter((it) => it.action !== 'install')
-  // An edit that was made on a host is not part of the change, so the hosts' files count, and not their processes.
-  const textOf = ({ state }: Step): string => state.files[configName] ?? ''
-  const changes = installed.flatMap((it) => diffSettings(textOf(it), it.configFiles[configName] ?? textOf(it)))
-  const names = changes.filter(needsRestart).map((it) => it.name)
-  const upgraded = installed.find((it) => it.release !== null)
-  if (names.length === 0 && upgraded === undefined) return unfinished
-  const before = stored.intent.folders.map(({ node, config }) => {
-    const state = installed.find((it) => it.node.id === node.id)?.state
-    return { host: node.host, values: settingsOf(state?.files[configName] ?? config) }
+  const { release } = intent
+  const isNeeded = sessions.some(({ host, state }) => {
+    const node = description.nodes.find((it) => it.host === host.name)
+    return node !== undefined && (state.release?.digest !== release?.digest || !holds(state, node) || !state.hasUnit)
   })
-  const valuesOf = (name: string) => Object.fromEntries(before.map((it) => [it.host, it.values.get(name) ?? null]))
-  const settings = { ...Object.fromEntries(names.map((it) => [it, valuesOf(it)])), ...unfinished?.settings }
-  const saved = unfinished?.release ?? null
-  if (saved !== null || upgraded === undefined) return { settings, release: saved }
-  const { release } = upgraded.state
-  if (release !== null) {
-    const { bytes } = stored.archive?.digest === release.digest ? stored.archive : await upgraded.host.fetchRelease(release)
-    replaceFile(previousArchivePath(directory, release.digest), bytes)
+  const archive =
+    [given, storedArchive].find((it) => it?.digest === release?.digest) ??
+    (release !== null && (isNeeded || release.digest !== before.release?.digest) ? await findArchive(flags, release, sessions) : null)
+  if (after.release?.digest === archive?.digest) after = withRelease(after, archive)
+  return { stored, storedArchive, before, after, intent: withRelease(intent, archive), archive, warnings }
+}
+
+/** `file` decides whether the edits that were made on the hosts count. */
+export function baselineOf(
+  { nodes }: ClusterDescription,
+  { intent, isUnfinished }: JournalState,
+  sessions: readonly Session[],
+  file: string,
+): Baseline {
+  const hosts = sessions
+    .filter(({ state }) => nodes.some((it) => holds(state, it)))
+    .map(({ host, state: { files, release } }) => [host.name, { config: files[file] ?? files[configName] ?? '', release }] as const)
+  return { intent, isUnfinished, hosts: new Map(hosts) }
+}
+
+/** Returns the warnings about the settings that `changedOn` names. @throws StartProblem */
+export function checkSettings(
+  flags: ApplyFlags,
+  { stored, intent }: Goal,
+  changedOn: (host: string, config: string) => string[],
+): string[] {
+  const given = requestedValues(flags)
+  const results = stored.description.nodes.map((node) => {
+    const config = configOf(stored.description, intent, node)
+    return settingProblems(config, changedOn(node.host, config), (name) => (given.has(name) ? '--set' : stored.placeOf(node.host, name)))
+  })
+  const refusals = new Set(results.flatMap((it) => it.refusals))
+  if (refusals.size > 0) throw usageProblem(['Invalid configuration:', ...[...refusals].map((it) => `  ${it}`), 'Nothing was changed.'])
+  return [...new Set(results.flatMap((it) => it.warnings))]
+}
+
+function withRelease(intent: Intent, release: Release | null): Intent {
+  return release === null ? intent : { ...intent, release: { name: release.name, digest: release.digest } }
+}
+
+function readArchive(path: string): Promise<Archive> {
+  return archiveOf(readUserFile(path, 'the release archive'), path)
+}
+
+async function findArchive({ cluster }: ApplyFlags, release: Release, sessions: readonly Session[]): Promise<Archive> {
+  const admin = join(cluster, adminFolderName)
+  const sources = [
+    ...readdirSync(admin).flatMap((it) => (it.endsWith('.tar.gz') && it !== archiveName ? () => readArchive(join(admin, it)) : [])),
+    ...sessions.map((it) => async () => archiveOf((await it.host.fetchRelease(release)).bytes, `the release of ${it.host.name}`)),
+    async () => {
+      const bytes = ownArchive(fileURLToPath(import.meta.url))
+      return bytes && (await archiveOf(bytes, 'this program'))
+    },
+  ]
+  for (const read of sources) {
+    try {
+      const archive = await read()
+      if (archive?.digest === release.digest) return archive
+    } catch (error) {
+      if (!(error instanceof HostError)) throw error
+    }
   }
-  return { settings, release: { digest: release?.digest ?? null, featureLevels: await cluster.featureLevels() } }
-}
-
-export function previousArchivePath(directory: string, digest: string): string {
-  return join(directory, adminFolderName, `previous-${digest.replace(/\W/g, '').slice(0, 16)}.tar.gz`)
-}
-
-export function deleteUnusedArchives(directory: string, undo: Undo | null): void {
-  const admin = join(directory, adminFolderName)
-  const used = previousArchivePath(directory, undo?.release?.digest ?? '')
-  for (const name of readdirSync(admin))
-    if (/^previous-\w{16}\.tar\.gz$/.test(name) && join(admin, name) !== used) rmSync(join(admin, name))
+  throw new CommandError(
+    `No host has ${release.name} with the digest ${release.digest}. Put its archive into ${admin}. Nothing was changed.`,
+  )
 }

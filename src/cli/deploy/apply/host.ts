@@ -68,6 +68,8 @@ export interface HostState extends ServiceState {
   readonly startCommand: StartCommand | null
   /** The state that `revert` restores, if a change is neither confirmed nor reverted. */
   readonly unconfirmed: Snapshot | null
+  /** The text of the last `saveJournal`. */
+  readonly journal?: string | undefined
 }
 
 export interface Change {
@@ -75,6 +77,8 @@ export interface Change {
   readonly release: Release | null
   /** The other files stay. */
   readonly files: HostFiles
+  /** The settings that have taken effect without a restart. `revert` keeps the values that the file had for them. */
+  readonly liveKeys?: readonly string[]
 }
 
 export interface CommandResult {
@@ -129,6 +133,8 @@ export interface Host extends Relay {
   erase(node: Identity): Promise<readonly string[]>
   /** The last lines of the service's log. Empty if the host has no journal. */
   logTail(lines: number): Promise<string>
+  /** Does nothing on a host that is not installed. */
+  saveJournal(text: string): Promise<void>
   /** Makes the node start at boot. */
   enable(): Promise<void>
   /** Stops the node, and keeps it from starting at boot. The data stays. */
@@ -136,6 +142,11 @@ export interface Host extends Relay {
   /** Packs one of the host's releases. */
   fetchRelease(release: Release): Promise<Archive>
   close(): Promise<void>
+}
+
+export interface Session {
+  readonly host: Host
+  readonly state: HostState
 }
 
 /** Logs in, and takes the host's lock. */

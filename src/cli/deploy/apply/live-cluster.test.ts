@@ -4,11 +4,13 @@ import { test } from 'node:test'
 import { readHealthState } from '../../../admin/health/read-state.ts'
 import { startMaintenance } from '../../../admin/maintenance.ts'
 import { brokersInMaintenance } from '../../../metadata/maintenance.ts'
+import { clusterWideSettings } from '../../../config/cluster-wide.ts'
 import { alterConfigs } from '../../../network/client/configs.ts'
 import { buildBatch } from '../../../protocol/records/batch-builder.ts'
 import { createTopic, produceRaw } from '../../../sim/cluster-requests.ts'
 import { ClusterWorld } from '../../../sim/cluster-world.ts'
 import { openContext } from '../../cluster/run.ts'
+import { readDescriptionIn } from '../cluster-directory.ts'
 import { Journal } from './journal.ts'
 import { LiveCluster } from './live-cluster.ts'
 import { World } from './model-fixture.test.ts'
@@ -24,7 +26,8 @@ async function start() {
   Object.assign(context, { client: world.admin() })
   const state = await world.run(readHealthState(context.client))
   const { directory } = new World()
-  return { world, state, open: () => new LiveCluster(context, directory, state.clusterId, new Journal(directory)) }
+  const journal = new Journal(directory, readDescriptionIn(directory), [], () => {})
+  return { world, state, open: () => new LiveCluster(context, directory, state.clusterId, journal) }
 }
 
 test("a later run ends the drain of a killed one, but not an operator's maintenance", async () => {
@@ -51,13 +54,26 @@ test('removing a static retention counts its records, unless a dynamic setting o
   const batch = buildBatch({ timestamp: Math.floor(world.clock.wall()) }, [{ key: null, value: Buffer.from('v') }])
   await produceRaw(world, world.leaderOf('t', 0), { topic: 't', partition: 0 }, batch)
   const name = 'log.retention.hours'
-  const effect = async () => [
-    (await world.run(open().countLoss(null, [{ name, before: '-1', after: null }]))).laterRecords,
-    (await world.run(open().overrides(1, [name]))).map(([setting, dynamic]) => [setting, dynamic.name]),
-  ]
-  assert.deepEqual(await effect(), [1, []])
-  const changes = [{ name: 'log.retention.ms', operation: 'set', value: '-1' }] as const
-  await world.run(alterConfigs(world.admin(), [{ type: 'broker', name: '', changes }]))
-  await world.clock.advance(1_000)
-  assert.deepEqual(await effect(), [0, [[name, 'log.retention.ms']]])
+  const cluster = open()
+  const loss = async (key: string, after: string | null, layer: 'staticConfig' | 'dynamicDefault') =>
+    (await world.run(cluster.countLoss(null, [{ name: key, before: '-1', after }], layer))).laterRecords
+  assert.equal(await loss(name, null, 'staticConfig'), 1)
+  await world.run(cluster.writeDefaults([{ name: 'log.retention.ms', before: null, after: '-1' }]))
+  assert.deepEqual([await loss(name, null, 'staticConfig'), await loss('log.retention.ms', '3600000', 'dynamicDefault')], [0, 1])
+})
+
+test('the cluster accepts the default of every cluster-wide setting, also while a broker is dying', async () => {
+  const { world, open } = await start()
+  const changes = [{ name: 'log.roll.ms', operation: 'set', value: '5' }] as const
+  await world.run(alterConfigs(world.admin(), [{ type: 'broker', name: '1', changes }]))
+  const defaults = clusterWideSettings.map((it) => ({ name: it.name, before: null, after: it.valueIn(new Map()) ?? assert.fail(it.name) }))
+  world.kill(3)
+  assert.ok(Array.isArray(await world.run(open().previewDefaults(defaults))))
+  await world.run(open().writeDefaults(defaults))
+  const { values, changeableKeys, overrides } = await world.run(open().readDefaults())
+  assert.deepEqual(
+    defaults.filter((it) => values.get(it.name) !== it.after || !changeableKeys.has(it.name)),
+    [],
+  )
+  assert.deepEqual(overrides, [{ id: 1, name: 'log.roll.ms', keys: ['log.roll.ms', 'log.roll.hours'], isClusterWide: false }])
 })

@@ -1,5 +1,5 @@
 // The running cluster as "odradek apply" uses it. The checks are those of "node drain" and "node wait-in-sync".
-import { listFeatures } from '../../../admin/features.ts'
+import { type ClusterDefaults, previewBrokerChanges, readClusterDefaults } from '../../../admin/broker-settings.ts'
 import { furtherBrokers, type HealthState, isInMaintenance, isUp } from '../../../admin/health/cluster-state.ts'
 import { rollObstacles } from '../../../admin/health/evaluate.ts'
 import { readHealthState, readRollState, withHosts } from '../../../admin/health/read-state.ts'
@@ -7,28 +7,33 @@ import type { RecordLoss } from '../../../admin/loss/record-loss.ts'
 import { countSettingLoss } from '../../../admin/loss/setting-loss.ts'
 import { endMaintenance, startMaintenance } from '../../../admin/maintenance.ts'
 import { findSyncProblem, planLeaderDrain, restoreLeaders } from '../../../admin/nodes.ts'
-import { briefWait } from '../../../admin/brief-wait.ts'
+import { changeConfigs } from '../../../admin/propagation.ts'
+import { releaseObstacles, releaseWarnings, type Support } from '../../../admin/release-support.ts'
 import { messageOf } from '../../../base/log-text.ts'
 import { type Millis, NO_NODE, type NodeId, type Timestamp } from '../../../base/units.ts'
-import { topicSynonyms } from '../../../config/topic-configs.ts'
+import type { BrokerLayers } from '../../../config/layers.ts'
 import type { AdminClient } from '../../../network/client/admin-client.ts'
 import { AdminError } from '../../../network/client/admin-error.ts'
-import { type ConfigChange, type ConfigEntry, describeConfigs } from '../../../network/client/configs.ts'
+import type { ConfigChange, ResourceChanges } from '../../../network/client/configs.ts'
 import { CommandError, type Context } from '../../cluster/context.ts'
 import { completeJoin } from '../../cluster/node-join.ts'
 import type { NodeDescription } from '../description.ts'
 import type { SettingChange } from '../merge-settings.ts'
+import type { Findings } from './checks.ts'
 import type { Journal } from './journal.ts'
 import type { ClusterView, RollCluster } from './roll.ts'
 
-/** No method fails because the cluster is down: a run must be able to repair it. */
+/** A run must be able to repair a cluster that is down, so a method that returns a string gives the reason for its failure. */
 export interface AppliedCluster extends RollCluster {
   wallTime(): Timestamp
-  featureLevels(): Promise<Record<string, number>>
-  /** Pairs of a setting among `names` and the dynamic setting that takes precedence over it. */
-  overrides(id: NodeId, names: readonly string[]): Promise<(readonly [string, ConfigEntry])[]>
+  /** Both reject with an AdminError. */
+  readDefaults(): Promise<ClusterDefaults>
+  writeDefaults(changes: readonly SettingChange[]): Promise<void>
+  /** Validates the changes, and returns the warnings. */
+  previewDefaults(changes: readonly SettingChange[]): Promise<string[] | string>
+  checkRelease(target: Support, ignoredKeys: readonly string[]): Promise<Findings | string>
   /** A null id stands for all brokers. */
-  countLoss(id: NodeId | null, changes: readonly SettingChange[]): Promise<RecordLoss>
+  countLoss(id: NodeId | null, changes: readonly SettingChange[], layer: keyof BrokerLayers): Promise<RecordLoss>
 }
 
 export class LiveCluster implements AppliedCluster {
@@ -73,9 +78,10 @@ export class LiveCluster implements AppliedCluster {
     const { quorum, brokers, clusterId } = state
     if (clusterId !== this.clusterId)
       throw new CommandError(`${this.directory} describes cluster ${this.clusterId}, but the brokers belong to cluster ${clusterId}.`)
+    const further = brokers.flatMap((it) => furtherBrokers(state, it.id))
     return {
       controller: quorum.kind === 'unavailable' ? null : quorum.leader,
-      members: [...brokers, ...(quorum.kind === 'kraft' ? quorum.voters : [])].map((it) => it.id),
+      members: [...brokers.filter((it) => !further.includes(it)), ...(quorum.kind === 'kraft' ? quorum.voters : [])].map((it) => it.id),
       held: brokers.filter((it) => it.inMaintenance).map((it) => it.id),
       neededBrokers: (id) => furtherBrokers(state, id).flatMap((it) => (holdsReplicas(state, it.id) ? it.id : [])),
       stopObstacles: (id) => rollObstacles(state, id),
@@ -134,28 +140,33 @@ export class LiveCluster implements AppliedCluster {
     })
   }
 
-  async featureLevels(): Promise<Record<string, number>> {
-    const features = await listFeatures(this.client).catch(reasonOf)
-    return typeof features === 'string' ? {} : Object.fromEntries(features.map((it) => [it.name, it.level]))
+  readDefaults(): Promise<ClusterDefaults> {
+    return readClusterDefaults(this.client)
   }
 
-  async overrides(id: NodeId, names: readonly string[]): Promise<(readonly [string, ConfigEntry])[]> {
-    const described = await describeConfigs(this.client, [{ type: 'broker', name: String(id) }], briefWait(this.client)).catch(reasonOf)
-    if (typeof described === 'string') return []
-    const dynamic = described.flatMap((it) => it.configs).filter((it) => it.source.startsWith('DYNAMIC'))
-    const families = [...topicSynonyms.values()].map((family) => family.map((it) => it.name))
-    return names.flatMap((name) => {
-      const [winner] = (families.find((it) => it.includes(name)) ?? [name]).flatMap((key) => dynamic.filter((it) => it.name === key))
-      return winner === undefined ? [] : [[name, winner] as const]
-    })
+  writeDefaults(changes: readonly SettingChange[]): Promise<void> {
+    return changeConfigs(this.client, resourceOf(null, changes))
   }
 
-  countLoss(id: NodeId | null, settings: readonly SettingChange[]): Promise<RecordLoss> {
-    const changes = settings.map(({ name, after }): ConfigChange =>
-      after === null ? { name, operation: 'delete' } : { name, operation: 'set', value: after },
-    )
-    return countSettingLoss(this.client, { type: 'broker', name: String(id ?? ''), changes }, 'staticConfig')
+  previewDefaults(changes: readonly SettingChange[]): Promise<string[] | string> {
+    return previewBrokerChanges(this.client, resourceOf(null, changes)).then((it) => it.warnings, reasonOf)
   }
+
+  checkRelease(target: Support, ignoredKeys: readonly string[]): Promise<Findings | string> {
+    const checks = [releaseObstacles(this.client, target, ignoredKeys), releaseWarnings(this.client, target)] as const
+    return Promise.all(checks).then(([refusals, warnings]) => ({ refusals, warnings }), reasonOf)
+  }
+
+  countLoss(id: NodeId | null, changes: readonly SettingChange[], layer: keyof BrokerLayers): Promise<RecordLoss> {
+    return countSettingLoss(this.client, resourceOf(id, changes), layer)
+  }
+}
+
+function resourceOf(id: NodeId | null, settings: readonly SettingChange[]): ResourceChanges {
+  const changes = settings.map(({ name, after }): ConfigChange =>
+    after === null ? { name, operation: 'delete' } : { name, operation: 'set', value: after },
+  )
+  return { type: 'broker', name: String(id ?? ''), changes }
 }
 
 function holdsReplicas({ partitions }: HealthState, id: NodeId): boolean {

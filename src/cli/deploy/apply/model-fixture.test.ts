@@ -1,23 +1,26 @@
 // Model hosts and a model cluster on simulated time. The cluster directory is real. Every stop of a node is checked.
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
-import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, existsSync, readFileSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { PassThrough } from 'node:stream'
 import { after } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { lossOf } from '../../../admin/loss/record-loss.ts'
-import type { ConfigEntry } from '../../../network/client/configs.ts'
+import type { ClusterDefaults } from '../../../admin/broker-settings.ts'
+import { clusterWideSettings } from '../../../config/cluster-wide.ts'
+import { mergeLayers, noLayer, topicText } from '../../../config/layers.ts'
+import { StartProblem } from '../../../node/exit-codes.ts'
 import { CommandError } from '../../cluster/context.ts'
 import { openContext } from '../../cluster/run.ts'
 import { configName } from '../host-folder.ts'
 import { init } from '../init.ts'
-import { settingsOf, withSettings } from '../merge-settings.ts'
+import { type SettingChange, settingsOf, withSettings } from '../merge-settings.ts'
 import { applyWith } from './apply.ts'
 import type { ApplyFlags } from './command.ts'
-import { type Host, HostError, type HostFiles, type Release, type ServiceState, type StartCommand } from './host.ts'
-import { Journal } from './journal.ts'
+import { type Archive, type Host, HostError, type HostFiles, type Release, type ServiceState, type StartCommand } from './host.ts'
+import type { Journal } from './journal.ts'
 import type { AppliedCluster } from './live-cluster.ts'
 
 const root = mkdtempSync(join(existsSync('/dev/shm') ? '/dev/shm' : tmpdir(), 'odradek-apply-'))
@@ -38,11 +41,20 @@ export function archive(version: string): string {
   return join(root, `${name}.tar.gz`)
 }
 
+function applyChanges(values: Map<string, string>, changes: readonly SettingChange[]): void {
+  for (const { name, after } of changes)
+    if (after === null) values.delete(name)
+    else values.set(name, after)
+}
+
 export class Machine {
   files: HostFiles = {}
   release: Release | null = null
   undo: { files: HostFiles; release: Release | null } | null = null
   started: { at: number; settings: string; release: Release | null; followsStop?: boolean } | null = null
+  journal: string | undefined
+  readonly archives: Archive[] = []
+  isDiskFull = false
   startMs = 1_000
   pollMs = 0
   polls = 0
@@ -80,8 +92,12 @@ export class World {
   events: string[] = []
   output = ''
   wallTime = 0
-  featureLevel = 1
-  dynamic: readonly ConfigEntry[] = []
+  exitCode = 0
+  /** The result of the check of a release, or the reason why it fails. */
+  releaseObstacles: string[] | string = []
+  /** The cluster-wide values in the metadata log. */
+  readonly defaults = new Map<string, string>()
+  overrides: ClusterDefaults['overrides'] = []
   onEvent: (event: string) => void = () => {}
   /** Called after each pause of the roll. */
   onTime: () => void = () => {}
@@ -100,6 +116,35 @@ export class World {
     return this.machines[id - 1] ?? assert.fail()
   }
 
+  /** A fresh directory with only cluster.json. */
+  checkout(): string {
+    const directory = mkdtempSync(`${this.directory}-checkout-`)
+    cpSync(join(this.directory, 'admin/cluster.json'), join(directory, 'admin/cluster.json'))
+    return directory
+  }
+
+  /** Edits cluster.json, and returns a checkout. `undefined` removes a setting. */
+  commit(settings: Record<string, string | undefined>, id?: number): string {
+    const path = join(this.directory, 'admin/cluster.json')
+    const json = JSON.parse(readFileSync(path, 'utf8')) as { settings?: object; nodes: { settings?: object }[] }
+    const owner = id === undefined ? json : (json.nodes[id - 1] ?? assert.fail())
+    owner.settings = { ...owner.settings, ...settings }
+    writeFileSync(path, JSON.stringify(json, null, 2))
+    return this.checkout()
+  }
+
+  /** The retention with which the node runs, or would start. */
+  retentionHours(it: Machine, changes: readonly SettingChange[] = [], layer = 'dynamicDefault'): number {
+    const layers = {
+      dynamicBroker: noLayer,
+      dynamicDefault: new Map(this.defaults),
+      staticConfig: new Map(settingsOf(it.started?.settings ?? it.config)),
+    }
+    applyChanges(layer === 'staticConfig' ? layers.staticConfig : layers.dynamicDefault, changes)
+    const ms = Number(topicText(noLayer, mergeLayers(layers), 'retention.ms'))
+    return ms < 0 ? Infinity : ms / 3_600_000
+  }
+
   get restarts(): number[] {
     return this.events.filter((it) => it.startsWith('restart')).map((it) => Number(it.split(' ')[1]))
   }
@@ -111,13 +156,16 @@ export class World {
     const terminal = { stdin: new PassThrough(), stdout: stream, stderr: stream, env: {}, onInterrupt: () => {}, exit: () => {} }
     const context = await openContext(terminal, { output: 'table', timeout: 1, yes }, new AbortController().signal)
     const all = { cluster: this.directory, timeout: 8_000, ...flags }
-    const journal = new Journal(all.cluster)
     try {
-      await applyWith({ context, journal, connect: (name) => Promise.resolve(this.host(name)), cluster: this.cluster(journal) }, all)
+      await applyWith(
+        { context, connect: (name) => Promise.resolve(this.host(name)), openCluster: (journal) => this.cluster(journal) },
+        all,
+      )
       return 'ok'
     } catch (error) {
       if (error === killed) return 'killed'
-      if (!(error instanceof CommandError || error instanceof HostError)) throw error
+      if (!(error instanceof CommandError || error instanceof HostError || error instanceof StartProblem)) throw error
+      this.exitCode = error instanceof HostError ? 1 : error.exitCode
       stream.write(error.message)
       return 'failed'
     } finally {
@@ -190,6 +238,7 @@ export class World {
           ...fixed,
           ...this.service(it),
           files: it.files,
+          journal: it.journal,
           release: it.release,
           unconfirmed: unconfirmed(),
           hasCrashed: it.hasCrashed || (it.has('crash') && this.now >= (it.started?.at ?? 0) + crashAfterMs),
@@ -201,7 +250,13 @@ export class World {
         this.now += it.pollMs
         return Promise.resolve(this.service(it))
       },
-      stage: () => Promise.resolve(),
+      stage: (release) => Promise.resolve(void it.archives.push(release)),
+      saveJournal: (text) => {
+        if (it.isDiskFull) return Promise.reject(new HostError(name, 'failed', 'ENOSPC.'))
+        const isKilled = this.events.length > 0 && this.events.length >= this.killAt
+        if (!isKilled && 'node.json' in it.files) it.journal = text
+        return Promise.resolve()
+      },
       check: ({ files }) => Promise.resolve(id === 3 && files[configName]?.includes('rejected') === true ? ['bad value'] : []),
       install: (folder, release) =>
         this.change(`install ${id}`, () => {
@@ -209,7 +264,12 @@ export class World {
           it.release = release
           restart()
         }),
-      writeFiles: (files) => this.change(`write ${id}`, () => write(files)),
+      writeFiles: (files) =>
+        this.change(`write ${id}`, () => {
+          // A host first records the settings of its process.
+          if (it.started?.settings === it.config) it.started.followsStop ??= false
+          write(files)
+        }),
       switchTo: ({ release, files }) =>
         this.change(`switch ${id}`, () => {
           const before = Object.fromEntries(Object.entries(it.files).filter(([file]) => file.endsWith('.properties')))
@@ -237,7 +297,10 @@ export class World {
       dial: () => assert.fail(),
       inventory: () => assert.fail(),
       erase: () => assert.fail(),
-      fetchRelease: () => assert.fail(),
+      fetchRelease: ({ digest }) => {
+        const found = it.archives.find((release) => release.digest === digest)
+        return found === undefined ? Promise.reject(new HostError(name, 'failed', 'no such release')) : Promise.resolve(found)
+      },
       close: () => Promise.resolve(),
     }
   }
@@ -275,12 +338,23 @@ export class World {
       },
       drain: (id) => this.change(`drain ${id}`, () => setDrained(id, true)),
       undrain: (id) => this.change(`undrain ${id}`, () => setDrained(id, false)),
-      featureLevels: () => Promise.resolve({ 'metadata.version': this.featureLevel }),
-      overrides: (_, names) => Promise.resolve(this.dynamic.filter((it) => names.includes(it.name)).map((it) => [it.name, it] as const)),
-      countLoss: (_, changes) =>
+      readDefaults: () =>
+        Promise.resolve({
+          values: new Map(this.defaults),
+          changeableKeys: new Set(clusterWideSettings.map((it) => it.name)),
+          overrides: this.overrides,
+        }),
+      writeDefaults: (changes) => this.change('defaults', () => applyChanges(this.defaults, changes)),
+      previewDefaults: (changes) => Promise.resolve(changes.some((it) => it.after === '666') ? 'The controller refuses 666' : []),
+      checkRelease: () =>
         Promise.resolve(
-          lossOf('It deletes', changes.some((it) => it.name === 'log.retention.ms') ? [{ place: 'orders', records: 7 }] : []),
+          typeof this.releaseObstacles === 'string' ? this.releaseObstacles : { refusals: this.releaseObstacles, warnings: [] },
         ),
+      countLoss: (id, changes, layer) => {
+        const brokers = id === null ? this.machines : [this.node(id)]
+        const isShorter = brokers.some((it) => this.retentionHours(it, changes, layer) < this.retentionHours(it))
+        return Promise.resolve(lossOf('It deletes', isShorter ? [{ place: 'orders', records: 7 }] : []))
+      },
     }
   }
 }

@@ -1,7 +1,7 @@
 // Compares one host with its intended state. Pure. The result follows from the host's state alone, so any run can continue another.
 import { dataSettingKeys } from '../../../config/data-settings.ts'
-import type { NodeDescription } from '../description.ts'
-import { configName, controllerListKey } from '../host-folder.ts'
+import { type Manifest, type NodeDescription, parseManifest } from '../description.ts'
+import { configName, controllerListKey, manifestName } from '../host-folder.ts'
 import { appliedName } from '../installed-settings.ts'
 import { diffSettings, mergeSettings, type SettingChange, settingsOf, valuesAfter, withSettings } from '../merge-settings.ts'
 import { withoutKey } from '../without-key.ts'
@@ -15,6 +15,8 @@ export interface Target {
   readonly tlsFiles: HostFiles
   /** Null keeps the host's release. */
   readonly release: Release | null
+  /** The settings that take effect without a restart. */
+  readonly liveKeys: readonly string[]
   /** The process that `--restart` has asked to replace. */
   readonly outdatedProcess: string | null
 }
@@ -22,8 +24,7 @@ export interface Target {
 /** `await`: the node runs as intended, but no run has seen it in sync. `update`: only files change, or the service is enabled. */
 export type Action = 'install' | 'start' | 'restart' | 'await' | 'update' | 'none'
 
-export interface HostPlan {
-  readonly node: NodeDescription
+export interface HostPlan extends Pick<Target, 'node' | 'liveKeys'> {
   readonly state: HostState
   readonly action: Action
   /** The release to switch to, if it differs. */
@@ -46,6 +47,19 @@ const locationKeys = /^(?:log\.dirs?|zookeeper\.connect|odradek\.remote\.storage
 /** These decide who can connect, and with which rights. Many can have a listener's prefix. */
 const accessKeys = /^listeners$|\b(?:acl|allow|allowed|auth|authorizer|console|http|principal|sasl|security|sse|super|token|truststore)\b/
 
+export function manifestIn(files: HostFiles, { host }: NodeDescription): Manifest | null {
+  const text = files[manifestName]
+  return text === undefined ? null : parseManifest(`${manifestName} of ${host}`, text)
+}
+
+export function holds({ files }: HostState, node: NodeDescription): boolean {
+  return manifestIn(files, node)?.directoryId === node.directoryId
+}
+
+export function isNewer(release: Release, other: Release): boolean {
+  return release.name.localeCompare(other.name, 'en', { numeric: true }) > 0
+}
+
 /** The settings that were changed on the host, and that `target` would overwrite. */
 export function hostEdits(target: Pick<Target, 'config' | 'initialConfig'>, { files }: HostState): readonly SettingChange[] {
   return mergeSettings(files[appliedName] ?? target.initialConfig, files[configName] ?? '', target.config).edits.filter(needsRestart)
@@ -55,17 +69,17 @@ export function needsRestart({ name }: SettingChange): boolean {
   return name !== controllerListKey
 }
 
-export function planInstall({ node, config, tlsFiles, release }: Target, state: HostState): HostPlan {
-  return { node, state, action: 'install', release, settings: [], fallback: [], tlsFiles, configFiles: { [configName]: config } }
+export function planInstall({ node, config, tlsFiles, release, liveKeys }: Target, state: HostState): HostPlan {
+  return { node, state, liveKeys, action: 'install', release, settings: [], fallback: [], tlsFiles, configFiles: { [configName]: config } }
 }
 
 /** For an installed host. The plan overwrites `hostEdits`, so the caller settles those first. */
 export function planHost(target: Target, state: HostState): HostPlan {
-  const { node, config } = target
+  const { node, config, liveKeys } = target
   const { files, process } = state
   const text = files[configName] ?? ''
   const inFile = diffSettings(text, config)
-  const inProcess = diffSettings(process?.settings ?? text, config).filter(needsRestart)
+  const inProcess = diffSettings(process?.settings ?? text, config).filter((it) => !liveKeys.includes(it.name))
   const applied = files[appliedName] ?? target.initialConfig
   const isRecorded = inFile.length + diffSettings(applied, config).length === 0
   const release = target.release?.digest === state.release?.digest ? null : target.release
@@ -82,6 +96,7 @@ export function planHost(target: Target, state: HostState): HostPlan {
   return {
     node,
     state,
+    liveKeys,
     action: actionOf(),
     release,
     settings: [...inProcess, ...inFile.filter(({ name }) => !inProcess.some((it) => it.name === name))],

@@ -29,7 +29,7 @@ import type { HostPlan } from './plan.ts'
 export interface ClusterView {
   /** Null if the cluster does not respond or has no active controller. */
   readonly controller: NodeId | null
-  /** The registered brokers and the voters. */
+  /** The voters, and the first registered broker of each host. */
   readonly members: readonly NodeId[]
   /** The brokers in maintenance. */
   readonly held: readonly NodeId[]
@@ -251,7 +251,7 @@ export class Roll {
     this.reporter.note(
       `${node.host}: ${step.action === 'start' ? 'starting' : 'restarting'} node ${node.id} (${this.pending.size} more to go).`,
     )
-    await host.switchTo({ release, files: configFiles })
+    await host.switchTo({ release, files: configFiles, liveKeys: step.liveKeys })
     const service = await host.restart().catch((error: unknown) => {
       if (!(error instanceof HostError) || error.kind !== 'failed') throw error
       this.reporter.note(error.message)

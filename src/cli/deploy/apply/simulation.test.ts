@@ -105,7 +105,7 @@ test('random runs and faults never stop a node unsafely or lose an edit, and the
   }
 })
 
-test('a failed release is withdrawn, and a rollback respects feature levels', async () => {
+test('a failed release is withdrawn, and a rollback respects the features in use', async () => {
   const world = await installed({ archive: first })
   await isRefused(world, { rollback: true }, /no change to roll back/)
   await succeeds(world, { archive: second, host: ['h2'] })
@@ -114,9 +114,9 @@ test('a failed release is withdrawn, and a rollback respects feature levels', as
   await fails(world, { archive: broken }, /h2: node 2 exited.*needs no rollback/)
   await hasConverged(world, undefined)
   assert.equal(releasesOf(world), 'odradek-1.1.0')
-  world.featureLevel = 2
-  await isRefused(world, { rollback: true }, /metadata.version was raised from 1 to 2/)
-  world.featureLevel = 1
+  world.releaseObstacles = ['metadata.version is at level 2']
+  await isRefused(world, { rollback: true }, /metadata.version is at level 2/)
+  world.releaseObstacles = []
   await succeeds(world, { rollback: true })
   await hasConverged(world, undefined, { rollback: true })
   assert.equal(releasesOf(world), 'odradek-1.0.0')
@@ -136,8 +136,8 @@ test('a dry run, a missing confirmation and a refusal change nothing', async () 
   await isRefused(world, { restart: true }, /h3: no session/)
   world.node(3).isLocked = false
   cpSync(world.directory, `${world.directory}-old`, { recursive: true })
-  await succeeds(world, { set: [`${key}=2`] })
-  await isRefused(world, { cluster: `${world.directory}-old` }, /newer folder/)
+  await succeeds(world, { set: ['log.retention.hours=720'] })
+  await isRefused(world, { cluster: `${world.directory}-old` }, /undoes the change of log.retention.hours[^]*7 records.*--allow-loss/)
   const file = join(world.directory, 'h1/server.properties')
   writeFileSync(file, readFileSync(file, 'utf8').replace('=/data', '=/other,/data'))
   await isRefused(world, {}, /log.dirs would separate node 1 from its data/)

@@ -111,9 +111,9 @@ function hostOf(name: string, session: Session): Host {
   const remote = <S extends Step>(step: S, limitMs = stepMsMax): Host[S] =>
     ((...values: unknown[]) => session.request({ step, values }, limitMs)) as Host[S]
   // An Archive is a Release too, but its bytes need not travel again.
-  const withoutBytes = ({ release, files }: Change): Change => ({
+  const withoutBytes = ({ release, ...rest }: Change): Change => ({
     release: release && { name: release.name, digest: release.digest },
-    files,
+    ...rest,
   })
   return {
     name,
@@ -132,6 +132,7 @@ function hostOf(name: string, session: Session): Host {
     inventory: remote('inventory'),
     erase: remote('erase', longStepMsMax),
     logTail: remote('logTail'),
+    saveJournal: remote('saveJournal'),
     enable: remote('enable'),
     disable: remote('disable', longStepMsMax),
     fetchRelease: remote('fetchRelease', longStepMsMax),
@@ -140,7 +141,7 @@ function hostOf(name: string, session: Session): Host {
 }
 
 /** The steps that still run after an interrupt, with a short time limit. */
-const cleanupSteps: ReadonlySet<Request['step']> = new Set(['service'])
+const cleanupSteps: ReadonlySet<Request['step']> = new Set(['service', 'saveJournal'])
 const interrupted = 'The command was interrupted.'
 
 class Session {

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { cpSync } from 'node:fs'
 import { test } from 'node:test'
+import { readCluster, writeHostFolder } from '../cluster-directory.ts'
 import { restoreNode, retireNode } from '../removed-nodes.ts'
 import { World } from './model-fixture.test.ts'
 
@@ -19,28 +20,25 @@ test('a readmitted broker is started although the cluster does not list it', asy
 test('the warning about a dynamic setting names a command that the controller accepts', async () => {
   const world = new World()
   await world.apply()
-  const entry = { value: '2', source: 'DYNAMIC_DEFAULT_BROKER_CONFIG', isReadOnly: false, isSensitive: false } as const
-  world.dynamic = [
-    { ...entry, name: 'min.insync.replicas' },
-    { ...entry, name: 'log.roll.ms' },
-    { ...entry, name: 'max.connections', source: 'DYNAMIC_BROKER_CONFIG' },
-  ]
+  const override = (id: number, name: string, isClusterWide: boolean) => ({ id, name, keys: [name], isClusterWide })
+  world.overrides = [1, 2, 3].flatMap((id) => [override(id, 'log.cleaner.threads', true), override(id, 'max.connections', false)])
   const remedies = async (setting: string) => {
     assert.equal(await world.apply({ set: [setting], host: ['h1', 'h2'], dryRun: true }), 'ok', world.output)
     return [...world.output.matchAll(/"odradek config (.*)"/g)].map((it) => it[1])
   }
-  assert.deepEqual(await remedies('min.insync.replicas=3'), ['set --cluster min.insync.replicas=3'])
-  assert.deepEqual(await remedies('log.roll.ms=3'), ['delete --cluster log.roll.ms'])
+  assert.deepEqual(await remedies('log.cleaner.threads=3'), ['delete --cluster log.cleaner.threads'])
   assert.deepEqual(await remedies('max.connections=3'), ['delete --broker 1 max.connections', 'delete --broker 2 max.connections'])
   assert.deepEqual(await remedies('log.roll.ms=2'), [])
 })
 
-test('a host outside --host proves that the cluster directory is outdated', async () => {
-  const world = new World()
+test('a host outside --host proves that the cluster directory has old keys', async () => {
+  const world = new World(3, false)
   await world.apply()
   const cluster = `${world.directory}-old`
   cpSync(world.directory, cluster, { recursive: true })
-  await world.apply({ set: ['num.partitions=2'], host: ['h2'] })
+  const current = readCluster(world.directory)
+  for (const node of current.description.nodes) writeHostFolder(world.directory, current, node)
+  await world.apply({ host: ['h2'] })
   assert.equal(await world.apply({ cluster, host: ['h3'], restart: true }), 'failed')
   assert.match(world.output, /h2: .*newer folder/)
 })
@@ -64,10 +62,10 @@ test('the plan counts the records that a kept edit deletes', async () => {
   assert.match(world.output, /7 records/)
 })
 
-test('a rollback after two unfinished changes returns to the value that all hosts had', async () => {
+test('a rollback after two unfinished changes undoes only the second', async () => {
   const world = new World()
   await world.apply()
   for (const value of [2, 5]) assert.equal(await world.apply({ set: [`num.partitions=${value}`], host: ['h2'] }), 'ok')
   assert.equal(await world.apply({ rollback: true }), 'ok')
-  for (const it of world.machines) assert.equal(it.running('num.partitions'), undefined)
+  for (const it of world.machines) assert.equal(it.running('num.partitions'), '2')
 })

@@ -138,6 +138,7 @@ class Site {
       inventory: unexpected,
       erase: unexpected,
       logTail: unexpected,
+      saveJournal: unexpected,
       disable: unexpected,
     }
   }

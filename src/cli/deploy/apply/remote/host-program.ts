@@ -30,7 +30,7 @@ declare const programText: string
 
 const childLoader = 'process.once("message", (text) => new Function("require", text)(require))'
 /** The steps of a session without the lock. */
-const readSteps: ReadonlySet<Request['step']> = new Set(['listeners', 'inspect', 'service', 'logTail', 'fetchRelease'])
+const readSteps: ReadonlySet<Request['step']> = new Set(['listeners', 'inspect', 'service', 'check', 'logTail', 'fetchRelease'])
 
 const sockets = new Map<number, Socket>()
 let installation: Installation | null = null
@@ -71,7 +71,7 @@ function handle({ step, values }: Request): Response {
     const [root, holder] = values
     const other = holder === null ? null : lock(root, holder)
     if (other !== null) return { error: { kind: 'locked', message: `Another run has locked this host (${other}). Wait until it ends.` } }
-    installation = new Installation(root)
+    installation = new Installation(root, holder !== null)
     hasLock = holder !== null
     return {}
   }

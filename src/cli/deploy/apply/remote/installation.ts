@@ -23,6 +23,7 @@ import { startCommand } from './start-command.ts'
 type Steps = { [S in Step]: (...values: Parameters<Host[S]>) => Awaited<ReturnType<Host[S]>> }
 
 interface Records {
+  readonly journal: unknown
   /** The settings and release of one process. A missing value is unknown. */
   readonly started: {
     readonly id: string
@@ -49,10 +50,13 @@ const writeOrder = [/ca\.pem$/, /\.pem$/, /^server\./, /\.properties$/, /\.json$
 export class Installation implements Steps {
   private readonly root: string
   private readonly directory: string
+  private readonly scratch: string
   private readonly unitFile: string
   private readonly releases: Releases
 
-  constructor(root: string) {
+  /** Sessions without the lock run side by side, so each has its own scratch directory. */
+  constructor(root: string, hasLock = true) {
+    this.scratch = join(root, hasLock ? 'run/odradek-apply' : `run/odradek-apply-${process.pid}`)
     this.root = root
     this.directory = join(root, 'etc/odradek')
     this.unitFile = join(root, unitFile)
@@ -72,6 +76,7 @@ export class Installation implements Steps {
       hasUnit: this.unit() !== null,
       startCommand: startCommand(this.root, upgradedUnit(this.unit() ?? '', null, join(link, programPath)), link),
       unconfirmed: this.load('undo')?.snapshot ?? null,
+      journal: contentOf(this.recordFile('journal'))?.toString(),
     }
   }
 
@@ -132,14 +137,14 @@ export class Installation implements Steps {
     for (const [name, text] of entries) this.write(name, Buffer.from(text))
   }
 
-  switchTo({ release, files }: Change): void {
+  switchTo({ release, files, liveKeys = [] }: Change): void {
     const unit = this.unit()
     if (unit === null) throw new Error(`${this.unitFile} is missing. Run the install script of this host's folder.`)
     const current = this.releases.current()
     const target = release === null ? current : this.releases.targetOf(release)
     const newUnit = release === null || target === null ? unit : this.unitFor(target, unit)
     const undo = this.load('undo') ?? {
-      snapshot: this.snapshot(files),
+      snapshot: this.snapshot(files, liveKeys),
       processId: this.started()?.id ?? null,
       target: current,
       unit,
@@ -212,6 +217,10 @@ export class Installation implements Steps {
 
   logTail(lines: number): string {
     return this.run(['journalctl', '-u', 'odradek', '-n', String(lines), '--no-pager', '-o', 'cat']).stdout.trim()
+  }
+
+  saveJournal(text: string): void {
+    if (existsSync(join(this.directory, 'node.json'))) this.save('journal', JSON.parse(text))
   }
 
   enable(): void {
@@ -315,11 +324,10 @@ export class Installation implements Steps {
   }
 
   /** A revert must not activate an edit that the node has never run with: it may be discarded, or the cause of the failure. */
-  private snapshot(files: HostFiles): Snapshot {
+  private snapshot(files: HostFiles, liveKeys: readonly string[]): Snapshot {
     const text = this.text(configName)
     const running = configName in files ? (this.started()?.settings ?? text) : text
-    // The list of controllers changes without a restart.
-    const changes = diffSettings(text, running).filter((it) => it.name !== 'controller.quorum.bootstrap.servers')
+    const changes = diffSettings(text, running).filter((it) => !liveKeys.includes(it.name))
     return { release: this.release(), settings: changes.length === 0 ? text : withSettings(text, valuesAfter(changes)) }
   }
 
@@ -396,7 +404,7 @@ export class Installation implements Steps {
 
   /** /run is in memory, so a power loss leaves no copy of a key. */
   private withFolder<T>(files: Folder, use: (path: string) => T): T {
-    const path = join(this.root, 'run/odradek-apply')
+    const path = this.scratch
     rmSync(path, { recursive: true, force: true })
     try {
       updateFolder(path, files)
