@@ -53,13 +53,13 @@ export class DeletedLogs {
   }
 
   /** Queues the logs for deletion that have expired, or whose space is needed. Throws DiskError. */
-  expire(directory: LogDirectory): void {
+  expire(directory: LogDirectory, isMetadataCurrent: boolean): void {
     const { ports, view } = this.context
     const now = ports.clock.wall()
     const kept = this.restorable(directory).filter((it) => !it.isStray && it.reserving === null && !isRecentlyReserved(it, now))
     if (kept.length === 0) return
     // Outdated metadata may have a shorter retention, or the deletion of a topic that was restored since.
-    const isPaused = view.isSuspended || recoveryOffsetOf(view.image) !== null
+    const isPaused = !isMetadataCurrent || view.isSuspended || recoveryOffsetOf(view.image) !== null
     const deletedUntil = isPaused ? -Infinity : now - view.config.deletedTopicRetentionMs
     for (const { logs, reason } of selectExpired(kept, deletedUntil, this.missingBytes(directory))) {
       const reserved = logs.filter((it) => directory.kept.isReserved(it.path))

@@ -17,6 +17,8 @@ export interface BackgroundTasksOptions {
   readonly producerExpiryIntervalMs: Millis
   /** The current value of `producer.id.expiration.ms`. */
   readonly producerExpirationMs: () => Millis
+  /** False while the settings may be outdated. Only a full directory then gets retention, because it could accept no more records. */
+  readonly mayDelete: () => boolean
   readonly files: OpenFiles
   /** Queues the logs of deleted topics and the replaced copies that are not to be kept any longer. */
   readonly expireDeleted: (directory: LogDirectory) => void
@@ -95,7 +97,9 @@ export class BackgroundTasks {
   }
 
   expireProducers(): Promise<void> {
-    return this.eachPartition('producers', (it) => it.log.expireProducers(this.clock.wall(), this.options.producerExpirationMs()))
+    return this.eachPartition('producers', (it) => {
+      if (this.options.mayDelete()) it.log.expireProducers(this.clock.wall(), this.options.producerExpirationMs())
+    })
   }
 
   /** The high watermark to checkpoint for a log; null if the log is not a hosted replica yet. */
@@ -171,6 +175,7 @@ export class BackgroundTasks {
    * Rolling a segment needs disk space, but deleting one does not. A partition that cannot roll must not keep others from freeing space.
    */
   private retain(partition: HostedPartition): void {
+    if (!this.options.mayDelete() && !partition.directory.isFull) return
     try {
       this.deleteOld(partition)
     } catch (error) {

@@ -30,7 +30,8 @@ const overdueCauses = {
   uncleanable: 'The log is unreadable. See log-uncleanable.',
   failing: 'The last attempt failed. See cleaning-failed, and check the free disk space.',
   'open-transaction': 'An open transaction blocks it. Run "odradek health".',
-  blocked: 'The replica is moving to another directory, or its records are uncommitted or have future timestamps.',
+  blocked:
+    'The broker is fenced or has no controller, the replica is moving to another directory, or its records are uncommitted or have future timestamps.',
   backlog: 'The cleaner is too slow. Raise log.cleaner.io.max.bytes.per.second, log.cleaner.dedupe.buffer.size or log.cleaner.threads.',
 } as const
 
@@ -59,6 +60,7 @@ export class LogCleaner {
   private readonly log: Log
   private readonly hosted: HostedPartitions
   private readonly settings: () => ServerConfig
+  private readonly mayDelete: () => boolean
   private throttle: { readonly bytesPerSecond: number; readonly state: BytePacer } | null = null
   private readonly hashSecret: Buffer
   private readonly running = new Map<PartitionLog, Promise<void>>()
@@ -73,11 +75,13 @@ export class LogCleaner {
     ports: TaskFailureDeps & { readonly log: Log; readonly entropy: Entropy },
     hosted: HostedPartitions,
     settings: () => ServerConfig,
+    mayDelete: () => boolean,
   ) {
     this.clock = ports.clock
     this.log = ports.log
     this.hosted = hosted
     this.settings = settings
+    this.mayDelete = mayDelete
     this.failures = new TaskFailures(ports, 'Compaction')
     this.hashSecret = Buffer.alloc(secretWords * 4)
     for (let i = 0; i < secretWords; i++) this.hashSecret.writeUInt32LE(ports.entropy.uint32(), i * 4)
@@ -143,7 +147,7 @@ export class LogCleaner {
 
   private startQueued(): void {
     for (const partition of this.queue) {
-      if (this.stopped || this.running.size >= this.threads) return
+      if (this.stopped || this.running.size >= this.threads || !this.mayDelete()) return
       this.queue.delete(partition)
       const state = this.check(partition)
       if (state === null || !this.isReady(partition, state)) continue
@@ -197,7 +201,7 @@ export class LogCleaner {
     if (this.threads === 0) return 'disabled'
     if (lastOutcome === 'uncleanable') return 'uncleanable'
     if (lastOutcome === 'failed') return 'failing'
-    if (step !== 'wait') return move === null ? 'backlog' : 'blocked'
+    if (step !== 'wait') return move === null && this.mayDelete() ? 'backlog' : 'blocked'
     const stableOffset = log.lastStableOffset(replica.highWatermark)
     return stableOffset < Math.min(replica.highWatermark, log.activeBaseOffset) ? 'open-transaction' : 'blocked'
   }

@@ -4,6 +4,7 @@ import type { LogDirectory } from '../../log/log-directory.ts'
 import type { PartitionLog } from '../../log/partition-log.ts'
 import type { BrokerContext } from '../context/broker-context.ts'
 import type { MetadataManager } from '../lifecycle/metadata-manager.ts'
+import { isUnfenced } from '../metadata/registration.ts'
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
 import type { ReplicaManager } from '../replicas/replica-manager.ts'
 import { IsrWithdrawals } from '../log-dirs/isr-withdrawals.ts'
@@ -30,14 +31,16 @@ export class LogDirManager {
   private readonly spaceMonitor: DiskSpaceMonitor
   private readonly scrubber: Scrubber
   private readonly tasks: BackgroundTasks
+  private requestedRuns = 0
 
-  constructor(
-    context: Context,
-    { channel, lifecycle }: MetadataManager,
-    { hosted, fetchers, assignments, deletedLogs, setAside }: ReplicaManager,
-  ) {
+  constructor(context: Context, metadata: MetadataManager, { hosted, fetchers, assignments, deletedLogs, setAside }: ReplicaManager) {
     const { ports, config, options, view, directories } = context
+    const { channel, lifecycle } = metadata
     const brokerId = config.nodeId
+    // A broker that is cut off may have missed a longer retention, and as a leader it would later spread its log start offset. The record
+    // that unfences it follows all settings that it has missed.
+    const mayDelete = (): boolean =>
+      this.requestedRuns > 0 || (metadata.hasSession && isUnfenced(view.image, brokerId, lifecycle.brokerEpoch))
     const image = () => view.image
     const partitions = () => hosted.all()
     this.createWithdrawals = () =>
@@ -66,16 +69,17 @@ export class LogDirManager {
       onSpaceAvailable: () => hosted.openMissing(),
     })
     this.scrubber = new Scrubber(ports, hosted, { bytesPerSecond: config.logScrubBytesPerSecond, intervalMs: config.logScrubIntervalMs })
-    this.cleaner = new LogCleaner(ports, hosted, () => view.config)
+    this.cleaner = new LogCleaner(ports, hosted, () => view.config, mayDelete)
     this.tasks = new BackgroundTasks(ports, hosted, directories, {
       checkpointIntervalMs: config.replicaHighWatermarkCheckpointIntervalMs,
       retentionIntervalMs: config.logRetentionCheckIntervalMs,
       producerExpiryIntervalMs: config.producerIdExpirationCheckIntervalMs,
       producerExpirationMs: () => view.config.producerIdExpirationMs,
+      mayDelete,
       files: context.files,
       expireDeleted: (directory) => {
         setAside.expire(directory)
-        if (!directory.hasPendingDeletions) deletedLogs.expire(directory)
+        if (!directory.hasPendingDeletions) deletedLogs.expire(directory, mayDelete())
       },
     })
   }
@@ -97,11 +101,16 @@ export class LogDirManager {
     this.scrubber.start()
   }
 
-  /** Runs retention, producer id expiry and compaction once, ahead of their schedule. */
+  /** Runs retention, producer id expiry and compaction once, ahead of their schedule, and even without a session. */
   async runTimedTasks(): Promise<void> {
-    await this.tasks.applyRetention()
-    await this.tasks.expireProducers()
-    await this.cleaner.cleanNow()
+    this.requestedRuns += 1
+    try {
+      await this.tasks.applyRetention()
+      await this.tasks.expireProducers()
+      await this.cleaner.cleanNow()
+    } finally {
+      this.requestedRuns -= 1
+    }
   }
 
   /** Stops the monitors and background tasks. The logs stay open until `close`. */
