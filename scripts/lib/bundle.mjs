@@ -1,6 +1,6 @@
 // Bundles the compiled modules of dist/ into dist/app/.
+import { execFileSync } from 'node:child_process'
 import { copyFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { createRequire } from 'node:module'
 import { basename, join } from 'node:path'
 import { esbuild } from './compile.mjs'
 import { dist, root } from './paths.mjs'
@@ -73,8 +73,9 @@ export function bundle() {
   mkdirSync(app)
   for (const [name, directory] of Object.entries(libraries)) writeFileSync(join(app, `${name}.d.cts`), declarationsOf(directory))
   copyFileSync(join(app, 'testing.d.cts'), join(app, 'testing.d.ts'))
-  const { ownSupport, supportPath } = createRequire(import.meta.url)(join(dist, 'admin', 'release-support.js'))
-  writeFileSync(join(root, supportPath), JSON.stringify(ownSupport))
+  const writeSupport =
+    "import('./dist/admin/release-support.js').then((it) => fs.writeFileSync(it.supportPath, JSON.stringify(it.ownSupport)))"
+  execFileSync(process.execPath, ['--eval', writeSupport], { cwd: root })
   const build = (entries, options) =>
     esbuild().buildSync({
       absWorkingDir: root,
