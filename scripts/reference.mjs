@@ -4,6 +4,7 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { apiPages } from './lib/api-reference.mjs'
+import { chartSettings } from './lib/chart-settings.mjs'
 import { root } from './lib/paths.mjs'
 import { privateProtocolPage } from './lib/private-protocol.mjs'
 import { prepare } from './prepare.mjs'
@@ -275,6 +276,7 @@ function architecturePage() {
 }
 
 const files = {
+  'deploy/helm/odradek/files/settings.yaml': () => chartSettings(load),
   'docs/internals/architecture.md': architecturePage,
   'docs/reference/apis.md': apisPage,
   'docs/reference/authorization.md': authorizationPage,

@@ -48,7 +48,7 @@ const replacements: ReadonlyMap<string, string> = new Map([
 ])
 
 /** Client keys that are often put in a broker's file, with the broker key for the same purpose. */
-const clientKeys: ReadonlyMap<string, string> = new Map([
+export const clientKeys: ReadonlyMap<string, string> = new Map([
   ['max.request.size', 'message.max.bytes'],
   ['fetch.message.max.bytes', 'fetch.max.bytes'],
   ['max.partition.fetch.bytes', 'fetch.max.bytes'],
@@ -56,6 +56,9 @@ const clientKeys: ReadonlyMap<string, string> = new Map([
   ['security.protocol', 'listener.security.protocol.map'],
   ['replication.factor', 'default.replication.factor'],
 ])
+
+/** Names outside the table of broker keys that are no misspelling. */
+export const foreignNames: readonly string[] = [...removedKeys, ...replacements.keys(), ...authorizerKeys, 'cluster.id']
 
 /** Keys that turn protection on, with the values that do so. */
 const protectiveValues: ReadonlyMap<string, RegExp> = new Map([

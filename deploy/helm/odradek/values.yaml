@@ -28,6 +28,8 @@ durability: ''
 
 # Broker settings, such as num.partitions: 6.
 config: {}
+# Names of settings that the chart passes on without checking them, such as those of a newer image.
+uncheckedSettings: []
 
 tls:
   enabled: false

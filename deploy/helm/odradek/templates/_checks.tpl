@@ -40,8 +40,8 @@
 {{- end -}}
 {{- end -}}
 
-{{- with $statefulSet -}}
 {{- $running := dict -}}
+{{- with $statefulSet -}}
 {{- range (first .spec.template.spec.containers).env }}{{ $_ := set $running .name .value }}{{ end -}}
 {{- $voters := get $running "KAFKA_CONTROLLER_QUORUM_VOTERS" | splitList "," | len -}}
 {{- if ne $voters (int $.Values.controllers) -}}
@@ -64,4 +64,5 @@
 {{- end -}}
 {{- end -}}
 {{- end -}}
+{{- include "odradek.checkSettings" (list . $running) -}}
 {{- end -}}

@@ -87,6 +87,8 @@ listener.name.{{ $listener }}.scram-sha-{{ . }}.sasl.jaas.config: org.apache.kaf
 {{- end }}
 {{- end -}}
 
+{{- define "odradek.variable" }}KAFKA_{{ . | replace "_" "__" | replace "-" "___" | replace "." "_" | upper }}{{ end -}}
+
 {{/* All broker settings, as the image's variables. */}}
 {{- define "odradek.settingsEnv" -}}
 {{- $fixed := include "odradek.fixedSettings" . | fromYaml -}}
@@ -102,7 +104,7 @@ listener.name.{{ $listener }}.scram-sha-{{ . }}.sasl.jaas.config: org.apache.kaf
 {{- $_ := set $settings $key (include "odradek.text" $value | replace "$" "$$") -}}
 {{- end -}}
 {{- range $key, $value := $settings }}
-- name: KAFKA_{{ $key | replace "_" "__" | replace "-" "___" | replace "." "_" | upper }}
+- name: {{ include "odradek.variable" $key }}
   value: {{ include "odradek.text" $value | quote }}
 {{- end -}}
 {{- end -}}
