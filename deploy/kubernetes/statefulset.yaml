@@ -7,7 +7,7 @@ metadata:
     app.kubernetes.io/name: odradek
   annotations:
     odradek.io/durability: replication
-    odradek.io/render: 840bbb0e3a088c22
+    odradek.io/render: a01595f99fb4ecc5
 spec:
   serviceName: odradek-headless
   replicas: 3

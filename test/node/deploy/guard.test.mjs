@@ -128,6 +128,16 @@ void test('the guard on an API server', { skip: without('kubernetes', 'helm') ||
     await assert.rejects(api.delete(`${podsPath}/odradek-0`, { preconditions: { resourceVersion: '1' } }), { status: 409 })
   })
 
+  await t.test("an installed typo passes an upgrade, and the guard's obstacles stop a downgrade", async () => {
+    const typo = (value) => ({ config: { ...config, 'log.retention.hour': value } })
+    await upgrade({ ...typo(1), uncheckedSettings: ['log.retention.hour'] })
+    await upgrade(typo(1))
+    await assert.rejects(upgrade(typo(2)), /Did you mean log.retention.hours/)
+    await api.patch('/api/v1/namespaces/default/configmaps/odradek-guard', { data: { obstacles_0_5: 'Resume payouts.' } })
+    await upgrade({ config })
+    await assert.rejects(upgrade({ config, image: { tag: '0.5.0' } }), /Resume payouts.\nThe change of image is refused/)
+  })
+
   if (!runsAllVariants) return
   const nodes = await new Pods(t, render({ replicas: 4 })).createNodes()
   await Promise.all(nodes.map((it) => it.start()))

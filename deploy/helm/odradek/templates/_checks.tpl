@@ -53,13 +53,16 @@
 {{- if ne (get $running "KAFKA_LISTENER_SECURITY_PROTOCOL_MAP" | hasSuffix "CONTROLLER:SSL") $.Values.tls.enabled -}}
 {{- fail "A rolling update cannot change tls.enabled. Uninstall the release and install it again; the volumes are kept." -}}
 {{- end -}}
+{{- $status := (lookup "v1" "ConfigMap" $.Release.Namespace (printf "%s-guard" $name)).data | default dict -}}
+{{- if ne (first .spec.template.spec.containers).image (include "odradek.container" $ | fromYaml).image -}}
+{{- with include "odradek.obstaclesKey" $ | get $status }}{{ fail (printf "\n%s\n%s" . (include "odradek.obstaclesAdvice" $)) }}{{ end -}}
+{{- end -}}
 {{- if and (lt $replicas (int .spec.replicas)) (include "odradek.hasGuard" $) -}}
-{{- $count := (lookup "v1" "ConfigMap" $.Release.Namespace (printf "%s-guard" $name)).data | default dict -}}
-{{- if gt (sub (now | unixEpoch) $count.checkedAt) (include "odradek.countMaxAgeSeconds" $ | int64) -}}
+{{- if gt (sub (now | unixEpoch) $status.checkedAt) (include "odradek.countMaxAgeSeconds" $ | int64) -}}
 {{- fail (include "odradek.noCountAdvice" $) -}}
 {{- end -}}
-{{- if lt $replicas (int $count.minReplicas) -}}
-{{- $id := sub $count.minReplicas 1 -}}
+{{- if lt $replicas (int $status.minReplicas) -}}
+{{- $id := sub $status.minReplicas 1 -}}
 {{- fail (printf "Broker %d still holds replicas. %s" $id (include "odradek.scaleDownAdvice" (list $ $id))) -}}
 {{- end -}}
 {{- end -}}

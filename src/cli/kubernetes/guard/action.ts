@@ -7,7 +7,8 @@ import type { Millis } from '../../../base/units.ts'
 import type { Context } from '../../cluster/context.ts'
 import { openContext } from '../../cluster/run.ts'
 import { inClusterApi, KubernetesError } from '../api.ts'
-import { Guard } from './guard.ts'
+import { Guard, type GuardStatus } from './guard.ts'
+import { Preflight } from './preflight.ts'
 
 const intervalMs: Millis = 5_000
 
@@ -18,7 +19,9 @@ export interface GuardFlags {
 
 export async function runGuard(context: Context, name: string, { render, readyFile }: GuardFlags): Promise<void> {
   const { terminal, flags, signal } = context
-  const guard = new Guard(inClusterApi(terminal.env), context.client.ports.clock, name, render)
+  const api = inClusterApi(terminal.env)
+  const preflight = new Preflight(api, name, (line) => context.note(line))
+  const guard = new Guard(api, context.client.ports.clock, name, render)
   const connect = () => openContext(terminal, flags, signal)
   rmSync(readyFile, { force: true })
   let session = await connect()
@@ -26,12 +29,11 @@ export async function runGuard(context: Context, name: string, { render, readyFi
   try {
     for (;;) {
       const { client } = session
+      // First, because it can take long, and an eviction needs a fresh state.
+      const failure = await guard.check((update) => preflight.run(client, update)).then(() => null, failedStatus)
       const cluster = await readRollState(client).catch(messageOf)
       if (signal.aborted) return
-      const { isDone, message } = await guard.reconcile(cluster).catch((error: unknown) => {
-        if (!(error instanceof KubernetesError)) throw error
-        return { isDone: false, message: error.message }
-      })
+      const { isDone, message } = failure ?? (await guard.reconcile(cluster).catch(failedStatus))
       if (isDone) writeFileSync(readyFile, '')
       else rmSync(readyFile, { force: true })
       const line = isDone && typeof cluster === 'string' ? `${message} The guard cannot read the cluster. ${cluster}` : message
@@ -47,4 +49,9 @@ export async function runGuard(context: Context, name: string, { render, readyFi
   } finally {
     session.close()
   }
+}
+
+function failedStatus(error: unknown): GuardStatus {
+  if (!(error instanceof KubernetesError)) throw error
+  return { isDone: false, message: error.message }
 }

@@ -4,6 +4,8 @@ import type { Clock } from '../../../base/ports.ts'
 import type { Millis } from '../../../base/units.ts'
 import type { KubernetesApi, ObjectMeta } from '../api.ts'
 import { neededPods, planStep, type PodState } from './plan.ts'
+import type { Container } from './pod-settings.ts'
+import type { Update } from './preflight.ts'
 
 const renderAnnotation = 'odradek.io/render'
 /** Half the age at which the chart rejects the count (odradek.countMaxAgeSeconds). Each write makes Argo CD refresh. */
@@ -11,12 +13,13 @@ const countRefreshSeconds = 30
 
 interface StatefulSet {
   readonly metadata: ObjectMeta & { readonly generation: number }
-  readonly spec: { readonly replicas: number }
+  readonly spec: { readonly replicas: number; readonly template: Pick<Pod, 'spec'> }
   readonly status: { readonly observedGeneration?: number; readonly updateRevision?: string }
 }
 
 interface Pod {
   readonly metadata: ObjectMeta & { readonly uid: string; readonly creationTimestamp: string; readonly deletionTimestamp?: string }
+  readonly spec: { readonly containers: readonly Container[] }
   readonly status: {
     readonly conditions?: readonly { readonly type: string; readonly status: string; readonly lastTransitionTime?: string }[]
     readonly containerStatuses?: readonly {
@@ -48,6 +51,7 @@ export class Guard {
   private readonly setPath: string
   /** By pod name. The times are this process's, because the kubelets' clocks may differ. */
   private readonly readiness = new Map<string, { readonly key: string; readonly since: Millis }>()
+  private checked: { readonly generation: number; readonly obstacles: readonly string[] } | null = null
 
   /** The guard acts only while the StatefulSet comes from the same `render` of the chart. */
   constructor(api: KubernetesApi, clock: Pick<Clock, 'mono' | 'wall'>, name: string, render: string) {
@@ -59,6 +63,21 @@ export class Guard {
     this.setPath = `/apis/apps/v1/namespaces/${api.namespace}/statefulsets/${name}`
   }
 
+  /** Until the next call, `reconcile` acts only on the checked generation, and only if `obstaclesOf` found none. @throws KubernetesError */
+  async check(obstaclesOf: (update: Update) => Promise<string[]>): Promise<void> {
+    this.checked = { generation: -1, obstacles: [] }
+    const set = await this.api.get<StatefulSet>(this.setPath)
+    if (set?.metadata.annotations?.[renderAnnotation] !== this.render || set.status.observedGeneration !== set.metadata.generation) return
+    const pods = await this.listPods()
+    const [target, ...outdated] = [set.spec.template, ...pods.filter((it) => isOutdated(it, set))].flatMap(({ spec }) =>
+      spec.containers.filter((it) => it.name === 'odradek'),
+    )
+    const ready = pods.filter((it) => readyCondition(it)?.status === 'True').length
+    const readyPods = ready === 0 ? 'none' : ready < set.spec.replicas ? 'some' : 'all'
+    const obstacles = target === undefined ? [] : await obstaclesOf({ target, outdated, readyPods })
+    this.checked = { generation: set.metadata.generation, obstacles }
+  }
+
   /** Takes at most one step. `cluster` is the state that was just read, or the reason why that failed. @throws KubernetesError */
   async reconcile(cluster: HealthState | string): Promise<GuardStatus> {
     const set = await this.api.get<StatefulSet>(this.setPath)
@@ -67,11 +86,11 @@ export class Guard {
     const restored = await this.maybeUndoScaleDown(set, cluster)
     if (restored !== null) return pending(restored)
     if (set.status.observedGeneration !== set.metadata.generation) return pending('Waiting for the StatefulSet controller.')
+    const { generation = set.metadata.generation, obstacles = [] } = this.checked ?? {}
+    if (generation !== set.metadata.generation) return pending('Checking the update.')
+    if (obstacles.length > 0) return pending(`The update is paused. ${obstacles.join(' ')} To update a pod anyway, delete it with kubectl.`)
 
-    const list = await this.api.get<{ readonly items: readonly Pod[] }>(
-      `${this.corePath}/pods?labelSelector=app.kubernetes.io/name%3D${this.name}`,
-    )
-    const pods = new Map(list?.items.map((it) => [it.metadata.name, it]))
+    const pods = new Map((await this.listPods()).map((it) => [it.metadata.name, it]))
     const step = planStep(
       Array.from({ length: set.spec.replicas }, (_, id) => this.stateOf(id, pods, set)),
       cluster,
@@ -120,12 +139,19 @@ export class Guard {
     return null
   }
 
+  private async listPods(): Promise<readonly Pod[]> {
+    const list = await this.api.get<{ readonly items: readonly Pod[] }>(
+      `${this.corePath}/pods?labelSelector=app.kubernetes.io/name%3D${this.name}`,
+    )
+    return list?.items ?? []
+  }
+
   private stateOf(id: number, pods: ReadonlyMap<string, Pod>, set: StatefulSet): PodState {
     const name = `${this.name}-${id}`
     const pod = pods.get(name)
     if (pod === undefined || pod.metadata.deletionTimestamp !== undefined)
       return { id, name, phase: 'absent', isOutdated: false, createdAt: 0, restarts: 0, unchangedMs: 0 }
-    const ready = pod.status.conditions?.find((it) => it.type === 'Ready')
+    const ready = readyCondition(pod)
     const key = [pod.metadata.uid, ready?.status, ready?.lastTransitionTime].join()
     const before = this.readiness.get(name)
     const since = before?.key === key ? before.since : this.clock.mono()
@@ -134,13 +160,16 @@ export class Guard {
       id,
       name,
       phase: ready?.status === 'True' ? 'ready' : failingPhase(pod),
-      isOutdated: pod.metadata.labels?.['controller-revision-hash'] !== set.status.updateRevision,
+      isOutdated: isOutdated(pod, set),
       createdAt: Date.parse(pod.metadata.creationTimestamp),
       restarts: containerOf(pod)?.restartCount ?? 0,
       unchangedMs: this.clock.mono() - since,
     }
   }
 }
+
+const readyCondition = (pod: Pod) => pod.status.conditions?.find((it) => it.type === 'Ready')
+const isOutdated = (pod: Pod, set: StatefulSet): boolean => pod.metadata.labels?.['controller-revision-hash'] !== set.status.updateRevision
 
 function containerOf({ status }: Pod) {
   return status.containerStatuses?.find((it) => it.name === 'odradek')

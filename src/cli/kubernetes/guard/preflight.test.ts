@@ -1,0 +1,165 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { changeConfigs } from '../../../admin/propagation.ts'
+import { createQueue } from '../../../admin/queues/create-queue.ts'
+import { setQueuePaused } from '../../../admin/queues/pause-queue.ts'
+import { ownSupport } from '../../../admin/release-support.ts'
+import { describeConfigs } from '../../../network/client/configs.ts'
+import { buildBatch } from '../../../protocol/records/batch-builder.ts'
+import { createTopic, produceRaw } from '../../../sim/cluster-requests.ts'
+import { ClusterWorld } from '../../../sim/cluster-world.ts'
+import type { KubernetesApi } from '../api.ts'
+import { Guard } from './guard.ts'
+import { type Container, newProblems, protectiveSettings } from './pod-settings.ts'
+import { Preflight, type Update } from './preflight.ts'
+
+const cluster = { type: 'broker', name: '' } as const
+
+/** Null stands for a value from a Secret. */
+function pod(variables: Record<string, string | null> = {}, image = 'odradek:next'): Container {
+  const env = Object.entries(variables).map(([name, value]) => ({
+    name: `KAFKA_${name}`,
+    ...(value === null ? { valueFrom: {} } : { value }),
+  }))
+  return { name: 'odradek', image, env }
+}
+const retaining = (hours: number) => pod({ LOG_RETENTION_HOURS: String(hours) })
+
+function fakeApi(objects: Record<string, object> = {}) {
+  const status = new Map<string, string>()
+  const writes: string[] = []
+  const write = (path: string) => Promise.resolve(void writes.push(path))
+  const api: KubernetesApi = {
+    namespace: 'default',
+    get: <T>(path: string) =>
+      Promise.resolve((Object.entries(objects).find(([kind]) => path.includes(kind))?.[1] ?? { data: Object.fromEntries(status) }) as T),
+    create: write,
+    delete: write,
+    patch(path, { data }: { data: Record<string, string | null> }) {
+      for (const [key, value] of Object.entries(data))
+        if (value === null) status.delete(key)
+        else status.set(key, value)
+      return write(path)
+    },
+  }
+  return { api, status, writes }
+}
+
+async function start(nodes = 1) {
+  const internal = ['offsets.topic', 'share.coordinator.state.topic'].flatMap((it) => [`${it}.num.partitions`, `${it}.replication.factor`])
+  const properties = { ...Object.fromEntries(internal.map((it) => [it, '1'])), 'log.retention.check.interval.ms': '1000' }
+  const world = new ClusterWorld(nodes, 1, properties, { quorum: 'kraft', controllers: 1 })
+  await world.startAll()
+  const [admin, kubernetes] = [world.admin(), fakeApi()]
+  /** Each call is another guard. */
+  const run = async (target: Container, outdated: Container[], readyPods: Update['readyPods'] = 'some') => {
+    const obstacles = await world.run(new Preflight(kubernetes.api, 'shop', () => {}).run(admin, { target, outdated, readyPods }))
+    await world.clock.advance(500)
+    return obstacles.join()
+  }
+  const retention = async () =>
+    (await world.run(describeConfigs(admin, [cluster])))[0]?.configs.find((it) => it.name === 'log.retention.ms')?.value
+  const setRetention = (value: string) =>
+    world.run(changeConfigs(admin, { ...cluster, changes: [{ name: 'log.retention.ms', operation: 'set', value }] }))
+  return { ...kubernetes, world, admin, run, retention, setRetention }
+}
+
+test('a pod that was away during a change of retention returns with its old variables, and keeps the records', async () => {
+  const { world, run } = await start(2)
+  await createTopic(world, 'orders', 2)
+  await world.stop(2)
+  await run(retaining(720), [pod()])
+  const batch = buildBatch({ timestamp: Math.floor(world.clock.wall()) - 10 * 86_400_000 }, [{ value: Buffer.from('old') }])
+  await produceRaw(world, 1, { topic: 'orders', partition: 0 }, batch)
+  world.start(2)
+  await world.clock.advance(35_000)
+  assert.deepEqual(
+    [1, 2].map((id) => world.recordsOf(id, 'orders', 0).length),
+    [1, 1],
+  )
+  // A revert shows that the brokers' own value deletes them.
+  await run(pod(), [])
+  await world.until(() => world.recordsOf(2, 'orders', 0).length === 0, 5_000)
+})
+
+test("a temporary value follows the target and ends with the update, but an operator's value stays", async () => {
+  const { run, retention, setRetention, status } = await start()
+  await run(retaining(720), [pod()])
+  await run(retaining(-1), [pod(), retaining(720)])
+  assert.equal(await retention(), '-1')
+  await run(retaining(-1), [])
+  assert.deepEqual([await retention(), status.size], [undefined, 0])
+
+  await run(retaining(720), [pod()])
+  await setRetention('5000')
+  await run(retaining(720), [pod()])
+  await run(retaining(720), [])
+  assert.deepEqual([await retention(), status.size], ['5000', 0])
+})
+
+test('only a known value that keeps more records is set early', () => {
+  const found = (target: Container, old = retaining(2)) => [...protectiveSettings(target, [old])].join()
+  assert.equal(found(pod()), 'log.retention.ms,604800000')
+  assert.equal(found(pod({ LOG_CLEANUP_POLICY: 'compact' }), pod()), 'log.cleanup.policy,compact')
+  assert.equal(found(pod({ LOG_CLEANUP_POLICY: 'compact,delete' }), pod()), '')
+  assert.equal(found(retaining(720), retaining(-1)), '')
+  assert.equal(found(pod({ LOG_RETENTION_MS: null })), '')
+  assert.equal(found({ ...pod(), volumeMounts: [{ mountPath: '/mnt/shared/config' }] }), '')
+})
+
+test('a new typo, invalid value or contradiction is a problem, but an old one or a reference is not', () => {
+  const found = (variables: Parameters<typeof pod>[0]) => newProblems(pod(variables), [pod({ NUM_PARTITION: '6' })]).join()
+  assert.match(found({ LOG_RETENTION_HOUR: '-1' }), /Did you mean log.retention.hours\?/)
+  assert.match(found({ NUM_PARTITIONS: 'six' }), /Invalid value six/)
+  assert.match(found({ REPLICA_LAG_TIME_MAX_MS: '10' }), /must not be greater than replica.lag.time.max.ms/)
+  assert.equal(found({ NUM_PARTITION: '6', NUM_PARTITIONS: '${env:N}', SSL_KEYSTORE_FILENAME: 'a' }), '')
+  assert.equal(found({ REMOTE_LOG_STORAGE_SYSTEM_ENABLE: 'true', ODRADEK_REMOTE_STORAGE_URL: null }), '')
+})
+
+test('the guard publishes the obstacles to earlier releases, and writes only changes', async () => {
+  const { world, admin, run, status, writes } = await start()
+  await world.run(createQueue(admin, { name: 'payouts', jobDelays: true }))
+  await world.run(setQueuePaused(admin, 'payouts', true))
+  await run(pod(), [])
+  await run(pod(), [])
+  assert.match(status.get('obstacles_0_5') ?? '', /would run the jobs of payouts/)
+  assert.equal(writes.length, 1)
+  await world.run(setQueuePaused(admin, 'payouts', false))
+  await run(pod(), [])
+  assert.doesNotMatch(status.get('obstacles_0_5') ?? '', /would run/)
+})
+
+test('a change of image waits while the cluster uses a key that the image lacks, and an outage does not block a repair', async (t) => {
+  const { world, run, setRetention } = await start()
+  const newer = pod({}, 'odradek:newer')
+  await setRetention('5000')
+  assert.equal(await run(pod(), [newer]), '')
+  const { keys } = ownSupport
+  t.after(() => Object.assign(ownSupport, { keys }))
+  Object.assign(ownSupport, { keys: keys.filter((it) => it !== 'log.retention.ms') })
+  assert.match(await run(pod(), [newer]), /lacks log.retention.ms/)
+  world.kill(1)
+  assert.notEqual(await run(pod(), [newer], 'all'), '')
+  assert.equal(await run(pod(), [newer], 'some'), '')
+})
+
+test('the guard replaces no pod after an obstacle, or if the StatefulSet has changed since the check', async () => {
+  const set = {
+    metadata: { generation: 2, annotations: { 'odradek.io/render': 'a' } },
+    spec: { replicas: 1, template: { spec: { containers: [retaining(0)] } } },
+    status: { observedGeneration: 2, updateRevision: 'new' },
+  }
+  const items = [{ metadata: { name: 'shop-0' }, spec: { containers: [{ name: 'proxy' }, pod()] }, status: {} }]
+  const { api, writes } = fakeApi({ statefulsets: set, pods: { items } })
+  const guard = new Guard(api, { mono: () => 0, wall: () => 0 }, 'shop', 'a')
+  const check = () => guard.check(({ target, outdated }) => Promise.resolve(newProblems(target, outdated)))
+  await check()
+  assert.match((await guard.reconcile('')).message, /paused. log.retention.hours: is 0/)
+  set.spec.template.spec.containers = [retaining(1)]
+  await check()
+  set.status.observedGeneration = set.metadata.generation = 3
+  await guard.reconcile('')
+  assert.deepEqual(writes, [])
+  await check()
+  assert.equal((await guard.reconcile('')).message, 'Replacing shop-0.')
+})
