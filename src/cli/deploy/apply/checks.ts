@@ -13,14 +13,9 @@ import { checkSettings } from './goal.ts'
 import type { JournalState } from './journal.ts'
 import type { AppliedCluster } from './live-cluster.ts'
 import { supportOf } from './packed-release.ts'
-import { holds, isNewer, manifestIn, needsRestart, settingRefusals } from './plan.ts'
+import { type Findings, holds, isNewer, manifestIn, needsRestart, settingRefusals } from './plan.ts'
 import { brokerRefusals } from './roll.ts'
 import type { Survey, SurveyedStep } from './survey.ts'
-
-export interface Findings {
-  readonly refusals: string[]
-  readonly warnings: string[]
-}
 
 interface Check extends Survey, Findings {
   readonly warnings: string[]

@@ -4,10 +4,9 @@ import type { Undo } from '../history.ts'
 import { configOf } from '../intent.ts'
 import { type SettingChange, settingsOf } from '../merge-settings.ts'
 import { isSecret } from '../secrets.ts'
-import type { Findings } from './checks.ts'
 import type { Goal } from './goal.ts'
 import type { JournalState } from './journal.ts'
-import type { Action } from './plan.ts'
+import type { Action, Findings } from './plan.ts'
 import type { Survey, SurveyedStep } from './survey.ts'
 
 const actionTexts: Readonly<Record<Action, string>> = {

@@ -19,8 +19,8 @@ import { CommandError, type Context } from '../../cluster/context.ts'
 import { completeJoin } from '../../cluster/node-join.ts'
 import type { NodeDescription } from '../description.ts'
 import type { SettingChange } from '../merge-settings.ts'
-import type { Findings } from './checks.ts'
 import type { Journal } from './journal.ts'
+import type { Findings } from './plan.ts'
 import type { ClusterView, RollCluster } from './roll.ts'
 
 /** A run must be able to repair a cluster that is down, so a method that returns a string gives the reason for its failure. */

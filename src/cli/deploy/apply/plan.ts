@@ -38,6 +38,11 @@ export interface HostPlan extends Pick<Target, 'node' | 'liveKeys'> {
   readonly fallback: readonly SettingChange[]
 }
 
+export interface Findings {
+  readonly refusals: string[]
+  readonly warnings: string[]
+}
+
 /** With another value, a node would start without its data or its vote. */
 const identityKeys = ['node.id', 'broker.id', 'process.roles', 'metadata.log.dir']
 /** Nodes that disagree on these cannot reach each other. */
