@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { Prng } from '../../../base/prng.ts'
 import { readDescriptionIn, writeDescription } from '../cluster-directory.ts'
-import type { ApplyFlags } from './command.ts'
+import type { ApplyFlags } from './flags.ts'
 import { archive, faultKey, World } from './model-fixture.test.ts'
 
 const [first, second] = [archive('1.0.0'), archive('1.1.0')]

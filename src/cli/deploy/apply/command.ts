@@ -4,26 +4,7 @@ import type { Millis } from '../../../base/units.ts'
 import { dryRunOption, outputOption, yesOption } from '../../cluster/command.ts'
 import { processTerminal } from '../../cluster/terminal.ts'
 import { listOption, parseDuration } from '../../option-parsers.ts'
-import type { SettingFlags } from '../intent.ts'
-import type { RollOptions } from './roll.ts'
-
-export interface ApplyFlags extends SettingFlags, RollOptions {
-  readonly cluster: string
-  readonly dryRun?: boolean
-  readonly exitCode?: boolean
-  readonly save?: boolean
-  readonly history?: boolean
-  readonly allowLoss?: boolean
-  readonly skipReleaseCheck?: boolean
-  readonly archive?: string
-  readonly rollback?: boolean
-  readonly restart?: boolean
-  readonly host?: readonly string[]
-  readonly keepEdits?: boolean
-  readonly discardEdits?: boolean
-  readonly sshUser?: string
-  readonly sshOption?: string[]
-}
+import type { ApplyFlags } from './flags.ts'
 
 const nodeTimeoutMsDefault: Millis = 600_000
 const requestTimeoutMsMin: Millis = 15_000

@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { Prng } from '../../../base/prng.ts'
 import { readCluster, writeCluster, writeHostFolder } from '../cluster-directory.ts'
-import type { ApplyFlags } from './command.ts'
+import type { ApplyFlags } from './flags.ts'
 import { archive, faultKey, World } from './model-fixture.test.ts'
 
 const seeds = 8

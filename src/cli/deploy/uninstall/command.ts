@@ -4,7 +4,8 @@ import { dryRunOption, outputOption, yesOption } from '../../cluster/command.ts'
 import { runOn } from '../../cluster/commands.ts'
 import { processTerminal } from '../../cluster/terminal.ts'
 import { listOption } from '../../option-parsers.ts'
-import { addSshOptions, type ApplyFlags } from '../apply/command.ts'
+import { addSshOptions } from '../apply/command.ts'
+import type { ApplyFlags } from '../apply/flags.ts'
 import { commaList } from '../certificate-options.ts'
 
 export interface UninstallFlags extends Pick<ApplyFlags, 'cluster' | 'host' | 'dryRun' | 'sshUser' | 'sshOption'> {

@@ -1,0 +1,21 @@
+// The options of `odradek apply`, which command.ts declares.
+import type { SettingFlags } from '../intent.ts'
+import type { RollOptions } from './roll.ts'
+
+export interface ApplyFlags extends SettingFlags, RollOptions {
+  readonly cluster: string
+  readonly dryRun?: boolean
+  readonly exitCode?: boolean
+  readonly save?: boolean
+  readonly history?: boolean
+  readonly allowLoss?: boolean
+  readonly skipReleaseCheck?: boolean
+  readonly archive?: string
+  readonly rollback?: boolean
+  readonly restart?: boolean
+  readonly host?: readonly string[]
+  readonly keepEdits?: boolean
+  readonly discardEdits?: boolean
+  readonly sshUser?: string
+  readonly sshOption?: string[]
+}
