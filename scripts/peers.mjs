@@ -106,8 +106,9 @@ await step('Node serializers of test/rig/node-serializers', () => {
 await step('runtimes and tools of test/rig/toolchains', () => toolchainsDirectory())
 if ((missingTool('apt') ?? missingTool('musl')) === undefined) await step('Node for musl', () => muslDirectory())
 if (missingTool('buildah') === undefined) await step('a minimal Debian, the base of the image', () => debianRoot())
-// Two tests that start together would otherwise both build it.
-if (withoutHistory(releases['0.5.0']) === false) await step('the archive of release 0.5.0', () => releasedArchive('0.5.0'))
+// Two tests that start together would otherwise both build an archive.
+for (const version of ['0.5.0', '0.6.0'])
+  if (withoutHistory(releases[version]) === false) await step(`the archive of release ${version}`, () => releasedArchive(version))
 if (!process.argv.includes('--download')) {
   await step('Java programs of test/rig/java', () => javaClassPath())
   await step('Kafka Streams application of test/rig/java/streams', () => streamsClassPath())

@@ -35,6 +35,12 @@ export async function assertSetting(site, ids, name, value) {
     )
 }
 
+/** The manual's log.retention.hours=720 is in effect, and in the files of h1 to h3. */
+export async function assertRetention(site, ids) {
+  await assertSetting(site, ids, 'log.retention.ms', 720 * 3_600_000)
+  await site.onEach('grep -x log.retention.hours=720 /etc/odradek/server.properties')
+}
+
 /** Packs a copy of a release as `NAME/odradek-NAME.tar.gz`. The copy runs `code` first. */
 export function packVariant(site, directory, name, code) {
   const copy = `odradek-${name}`

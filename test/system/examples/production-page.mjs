@@ -2,7 +2,15 @@
 import assert from 'node:assert/strict'
 import { runsAllVariants } from '../../rig/variants.mjs'
 import { until } from '../../rig/processes.mjs'
-import { assertRelease, assertSetting, killAndRepeat, mainPid, startsDuring, tryBrokenRelease } from './production-checks.mjs'
+import {
+  assertRelease,
+  assertRetention,
+  assertSetting,
+  killAndRepeat,
+  mainPid,
+  startsDuring,
+  tryBrokenRelease,
+} from './production-checks.mjs'
 import { pages, timeoutMs } from './production-site.mjs'
 
 const { deploy, upgrade, byHand } = pages
@@ -19,8 +27,13 @@ export async function setUp(site, archive) {
   await site.follow(deploy, 'Monitor')
 }
 
+/** The page's setting goes to the metadata log. The second one is static, so it needs a roll. */
 export async function changeSetting(site) {
-  assert.deepEqual(await startsDuring(site, () => site.follow(deploy, 'Change a setting')), [1, 1, 1])
+  assert.deepEqual(await startsDuring(site, () => site.follow(deploy, 'Change a setting')), [0, 0, 0])
+  await assertRetention(site, [1, 2, 3])
+  const roll = () => site.admin.run('odradek apply --yes --set offsets.retention.minutes=20160')
+  assert.deepEqual(await startsDuring(site, () => site.step('A static setting', roll)), [1, 1, 1])
+  await assertSetting(site, [1, 2, 3], 'offsets.retention.minutes', 20160)
   await assertSetting(site, [1, 2, 3], 'log.retention.hours', 720)
 }
 
@@ -103,6 +116,13 @@ export async function followLaterSections(site) {
   site.assertFollowed(deploy)
 }
 
+/** Release 0.5.0 would run the jobs of a paused queue. */
+async function tryRollbackWithPausedQueue({ admin }) {
+  await admin.run('odradek queue create payouts --partitions 1; odradek queue pause payouts')
+  assert.match(await admin.fail('odradek apply --yes --rollback'), /ignores a pause.*payouts[^]*Nothing was changed/)
+  await admin.run('odradek queue delete payouts --yes')
+}
+
 /** The old release sets the cluster up with its own commands. Needs h1 to h3. */
 export async function followUpgradePage(site, oldArchive, newArchive) {
   const [oldRelease, newRelease] = ['odradek-*/', 'new/odradek-*/']
@@ -116,6 +136,7 @@ export async function followUpgradePage(site, oldArchive, newArchive) {
   assert.deepEqual(await startsDuring(site, () => site.follow(upgrade, '2. Replace each node')), [1, 1, 1])
   await assertRelease(site, newRelease)
   if (!runsAllVariants) return
+  await site.step('A rollback with a paused queue', () => tryRollbackWithPausedQueue(site))
   for (const starts of [1, 0]) {
     assert.deepEqual(await startsDuring(site, () => site.follow(upgrade, 'Go back')), [starts, starts, starts])
     await assertRelease(site, oldRelease)

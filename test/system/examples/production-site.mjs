@@ -12,6 +12,7 @@ import { temporaryDirectory, until } from '../../rig/processes.mjs'
 export const pages = {
   deploy: 'docs/operations/deploy.md',
   upgrade: 'docs/operations/upgrade.md',
+  git: 'docs/operations/deploy-from-git.md',
   byHand: 'docs/reference/install-by-hand.md',
 }
 export const timeoutMs = 300_000
@@ -35,7 +36,7 @@ function assertPrinted(output, expected) {
     assert.match(output, new RegExp(`^${line.replaceAll(/[$()*+.?[\\\]^{|}]/g, '\\$&').replaceAll('…', '.*')}$`, 'm'))
 }
 
-/** Runs on the administrator's machine, with `billing.properties` and the client of the archive. */
+/** Runs in a machine's shell, with `billing.properties` and the client of the archive. */
 class Application {
   runs = []
   running = null
@@ -44,15 +45,15 @@ class Application {
   /** The command that runs its Node. */
   prefix = []
 
-  constructor(admin) {
-    this.admin = admin
+  constructor(shell) {
+    this.shell = shell
   }
 
   async start() {
     const link = 'mkdir -p node_modules; ln -sfn "$(dirname "$(type -P odradek)")/.." node_modules/odradek'
-    await this.admin.run(`${link}; cat > load.mjs`, readFileSync(new URL('production-load.mjs', import.meta.url)))
+    await this.shell.run(`${link}; cat > load.mjs`, readFileSync(new URL('production-load.mjs', import.meta.url)))
     const words = [...this.prefix, 'node', 'load.mjs', this.runs.length, JSON.stringify(this.options)]
-    const job = this.admin.start(`exec '${words.join("' '")}'`)
+    const job = this.shell.start(`exec '${words.join("' '")}'`)
     const run = { job, acknowledged: '', errors: '' }
     job.child.stdout.on('data', (bytes) => (run.acknowledged += bytes))
     job.child.stderr.on('data', (bytes) => (run.errors += bytes))
@@ -84,11 +85,11 @@ export class Site {
    * @param {{ machines: Record<string, { shell: import('../../rig/shell.mjs').Shell, log(): string }>, destroy?(name: string): Promise<void>, stop(): void }} rig
    * has the machine `admin`, and root's shell on `h1`, `h2` and so on
    */
-  constructor(t, rig) {
+  constructor(t, rig, applicationHost = 'admin') {
     this.t = t
     this.rig = rig
     this.admin = this.on('admin')
-    this.application = new Application(this.admin)
+    this.application = new Application(this.on(applicationHost))
     t.after(() => {
       this.application.running?.job.child.kill('SIGKILL')
       return rig.stop()
@@ -125,20 +126,24 @@ export class Site {
     console.log(`${name}: ${Math.round(performance.now() - started)} ms`)
   }
 
-  /** Runs the commands under a heading, and compares their output. `afterBlock` is the reader's work between two blocks. */
-  follow(page, heading, { on = 'admin', input = '', afterBlock = async () => {} } = {}) {
+  /**
+   * Runs the commands under a heading, compares their output, and returns that of the last block.
+   * `afterBlock` is the work between two blocks, and may return further output.
+   */
+  async follow(page, heading, { on = 'admin', input = '', afterBlock = async () => {} } = {}) {
     const blocks = blocksOf(page).filter((it) => it.heading === heading)
     assert.ok(blocks.length > 0, `${page} has no commands under "${heading}"`)
     this.followed.add(`${page}#${heading}`)
-    return this.step(heading, async () => {
-      let output = ''
+    let output = ''
+    await this.step(heading, async () => {
       for (const { language, code } of blocks) {
         if (language === 'text') assertPrinted(stripVTControlCharacters(output), code)
         if (language !== 'sh') continue
         output = await this.on(on).run(`${confirming}\n${code}\nunset -f odradek`, input)
-        await afterBlock()
+        output += (await afterBlock()) ?? ''
       }
     })
+    return output
   }
 
   assertFollowed(page) {
