@@ -2,11 +2,16 @@
 import { existsSync } from 'node:fs'
 import { connect } from 'node:net'
 import { isDeepStrictEqual } from 'node:util'
+import { briefWait } from '../../admin/brief-wait.ts'
 import { addressOf } from '../../base/address.ts'
 import { messageOf } from '../../base/log-text.ts'
-import { isNonRoutable, type ListenerAddress, parseListeners, parseProtocolMap } from '../../config/listeners.ts'
+import type { Millis, NodeId } from '../../base/units.ts'
+import { isNonRoutable, type ListenerAddress, parseHostPort, parseListeners, parseProtocolMap } from '../../config/listeners.ts'
 import { plaintext } from '../../config/plaintext.ts'
 import { tlsSettingsOf } from '../../config/tls-configs.ts'
+import type { AdminClient } from '../../network/client/admin-client.ts'
+import { describeConfigs } from '../../network/client/configs.ts'
+import { probe } from '../../network/client/probe.ts'
 import { readCommandConfig } from '../cluster/command-config.ts'
 import { CommandError, type Connection, type Context } from '../cluster/context.ts'
 import type { HostState, Relay } from './apply/host.ts'
@@ -25,6 +30,7 @@ export interface RelayHost {
 
 /** A change of these settings can lock out the clients while the nodes still reach each other. */
 const accessSetting = /listener(?:s$|\.)|^(?:ssl|sasl|authorizer)\.|^super\.users$/
+const probeTimeoutMs: Millis = 4_000
 const thisMachine: Relay = { name: 'this machine', isOpen: () => true, dial: (target) => connect(target) }
 
 /**
@@ -78,6 +84,15 @@ export async function throughSsh<T>(context: Context, names: readonly string[], 
   } finally {
     await Promise.all(hosts.map((it) => it.host.close()))
   }
+}
+
+/** Null if the broker's advertised address for clients accepts connections. The listener between the nodes does not show that. */
+export async function clientListenerProblem(client: AdminClient, id: NodeId): Promise<string | null> {
+  const [described] = await describeConfigs(client, [{ type: 'broker', name: String(id) }], briefWait(client))
+  const advertised = described?.configs.find((it) => it.name === 'advertised.listeners')?.value ?? ''
+  const address = parseHostPort(/(?:^|,)\s*CLIENT:\/\/([^,\s]+)/i.exec(advertised)?.[1] ?? '')
+  if (address === undefined || (await probe(client.ports.network, address.host, address.port, probeTimeoutMs)) === 'listening') return null
+  return `its address for clients, ${addressOf(address)}, accepts no connections`
 }
 
 /** Null if the listener between the nodes needs another login than node.pem. */

@@ -1,6 +1,7 @@
 // The host side of "odradek apply", in a scratch directory. Scripts stand in for ssh, sudo, systemctl and the releases.
 import assert from 'node:assert/strict'
 import { execFileSync, spawn, spawnSync } from 'node:child_process'
+import { once } from 'node:events'
 import {
   existsSync,
   mkdirSync,
@@ -14,14 +15,22 @@ import {
   utimesSync,
   writeFileSync,
 } from 'node:fs'
+import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
+import { PassThrough } from 'node:stream'
 import { test } from 'node:test'
+import { createServer as createTlsServer } from 'node:tls'
 import { fileURLToPath } from 'node:url'
 import { archiveOf } from '../../../dist/cli/deploy/apply/packed-release.js'
-import { sshConnector } from '../../../dist/cli/deploy/apply/ssh-host.js'
+import { sshConnector, sshRelay } from '../../../dist/cli/deploy/apply/ssh-host.js'
+import { createAuthority, issueCertificate } from '../../../dist/cli/deploy/authority.js'
 import { installScript } from '../../../dist/cli/deploy/install-script.js'
+import { relayedNetwork } from '../../../dist/cli/deploy/relayed-network.js'
 import { unitText } from '../../../dist/cli/deploy/service.js'
+import { withoutKey } from '../../../dist/cli/deploy/without-key.js'
+import { tlsSettingsOf } from '../../../dist/config/tls-configs.js'
+import { until } from '../../rig/processes.mjs'
 
 const linux = { skip: process.platform !== 'linux' }
 const template = readFileSync(new URL('../../../deploy/systemd/odradek.service', import.meta.url), 'utf8')
@@ -100,6 +109,103 @@ test('a session ignores banners, keeps values as text, and excludes a second one
   await host.close()
   await assert.rejects(host.inspect(), { kind: 'unreachable' })
   await connect()
+})
+
+const local = '127.0.0.1'
+const keyStoreOf = (ca, id) => issueCertificate(ca, 'cluster', { id, host: 'h1.invalid', names: [local] })
+
+async function listen(t, server) {
+  await once(server.listen(0, local), 'listening')
+  t.after(() => server.close())
+  return server.address().port
+}
+
+/** Resolves with all that the server sends. */
+async function ask(network, host, port, tls) {
+  const connection = await network.dial(host, port, { timeoutMs: 30_000, tls })
+  return new Promise((resolve) => {
+    let text = ''
+    connection.start({ onData: (bytes) => (text += bytes), onClose: () => resolve(text) })
+    connection.write([Buffer.from('?')])
+  })
+}
+
+test('a host relays during a step and after an interrupt, and another host takes over', linux, async (t) => {
+  const [{ connect, tool, path, write }, interruption] = [machine(t), new AbortController()]
+  const [own, other] = await Promise.all([connect({ signal: interruption.signal }), machine(t).connect()])
+  const long = 'ab'.repeat(500_000)
+  const server = createServer((socket) => socket.on('error', () => {}).on('data', () => socket.end(long)))
+  const port = await listen(t, server)
+  const frozen = { name: 'h3', isOpen: () => true, dial: () => new PassThrough() }
+  const bound = new Map([[`${local}:${port}`, { host: local, port }]])
+  const network = relayedNetwork(
+    [frozen, own, other].map((relay) => ({ relay, bound: relay === own ? bound : new Map() })),
+    true,
+  )
+  tool('journalctl', 'cd "$ROOT"; touch busy; while [ -e busy ] && [ ! -e go ]; do sleep 0.05; done')
+  const step = own.logTail(1)
+  await until('the step runs', () => existsSync(path('busy')))
+  assert.equal(await ask(network, local, port), long)
+  interruption.abort()
+  await assert.rejects(step, /interrupted/)
+  await assert.rejects(own.restart(), /interrupted/)
+  const open = own.dial({ host: local, port })
+  await once(open, 'connect')
+  write('go', '')
+  assert.equal((await own.service()).process, null)
+  await Promise.all([once(open, 'error'), own.close()])
+  assert.equal(await ask(network, local, port), long)
+})
+
+test('a host logs in with its present certificate, and both ends verify the server', linux, async (t) => {
+  const host = await machine(t).connect()
+  const [ca, otherCa] = [createAuthority('cluster'), createAuthority('other')]
+  const [key, trust] = [keyStoreOf(ca, 9), String(ca.chain[0])]
+  const server = createTlsServer({ key, cert: key, ca: trust, requestCert: true, rejectUnauthorized: false }, (socket) =>
+    socket.on('data', () => socket.end(socket.getPeerCertificate().subject?.CN ?? 'nobody')),
+  )
+  const target = { host: local, port: await listen(t, server) }
+  const routes = [{ relay: host, bound: new Map(['h1.invalid:1', 'h2.invalid:1'].map((it) => [it, target])) }]
+  const [asNode, asClient] = [true, false].map((it) => relayedNetwork(routes, it))
+  const layer = new Map(Object.entries({ 'ssl.truststore.type': 'PEM', 'ssl.truststore.certificates': trust }))
+  const tls = tlsSettingsOf(layer, { name: 'client', protocol: 'SSL' })
+  await assert.rejects(ask(asNode, 'h1.invalid', 1, tls), /node\.pem/)
+  for (const id of [1, 2]) {
+    await host.writeFiles({ 'ca.pem': trust, 'node.pem': keyStoreOf(ca, id) })
+    assert.equal(await ask(asNode, 'h1.invalid', 1, tls), `node-${id}`)
+  }
+  assert.equal(await ask(asClient, 'h1.invalid', 1, tls), 'nobody')
+  for (const it of [asNode, asClient]) await assert.rejects(ask(it, 'h2.invalid', 1, tls), { code: 'ETLS', message: /ALTNAME/ })
+  await host.writeFiles({ 'ca.pem': String(otherCa.chain[0]) })
+  await assert.rejects(ask(asNode, 'h1.invalid', 1, tls), { code: 'ETLS', message: /not issued by a CA/ })
+  server.close()
+  await assert.rejects(ask(asNode, 'h1.invalid', 1, tls), { code: 'ECONNREFUSED' })
+})
+
+test('a host prints keys only on request, and a session without the lock changes nothing', linux, async (t) => {
+  const { connect, env, root } = machine(t)
+  const [host, key] = [await connect(), keyStoreOf(createAuthority('cluster'), 1)]
+  await host.writeFiles({ 'node.pem': key, ...settings('listeners=A\nssl.key.password=secret\n') })
+  const reader = await sshRelay('h1', { env, root })
+  t.after(() => reader.close())
+  assert.equal(reader.config, 'listeners=A\n')
+  await assert.rejects(reader.restart(), /does not hold the lock/)
+  const { files } = await reader.inspect()
+  assert.doesNotMatch(files['node.pem'], /PRIVATE KEY/)
+  assert.equal(files['node.pem'], withoutKey(key))
+  await assert.rejects(host.writeFiles(files), /lacks its private key/)
+  assert.equal((await host.inspect({ withKeys: true })).files['node.pem'], key)
+})
+
+test('at most eight logins run at once', linux, async (t) => {
+  const { connect, tool, read, write } = machine(t)
+  write('logins', '')
+  tool('ssh', 'cd "$ROOT"; printf "(" >> logins; while [ -e logins ] && [ ! -e go ]; do sleep 0.05; done; printf ")" >> logins')
+  const all = Promise.allSettled(Array.from({ length: 12 }, () => connect()))
+  await until('the logins run', () => read('logins').length >= 8)
+  write('go', '')
+  await all
+  assert.match(read('logins'), /^\({8}\).{15}$/)
 })
 
 test('a failed login names its remedy, and root needs no sudo', linux, async (t) => {

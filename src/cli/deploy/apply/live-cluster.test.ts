@@ -27,7 +27,7 @@ async function start() {
   const state = await world.run(readHealthState(context.client))
   const { directory } = new World()
   const journal = new Journal(directory, readDescriptionIn(directory), [], () => {})
-  return { world, state, open: () => new LiveCluster(context, directory, state.clusterId, journal) }
+  return { world, state, client: context.client, open: () => new LiveCluster(context, directory, state.clusterId, journal) }
 }
 
 test("a later run ends the drain of a killed one, but not an operator's maintenance", async () => {
@@ -37,6 +37,28 @@ test("a later run ends the drain of a killed one, but not an operator's maintena
   assert.deepEqual(brokersInMaintenance(world.image()), [1, 2])
   for (const id of [1, 2]) assert.equal(await world.run(open().undrain(id)), null)
   assert.deepEqual(brokersInMaintenance(world.image()), [1])
+})
+
+test('a node is not back while its address for clients fails, if that worked before', async (t) => {
+  const { world, open, client } = await start()
+  const node = { id: 1, host: 'h1', roles: ['broker'] as const, rack: null, directoryId: '', isInitialVoter: true }
+  const { host, port } = world.endpoint(1)
+  let advertised = port
+  const toNode = client.toNode.bind(client)
+  t.mock.method(client, 'toNode', async (...request: Parameters<typeof toNode>) => {
+    const configs = [{ name: 'advertised.listeners', value: `CLIENT://${host}:${advertised}`, synonyms: [] }]
+    const results = [{ errorCode: 0, resourceType: 4, resourceName: '1', configs }]
+    return request[1].name === 'DescribeConfigs' && request[0] === 1 ? { results } : toNode(...request)
+  })
+  const problemAfterMove = async (to: number) => {
+    const cluster = open()
+    await world.run(cluster.drain(1))
+    advertised = to
+    return world.run((await world.run(cluster.observe())).syncProblem(node, 1))
+  }
+  assert.equal(await problemAfterMove(port), null)
+  assert.match((await problemAfterMove(1)) ?? '', /address for clients.*accepts no connections/)
+  assert.equal(await problemAfterMove(2), null)
 })
 
 test('a dead node or a silent cluster is an obstacle that --allow-downtime does not cover', async () => {

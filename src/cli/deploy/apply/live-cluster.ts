@@ -19,6 +19,7 @@ import { CommandError, type Context } from '../../cluster/context.ts'
 import { completeJoin } from '../../cluster/node-join.ts'
 import type { NodeDescription } from '../description.ts'
 import type { SettingChange } from '../merge-settings.ts'
+import { clientListenerProblem } from '../relay.ts'
 import type { Journal } from './journal.ts'
 import type { Findings } from './plan.ts'
 import type { ClusterView, RollCluster } from './roll.ts'
@@ -46,6 +47,8 @@ export class LiveCluster implements AppliedCluster {
   private readonly journal: Journal
   /** Null for a completed join, and otherwise the reason to wait. */
   private readonly joins = new Map<NodeId, string | null>()
+  /** The brokers whose address for clients worked before their restart. Hosts often cannot reach a load balancer. */
+  private readonly servedClients = new Set<NodeId>()
   private isJoinRunning = false
 
   constructor(context: Context, directory: string, clusterId: string, journal: Journal) {
@@ -100,11 +103,12 @@ export class LiveCluster implements AppliedCluster {
     return further.length + 1 < brokerCount ? `only ${further.length + 1} of its ${brokerCount} brokers are up` : null
   }
 
-  private syncProblem(state: HealthState, id: NodeId): Promise<string | null> {
+  private async syncProblem(state: HealthState, id: NodeId): Promise<string | null> {
     // A partition that waits for another broker says nothing about this one.
     const down = state.brokers.filter((it) => it.id !== id && !isUp(it))
     const partitions = state.partitions.filter((it) => it.leader !== NO_NODE || !down.some((other) => it.replicas.includes(other.id)))
-    return findSyncProblem(this.client, { ...state, partitions }, id)
+    const problem = await findSyncProblem(this.client, { ...state, partitions }, id)
+    return problem ?? (this.servedClients.has(id) ? clientListenerProblem(this.client, id) : null)
   }
 
   /** A join runs in the background, so that the roll notices a crash. The quorum accepts one change of its voters at a time. */
@@ -125,6 +129,7 @@ export class LiveCluster implements AppliedCluster {
   /** Uses maintenance, because a plain drain that is killed leaves the replicas in another order. */
   drain(node: NodeId): Promise<string | null> {
     return forEachBroker(this.client, node, async (state, id) => {
+      if ((await clientListenerProblem(this.client, id).catch(reasonOf)) === null) this.servedClients.add(id)
       if (isInMaintenance(state, id) || planLeaderDrain(state, id).length === 0) return
       await this.journal.update({ drained: [...new Set([...this.journal.state.drained, id])] })
       await startMaintenance(this.client, state, id)
