@@ -7,7 +7,7 @@ import { type Connection, type DialOptions, NetworkError, type OutgoingNetwork, 
 import type { HostPort } from '../../config/listeners.ts'
 import { SystemClock } from '../../node/system/clock.ts'
 import { networkError } from '../../node/system/outgoing-network.ts'
-import { handshakeFailure } from '../../node/tls/handshake-failures.ts'
+import { dialFailureOf, handshakeFailure } from '../../node/tls/handshake-failures.ts'
 import { SystemTlsStores } from '../../node/tls/tls-stores.ts'
 import type { Relay } from './apply/host.ts'
 import { serverNameOf } from './apply/session-protocol.ts'
@@ -41,8 +41,8 @@ export function relayedNetwork(routes: readonly Route[], asNode: boolean): Outgo
         if (own !== null) stream = connect({ socket: stream, secureContext: own.clientContext, ...serverNameOf(target.host), ...check })
         stream.once('secureConnect', () => resolve(stream))
         stream.prependListener('error', (error: NodeJS.ErrnoException) => {
-          const failure = Object.assign(new NetworkError(tlsFailedCode, handshakeFailure(error)), { cause: error.code })
-          reject(error instanceof NetworkError ? error : failure)
+          const failure = new NetworkError(tlsFailedCode, handshakeFailure(error), dialFailureOf(error.code))
+          reject(error instanceof NetworkError ? error : Object.assign(failure, { cause: error.code }))
         })
         options.onHandshakeStarted?.(expire)
       })

@@ -177,7 +177,7 @@ test('a host logs in with its present certificate, and both ends verify the serv
   assert.equal(await ask(asClient, 'h1.invalid', 1, tls), 'nobody')
   for (const it of [asNode, asClient]) await assert.rejects(ask(it, 'h2.invalid', 1, tls), { code: 'ETLS', message: /ALTNAME/ })
   await host.writeFiles({ 'ca.pem': String(otherCa.chain[0]) })
-  await assert.rejects(ask(asNode, 'h1.invalid', 1, tls), { code: 'ETLS', message: /not issued by a CA/ })
+  await assert.rejects(ask(asNode, 'h1.invalid', 1, tls), { code: 'ETLS', reason: 'untrusted-certificate' })
   server.close()
   await assert.rejects(ask(asNode, 'h1.invalid', 1, tls), { code: 'ECONNREFUSED' })
 })
