@@ -15,6 +15,8 @@ export interface HostSettings {
   /** As a run last wrote them, and as the node uses them. Null if the host is away or new. */
   readonly installed: { readonly applied: ConfigLayer; readonly running: ConfigLayer } | null
   readonly isSelected: boolean
+  /** The keys of the changes that a host that is away may lack. */
+  readonly missedKeys: readonly string[]
 }
 
 /** The value that a run wrote for each key. While a write is unconfirmed, the earlier value comes first. */
@@ -29,6 +31,10 @@ export interface DynamicPlan {
   readonly edits: (SettingChange & Pick<ClusterWideSetting, 'keys'> & { readonly isConflict: boolean })[]
   /** These keep their dynamic value for now, because the cluster is down, or because `--host` leaves a host out. */
   readonly postponed: string[]
+  /** Also has the values that agree with the intent or are discarded, whoever wrote them. */
+  readonly written: Record<string, readonly string[]>
+  /** The edits that this run keeps or overwrites, as settings of a file. A rollback returns to them, because they were in effect. */
+  readonly replaced: Map<string, string | null>
 }
 
 /** `live` is null if the cluster does not respond. */
@@ -38,7 +44,15 @@ export function planDynamicSettings(
   written: WrittenValues,
   discardsEdits: boolean,
 ): DynamicPlan {
-  const plan: DynamicPlan = { writes: [], deletions: [], coveredKeys: [], edits: [], postponed: [] }
+  const plan: DynamicPlan = {
+    writes: [],
+    deletions: [],
+    coveredKeys: [],
+    edits: [],
+    postponed: [],
+    written: { ...written },
+    replaced: new Map(),
+  }
   for (const { name, keys, valueIn } of clusterWideSettings) {
     const intended = [...new Set(hosts.map((it) => valueIn(it.intended)))]
     const wanted = intended.length === 1 ? (intended[0] ?? null) : null
@@ -63,11 +77,15 @@ export function planDynamicSettings(
         continue
       }
     }
+    if (stored !== null && !isOwn && (isChanged || stored !== wanted))
+      for (const it of keys) plan.replaced.set(it, it === name ? stored : null)
+    if (stored !== null && isNamed && !own.includes(stored)) plan.written[name] = [...own, stored]
+    const isMissed = hosts.some((host) => host.isSelected && keys.some((it) => host.missedKeys.includes(it)))
     const isTrial = lacking('applied').some((it) => !it.isSelected)
     const [outdated] = [...lacking('running'), ...lacking('applied')].flatMap((it) => it.installed ?? [])
     if (wanted === null) {
       if (stored !== null) plan.deletions.push(name)
-    } else if (stored !== null || (outdated !== undefined && !isTrial && live.changeableKeys.has(name))) {
+    } else if (stored !== null || ((outdated !== undefined || isMissed) && !isTrial && live.changeableKeys.has(name))) {
       plan.coveredKeys.push(...keys)
       if (stored === wanted) continue
       if (isTrial) plan.postponed.push(name)

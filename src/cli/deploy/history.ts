@@ -3,7 +3,7 @@ import type { Release } from './apply/host.ts'
 import type { ClusterDescription } from './description.ts'
 import { controllerListKey, generatedProperties } from './host-folder.ts'
 import { configOf, type Intent, type Values, withFlags } from './intent.ts'
-import { diffSettings, settingsOf } from './merge-settings.ts'
+import { diffSettings, settingsOf, type SettingValues, withSettings } from './merge-settings.ts'
 
 export interface Undo {
   /** The earlier value of each changed setting, by name and host. */
@@ -24,15 +24,20 @@ export interface Baseline {
   readonly isUnfinished: boolean
   /** The reached hosts that are installed. */
   readonly hosts: ReadonlyMap<string, Installed>
+  /** Values from the metadata log, which override the files. */
+  readonly overrides?: SettingValues
 }
 
 /** The way back from `goal`. Null if it changes nothing. A value that all hosts already have, by whatever means, is no change. */
-export function undoOf(description: ClusterDescription, goal: Intent, { intent, isUnfinished, hosts }: Baseline): Undo | null {
+export function undoOf(description: ClusterDescription, goal: Intent, baseline: Baseline): Undo | null {
+  const { intent, isUnfinished, hosts, overrides } = baseline
+  const inEffect = (it: Installed): Installed => (overrides === undefined ? it : { ...it, config: withSettings(it.config, overrides) })
   const states = description.nodes.flatMap((node) => {
     const recorded = intent && { config: configOf(description, intent, node), release: intent.release }
     const present = hosts.get(node.host)
     const before = (isUnfinished ? recorded : null) ?? present ?? recorded
-    return before === null ? [] : [{ host: node.host, before, present, after: configOf(description, goal, node) }]
+    const after = configOf(description, goal, node)
+    return before === null ? [] : [{ host: node.host, before: inEffect(before), present: present && inEffect(present), after }]
   })
   const names = states.flatMap(({ before, present, after }) => {
     const pending = diffSettings(present?.config ?? after, after).map((it) => it.name)

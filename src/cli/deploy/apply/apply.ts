@@ -67,12 +67,13 @@ export async function applyWith({ context, connect, openCluster }: ApplyDeps, gi
     const run = { context, flags, journal, cluster: openCluster(journal, sessions, goal) }
     const plan = await survey(flags, goal, journal.state, sessions, run.cluster)
     const change = await runPlan(run, plan, unreachable)
-    if (flags.dryRun !== true && (plan.dynamic.deletions.length > 0 || (plan.view === null && plan.dynamic.postponed.length > 0)))
+    if (flags.dryRun !== true && (plan.dynamic.deletions.length > 0 || (plan.live === null && plan.dynamic.postponed.length > 0)))
       await finishDynamicSettings(run, plan, sessions)
     if (unreachable.length > 0) throw unreachableError(unreachable)
-    if (flags.exitCode === true && (change !== null || plan.dynamic.edits.length > 0))
+    const skipped = flags.host === undefined ? plan.others.filter((it) => it.release !== null || it.settings.length > 0) : []
+    if (flags.exitCode === true && (change !== null || [...plan.dynamic.edits, ...journal.state.drained, ...skipped].length > 0))
       throw new CommandError(`The cluster differs from ${flags.cluster}. Nothing was changed.`, exitCodes.unhealthy)
-    if (flags.exitCode === true && plan.view === null) throw new CommandError('The cluster does not respond, so its settings are unknown.')
+    if (flags.exitCode === true && plan.live === null) throw new CommandError('The cluster does not respond, so its settings are unknown.')
     if (change === null) context.note('Nothing to change.')
     else context.note(flags.dryRun === true ? 'This was a dry run. Nothing was changed.' : `Changed ${change}.`)
   } finally {
@@ -118,14 +119,14 @@ async function runPlan(run: Run, plan: Survey, unreachable: readonly string[]): 
   const findings = await checkPlan(flags, plan, journal.state, cluster)
   context.print(planData(plan, findings, unreachable), () => planLines(plan, findings, unreachable))
   refuse(context, findings.refusals)
-  await confirmLosses(run, plan)
+  await confirmLosses(run, plan, 'Nothing was changed.')
   const count = plan.steps.filter((it) => it.action !== 'none').length + plan.retired.length
   const change = count > 0 ? counted(count, 'host') : writes.length + deletions.length > 0 ? 'the metadata log' : null
   if (flags.dryRun === true) {
     // A dry run neither unpacks a release nor issues a certificate.
     const steps = plan.steps.filter((it) => it.action !== 'install' && it.release === null)
     await checkHosts(run, { ...plan, steps })
-  } else if (plan.steps.length + count > 0) {
+  } else if (change !== null || plan.steps.length > 0) {
     if (change !== null) await context.confirm(`Change ${change}?`)
     await execute(run, plan)
   }
@@ -138,34 +139,32 @@ async function finishDynamicSettings(run: Run, first: Survey, sessions: readonly
   const flags = { ...run.flags, restart: false, keepEdits: false }
   const present = await Promise.all(sessions.map(async ({ host }) => ({ host, state: await host.inspect() })))
   const plan = await survey(flags, first.goal, journal.state, present, cluster)
-  if (plan.view === null)
+  if (plan.live === null)
     throw new CommandError('The cluster does not respond, so the metadata log keeps its values. Run the command again.')
   const { writes, deletions } = plan.dynamic
-  const isSettled =
-    [...plan.steps, ...plan.others].filter((it) => it.action === 'none').length === plan.goal.stored.description.nodes.length
-  if (first.view === null) await confirmLosses(run, { ...plan, undo: first.undo })
+  const isSettled = plan.reached.filter((it) => it.action === 'none').length === plan.goal.stored.description.nodes.length
+  if (first.live === null) await confirmLosses(run, { ...plan, undo: first.undo }, 'The metadata log keeps its values.')
   await writeDefaults(run, [...writes, ...(isSettled ? deletions.map((name) => ({ name, before: null, after: null })) : [])])
   if (!isSettled) for (const name of deletions) context.note(`${name} keeps its value in the metadata log until all hosts have the change.`)
 }
 
 /** A pipeline always passes `--yes`. So that flag accepts no loss from a checkout, from a copy that may be outdated, or from a discarded value. */
-async function confirmLosses({ context, flags, journal, cluster }: Run, plan: Survey): Promise<void> {
+async function confirmLosses({ context, flags, journal, cluster }: Run, plan: Survey, outcome: string): Promise<void> {
   const { writes, deletions, edits: dynamicEdits } = plan.dynamic
   const { dryRun = false } = flags
   const keysOf = (name: string) => clusterWideSettings.find((it) => it.name === name)?.keys ?? [name]
   const restored = undoneChanges(flags, plan, journal.state).flatMap((it) => it.parts)
-  const isCheckout = plan.steps.every((it) => Object.keys(it.folder).length === 0)
   const isUnasked = ({ name }: SettingChange): boolean =>
     flags.rollback !== true &&
     !keysOf(name).some((it) => requestedValues(flags).has(it)) &&
-    (isCheckout || keysOf(name).some((it) => restored.includes(it)) || dynamicEdits.some((it) => it.name === name))
+    (plan.goal.isCheckout || keysOf(name).some((it) => restored.includes(it)) || dynamicEdits.some((it) => it.name === name))
   const confirm = async (changes: readonly SettingChange[], count: (changes: readonly SettingChange[]) => Promise<RecordLoss>) => {
     const unasked = dryRun || context.asks || flags.allowLoss === true ? null : await count(changes.filter(isUnasked))
-    if (unasked !== null && !isHarmless(unasked)) refuse(context, [`${unasked.message} To accept that, pass --allow-loss.`])
+    if (unasked !== null && !isHarmless(unasked)) throw new CommandError(`${unasked.message} To accept that, pass --allow-loss. ${outcome}`)
     await confirmLoss(context, () => count(changes), { question: 'Accept this loss of records?', dryRun, onlyForLoss: true })
   }
   await confirm(writes, (it) => cluster.countLoss(null, it, 'dynamicDefault'))
-  const brokers = [...plan.steps, ...plan.others].filter((it) => it.node.roles.includes('broker') && it.action !== 'install')
+  const brokers = plan.reached.filter((it) => it.node.roles.includes('broker') && it.action !== 'install')
   for (const { name, valueIn } of clusterWideSettings.filter((it) => deletions.includes(it.name)))
     for (const { node, config } of brokers)
       await confirm([{ name, before: null, after: valueIn(settingsOf(config)) }], (it) => cluster.countLoss(node.id, it, 'dynamicDefault'))

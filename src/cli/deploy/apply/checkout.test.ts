@@ -1,6 +1,6 @@
 // @tier integration
 // @needs only-cpu
-// @seconds 5
+// @seconds 7
 // Each run has a fresh checkout, as in a pipeline.
 import assert from 'node:assert/strict'
 import { copyFileSync, cpSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
@@ -81,6 +81,11 @@ test('a rollback undoes exactly the last change, whatever the checkout holds', a
     await job(world, { cluster, rollback: true })
     assert.deepEqual([running(world), retentions(world)], ['odradek-1.1.0 4', [168, 168, 168]])
   }
+  assert.doesNotMatch(world.output, /history lacks/)
+  world.node(1).edit('num.io.threads', '9')
+  world.node(1).files = { ...world.node(1).files, 'applied.properties': world.node(1).config }
+  await world.apply({ rollback: true, dryRun: true })
+  assert.match(world.output, /history lacks/)
   for (const id of [1, 2]) world.node(id).isReachable = false
   await isRefused(world, { rollback: true }, /Too few hosts/)
 })
@@ -268,4 +273,162 @@ test('a node that is disabled and in maintenance stays down, unless --host names
   await isRefused(world, { set: ['offsets.retention.minutes=99999'] }, /h3 would return/)
   await job(world, { host: ['h3'] })
   assert.deepEqual(world.restarts, [3])
+})
+
+test('a rollback returns to the value from "config set --cluster" that was in effect', async () => {
+  for (const flags of [{ keepEdits: true }, { discardEdits: true, allowLoss: true }, { set: [`${hours}=-1`] }]) {
+    const world = await installed(new World(), { set: [`${hours}=1`] })
+    world.defaults.set('log.retention.ms', '-1')
+    world.commit({ [key]: '4' })
+    await installed(world, flags)
+    await job(world, { rollback: true })
+    assert.deepEqual([world.node(1).running(key), world.retentionHours(world.node(1))], [undefined, Infinity], JSON.stringify(flags))
+  }
+})
+
+test('a rollback returns to a cluster-wide value that a failed roll had put into effect', async () => {
+  const world = await installed()
+  assert.equal(await world.apply({ cluster: world.commit({ [hours]: '720', [faultKey]: 'crash' }) }), 'failed')
+  await job(world, { cluster: world.commit({ [hours]: '900', [faultKey]: undefined }) })
+  await job(world, { rollback: true })
+  assert.deepEqual(retentions(world), [720, 720, 720])
+})
+
+test('the history shows the revert of a failed commit, and a plan names the rollback that it undoes', async () => {
+  const world = await installed()
+  await world.apply({ cluster: world.commit({ [faultKey]: 'crash' }) })
+  await job(world, { cluster: world.commit({ [faultKey]: undefined }) })
+  await job(world, { history: true })
+  assert.match(world.output, /rolled back/)
+  await job(world, { cluster: world.commit({ [key]: '4' }) })
+  assert.doesNotMatch(world.output, /rolled back/)
+  await job(world, { rollback: true })
+  await job(world)
+  assert.match(world.output, /repeats a change that was rolled back.*num.partitions/)
+})
+
+test('a host that is away gets the value that all others have in their files', async () => {
+  const world = await installed()
+  await installed(world, { set: [`${hours}=720`], host: ['h1', 'h2'] })
+  switchOff(world, 3)
+  await world.apply({ cluster: world.checkout() })
+  assert.deepEqual([retentions(world), world.defaults.size], [[720, 720, 720], 1])
+})
+
+test('a kept cluster-wide value is deleted once the hosts differ, but not while one is away', async () => {
+  const world = await installed(new World(5), { set: [`${hours}=1`] })
+  world.defaults.set('log.retention.ms', '7200000')
+  await installed(world, { keepEdits: true })
+  await isRefused(world, { cluster: world.commit({ 'log.retention.ms': '5' }, 2) }, /--allow-loss/)
+  await job(world, { cluster: world.commit({ 'log.retention.ms': '-1' }, 2), host: ['h2'] })
+  world.node(5).isReachable = false
+  await world.apply({ cluster: world.checkout() })
+  assert.deepEqual(retentions(world), [2, 2, 2, 2, 2])
+  world.node(5).isReachable = true
+  await job(world)
+  assert.deepEqual(retentions(world), [2, Infinity, 2, 2, 2])
+})
+
+test('a checkout with renewed keys still needs --allow-loss', async () => {
+  const world = await installed()
+  const cluster = world.commit({ [hours]: '1' })
+  for (const host of ['h1', 'h2', 'h3']) cpSync(join(world.directory, host, 'node.json'), join(cluster, host, 'node.json'))
+  await isRefused(world, { cluster }, /--allow-loss/)
+})
+
+test('commits apply to hosts of release 0.5.0 after one run', async () => {
+  const world = await installed()
+  for (const it of world.machines) it.files = Object.fromEntries(Object.entries(it.files).filter(([name]) => name !== 'applied.properties'))
+  const [earlier, cluster] = [world.checkout(), world.commit({ [key]: '4' })]
+  await isRefused(world, { cluster }, /h1: .*no record of its earlier settings/)
+  await job(world, { cluster: earlier })
+  await job(world, { cluster })
+})
+
+test('a leftover drain is drift, and so is a change that a skipped host lacks', async () => {
+  const world = await installed()
+  const outdated = world.checkout()
+  await world.apply({ cluster: world.commit({ [key]: '4' }) }, 4)
+  await isRefused(world, { cluster: outdated, dryRun: true, exitCode: true }, /left broker 2 in maintenance[^]*differs/)
+  await job(world, { cluster: outdated })
+  Object.assign(world.node(3), { started: null, isEnabled: false, isDrained: true })
+  await job(world, { cluster: world.commit({ [key]: undefined, [hours]: '720' }) })
+  await isRefused(world, { dryRun: true, exitCode: true }, /differs/)
+})
+
+test('a failed first set-up names both ways to correct it', async () => {
+  const world = new World()
+  assert.equal(await world.apply({ set: [`${faultKey}=crash`] }), 'failed')
+  assert.match(world.output, /--all-at-once.*odradek uninstall/)
+  await installed(world, { unset: [faultKey], allAtOnce: true })
+})
+
+test('min.insync.replicas is not raised to a value that stops writes or the roll', async () => {
+  const world = await installed()
+  world.commit({ 'min.insync.replicas': '3' })
+  await isRefused(world, { restart: true }, /never safe to stop with min.insync.replicas=3/)
+  switchOff(world, 3)
+  await isRefused(world, {}, /orders-0\) would fail/)
+  await world.apply({ allowDowntime: true })
+  assert.equal(world.defaults.get('min.insync.replicas'), '3')
+})
+
+test('a cluster that does not return its settings is repaired, and the loss is then counted', async () => {
+  const world = await installed()
+  await job(world, { cluster: world.commit({ [hours]: '720' }) })
+  world.returnsDefaults = false
+  await isRefused(world, { dryRun: true, exitCode: true }, /settings are unknown/)
+  world.node(3).started = null
+  world.onEvent = (event) => void (world.returnsDefaults ||= event === 'restart 3')
+  assert.equal(await world.apply({ cluster: world.commit({ [hours]: '200' }) }), 'failed')
+  assert.match(world.output, /node 3 is in sync[^]*--allow-loss[^]*The metadata log keeps its values/)
+  assert.deepEqual(retentions(world), [720, 720, 720])
+})
+
+test('a revert keeps a value that came without a restart, and drops an edit that the node never used', async () => {
+  const world = await installed()
+  await job(world, { cluster: world.commit({ [hours]: '720', 'log.roll.ms': '5000' }) })
+  world.node(2).edit('log.roll.ms', 'invalid')
+  await job(world, { cluster: world.commit({ [hours]: '900' }, 2), discardEdits: true })
+  assert.deepEqual(
+    [hours, 'log.roll.ms'].filter((it) => world.node(2).keptKeys.includes(it)),
+    [hours],
+  )
+})
+
+test("another cluster's history is ignored", async () => {
+  const [world, other] = [await installed(), await installed()]
+  await job(other, { set: [`${key}=4`] })
+  world.node(1).journal = other.node(1).journal
+  await isRefused(world, { rollback: true }, /no change to roll back/)
+})
+
+test('a value in the metadata log belongs to its run, also if that is killed or fails', async () => {
+  const world = await installed()
+  assert.equal(await world.apply({ set: [`${hours}=720`, `${faultKey}=crash`] }), 'failed')
+  assert.equal(readDescriptionIn(world.directory).settings[hours], '720')
+  assert.equal(await world.apply({ set: [`${hours}=800`], unset: [faultKey] }, 1), 'killed')
+  await job(world, { set: [`${hours}=900`] })
+})
+
+test('a setting rolls if an older broker cannot change it while it runs', async () => {
+  const world = await installed()
+  world.changeableKeys.delete('log.retention.ms')
+  await job(world, { set: [`${hours}=720`] })
+  assert.deepEqual([world.defaults.size, world.restarts], [0, [2, 3, 1]])
+})
+
+test('a host that is away prevents the rollback of a static data setting', async () => {
+  const world = await installed(new World(5))
+  await job(world, { set: ['offsets.retention.minutes=5'] })
+  switchOff(world, 5)
+  await isRefused(world, { rollback: true }, /h5 would return with the old value/)
+})
+
+test('a new host does not get a CA that the others have withdrawn', async () => {
+  const world = new World(3, false)
+  await installed(world, { host: ['h1'] })
+  const path = join(world.directory, 'h2/ca.pem')
+  writeFileSync(path, readFileSync(join(new World(1, false).directory, 'h1/ca.pem'), 'utf8') + readFileSync(path, 'utf8'))
+  await isRefused(world, { cluster: world.directory }, /h2: .*no longer trust/)
 })

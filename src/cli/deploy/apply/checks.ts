@@ -1,13 +1,16 @@
 // Finds the reasons to refuse a planned run, or to warn about it. It changes nothing.
+import { partitionList } from '../../../admin/health/evaluate.ts'
 import { ownSupport, type Support } from '../../../admin/release-support.ts'
 import { dataSettingKeys } from '../../../config/data-settings.ts'
 import { advertisedNameProblems } from '../advertised-names.ts'
 import { restoredParts } from '../history.ts'
 import { configName } from '../host-folder.ts'
+import { appliedName } from '../installed-settings.ts'
 import { requestedValues } from '../intent.ts'
 import { diffSettings, settingsOf } from '../merge-settings.ts'
 import { replacementProblem } from '../revisions.ts'
 import { tombstoneName, uninstalledProblem } from '../uninstall/tombstone.ts'
+import { changeSummary } from './display.ts'
 import type { ApplyFlags } from './flags.ts'
 import { checkSettings } from './goal.ts'
 import type { JournalState } from './journal.ts'
@@ -22,13 +25,12 @@ interface Check extends Survey, Findings {
   readonly flags: ApplyFlags
   readonly journal: JournalState
   readonly cluster: AppliedCluster
-  readonly reached: readonly SurveyedStep[]
 }
 
 /** @throws StartProblem if a setting is invalid */
 export async function checkPlan(flags: ApplyFlags, plan: Survey, journal: JournalState, cluster: AppliedCluster): Promise<Findings> {
   const { goal, steps, view } = plan
-  const check: Check = { ...plan, flags, journal, cluster, reached: [...steps, ...plan.others], refusals: [], warnings: [...plan.warnings] }
+  const check: Check = { ...plan, flags, journal, cluster, refusals: [], warnings: [...plan.warnings] }
   const { refusals, warnings, reached } = check
   const support = goal.archive !== null && steps.some((it) => it.release !== null) ? await supportOf(goal.archive) : null
   // A newer release can have a key that this program takes for a typing mistake, and a rollback can restore an old mistake.
@@ -45,6 +47,7 @@ export async function checkPlan(flags: ApplyFlags, plan: Survey, journal: Journa
     if (problem !== null) refusals.push(`${step.node.host}: ${problem}`)
     else if (steps.includes(step)) checkStep(check, step)
   }
+  if (flags.allowDowntime !== true && flags.allAtOnce !== true) await checkDowntime(check)
   checkMembers(check)
   checkAbsentHosts(check)
   await checkDynamicSettings(check)
@@ -53,6 +56,10 @@ export async function checkPlan(flags: ApplyFlags, plan: Survey, journal: Journa
     warnings.push(
       `This undoes the change of ${parts.join(', ')} by ${by} at ${at}. If you did not revert that, ${flags.cluster} is outdated.`,
     )
+  const last = journal.changes.at(-1)
+  for (const line of plan.undo !== null && last?.isRolledBack === true ? changeSummary(goal, plan.undo) : [])
+    if (last?.summary.includes(line) === true) warnings.push(`This repeats a change that was rolled back (${line}).`)
+  for (const id of journal.drained) warnings.push(`An earlier run left broker ${id} in maintenance. Applying ends that.`)
   if (flags.allAtOnce === true) warnings.push('The nodes restart together, without a check. Clients may fail until they are back.')
   else if (view === null && steps.some((it) => it.action === 'restart'))
     warnings.push(
@@ -95,8 +102,9 @@ function checkStep({ flags, goal, journal, view, refusals, warnings }: Check, st
   const { node, state, action, release, edits, folder, settings } = step
   const found = brokerRefusals(step, view)
   if (!state.hasSystemd) found.push("The host has no systemd. Copy the host's folder there, and run its install script.")
+  const doubt = appliedName in state.files || !goal.isCheckout ? '' : ' or in cluster.json; the host has no record of its earlier settings'
   if (edits.length > 0 && flags.keepEdits !== true && flags.discardEdits !== true)
-    found.push(`${edits.map((it) => it.name).join(', ')} was edited on the host. ${editRemedy(flags)}`)
+    found.push(`${edits.map((it) => it.name).join(', ')} was edited on the host${doubt}. ${editRemedy(flags)}`)
   // Each command that issues a certificate writes a new revision, so a difference within one revision was made by hand.
   if (
     action !== 'install' &&
@@ -121,9 +129,6 @@ function checkStep({ flags, goal, journal, view, refusals, warnings }: Check, st
         `The host was switched to ${state.release.name}, and the release in ${flags.cluster} is not newer. Choose one with --archive.`,
       )
   }
-  const obstacle = action === 'restart' ? view?.stopObstacles(node.id).find((it) => it.isPermanent) : undefined
-  if (obstacle !== undefined && flags.allowDowntime !== true && flags.allAtOnce !== true)
-    found.push(`Node ${node.id} is never safe to stop. ${obstacle.message} To accept that during its restart, pass --allow-downtime.`)
   refusals.push(...found.map((it) => `${node.host}: ${it}`), ...settingRefusals(step, flags.allAtOnce === true))
   const reportIgnored = (path: string, part: string, defeatsChange: boolean) =>
     (defeatsChange ? refusals : warnings).push(
@@ -132,6 +137,26 @@ function checkStep({ flags, goal, journal, view, refusals, warnings }: Check, st
   if (state.startCommand?.usesRelease === false && goal.intent.release !== null)
     reportIgnored('/opt/odradek/current/bin/odradek', 'release', release !== null || state.process?.hasCurrentRelease === false)
   if (state.startCommand?.usesSettings === false) reportIgnored('/etc/odradek/server.properties', 'settings', settings.some(needsRestart))
+}
+
+/** A new min.insync.replicas takes effect on all brokers before the roll. */
+async function checkDowntime({ cluster, dynamic, steps, view, refusals }: Check): Promise<void> {
+  const minIsr = dynamic.writes.find((it) => it.name === 'min.insync.replicas')?.after
+  const preview = minIsr === undefined ? null : await cluster.previewMinIsr(Number(minIsr))
+  const cause = preview === null ? '' : ` with min.insync.replicas=${minIsr}`
+  if (typeof preview === 'string')
+    return void refusals.push(`Cannot check whether writes succeed${cause}: ${preview}. --allow-downtime accepts that.`)
+  if (preview !== null && preview.blocked.length > 0)
+    refusals.push(
+      `Writes to ${partitionList(preview.blocked)} would fail${cause}. First bring their replicas in sync, or pass --allow-downtime.`,
+    )
+  for (const { node } of steps.filter((it) => it.action === 'restart')) {
+    const obstacle = (preview ?? view)?.stopObstacles(node.id).find((it) => it.isPermanent)
+    if (obstacle !== undefined)
+      refusals.push(
+        `${node.host}: Node ${node.id} is never safe to stop${cause}. ${obstacle.message} To accept that during its restart, pass --allow-downtime.`,
+      )
+  }
 }
 
 function editRemedy(flags: ApplyFlags): string {
@@ -169,14 +194,14 @@ function checkAbsentHosts({ flags, goal, journal, steps, others, reached, undo, 
       )
 }
 
-async function checkDynamicSettings({ flags, cluster, dynamic, live, view, steps, refusals, warnings }: Check): Promise<void> {
+async function checkDynamicSettings({ flags, cluster, dynamic, live, steps, refusals, warnings }: Check): Promise<void> {
   for (const { name, isConflict } of flags.keepEdits === true || flags.discardEdits === true ? [] : dynamic.edits) {
     const findings = isConflict ? refusals : warnings
     findings.push(`${name} was changed with "odradek config set --cluster", which overrides the files. ${editRemedy(flags)}`)
   }
   // With eligible leader replicas, the controller refuses to delete min.insync.replicas (KIP-966).
   const deletions = dynamic.deletions.map((name) => ({ name, before: null, after: null }))
-  const until = view === null ? 'the cluster responds again' : 'all hosts have the change'
+  const until = live === null ? 'the cluster responds again' : 'all hosts have the change'
   for (const name of dynamic.postponed) warnings.push(`${name} keeps its value in the metadata log until ${until}.`)
   for (const { id, name, keys, isClusterWide } of live?.overrides ?? []) {
     const isChanged = steps.some(({ node, settings }) => node.id === id && settings.some((it) => keys.includes(it.name)))

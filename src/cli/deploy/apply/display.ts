@@ -59,7 +59,8 @@ export function changeSummary({ stored: { description }, intent }: Goal, { relea
       return before === undefined || before === after ? [] : text(withoutSecret({ name, before, after })) + place
     }),
   )
-  return [...(release === undefined ? [] : [`release: ${release?.name ?? '(none)'} -> ${intent.release?.name}`]), ...new Set(lines)]
+  const isSame = release === undefined || release?.digest === intent.release?.digest
+  return [...(isSame ? [] : [`release: ${release?.name ?? '(none)'} -> ${intent.release?.name}`]), ...new Set(lines)]
 }
 
 export function printHistory(context: Context, { changes, isUnfinished }: JournalState): void {

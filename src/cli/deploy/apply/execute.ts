@@ -2,6 +2,7 @@
 // The intent is recorded before the first change of a node, so a run without flags continues an interrupted one.
 import { hostname } from 'node:os'
 import { isDeepStrictEqual } from 'node:util'
+import { clusterWideSettings } from '../../../config/cluster-wide.ts'
 import { CommandError, type Context } from '../../cluster/context.ts'
 import { deploymentLine, withClusterLock } from '../../cluster/deployment.ts'
 import { descriptionPathOf } from '../cluster-directory.ts'
@@ -39,20 +40,26 @@ export async function execute(run: Run, plan: Survey): Promise<void> {
   const { nodes } = goal.stored.description
   const before = journal.state
   const checked = await checkHosts(run, plan)
-  const isSaved = !isDeepStrictEqual(goal.before, goal.after) || (flags.keepEdits === true && hasEdits(plan))
+  const unrecorded = steps.filter((it) => it.action !== 'install' && !(appliedName in it.state.files))
+  const bases = unrecorded.map((it) => [it.host, goal.stored.initialConfigOf(it.node)] as const)
+  const isSaved =
+    !isDeepStrictEqual(goal.before, goal.after) || (flags.keepEdits === true && [plan.dynamic, ...steps].some((it) => it.edits.length > 0))
   const local = isSaved ? await writeDirectory(context, flags, goal, before.local) : goal.stored.local
   if (isSaved) context.note(`Saved the change in ${descriptionPathOf(flags.cluster)}. If that file is in git, commit it.`)
-  const known = [...steps, ...others].filter(({ node }) => node.isJoining !== true && plan.view?.members.includes(node.id))
+  const known = plan.reached.filter(({ node }) => node.isJoining !== true && plan.view?.members.includes(node.id))
   await journal.update({
     ...withChange(run, plan),
     intent: goal.intent,
     local,
     restarts: plan.restarts,
+    written: plan.dynamic.written,
     members: withMembers(run, plan, known),
   })
   try {
     await writeDefaults(run, plan.dynamic.writes)
     for (const host of plan.retired) await host.disable()
+    // Release 0.5.0 records no base, so a later commit would look like an edit on the host.
+    for (const [host, base] of bases) await host.writeFiles({ [appliedName]: base })
     for (const [step, files] of checked) await writeFiles(context, goal, step, files)
     // The first voters wait for all others.
     const awaited = steps.filter((it) => steps.length === nodes.length || it.action !== 'install' || !it.node.isInitialVoter)
@@ -88,10 +95,6 @@ export async function writeDefaults({ journal, cluster }: Run, changes: readonly
   await record((it) => [it.after])
 }
 
-function hasEdits({ steps, dynamic }: Survey): boolean {
-  return [dynamic, ...steps].some((it) => it.edits.length > 0)
-}
-
 export function writeDirectory(context: Context, flags: ApplyFlags, goal: Goal, kept: LocalParts | null): Promise<LocalParts> {
   const { stored, after, archive } = goal
   return withClusterLock(context, flags, () => {
@@ -110,7 +113,7 @@ export async function checkHosts({ context, flags }: Run, plan: Survey): Promise
   if (steps.length > 0) context.note(`Checking the release and the settings on ${steps.map((it) => it.node.host).join(', ')}.`)
   const check = async ([{ host, release, action }, files]: [SurveyedStep, HostFiles]): Promise<string[]> => {
     const isWithdrawnOn = ({ state }: SurveyedStep) => restoresWithdrawnCa(files['ca.pem'] ?? '', state.files['ca.pem'] ?? '')
-    if (action === 'install' && [...plan.steps, ...plan.others].some(isWithdrawnOn))
+    if (action === 'install' && plan.reached.some(isWithdrawnOn))
       return [`${host.name}: ${flags.cluster} has a CA that the other hosts no longer trust. Use the current cluster directory.`]
     try {
       if (release !== null && archive !== null) await host.stage(archive)
@@ -127,16 +130,22 @@ export async function checkHosts({ context, flags }: Run, plan: Survey): Promise
 function withChange({ context, flags, journal, cluster }: Run, plan: Survey): Partial<JournalState> {
   const { changes, failure, intent, isUnfinished } = journal.state
   const last = changes.at(-1)
-  if (flags.rollback === true && last !== undefined)
+  // The revert of a commit that no host has kept is no new change.
+  const isReverted = isUnfinished && plan.undo === null && last !== undefined && changeSummary(plan.goal, last.undo).length === 0
+  if (last !== undefined && (flags.rollback === true || isReverted))
     return { changes: changes.with(-1, { ...last, isRolledBack: true }), isUnfinished: true, failure: null }
   if (plan.undo === null) return {}
   // A rollback must not return to a value that has failed. Release 0.6.0 recorded no intent, so its unfinished change continues too.
   const failed = failure !== null || (isUnfinished && intent === null) ? last?.undo : undefined
-  const settings = Object.fromEntries(Object.entries(plan.undo.settings).map(([name, it]) => [name, failed?.settings[name] ?? it]))
+  // A value in the metadata log was in effect, although the roll failed.
+  const liveKeys = clusterWideSettings.flatMap((it) => (journal.state.written[it.name]?.length ? it.keys : []))
+  const earlier = Object.entries(failed?.settings ?? {}).filter(([name]) => plan.undo?.settings[name] && !liveKeys.includes(name))
+  const settings = { ...plan.undo.settings, ...Object.fromEntries(earlier) }
   const undo = { settings, release: plan.undo.release && (failed?.release ?? plan.undo.release) }
   const { USER, USERNAME } = context.terminal.env
   const by = [USER ?? USERNAME ?? [], hostname()].flat().join('@')
-  const change = { at: new Date(cluster.wallTime()).toISOString(), by, summary: changeSummary(plan.goal, undo), undo, isRolledBack: false }
+  const summary = changeSummary(plan.goal, plan.undo)
+  const change = { at: new Date(cluster.wallTime()).toISOString(), by, summary, undo, isRolledBack: false }
   return { changes: [...changes, change].slice(-changesMax), isUnfinished: true, failure: null }
 }
 
@@ -175,6 +184,10 @@ async function failureOf(
   before: JournalState | null,
 ): Promise<CommandError> {
   const stopped = `${failure} The roll has stopped`
+  if (plan.steps.some((it) => it.action === 'install' && it.node.isInitialVoter && manifestIn(it.state.files, it.node) === null))
+    return new CommandError(
+      `${stopped}. Run the command again to continue; after correcting a setting, add --all-at-once. To start over, run "odradek uninstall".`,
+    )
   if (flags.rollback === true || !journal.state.isUnfinished) return new CommandError(`${stopped}. Run the command again to continue.`)
   // A host that was edited to the new value has recorded it as applied. A later run would remove a withdrawn value there unasked.
   const isInUse = plan.dynamic.writes.length > 0 || plan.steps.some((it) => it.action === 'update' && appliedName in it.configFiles)

@@ -5,6 +5,7 @@ import { fileURLToPath } from 'node:url'
 import { usageProblem } from '../../../node/exit-codes.ts'
 import { readUserFile } from '../../../node/text-encoding.ts'
 import { CommandError } from '../../cluster/context.ts'
+import { readFolderConfig } from '../cluster-directory.ts'
 import { adminFolderName, type ClusterDescription } from '../description.ts'
 import { type Baseline, undone, undoOf } from '../history.ts'
 import { configName } from '../host-folder.ts'
@@ -20,6 +21,8 @@ import { holds, isNewer } from './plan.ts'
 
 export interface Goal {
   readonly stored: StoredIntent
+  /** The directory lacks the settings file of a host's folder. It may have keys from "tls renew". */
+  readonly isCheckout: boolean
   readonly storedArchive: Archive | null
   /** The directory before and after the flags. */
   readonly before: Intent
@@ -49,7 +52,12 @@ export async function readGoal(flags: ApplyFlags, journal: Journal | null, sessi
     if (!journal.hasMajority) throw new CommandError('Too few hosts respond to know the last change. Use --archive, --set or --unset.')
     if (undo === undefined) throw new CommandError('The hosts record no change to roll back. Use --archive, --set or --unset.')
     if (undo.release === null) throw new CommandError('npm installed the previous release. Pass an archive of that release with --archive.')
-    const unapplied = undoOf(description, before, baselineOf(description, journal.state, sessions, appliedName))
+    const baseline = baselineOf(description, journal.state, sessions, appliedName)
+    if (baseline.intent !== null && undoOf(description, baseline.intent, baseline) !== null)
+      warnings.push(
+        'The hosts have a later change that the history lacks, such as one by release 0.6.0. This undoes the last recorded one.',
+      )
+    const unapplied = undoOf(description, before, baseline)
     after = undone(description, before, undo)
     intent = undone(description, undone(description, before, unapplied), undo)
   }
@@ -62,7 +70,8 @@ export async function readGoal(flags: ApplyFlags, journal: Journal | null, sessi
     [given, storedArchive].find((it) => it?.digest === release?.digest) ??
     (release !== null && (isNeeded || release.digest !== before.release?.digest) ? await findArchive(flags, release, sessions) : null)
   if (after.release?.digest === archive?.digest) after = withRelease(after, archive)
-  return { stored, storedArchive, before, after, intent: withRelease(intent, archive), archive, warnings }
+  const isCheckout = description.nodes.some((it) => readFolderConfig(flags.cluster, it) === null)
+  return { stored, isCheckout, storedArchive, before, after, intent: withRelease(intent, archive), archive, warnings }
 }
 
 /** `file` decides whether the edits that were made on the hosts count. */

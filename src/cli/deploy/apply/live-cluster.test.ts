@@ -69,6 +69,7 @@ test('a dead node or a silent cluster is an obstacle that --allow-downtime does 
     world.kill(id)
     assert.deepEqual(await permanence(), [false])
   }
+  assert.equal(await world.run(open().readDefaults()), null)
 })
 
 test('removing a static retention counts its records, unless a dynamic setting overrides it', async () => {
@@ -92,10 +93,23 @@ test('the cluster accepts the default of every cluster-wide setting, also while 
   world.kill(3)
   assert.ok(Array.isArray(await world.run(open().previewDefaults(defaults))))
   await world.run(open().writeDefaults(defaults))
-  const { values, changeableKeys, overrides } = await world.run(open().readDefaults())
+  const { values, changeableKeys, overrides } = (await world.run(open().readDefaults())) ?? assert.fail()
   assert.deepEqual(
     defaults.filter((it) => values.get(it.name) !== it.after || !changeableKeys.has(it.name)),
     [],
   )
   assert.deepEqual(overrides, [{ id: 1, name: 'log.roll.ms', keys: ['log.roll.ms', 'log.roll.hours'], isClusterWide: false }])
+})
+
+test('the preview of min.insync.replicas covers the topics that use the default', async () => {
+  const { world, open } = await start()
+  await createTopic(world, 'own', 3, { 'min.insync.replicas': '2' })
+  const preview = async (value: number) => {
+    const result = await world.run(open().previewMinIsr(value))
+    return typeof result === 'string' ? result : [result.blocked.toSorted(), result.stopObstacles(1).some((it) => it.isPermanent)]
+  }
+  assert.deepEqual(await preview(2), [[], false])
+  assert.deepEqual(await preview(3), [[], true])
+  world.kill(3)
+  assert.deepEqual(await preview(3), [['t-0', 't-1', 't-2'], false])
 })

@@ -2,6 +2,7 @@
 import { type ClusterDefaults, previewBrokerChanges, readClusterDefaults } from '../../../admin/broker-settings.ts'
 import { furtherBrokers, type HealthState, isInMaintenance, isUp } from '../../../admin/health/cluster-state.ts'
 import { rollObstacles } from '../../../admin/health/evaluate.ts'
+import { type MinIsrPreview, previewMinIsr } from '../../../admin/health/min-isr-preview.ts'
 import { readHealthState, readRollState, withHosts } from '../../../admin/health/read-state.ts'
 import type { RecordLoss } from '../../../admin/loss/record-loss.ts'
 import { countSettingLoss } from '../../../admin/loss/setting-loss.ts'
@@ -27,11 +28,13 @@ import type { ClusterView, RollCluster } from './roll.ts'
 /** A run must be able to repair a cluster that is down, so a method that returns a string gives the reason for its failure. */
 export interface AppliedCluster extends RollCluster {
   wallTime(): Timestamp
-  /** Both reject with an AdminError. */
-  readDefaults(): Promise<ClusterDefaults>
+  /** Null if the cluster does not respond. */
+  readDefaults(): Promise<ClusterDefaults | null>
+  /** Rejects with an AdminError. */
   writeDefaults(changes: readonly SettingChange[]): Promise<void>
   /** Validates the changes, and returns the warnings. */
   previewDefaults(changes: readonly SettingChange[]): Promise<string[] | string>
+  previewMinIsr(value: number): Promise<MinIsrPreview | string>
   checkRelease(target: Support, ignoredKeys: readonly string[]): Promise<Findings | string>
   /** A null id stands for all brokers. */
   countLoss(id: NodeId | null, changes: readonly SettingChange[], layer: keyof BrokerLayers): Promise<RecordLoss>
@@ -145,8 +148,13 @@ export class LiveCluster implements AppliedCluster {
     })
   }
 
-  readDefaults(): Promise<ClusterDefaults> {
-    return readClusterDefaults(this.client)
+  async readDefaults(): Promise<ClusterDefaults | null> {
+    const defaults = await readClusterDefaults(this.client).catch(reasonOf)
+    return typeof defaults === 'string' ? null : defaults
+  }
+
+  previewMinIsr(value: number): Promise<MinIsrPreview | string> {
+    return previewMinIsr(this.client, value).catch(reasonOf)
   }
 
   writeDefaults(changes: readonly SettingChange[]): Promise<void> {

@@ -52,6 +52,8 @@ export class Machine {
   release: Release | null = null
   undo: { files: HostFiles; release: Release | null } | null = null
   started: { at: number; settings: string; release: Release | null; followsStop?: boolean } | null = null
+  /** The `liveKeys` of the last switch. */
+  keptKeys: readonly string[] = []
   journal: string | undefined
   readonly archives: Archive[] = []
   isDiskFull = false
@@ -97,6 +99,8 @@ export class World {
   releaseObstacles: string[] | string = []
   /** The cluster-wide values in the metadata log. */
   readonly defaults = new Map<string, string>()
+  readonly changeableKeys = new Set(clusterWideSettings.map((it) => it.name))
+  returnsDefaults = true
   overrides: ClusterDefaults['overrides'] = []
   onEvent: (event: string) => void = () => {}
   /** Called after each pause of the roll. */
@@ -270,9 +274,10 @@ export class World {
           if (it.started?.settings === it.config) it.started.followsStop ??= false
           write(files)
         }),
-      switchTo: ({ release, files }) =>
+      switchTo: ({ release, files, liveKeys = [] }) =>
         this.change(`switch ${id}`, () => {
           const before = Object.fromEntries(Object.entries(it.files).filter(([file]) => file.endsWith('.properties')))
+          it.keptKeys = liveKeys
           it.undo ??= { release: it.release, files: before }
           it.release = release ?? it.release
           write(files)
@@ -306,6 +311,7 @@ export class World {
   }
 
   private cluster(journal: Journal): AppliedCluster {
+    const { changeableKeys } = this
     const deadline = this.now + runMsMax
     const setDrained = (id: number, isDrained: boolean): null => {
       void journal.update({ drained: [...journal.state.drained.filter((it) => it !== id), ...(isDrained ? [id] : [])] })
@@ -339,10 +345,11 @@ export class World {
       drain: (id) => this.change(`drain ${id}`, () => setDrained(id, true)),
       undrain: (id) => this.change(`undrain ${id}`, () => setDrained(id, false)),
       readDefaults: () =>
+        Promise.resolve(this.returnsDefaults ? { values: new Map(this.defaults), changeableKeys, overrides: this.overrides } : null),
+      previewMinIsr: (value) =>
         Promise.resolve({
-          values: new Map(this.defaults),
-          changeableKeys: new Set(clusterWideSettings.map((it) => it.name)),
-          overrides: this.overrides,
+          blocked: this.machines.filter((it) => this.isUp(it)).length < value ? ['orders-0'] : [],
+          stopObstacles: () => (value < this.machines.length ? [] : [{ message: 'No spare replica.', isPermanent: true }]),
         }),
       writeDefaults: (changes) => this.change('defaults', () => applyChanges(this.defaults, changes)),
       previewDefaults: (changes) => Promise.resolve(changes.some((it) => it.after === '666') ? 'The controller refuses 666' : []),

@@ -1,4 +1,5 @@
 // Compares one host with its intended state. Pure. The result follows from the host's state alone, so any run can continue another.
+import { clusterWideSettings } from '../../../config/cluster-wide.ts'
 import { dataSettingKeys } from '../../../config/data-settings.ts'
 import { type Manifest, type NodeDescription, parseManifest } from '../description.ts'
 import { configName, controllerListKey, manifestName } from '../host-folder.ts'
@@ -109,6 +110,12 @@ export function planHost(target: Target, state: HostState): HostPlan {
     configFiles: isRecorded ? {} : { [configName]: withSettings(text, valuesAfter(inFile)), [appliedName]: config },
     fallback: process?.settings === null ? diffSettings(text, applied).filter((it) => canUndo(it, config)) : [],
   }
+}
+
+/** A revert restores the values that the process started with, except for those that a run has since changed without a restart. */
+export function keysKeptInRevert({ files }: HostState): string[] {
+  const edited = diffSettings(files[appliedName] ?? '', files[configName] ?? '').map((it) => it.name)
+  return [controllerListKey, ...clusterWideSettings.flatMap((it) => it.keys).filter((it) => !edited.includes(it))]
 }
 
 /** The node may have run with an edit for years. One that guards its data or access is undone only if `config` discards it. */

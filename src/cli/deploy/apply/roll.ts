@@ -24,7 +24,7 @@ import { configName } from '../host-folder.ts'
 import { settingsOf, valuesAfter, withSettings } from '../merge-settings.ts'
 import { type Host, HostError, type ServiceState } from './host.ts'
 import type { Journal } from './journal.ts'
-import type { HostPlan } from './plan.ts'
+import { type HostPlan, keysKeptInRevert } from './plan.ts'
 
 export interface ClusterView {
   /** Null if the cluster does not respond or has no active controller. */
@@ -251,7 +251,7 @@ export class Roll {
     this.reporter.note(
       `${node.host}: ${step.action === 'start' ? 'starting' : 'restarting'} node ${node.id} (${this.pending.size} more to go).`,
     )
-    await host.switchTo({ release, files: configFiles, liveKeys: step.liveKeys })
+    await host.switchTo({ release, files: configFiles, liveKeys: keysKeptInRevert(step.state) })
     const service = await host.restart().catch((error: unknown) => {
       if (!(error instanceof HostError) || error.kind !== 'failed') throw error
       this.reporter.note(error.message)

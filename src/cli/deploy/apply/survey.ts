@@ -28,10 +28,13 @@ export interface Survey {
   readonly goal: Goal
   /** Null if the cluster is down. */
   readonly view: ClusterView | null
+  /** Null if the cluster is down, or does not return its settings. */
   readonly live: ClusterDefaults | null
   readonly steps: readonly SurveyedStep[]
   /** The plans of the reached hosts that this run leaves alone. */
   readonly others: readonly SurveyedStep[]
+  /** `steps` and `others`. */
+  readonly reached: readonly SurveyedStep[]
   readonly dynamic: DynamicPlan
   /** Null if the run makes no new change of the release or the settings. */
   readonly undo: Undo | null
@@ -55,6 +58,7 @@ export async function survey(
   const observed = isRunning ? await cluster.observe() : null
   const view = observed?.controller === null ? null : observed
   const live = view && (await cluster.readDefaults())
+  const changedKeys = journal.isUnfinished ? journal.changes.flatMap((it) => Object.keys(it.undo.settings)) : []
   const hostsFor = (intent: Intent) =>
     description.nodes.map((described) => {
       const session = sessions.find((it) => it.host.name === described.host)
@@ -67,7 +71,8 @@ export async function survey(
         applied: settingsOf(state.files[appliedName] ?? initialConfig),
         running: settingsOf(state.process?.settings ?? state.files[configName] ?? ''),
       }
-      return { node, session, config, initialConfig, edits, installed, intended: settingsOf(config), isSelected: isSelected(node.host) }
+      const [intended, missedKeys] = [settingsOf(config), session === undefined ? changedKeys : []]
+      return { node, session, config, initialConfig, edits, installed, intended, missedKeys, isSelected: isSelected(node.host) }
     })
   const dynamicFor = (intent: Intent) => planDynamicSettings(hostsFor(intent), live, journal.written, flags.discardEdits === true)
   const keep = (goal: Goal, edit: (intent: Intent) => Intent): Goal =>
@@ -84,7 +89,7 @@ export async function survey(
   const running = selected.flatMap(({ host, state }) => (state.process === null ? [] : [[host.name, state.process.id] as const]))
   const { restarts, done } = requestRestarts(journal.restarts, new Map(flags.restart === true ? running : []), cluster.wallTime())
   const common = { release: goal.intent.release, liveKeys: [controllerListKey, ...dynamic.coveredKeys] }
-  const planned = hosts.flatMap(({ node, session, installed, config, initialConfig, edits }) => {
+  const reached = hosts.flatMap(({ node, session, installed, config, initialConfig, edits }) => {
     if (session === undefined) return []
     const folder = storedFiles(flags.cluster, node)
     const { [manifestName]: _manifest, ...tlsFiles } = folder
@@ -92,7 +97,7 @@ export async function survey(
     return { ...(installed === null ? planInstall : planHost)(target, session.state), host: session.host, config, edits, folder }
   })
   const warnings = [...goal.warnings]
-  const steps = planned.filter((step) => {
+  const steps = reached.filter((step) => {
     if (!isSelected(step.node.host)) return false
     const reason = step.action === 'start' && view !== null ? reasonToStayDown(flags, step, view) : null
     if (reason !== null) warnings.push(`${step.node.host} is skipped, because node ${step.node.id} ${reason}`)
@@ -103,14 +108,16 @@ export async function survey(
     warnings.push(
       `This run continues an unfinished restart, which is done on ${skipped.join(', ')}. For a new restart, repeat the command afterwards.`,
     )
-  const others = planned.filter((it) => !steps.includes(it))
+  const others = reached.filter((it) => !steps.includes(it))
   // An edit that stays on its host is not part of the change.
   const intended = others.reduce(
     (intent, it) => withHostValues(description, intent, it.node.host, Object.fromEntries(valuesAfter(it.edits))),
     goal.intent,
   )
-  const undo = flags.rollback === true ? null : undoOf(description, intended, baselineOf(description, journal, sessions, configName))
-  return { goal, view, live, steps, others, dynamic, undo, restarts, warnings, retired: retiredHosts(goal, selected, observed, warnings) }
+  const baseline = { ...baselineOf(description, journal, sessions, configName), overrides: dynamic.replaced }
+  const undo = flags.rollback === true ? null : undoOf(description, intended, baseline)
+  const retired = retiredHosts(goal, selected, observed, warnings)
+  return { goal, view, live, steps, others, reached, dynamic, undo, restarts, warnings, retired }
 }
 
 /** A run does not write the end of a join into the directory. A readmitted node joins again with its old disk. */
