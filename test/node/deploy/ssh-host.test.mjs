@@ -294,7 +294,7 @@ test('a revert restores the settings that the node ran with, and the latest cont
   const host = await connect()
   await host.restart()
   write('etc/odradek/server.properties', `a=bad\n${controllers}`)
-  await host.switchTo({ release: null, files: settings(`a=bad\n${controllers}`) })
+  await host.switchTo({ release: null, files: settings(`a=bad\n${controllers}`), liveKeys: ['controller.quorum.bootstrap.servers'] })
   await host.restart()
   assert.equal((await host.inspect()).unconfirmed.settings, `a=1\n${controllers}`)
   assert.equal((await host.revert()).process.settings, `a=1\n${controllers}`)
