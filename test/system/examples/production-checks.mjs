@@ -35,10 +35,10 @@ export async function assertSetting(site, ids, name, value) {
     )
 }
 
-/** The manual's log.retention.hours=720 is in effect, and in the files of h1 to h3. */
-export async function assertRetention(site, ids) {
+/** The manual's log.retention.hours=720 is in effect, and in the hosts' files. */
+export async function assertRetention(site, ids, hosts = ids.map((id) => `h${id}`)) {
   await assertSetting(site, ids, 'log.retention.ms', 720 * 3_600_000)
-  await site.onEach('grep -x log.retention.hours=720 /etc/odradek/server.properties')
+  for (const host of hosts) await site.on(host).run('grep -x log.retention.hours=720 /etc/odradek/server.properties')
 }
 
 /** Packs a copy of a release as `NAME/odradek-NAME.tar.gz`. The copy runs `code` first. */

@@ -34,7 +34,7 @@ export async function changeSetting(site) {
   const roll = () => site.admin.run('odradek apply --yes --set offsets.retention.minutes=20160')
   assert.deepEqual(await startsDuring(site, () => site.step('A static setting', roll)), [1, 1, 1])
   await assertSetting(site, [1, 2, 3], 'offsets.retention.minutes', 20160)
-  await assertSetting(site, [1, 2, 3], 'log.retention.hours', 720)
+  await assertRetention(site, [1, 2, 3])
 }
 
 export async function editHost(site) {
@@ -103,10 +103,12 @@ export async function followLaterSections(site) {
   async function withoutRestarts() {
     await site.follow(deploy, 'Go to five controllers')
     await addBroker(site, 6)
-    await assertSetting(site, [6], 'log.retention.hours', 720)
+    await assertRetention(site, [6])
+    await assertSetting(site, [6], 'offsets.retention.minutes', 20160)
     await site.rig.destroy('h2')
     await site.follow(deploy, 'Replace a dead host')
-    await assertSetting(site, [2], 'log.retention.hours', 720)
+    await assertRetention(site, [2], ['h7'])
+    await assertSetting(site, [2], 'offsets.retention.minutes', 20160)
     await site.follow(deploy, 'Renew certificates')
     await changeCa(site)
     await changePasswords(site)
