@@ -17,7 +17,7 @@ export interface BackgroundTasksOptions {
   readonly producerExpiryIntervalMs: Millis
   /** The current value of `producer.id.expiration.ms`. */
   readonly producerExpirationMs: () => Millis
-  /** False while the settings may be outdated. Only a full directory then gets retention, because it could accept no more records. */
+  /** False while the settings may be outdated. A full directory waits too: the ballast keeps the quorum working on full disks. */
   readonly mayDelete: () => boolean
   readonly files: OpenFiles
   /** Queues the logs of deleted topics and the replaced copies that are not to be kept any longer. */
@@ -175,7 +175,7 @@ export class BackgroundTasks {
    * Rolling a segment needs disk space, but deleting one does not. A partition that cannot roll must not keep others from freeing space.
    */
   private retain(partition: HostedPartition): void {
-    if (!this.options.mayDelete() && !partition.directory.isFull) return
+    if (!this.options.mayDelete()) return
     try {
       this.deleteOld(partition)
     } catch (error) {

@@ -101,7 +101,7 @@ export class LogDirManager {
     this.scrubber.start()
   }
 
-  /** Runs retention, producer id expiry and compaction once, ahead of their schedule, and even without a session. */
+  /** Runs retention, producer id expiry and compaction once, ahead of their schedule. Needs no session, which a busy test may let lapse. */
   async runTimedTasks(): Promise<void> {
     this.requestedRuns += 1
     try {

@@ -28,10 +28,10 @@ async function setLimits(world: ClusterWorld, ms: number): Promise<void> {
   assert.equal(responses[0]?.errorCode, 0)
 }
 
-async function fill(world: ClusterWorld): Promise<void> {
+async function fill(world: ClusterWorld, replicas = 2): Promise<void> {
   const policies = { plain: 'delete', compacted: 'compact', gone: 'delete' }
   for (const [topic, policy] of Object.entries(policies)) {
-    await createTopic(world, topic, 2, { 'cleanup.policy': policy, 'segment.ms': '1' })
+    await createTopic(world, topic, replicas, { 'cleanup.policy': policy, 'segment.ms': '1' })
     for (const baseSequence of [0, 1, 2]) {
       const header = { timestamp: Math.floor(world.clock.wall()), producerId: 7, producerEpoch: 0, baseSequence }
       const batch = buildBatch(header, [{ key: Buffer.from('k'), value: Buffer.from('v') }])
@@ -92,14 +92,36 @@ for (const quorum of ['kraft', 'zookeeper'] as const)
       assert.deepEqual(await keptBy2(world), { plain: 0, compacted: 2, producers: 0, hasErased: true })
     })
 
-test('without a controller, retention waits until the disk is full', async () => {
+function fillDisk(world: ClusterWorld, id: number): void {
+  const { disk } = world.node(id)
+  disk.spaceBytes = disk.usedSpace()
+}
+
+test('a full disk does not make a partitioned broker apply its outdated retention', async () => {
   const world = new ClusterWorld(2, 1, properties, { quorum: 'kraft', controllers: 1 })
   await world.startAll()
   await fill(world)
-  world.kill(1)
-  await world.clock.advance(2 * strictMs)
+  world.network.change(placeOf(2), placeOf(1), { blocked: true })
+  world.network.change(placeOf(1), placeOf(2), { blocked: true })
+  fillDisk(world, 2)
+  await setLimits(world, 3_600_000)
+  await world.clock.advance(strictMs + 3_000)
+  world.network.restoreAll()
+  await world.until(() => world.image().brokers.isActive(2), 30_000)
   assert.equal(world.recordsOf(2, 'plain', 0).length, 3)
-  const { disk } = world.node(2)
-  disk.spaceBytes = disk.usedSpace() + 100_000
-  await world.until(() => world.recordsOf(2, 'plain', 0).length === 0, 30_000)
+  await setLimits(world, 1_000)
+  await world.until(() => world.recordsOf(2, 'plain', 0).length < 3, 5_000)
 })
+
+for (const quorum of ['kraft', 'zookeeper'] as const)
+  test(`${quorum}: retention frees the full disk of a single node, also after a restart`, async () => {
+    const world = new ClusterWorld(1, 1, properties, { quorum })
+    await world.startAll()
+    await fill(world, 1)
+    fillDisk(world, 1)
+    await world.until(() => world.lines.some((it) => it.includes('log-directory-full')), 5_000)
+    await world.stop(1)
+    await world.clock.advance(strictMs)
+    world.start(1)
+    await world.until(() => world.lines.some((it) => /segments-deleted.*plain-0/.test(it)), 10_000)
+  })
