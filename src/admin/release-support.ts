@@ -1,5 +1,5 @@
 // A release states the feature levels and configuration keys that it supports. A change of release compares them with those in use.
-import { grouped } from '../base/grouped.ts'
+import { chunked, grouped } from '../base/grouped.ts'
 import type { NodeId } from '../base/units.ts'
 import { ResourceType } from '../config/alter.ts'
 import { brokerConfigs, dynamicOnlyBrokerConfigs, listenerOverride } from '../config/broker-configs.ts'
@@ -40,6 +40,9 @@ export interface Usage {
   /** The queues whose dead-letter topic still has discarded or retried jobs behind a dead one. */
   readonly handledLetters: readonly string[]
 }
+
+/** A description includes every default. Those of all topics from all brokers could exceed the guard's memory limit. */
+const resourcesAtOnceMax = 500
 
 /** Relative to the release's directory. The build writes it. */
 export const supportPath = 'dist/app/support.json'
@@ -123,11 +126,14 @@ async function usedKeys(client: AdminClient, keys?: readonly string[]): Promise<
   ]
   const ask = async (via: NodeId): Promise<UsedKey[]> => {
     const options = { via, ignoreMissing: true, ...(keys && { keys }) }
-    const described = await describeConfigs(client, [...shared, { type: 'broker', name: String(via) }], options)
-    return described.flatMap(({ type, name, configs }) =>
-      // A stored key that the broker does not know counts as sensitive. It has no effect now, so no release can lack it.
-      configs.filter((it) => it.source === ownSource({ type, name }) && !it.isSensitive).map((it) => ({ type, name, key: it.name })),
-    )
+    const used: UsedKey[] = []
+    for (const batch of chunked([...shared, { type: 'broker', name: String(via) } as const], resourcesAtOnceMax))
+      for (const { type, name, configs } of await describeConfigs(client, batch, options)) {
+        // A stored key that the broker does not know counts as sensitive. It has no effect now, so no release can lack it.
+        const own = configs.filter((it) => it.source === ownSource({ type, name }) && !it.isSensitive)
+        used.push(...own.map((it) => ({ type, name, key: it.name })))
+      }
+    return used
   }
   const outcomes = await Promise.allSettled((await liveBrokers(client)).map(ask))
   const responses = outcomes.flatMap((it) => (it.status === 'fulfilled' ? [it.value] : []))

@@ -46,6 +46,7 @@ describe("the chart's checks", { skip: without('helm') }, () => {
       'log.retention.days': 3,
     }
     const extraEnv = [
+      { name: 'KAFKA_BOOTSTRAP_SERVERS', value: 'localhost:9092' },
       { name: 'KAFKA_HEAP_OPTS', value: '-Xmx1g' },
       { name: 'KAFKA_NUM_IO_THREADS', valueFrom: {} },
     ]

@@ -8,7 +8,8 @@ Takes the root context and the variables of the running StatefulSet.
 {{- range $name, $value := $values.config -}}
 {{- $settings = append $settings (dict "place" "config" "kind" "broker" "name" $name "value" $value "variable" (include "odradek.variable" $name)) -}}
 {{- end -}}
-{{- range $values.extraEnv }}{{ if and (hasPrefix "KAFKA_" (toString .name)) .value -}}
+{{- $forClients := list "KAFKA_BOOTSTRAP_SERVERS" "KAFKA_SECURITY_PROTOCOL" -}}
+{{- range $values.extraEnv }}{{ if and (hasPrefix "KAFKA_" (toString .name)) .value (not (has .name $forClients)) -}}
 {{- $name := .name | trimPrefix "KAFKA_" | trimPrefix "CFG_" | lower | replace "_" "." | replace "..." "-" | replace ".." "_" -}}
 {{- $settings = append $settings (dict "place" (print "extraEnv " .name) "kind" "broker" "name" $name "value" .value "variable" .name) -}}
 {{- end }}{{ end -}}

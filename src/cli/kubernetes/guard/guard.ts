@@ -1,7 +1,7 @@
 // Applies the guard's decisions to one StatefulSet, and publishes the number of needed pods for the chart's checks.
 import type { HealthState } from '../../../admin/health/cluster-state.ts'
 import type { Clock } from '../../../base/ports.ts'
-import type { Millis } from '../../../base/units.ts'
+import type { Millis, Timestamp } from '../../../base/units.ts'
 import type { KubernetesApi, ObjectMeta } from '../api.ts'
 import { neededPods, planStep, type PodState } from './plan.ts'
 import type { Container } from './pod-settings.ts'
@@ -69,12 +69,14 @@ export class Guard {
     const set = await this.api.get<StatefulSet>(this.setPath)
     if (set?.metadata.annotations?.[renderAnnotation] !== this.render || set.status.observedGeneration !== set.metadata.generation) return
     const pods = await this.listPods()
-    const [target, ...outdated] = [set.spec.template, ...pods.filter((it) => isOutdated(it, set))].flatMap(({ spec }) =>
+    const outdatedPods = pods.filter((it) => isOutdated(it, set))
+    const isRollback = pods.some((pod) => !isOutdated(pod, set) && outdatedPods.some((it) => createdAt(pod) < createdAt(it)))
+    const [target, ...outdated] = [set.spec.template, ...outdatedPods].flatMap(({ spec }) =>
       spec.containers.filter((it) => it.name === 'odradek'),
     )
     const ready = pods.filter((it) => readyCondition(it)?.status === 'True').length
     const readyPods = ready === 0 ? 'none' : ready < set.spec.replicas ? 'some' : 'all'
-    const obstacles = target === undefined ? [] : await obstaclesOf({ target, outdated, readyPods })
+    const obstacles = target === undefined ? [] : await obstaclesOf({ target, outdated, readyPods, isRollback })
     this.checked = { generation: set.metadata.generation, obstacles }
   }
 
@@ -161,13 +163,14 @@ export class Guard {
       name,
       phase: ready?.status === 'True' ? 'ready' : failingPhase(pod),
       isOutdated: isOutdated(pod, set),
-      createdAt: Date.parse(pod.metadata.creationTimestamp),
+      createdAt: createdAt(pod),
       restarts: containerOf(pod)?.restartCount ?? 0,
       unchangedMs: this.clock.mono() - since,
     }
   }
 }
 
+const createdAt = (pod: Pod): Timestamp => Date.parse(pod.metadata.creationTimestamp)
 const readyCondition = (pod: Pod) => pod.status.conditions?.find((it) => it.type === 'Ready')
 const isOutdated = (pod: Pod, set: StatefulSet): boolean => pod.metadata.labels?.['controller-revision-hash'] !== set.status.updateRevision
 

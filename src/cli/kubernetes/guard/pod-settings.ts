@@ -6,7 +6,7 @@ import { noLayer, topicText } from '../../../config/layers.ts'
 import type { ConfigLayer } from '../../../config/primitives.ts'
 import { ServerValues } from '../../../config/server-values.ts'
 import { topicSynonyms } from '../../../config/topic-configs.ts'
-import { intendedKey } from '../../../config/unknown-names.ts'
+import { clientKeys, mistakeIn } from '../../../config/unknown-names.ts'
 import { validateValue } from '../../../config/values.ts'
 
 export interface Container {
@@ -51,8 +51,9 @@ function problemsOf(container: Container): string[] {
   }
   let isComplete = !hasOtherSources(container)
   for (const [name, value] of settings) {
-    const [key, meant] = [brokerConfigs.get(name), intendedKey(name)]
-    if (meant !== undefined) problems.push(`${name} is not a broker setting. Did you mean ${meant}?`)
+    // A variable such as KAFKA_BOOTSTRAP_SERVERS may be meant for a tool in the pod.
+    const [key, mistake] = [brokerConfigs.get(name), clientKeys.has(name) ? undefined : mistakeIn(name)]
+    if (mistake !== undefined) problems.push(`${name} ${mistake}${mistake.endsWith('?') ? '' : '.'}`)
     const problem = key === undefined ? null : validateValue(key, value)
     if (problem === null) continue
     report(name, `${problem}.`)

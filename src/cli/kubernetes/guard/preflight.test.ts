@@ -4,11 +4,13 @@ import { changeConfigs } from '../../../admin/propagation.ts'
 import { createQueue } from '../../../admin/queues/create-queue.ts'
 import { setQueuePaused } from '../../../admin/queues/pause-queue.ts'
 import { ownSupport } from '../../../admin/release-support.ts'
+import { AdminError } from '../../../network/client/admin-error.ts'
 import { describeConfigs } from '../../../network/client/configs.ts'
+import { apis } from '../../../protocol/apis.ts'
 import { buildBatch } from '../../../protocol/records/batch-builder.ts'
 import { createTopic, produceRaw } from '../../../sim/cluster-requests.ts'
 import { ClusterWorld } from '../../../sim/cluster-world.ts'
-import type { KubernetesApi } from '../api.ts'
+import { type KubernetesApi, KubernetesError } from '../api.ts'
 import { Guard } from './guard.ts'
 import { type Container, newProblems, protectiveSettings } from './pod-settings.ts'
 import { Preflight, type Update } from './preflight.ts'
@@ -45,15 +47,17 @@ function fakeApi(objects: Record<string, object> = {}) {
   return { api, status, writes }
 }
 
-async function start(nodes = 1) {
+async function start(nodes = 1, settings: Record<string, string> = {}) {
   const internal = ['offsets.topic', 'share.coordinator.state.topic'].flatMap((it) => [`${it}.num.partitions`, `${it}.replication.factor`])
   const properties = { ...Object.fromEntries(internal.map((it) => [it, '1'])), 'log.retention.check.interval.ms': '1000' }
-  const world = new ClusterWorld(nodes, 1, properties, { quorum: 'kraft', controllers: 1 })
+  const world = new ClusterWorld(nodes, 1, { ...properties, ...settings }, { quorum: 'kraft', controllers: 1 })
   await world.startAll()
   const [admin, kubernetes] = [world.admin(), fakeApi()]
+  const notes: string[] = []
   /** Each call is another guard. */
   const run = async (target: Container, outdated: Container[], readyPods: Update['readyPods'] = 'some') => {
-    const obstacles = await world.run(new Preflight(kubernetes.api, 'shop', () => {}).run(admin, { target, outdated, readyPods }))
+    const preflight = new Preflight(kubernetes.api, 'shop', (line) => notes.push(line))
+    const obstacles = await world.run(preflight.run(admin, { target, outdated, readyPods, isRollback: false }))
     await world.clock.advance(500)
     return obstacles.join()
   }
@@ -61,7 +65,7 @@ async function start(nodes = 1) {
     (await world.run(describeConfigs(admin, [cluster])))[0]?.configs.find((it) => it.name === 'log.retention.ms')?.value
   const setRetention = (value: string) =>
     world.run(changeConfigs(admin, { ...cluster, changes: [{ name: 'log.retention.ms', operation: 'set', value }] }))
-  return { ...kubernetes, world, admin, run, retention, setRetention }
+  return { ...kubernetes, world, admin, notes, run, retention, setRetention }
 }
 
 test('a pod that was away during a change of retention returns with its old variables, and keeps the records', async () => {
@@ -83,7 +87,7 @@ test('a pod that was away during a change of retention returns with its old vari
 })
 
 test("a temporary value follows the target and ends with the update, but an operator's value stays", async () => {
-  const { run, retention, setRetention, status } = await start()
+  const { run, retention, setRetention, status, notes } = await start()
   await run(retaining(720), [pod()])
   await run(retaining(-1), [pod(), retaining(720)])
   assert.equal(await retention(), '-1')
@@ -95,6 +99,64 @@ test("a temporary value follows the target and ends with the update, but an oper
   await run(retaining(720), [pod()])
   await run(retaining(720), [])
   assert.deepEqual([await retention(), status.size], ['5000', 0])
+  assert.match(notes.join(), /log.retention.ms=5000 overrides the update's 2592000000/)
+})
+
+test('a failed check of the image does not leave an absent pod with the shorter retention', async (t) => {
+  const { admin, run, retention, notes } = await start()
+  t.mock.method(admin, 'toAny', () => Promise.reject(new AdminError('REQUEST_TIMED_OUT', 'No response.')), { times: 1 })
+  assert.equal(await run(retaining(720), [pod({}, 'odradek:earlier')]), '')
+  assert.match(notes.join(), /cannot check the change of image/)
+  assert.equal(await retention(), '2592000000')
+})
+
+test('a guard that cannot record a temporary value does not set it', async (t) => {
+  const { world, api, run, retention } = await start()
+  t.mock.method(api, 'patch', () => Promise.reject(new KubernetesError(503, 'Unavailable.')))
+  await assert.rejects(run(retaining(720), [pod()]), { status: 503 })
+  await world.clock.advance(500)
+  assert.equal(await retention(), undefined)
+})
+
+test('a guard without the right to change settings says so, and is done once the pods are replaced by hand', async () => {
+  const { world, admin, run, notes } = await start(1, {
+    'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+    'allow.everyone.if.no.acl.found': 'true',
+  })
+  const onCluster = { resourceType: 4, resourceName: 'kafka-cluster', resourcePatternType: 3, principal: 'User:*', host: '*' }
+  const [allowAll, denyAlterConfigs] = [
+    { operation: 2, permissionType: 3 },
+    { operation: 11, permissionType: 2 },
+  ]
+  await world.run(admin.toAny(apis.createAcls, { creations: [allowAll, denyAlterConfigs].map((it) => ({ ...onCluster, ...it })) }))
+  assert.equal(await run(retaining(720), [pod()], 'some'), '')
+  assert.match(notes.join(), /cannot change the retention/)
+  assert.match(await run(retaining(720), [pod()], 'all'), /cannot change the retention/)
+  assert.equal(await run(retaining(720), [], 'all'), '')
+})
+
+test('an installed typo does not block the rollback of an update that removed it', async () => {
+  const { world, admin } = await start()
+  const spec = { containers: [pod({ NUM_PARTITION: '6' })] }
+  const statefulsets = {
+    metadata: { annotations: { 'odradek.io/render': 'a' } },
+    spec: { replicas: 2, template: { spec } },
+    status: { updateRevision: 'typo' },
+  }
+  const stepIfCreated = async (creationTimestamp: string) => {
+    const status = { conditions: [{ type: 'Ready', status: 'True' }] }
+    const items = [
+      { metadata: { name: 'shop-0', creationTimestamp, labels: { 'controller-revision-hash': 'typo' } }, spec, status },
+      { metadata: { name: 'shop-1', creationTimestamp: '2026-02-01' }, spec: { containers: [pod()] }, status: {} },
+    ]
+    const { api } = fakeApi({ statefulsets, pods: { items } })
+    const guard = new Guard(api, world.clock, 'shop', 'a')
+    await world.run(guard.check((update) => new Preflight(api, 'shop', () => {}).run(admin, update)))
+    return (await guard.reconcile('')).message
+  }
+  assert.equal(await stepIfCreated('2026-01-01'), 'Replacing shop-1.')
+  // An evicted pod has started with a new typo.
+  assert.match(await stepIfCreated('2026-03-01'), /paused. num.partition is not/)
 })
 
 test('only a known value that keeps more records is set early', () => {
@@ -109,10 +171,11 @@ test('only a known value that keeps more records is set early', () => {
 
 test('a new typo, invalid value or contradiction is a problem, but an old one or a reference is not', () => {
   const found = (variables: Parameters<typeof pod>[0]) => newProblems(pod(variables), [pod({ NUM_PARTITION: '6' })]).join()
-  assert.match(found({ LOG_RETENTION_HOUR: '-1' }), /Did you mean log.retention.hours\?/)
+  assert.match(found({ LOG_RETENTION_HOUR: '-1' }), /did you mean log.retention.hours\?/)
+  assert.match(found({ RETENTION_MS: '-1' }), /the default for all topics is log.retention.ms/)
   assert.match(found({ NUM_PARTITIONS: 'six' }), /Invalid value six/)
   assert.match(found({ REPLICA_LAG_TIME_MAX_MS: '10' }), /must not be greater than replica.lag.time.max.ms/)
-  assert.equal(found({ NUM_PARTITION: '6', NUM_PARTITIONS: '${env:N}', SSL_KEYSTORE_FILENAME: 'a' }), '')
+  assert.equal(found({ NUM_PARTITION: '6', NUM_PARTITIONS: '${env:N}', SSL_KEYSTORE_FILENAME: 'a', BOOTSTRAP_SERVERS: 'a:1' }), '')
   assert.equal(found({ REMOTE_LOG_STORAGE_SYSTEM_ENABLE: 'true', ODRADEK_REMOTE_STORAGE_URL: null }), '')
 })
 

@@ -16,6 +16,8 @@ export interface Update {
   /** Includes terminating pods, which may still run on a machine that Kubernetes cannot reach. */
   readonly outdated: readonly Container[]
   readonly readyPods: 'none' | 'some' | 'all'
+  /** A pod has had the target since before the outdated pods' revision, so the target's settings are not new. */
+  readonly isRollback: boolean
 }
 
 type Status = Readonly<Record<string, string>>
@@ -24,6 +26,8 @@ export class Preflight {
   private readonly api: KubernetesApi
   private readonly statusPath: string
   private readonly note: (line: string) => void
+  /** The last line about each subject. */
+  private readonly notes = new Map<string, string>()
   private nextPublishAt: Millis = -Infinity
 
   constructor(api: KubernetesApi, name: string, note: (line: string) => void) {
@@ -33,22 +37,30 @@ export class Preflight {
   }
 
   /** Returns the reasons to hold the update. @throws KubernetesError */
-  async run(client: AdminClient, { target, outdated, readyPods }: Update): Promise<string[]> {
-    const problems = newProblems(target, outdated)
+  async run(client: AdminClient, { target, outdated, readyPods, isRollback }: Update): Promise<string[]> {
+    const problems = isRollback ? [] : newProblems(target, outdated)
     if (problems.length > 0 || readyPods === 'none') return problems
     const status = (await this.api.get<{ readonly data?: Status }>(this.statusPath))?.data ?? {}
-    try {
-      // The guard runs the target's image.
-      const obstacles = outdated.some((it) => it.image !== target.image) ? await releaseObstacles(client, ownSupport) : []
-      if (obstacles.length > 0) return obstacles
-      await this.setTemporarily(client, protectiveSettings(target, outdated), status)
-    } catch (error) {
+    const onError = (task: string) => (error: unknown) => {
       if (!(error instanceof AdminError)) throw error
+      const message = `The guard cannot ${task}. ${error.message}`
       // With a failing pod, the update may be the repair.
-      return readyPods === 'all' ? [error.message] : []
+      if (readyPods === 'all') problems.push(message)
+      else this.noteOnce(task, message)
+      return []
     }
+    // The guard runs the target's image.
+    if (outdated.some((it) => it.image !== target.image))
+      problems.push(...(await releaseObstacles(client, ownSupport).catch(onError('check the change of image'))))
+    if (problems.length > 0) return problems
+    await this.setTemporarily(client, protectiveSettings(target, outdated), status).catch(onError('change the retention cluster-wide'))
     await this.maybePublishObstacles(client, target.image, status)
-    return []
+    return problems
+  }
+
+  private noteOnce(subject: string, line: string): void {
+    if (this.notes.get(subject) !== line) this.note(line)
+    this.notes.set(subject, line)
   }
 
   /**
@@ -63,6 +75,11 @@ export class Preflight {
     const changes = [...names].flatMap((name): ConfigChange[] => {
       const [now, value] = [current.find((it) => it.name === name)?.value, wanted.get(name)]
       const isOperators = now !== undefined && !own.has(`${name}=${now}`)
+      if (isOperators && value !== undefined && value !== now)
+        this.noteOnce(
+          name,
+          `The cluster-wide ${name}=${now} overrides the update's ${value}. Change it with "odradek config set --cluster".`,
+        )
       // The last deletion is unconditional, because the broker's view may be stale.
       if (isOperators || (now === value && wanted.size > 0)) return []
       if (value === undefined) return [{ name, operation: 'delete' }]
@@ -70,6 +87,8 @@ export class Preflight {
       return [{ name, operation: 'set', value }]
     })
     if (changes.length > 0) {
+      // A refused value must not be recorded, because its deletion could be refused for ever.
+      await alterConfigs(client, [{ ...clusterDefaults, changes }], { validateOnly: true })
       // Recorded first, so that the next guard can tell these values from an operator's.
       await this.api.patch(this.statusPath, { data: { temporarySettings: [...own].join(' ') } })
       await alterConfigs(client, [{ ...clusterDefaults, changes }])
