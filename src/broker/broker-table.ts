@@ -188,6 +188,7 @@ function handlerContext(
     tlsStores: ports.tlsStores,
     hungPeers,
     clusterClock: context.clusterClock,
+    restarts: context.options.restarts,
     findings: () => [
       ...hungPeers.findings(),
       // Without a session, the list may be outdated.

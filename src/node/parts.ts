@@ -3,6 +3,7 @@ import type { BrokerNode } from '../broker/broker-node.ts'
 import type { BrokerNodeOptions } from '../broker/broker-parts.ts'
 import type { ServerConfig, ZooKeeperConfig } from '../config/server-config.ts'
 import type { MetricWriter } from '../base/metrics/writer.ts'
+import { childOfEnvironment } from './brokers/child.ts'
 import { withEnsembleDialer } from './ensemble-dialer.ts'
 import { suspendOptimizer } from './system/optimizer.ts'
 import type { NodePorts } from './system/ports.ts'
@@ -33,6 +34,7 @@ export async function createBroker(ports: NodePorts, config: ServerConfig, onFat
   const options: BrokerNodeOptions = {
     onFatal,
     backupHeartbeat: new BackupHeartbeatWorker(ports, config),
+    restarts: childOfEnvironment()?.restarts ?? 0,
     onBurst: suspendOptimizer,
     readClientProperties: async (path: string) => (await import('./client-properties.ts')).readClientProperties(path, process.env),
     createSchemaAnalyzer: async (stopped) =>

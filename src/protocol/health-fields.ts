@@ -1,7 +1,7 @@
 // The tagged fields in which nodes report maintenance, certificates, full disks and tiering to `health` (decision 0082).
 import { backupFields } from './messages/record-backup.ts'
 import { PrivateField } from './private-field.ts'
-import { array, bool, int64, type Message, string, structs, type Tagged } from './schema.ts'
+import { array, bool, int32, int64, type Message, string, structs, type Tagged } from './schema.ts'
 
 /** In a DescribeLogDirs or ListPartitionReassignments request: asks the broker or the active controller for its report. */
 export const healthRequestField = new PrivateField('HealthRequest', {})
@@ -44,14 +44,18 @@ export const pausedCleanupField = new PrivateField('PausedCleanup', {
 export const lastBackupsField = new PrivateField('LastBackups', { backups: structs('0+', { ...backupFields, ageMs: int64('0+') }) })
 export type BackupAge = Message<typeof lastBackupsField.schema>['backups'][number]
 
+/** Beside a broker's report, once the supervisor of `odradek server --brokers N` has restarted it. Kubernetes does not see such a restart. */
+export const restartsField = new PrivateField('Restarts', { restarts: int32('0+') })
+
 export type HealthReport = Message<typeof healthReportField.schema> & {
   readonly findings?: readonly NodeFinding[]
   readonly backups?: readonly BackupAge[]
+  readonly restarts?: number
 }
 
 export function healthReportOf(response: Tagged): HealthReport | null {
   const report = healthReportField.read(response)
-  return report && { ...report, ...findingsField.read(response), ...lastBackupsField.read(response) }
+  return report && { ...report, ...findingsField.read(response), ...lastBackupsField.read(response), ...restartsField.read(response) }
 }
 
 /** In a directory's result of DescribeLogDirs, if the request asks for the report: the directory rejects appends for lack of space. */

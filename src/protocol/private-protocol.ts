@@ -176,6 +176,11 @@ export const privateFields = {
     sender: 'broker',
     meaning: 'The last good backup at each location, and its age.',
   },
+  Restarts: {
+    messages: ['DescribeLogDirsResponse'],
+    sender: 'broker',
+    meaning: 'How often the supervisor of a node with several brokers has restarted this one.',
+  },
   BusyPartitions: {
     messages: ['BrokerHeartbeatRequest'],
     sender: 'broker',

@@ -109,4 +109,5 @@ export const privateTags = {
   LastIsr: 23_802,
   LossyEpoch: 23_803,
   FlushClaim: 23_804,
+  Restarts: 23_810,
 } as const

@@ -6,6 +6,10 @@ import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { readHealthState } from '../../dist/admin/health/read-state.js'
+import { plaintext } from '../../dist/config/plaintext.js'
+import { AdminClient } from '../../dist/network/client/admin-client.js'
+import { clientPorts } from '../../dist/node/system/client-ports.js'
 import { cliFor } from '../rig/cli.mjs'
 import { runBrokers } from '../rig/plain-server.mjs'
 import { consecutivePorts, temporaryDirectory, until } from '../rig/processes.mjs'
@@ -46,6 +50,12 @@ test('a node grows to two brokers, which are supervised and never share a partit
   process.kill(second.pidOf(1002), 'SIGKILL')
   await second.logs('[broker 1002] Node 1002 started', 2)
   assert.match(await cli.ok('consume t --from start --max-records 1'), /kept/)
+  await cli.ok('node wait-in-sync 1002')
+  const bootstrap = [{ host: '127.0.0.1', port: port + 2 }]
+  const client = new AdminClient(clientPorts(), { bootstrap, security: plaintext, timeoutMs: 30_000 })
+  const { brokers } = await readHealthState(client).finally(() => client.close())
+  const restarts = Object.fromEntries(brokers.map((it) => [it.id, it.report.restarts ?? 0]))
+  assert.deepEqual(restarts, { 1: 0, 2: 0, 1001: 0, 1002: 1 })
 
   // The output closes when the orphaned brokers have exited.
   await second.stop('SIGKILL')

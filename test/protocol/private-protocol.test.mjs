@@ -58,6 +58,7 @@ const pinnedTags = {
   LastIsr: 23_802,
   LossyEpoch: 23_803,
   FlushClaim: 23_804,
+  Restarts: 23_810,
   BrowserAddress: 23_721,
   LastBackups: 23_800,
   HealthRequest: 20_450,

@@ -97,6 +97,8 @@ export interface HandlerContext extends ForwardingContext {
   readonly hungPeers?: Pick<HungPeers, 'onReport'>
   readonly clusterClock?: Pick<ClusterClock, 'earliest'>
   readonly findings?: () => readonly NodeFinding[]
+  /** See `BrokerOptions.restarts`. */
+  readonly restarts?: number | undefined
   /** The active controller's API versions, if they are known. */
   readonly controllerVersions?: () => PeerVersions | null
   partition(topic: string, partition: number): ServedPartition | undefined

@@ -15,6 +15,8 @@ export interface BrokerOptions {
   readonly backupHeartbeat?: { onHeartbeat(brokerEpoch: number, controller: QuorumEndpoint | null): void }
   /** Reads the credentials of a mirror link. */
   readonly readClientProperties?: (path: string) => Promise<ClientProperties>
+  /** How often the supervisor of `odradek server --brokers N` has restarted this broker. */
+  readonly restarts?: number
   readonly onBurst?: OnBurst
   readonly longAppends?: LongAppendOptions
   readonly journalLimits?: Partial<JournalLimits>

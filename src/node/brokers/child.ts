@@ -6,6 +6,8 @@ import { brokerIdAt, derivedProperties } from './layout.ts'
 
 /** The supervisor sets this variable to `<index>:<node id>`. */
 export const childVariable = 'ODRADEK_SUPERVISED_BROKER'
+/** A separate variable, because a restarted broker can run another release than its supervisor. */
+export const restartsVariable = 'ODRADEK_SUPERVISED_RESTARTS'
 export const startedMessage = 'started'
 
 export interface StopMessage {
@@ -18,9 +20,10 @@ export interface Child {
 }
 
 /** Null unless a supervisor started this process: the variable has no effect without the IPC channel that only a parent can open. */
-export function childOfEnvironment(): Child | null {
+export function childOfEnvironment(): (Child & { readonly restarts: number }) | null {
   const match = /^(\d+):(\d+)$/.exec(process.env[childVariable] ?? '')
-  return match === null || process.send === undefined ? null : { index: Number(match[1]), nodeId: Number(match[2]) }
+  if (match === null || process.send === undefined) return null
+  return { index: Number(match[1]), nodeId: Number(match[2]), restarts: Number(process.env[restartsVariable] ?? 0) }
 }
 
 /**

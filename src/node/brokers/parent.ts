@@ -3,7 +3,7 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import type { Clock, Log } from '../../base/ports.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import { exitCodes } from '../exit-codes.ts'
-import { childVariable, startedMessage, type StopMessage } from './child.ts'
+import { childVariable, restartsVariable, startedMessage, type StopMessage } from './child.ts'
 import { brokerIdAt, checkLayout } from './layout.ts'
 import { type BrokerProcess, type ProcessListener, Supervisor } from './supervisor.ts'
 import { withServerPool } from '../system/thread-pool.ts'
@@ -26,10 +26,13 @@ export function superviseBrokers(clock: Clock, log: Log, config: ServerConfig): 
   // The clock's timers do not keep the process alive while all brokers wait for a restart.
   setInterval(() => {}, 60_000)
 
+  const spawnCounts: number[] = []
   const spawnBroker = (index: number, listener: ProcessListener): BrokerProcess => {
     const nodeId = brokerIdAt(config, index)
+    const restarts = spawnCounts[index] ?? 0
+    spawnCounts[index] = restarts + 1
     const child = spawn(process.execPath, [...heapFlags(config), ...process.execArgv, ...process.argv.slice(1)], {
-      env: { ...withServerPool(process.env), ...uninherited, [childVariable]: `${index}:${nodeId}` },
+      env: { ...withServerPool(process.env), ...uninherited, [childVariable]: `${index}:${nodeId}`, [restartsVariable]: String(restarts) },
       stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
       // In its own process group, a broker does not get the terminal's Ctrl-C out of order.
       detached: process.platform !== 'win32',

@@ -6,7 +6,7 @@ import { backupAgesOf } from '../../../metadata/last-backups.ts'
 import { hasCordonedDirectories } from '../../../metadata/metadata-version.ts'
 import { withHealthReport } from '../../../network/server/health-report.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { fullDirectoryField, healthRequestField, lastBackupsField } from '../../../protocol/health-fields.ts'
+import { fullDirectoryField, healthRequestField, lastBackupsField, restartsField } from '../../../protocol/health-fields.ts'
 import { type RemoteStatus, remoteStatusField } from '../../../protocol/remote-status.ts'
 import { unreachableBrokersField } from '../../../protocol/unreachable-brokers.ts'
 import type { Handler, RequestOf, ResponseDraftOf } from '../../../network/server/handlers.ts'
@@ -54,7 +54,9 @@ function directoriesHandler(broker: HandlerContext, clock: Clock | undefined): H
     if (!wantsHealth) return response
     const backups = clock === undefined ? [] : backupAgesOf(broker.image, clock.wall())
     const withBackups = { ...response, ...(backups.length > 0 && lastBackupsField.write({ backups }, response)) }
-    return withHealthReport(request, withTieredTopics(withBackups, broker.directories, broker.tieredTopicProblems?.()), broker)
+    const { restarts = 0 } = broker
+    const withRestarts = { ...withBackups, ...(restarts > 0 && restartsField.write({ restarts }, withBackups)) }
+    return withHealthReport(request, withTieredTopics(withRestarts, broker.directories, broker.tieredTopicProblems?.()), broker)
   }
 }
 

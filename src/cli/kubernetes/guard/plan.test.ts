@@ -67,3 +67,18 @@ test('a revision that fails does not spread to a pod that only restarts', () => 
   assert.match(plan(['starting', 'starting', 'absent'], unreachable, [2]), /Waiting for pod-0, pod-1, pod-2/)
   assert.equal(plan(['stopped', 'ready', 'absent'], unreachable, [2], recoveryMs), 'delete 0')
 })
+
+test('a restart of a broker inside an updated pod pauses the update', () => {
+  const planAfterRestartOf = (restarted: number): string => {
+    const brokers = [0, 1, 1000, 1001].map((id) => {
+      const report = { brokersInMaintenance: [], certificates: [], restarts: Number(id === restarted) }
+      return { id, address: `pod-${id % 1000}:9092`, rack: null, isFenced: false, failure: null, directories: [], report }
+    })
+    const hosts = new Map([0, 1].map((id) => [id + 1000, id]))
+    const quorum = { kind: 'zookeeper', leader: 0 } as const
+    return plan(['ready', 'ready'], { clusterId: 'c', brokers, hosts, partitions: [], minIsr: new Map(), quorum }, [1])
+  }
+  assert.equal(planAfterRestartOf(1000), 'evict 0')
+  assert.match(planAfterRestartOf(1), /paused, because broker 1 in pod-1 has restarted/)
+  assert.match(planAfterRestartOf(1001), /broker 1001 in pod-1 has restarted.*"kubectl logs pod-1"/)
+})

@@ -31,7 +31,7 @@ export type Step =
 /** `pods` has one entry for each ordinal, in order. `cluster` is the cluster's state, or the reason why it is unknown. */
 export function planStep(pods: readonly PodState[], cluster: HealthState | string): Step {
   const failing = pods.filter((it) => it.phase !== 'ready')
-  const crash = crashPause(pods)
+  const crash = crashPause(pods, cluster)
   if (failing.length > 0) return planRepair(pods, failing, cluster, crash)
   const next = pods.findLast((it) => it.isOutdated)
   if (next === undefined) return { kind: 'done' }
@@ -46,13 +46,19 @@ function replacedPods(pods: readonly PodState[]): readonly PodState[] {
   return outdated.length === 0 ? [] : pods.filter((pod) => !pod.isOutdated && outdated.every((it) => it.createdAt <= pod.createdAt))
 }
 
-function crashPause(pods: readonly PodState[]): Step | null {
-  const name = replacedPods(pods).find((it) => it.restarts > 0)?.name
-  if (name === undefined) return null
-  return wait(
-    `The update is paused, because ${name} has restarted with it. "kubectl logs --previous ${name}" shows why. ` +
-      `Correct the update or roll it back. If it is not the cause, continue with "kubectl delete pod ${name}".`,
-  )
+/** In a pod with several brokers, the container outlives a crash, so only the broker can report its restart. */
+function crashPause(pods: readonly PodState[], cluster: HealthState | string): Step | null {
+  for (const { id, name, restarts } of replacedPods(pods)) {
+    const brokers = typeof cluster === 'string' ? [] : [...cluster.brokers.filter((it) => it.id === id), ...furtherBrokers(cluster, id)]
+    const broker = brokers.find((it) => (it.report?.restarts ?? 0) > 0)
+    if (restarts === 0 && broker === undefined) continue
+    const [subject, logs] = broker === undefined ? [name, `--previous ${name}`] : [`broker ${broker.id} in ${name}`, name]
+    return wait(
+      `The update is paused, because ${subject} has restarted with it. "kubectl logs ${logs}" shows why. ` +
+        `Correct the update or roll it back. If it is not the cause, continue with "kubectl delete pod ${name}".`,
+    )
+  }
+  return null
 }
 
 /** A pod's readiness covers only its first broker. */
@@ -61,7 +67,9 @@ function syncPause(pods: readonly PodState[], cluster: HealthState | string): St
   const behind = replacedPods(pods)
     .flatMap((it) => furtherBrokers(cluster, it.id))
     .find((broker) => cluster.partitions.some((it) => (isUp(broker) ? outOfSync(it) : it.replicas).includes(broker.id)))
-  return behind === undefined ? null : wait(`Waiting for broker ${behind.id} of an updated pod to be in sync.`)
+  return behind === undefined
+    ? null
+    : wait(`Waiting for broker ${behind.id} of an updated pod to be in sync. "odradek health" shows why it is not.`)
 }
 
 /** Failing pods get the change first, because it may be their repair. */
