@@ -50,7 +50,7 @@ describe("the chart's checks", { skip: without('helm') }, () => {
       { name: 'KAFKA_HEAP_OPTS', value: '-Xmx1g' },
       { name: 'KAFKA_NUM_IO_THREADS', valueFrom: {} },
     ]
-    const topics = [{ name: 'a', config: { 'retention.ms': '7d', 'retention.bytes': '1.5 GiB' } }]
+    const topics = [{ name: 'a', config: { 'retention.ms': '7d', 'retention.bytes': '1.5 GiB', 'cleanup.policy': '[compact,delete]' } }]
     assert.deepEqual(refusalsOf({ config, extraEnv, topics, uncheckedSettings: ['log.retention.days'] }), [])
   })
 

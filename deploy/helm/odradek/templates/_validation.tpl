@@ -22,7 +22,8 @@ Takes the root context and the variables of the running StatefulSet.
 {{- $keys := get $table .kind }}{{ $text := include "odradek.text" .value -}}
 {{- $name := regexReplaceAll `^listener\.name\.[^.]+\.((plain|oauthbearer|gssapi|scram-sha-\d+)\.)?` .name "" -}}
 {{- if hasKey $keys .name -}}
-{{- /* The pod resolves references, and the setup Job converts units. */ -}}
+{{- /* The pod resolves references, and the setup Job converts units and removes the brackets of a list. */ -}}
+{{- if eq .kind "topic" }}{{ $text = regexReplaceAll `^\[(.*)\]$` (trim $text) "${1}" }}{{ end -}}
 {{- $hasUnit := and (eq .kind "topic") (regexMatch `\.ms=[\d.]+ ?(ms|[smhdw])$|\.bytes=[\d.]+ ?(?i)([kmgtp]i?)?b$` (print $name "=" $text)) -}}
 {{- $expected := include "odradek.expectedValue" (list (get $keys $name) (trim $text)) -}}
 {{- if and $expected (not $hasUnit) (not (regexMatch `\$[({]` $text)) -}}
