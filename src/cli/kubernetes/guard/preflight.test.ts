@@ -226,3 +226,19 @@ test('the guard replaces no pod after an obstacle, or if the StatefulSet has cha
   await check()
   assert.equal((await guard.reconcile('')).message, 'Replacing shop-0.')
 })
+
+test('a terminating pod counts as outdated, because it may still run on an unreachable machine', async () => {
+  const statefulsets = {
+    metadata: { annotations: { 'odradek.io/render': 'a' } },
+    spec: { replicas: 1, template: { spec: { containers: [retaining(720)] } } },
+    status: { updateRevision: 'new' },
+  }
+  const items = [{ metadata: { name: 'shop-0', deletionTimestamp: '2026-01-01' }, spec: { containers: [pod()] }, status: {} }]
+  const guard = new Guard(fakeApi({ statefulsets, pods: { items } }).api, { mono: () => 0, wall: () => 0 }, 'shop', 'a')
+  const seen: Container[] = []
+  await guard.check(({ outdated }) => {
+    seen.push(...outdated)
+    return Promise.resolve([])
+  })
+  assert.deepEqual(seen, [pod()])
+})
