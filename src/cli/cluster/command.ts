@@ -1,4 +1,5 @@
 // The options that all cluster commands share. Every start of the program loads this file, so it imports only types from the rest.
+import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import { defaultPort, parseAddresses } from '../../base/address.ts'
@@ -84,10 +85,12 @@ export function withOptionalDirectory(command: Command): Command {
     .hook('preAction', maybeUseClientConfig)
 }
 
-function maybeUseClientConfig(command: Command): void {
-  const directory: unknown = command.getOptionValue('cluster')
-  if (typeof directory === 'string' && !command.getOptionValue('ssh') && command.getOptionValueSource('commandConfig') !== 'cli')
-    command.setOptionValue('commandConfig', join(directory, 'admin', 'client.properties'))
+export function maybeUseClientConfig(command: Command): void {
+  const { cluster, ssh, offline } = command.opts<{ cluster?: string; ssh?: string; offline?: boolean }>()
+  if (cluster === undefined || ssh || command.getOptionValueSource('commandConfig') === 'cli') return
+  const path = join(cluster, 'admin', 'client.properties')
+  if (existsSync(path) || !existsSync(join(cluster, 'admin'))) command.setOptionValue('commandConfig', path)
+  else if (offline !== true) command.error(`error: ${path} is missing, as in a git checkout. Pass --ssh HOST or --command-config FILE.`)
 }
 
 /** Its flags are a PartitionScope. */

@@ -128,7 +128,7 @@ async function takeStep(context: Context, flags: RenewFlags, deployment: Deploym
   const { tls } = deployment
   const isCheck = step === 'finish' && lastStep === 'finish'
   // New certificates would need one more installation.
-  if (isCheck && hasFinishedFolders(flags, deployment, nodes)) {
+  if (isCheck && hasFinishedFolders(flags, deployment, absentNodes(deployment, nodes))) {
     await waitForStep(context, flags, step, tls.ca)
     return context.print({ step, folders: [], isComplete: true }, () => ['All nodes trust only the current CA.'])
   }
@@ -154,14 +154,10 @@ async function takeStep(context: Context, flags: RenewFlags, deployment: Deploym
   ])
 }
 
-function hasFinishedFolders({ cluster }: RenewFlags, deployment: Deployment, nodes: readonly NodeTls[]): boolean {
-  const [ca] = deployment.tls.ca.chain
-  return deployment.description.nodes.every((node) => {
+function hasFinishedFolders({ cluster }: RenewFlags, { description, tls }: Deployment, absent: readonly NodeDescription[]): boolean {
+  return description.nodes.every((node) => {
     const path = join(cluster, folderNameOf(node.host), 'ca.pem')
-    if (absentNodes(deployment, nodes).includes(node)) return true
-    return existsSync(path)
-      ? readCertificates(path).every((it) => it.raw.equals(ca.raw))
-      : stepObstacles('finish', nodes, summaryOf(ca)).length === 0
+    return absent.includes(node) || !existsSync(path) || readCertificates(path).every((it) => it.raw.equals(tls.ca.chain[0].raw))
   })
 }
 
@@ -231,7 +227,7 @@ async function waitForStep(context: Context, flags: RenewFlags, step: CaStep, ca
   const read = async () => stepObstacles(step, await readTlsStatus(context.client), summaryOf(ca.chain[0]))
   const obstacles = await waitFor(context, flags, read, (it) => it[0] ?? null)
   if (obstacles.length === 0) return
-  const remedy = `Install the current folders with "${deploymentLine(flags, 'apply')}", and start, replace or remove any node that is down. "${deploymentLine(flags, 'tls renew', '--new-ca', step)}" writes the folders again.`
+  const remedy = `Install the current folders with "${deploymentLine(flags, 'apply')}", and start, replace or remove any node that is down. "${deploymentLine(flags, 'tls renew', ...(step === 'finish' ? [] : ['--new-ca', step]))}" writes the folders again.`
   throw new CommandError(`Not all nodes have loaded the step "${step}". ${obstacles.join(' ')} ${remedy}`)
 }
 

@@ -1,8 +1,7 @@
-import { join } from 'node:path'
 import { type Command, Option } from 'commander'
 import { addCertificateOptions, commaList } from '../deploy/certificate-options.ts'
 import { parseDuration } from '../option-parsers.ts'
-import { clusterCommand, deploymentCommand, type Run, yesOption } from './command.ts'
+import { clusterCommand, deploymentCommand, maybeUseClientConfig, type Run, yesOption } from './command.ts'
 import { waitOption } from './health.ts'
 import type { RenewFlags } from './tls-renew.ts'
 import type { StatusFlags } from './tls-status.ts'
@@ -13,11 +12,7 @@ export function addTlsCommands(program: Command, run: Run): void {
   clusterCommand(tls, 'status', "show each node's certificate, trusted CAs and last failure; exit with 2 if a node has a problem")
     .addOption(waitOption('wait until no node has a problem'))
     .option('--cluster <directory>', 'compare with this directory of "odradek init" (default: that of --command-config, or ./cluster)')
-    .hook('preAction', (command) => {
-      const { cluster } = command.opts<StatusFlags>()
-      if (cluster !== undefined && !command.getOptionValue('ssh') && command.getOptionValueSource('commandConfig') !== 'cli')
-        command.setOptionValue('commandConfig', join(cluster, 'admin', 'client.properties'))
-    })
+    .hook('preAction', maybeUseClientConfig)
     .action((flags: StatusFlags, command: Command) =>
       run(command, async (context) => (await import('./tls-status.ts')).status(context, flags)),
     )

@@ -108,16 +108,18 @@ export function readCluster(directory: string, flags?: CaFlags): Cluster {
 export function writeCluster(directory: string, cluster: Cluster): void {
   const { description, tls } = cluster
   const formerAddresses = description.nodes.flatMap((it) => it.formerClientAddresses ?? []).map(addressOf)
-  const before = textIn(clientConfigOf(directory)) ?? ''
+  const before = textIn(clientConfigOf(directory))
+  const clientConfig = withProperties(before ?? '', {
+    'bootstrap.servers': [addressesOf(description, 'broker'), ...formerAddresses].join(','),
+    // Inline, so that the file works wherever it is copied.
+    ...(tls === null ? {} : { 'ssl.truststore.type': 'PEM', 'ssl.truststore.certificates': clientTrustOf(tls) }),
+  })
   const stored = tls && unlessDamaged(() => readAuthority(join(directory, adminFolderName, 'ca.key')))
   updateFolder(join(directory, adminFolderName), {
     ...(tls === null ? {} : { 'node-ca.pem': certificatesText(tls.trusted), 'ca.pem': clientTrustOf(tls) }),
     ...(tls === null || stored?.chain[0].raw.equals(tls.ca.chain[0].raw) === true ? {} : { 'ca.key': authorityText(tls.ca) }),
-    [clientConfigName]: withProperties(before, {
-      'bootstrap.servers': [addressesOf(description, 'broker'), ...formerAddresses].join(','),
-      // Inline, so that the file works wherever it is copied.
-      ...(tls === null ? {} : { 'ssl.truststore.type': 'PEM', 'ssl.truststore.certificates': clientTrustOf(tls) }),
-    }),
+    // A checkout has no login, and a file without one would only mislead other commands.
+    ...(before === null && description.isSecure ? {} : { [clientConfigName]: clientConfig }),
   })
   writeDescription(directory, description)
 }

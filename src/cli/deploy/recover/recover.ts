@@ -174,7 +174,8 @@ class Recovery {
     const { context, flags, tls } = this
     if (tls === null) return
     await this.waitForStep('trust', tls.ca)
-    if (await this.access.canLogIn(this.nodes, clientConfigOf(flags.cluster))) return
+    const clientConfig = clientConfigOf(flags.cluster)
+    if (existsSync(clientConfig) && (await this.access.canLogIn(this.nodes, clientConfig))) return
     const password = generatePassword()
     await withClusterLock(context, flags, () => {
       writeAdminLogin(flags.cluster, password)
