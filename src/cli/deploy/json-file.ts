@@ -1,5 +1,4 @@
 // Reads the JSON files of a deployment. An error names its line, and never a value, which may be a secret.
-import { parse } from 'lossless-json'
 import * as v from 'valibot'
 import { suggestion } from '../../base/spelling.ts'
 import { usageProblem } from '../../node/exit-codes.ts'
@@ -15,17 +14,6 @@ export function strictObject<T extends v.ObjectEntries>(entries: T) {
 
 /** `path` is for errors. @throws StartProblem */
 export function parseJson<T>(path: string, text: string, schema: v.GenericSchema<unknown, T>): T {
-  try {
-    // JSON.parse does not report the position of every error.
-    parse(text, null, { onDuplicateKey: () => undefined })
-  } catch (error) {
-    const position = Number(/\d+$/.exec(String(error))?.[0] ?? 0)
-    const comma = /^[\]}]/.test(text.slice(position)) ? text.slice(0, position).search(/,\s*$/) : -1
-    const line = text.slice(0, comma < 0 ? position : comma).split('\n').length
-    throw usageProblem(
-      `${path}:${line} is not valid JSON. ${comma < 0 ? 'Correct it, or restore it from a copy' : 'Remove the last comma'}.`,
-    )
-  }
   const lines = fieldLines(path, text)
   const result = v.safeParse(schema, JSON.parse(text))
   if (result.success) return result.output
@@ -36,23 +24,48 @@ export function parseJson<T>(path: string, text: string, schema: v.GenericSchema
   throw usageProblem(`${path}:${line}: ${field} ${unknown?.message ?? 'is missing or invalid.'}`)
 }
 
-/** The line of each field of valid JSON, by a path such as `nodes.0.host`. @throws StartProblem for a repeated field */
+/** A string, another scalar, or one character (RFC 8259). */
+const tokenPattern =
+  /("(?:[ !#-[\]-\uffff]|\\["\\/bfnrt]|\\u[\da-fA-F]{4})*")|(true|false|null|-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?)|[^ \t\r]/g
+
+/**
+ * The line of each field, by a path such as `nodes.0.host`. JSON.parse accepts a repeated field, and gives some errors no position.
+ * @throws StartProblem
+ */
 export function fieldLines(path: string, text: string): ReadonlyMap<string, number> {
   const lines = new Map<string, number>()
-  const open: { key: string | number; readonly names: Set<string> }[] = []
-  let line = 1
-  for (const [token, colon] of text.matchAll(/"(?:[^"\\]|\\.)*"(?=\s*(:)?)|[{}[\],\n]/g)) {
+  const open: { key: string | number; readonly end: string; readonly names: Set<string> }[] = []
+  const invalid = (at: number, advice = 'Correct it, or restore it from a copy') =>
+    usageProblem(`${path}:${at} is not valid JSON. ${advice}.`)
+  let [line, commaLine, expected] = [1, 0, ['value']]
+  for (const [token, string, scalar] of text.matchAll(tokenPattern)) {
+    if (token === '\n') {
+      line += 1
+      continue
+    }
     const parent = open.at(-1)
-    if (colon !== undefined && parent !== undefined) {
+    const isValue = (string ?? scalar) !== undefined || token === '{' || token === '['
+    const kind = string !== undefined && expected.includes('name') ? 'name' : isValue ? 'value' : token
+    if (!expected.includes(kind)) throw commaLine > 0 && token === parent?.end ? invalid(commaLine, 'Remove the last comma') : invalid(line)
+    commaLine = token === ',' ? line : 0
+    if (kind === 'name' && parent !== undefined) {
       parent.key = String(JSON.parse(token))
       if (parent.names.has(parent.key)) throw usageProblem(`${path}:${line}: ${token} appears twice. Remove one of them.`)
       parent.names.add(parent.key)
     }
-    if (colon !== undefined || token === '{') lines.set(open.map((it) => it.key).join('.'), line)
-    if (token === '\n') line += 1
-    else if (token === '{' || token === '[') open.push({ key: 0, names: new Set() })
-    else if (token === '}' || token === ']') open.pop()
+    if (kind === 'name' || token === '{') lines.set(open.map((it) => it.key).join('.'), line)
+    if (token === '{' || token === '[') open.push({ key: 0, end: token === '{' ? '}' : ']', names: new Set() })
+    else if (token === parent?.end) open.pop()
     else if (token === ',' && typeof parent?.key === 'number') parent.key += 1
+    expected = kind === 'name' ? [':'] : kindsAfter(token, open.at(-1)?.end)
   }
+  if (expected.length > 0) throw invalid(line)
   return lines
+}
+
+/** `end` closes the innermost object or array. */
+function kindsAfter(token: string, end: string | undefined): string[] {
+  if (end === undefined) return []
+  const item = end === '}' && token !== ':' ? 'name' : 'value'
+  return '{['.includes(token) ? [item, end] : ',:'.includes(token) ? [item] : [',', end]
 }
