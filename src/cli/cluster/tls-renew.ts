@@ -114,7 +114,7 @@ async function replaceExpiredCa(context: Context, flags: RenewFlags, { tls: { ca
 
 function installAdvice(flags: RenewFlags): string {
   const restarts = flags.clientAddress === undefined ? 'No node restarts.' : 'A broker with a new client address needs a restart.'
-  return `Install them with "${deploymentLine(flags, 'apply')}", or run each folder's install script on its host. ${restarts}`
+  return `Install them with "${deploymentLine(flags, 'apply')}", or run each folder's install script on its host. ${restarts} git ignores the folders, so a commit installs nothing.`
 }
 
 async function takeStep(context: Context, flags: RenewFlags, deployment: Deployment, step: CaStep): Promise<void> {

@@ -105,7 +105,7 @@ export function readCluster(directory: string, flags?: CaFlags): Cluster {
 }
 
 /** Writes the administrator's folder. In the client configuration it changes only the brokers and the CAs. */
-export function writeCluster(directory: string, cluster: Cluster): void {
+export function writeCluster(directory: string, cluster: Cluster, known?: Secrets): void {
   const { description, tls } = cluster
   const formerAddresses = description.nodes.flatMap((it) => it.formerClientAddresses ?? []).map(addressOf)
   const before = textIn(clientConfigOf(directory))
@@ -121,7 +121,7 @@ export function writeCluster(directory: string, cluster: Cluster): void {
     // A checkout has no login, and a file without one would only mislead other commands.
     ...(before === null && description.isSecure ? {} : { [clientConfigName]: clientConfig }),
   })
-  writeDescription(directory, description)
+  writeDescription(directory, description, known)
 }
 
 /** Starts the client configuration, which `writeCluster` completes. */

@@ -11,8 +11,6 @@ import { installScript } from './install-script.ts'
 import { escapeValue, withSettings } from './merge-settings.ts'
 import { namesOf } from './names.ts'
 
-export { escapeValue }
-
 export interface ClusterTls {
   /** The cluster's own CA, which signs the certificates with which nodes authenticate each other. */
   readonly ca: Authority

@@ -1,7 +1,7 @@
-// Every test starts from a directory that release 0.5.0 wrote.
+// Every test starts from a directory that an earlier release wrote.
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
-import { appendFileSync, cpSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { appendFileSync, cpSync, mkdtempSync, readFileSync, renameSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test, type TestContext } from 'node:test'
@@ -11,14 +11,15 @@ import { type ClusterDescription, readManifest } from './description.ts'
 import { controllerListKey } from './host-folder.ts'
 import { install } from './install.ts'
 import { configOf, installFiles, readIntent, type SettingFlags, settingProblems, storedFiles, withFlags, writeIntent } from './intent.ts'
+import { cancelJoinFolder, writeJoinFolder } from './join-folder.ts'
 import { settingsOf } from './merge-settings.ts'
 
-const stored = fileURLToPath(new URL('../../../test/cli/cluster-0.5.0', import.meta.url))
 const hours = 'log.retention.hours'
 const password = 'ssl.key.password'
 const nothing = { secrets: {}, folderEdits: {} }
 
-function open(t: TestContext) {
+function open(t: TestContext, release = '0.5.0') {
+  const stored = fileURLToPath(new URL(`../../../test/cli/cluster-${release}`, import.meta.url))
   const directory = mkdtempSync(join(tmpdir(), 'odradek-intent-'))
   t.after(() => rmSync(directory, { recursive: true }))
   cpSync(stored, directory, { recursive: true })
@@ -59,20 +60,21 @@ function open(t: TestContext) {
   }
 }
 
-test('an unchanged directory needs no change, and its folders can be installed and renewed', async (t) => {
-  const { directory, read, plan } = open(t)
-  const { folders, warnings } = plan()
-  assert.deepEqual(warnings, [])
-  for (const { node, config } of folders) assert.equal(config, read(`${node.host}/server.properties`))
-  const run = () =>
-    install(join(directory, 'h1'), { prefix: join(directory, 'host'), start: false }, fileURLToPath(import.meta.url), () => {})
-  await run()
-  const first = read('host/etc/odradek/node.pem')
-  for (const { node } of folders) writeHostFolder(directory, readCluster(directory), node)
-  await run()
-  assert.notEqual(read('h1/node.pem'), first)
-  assert.equal(read('host/etc/odradek/node.pem'), read('h1/node.pem'))
-})
+for (const release of ['0.5.0', '0.6.0'])
+  test(`a directory of ${release} needs no change, and its folders can be installed and renewed`, async (t) => {
+    const { directory, read, plan } = open(t, release)
+    const { folders, warnings } = plan()
+    assert.deepEqual(warnings, [])
+    for (const { node, config } of folders) assert.equal(config, read(`${node.host}/server.properties`))
+    const run = () =>
+      install(join(directory, 'h1'), { prefix: join(directory, 'host'), start: false }, fileURLToPath(import.meta.url), () => {})
+    await run()
+    const first = read('host/etc/odradek/node.pem')
+    for (const { node } of folders) writeHostFolder(directory, readCluster(directory), node)
+    await run()
+    assert.notEqual(read('h1/node.pem'), first)
+    assert.equal(read('host/etc/odradek/node.pem'), read('h1/node.pem'))
+  })
 
 test('--set and --unset reach every folder, which keeps its edits and its certificate', (t) => {
   const { read, plan, apply, edit, values } = open(t)
@@ -196,6 +198,31 @@ test('git gets no secret, and a checkout has the same intent with the parts that
   assert.equal(read('admin/cluster.json'), text)
 })
 
+test('a checkout of a converted 0.6.0 directory has no password, and gives the hosts the same files', (t) => {
+  const { directory, read, plan, apply, clean } = open(t, '0.6.0')
+  const before = plan().folders.map((it) => it.config)
+  const local = apply()
+  assert.doesNotMatch(clean().map(read).join(), /user_ops|password|PRIVATE KEY|storedKey/)
+  const { description, intent } = readIntent(directory, local)
+  assert.deepEqual(
+    description.nodes.map((it) => configOf(description, intent, it)),
+    before,
+  )
+})
+
+test('a cancelled replacement restores the edits of the old node, but not the former settings of the cluster', (t) => {
+  const { directory, plan, apply, edit, rewrite } = open(t)
+  apply()
+  edit('h1', 'num.partitions=7')
+  const cluster = readCluster(directory)
+  const replaced = cluster.description.nodes[0] ?? assert.fail()
+  const node = { ...replaced, directoryId: 'd'.repeat(22), replaced }
+  writeJoinFolder(directory, cluster, node, new Map())
+  rewrite('"72"', '"720"')
+  cancelJoinFolder(directory, plan().description, node)
+  assert.deepEqual(plan().intent.hosts, { h1: { 'num.partitions': '7' } })
+})
+
 test('an old secrets file cannot bring back a value, but a revert of cluster.json can', (t) => {
   const { directory, read, apply } = open(t)
   const first = apply({ set: [`${password}=old`] })
@@ -209,14 +236,15 @@ test('an old secrets file cannot bring back a value, but a revert of cluster.jso
   assert.equal(readIntent(directory, local).intent.settings[password], 'old')
 })
 
-test('a secret that was typed into cluster.json is reported, and then moved', (t) => {
-  const { read, plan, apply, rewrite } = open(t)
-  apply()
-  rewrite('"72"', `"72", "${password}": "hunter2"`)
-  assert.match(plan().warnings.join(), /has the secret ssl.key.password/)
-  apply()
-  assert.doesNotMatch(read('admin/cluster.json'), /hunter2/)
-})
+for (const name of [password, 'rsm.config.s3.secret.access.key'])
+  test(`a secret that was typed into cluster.json is reported, and then moved: ${name}`, (t) => {
+    const { read, plan, apply, rewrite } = open(t)
+    apply()
+    rewrite('"72"', `"72", "${name}": "hunter2"`)
+    assert.match(plan().warnings.join(), new RegExp(`has the secret ${name}`))
+    apply()
+    assert.doesNotMatch(read('admin/cluster.json'), /hunter2/)
+  })
 
 test("after a pull, an unchanged folder has no edits, and a node's settings replace the kept ones", (t) => {
   const { directory, plan, apply, rewrite } = open(t)
@@ -226,6 +254,23 @@ test("after a pull, an unchanged folder has no edits, and a node's settings repl
   rmSync(join(directory, 'h1'), { recursive: true })
   rewrite('"id": 1,', `"id": 1, "settings": { "${hours}": null },`)
   assert.deepEqual(readIntent(directory, { secrets: {}, folderEdits: { h1: { [hours]: '1' } } }).intent.hosts, { h1: { [hours]: null } })
+})
+
+test('an unconverted folder does not override a converted cluster.json that a pull has brought', (t) => {
+  const { plan, rewrite } = open(t)
+  rewrite('"version": 1', '"version": 3')
+  rewrite('"72"', '"720"')
+  assert.deepEqual(plan().intent.hosts, {})
+  assert.match(plan().warnings.join(), /h1.server.properties is ignored/)
+})
+
+test('a changed file is written through its symbolic link', { skip: process.platform === 'win32' }, (t) => {
+  const { directory, read, apply } = open(t)
+  apply()
+  renameSync(join(directory, 'admin/secrets.json'), join(directory, 'vault'))
+  symlinkSync('../vault', join(directory, 'admin/secrets.json'))
+  apply({ set: [`${password}=hunter2`] })
+  assert.match(read('vault'), /hunter2/)
 })
 
 test('an unconverted directory without its folders is refused', (t) => {

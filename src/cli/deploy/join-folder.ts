@@ -1,11 +1,12 @@
 // Plans, writes and removes the folder of a joining node.
-import { existsSync, readFileSync, rmSync } from 'node:fs'
+import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import type { NodeId } from '../../base/units.ts'
 import type { ConfigLayer } from '../../config/primitives.ts'
 import { usageProblem } from '../../node/exit-codes.ts'
 import { hasHostFolder, readCluster, readFolderConfig, writeFolder, writeHostFolder } from './cluster-directory.ts'
 import { type ClusterDescription, folderNameOf, type NodeDescription, withOwnSettings } from './description.ts'
+import { textIn } from './files.ts'
 import { type Cluster, controllerListKey, serverProperties } from './host-folder.ts'
 import { settingProblems } from './intent.ts'
 import { carriedSettings, type NodeSettings, type RunningSettings, withAppliedValues } from './join-settings.ts'
@@ -13,6 +14,8 @@ import { diffSettings, mergeSettings, settingsOf, type SettingValues, valuesAfte
 
 /** The configuration of the replaced node, which `--cancel` restores. */
 const replacedName = '.replaced.properties'
+/** The same without its edits. The cluster's settings can change during the join. Release 0.6.0 did not write it. */
+const replacedBaseName = '.replaced.generated.properties'
 
 /** Returns the edits of the new node's configuration. `description` includes `node`. Writes nothing. @throws StartProblem */
 export function planJoinFolder(
@@ -55,15 +58,19 @@ export function planJoinFolder(
 
 export function writeJoinFolder(directory: string, cluster: Cluster, node: NodeDescription, edits: SettingValues): void {
   if (node.replaced !== undefined)
-    writeFolder(directory, node, { [replacedName]: currentConfig(directory, cluster.description, node.replaced) })
+    writeFolder(directory, node, {
+      [replacedName]: currentConfig(directory, cluster.description, node.replaced),
+      [replacedBaseName]: serverProperties(cluster.description, node.replaced),
+    })
   writeHostFolder(directory, cluster, node, edits)
 }
 
 /** Undoes `writeJoinFolder`. `description` has the replaced node again. */
 export function cancelJoinFolder(directory: string, description: ClusterDescription, node: NodeDescription): void {
   if (node.replaced !== undefined && (description.version < 3 || hasHostFolder(directory, node))) {
-    const path = join(directory, folderNameOf(node.host), replacedName)
-    const edits = existsSync(path) ? diffSettings(serverProperties(description, node.replaced), readFileSync(path, 'utf8')) : []
+    const folder = join(directory, folderNameOf(node.host))
+    const base = textIn(folder, replacedBaseName) ?? serverProperties(description, node.replaced)
+    const edits = diffSettings(base, textIn(folder, replacedName) ?? base)
     writeHostFolder(
       directory,
       { ...readCluster(directory), description },

@@ -67,13 +67,14 @@ export function relayedContext(
 /** Runs a command with `--ssh`. Its sessions take no lock, so it also works during a roll. */
 export async function throughSsh<T>(context: Context, names: readonly string[], work: (context: Context) => Promise<T>): Promise<T> {
   const { flags, terminal, signal } = context
-  const logins = await Promise.allSettled(names.map((it) => sshRelay(it, { env: terminal.env, signal })))
+  const logins = await Promise.allSettled(names.map((it) => sshRelay(it.trim(), { env: terminal.env, signal })))
   const hosts = logins.flatMap((it) => (it.status === 'fulfilled' ? [{ host: it.value, configs: [it.value.config] }] : []))
   try {
     // Rejects after an interrupt.
     await context.client.sleep(0)
     for (const it of logins) if (it.status === 'rejected') context.note(messageOf(it.reason))
-    if (hosts.length === 0) throw new CommandError('No host of --ssh is reachable.')
+    if (hosts.length === 0)
+      throw new CommandError('No host of --ssh is reachable. For this command, users and keys come from ~/.ssh/config.')
     const { bootstrap, security = plaintext } = context.client.options
     const connection = flags.commandConfig
       ? { bootstrap, security, network: relayedNetwork(hosts.map(routeOf), false) }

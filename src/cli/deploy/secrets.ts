@@ -19,9 +19,10 @@ export function isSecret(name: string, value: string): boolean {
   return !isPublic && value.replace(referencePattern, '') !== ''
 }
 
-/** Stricter than `isSecret`: a user may commit an unknown setting, or a JAAS line that takes its password from a provider. */
+/** Stricter than `isSecret`: a user may commit most unknown settings, or a JAAS line that takes its password from a provider. */
 export function isPlainSecret(name: string, value: string): boolean {
-  return brokerKey(name) !== undefined && isSecret(name, value) && !value.includes('${')
+  const isRecognised = brokerKey(name) !== undefined || /(?:password|secret|token|(?:access|account|api|secret)\.key)$/i.test(name)
+  return isRecognised && isSecret(name, value) && !value.includes('${')
 }
 
 export function secretIdOf(value: string | null): string | undefined {

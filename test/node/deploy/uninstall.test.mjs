@@ -45,13 +45,13 @@ async function setUp(t, hosts = ['h1', 'h2', 'h3']) {
       write(`${host}/data/orders-0/${segment}`, 'records')
     }
   }
-  const run = async (flags = {}, { members = null, down = ['typo'], onQuestion, disable } = {}) => {
+  const run = async (flags = {}, { members = null, offline = [], down = ['typo'], onQuestion, disable, state } = {}) => {
     const connect = async (name) => {
       if (down.includes(name)) throw new HostError(name, 'unreachable', 'No route.')
       const steps = Object.assign(new Installation(path(name)), { service: () => ({ process: null, isEnabled: false }) })
       return {
         name,
-        inspect: async () => ({ ...steps.inspect(), hasSystemd: disable !== undefined }),
+        inspect: async () => ({ ...steps.inspect(), hasSystemd: disable !== undefined, ...state }),
         inventory: async (node) => steps.inventory(node),
         erase: async (node) => steps.erase(node),
         disable: async () => disable(name),
@@ -66,7 +66,8 @@ async function setUp(t, hosts = ['h1', 'h2', 'h3']) {
     })
     const terminal = { stdin, stdout: stream, stderr: stream, env: {}, onInterrupt: () => {} }
     const all = { output: 'table', yes: onQuestion === undefined, cluster: path('cluster'), ...flags }
-    const status = await runCommand(terminal, all, (context) => uninstall(context, all, connect, async () => members))
+    const access = { readMembers: async () => members, readOfflinePartitions: async () => offline }
+    const status = await runCommand(terminal, all, (context) => uninstall(context, all, connect, access))
     return `${output}status ${status}`
   }
   const assertKept = async (pattern, ...options) => {
@@ -97,11 +98,19 @@ describe('uninstall', { skip: process.platform !== 'linux' }, () => {
     assert.match(await run({}, { onQuestion: () => (use(), 'y') }), /--cluster-id[^]*status 1/)
     await assertKept(/delete topic orders: 1 log, 7 B[^]*status 0/, { dryRun: true })
     await assertKept(/--cluster-id[^]*status 1/)
+    await assertKept(/names other settings/, { clusterId }, { state: { hasUnit: true, startCommand: { usesSettings: false } } })
     await assertKept(/not to other/, { clusterId: 'other' })
     await assertKept(/No data was deleted/, { clusterId }, { disable: (host) => assert.notEqual(host, 'h3') })
     await assertKept(/--skip cannot name it/, { clusterId, skip: ['h3'] })
     assert.match(await run({ clusterId, skip: ['h3'] }, { down: ['h3'] }), /status 0/)
     assertErased('h1')
+  })
+
+  test('a node that seems new needs the cluster id if it has a log or an unmounted disk', async (t) => {
+    const { path, write, assertKept } = await setUp(t)
+    write(`h1/data/orders-0/${segment}`, 'records')
+    fs.appendFileSync(path('h2/etc/odradek/server.properties'), `log.dirs=${path('h2/data')},${path('h2/unmounted')}`)
+    for (const host of ['h1', 'h2']) await assertKept(/--cluster-id[^]*status 1/, { host: [host] })
   })
 
   test('one node goes only if the cluster shows that it is no member', async (t) => {
@@ -113,9 +122,14 @@ describe('uninstall', { skip: process.platform !== 'linux' }, () => {
     await assertKept(/does not respond/, flags)
     await assertKept(/may continue on h1/, flags, { down: ['h1', 'h2'] })
     await assertKept(/is a member/, flags, withThird({ id: 1003, host: 'h3', directoryId: null }))
+    await assertKept(/is a member/, flags, withThird({ ...nodes[2], host: 'alias' }))
+    await assertKept(/is a member/, flags, { ...withThird({ id: 3, host: 'alias', directoryId: null }), state: { process: { id: '1' } } })
     await assertKept(/may continue on h4/, { clusterId }, { members: [...nodes, { id: 4, host: 'h4' }], down: ['h4'] })
+    const replaced = withThird({ id: 3, host: 'h7', directoryId: 'replacement' })
+    await assertKept(/h3 may have the last copy of 1 partition \(orders-0\)/, flags, { ...replaced, offline: ['orders-0', 'orders-1'] })
+    await assertKept(/no longer responds/, flags, { ...replaced, offline: null })
     const before = files('h1')
-    assert.match(await run(flags, withThird({ id: 3, host: 'h7', directoryId: 'replacement' })), /status 0/)
+    assert.match(await run(flags, { ...replaced, offline: ['orders-1'] }), /status 0/)
     assertErased('h3')
     assert.deepEqual(files('h1'), before)
   })

@@ -103,6 +103,11 @@ export class Journal {
   }
 }
 
+/** The secrets in one host's copy. */
+export function secretsIn(copy = ''): JournalState['local']['secrets'] {
+  return unlessDamaged(() => parseJson('', copy, v.object({ state: stateSchema })))?.state.local.secrets ?? {}
+}
+
 function readLocalState(directory: string): Partial<JournalState> {
   const path = join(directory, adminFolderName, 'apply.json')
   if (!existsSync(path)) return {}

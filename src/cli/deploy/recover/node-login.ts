@@ -1,9 +1,10 @@
-// The requests of "odradek recover". They log in with a node's certificate, so they need nothing from the cluster directory.
+// The requests of "odradek recover" and "odradek uninstall". They log in with a node's certificate, so they need nothing from the cluster directory.
 import { describeCluster } from '../../../admin/cluster.ts'
 import { describeQuorum } from '../../../admin/quorum.ts'
 import { readTlsStatus } from '../../../admin/tls-status.ts'
+import { describePartitions, nameOf } from '../../../admin/topics.ts'
 import { planPassword, setPasswords } from '../../../admin/users.ts'
-import type { Millis } from '../../../base/units.ts'
+import { type Millis, NO_NODE } from '../../../base/units.ts'
 import type { AdminClient } from '../../../network/client/admin-client.ts'
 import { AdminError, hasCode } from '../../../network/client/admin-error.ts'
 import { adminUser } from '../../../node/generated-security.ts'
@@ -41,6 +42,8 @@ export function clusterAccess(context: Context) {
   }
   return {
     readMembers: (nodes: Nodes) => asNode(nodes, readMembers),
+    readOfflinePartitions: (nodes: Nodes) =>
+      asNode(nodes, async (client) => (await describePartitions(client, {})).filter((it) => it.leader === NO_NODE).map(nameOf)),
     readLoadedTls: (nodes: Nodes) => asNode(nodes, readTlsStatus),
     async setPassword(nodes: Nodes, password: string): Promise<void> {
       const set = async (client: AdminClient) => setPasswords(client, (await planPassword(client, adminUser)).credentials, password)

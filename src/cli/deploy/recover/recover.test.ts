@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict'
+import { execFileSync } from 'node:child_process'
 import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -42,6 +43,7 @@ class Site {
   readonly out = join(mkdtempSync(join(root, 'it-')), 'cluster')
   readonly machines: Machine[]
   password: string
+  journal = ''
   afterWrite = (): void => {}
 
   constructor(flags: Partial<InitFlags> = {}) {
@@ -87,6 +89,7 @@ class Site {
         rack,
         directoryId: id > 3 ? null : directoryId,
       })),
+    readOfflinePartitions: unexpected,
     readLoadedTls: async (nodes) => {
       const up = this.reachedFrom(nodes)
       if (up === null) return null
@@ -112,7 +115,7 @@ class Site {
       name,
       inspect: async (options) => {
         const files = Object.entries(it.files).map(([file, text]) => [file, options?.withKeys === true ? text : withoutKey(text)] as const)
-        return { ...service(), ...fixed, files: Object.fromEntries(files) }
+        return { ...service(), ...fixed, journal: this.journal, files: Object.fromEntries(files) }
       },
       writeFiles: async (files) => {
         it.files = { ...it.files, ...files }
@@ -244,6 +247,20 @@ test('an old copy loses a removed broker, and does not bring back its withdrawn 
   site.assertRecovered()
   assert.deepEqual(site.acceptedBy(read(copy, 'admin/ca.pem')), [])
   assert.ok(!existsSync(join(site.out, 'h4')))
+})
+
+test('git gets nothing from the copy, and the secrets keep the ids that the hosts know', async () => {
+  const site = new Site({ plainUser: ['ops'] })
+  const { local } = readIntent(site.out, null)
+  site.journal = JSON.stringify({ state: { local } })
+  for (const name of ['.gitignore', 'admin/secrets.json']) rmSync(join(site.out, name))
+  writeFileSync(join(site.out, '../.gitignore'), '/cluster/\n')
+  assert.match(await site.recover(), /before-recover[^]*Recovered/)
+  const git = (...words: string[]) =>
+    execFileSync('git', words, { cwd: join(site.out, '..'), stdio: 'pipe', env: { PATH: process.env['PATH'] } })
+  git('init')
+  assert.equal(String(git('status', '--short')), '?? .gitignore\n')
+  assert.deepEqual(readIntent(site.out, null).local, local)
 })
 
 test("with a company's CA, one run is enough, and another CA is refused", async () => {

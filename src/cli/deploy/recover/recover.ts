@@ -3,7 +3,7 @@
 // Steps: write the directory; make the nodes trust the CA, and give rejected nodes a certificate; restore the administrator's login;
 // replace the other certificates; drop the former CAs. Each step follows from the hosts' files, so a repeated run continues.
 import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
-import { join, resolve } from 'node:path'
+import { basename, join, resolve } from 'node:path'
 import type { Millis } from '../../../base/units.ts'
 import { exitCodes } from '../../../node/exit-codes.ts'
 import { adminUser, generatePassword } from '../../../node/generated-security.ts'
@@ -13,6 +13,7 @@ import { CommandError, type Context, usageError } from '../../cluster/context.ts
 import { type DeploymentFlags, deploymentLine, withClusterLock } from '../../cluster/deployment.ts'
 import { waitFor } from '../../cluster/wait.ts'
 import type { Connect, Host, HostFiles } from '../apply/host.ts'
+import { secretsIn } from '../apply/journal.ts'
 import { type Authority, authorityText, caFilesOf, certificatesText, createAuthority, readAuthority } from '../authority.ts'
 import { type CaStep, stepObstacles } from '../ca-change.ts'
 import type { CaFlags } from '../certificate-options.ts'
@@ -251,7 +252,9 @@ class Recovery {
   private writeAdmin(): void {
     const next = this.withFormerCa().length > 0 ? this.tls?.ca : undefined
     if (next !== undefined) replaceFile(this.adminPath('next-ca.key'), authorityText(next))
-    writeCluster(this.flags.cluster, this.cluster())
+    // A checkout can resolve only the ids that the hosts know.
+    const secrets = this.nodes.flatMap((it) => Object.entries(secretsIn(it.state.journal)))
+    writeCluster(this.flags.cluster, this.cluster(), Object.fromEntries(secrets))
     rmSync(this.adminPath(next === undefined ? 'next-ca.key' : 'ca.key'), { force: true })
   }
 
@@ -313,6 +316,8 @@ function checkDirectory(directory: string): void {
 function keepCopy(context: Context, directory: string): void {
   if (!existsSync(directory) || readdirSync(directory).length === 0) return
   const copy = mkdtempSync(`${resolve(directory)}.before-recover-`)
-  cpSync(directory, copy, { recursive: true, dereference: true })
+  // The copy may lie in a repository, beyond the rule that ignores the directory.
+  replaceFile(join(copy, '.gitignore'), '*\n')
+  cpSync(directory, copy, { recursive: true, dereference: true, filter: (it) => !['.git', '.gitignore'].includes(basename(it)) })
   context.note(`Copied ${directory} to ${copy}. It holds secrets, so delete it when you no longer need it.`)
 }

@@ -5,6 +5,7 @@
 // 3. The data is deleted, then the program, and last the settings and the manifest, from which a repeated run finds the rest.
 import { existsSync, lstatSync, readdirSync, readFileSync, readlinkSync, realpathSync, renameSync, rmSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
+import type { TopicPartition } from '../../../base/units.ts'
 import { parseBrokerDirectoryName, parsePartitionName } from '../../../log/directory-names.ts'
 import { metaPropertiesName } from '../../../node/meta-properties-name.ts'
 import { programPath } from '../apply/archive.ts'
@@ -25,7 +26,7 @@ export interface Inventory {
   /** Configured directories without this node's meta.properties, such as an unmounted disk. They stay. */
   readonly unknown: readonly string[]
   /** Includes set-aside logs, and those of deleted topics. */
-  readonly logs: readonly { readonly topic: string; readonly bytes: number }[]
+  readonly logs: readonly (TopicPartition & { readonly bytes: number })[]
 }
 
 const renamedIdentity = 'uninstalling.properties'
@@ -41,10 +42,10 @@ export function inventory(root: string, config: string, node: Identity): Invento
   const directories = [...new Set(candidates.flatMap((it) => ownDirectories(it, node.clusterId, node.nodeId)))]
   const unknown = configured.filter((it) => !existsSync(it) || !directories.includes(realpathSync(it)))
   const logs = directories.flatMap(pathsIn).flatMap((path) => {
-    const topic = topicAt(path)
-    if (topic === undefined || topic === '__cluster_metadata') return []
+    const log = partitionAt(path)
+    if (log === null || log.topic === '__cluster_metadata') return []
     const segments = pathsIn(path).filter((it) => it.endsWith('.log'))
-    return { topic, bytes: segments.reduce((sum, it) => sum + (unlessMissing(() => lstatSync(it).size) ?? 0), 0) }
+    return { ...log, bytes: segments.reduce((sum, it) => sum + (unlessMissing(() => lstatSync(it).size) ?? 0), 0) }
   })
   const has = (name: string): boolean => directories.some((it) => existsSync(join(it, name)))
   const isErasing = existsSync(join(root, 'etc/odradek', tombstoneName(node.directoryId))) && !has(metaPropertiesName)
@@ -63,7 +64,7 @@ export function erase(root: string, releases: Releases, node: Identity, { direct
   }
   for (const directory of directories) {
     const isEmptiedBroker = (path: string): boolean => parseBrokerDirectoryName(basename(path)) !== null && pathsIn(path).length === 0
-    remove(pathsIn(directory).filter((it) => dataFile.test(basename(it)) || topicAt(it) !== undefined || isEmptiedBroker(it)))
+    remove(pathsIn(directory).filter((it) => dataFile.test(basename(it)) || partitionAt(it) !== null || isEmptiedBroker(it)))
     remove([join(directory, renamedIdentity)])
   }
   remove([join(root, unitFile)].filter(existsSync))
@@ -90,9 +91,9 @@ function ownDirectories(path: string, clusterId: string, nodeId: number): string
 }
 
 /** A link, or a nested log directory with a name such as disk-2, is no partition. */
-function topicAt(path: string): string | undefined {
-  if (unlessMissing(() => lstatSync(path).isDirectory()) !== true || existsSync(join(path, metaPropertiesName))) return undefined
-  return parsePartitionName(basename(path).replace(/(?:\.\w+)?-(?:delete|stray|future)$/, ''))?.topic
+function partitionAt(path: string): TopicPartition | null {
+  if (unlessMissing(() => lstatSync(path).isDirectory()) !== true || existsSync(join(path, metaPropertiesName))) return null
+  return parsePartitionName(basename(path).replace(/(?:\.\w+)?-(?:delete|stray|future)$/, ''))
 }
 
 /** Finds a node that systemd did not start. The host program lacks the native package that takes kernel locks. */

@@ -1,7 +1,8 @@
 // `odradek uninstall`: inspect, name the data, ask, stop every node, erase. It never writes the cluster directory.
 // A node that has been part of a cluster goes only with the cluster's id, and either with all other nodes or after its removal.
 import { existsSync } from 'node:fs'
-import { join } from 'node:path'
+import { partitionList } from '../../../admin/health/evaluate.ts'
+import { nameOf } from '../../../admin/topics.ts'
 import { parseAddresses } from '../../../base/address.ts'
 import { grouped } from '../../../base/grouped.ts'
 import { messageOf } from '../../../base/log-text.ts'
@@ -10,7 +11,7 @@ import { CommandError, type Context } from '../../cluster/context.ts'
 import { counted, formatBytes } from '../../cluster/output.ts'
 import { type Connect, type Host, HostError } from '../apply/host.ts'
 import { sshConnector } from '../apply/ssh-host.ts'
-import { readDescriptionIn } from '../cluster-directory.ts'
+import { descriptionPathOf, readDescriptionIn } from '../cluster-directory.ts'
 import { parseHost } from '../description.ts'
 import { configName, controllerListKey } from '../host-folder.ts'
 import { settingsOf } from '../merge-settings.ts'
@@ -22,13 +23,12 @@ import type { Identity, Inventory } from './removal.ts'
 type Target = InstalledNode & { readonly identity: Identity; readonly data: Inventory }
 /** Returns the installed nodes, and a problem for each host whose state is unknown. */
 type Visit = (names: readonly string[]) => Promise<{ nodes: InstalledNode[]; problems: string[] }>
-type ReadMembers = ClusterAccess['readMembers']
 
 export async function uninstall(
   context: Context,
   flags: UninstallFlags,
   connect: Connect = sshConnector({ user: flags.sshUser, options: flags.sshOption, env: context.terminal.env, signal: context.signal }),
-  members: ReadMembers = clusterAccess(context).readMembers,
+  access = clusterAccess(context),
 ): Promise<void> {
   const sessions = new Map<string, Promise<Host>>()
   const skipped = flags.skip?.map(parseHost) ?? []
@@ -53,7 +53,7 @@ export async function uninstall(
     return { nodes: (await Promise.all(nodes)).flat(), problems }
   }
   try {
-    await run(context, flags, () => plan(flags, visit, members))
+    await run(context, flags, () => plan(flags, visit, access))
   } catch (error) {
     throw context.signal.aborted ? new CommandError('Interrupted. Run the command again to continue.', exitCodes.interrupted) : error
   } finally {
@@ -87,9 +87,8 @@ async function run(context: Context, flags: UninstallFlags, readPlan: () => Retu
   refuse(await failuresOf(erase), 'The uninstall is not finished. Run the command again to continue.')
 }
 
-async function plan(flags: UninstallFlags, visit: Visit, members: ReadMembers): Promise<{ targets: Target[]; refusals: string[] }> {
-  const description =
-    flags.host === undefined || existsSync(join(flags.cluster, 'admin/cluster.json')) ? readDescriptionIn(flags.cluster) : null
+async function plan(flags: UninstallFlags, visit: Visit, access: ClusterAccess): Promise<{ targets: Target[]; refusals: string[] }> {
+  const description = flags.host === undefined || existsSync(descriptionPathOf(flags.cluster)) ? readDescriptionIn(flags.cluster) : null
   const described = description?.nodes.map((it) => it.host) ?? []
   const { nodes, problems: refusals } = await visit(flags.host ?? described)
   const targets = await Promise.all(
@@ -106,7 +105,7 @@ async function plan(flags: UninstallFlags, visit: Visit, members: ReadMembers): 
       refusals.push(`${host.name}: ExecStart in ${state.startCommand.file} names other settings. Correct it, or remove this node by hand.`)
   }
   if (refusals.length > 0 || !targets.some((it) => it.data.stage === 'used')) return { targets, refusals }
-  refusals.push(...(await memberRefusals(targets, description?.clusterId === clusterId ? described : [], visit, members)))
+  refusals.push(...(await memberRefusals(targets, description?.clusterId === clusterId ? described : [], visit, access)))
   if (flags.clusterId === undefined && flags.dryRun !== true)
     refusals.push('This cluster may have been in use. To delete the data above, pass its id with --cluster-id.')
   return { targets, refusals }
@@ -117,7 +116,7 @@ async function memberRefusals(
   targets: readonly Target[],
   described: readonly string[],
   visit: Visit,
-  read: ReadMembers,
+  access: ClusterAccess,
 ): Promise<string[]> {
   const visitOthers = async (names: readonly string[]) => {
     const { nodes, problems } = await visit(names.filter((name) => !targets.some((it) => it.node.host === name || it.host.name === name)))
@@ -125,13 +124,13 @@ async function memberRefusals(
   }
   const controllers = targets.flatMap((it) => parseAddresses(settingsOf(it.config).get(controllerListKey) ?? '') ?? [])
   const listed = await visitOthers([...described, ...controllers.map((it) => it.host)])
-  const members = await read([...listed.nodes, ...targets])
+  const members = await access.readMembers([...listed.nodes, ...targets])
   // The host's name also finds its further brokers. A replacement has the same id, but another host and directory id.
   const isMember = ({ node, state }: Target): boolean =>
     members?.some((it) => it.host === node.host || it.directoryId === node.directoryId || (it.id === node.id && state.process !== null)) ??
     true
   const needed = targets.filter((it) => it.data.stage === 'used' && isMember(it))
-  if (needed.length === 0) return []
+  if (needed.length === 0) return lastCopyRefusals(targets, await access.readOfflinePartitions([...listed.nodes, ...targets]))
   const { nodes, problems } = members === null ? listed : await visitOthers(members.map((it) => it.host))
   if (nodes.length === 0) return problems.map((it) => `The cluster may continue on ${it}`)
   const finding = members === null ? 'may be a member of the cluster, which does not respond' : 'is a member of the cluster'
@@ -139,6 +138,17 @@ async function memberRefusals(
     ...needed.map(({ host, node }) => `${host.name}: node ${node.id} ${finding}. First run "odradek node remove ${node.id}".`),
     `To delete the whole cluster, name all its hosts with --host, including ${nodes.map((it) => it.host.name).join(', ')}.`,
   ]
+}
+
+/** A node can be replaced or removed while it alone has the records of a partition. */
+function lastCopyRefusals(targets: readonly Target[], offline: readonly string[] | null): string[] {
+  if (offline === null) return ['The cluster no longer responds. Run the command again.']
+  return targets.flatMap(({ host, data }) => {
+    const stored = new Set(data.logs.filter((it) => it.bytes > 0).map(nameOf))
+    const names = offline.filter((it) => stored.has(it))
+    const remedy = 'First restore the records, or give them up with "odradek leader elect --unclean" or "odradek topic delete".'
+    return names.length === 0 ? [] : `${host.name} may have the last copy of ${partitionList(names)} without a leader. ${remedy}`
+  })
 }
 
 function summaryOf({ host, state, config, identity, data: { logs, ...data } }: Target) {
