@@ -27,6 +27,8 @@ export async function withClusterLock<T>(context: Context, { cluster }: Deployme
       return lockFile(join(cluster, adminFolderName, '.lock'))
     } catch (error) {
       if (error instanceof DiskError && error.code === 'EAGAIN') return null
+      if (error instanceof DiskError)
+        throw new CommandError(`This command must change ${cluster}, but cannot write there (${error.message}).`)
       throw error
     }
   }

@@ -96,7 +96,9 @@ export function readCluster(directory: string, flags?: CaFlags): Cluster {
   if (!description.isSecure) return { description, tls: null }
   const [keyPath, trustPath] = [join(admin, 'ca.key'), join(admin, 'node-ca.pem')]
   if (!existsSync(keyPath))
-    throw usageProblem(`${keyPath} is missing. Restore it from a copy, or run "odradek recover --from HOST" to its end.`)
+    throw usageProblem(
+      `${keyPath} is missing, and a new certificate needs it. git ignores it, so copy it from the complete directory or a backup. If it is lost, run "odradek recover --from HOST" to its end, which replaces the CA.`,
+    )
   const [ca, trusted] = [readAuthority(keyPath), readCertificates(trustPath)]
   // Only one of the files is in git. An expired key issues nothing, and is left over if its replacement was interrupted.
   if (endOf(ca) > Date.now() && !trusted.some((it) => it.raw.equals(ca.chain[0].raw)))

@@ -168,6 +168,7 @@ for (const [from, to, message] of [
   ['"isSecure"', '"isSecur"', /json:4: isSecur is not a known field. Did you mean "isSecure"/],
   ['"isSecure"', `"${hours}": 1, "isSecure"`, /json:4: log.retention.hours .* belongs in "settings"/],
   ['"id": 2', '"id": 2, "setings": {}', /json:\d\d: nodes.1.setings .* "settings"/],
+  ['"id": 2', '"id": 1', /json:\d\d: h2 repeats the node id 1/],
   ['"id": 2,', '', /json:\d\d: nodes.1.id is missing/],
   ['"isSecure"', '"isSecure": false, "isSecure"', /json:4: "isSecure" appears twice/],
   ['"schemaRegistry": null', '"schemaRegistry": null,', /json:10 is not valid JSON. Remove the last comma/],

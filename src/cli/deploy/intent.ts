@@ -100,6 +100,12 @@ export function readIntent(directory: string, kept: LocalParts | null, flags: Se
   const folderEdits = byHost(nodes, (it) => editsOf(directory, description, it, { kept, decided, warnings }))
   const intent = { release, settings, hosts: byHost(nodes, (it) => ({ ...it.settings, ...folderEdits[it.host] })) }
   const lines = fieldLines(path, textIn(path) ?? '')
+  // A merge of two branches that have each added a host gives both the same id.
+  for (const [at, { id, host }] of nodes.entries())
+    if (nodes.findIndex((it) => it.id === id) < at)
+      throw usageProblem(
+        `${path}:${lines.get(`nodes.${at}.id`)}: ${host} repeats the node id ${id}. Remove the entry that is not installed, and add its host with "odradek node join".`,
+      )
   const placeOf = (host: string, name: string): string | null => {
     const isEdit = folderEdits[host]?.[name] !== undefined
     const file = isEdit ? join(directory, folderNameOf(host), configName) : path

@@ -71,6 +71,14 @@ test('another machine continues or undoes an upgrade that is killed after any st
   assert.equal(running(world), 'odradek-1.1.0 undefined')
 })
 
+test('a commit that changes only the name of the release is refused', async () => {
+  const world = await installed(new World(), { archive: first })
+  const path = join(world.directory, 'admin/cluster.json')
+  writeFileSync(path, readFileSync(path, 'utf8').replace('odradek-1.0.0', 'odradek-1.1.0'))
+  await isRefused(world, {}, /names odradek-1.1.0, but has the digest of odradek-1.0.0/)
+  await job(world, { archive: second })
+})
+
 test('a rollback undoes exactly the last change, whatever the checkout holds', async () => {
   const world = await installed(new World(), { archive: first })
   const outdated = world.checkout()

@@ -41,6 +41,8 @@ export async function readGoal(flags: ApplyFlags, journal: Journal | null, sessi
   const path = join(flags.cluster, adminFolderName, archiveName)
   const storedArchive = existsSync(path) ? await readArchive(path) : null
   const given = flags.archive === undefined ? null : await readArchive(flags.archive)
+  if (given === null && flags.rollback !== true)
+    checkReleaseName(stored.intent.release, [storedArchive, journal?.state.intent?.release, ...sessions.map((it) => it.state.release)])
   const before = withRelease(stored.intent, stored.intent.release ?? storedArchive)
   const changed = withFlags(description, withRelease(before, given), flags)
   const warnings = [...stored.warnings, ...changed.warnings]
@@ -101,6 +103,16 @@ export function checkSettings(
   const refusals = new Set(results.flatMap((it) => it.refusals))
   if (refusals.size > 0) throw usageProblem(['Invalid configuration:', ...[...refusals].map((it) => `  ${it}`), 'Nothing was changed.'])
   return [...new Set(results.flatMap((it) => it.warnings))]
+}
+
+/** Only the digest selects a release, so a commit that edits the name alone would pass for an upgrade. */
+function checkReleaseName(pinned: Release | null, known: readonly (Release | null | undefined)[]): void {
+  if (pinned === null) return
+  const names = known.flatMap((it) => (it?.digest === pinned.digest ? it.name : []))
+  if (names.length > 0 && !names.includes(pinned.name) && /\d\.\d/.test(pinned.name))
+    throw usageProblem(
+      `cluster.json names ${pinned.name}, but has the digest of ${names[0]}. Set both with "odradek apply --save --archive FILE".`,
+    )
 }
 
 function withRelease(intent: Intent, release: Release | null): Intent {
