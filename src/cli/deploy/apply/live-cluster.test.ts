@@ -11,6 +11,7 @@ import { createTopic, produceRaw } from '../../../sim/cluster-requests.ts'
 import { ClusterWorld } from '../../../sim/cluster-world.ts'
 import { openContext } from '../../cluster/run.ts'
 import { readDescriptionIn } from '../cluster-directory.ts'
+import { readOfflinePartitions } from '../recover/node-login.ts'
 import { Journal } from './journal.ts'
 import { LiveCluster } from './live-cluster.ts'
 import { World } from './model-fixture.test.ts'
@@ -59,6 +60,24 @@ test('a node is not back while its address for clients fails, if that worked bef
   assert.equal(await problemAfterMove(port), null)
   assert.match((await problemAfterMove(1)) ?? '', /address for clients.*accepts no connections/)
   assert.equal(await problemAfterMove(2), null)
+})
+
+test('a partition without a leader is offline, and delays a restarted node, but not a replacement', async (t) => {
+  const { world, open, client } = await start()
+  const metadata = client.metadata.bind(client)
+  t.mock.method(client, 'metadata', async (...request: Parameters<typeof metadata>) => {
+    const response = await metadata(...request)
+    const partitions = response.topics.flatMap((it) => it.partitions).filter((it) => it.partitionIndex === 0)
+    for (const it of partitions) Object.assign(it, { leaderId: -1, isrNodes: [] })
+    return response
+  })
+  assert.deepEqual(await world.run(readOfflinePartitions(client)), ['t-0'])
+  const node = { id: 1, host: 'h1', roles: ['broker'] as const, rack: null, directoryId: '', isInitialVoter: false }
+  const problemIn = async (cluster: LiveCluster) => world.run((await world.run(cluster.observe())).syncProblem(node, 1))
+  const cluster = open()
+  assert.match((await problemIn(cluster)) ?? '', /t-0/)
+  Object.assign(cluster, { joins: new Map([[1, null]]) })
+  assert.equal(await problemIn(cluster), null)
 })
 
 test('a dead node or a silent cluster is an obstacle that --allow-downtime does not cover', async () => {

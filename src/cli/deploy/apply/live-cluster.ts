@@ -107,9 +107,11 @@ export class LiveCluster implements AppliedCluster {
   }
 
   private async syncProblem(state: HealthState, id: NodeId): Promise<string | null> {
-    // A partition that waits for another broker says nothing about this one.
+    // A partition that waits for another broker says nothing about this one. A new disk cannot give any partition its leader back.
     const down = state.brokers.filter((it) => it.id !== id && !isUp(it))
-    const partitions = state.partitions.filter((it) => it.leader !== NO_NODE || !down.some((other) => it.replicas.includes(other.id)))
+    const partitions = state.partitions.filter(
+      (it) => it.leader !== NO_NODE || !(this.joins.has(id) || down.some((other) => it.replicas.includes(other.id))),
+    )
     const problem = await findSyncProblem(this.client, { ...state, partitions }, id)
     return problem ?? (this.servedClients.has(id) ? clientListenerProblem(this.client, id) : null)
   }

@@ -4,7 +4,7 @@ import { describeQuorum } from '../../../admin/quorum.ts'
 import { readTlsStatus } from '../../../admin/tls-status.ts'
 import { describePartitions, nameOf } from '../../../admin/topics.ts'
 import { planPassword, setPasswords } from '../../../admin/users.ts'
-import { type Millis, NO_NODE } from '../../../base/units.ts'
+import type { Millis } from '../../../base/units.ts'
 import type { AdminClient } from '../../../network/client/admin-client.ts'
 import { AdminError, hasCode } from '../../../network/client/admin-error.ts'
 import { adminUser } from '../../../node/generated-security.ts'
@@ -42,8 +42,7 @@ export function clusterAccess(context: Context) {
   }
   return {
     readMembers: (nodes: Nodes) => asNode(nodes, readMembers),
-    readOfflinePartitions: (nodes: Nodes) =>
-      asNode(nodes, async (client) => (await describePartitions(client, {})).filter((it) => it.leader === NO_NODE).map(nameOf)),
+    readOfflinePartitions: (nodes: Nodes) => asNode(nodes, readOfflinePartitions),
     readLoadedTls: (nodes: Nodes) => asNode(nodes, readTlsStatus),
     async setPassword(nodes: Nodes, password: string): Promise<void> {
       const set = async (client: AdminClient) => setPasswords(client, (await planPassword(client, adminUser)).credentials, password)
@@ -63,6 +62,10 @@ export function clusterAccess(context: Context) {
       }
     },
   }
+}
+
+export async function readOfflinePartitions(client: AdminClient): Promise<string[]> {
+  return (await describePartitions(client, {})).filter((it) => it.leader === null).map(nameOf)
 }
 
 async function readMembers(client: AdminClient): Promise<Member[]> {
