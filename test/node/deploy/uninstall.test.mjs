@@ -34,7 +34,7 @@ async function setUp(t, hosts = ['h1', 'h2', 'h3']) {
   const installHost = (host, out = 'cluster') => install(path(out, host), { prefix: path(host), start: false }, mainPath, () => {})
   const create = async (out, names) => {
     const flags = { hosts: names, out: path(out), port: 9092, controllerPort: 9093, internalPort: 9094, httpPort: 9644 }
-    await init({ stdout: new PassThrough(), stderr: new PassThrough() }, { ...flags, dataDir: '/data', set: [] }, mainPath)
+    init({ stdout: new PassThrough(), stderr: new PassThrough() }, { ...flags, dataDir: '/data', set: [] }, mainPath)
     for (const host of names.filter((it) => it !== 'typo')) await installHost(host, out)
     return JSON.parse(fs.readFileSync(path(out, 'admin/cluster.json'), 'utf8'))
   }
@@ -151,7 +151,7 @@ describe('uninstall', { skip: process.platform !== 'linux' }, () => {
     fs.symlinkSync(path('h1/other/a-0'), path('h1/data/a-0'))
     fs.appendFileSync(
       path('h1/etc/odradek/server.properties'),
-      `log.dirs=${['data', 'other', 'second', 'unmounted'].map((it) => path('h1', it))}`,
+      `log.dirs=${['data', 'other', 'second', 'unmounted'].map((it) => path('h1', it)).join()}`,
     )
     const lock = fs.openSync(path('h1/data/.lock'), 'w')
     await assertKept(new RegExp(`Process ${process.pid} still uses`), { clusterId })
