@@ -117,6 +117,17 @@ for (const [resource, name, value] of [
   })
 }
 
+test('config describe names the dynamic synonym that overrides a property', async () => {
+  const notes = async () => (await cli.run('config describe --broker 1 log.retention.hours log.retention.ms log.roll.hours')).stderr
+  await cli.ok('config set --cluster log.retention.ms=2592000000')
+  assert.equal(
+    await until('the note appears', notes),
+    'log.retention.hours has no effect, because log.retention.ms=2592000000 overrides it.\n',
+  )
+  await cli.ok('config delete --cluster log.retention.ms')
+  await until('the note is gone', async () => (await notes()) === '')
+})
+
 test("config changes a broker's log level", async () => {
   await cli.ok('config set --broker-logger 1 root=WARN')
   assert.deepEqual(await valuesOf('--broker-logger 1 root'), { root: 'WARN' })

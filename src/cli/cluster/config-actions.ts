@@ -8,6 +8,7 @@ import {
   resourceLabel,
 } from '../../network/client/configs.ts'
 import { closestName } from '../../base/spelling.ts'
+import { brokerSynonyms } from '../../config/broker-configs.ts'
 import { groupConfigs } from '../../config/topic-configs.ts'
 import { changeLines, confirmSettings, deletionsOf, settingsOf } from './config-changes.ts'
 import { CommandError, type Context, usageError } from './context.ts'
@@ -42,6 +43,13 @@ export async function describe(context: Context, names: readonly string[], flags
       configs.map((it) => [it.name, it.isSensitive ? '(sensitive)' : it.value, it.source]),
     ),
   )
+  // As in Kafka, a broker reports the default of a key that a dynamic synonym overrides, even if its file sets that key.
+  for (const { name } of resource.type === 'broker' ? configs : []) {
+    const synonyms = brokerSynonyms(name).flatMap((key) => entries.filter((it) => it.name === key))
+    const winner = synonyms.find((it) => it.name === name || it.source.startsWith('DYNAMIC_'))
+    if (winner !== undefined && winner.name !== name)
+      context.note(`${name} has no effect, because ${winner.name}=${winner.value} overrides it.`)
+  }
 }
 
 export function set(context: Context, texts: readonly string[], flags: ChangeFlags): Promise<void> {
