@@ -52,12 +52,15 @@ export function releasedArchive(version) {
     mkdirSync(checkout)
     runOrThrow('git', ['archive', '-o', join(checkout, 'sources.tar'), releases[version]], { cwd: root })
     runOrThrow('tar', ['-xf', 'sources.tar'], { cwd: checkout })
-    // The type check takes most of the build's time, and does not change the program.
+    // Types take most of the build's time, and do not change the program. The bundler reads only the entry points' declarations.
     const settingsFile = join(checkout, 'tsconfig.json')
-    const { compilerOptions, include } = JSON.parse(readFileSync(settingsFile, 'utf8'))
+    const { compilerOptions } = JSON.parse(readFileSync(settingsFile, 'utf8'))
     writeFileSync(
       settingsFile,
-      JSON.stringify({ compilerOptions: { ...compilerOptions, noCheck: true }, include, exclude: ['**/*.test.ts'] }),
+      JSON.stringify({
+        compilerOptions: { ...compilerOptions, noCheck: true, noResolve: true },
+        include: ['src/**/index.ts', 'src/**/types.ts'],
+      }),
     )
     buildArchive(checkout, out)
     rmSync(checkout, { recursive: true })

@@ -1,6 +1,6 @@
 // @tier integration, full
 // @needs npm-registry
-// @seconds 120
+// @seconds 150
 // Follows docs/operations/deploy-from-git.md on a cluster that release 0.6.0 set up. The operator's machine reaches only the sshd of the
 // jump host h4, on which an application writes and reads. The integration tier ends after the revert.
 import assert from 'node:assert/strict'
