@@ -4,8 +4,11 @@
 // Follows docs/operations/deploy-from-git.md on a cluster that release 0.6.0 set up. The operator's machine reaches only the sshd of the
 // jump host h4, on which an application writes and reads. The integration tier ends after the revert.
 import assert from 'node:assert/strict'
+import { copyFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { test } from 'node:test'
 import { samplesOf } from '../../rig/doc-samples.mjs'
+import { root } from '../../rig/peers.mjs'
 import { until } from '../../rig/processes.mjs'
 import { releasedArchive, releases, withoutHistory } from '../../rig/released.mjs'
 import { runsAllVariants } from '../../rig/variants.mjs'
@@ -132,3 +135,48 @@ test('jobs apply a setting, an upgrade and a revert from git, through a jump hos
   for (const secret of ['PRIVATE KEY', 'a-secret-setting', ...secrets]) assert.ok(!history.includes(secret), `git has ${secret}`)
   await site.assertStoredOnce()
 })
+
+if (runsAllVariants)
+  test('ssh is also enough for a host of release 0.5.0', { skip, timeout: 600_000 }, async (t) => {
+    const { machines, stop } = await startMachines(1)
+    t.after(stop)
+    const { admin, h1 } = machines
+    const apply = 'odradek apply --yes --allow-downtime'
+    copyFileSync(releasedArchive('0.5.0'), join(admin.home, 'release.tar.gz'))
+    await admin.run(`
+    nft 'add table inet wall; add chain inet wall out { type filter hook output priority 0; }; add rule inet wall out oifname lan tcp dport != 22 reject'
+    odradek() { node '${root}/dist/app/main.js' "$@"; }
+    odradek init --hosts h1 --archive release.tar.gz
+    ${apply}`)
+
+    await t.test('commands log in as the node, or with a client file', async () => {
+      const asAdmin = '--command-config cluster/admin/client.properties'
+      assert.match(await admin.run(`odradek health ${asAdmin} 2>&1 || true`), /Cannot reach/)
+      assert.match(await admin.run('odradek health --ssh h1'), /is healthy/)
+      await admin.run(`
+      export ODRADEK_SSH=h1
+      odradek topic create orders --partitions 1
+      echo first | odradek produce orders
+      echo a-long-password | odradek user create billing --client-file billing.properties ${asAdmin}`)
+      const consume = 'odradek consume orders --from start --max-records 1'
+      assert.match(await admin.run(`${consume} ${asAdmin}`), /first/)
+      assert.match(await admin.run(`${consume} --command-config billing.properties 2>&1 || true`), /authoriz/i)
+    })
+
+    await t.test('recover replaces the CA and the password', async () => {
+      const recover = 'odradek recover --from h1 --clients-ready --yes 2>&1'
+      assert.match(await admin.run(`rm -r cluster; ${recover}`), /has a new password[^]*Recovered/)
+      assert.doesNotMatch(await admin.run(recover), /has a new password/)
+    })
+
+    await t.test('a roll and a renewal need no password', async () => {
+      await admin.run(`
+      rm cluster/admin/client.properties cluster/admin/password
+      ${apply} --set num.partitions=4
+      odradek tls renew
+      ${apply}
+      odradek tls status --wait 60s`)
+      assert.match(await h1.run('cat /etc/odradek/server.properties'), /^num.partitions=4$/m)
+      assert.equal(h1.log().match(/Started, invocation/g).length, 2)
+    })
+  })
