@@ -274,10 +274,11 @@ test('a changed file is written through its symbolic link', { skip: process.plat
   assert.match(read('vault'), /hunter2/)
 })
 
-test('an unconverted directory without its folders is refused', (t) => {
+test('an unconverted directory without its folders applies with a warning, but is not converted offline', (t) => {
   const { directory, plan } = open(t)
   for (const host of ['h1', 'h2', 'h3']) rmSync(join(directory, host), { recursive: true })
   assert.throws(() => plan(), /lacks the hosts' folders/)
+  assert.match(readIntent(directory, { secrets: {}, folderEdits: {} }).warnings.join(), /lacks the hosts' folders/)
 })
 
 test('CRLF is no difference, and the folders share the archive', (t) => {

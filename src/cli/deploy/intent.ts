@@ -90,12 +90,14 @@ export function readIntent(directory: string, kept: LocalParts | null, flags: Se
   const path = descriptionPathOf(directory)
   const description = readDescriptionIn(directory, kept?.secrets)
   const { nodes, settings, release = null } = description
-  if (description.version < 3 && nodes.every((it) => readFolderConfig(directory, it) === null))
-    throw usageProblem(
-      `${directory} lacks the hosts' folders, which have their settings. Run "odradek apply --save" in the complete directory, or "odradek recover --from HOST".`,
-    )
   const exposed = description.version < 3 ? [] : allSettings(readDescription(path)).filter((it) => isPlainSecret(...it))
   const warnings = exposed.map(([name]) => `${path} has the secret ${name}. Before you commit it, run "odradek apply --save".`)
+  if (description.version < 3 && nodes.every((it) => readFolderConfig(directory, it) === null)) {
+    const problem = `${directory} lacks the hosts' folders, which may have had settings. Use the complete directory, or run "odradek recover --from HOST".`
+    // Only a plan shows the settings that the hosts would lose.
+    if (kept === null) throw usageProblem(problem)
+    warnings.push(problem)
+  }
   const decided = requestedValues(flags)
   const folderEdits = byHost(nodes, (it) => editsOf(directory, description, it, { kept, decided, warnings }))
   const intent = { release, settings, hosts: byHost(nodes, (it) => ({ ...it.settings, ...folderEdits[it.host] })) }
