@@ -6,12 +6,12 @@ import type { NodeId } from '../../base/units.ts'
 import { withAdaptedDefaults } from '../../config/adapted-defaults.ts'
 import { directoryKeys, isSensitive } from '../../config/config-key.ts'
 import { dataSettingKeys } from '../../config/data-settings.ts'
-import { brokerKey, brokerText, noLayer, topicText } from '../../config/layers.ts'
+import { brokerKey } from '../../config/layers.ts'
 import { printable } from '../../config/look-alikes.ts'
 import { memoryLimitKey, withMemoryDefaults } from '../../config/memory-plan.ts'
 import type { ConfigLayer } from '../../config/primitives.ts'
 import { ServerValues } from '../../config/server-values.ts'
-import { topicSynonyms } from '../../config/topic-configs.ts'
+import { clusterWideSettings } from '../../config/cluster-wide.ts'
 import type { NodeDescription } from './description.ts'
 import { controllerListKey } from './host-folder.ts'
 import type { SettingValues } from './merge-settings.ts'
@@ -114,13 +114,9 @@ function valueOn({ id, folder, running }: NodeSettings, name: string): Decision 
 
 /** `apply` changes a cluster-wide setting in the metadata log and in the files, so a broker's static value is outdated until it restarts. */
 export function withAppliedValues(running: RunningSettings, folder: ConfigLayer, dynamic: ConfigLayer): RunningSettings {
-  const applied = [...dynamic.keys()].flatMap((name) => {
-    const [topicKey, synonyms = [{ name }]] = [...topicSynonyms].find(([, all]) => all.some((it) => it.name === name)) ?? []
-    const effectIn = (layer: ConfigLayer) =>
-      (topicKey === undefined ? brokerText(layer, name) : topicText(noLayer, layer, topicKey))?.replace(/^-\d+$/, '-1')
-    const isKnown = synonyms.every((it) => folder.get(it.name)?.includes('${') !== true)
-    return isKnown && effectIn(folder) === effectIn(dynamic) ? synonyms.map((it) => it.name) : []
-  })
+  const applied = clusterWideSettings.flatMap(({ name, keys, valueIn }) =>
+    dynamic.has(name) && valueIn(folder) === valueIn(dynamic) ? keys : [],
+  )
   return new Map([...[...running].filter(([name]) => !applied.includes(name)), ...[...folder].filter(([name]) => applied.includes(name))])
 }
 
