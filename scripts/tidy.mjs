@@ -246,7 +246,7 @@ for (const file of [...sources, ...walk(join(root, 'console'), (name) => /\.tsx?
 // Unused files. Entry points are started by name, so nothing imports them.
 const ENTRIES = new Set([
   'api/index.ts',
-  'cli/deploy/apply/remote/host-program.ts',
+  'cli/deploy/hosts/remote/host-program.ts',
   'cli/embedded-node.ts',
   'client/node/index.ts',
   'kafkajs/index.ts',

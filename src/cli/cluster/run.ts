@@ -33,7 +33,7 @@ export async function runCommand(
   try {
     const context = await openContext(terminal, flags, abort.signal, warn)
     const { ssh } = flags
-    const running = ssh ? import('../deploy/relay.ts').then((it) => it.throughSsh(context, ssh.split(','), work)) : work(context)
+    const running = ssh ? import('../deploy/hosts/relay.ts').then((it) => it.throughSsh(context, ssh.split(','), work)) : work(context)
     status = (await running.finally(() => context.close())) ?? exitCodes.ok
     await new Promise((resolve) => terminal.stdout.write('', resolve))
   } catch (error) {

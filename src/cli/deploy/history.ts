@@ -1,5 +1,5 @@
 // Describes a change of the intent by the values that it replaces, and undoes it. Pure.
-import type { Release } from './apply/host.ts'
+import type { Release } from './hosts/host.ts'
 import type { ClusterDescription } from './description.ts'
 import { controllerListKey, generatedProperties } from './host-folder.ts'
 import { configOf, type Intent, type Values, withFlags } from './intent.ts'

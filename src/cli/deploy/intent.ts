@@ -8,7 +8,7 @@ import { withoutUnit } from '../../config/value-units.ts'
 import { usageProblem } from '../../node/exit-codes.ts'
 import { readProperties } from '../../node/properties-file.ts'
 import { type PlacedProblem, readServerConfig } from '../../node/server-properties.ts'
-import type { HostFiles, Release } from './apply/host.ts'
+import type { HostFiles, Release } from './hosts/host.ts'
 import {
   descriptionPathOf,
   hasHostFolder,

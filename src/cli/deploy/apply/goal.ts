@@ -14,9 +14,9 @@ import { appliedName } from '../installed-settings.ts'
 import { configOf, type Intent, readIntent, requestedValues, settingProblems, type StoredIntent, withFlags } from '../intent.ts'
 import { ownArchive } from '../program-files.ts'
 import type { ApplyFlags } from './flags.ts'
-import { type Archive, HostError, type Release, type Session } from './host.ts'
+import { type Archive, HostError, type Release, type Session } from '../hosts/host.ts'
 import type { Journal, JournalState } from './journal.ts'
-import { archiveOf } from './packed-release.ts'
+import { archiveOf } from '../hosts/packed-release.ts'
 import { holds, isNewer } from './plan.ts'
 
 export interface Goal {

@@ -7,7 +7,7 @@ import { CommandError } from '../../cluster/context.ts'
 import { adminFolderName, type ClusterDescription, readJson } from '../description.ts'
 import { parseJson } from '../json-file.ts'
 import { unlessDamaged } from '../revisions.ts'
-import { HostError, type Session } from './host.ts'
+import { HostError, type Session } from '../hosts/host.ts'
 
 export const changesMax = 20
 

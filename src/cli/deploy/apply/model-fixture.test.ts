@@ -19,7 +19,7 @@ import { init } from '../init.ts'
 import { type SettingChange, settingsOf, withSettings } from '../merge-settings.ts'
 import { applyWith } from './apply.ts'
 import type { ApplyFlags } from './flags.ts'
-import { type Archive, type Host, HostError, type HostFiles, type Release, type ServiceState, type StartCommand } from './host.ts'
+import { type Archive, type Host, HostError, type HostFiles, type Release, type ServiceState, type StartCommand } from '../hosts/host.ts'
 import type { Journal } from './journal.ts'
 import type { AppliedCluster } from './live-cluster.ts'
 

@@ -5,8 +5,8 @@ import { type Manifest, type NodeDescription, parseManifest } from '../descripti
 import { configName, controllerListKey, manifestName } from '../host-folder.ts'
 import { appliedName } from '../installed-settings.ts'
 import { diffSettings, mergeSettings, type SettingChange, settingsOf, valuesAfter, withSettings } from '../merge-settings.ts'
-import { withoutKey } from '../without-key.ts'
-import type { HostFiles, HostState, Release } from './host.ts'
+import { withoutKey } from '../hosts/without-key.ts'
+import type { HostFiles, HostState, Release } from '../hosts/host.ts'
 
 export interface Target {
   readonly node: NodeDescription

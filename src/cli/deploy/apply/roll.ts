@@ -22,7 +22,7 @@ import type { Millis, NodeId } from '../../../base/units.ts'
 import type { NodeDescription } from '../description.ts'
 import { configName } from '../host-folder.ts'
 import { settingsOf, valuesAfter, withSettings } from '../merge-settings.ts'
-import { type Host, HostError, type ServiceState } from './host.ts'
+import { type Host, HostError, type ServiceState } from '../hosts/host.ts'
 import type { Journal } from './journal.ts'
 import { type HostPlan, keysKeptInRevert } from './plan.ts'
 

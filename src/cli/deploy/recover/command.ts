@@ -32,7 +32,7 @@ export function addRecoverCommand(program: Command): void {
     .addOption(outputOption())
     .action((flags: RecoverFlags & Pick<ApplyFlags, 'sshUser' | 'sshOption'>) =>
       runOn(processTerminal)(command, async (context) => {
-        const [{ recover }, { sshConnector }] = await Promise.all([import('./recover.ts'), import('../apply/ssh-host.ts')])
+        const [{ recover }, { sshConnector }] = await Promise.all([import('./recover.ts'), import('../hosts/ssh-host.ts')])
         await recover(context, flags, sshConnector({ user: flags.sshUser, options: flags.sshOption, signal: context.signal }))
       }),
     )

@@ -2,7 +2,7 @@
 import type { X509Certificate } from 'node:crypto'
 import { parseAddresses } from '../../../base/address.ts'
 import { readPem } from '../../../node/tls/pem.ts'
-import type { Host, HostState } from '../apply/host.ts'
+import type { Host, HostState } from '../hosts/host.ts'
 import { type Manifest, type NodeDescription, parseHost, parseManifest, rackPattern } from '../description.ts'
 import { configDirectory, configName, manifestName, type tlsFileNames } from '../host-folder.ts'
 import { settingsOf } from '../merge-settings.ts'

@@ -10,7 +10,7 @@ import { AdminError, hasCode } from '../../../network/client/admin-error.ts'
 import { adminUser } from '../../../node/generated-security.ts'
 import { CommandError, type Context } from '../../cluster/context.ts'
 import type { NodeDescription } from '../description.ts'
-import { clientConnection, nodeConnection } from '../relay.ts'
+import { clientConnection, nodeConnection } from '../hosts/relay.ts'
 import type { InstalledNode } from './installed-node.ts'
 
 /** A registered broker or a voter. Only a voter's directory id is known. */

@@ -2,7 +2,7 @@
 import { existsSync, readdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { SystemEntropy } from '../../../node/system/entropy.ts'
-import type { Host, HostFiles, Release } from '../apply/host.ts'
+import type { Host, HostFiles, Release } from '../hosts/host.ts'
 import { writeFolder } from '../cluster-directory.ts'
 import {
   type ClusterDescription,

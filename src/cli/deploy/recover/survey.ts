@@ -1,7 +1,7 @@
 // Finds the hosts of a cluster, and reads their files. Changes nothing.
 import { parseAddresses } from '../../../base/address.ts'
 import { CommandError } from '../../cluster/context.ts'
-import { type Connect, HostError } from '../apply/host.ts'
+import { type Connect, HostError } from '../hosts/host.ts'
 import { type ClusterDescription, parseHost } from '../description.ts'
 import { controllerListKey } from '../host-folder.ts'
 import { settingsOf } from '../merge-settings.ts'

@@ -1,4 +1,4 @@
-// One host of a cluster, as "odradek apply" and "odradek recover" see it. Each step is durable and can be repeated.
+// One host of a cluster, as the commands apply, recover and uninstall see it. Each step is durable and can be repeated.
 //
 // A change that needs a restart has these steps: stage, check, switchTo, restart, and then confirm or revert.
 import type { Duplex } from 'node:stream'

@@ -1,16 +1,16 @@
 // The network of an admin client whose connections start on the hosts.
 import type { Duplex } from 'node:stream'
 import { connect } from 'node:tls'
-import { addressOf } from '../../base/address.ts'
-import { isBuffer } from '../../base/file-range.ts'
-import { type Connection, type DialOptions, NetworkError, type OutgoingNetwork, tlsFailedCode } from '../../base/ports.ts'
-import type { HostPort } from '../../config/listeners.ts'
-import { SystemClock } from '../../node/system/clock.ts'
-import { networkError } from '../../node/system/outgoing-network.ts'
-import { dialFailureOf, handshakeFailure } from '../../node/tls/handshake-failures.ts'
-import { SystemTlsStores } from '../../node/tls/tls-stores.ts'
-import type { Relay } from './apply/host.ts'
-import { serverNameOf } from './apply/session-protocol.ts'
+import { addressOf } from '../../../base/address.ts'
+import { isBuffer } from '../../../base/file-range.ts'
+import { type Connection, type DialOptions, NetworkError, type OutgoingNetwork, tlsFailedCode } from '../../../base/ports.ts'
+import type { HostPort } from '../../../config/listeners.ts'
+import { SystemClock } from '../../../node/system/clock.ts'
+import { networkError } from '../../../node/system/outgoing-network.ts'
+import { dialFailureOf, handshakeFailure } from '../../../node/tls/handshake-failures.ts'
+import { SystemTlsStores } from '../../../node/tls/tls-stores.ts'
+import type { Relay } from './host.ts'
+import { serverNameOf } from './session-protocol.ts'
 
 /** For parallel handshakes, which the caller cannot abort. */
 const sharedHandshakeMsMax = 15_000

@@ -9,7 +9,7 @@ import { type Folder, installScriptName, type Owner, replaceFile, syncDirectory,
 import { diffSettings, settingsOf, valuesAfter, withSettings } from '../../merge-settings.ts'
 import { unitTemplate } from '../../program-files.ts'
 import { hasSystemd, runTool, serviceOf, startUnit, unitFile, unitText, upgradedUnit, withDirectories } from '../../service.ts'
-import { omittedKeyLabel, withoutKey } from '../../without-key.ts'
+import { omittedKeyLabel, withoutKey } from '../without-key.ts'
 import { erase, type Identity, type Inventory, inventory } from '../../uninstall/removal.ts'
 import { programPath } from '../archive.ts'
 import type { Archive, Change, CommandResult, Host, HostFiles, HostState, Release, ServiceState, Snapshot } from '../host.ts'
