@@ -28,7 +28,7 @@ async function setUp(t, hosts = ['h1', 'h2', 'h3']) {
   }
   const files = (name) =>
     fs
-      .readdirSync(path(name), { recursive: true })
+      .readdirSync(path(name), { recursive: true, encoding: 'utf8' })
       .filter((it) => !fs.lstatSync(path(name, it)).isDirectory())
       .sort()
   const installHost = (host, out = 'cluster') => install(path(out, host), { prefix: path(host), start: false }, mainPath, () => {})
