@@ -21,7 +21,7 @@ import { writeClientAddress } from '../deploy/client-address.ts'
 import { readCluster, readDescriptionIn, writeCluster, writeHostFolder } from '../deploy/cluster-directory.ts'
 import { adminFolderName, type ClusterDescription, folderNameOf, type NodeDescription } from '../deploy/description.ts'
 import { replaceFile } from '../deploy/files.ts'
-import type { ClusterTls } from '../deploy/host-folder.ts'
+import { type ClusterTls, generatedName } from '../deploy/host-folder.ts'
 import { oldCopyEvidence } from '../deploy/installed-certificates.ts'
 import { hasJoined, type LiveCluster } from '../deploy/join-plan.ts'
 import { withFormerAddresses, withNames } from '../deploy/names.ts'
@@ -266,6 +266,7 @@ function writeFolders(
   writeCluster(cluster, { description, tls })
   for (const { id, host } of absent) context.note(`Skipped ${host}, because node ${id} is not in the cluster.`)
   const nodes = description.nodes.filter((node) => !absent.some((it) => it.directoryId === node.directoryId))
-  // A new server.properties would withdraw the edits that the hosts keep.
-  return nodes.map((node) => writeHostFolder(cluster, { description, tls }, node, description.version < 3 ? new Map() : null))
+  // In a checkout, a new server.properties would withdraw the edits that the hosts keep.
+  const hadConfig = ({ host }: NodeDescription) => description.version < 3 || existsSync(join(cluster, folderNameOf(host), generatedName))
+  return nodes.map((node) => writeHostFolder(cluster, { description, tls }, node, hadConfig(node) ? new Map() : null))
 }
