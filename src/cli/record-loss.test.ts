@@ -15,6 +15,8 @@ const destructiveCommands = list(`apply, dev, topic alter, topic delete, topic d
   queue discard, queue delete`)
 /** They set aside the records that they take out of service, and report them in their own plans. */
 const recoveryCommands = list('quorum recover, metadata recover, mirror failover, mirror promote, tiering take-over')
+/** They work without a cluster that could count records, so they name the topics and sizes on the disks. */
+const erasingCommands = ['uninstall']
 const otherCommands =
   list(`server, produce, consume, health, doctor, restore, completion, complete, topic create, topic list, topic describe,
   schema list, schema show, schema sample, schema register, schema check, schema delete, schema compatibility, schema mode, schema import,
@@ -53,9 +55,9 @@ function hasLoss(schema: unknown): boolean {
 
 test('every command is classified, and a destructive one takes --yes', () => {
   const commands = new Map(leavesOf(createProgram('')))
-  const listed = [...destructiveCommands, ...recoveryCommands, ...otherCommands]
+  const listed = [...destructiveCommands, ...recoveryCommands, ...erasingCommands, ...otherCommands]
   assert.deepEqual([...commands.keys()].sort(), listed.sort(), 'List a new command here. If it destroys records, it must call confirmLoss.')
-  for (const name of [...destructiveCommands, ...recoveryCommands])
+  for (const name of [...destructiveCommands, ...recoveryCommands, ...erasingCommands])
     assert.ok(
       commands.get(name)?.options.some((it) => it.long === '--yes'),
       name,
