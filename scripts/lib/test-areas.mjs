@@ -106,7 +106,12 @@ export const areas = {
   'src/broker/transactions/': transactions,
   'src/cli/cluster/': [runbooks],
   'src/cli/deploy/': [productionPage],
-  'src/cli/deploy/apply/': [productionPage, 'test/system/examples/production-upgrade', 'test/system/examples/git-page'],
+  'src/cli/deploy/apply/': [
+    'test/node/deploy/ssh-host',
+    productionPage,
+    'test/system/examples/production-upgrade',
+    'test/system/examples/git-page',
+  ],
   'src/cli/deploy/hosts/': ['test/node/deploy/ssh-host', productionPage, 'test/system/examples/git-page'],
   'src/cli/dev/': ['test/cli/dev-', 'test/system/examples/first-minutes'],
   'src/cli/kafka-tools/': ['test/node/deploy/scripts'],
