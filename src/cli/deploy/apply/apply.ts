@@ -1,6 +1,5 @@
 // `odradek apply` (decision 0176): inspect, plan, check, ask, and then execute.
 import { isHarmless, type RecordLoss } from '../../../admin/loss/record-loss.ts'
-import { grouped } from '../../../base/grouped.ts'
 import { clusterWideSettings } from '../../../config/cluster-wide.ts'
 import { exitCodes } from '../../../node/exit-codes.ts'
 import { confirmLoss } from '../../cluster/confirm-loss.ts'
@@ -172,7 +171,8 @@ async function confirmLosses({ context, flags, journal, cluster }: Run, plan: Su
   const changesOf = ({ edits, settings, liveKeys }: SurveyedStep) =>
     [...edits.filter(({ name }) => !settings.some((it) => it.name === name)), ...settings].filter((it) => !liveKeys.includes(it.name))
   const selected = brokers.filter((it) => plan.steps.includes(it))
-  for (const [first, ...others] of grouped(selected, (it) => JSON.stringify(changesOf(it))).values())
-    if (first !== undefined)
-      await confirm(changesOf(first), (it) => cluster.countLoss(others.length === 0 ? first.node.id : null, it, 'staticConfig'))
+  // A count for all brokers would include one that keeps another value.
+  const isShared = selected.length === brokers.length && new Set(selected.map((it) => JSON.stringify(changesOf(it)))).size === 1
+  for (const step of isShared ? selected.slice(0, 1) : selected)
+    await confirm(changesOf(step), (it) => cluster.countLoss(isShared ? null : step.node.id, it, 'staticConfig'))
 }

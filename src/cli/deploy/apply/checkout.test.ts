@@ -148,6 +148,14 @@ test('a host that is away gets a cluster-wide setting, and prevents a static one
   }
 })
 
+test('a host that keeps its own longer retention loses no records when the others change', async () => {
+  const world = await installed()
+  await job(world, { cluster: world.commit({ [hours]: '720' }, 2) })
+  await job(world, { cluster: world.commit({ [hours]: '200' }) })
+  assert.deepEqual(retentions(world), [200, 720, 200])
+  await isRefused(world, { cluster: world.commit({ [hours]: '100' }) }, /--allow-loss/)
+})
+
 test('a commit that deletes records needs more than --yes', async () => {
   const world = await installed()
   await job(world, { cluster: world.commit({ [hours]: '720' }) })
