@@ -26,6 +26,11 @@ export function usageError(message: string): CommandError {
   return new CommandError(message, exitCodes.usage)
 }
 
+/** For a command that continues where it stopped. */
+export function interruptedError(): CommandError {
+  return new CommandError('Interrupted. Run the command again to continue.', exitCodes.interrupted)
+}
+
 export type Connection = Pick<AdminClientOptions, 'bootstrap' | 'security'> & { readonly network?: OutgoingNetwork }
 
 /** Without a terminal, progress takes one line per interval. */

@@ -5,7 +5,7 @@ import { unlessMissing } from '../../client/registry/registry-error.ts'
 import { clusterTransport } from '../../client/registry/transports.ts'
 import { escapedJson } from '../../base/json.ts'
 import { exitCodes } from '../../node/exit-codes.ts'
-import { CommandError, type Context, usageError } from './context.ts'
+import { CommandError, type Context, interruptedError, usageError } from './context.ts'
 import { counted, table } from './output.ts'
 import { explained, openRegistry, parseSubject, type RegistryFlags } from './schema-source.ts'
 
@@ -136,7 +136,7 @@ export async function importFrom(context: Context, { from, dryRun }: ImportFlags
   // An interrupt takes effect between two versions, so that no subject stays in the mode IMPORT.
   const target = new RegistryClient(context.client.ports.clock, clusterTransport(context.newClient()))
   const onProgress = (text: string): void => {
-    if (context.signal.aborted) throw new CommandError('Interrupted. Run the command again to continue.', exitCodes.interrupted)
+    if (context.signal.aborted) throw interruptedError()
     context.progress(text)
   }
   const result = await explained('import the schemas', () => importSchemas(source, target, { dryRun, onProgress }), { absent: '' })

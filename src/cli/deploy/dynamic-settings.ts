@@ -29,9 +29,9 @@ export interface DynamicPlan {
   readonly coveredKeys: string[]
   /** `before` is the intended value. In a conflict, the intent changes the setting too. */
   readonly edits: (SettingChange & Pick<ClusterWideSetting, 'keys'> & { readonly isConflict: boolean })[]
-  /** These keep their dynamic value for now, because the cluster is down, or because `--host` leaves a host out. */
+  /** These keep their dynamic value until the cluster responds, or until a run includes the hosts that `--host` leaves out. */
   readonly postponed: string[]
-  /** Also has the values that agree with the intent or are discarded, whoever wrote them. */
+  /** Also has an operator's values that equal the intended ones, or that this run discards. */
   readonly written: Record<string, readonly string[]>
   /** The edits that this run keeps or overwrites, as settings of a file. A rollback returns to them, because they were in effect. */
   readonly replaced: Map<string, string | null>
@@ -66,7 +66,8 @@ export function planDynamicSettings(
     }
     const stored = live.values.has(name) ? valueIn(live.values) : null
     const applied = hosts.flatMap((it) => (it.installed === null ? [] : [it.installed.applied]))
-    const isChanged = lacking('applied').length > 0
+    const unwritten = lacking('applied')
+    const isChanged = unwritten.length > 0
     const isNamed = [...applied, ...hosts.map((it) => it.intended)].some((layer) => keys.some((it) => layer.has(it)))
     // With eligible leader replicas, the controller copies min.insync.replicas from its file.
     const isOwn = stored !== null && (own.includes(stored) || (isChanged && applied.some((it) => valueIn(it) === stored)))
@@ -81,8 +82,8 @@ export function planDynamicSettings(
       for (const it of keys) plan.replaced.set(it, it === name ? stored : null)
     if (stored !== null && isNamed && !own.includes(stored)) plan.written[name] = [...own, stored]
     const isMissed = hosts.some((host) => host.isSelected && keys.some((it) => host.missedKeys.includes(it)))
-    const isTrial = lacking('applied').some((it) => !it.isSelected)
-    const [outdated] = [...lacking('running'), ...lacking('applied')].flatMap((it) => it.installed ?? [])
+    const isTrial = unwritten.some((it) => !it.isSelected)
+    const [outdated] = [...lacking('running'), ...unwritten].flatMap((it) => it.installed ?? [])
     if (wanted === null) {
       if (stored !== null) plan.deletions.push(name)
     } else if (stored !== null || ((outdated !== undefined || isMissed) && !isTrial && live.changeableKeys.has(name))) {

@@ -3,7 +3,7 @@ import { isHarmless, type RecordLoss } from '../../../admin/loss/record-loss.ts'
 import { clusterWideSettings } from '../../../config/cluster-wide.ts'
 import { exitCodes } from '../../../node/exit-codes.ts'
 import { confirmLoss } from '../../cluster/confirm-loss.ts'
-import { CommandError, type Context, usageError } from '../../cluster/context.ts'
+import { CommandError, type Context, interruptedError, usageError } from '../../cluster/context.ts'
 import { counted } from '../../cluster/output.ts'
 import { readDescriptionIn } from '../cluster-directory.ts'
 import { type NodeDescription, parseHost } from '../description.ts'
@@ -39,7 +39,7 @@ export async function apply(context: Context, flags: ApplyFlags): Promise<void> 
     await applyWith({ context, connect, openCluster }, flags)
   } catch (error) {
     // An interrupted step fails with an error that would hide the cause.
-    throw signal.aborted ? new CommandError('Interrupted. Run the command again to continue.', exitCodes.interrupted) : error
+    throw signal.aborted ? interruptedError() : error
   }
 }
 

@@ -5,11 +5,10 @@
 import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { basename, join, resolve } from 'node:path'
 import type { Millis } from '../../../base/units.ts'
-import { exitCodes } from '../../../node/exit-codes.ts'
 import { adminUser, generatePassword } from '../../../node/generated-security.ts'
 import { summaryOf } from '../../../node/tls/certificate-summary.ts'
 import { leadsTo } from '../../../node/tls/certificates.ts'
-import { CommandError, type Context, usageError } from '../../cluster/context.ts'
+import { CommandError, type Context, interruptedError, usageError } from '../../cluster/context.ts'
 import { type DeploymentFlags, deploymentLine, withClusterLock } from '../../cluster/deployment.ts'
 import { waitFor } from '../../cluster/wait.ts'
 import type { Connect, Host, HostFiles } from '../hosts/host.ts'
@@ -70,7 +69,7 @@ export async function recover(context: Context, flags: RecoverFlags, connect: Co
     recovery.report(await recovery.changeCa())
   } catch (error) {
     if (!context.signal.aborted) throw error
-    throw new CommandError('Interrupted. Run the command again to continue.', exitCodes.interrupted)
+    throw interruptedError()
   } finally {
     await Promise.allSettled([...sessions.values()].map(async (it) => (await it).close()))
   }

@@ -6,8 +6,7 @@ import { nameOf } from '../../../admin/topics.ts'
 import { parseAddresses } from '../../../base/address.ts'
 import { grouped } from '../../../base/grouped.ts'
 import { messageOf } from '../../../base/log-text.ts'
-import { exitCodes } from '../../../node/exit-codes.ts'
-import { CommandError, type Context } from '../../cluster/context.ts'
+import { CommandError, type Context, interruptedError } from '../../cluster/context.ts'
 import { counted, formatBytes } from '../../cluster/output.ts'
 import { type Connect, type Host, HostError } from '../hosts/host.ts'
 import { sshConnector } from '../hosts/ssh-host.ts'
@@ -55,7 +54,7 @@ export async function uninstall(
   try {
     await run(context, flags, () => plan(flags, visit, access))
   } catch (error) {
-    throw context.signal.aborted ? new CommandError('Interrupted. Run the command again to continue.', exitCodes.interrupted) : error
+    throw context.signal.aborted ? interruptedError() : error
   } finally {
     await Promise.allSettled([...sessions.values()].map(async (it) => (await it).close()))
   }
