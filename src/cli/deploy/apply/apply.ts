@@ -12,7 +12,7 @@ import { type SettingChange, settingsOf } from '../merge-settings.ts'
 import { relayedContext } from '../hosts/relay.ts'
 import { checkPlan, undoneChanges } from './checks.ts'
 import type { ApplyFlags } from './flags.ts'
-import { planData, planLines, printHistory } from './display.ts'
+import { emptyPlan, printHistory, printPlan } from './display.ts'
 import { checkHosts, execute, refuse, type Run, writeDefaults, writeDirectory } from './execute.ts'
 import { checkSettings, type Goal, readGoal } from './goal.ts'
 import { type Connect, type Host, HostError, type Session } from '../hosts/host.ts'
@@ -61,7 +61,12 @@ export async function applyWith({ context, connect, openCluster }: ApplyDeps, gi
     for (const { message } of missed) context.note(message)
     const journal = new Journal(flags.cluster, description, sessions, (it) => context.note(it))
     if (flags.history === true && journal.hasMajority) return printHistory(context, journal.state)
-    if (flags.history === true || sessions.length === 0) throw unreachableError(unreachable)
+    if (flags.history === true) throw unreachableError(unreachable)
+    // Without a host, a checkout cannot resolve its secrets, and that error would hide the cause.
+    if (sessions.length === 0) {
+      printPlan(context, emptyPlan, { refusals: [], warnings: [] }, unreachable)
+      throw unreachableError(unreachable)
+    }
     const goal = await readGoal(flags, journal, sessions)
     const run = { context, flags, journal, cluster: openCluster(journal, sessions, goal) }
     const plan = await survey(flags, goal, journal.state, sessions, run.cluster)
@@ -116,7 +121,7 @@ async function runPlan(run: Run, plan: Survey, unreachable: readonly string[]): 
   const { context, flags, journal, cluster } = run
   const { writes, deletions } = plan.dynamic
   const findings = await checkPlan(flags, plan, journal.state, cluster)
-  context.print(planData(plan, findings, unreachable), () => planLines(plan, findings, unreachable))
+  printPlan(context, plan, findings, unreachable)
   refuse(context, findings.refusals)
   await confirmLosses(run, plan, 'Nothing was changed.')
   const count = plan.steps.filter((it) => it.action !== 'none').length + plan.retired.length

@@ -18,15 +18,23 @@ const actionTexts: Readonly<Record<Action, string>> = {
   none: 'up to date',
 }
 
+type Plan = Pick<Survey, 'steps' | 'retired'> & { readonly dynamic: Pick<Survey['dynamic'], 'writes' | 'deletions' | 'edits'> }
+
+export const emptyPlan: Plan = { steps: [], retired: [], dynamic: { writes: [], deletions: [], edits: [] } }
+
 const text = ({ name, before, after }: SettingChange): string => `${name}: ${before ?? '(not set)'} -> ${after ?? '(not set)'}`
 
-export function planData({ steps, retired, dynamic }: Survey, findings: Findings, unreachable: readonly string[]): unknown {
+export function printPlan(context: Context, plan: Plan, findings: Findings, unreachable: readonly string[]): void {
+  context.print(planData(plan, findings, unreachable), () => planLines(plan, findings, unreachable))
+}
+
+function planData({ steps, retired, dynamic }: Plan, findings: Findings, unreachable: readonly string[]): unknown {
   const edits = dynamic.edits.map(({ name, before, after }) => ({ name, before, after }))
   const cluster = { settings: dynamic.writes, deleted: dynamic.deletions, edits }
   return { cluster, hosts: steps.map(hostData), removed: retired.map((it) => it.name), unreachable, ...findings }
 }
 
-export function planLines({ steps, retired, dynamic }: Survey, { warnings }: Findings, unreachable: readonly string[]): string[] {
+function planLines({ steps, retired, dynamic }: Plan, { warnings }: Findings, unreachable: readonly string[]): string[] {
   const shared = [
     ...dynamic.writes.map((it) => `  ${text(it)}`),
     ...dynamic.deletions.map((it) => `  ${it}: deleted after the restarts, because the hosts have different values`),

@@ -69,3 +69,10 @@ test('a rollback after two unfinished changes undoes only the second', async () 
   assert.equal(await world.apply({ rollback: true }), 'ok')
   for (const it of world.machines) assert.equal(it.running('num.partitions'), '2')
 })
+
+test('the plan is printed even if no host responds', async () => {
+  const world = new World(1)
+  world.node(1).isReachable = false
+  assert.equal(await world.apply(), 'failed')
+  assert.match(world.output, /^h1: not reached\nCould not reach h1/m)
+})
