@@ -11,6 +11,7 @@ export const logEvents = {
     'node-stopping': 'A controlled shutdown has begun.',
     'broker-spawned': 'With several brokers, the supervisor has started the process of one. The line gives its pid.',
     'broker-exited': 'The process of one of several brokers has ended. Its own last lines give the reason.',
+    'broker-stop-overdue': 'A broker of `--brokers per-directory` still runs 30 s after the node began to stop. Its disk may hang.',
     'brokers-started': 'All brokers of `odradek server --brokers N` are serving.',
     'brokers-stopped': 'All brokers of `odradek server --brokers N` have exited. The line gives the exit status.',
     'shutdown-progress': 'A long shutdown is still moving leadership or closing logs.',

@@ -2,6 +2,7 @@ import { Command, InvalidArgumentError, Option } from 'commander'
 import type { DeclaredTopic } from '../admin/resources/declared.ts'
 import { version } from '../base/version.ts'
 import { serverBrokersMax } from '../config/primitives.ts'
+import { perDirectory } from '../config/server-brokers.ts'
 import { withoutUnit } from '../config/value-units.ts'
 import { exitCodes } from '../node/exit-codes.ts'
 import { clusterCommand } from './cluster/command.ts'
@@ -132,13 +133,13 @@ function addServerCommand(program: Command): void {
     .addOption(repeated('--override <name=value>', 'override a property of the file or the environment (repeatable)'))
     .option(
       '--brokers <n>',
-      'run this many broker processes, to use more cores (default: odradek.server.brokers, or 1)',
-      integerParser(1, serverBrokersMax),
+      'run this many broker processes, to use more cores, or "per-directory" for one on each entry of log.dirs (default: odradek.server.brokers, or 1)',
+      (text) => (text === perDirectory ? text : integerParser(1, serverBrokersMax)(text)),
     )
     .action(
       async (
         file: string | undefined,
-        options: { readonly fromEnv: boolean; readonly override: readonly string[]; readonly brokers?: number },
+        options: { readonly fromEnv: boolean; readonly override: readonly string[]; readonly brokers?: number | typeof perDirectory },
       ) => {
         const { runServer } = await import('./server-command.ts')
         await runServer({ file, fromEnv: options.fromEnv, overrides: options.override }, options.brokers)

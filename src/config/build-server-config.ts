@@ -2,6 +2,7 @@ import type { NodeId } from '../base/units.ts'
 import { consoleConfigOf } from './console-configs.ts'
 import { groupConfigsOf } from './group-configs.ts'
 import type { ConfigLayer, Role } from './primitives.ts'
+import { brokerCountOf, isPerDirectory } from './server-brokers.ts'
 import { shareCoordinatorConfigsOf } from './share-coordinator-configs.ts'
 import { sharePartitionConfigsOf } from './share-partition-configs.ts'
 import { transactionConfigsOf } from './transaction-configs.ts'
@@ -38,7 +39,8 @@ export function buildServerConfig(
     brokerRack: values.text('broker.rack'),
     hostId: values.number('odradek.host.id') < 0 ? null : values.number('odradek.host.id'),
     serverBrokers: {
-      count: values.number('odradek.server.brokers'),
+      count: brokerCountOf(values.layer),
+      isPerDirectory: isPerDirectory(values.layer),
       idStep: values.number('odradek.server.id.step'),
       portStep: values.number('odradek.server.port.step'),
     },

@@ -10,7 +10,7 @@ export type Importance = 'high' | 'medium' | 'low'
 
 /** A constraint on a value beyond its type. A range without `min` or `max` is unbounded on that side. */
 export type Validator =
-  | { readonly kind: 'range'; readonly min?: number; readonly max?: number }
+  | { readonly kind: 'range'; readonly min?: number; readonly max?: number; readonly orWord?: string }
   | { readonly kind: 'oneOf'; readonly values: readonly string[]; readonly anyCase?: true }
   | { readonly kind: 'listOf'; readonly values: readonly string[]; readonly empty: boolean }
   | { readonly kind: 'list'; readonly empty: boolean }

@@ -1,6 +1,7 @@
 // Divides a memory limit into the budgets of one process (decision 0123).
 import { poolBytesMax } from '../base/buffer-pool.ts'
 import type { ConfigLayer, ReportProblem } from './primitives.ts'
+import { brokerCountOf } from './server-brokers.ts'
 import type { ServerValues } from './server-values.ts'
 
 export const memoryLimitKey = 'odradek.memory.limit.bytes'
@@ -82,7 +83,7 @@ export function planMemory(limitBytes: number, brokers = 1): MemoryPlan {
 export const unlimitedMemory = planMemory(Infinity)
 
 export function memoryPlanOf(values: ServerValues): MemoryPlan {
-  return planMemory(values.number(memoryLimitKey) || Infinity, values.number('odradek.server.brokers'))
+  return planMemory(values.number(memoryLimitKey) || Infinity, brokerCountOf(values.layer))
 }
 
 /** The budgets that have a key. */

@@ -58,7 +58,7 @@ export interface ServerConfig extends TopicDefaults, GroupConfigs, ShareCoordina
   /** Null if this broker's host has the broker's own id. */
   readonly hostId: NodeId | null
   /** The broker processes of `odradek server`, and the distances between their ids and between their ports. */
-  readonly serverBrokers: { readonly count: number; readonly idStep: number; readonly portStep: number }
+  readonly serverBrokers: { readonly count: number; readonly isPerDirectory: boolean; readonly idStep: number; readonly portStep: number }
 
   /** Null in KRaft mode. */
   readonly zookeeper: ZooKeeperConfig | null

@@ -12,6 +12,7 @@ export type Parsed = { readonly value: ConfigValue } | { readonly problem: strin
 
 /** Parses and validates a value. A problem is Kafka's message, which includes the key and the value, except for passwords. */
 export function parseValue(key: ConfigKey, text: string): Parsed {
+  if (key.validator?.kind === 'range' && key.validator.orWord === text.trim()) return { value: text.trim() }
   const parsed = parseType(key.type, text)
   if ('expected' in parsed) {
     return { problem: `Invalid value ${displayValue(key, text)} for configuration ${key.name}: ${parsed.expected}` }

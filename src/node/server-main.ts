@@ -1,9 +1,11 @@
 import { existsSync } from 'node:fs'
 import type { Log, Ports } from '../base/ports.ts'
 import { clusterIdOfEnvironment, defaultClusterId, logLevelOfEnvironment } from '../config/environment.ts'
+import { type perDirectory, serverBrokersKey } from '../config/server-brokers.ts'
 import type { ServerConfig } from '../config/server-config.ts'
 import { childOfEnvironment, configOfChild, followSupervisor, reportStarted } from './brokers/child.ts'
-import { checkNoBrokerIsLeftOut, prepareDirectories } from './brokers/directories.ts'
+import { prepareDirectories } from './brokers/directories.ts'
+import { claimDirectory, shareDirectories } from './brokers/directory-assignment.ts'
 import { withListenerPorts } from './listener-ports.ts'
 import { jaasFileOf } from './jaas-file.ts'
 import { fail, failOnUncaughtErrors, handleSignals, stopNode } from './process-lifecycle.ts'
@@ -22,7 +24,7 @@ import { type ServerArguments, type ServerSources, sourcesOf, usesEnvironment } 
  *
  * With several brokers, this process only supervises, and each of its children runs this function again. `brokers` overrides their number.
  */
-export async function runServer(given: ServerArguments, brokers?: number): Promise<void> {
+export async function runServer(given: ServerArguments, brokers?: number | typeof perDirectory): Promise<void> {
   const fromEnv = usesEnvironment(given)
   const child = childOfEnvironment()
   const log = logLinesFromEnvironment(fromEnv ? logLevelOfEnvironment(process.env) : undefined, child?.nodeId)
@@ -32,11 +34,14 @@ export async function runServer(given: ServerArguments, brokers?: number): Promi
     // The supervisor has logged the warnings about the configuration.
     const configLog: Log = child === null ? log : { write: () => {} }
     const sources = sourcesOf(given, process.env, existsSync, configLog)
-    const count = new Map(brokers === undefined ? [] : [['odradek.server.brokers', String(brokers)]])
+    const count = new Map(brokers === undefined ? [] : [[serverBrokersKey, String(brokers)]])
     const load = (properties: ReadonlyMap<string, string>): ServerConfig => loadWith(sources, new Map([...count, ...properties]), configLog)
-    const loaded = child === null ? load(new Map()) : configOfChild(child, load)
-    if (child === null) checkNoBrokerIsLeftOut(ports.disk, loaded)
+    const node = load(new Map())
+    const { isPerDirectory } = node.serverBrokers
+    const loaded = child === null ? node : configOfChild(child, node, load)
+    if (child === null && !isPerDirectory) shareDirectories(ports.disk, node)
     if (child === null && loaded.serverBrokers.count > 1) return await runSupervisor(ports, log, loaded)
+    if (isPerDirectory) claimDirectory(ports.disk, node, child?.index ?? 0)
     const config = await withListenerPorts(ports.network, log, loaded)
     const run = new NodeRun(log, config, sources.path ?? environmentName, (error) => fail(log, error))
     const requests = handleSignals(log, () => stopNode(log, run))
@@ -44,7 +49,8 @@ export async function runServer(given: ServerArguments, brokers?: number): Promi
     // `odradek dev` sets this variable for its default ports.
     await run.maybeServeHttp(process.env['ODRADEK_HTTP_PORT'] === 'preferred')
     await run.maybeServeSchemaRegistry()
-    await (child !== null && child.index > 0 ? prepareDirectories(ports, config) : formatIfImplied(ports, config, fromEnv))
+    if (child !== null && child.index > 0) await prepareDirectories(ports, config)
+    else if (!isPerDirectory) await formatIfImplied(ports, config, fromEnv)
     await run.start(fromEnv && (child?.index ?? 0) === 0 ? process.env['ODRADEK_RESOURCES'] : undefined)
     log.write('info', 'node-started', `Node ${config.nodeId} started as ${config.processRoles.join(' and ')}.`, {
       nodeId: config.nodeId,

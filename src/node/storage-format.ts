@@ -66,6 +66,7 @@ export function formatStorage(ports: StoragePorts, config: ServerConfig, options
   const hasOtherVoters = config.processRoles.includes('controller') && Math.max(voters.length, config.controllerQuorumVoters.length) > 1
   const directories = directoriesOf(config)
   const fresh = directories.filter((directory) => isFresh(disk, directory, config, options))
+  checkMounted(disk, config)
   for (const directory of fresh) {
     const created = missingAncestors(disk, directory)
     disk.makeDirectory(directory)
@@ -88,6 +89,13 @@ export function formatStorage(ports: StoragePorts, config: ServerConfig, options
     what: fresh.includes(directory) ? 'formatted' : 'already formatted',
     metadataVersion: release.name,
   }))
+}
+
+/** With a broker for each directory, a node runs while a disk is away. Formatting another disk must not recreate it. @throws StartProblem */
+export function checkMounted(disk: StoragePorts['disk'], config: ServerConfig): void {
+  const missing = config.serverBrokers.isPerDirectory ? config.logDirs.find((it) => !disk.exists(it)) : undefined
+  if (missing !== undefined)
+    throw new StartProblem(exitCodes.directory, `${missing} is missing. Mount its disk. On a new disk, create the directory.`)
 }
 
 function writeInitialVoters({ clock, disk }: StoragePorts, metadataLogDir: string, voters: readonly InitialVoter[]): void {

@@ -1,4 +1,5 @@
 import { type Command, Option } from 'commander'
+import { perDirectory } from '../../config/server-brokers.ts'
 import { runOn } from '../cluster/commands.ts'
 import { processTerminal } from '../cluster/terminal.ts'
 import { integerParser } from '../option-parsers.ts'
@@ -22,7 +23,12 @@ export function addInitCommand(program: Command, mainPath: string, settings: Opt
     .option('--internal-port <port>', 'port for replication', port, 9094)
     .option('--http-port <port>', 'port for metrics, health checks and the console', port, 9644)
     .addOption(new Option('--schema-registry [port]', 'serve the schema registry').preset('8081').argParser(port))
-    .option('--data-dir <directory>', 'data directory on the hosts', '/var/lib/odradek')
+    .option('--data-dir <directory,…>', 'data directory on the hosts, or one on each disk', '/var/lib/odradek')
+    .addOption(
+      new Option('--brokers <mode>', 'run one broker for each data directory, so that a hung disk stops only its own replicas').choices([
+        perDirectory,
+      ]),
+    )
     .addOption(
       new Option(
         '--durability <mode>',

@@ -36,7 +36,7 @@ import { hostFolder } from './host-folder.ts'
 import { init, type InitFlags } from './init.ts'
 import { install } from './install.ts'
 import { unitTemplate } from './program-files.ts'
-import { unitText } from './service.ts'
+import { serviceOf, unitText, withDirectories } from './service.ts'
 
 const mainPath = fileURLToPath(import.meta.url)
 const root = mkdtempSync(join(tmpdir(), 'odradek-deploy-'))
@@ -287,3 +287,31 @@ test(
     assert.deepEqual(readdirSync(join(prefix, 'opt/odradek')).sort(), ['current', 'odradek-1', 'odradek-2'])
   },
 )
+
+test('init offers one broker for each disk, and install formats only mounted disks', async () => {
+  const notices = (flags: Partial<InitFlags>): string => {
+    const stderr = new PassThrough()
+    init({ stdout: new PassThrough(), stderr }, { hosts: ['h1'], out: scratch(), ...ports, dataDir: '/a/,/b', set: [], ...flags }, mainPath)
+    return String(stderr.read())
+  }
+  const [brokers, out, prefix] = ['per-directory', scratch(), scratch()] as const
+  assert.match(notices({}), /--brokers per-directory/)
+  assert.match(notices({ brokers, out }), /\/b: 9102, 9104, 9654/)
+  assert.throws(() => notices({ brokers, internalPort: 9102 }), /both listen on port 9102/)
+  for (const dataDir of [',/a', '/a,', '/a,b', '/a/..,/b']) assert.throws(() => notices({ dataDir }), /absolute path/)
+  mkdirSync(join(prefix, 'a'))
+  await assert.rejects(installIn(prefix, join(out, 'h1')), /b is missing. Mount its disk/)
+  mkdirSync(join(prefix, 'b'))
+  await installIn(prefix, join(out, 'h1'))
+  assert.match(read(prefix, 'b/meta.properties'), /node.id=1/)
+})
+
+test('the unit of one broker for each disk needs no mount, also after an upgrade or with an added disk', () => {
+  const template = unitTemplate(mainPath)
+  const plain = unitText(template, { user: 'kafka', gid: 99, program: ['/opt/o'], directories: ['/a'] })
+  const unit = withDirectories(withDirectories(plain, ['/b c'], true), ['/a', '/d'])
+  assert.match(unit, /^RestartPreventExitStatus=64$[^]*^ReadWritePaths=-\/a "-\/b c" -\/d$/m)
+  assert.doesNotMatch(unit, /RequiresMountsFor/)
+  assert.deepEqual(serviceOf(unit).directories, ['/a', '/b c', '/d'])
+  assert.equal(unitText(template, serviceOf(unit)), unit)
+})

@@ -11,7 +11,7 @@ const label = /^[a-z\d](?:[a-z\d-]{0,61}[a-z\d])?$/
 /** These values appear in properties files and a systemd unit, so they contain nothing that either would interpret. */
 export const rackPattern = /^[\w.:/-]+$/
 export const settingNamePattern = /^[\w.-]+$/
-export const directoryPattern = /^(?:\/(?!\.\.?(?:\/|$))[\w.+@-]+)+$/
+export const directoryPattern = /^(?!,)(?:,?\/(?!\.\.?(?:[/,]|$))[\w.+@-]+)+$/
 
 const integer = (min: number, max: number) => v.pipe(v.number(), v.integer(), v.minValue(min), v.maxValue(max))
 const port = integer(1, 65_535)
@@ -70,6 +70,7 @@ const descriptionSchema = strictObject({
   release: v.nullish(strictObject({ name: v.string(), digest: v.string() })),
   isSecure: v.boolean(),
   ports: strictObject({ client: port, controller: port, internal: port, http: port, schemaRegistry: v.nullable(port) }),
+  /** The value of `log.dirs`: one path, or several with commas. */
   dataDirectory: v.pipe(v.string(), v.regex(directoryPattern)),
   /** Further properties of every node. */
   settings: v.record(v.pipe(v.string(), v.regex(settingNamePattern)), settingValue),

@@ -4,8 +4,11 @@ import { existsSync, lstatSync, readdirSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { addressOf } from '../../base/address.ts'
 import { shellQuoted } from '../../base/shell-quoted.ts'
+import { perDirectory, serverBrokersKey } from '../../config/server-brokers.ts'
+import type { ServerConfig } from '../../config/server-config.ts'
 import { scramMechanisms, scramMechanismTypes } from '../../network/security/sasl/scram-credential.ts'
 import { deriveKeys, iterationsMin } from '../../network/security/sasl/scram-keys.ts'
+import { boundPorts, checkLayout } from '../../node/brokers/layout.ts'
 import { usageProblem } from '../../node/exit-codes.ts'
 import { adminUser, generatePassword } from '../../node/generated-security.ts'
 import { loadServerConfig } from '../../node/server-properties.ts'
@@ -47,6 +50,7 @@ export interface InitFlags extends NameFlags, CaFlags, SignOnFlags {
   readonly httpPort: number
   readonly schemaRegistry?: number
   readonly dataDir: string
+  readonly brokers?: typeof perDirectory
   readonly durability?: Durability
   /** `name=value`. */
   readonly set: readonly string[]
@@ -89,12 +93,28 @@ export function init(
     updateFolder(join(directory, adminFolderName), plainClientFiles(plainUsers, bootstrap, join(out, adminFolderName, 'ca.pem')))
     for (const node of cluster.description.nodes) {
       const file = join(writeHostFolder(directory, cluster, node), configName)
-      loadServerConfig(file, [], { write: (_level, _event, message) => void warnings.add(message) }, [], null, configName)
+      const config = loadServerConfig(file, [], { write: (_level, _event, message) => void warnings.add(message) }, [], null, configName)
+      if (config.serverBrokers.count > 1) checkLayout(config)
+      for (const notice of diskNotices(config)) warnings.add(notice)
     }
   })
   if (cluster.tls === null) warnings.add('This cluster has no security: everyone who can reach it may read, write and delete everything.')
   for (const warning of warnings) stderr.write(`${warning}\n`)
   stdout.write(nextSteps(cluster.description, flags, archive !== null))
+}
+
+function diskNotices(config: ServerConfig): readonly string[] {
+  const { logDirs, serverBrokers } = config
+  if (!serverBrokers.isPerDirectory)
+    return logDirs.length > 1
+      ? [`One hung disk would stall a host's other disks. To isolate them, run init with --brokers ${perDirectory}.`]
+      : []
+  return [
+    [
+      'Each host runs one broker for each directory. Mount the disks, create the directories, and open the ports in the firewall:',
+      ...logDirs.map((it, index) => `  ${it}: ${boundPorts(config, index).join(', ')}`),
+    ].join('\n'),
+  ]
 }
 
 export function describeCluster(flags: InitFlags, password: string, plainUsers: PlainUsers = new Map()): ClusterDescription {
@@ -105,9 +125,11 @@ export function describeCluster(flags: InitFlags, password: string, plainUsers: 
   const nodes = hosts.map((host, at) => {
     return { id: at + 1, host, roles, rack: flags.racks?.[at] ?? null, directoryId: entropy.uuid(), isInitialVoter: true }
   })
-  const dataDirectory = flags.dataDir.replace(/\/+$/, '')
+  const dataDirectory = flags.dataDir.replaceAll(/\/+(?=,|$)/g, '')
   if (!directoryPattern.test(dataDirectory))
-    throw usageProblem('--data-dir must be an absolute path of letters, digits and "._+@-", such as /var/lib/odradek.')
+    throw usageProblem(
+      '--data-dir must be an absolute path of letters, digits and "._+@-", such as /var/lib/odradek. Separate several with commas.',
+    )
   const settings = Object.fromEntries(flags.set.map(splitSetting))
   const description: ClusterDescription = {
     version: 3,
@@ -119,6 +141,7 @@ export function describeCluster(flags: InitFlags, password: string, plainUsers: 
       ...replicationSettings(hosts.length),
       ...durabilitySettings(flags.durability, settings),
       ...settings,
+      ...(flags.brokers && { [serverBrokersKey]: flags.brokers }),
       ...plainSettings(plainUsers),
     },
     publicCa: caFilesOf(flags),

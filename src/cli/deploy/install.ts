@@ -11,7 +11,7 @@ import { failureOf } from '../../node/failures.ts'
 import { createDurably, directoriesOf, readIdentity } from '../../node/log-directories.ts'
 import { readProperties } from '../../node/properties-file.ts'
 import { loadServerConfig } from '../../node/server-properties.ts'
-import { formatStorage } from '../../node/storage-format.ts'
+import { checkMounted, formatStorage } from '../../node/storage-format.ts'
 import { systemPorts } from '../../node/system/ports.ts'
 import { decodeText, readUserFile } from '../../node/text-encoding.ts'
 import type { Terminal } from '../cluster/terminal.ts'
@@ -99,6 +99,7 @@ export async function install(
   if (usesSystemd) checkVisibleToService([...program, ...directories])
   else if (flags.restart === true) throw usageProblem('--restart needs systemd. Install without it, and restart the node yourself.')
   if (plan.configText !== null) for (const directory of directories) checkOwnable(directory, user)
+  if (plan.configText !== null) checkMounted(systemPorts(silentLog).disk, plan.config)
   if (flags.check === true) return null
 
   const warning = plan.configText === null ? null : ((await checkHost?.(plan.configText)) ?? null)
@@ -112,7 +113,8 @@ export async function install(
     return file
   }
   if (usesSystemd && user !== null && owner !== null) {
-    replaceFile(unitFile, unitText(unitTemplate(mainPath), { user, gid: owner.gid, program, directories }), 0o644)
+    const hasOptionalDisks = plan.config.serverBrokers.isPerDirectory
+    replaceFile(unitFile, unitText(unitTemplate(mainPath), { user, gid: owner.gid, program, directories, hasOptionalDisks }), 0o644)
     startService(flags, print)
   } else if (plan.configText !== null) {
     const command = [...(user === null ? [] : ['runuser', '-u', user, '--']), ...program, 'server', file]

@@ -73,3 +73,8 @@ test('an installation prefix and the values derived from a memory limit are no e
   assert.ok(running.size > limited.size)
   assert.equal(carry([{ ...peer(1, ''), running }]), '')
 })
+
+test('a joining node gets all directories of a peer that runs one broker for each', () => {
+  const folder = 'log.dirs=/a,/b\nodradek.server.brokers=per-directory'
+  assert.equal(carry([peer(1, folder, 'log.dirs=/a\nodradek.server.brokers=2')]), folder)
+})

@@ -10,6 +10,7 @@ import { brokerKey } from '../../config/layers.ts'
 import { printable } from '../../config/look-alikes.ts'
 import { memoryLimitKey, withMemoryDefaults } from '../../config/memory-plan.ts'
 import type { ConfigLayer } from '../../config/primitives.ts'
+import { isPerDirectory, serverBrokersKey } from '../../config/server-brokers.ts'
 import { ServerValues } from '../../config/server-values.ts'
 import { clusterWideSettings } from '../../config/cluster-wide.ts'
 import type { NodeDescription } from './description.ts'
@@ -130,6 +131,8 @@ function asWritten(running: RunningSettings, folder: ConfigLayer): RunningSettin
       withMemoryDefaults(new ServerValues(withAdaptedDefaults(others)), others, () => {}).get(name) === running.get(name)
     )
   }
+  // Such a broker reports only its own directory, and the number of brokers.
+  const narrowed = isPerDirectory(folder) ? ['log.dirs', serverBrokersKey] : []
   const prefix = prefixOf(running, folder)
   const unprefixed = (value: string): string =>
     value
@@ -137,7 +140,9 @@ function asWritten(running: RunningSettings, folder: ConfigLayer): RunningSettin
       .map((it) => (it.startsWith(`${prefix}/`) ? it.slice(prefix.length) : it))
       .join(',')
   return new Map(
-    [...running].filter(([name]) => folder.has(name) || !isDerived(name)).map(([name, value]) => [name, value && unprefixed(value)]),
+    [...running]
+      .filter(([name]) => !narrowed.includes(name) && (folder.has(name) || !isDerived(name)))
+      .map(([name, value]) => [name, value && unprefixed(value)]),
   )
 }
 

@@ -17,6 +17,8 @@ export interface Service {
   /** The executable and its first arguments. */
   readonly program: readonly string[]
   readonly directories: readonly string[]
+  /** Whether the service runs while a directory is not mounted. */
+  readonly hasOptionalDisks?: boolean
 }
 
 /** The test of sd_booted(3). */
@@ -59,14 +61,22 @@ function unitWords(paths: readonly string[]): string {
 }
 
 /** Adapts deploy/systemd/odradek.service. */
-export function unitText(template: string, { user, gid, program, directories }: Service): string {
+export function unitText(template: string, { user, gid, program, directories, hasOptionalDisks }: Service): string {
   const text = template
     .replace(/^User=.*/m, () => `User=${user}`)
     .replace(/^Group=.*/m, () => `Group=${gid}`)
     .replace(/^ExecStart=\S+/m, () => `ExecStart=${unitWords(program)}`)
     .replace(/^RequiresMountsFor=.*/m, () => `RequiresMountsFor=${unitWords(directories)}`)
     .replace(/^(?:#.*\n)?StateDirectory=.*/m, (lines) => `${lines.split('\n').at(-1)}\nReadWritePaths=${unitWords(directories)}`)
-  return unitHeader + text
+  return unitHeader + (hasOptionalDisks === true ? withOptionalDisks(text) : text)
+}
+
+/** systemd would stop all brokers with one mount. Without that dependency, all mounts may come late, so status 70 is retried. */
+function withOptionalDisks(unit: string): string {
+  return unit
+    .replace(/^RequiresMountsFor=.*\n/m, '')
+    .replaceAll(/^ReadWritePaths=.*/gm, (line) => line.replaceAll(/(?<=[= ]"?)\//g, '-/'))
+    .replace(/^(?:#.*\n)*(Restart=.*\n.*\nRestartPreventExitStatus=64) 70$/m, '$1')
 }
 
 /** The inverse of `unitText`. */
@@ -80,15 +90,16 @@ export function serviceOf(unit: string): Service {
     user,
     gid: words('Group')[0] ?? user,
     program: command.slice(0, command.indexOf('server')),
-    directories: words('ReadWritePaths'),
+    directories: words('ReadWritePaths').map((it) => it.replace(/^-/, '')),
+    ...(words('ReadWritePaths')[0]?.startsWith('-') === true && { hasOptionalDisks: true }),
   }
 }
 
-export function withDirectories(unit: string, directories: readonly string[]): string {
+export function withDirectories(unit: string, directories: readonly string[], hasOptionalDisks = false): string {
   const missing = directories.filter((it) => !serviceOf(unit).directories.includes(it))
-  return missing.length === 0
-    ? unit
-    : unit.replaceAll(/^(?:ReadWritePaths|RequiresMountsFor)=.*/gm, (line) => `${line} ${unitWords(missing)}`)
+  const text =
+    missing.length === 0 ? unit : unit.replaceAll(/^(?:ReadWritePaths|RequiresMountsFor)=.*/gm, (line) => `${line} ${unitWords(missing)}`)
+  return unit.startsWith(unitHeader) && (hasOptionalDisks || serviceOf(unit).hasOptionalDisks === true) ? withOptionalDisks(text) : text
 }
 
 /** Only the program changes if there is no new template, or if the operator wrote the unit. */

@@ -1,5 +1,6 @@
 import { adaptiveTimeoutMaxMsDefault } from '../../base/adaptive-timeout.ts'
 import { serverBrokersMax } from '../primitives.ts'
+import { perDirectory } from '../server-brokers.ts'
 import { stallExclusionMaxMsDefault } from '../stall-exclusion.ts'
 import { signOnKeys } from './sign-on.ts'
 import { atLeast, between, boolean, int, list, long, string } from '../config-key.ts'
@@ -16,8 +17,8 @@ export const odradekRows: readonly ConfigKey[] = [
     does: 'Whether brokers move the delayed jobs of [queues](queues.md). With false, Node workers or `odradek queue timers` must do it. Give all brokers the same value.',
   }),
   int('odradek.server.brokers', 1, 'medium', {
-    valid: between(1, serverBrokersMax),
-    does: 'Number of [broker processes](../operations/several-brokers.md) that `odradek server` runs. `--brokers` overrides it.',
+    valid: { kind: 'range', min: 1, max: serverBrokersMax, orWord: perDirectory },
+    does: 'Number of [broker processes](../operations/several-brokers.md) that `odradek server` runs, or `per-directory` for [one broker per disk](../operations/disks.md#one-broker-per-disk). `--brokers` overrides it.',
   }),
   int('odradek.server.id.step', 1000, 'low', {
     valid: atLeast(1),

@@ -2,12 +2,14 @@
 import type { NodeId } from '../../base/units.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import { usageProblem } from '../exit-codes.ts'
-import { brokerIdAt, derivedProperties } from './layout.ts'
+import { brokerIdAt, derivedProperties, entryAt } from './layout.ts'
 
 /** The supervisor sets this variable to `<index>:<node id>`. */
 export const childVariable = 'ODRADEK_SUPERVISED_BROKER'
 /** A separate variable, because a restarted broker can run another release than its supervisor. */
 export const restartsVariable = 'ODRADEK_SUPERVISED_RESTARTS'
+/** The broker's entry of `log.dirs`. Set only with `--brokers per-directory`. */
+export const entryVariable = 'ODRADEK_SUPERVISED_LOG_DIR'
 export const startedMessage = 'started'
 
 export interface StopMessage {
@@ -17,24 +19,35 @@ export interface StopMessage {
 export interface Child {
   readonly index: number
   readonly nodeId: NodeId
+  readonly entry: string | undefined
 }
 
 /** Null unless a supervisor started this process: the variable has no effect without the IPC channel that only a parent can open. */
 export function childOfEnvironment(): (Child & { readonly restarts: number }) | null {
   const match = /^(\d+):(\d+)$/.exec(process.env[childVariable] ?? '')
   if (match === null || process.send === undefined) return null
-  return { index: Number(match[1]), nodeId: Number(match[2]), restarts: Number(process.env[restartsVariable] ?? 0) }
+  return {
+    index: Number(match[1]),
+    nodeId: Number(match[2]),
+    entry: process.env[entryVariable],
+    restarts: Number(process.env[restartsVariable] ?? 0),
+  }
 }
 
 /**
  * Each process reads the configuration itself, so no secret passes through a command line. `load` reads it with further properties.
  * @throws StartProblem
  */
-export function configOfChild({ index, nodeId }: Child, load: (properties: ReadonlyMap<string, string>) => ServerConfig): ServerConfig {
-  const first = load(new Map())
-  if (brokerIdAt(first, index) !== nodeId)
+export function configOfChild(
+  { index, nodeId, entry }: Child,
+  node: ServerConfig,
+  load: (properties: ReadonlyMap<string, string>) => ServerConfig,
+): ServerConfig {
+  if (brokerIdAt(node, index) !== nodeId)
     throw usageProblem('node.id or odradek.server.id.step has changed. Undo the change, or restart odradek server.')
-  return index === 0 ? first : load(derivedProperties(first, index))
+  if (entryAt(node, index) !== entry)
+    throw usageProblem('log.dirs or odradek.server.brokers has changed. Undo the change, or restart odradek server.')
+  return index === 0 && entry === undefined ? node : load(derivedProperties(node, index))
 }
 
 /** A request arrives as a message, because a signal could count as the user's second one. */

@@ -8,7 +8,7 @@ import type { ServerConfig } from '../../config/server-config.ts'
 import { parseBrokerDirectoryName, parseFutureName, parsePartitionName } from '../../log/directory-names.ts'
 import { exitCodes, StartProblem, usageProblem } from '../exit-codes.ts'
 import { directoriesOf, isOnDeadDisk, readIdentity } from '../log-directories.ts'
-import { brokerDirectory, brokerIdAt } from './layout.ts'
+import { brokerDirectory, brokerIdsOf } from './layout.ts'
 
 const metadataTopic = '__cluster_metadata'
 
@@ -44,8 +44,7 @@ export async function prepareDirectories(ports: Pick<Ports, 'clock' | 'disk' | '
 
 /** Refuses a start that would leave out a broker whose directories hold replicas. @throws StartProblem */
 export function checkNoBrokerIsLeftOut(disk: Disk, config: ServerConfig): void {
-  const running = Array.from({ length: config.serverBrokers.count }, (_, index) => brokerIdAt(config, index))
-  const found = findBrokerWithReplicas(disk, config, running)
+  const found = findBrokerWithReplicas(disk, config, brokerIdsOf(config))
   if (found === null) return
   throw usageProblem(
     `Broker ${found.id} would not run, but has replicas such as ${found.replica}. Start with the earlier --brokers and ` +
@@ -65,15 +64,24 @@ export function checkOneBrokerForMigration(disk: Disk, config: ServerConfig): vo
 
 function findBrokerWithReplicas(disk: Disk, config: ServerConfig, ignored: readonly NodeId[]): { id: NodeId; replica: string } | null {
   for (const parent of config.logDirs) {
-    for (const id of listIfReadable(disk, parent).map(parseBrokerDirectoryName)) {
-      if (id === null || ignored.includes(id)) continue
-      const directory = brokerDirectory(parent, id)
-      // The operator's own directory of a separately started node has no marker.
-      const name = disk.exists(markerOf(directory)) ? listIfReadable(disk, directory).find(isReplica) : undefined
-      if (name !== undefined) return { id, replica: join(directory, name) }
+    for (const id of furtherBrokersIn(disk, parent).filter((it) => !ignored.includes(it))) {
+      const replica = replicaIn(disk, brokerDirectory(parent, id))
+      if (replica !== null) return { id, replica }
     }
   }
   return null
+}
+
+/** The operator's own directory of a separately started node has no marker. */
+export function furtherBrokersIn(disk: Disk, parent: string): NodeId[] {
+  const ids = listIfReadable(disk, parent).flatMap((it) => parseBrokerDirectoryName(it) ?? [])
+  return ids.filter((id) => disk.exists(markerOf(brokerDirectory(parent, id))))
+}
+
+/** The path of any one replica. */
+export function replicaIn(disk: Disk, directory: string): string | null {
+  const name = listIfReadable(disk, directory).find(isReplica)
+  return name === undefined ? null : join(directory, name)
 }
 
 function markerOf(directory: string): string {

@@ -3,8 +3,8 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import type { Clock, Log } from '../../base/ports.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import { exitCodes } from '../exit-codes.ts'
-import { childVariable, restartsVariable, startedMessage, type StopMessage } from './child.ts'
-import { brokerIdAt, checkLayout } from './layout.ts'
+import { childVariable, entryVariable, restartsVariable, startedMessage, type StopMessage } from './child.ts'
+import { brokerIdAt, brokerIdsOf, checkLayout, entryAt } from './layout.ts'
 import { type BrokerProcess, type ProcessListener, Supervisor } from './supervisor.ts'
 import { withServerPool } from '../system/thread-pool.ts'
 
@@ -32,7 +32,13 @@ export function superviseBrokers(clock: Clock, log: Log, config: ServerConfig): 
     const restarts = spawnCounts[index] ?? 0
     spawnCounts[index] = restarts + 1
     const child = spawn(process.execPath, [...heapFlags(config), ...process.execArgv, ...process.argv.slice(1)], {
-      env: { ...withServerPool(process.env), ...uninherited, [childVariable]: `${index}:${nodeId}`, [restartsVariable]: String(restarts) },
+      env: {
+        ...withServerPool(process.env),
+        ...uninherited,
+        [childVariable]: `${index}:${nodeId}`,
+        [restartsVariable]: String(restarts),
+        [entryVariable]: entryAt(config, index),
+      },
       stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
       // In its own process group, a broker does not get the terminal's Ctrl-C out of order.
       detached: process.platform !== 'win32',
@@ -57,8 +63,7 @@ export function superviseBrokers(clock: Clock, log: Log, config: ServerConfig): 
     )
     process.exit(exitCode)
   }
-  const ids = Array.from({ length: config.serverBrokers.count }, (_, index) => brokerIdAt(config, index))
-  const supervisor = new Supervisor({ clock, log, spawn: spawnBroker, onDone }, ids)
+  const supervisor = new Supervisor({ clock, log, spawn: spawnBroker, onDone }, brokerIdsOf(config), config.serverBrokers.isPerDirectory)
   supervisor.start()
   return supervisor
 }

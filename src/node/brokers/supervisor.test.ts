@@ -3,10 +3,10 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Prng } from '../../base/prng.ts'
 import { ManualClock } from '../../sim/manual-clock.ts'
-import { type ProcessListener, restartDelayMaxMs, Supervisor } from './supervisor.ts'
+import { type ProcessListener, restartDelayMaxMs, stopOrderMsMax, Supervisor } from './supervisor.ts'
 
 /** Three brokers whose fake processes check the supervisor's invariants. */
-function setUp() {
+function setUp(isPerDirectory = false) {
   const clock = new ManualClock()
   const running = new Map<number, ProcessListener>()
   const stopping = new Set<number>()
@@ -15,7 +15,7 @@ function setUp() {
     assert.ok(!running.has(index) && stopping.size === 0 && exitCodes.length === 0, 'no broker runs twice, or starts after a stop')
     running.set(index, listener)
     const stop = (): void => {
-      assert.ok(index > 0 || running.size === 1, 'the first broker stops last')
+      assert.ok(isPerDirectory || index > 0 || running.size === 1, 'the first broker stops last')
       stopping.add(index)
     }
     return { stop }
@@ -24,7 +24,7 @@ function setUp() {
     assert.equal(running.size, 0)
     exitCodes.push(code)
   }
-  const supervisor = new Supervisor({ clock, log: { write: () => {} }, spawn, onDone }, [1, 1001, 2001])
+  const supervisor = new Supervisor({ clock, log: { write: () => {} }, spawn, onDone }, [1, 1001, 2001], isPerDirectory)
   const exit = (index: number, status: number | string): void => {
     const listener = running.get(index)
     running.delete(index)
@@ -92,4 +92,28 @@ test('after any history, a stop ends every process and finishes once', async () 
     await clock.advance(restartDelayMaxMs)
     assert.deepEqual([running.size, exitCodes.length], [0, 1], `seed ${seed}`)
   }
+})
+
+test('per directory, brokers start without each other, and a hung one does not keep the first from stopping', async () => {
+  const { clock, running, stopping, supervisor, exit, start } = setUp(true)
+  start(2)
+  for (const status of [70, 64]) {
+    exit(0, status)
+    exit(1, 64)
+    await clock.advance(restartDelayMaxMs)
+    assert.equal(running.size, 3)
+  }
+  supervisor.stop('SIGTERM')
+  exit(2, 0)
+  assert.ok(!stopping.has(0))
+  await clock.advance(stopOrderMsMax)
+  assert.ok(stopping.has(0))
+})
+
+test('per directory, the node ends if the first broker refuses the configuration, or if no broker can start', () => {
+  const [refused, locked] = [setUp(true), setUp(true)]
+  refused.exit(0, 64)
+  assert.deepEqual([...refused.stopping], [1, 2])
+  for (const index of [0, 1, 2]) locked.exit(index, 70)
+  assert.deepEqual(locked.exitCodes, [70])
 })

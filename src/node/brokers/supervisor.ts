@@ -5,6 +5,9 @@
 // - A broker that exits later is started again, after a delay that doubles while it keeps exiting. The others keep running.
 // - A stop reaches the first broker last, so that its controller can move the leaderships of the others. Nothing starts after a stop.
 // - `onDone` is called once, when no process is left.
+//
+// With `--brokers per-directory`, one disk must not hold up the others. All brokers start at once, and one that cannot start is tried
+// again. The node ends only if none can start, or if the first one refuses the configuration at its first attempt.
 import { backoffMs } from '../../base/backoff.ts'
 import type { Clock, Log, Timer } from '../../base/ports.ts'
 import type { Millis, NodeId } from '../../base/units.ts'
@@ -13,6 +16,8 @@ import { exitCodes } from '../exit-codes.ts'
 export const restartDelayFirstMs: Millis = 1000
 /** A broker that has run this long gets the first delay again. */
 export const restartDelayMaxMs: Millis = 30_000
+/** With `--brokers per-directory`, the first broker waits this long for the others to stop. */
+export const stopOrderMsMax: Millis = 30_000
 
 export interface BrokerProcess {
   /** Requests a controlled shutdown. */
@@ -38,6 +43,7 @@ interface Slot {
   readonly id: NodeId
   process: BrokerProcess | null
   hasEverStarted: boolean
+  hasEverExited: boolean
   restart: Timer | null
   restarts: number
 }
@@ -45,18 +51,20 @@ interface Slot {
 export class Supervisor {
   private readonly deps: SupervisorDeps
   private readonly slots: readonly Slot[]
+  private readonly isPerDirectory: boolean
   private stopReason: string | null = null
   private exitCode: number = exitCodes.ok
 
-  constructor(deps: SupervisorDeps, ids: readonly NodeId[]) {
+  constructor(deps: SupervisorDeps, ids: readonly NodeId[], isPerDirectory = false) {
+    this.isPerDirectory = isPerDirectory
     this.deps = deps
     this.slots = ids.map((id, index) => {
-      return { index, id, process: null, hasEverStarted: false, restart: null, restarts: 0 }
+      return { index, id, process: null, hasEverStarted: false, hasEverExited: false, restart: null, restarts: 0 }
     })
   }
 
   start(): void {
-    for (const first of this.slots.slice(0, 1)) this.spawn(first)
+    for (const slot of this.isPerDirectory ? this.slots : this.slots.slice(0, 1)) this.spawn(slot)
   }
 
   stop(reason: string): void {
@@ -64,7 +72,17 @@ export class Supervisor {
     this.stopReason = reason
     for (const slot of this.slots) slot.restart?.cancel()
     for (const slot of this.slots.slice(1)) slot.process?.stop(reason)
+    if (this.isPerDirectory) this.deps.clock.after(stopOrderMsMax, () => this.onStopOverdue(reason))
     this.continueStop(reason)
+  }
+
+  private onStopOverdue(reason: string): void {
+    const slow = this.slots.filter((it) => it.process !== null)
+    for (const { id } of slow.length > 1 ? slow.filter((it) => it.index > 0) : slow)
+      this.deps.log.write('warn', 'broker-stop-overdue', `Broker ${id} has not stopped yet. If its disk hangs, kill its process.`, {
+        nodeId: id,
+      })
+    this.slots[0]?.process?.stop(reason)
   }
 
   private continueStop(reason: string): void {
@@ -84,7 +102,7 @@ export class Supervisor {
   private onStarted(slot: Slot): void {
     if (slot.hasEverStarted || this.stopReason !== null) return
     slot.hasEverStarted = true
-    if (slot.index === 0) for (const further of this.slots.slice(1)) this.spawn(further)
+    if (slot.index === 0 && !this.isPerDirectory) for (const further of this.slots.slice(1)) this.spawn(further)
     if (!this.slots.every((it) => it.hasEverStarted)) return
     this.deps.log.write('info', 'brokers-started', `Brokers ${this.slots.map((it) => it.id).join(', ')} have started.`)
   }
@@ -99,7 +117,9 @@ export class Supervisor {
       if (status !== exitCodes.ok && this.exitCode === exitCodes.ok) this.exitCode = exitCodes.failed
       return this.continueStop(this.stopReason)
     }
-    if (!slot.hasEverStarted) {
+    const isRefused = slot.index === 0 && status === exitCodes.usage && !slot.hasEverExited
+    slot.hasEverExited = true
+    if (!slot.hasEverStarted && (!this.isPerDirectory || isRefused || this.slots.every((it) => it.hasEverExited && !it.hasEverStarted))) {
       log.write('error', 'broker-exited', `${exited} before it had started. Stopping the other brokers.`, fields)
       this.exitCode = typeof status === 'number' && status !== exitCodes.ok ? status : exitCodes.failed
       return this.stop(`broker ${slot.id} cannot start`)

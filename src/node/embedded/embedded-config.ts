@@ -32,7 +32,7 @@ export async function embeddedConfig({ network, log }: Pick<Ports, 'network' | '
   const all = isSingleNode(given) ? withSingleNodeDefaults(given, await freePort(network, { host: loopback, port: 0 })) : given
   const lines = Object.entries(all).map(([name, value]) => `${name}=${value}`)
   const config = loadServerConfig(null, lines, log, [], jaasFileOf(process.env), sourceName)
-  if (config.serverBrokers.count > 1)
+  if (config.serverBrokers.count > 1 || config.serverBrokers.isPerDirectory)
     throw usageProblem(`${sourceName} runs one node. Remove odradek.server.brokers, and call it once per node.`)
   if (isSingleNode(given)) checkControllerProtocol(given, config)
   return config

@@ -3,7 +3,7 @@ import { addressOf } from '../../base/address.ts'
 import type { Ports } from '../../base/ports.ts'
 import type { Millis, NodeId } from '../../base/units.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
-import { checkNoBrokerIsLeftOut } from '../brokers/directories.ts'
+import { shareDirectories } from '../brokers/directory-assignment.ts'
 import { withListenerPorts } from '../listener-ports.ts'
 import { exitCodes, usageProblem } from '../exit-codes.ts'
 import { isLockedByOther } from '../log-directories.ts'
@@ -48,7 +48,7 @@ async function start(log: LogLines, request: StartRequest): Promise<void> {
 
   const ports = systemPorts(log)
   const loaded = await embeddedConfig(ports, request.properties)
-  checkNoBrokerIsLeftOut(ports.disk, loaded)
+  shareDirectories(ports.disk, loaded)
   await waitForDirectories(ports, loaded)
   const config = await withListenerPorts(ports.network, log, loaded)
   run = new NodeRun(log, config, sourceName, (error) => fail(log, error))

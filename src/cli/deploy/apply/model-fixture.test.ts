@@ -342,7 +342,8 @@ export class World {
               .brokers.slice(1)
               .map((_, at) => id + 1000 * (at + 1)),
           stopObstacles: (id) => (isSafe[id - 1] === true ? [] : [{ message: 'No majority.', isPermanent: isInSync.every(Boolean) }]),
-          syncProblem: ({ id }) => Promise.resolve(isInSync[id - 1] === true ? null : 'it is fenced'),
+          syncProblem: ({ id }, count) =>
+            Promise.resolve(isInSync[id - 1] === true && count <= Math.max(1, this.node(id).brokers.length) ? null : 'it is fenced'),
         })
       },
       drain: (id) => this.change(`drain ${id}`, () => setDrained(id, true)),

@@ -1,6 +1,7 @@
 // Compares one host with its intended state. Pure. The result follows from the host's state alone, so any run can continue another.
 import { clusterWideSettings } from '../../../config/cluster-wide.ts'
 import { dataSettingKeys } from '../../../config/data-settings.ts'
+import { brokerCountOf, isPerDirectory, serverBrokersKey } from '../../../config/server-brokers.ts'
 import { type Manifest, type NodeDescription, parseManifest } from '../description.ts'
 import { configName, controllerListKey, manifestName } from '../host-folder.ts'
 import { appliedName } from '../installed-settings.ts'
@@ -133,9 +134,15 @@ export function settingRefusals({ node, action, state, configFiles }: HostPlan, 
   return diffSettings(state.files[configName] ?? '', text).flatMap((change) => {
     if (identityKeys.includes(change.name) || (change.name === 'log.dirs' && !appendsDirectories(change)))
       return `${node.host}: this change of ${change.name} would separate node ${node.id} from its data. Replace the node, or move the data and edit the file on the host.`
+    if (change.name === serverBrokersKey && dividesDirectories(settingsOf(state.files[configName] ?? ''), settingsOf(text)))
+      return `${node.host}: with ${change.name}=${change.after}, each broker keeps only one directory. Move its replicas there with "odradek node move-replicas", and edit the file on the host.`
     if (allAtOnce || !unrollableKeys.includes(change.name)) return []
     return `${node.host}: all nodes must agree on ${change.name}. Pass --all-at-once, which interrupts the service.`
   })
+}
+
+function dividesDirectories(before: ReadonlyMap<string, string>, after: ReadonlyMap<string, string>): boolean {
+  return isPerDirectory(after) && (brokerCountOf(before) > 1 || before.get('log.dirs')?.includes(',') === true)
 }
 
 /** The order matters, because the first directory holds the metadata log. */

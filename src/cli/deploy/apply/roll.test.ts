@@ -1,5 +1,7 @@
 // The invariants of a roll, one by one. Node 1 is the active controller, so the order is 2, 3, 1.
 import assert from 'node:assert/strict'
+import { readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { test } from 'node:test'
 import { faultKey, World } from './model-fixture.test.ts'
 
@@ -180,4 +182,20 @@ test('fewer brokers are refused while the last one holds replicas', async () => 
   assert.equal(await world.apply({ set: ['odradek.server.brokers=3'] }), 'ok')
   assert.deepEqual([await world.apply({ set: ['odradek.server.brokers=2'] }), world.events], ['failed', []])
   assert.deepEqual(world.output.match(/node drain \d+/g), ['node drain 2002'])
+})
+
+test('one broker for each directory needs all its brokers, and is refused where a broker would lose a directory', async () => {
+  const mode = 'odradek.server.brokers=per-directory'
+  const world = await installed()
+  const file = join(world.directory, 'admin/cluster.json')
+  writeFileSync(file, readFileSync(file, 'utf8').replace('"/data"', '"/data,/b"'))
+  assert.equal(await world.apply({ set: [mode] }), 'failed', world.output)
+  assert.deepEqual([world.restarts, world.node(2).running('log.dirs')], [[2], '/data'], world.output)
+  for (const id of [1, 2, 3]) world.node(id).brokers = ['first', 'second']
+  assert.equal(await world.apply({ set: [mode] }), 'ok', world.output)
+  await world.apply({ set: ['odradek.server.brokers=1'] })
+  assert.match(world.output, /Broker 1001 would no longer run/)
+  assert.equal(await world.apply({ set: ['odradek.server.brokers=2'] }), 'ok', world.output)
+  await world.apply({ set: [mode] })
+  assert.match(world.output, /each broker keeps only one directory/)
 })

@@ -19,6 +19,7 @@
 import type { StopObstacle } from '../../../admin/health/evaluate.ts'
 import { assert } from '../../../base/assert.ts'
 import type { Millis, NodeId } from '../../../base/units.ts'
+import { brokerCountOf, isPerDirectory, serverBrokersKey } from '../../../config/server-brokers.ts'
 import type { NodeDescription } from '../description.ts'
 import { configName } from '../host-folder.ts'
 import { settingsOf, valuesAfter, withSettings } from '../merge-settings.ts'
@@ -96,13 +97,17 @@ export async function checkUnedited({ host, state }: Step): Promise<void> {
 }
 
 /** A node refuses to start without a broker that holds replicas, which would show only after it has stopped. */
-export function brokerRefusals({ node, state, settings, configFiles }: HostPlan, view: ClusterView | null): string[] {
-  const [countKey, stepKey] = ['odradek.server.brokers', 'odradek.server.id.step']
-  if (view === null || !settings.some((it) => it.name === countKey)) return []
-  const values = settingsOf(configFiles[configName] ?? state.files[configName] ?? '')
-  const idEnd = node.id + Number(values.get(countKey) ?? 1) * Number(values.get(stepKey) ?? 1000)
+export function brokerRefusals(plan: HostPlan, view: ClusterView | null): string[] {
+  const { node, settings } = plan
+  if (view === null || !settings.some((it) => it.name === serverBrokersKey || it.name === 'log.dirs')) return []
+  const values = plannedSettings(plan)
+  const idEnd = node.id + brokerCountOf(values) * Number(values.get('odradek.server.id.step') ?? 1000)
   const leftOut = view.neededBrokers(node.id).filter((id) => id >= idEnd)
   return leftOut.map((id) => `Broker ${id} would no longer run, but holds replicas. First run "odradek node drain ${id} --replicas".`)
+}
+
+function plannedSettings({ state, configFiles }: HostPlan): ReadonlyMap<string, string> {
+  return settingsOf(configFiles[configName] ?? state.files[configName] ?? '')
 }
 
 function processIds(process: ServiceState['process']): string[] {
@@ -269,7 +274,9 @@ export class Roll {
 
   private async poll(step: Step, watch: Watch, view: ClusterView): Promise<void> {
     const { host, node } = step
-    const brokerCount = watch.processes.length - 1
+    const planned = plannedSettings(step)
+    // In this mode, the node keeps running without a broker that cannot start.
+    const brokerCount = watch.kind === 'starting' && isPerDirectory(planned) ? brokerCountOf(planned) : watch.processes.length - 1
     const problem = (await view.syncProblem(node, brokerCount)) ?? (watch.inSyncSince === null ? await this.cluster.undrain(node.id) : null)
     const process = await this.processOf(step)
     if (hasExited(watch.processes, process)) return this.onFailure(step, watch, null)

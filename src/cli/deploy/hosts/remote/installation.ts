@@ -3,6 +3,7 @@ import { spawnSync } from 'node:child_process'
 import { existsSync, lstatSync, mkdirSync, readdirSync, readFileSync, realpathSync, rmSync, statSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
 import { parseEnv } from 'node:util'
+import { isPerDirectory } from '../../../../config/server-brokers.ts'
 import type { ConfigFinding } from '../../../../node/config-check.ts'
 import { decodeText } from '../../../../node/text-encoding.ts'
 import { type Folder, installScriptName, type Owner, replaceFile, syncDirectory, updateFolder } from '../../files.ts'
@@ -163,13 +164,14 @@ export class Installation implements Steps {
       saved[name] = { before: isFirst ? present : earlier.before, written }
     }
     const added = this.addedBy(files)
+    const hasOptionalDisks = isPerDirectory(settingsOf(files[configName] ?? this.text(configName)))
     formatDirectories(added, this.text(configName))
     this.save('undo', { ...undo, files: saved })
-    this.writeUnit(withDirectories(unit, added))
+    this.writeUnit(withDirectories(unit, added, hasOptionalDisks))
     this.writeFiles(files)
     // The link comes last, because a repeated run takes it as proof that the release is switched. A first link must precede its unit.
     if (current === null) this.releases.select(target)
-    this.writeUnit(withDirectories(newUnit, added))
+    this.writeUnit(withDirectories(newUnit, added, hasOptionalDisks))
     this.releases.select(target)
   }
 
