@@ -34,7 +34,7 @@ import { folderNameOf, parseHost } from './description.ts'
 import { updateFolder } from './files.ts'
 import { hostFolder } from './host-folder.ts'
 import { init, type InitFlags } from './init.ts'
-import { install } from './install.ts'
+import { install, runInstall } from './install.ts'
 import { unitTemplate } from './program-files.ts'
 import { serviceOf, unitText, withDirectories } from './service.ts'
 
@@ -314,4 +314,11 @@ test('the unit of one broker for each disk needs no mount, also after an upgrade
   assert.doesNotMatch(unit, /RequiresMountsFor/)
   assert.deepEqual(serviceOf(unit).directories, ['/a', '/b c', '/d'])
   assert.equal(unitText(template, serviceOf(unit)), unit)
+})
+
+test('an installation succeeds although its output is closed', async () => {
+  const stdout = new PassThrough({ write: (_chunk, _encoding, done) => done(new Error('EPIPE')) })
+  const terminal = { stdin: stdout, stdout, stderr: new PassThrough(), env: {}, onInterrupt: () => {}, exit: () => assert.fail() }
+  await runInstall(terminal, join(initialize({ hosts: ['127.0.0.1'] }), '127.0.0.1'), { prefix: scratch(), start: true }, mainPath)
+  await new Promise((resolve) => setImmediate(resolve))
 })

@@ -72,6 +72,8 @@ const directoryKeys = ['log.dirs', 'metadata.log.dir']
 
 /** Returns the configuration file if the caller must run the node. Reports an error with the exit status. */
 export async function runInstall(terminal: Terminal, folder: string, flags: InstallFlags, mainPath: string): Promise<string | null> {
+  // A reader that has gone, as with "| head", must not fail the installation.
+  terminal.stdout.on('error', () => {})
   try {
     return await install(folder, flags, mainPath, (line) => void terminal.stdout.write(`${line}\n`), wrongHostWarning)
   } catch (error) {
