@@ -33,7 +33,7 @@ export class KeyHash {
 
   compute(bytes: Buffer, at: number, length: number): void {
     const { state } = this
-    state.set(this.initial)
+    for (let i = 0; i < state.length; i++) state[i] = half(this.initial, i)
     const whole = at + (length & ~7)
     for (let i = at; i < whole; i += 8) absorb(state, bytes.readInt32LE(i), bytes.readInt32LE(i + 4))
     absorb(state, partOf(bytes, whole, at + length), partOf(bytes, whole + 4, at + length) | (length << 24))
@@ -44,7 +44,7 @@ export class KeyHash {
   private squeeze(word: number, tweak: number, into: number): void {
     const { state, words } = this
     state[word] = half(state, word) ^ tweak
-    for (let i = 0; i < finalRounds; i++) sipRound(state)
+    sipRounds(state, finalRounds)
     words[into] = half(state, V0) ^ half(state, V1) ^ half(state, V2) ^ half(state, V3)
     words[into + 1] = half(state, V0 + 1) ^ half(state, V1 + 1) ^ half(state, V2 + 1) ^ half(state, V3 + 1)
   }
@@ -64,35 +64,66 @@ function half(state: Int32Array, at: number): number {
 function absorb(state: Int32Array, low: number, high: number): void {
   state[V3] = half(state, V3) ^ low
   state[V3 + 1] = half(state, V3 + 1) ^ high
-  for (let i = 0; i < compressionRounds; i++) sipRound(state)
+  sipRounds(state, compressionRounds)
   state[V0] = half(state, V0) ^ low
   state[V0 + 1] = half(state, V0 + 1) ^ high
 }
 
-function sipRound(v: Int32Array): void {
-  mix(v, V0, V1, 13)
-  swapHalves(v, V0)
-  mix(v, V2, V3, 16)
-  mix(v, V0, V3, 21)
-  mix(v, V2, V1, 17)
-  swapHalves(v, V2)
+/** The carry of a 32-bit addition. A comparison would be a branch that the CPU mispredicts half of the time. */
+function carry(a: number, b: number, sum: number): number {
+  return ((a & b) | ((a | b) & ~sum)) >>> 31
 }
 
-/** a += b; b = rotl(b, by) ^ a */
-function mix(v: Int32Array, a: number, b: number, by: number): void {
-  const bLow = half(v, b)
-  const bHigh = half(v, b + 1)
-  const low = (half(v, a) + bLow) | 0
-  const carry = low >>> 0 < bLow >>> 0 ? 1 : 0
-  const high = (half(v, a + 1) + bHigh + carry) | 0
-  v[a] = low
-  v[a + 1] = high
-  v[b] = ((bLow << by) | (bHigh >>> (32 - by))) ^ low
-  v[b + 1] = ((bHigh << by) | (bLow >>> (32 - by))) ^ high
-}
-
-function swapHalves(v: Int32Array, a: number): void {
-  const low = half(v, a)
-  v[a] = half(v, a + 1)
-  v[a + 1] = low
+/** Written out with local variables, because this is the cleaner's hottest code. */
+function sipRounds(state: Int32Array, count: number): void {
+  let low0 = state[V0] as number
+  let high0 = state[V0 + 1] as number
+  let low1 = state[V1] as number
+  let high1 = state[V1 + 1] as number
+  let low2 = state[V2] as number
+  let high2 = state[V2 + 1] as number
+  let low3 = state[V3] as number
+  let high3 = state[V3 + 1] as number
+  for (let round = 0; round < count; round++) {
+    // v0 += v1; v1 = rotl(v1, 13) ^ v0; v0 = rotl(v0, 32)
+    let low = (low0 + low1) | 0
+    let high = (high0 + high1 + carry(low0, low1, low)) | 0
+    let rotated = (low1 << 13) | (high1 >>> 19)
+    high1 = ((high1 << 13) | (low1 >>> 19)) ^ high
+    low1 = rotated ^ low
+    low0 = high
+    high0 = low
+    // v2 += v3; v3 = rotl(v3, 16) ^ v2
+    low = (low2 + low3) | 0
+    high = (high2 + high3 + carry(low2, low3, low)) | 0
+    rotated = (low3 << 16) | (high3 >>> 16)
+    high3 = ((high3 << 16) | (low3 >>> 16)) ^ high
+    low3 = rotated ^ low
+    low2 = low
+    high2 = high
+    // v0 += v3; v3 = rotl(v3, 21) ^ v0
+    low = (low0 + low3) | 0
+    high = (high0 + high3 + carry(low0, low3, low)) | 0
+    rotated = (low3 << 21) | (high3 >>> 11)
+    high3 = ((high3 << 21) | (low3 >>> 11)) ^ high
+    low3 = rotated ^ low
+    low0 = low
+    high0 = high
+    // v2 += v1; v1 = rotl(v1, 17) ^ v2; v2 = rotl(v2, 32)
+    low = (low2 + low1) | 0
+    high = (high2 + high1 + carry(low2, low1, low)) | 0
+    rotated = (low1 << 17) | (high1 >>> 15)
+    high1 = ((high1 << 17) | (low1 >>> 15)) ^ high
+    low1 = rotated ^ low
+    low2 = high
+    high2 = low
+  }
+  state[V0] = low0
+  state[V0 + 1] = high0
+  state[V1] = low1
+  state[V1 + 1] = high1
+  state[V2] = low2
+  state[V2 + 1] = high2
+  state[V3] = low3
+  state[V3 + 1] = high3
 }

@@ -52,7 +52,7 @@ export class OffsetMap {
     assert(!this.isFull, 'the offset map is full')
     const slot = this.slotOf(bytes, at, length)
     if (this.offsets[slot] === 0) {
-      this.keys.set(this.hash.words, slot * wordsPerKey)
+      for (let i = 0; i < wordsPerKey; i++) this.keys[slot * wordsPerKey + i] = this.hash.words[i] ?? 0
       this.count += 1
     }
     this.offsets[slot] = offset + 1
