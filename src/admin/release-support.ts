@@ -62,6 +62,7 @@ const keysAfter060 = [
   'odradek.internal.topic.protection.enable',
   'odradek.queue.timers.enable',
   'odradek.unclean.recovery.wait.ms',
+  'odradek.background.time.percent',
   formerNamesKey,
   timersPendingKey,
   rateLimitKey,

@@ -85,6 +85,8 @@ export interface Clock {
   after(delay: Millis, run: () => void, mayBeLateBy?: Millis): Timer
   /** Calls `run` at the end of the current event-loop iteration, before further input is read. Use it to batch the iteration's work. */
   endOfIteration(run: () => void): void
+  /** Calls `run` when the current callback and its microtasks have ended. Without it, `endOfIteration` is the nearest later point. */
+  afterMicrotasks?(run: () => void): void
 }
 
 /** Totals since the start. */

@@ -1,7 +1,7 @@
 import type { Clock } from './ports.ts'
 import type { Millis } from './units.ts'
 
-/** The time for which background work may block the thread. */
+/** The time for which one piece of work may block the thread. */
 const sliceMsDefault: Millis = 3
 
 /** Resolves after all other ready work has run. */
@@ -16,7 +16,8 @@ export function sleep(clock: Pick<Clock, 'after'>, delayMs: Millis): Promise<voi
 
 /**
  * Divides long work into time slices. `if (slices.isOver) await slices.next()` between two steps yields to the event loop once the work has
- * run for `sliceMs`, and costs almost nothing otherwise.
+ * run for `sliceMs`, and costs almost nothing otherwise. It suits work that a request or a failover waits for. The logs' background work
+ * uses `BackgroundBudget`.
  */
 export class TimeSlices {
   private readonly clock: Clock

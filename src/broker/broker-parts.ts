@@ -1,3 +1,4 @@
+import { createBudget } from '../base/concurrency/background-budget.ts'
 import { ContainedErrors } from '../base/containment.ts'
 import { Histogram } from '../base/metrics/histogram.ts'
 import type { Ports } from '../base/ports.ts'
@@ -287,6 +288,13 @@ function createContext(
   const onFlushed = (elapsed: Millis): void => flushTimes.record(elapsed, ports.clock.mono())
   const { tailBytes, decompressionBytes } = config.memory
   limitSlicedRuns(ports.clock, decompressionBytes)
+  const traffic = new BrokerTraffic(ports.clock)
+  createBudget(ports.clock, {
+    share: () => view.config.backgroundTimePercent / 100,
+    // Producers wait for followers too.
+    traffic: () => traffic.total.count('bytesIn') + traffic.total.count('replicationBytesIn') + traffic.total.count('bytesOut'),
+    stepsPerSliceMax: options.metadataPerSlice,
+  })
   const clientState = new ClientStateLimits(ports, view, options.heapBytes)
   const shared = {
     files,
@@ -323,7 +331,7 @@ function createContext(
     recentChanges,
     peerChanges: new PeerChanges({ clock: ports.clock, recentChanges, openChannel, peers }),
     audit: new AuditTrail(ports, config.nodeId),
-    traffic: new BrokerTraffic(ports.clock),
+    traffic,
     flushTimes,
     clientState,
   }

@@ -115,6 +115,7 @@ export function buildServerConfig(
     logRetentionCheckIntervalMs: values.number('log.retention.check.interval.ms'),
     fetchVerificationWindowMs: values.number('odradek.fetch.verification.window.ms'),
     logJournalBytes: values.number('odradek.log.journal.bytes'),
+    backgroundTimePercent: values.number('odradek.background.time.percent'),
     logScrubBytesPerSecond: values.number('odradek.log.scrub.bytes.per.second'),
     logScrubIntervalMs: values.number('odradek.log.scrub.interval.ms'),
     logDirFailureTimeoutMs: values.number('log.dir.failure.timeout.ms'),

@@ -175,6 +175,7 @@ export interface ServerConfig extends TopicDefaults, GroupConfigs, ShareCoordina
   /** 0 disables scrubbing. */
   readonly logScrubBytesPerSecond: number
   readonly logScrubIntervalMs: Millis
+  readonly backgroundTimePercent: number
   readonly logJournalBytes: number
   readonly transactionPartitionVerificationEnable: boolean
   readonly addPartitionsToTxnRetryBackoffMs: Millis

@@ -1,7 +1,8 @@
 import { assert } from '../base/assert.ts'
 import { type Disk, DiskError, isOutOfFiles, isOutOfSpace } from '../base/ports.ts'
 import { sharedRuns } from './shared-runs.ts'
-import { sleep, TimeSlices, yieldToEventLoop } from '../base/time-slices.ts'
+import { budgetOf } from '../base/concurrency/background-budget.ts'
+import { sleep, yieldToEventLoop } from '../base/time-slices.ts'
 import { type Millis, NO_UUID, type Offset, partitionName, type TopicPartition, type Uuid } from '../base/units.ts'
 import type { SetAsideReason } from '../protocol/set-aside.ts'
 import {
@@ -822,10 +823,10 @@ export class LogDirectory {
   }
 
   private async saveEpochs(): Promise<void> {
-    const slices = new TimeSlices(this.ports.clock)
+    const budget = budgetOf(this.ports.clock)
     for (const log of this.live()) {
       if (this.isOpen(log)) log.saveEpochs()
-      if (slices.isOver) await slices.next()
+      if (budget.mustWait('checkpoints')) await budget.nextSlice('checkpoints')
     }
   }
 

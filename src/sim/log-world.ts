@@ -78,6 +78,10 @@ export class FixedClock implements Clock {
   endOfIteration(run: () => void): void {
     queueMicrotask(run)
   }
+
+  afterMicrotasks(run: () => void): void {
+    queueMicrotask(() => process.nextTick(run))
+  }
 }
 
 export const silentLog: Log = { write: () => undefined }

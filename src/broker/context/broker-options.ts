@@ -20,7 +20,7 @@ export interface BrokerOptions {
   readonly onBurst?: OnBurst
   readonly longAppends?: LongAppendOptions
   readonly journalLimits?: Partial<JournalLimits>
-  /** Maximum number of metadata records decoded, and of replicas updated or added to a fetch, per time slice. */
+  /** Maximum number of metadata records decoded, of replicas updated or added to a fetch, and of background steps, per time slice. */
   readonly metadataPerSlice?: number
   /** Maximum number of partition files open at once. */
   readonly openFilesMax?: () => number

@@ -24,8 +24,11 @@ export class DeletedLogs {
   onPurged: ((topicId: Uuid) => void) | null = null
   readonly reservations: RestoreReservations
   private readonly context: Context
+  /** A restore or a purge right after the deletion would otherwise miss the logs that are not renamed yet. */
+  private readonly finishRemovals: () => void
 
-  constructor(context: Context, controller: ControllerRequests) {
+  constructor(context: Context, controller: ControllerRequests, finishRemovals: () => void) {
+    this.finishRemovals = finishRemovals
     this.context = context
     this.reservations = new RestoreReservations(context, controller)
   }
@@ -79,6 +82,7 @@ export class DeletedLogs {
 
   /** The replicas from which a topic can be restored. */
   list(): readonly ListedReplica[] {
+    this.finishRemovals()
     const { deletedTopicRetentionMs } = this.context.view.config
     return this.online().flatMap((directory) => {
       this.attempt(`list the stray logs in ${directory.path}`, () => directory.findStrays())
@@ -100,6 +104,7 @@ export class DeletedLogs {
   }
 
   private logsOf(topicId: Uuid): readonly { readonly directory: LogDirectory; readonly log: KeptLog }[] {
+    this.finishRemovals()
     return this.online().flatMap((directory) =>
       directory.kept
         .all()

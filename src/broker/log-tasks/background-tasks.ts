@@ -1,6 +1,6 @@
+import { budgetOf } from '../../base/concurrency/background-budget.ts'
 import { type Clock, DiskError, isOutOfSpace, type Log, type Timer } from '../../base/ports.ts'
 import type { Millis, Offset } from '../../base/units.ts'
-import { TimeSlices } from '../../base/time-slices.ts'
 import type { LogDirectory } from '../../log/log-directory.ts'
 import type { OpenFiles } from '../../log/open-files.ts'
 import type { PartitionLog } from '../../log/partition-log.ts'
@@ -162,12 +162,12 @@ export class BackgroundTasks {
   }
 
   private async eachPartition(task: Task, work: (partition: HostedPartition) => void, partitions = [...this.hosted.all()]): Promise<void> {
-    const slices = new TimeSlices(this.clock)
+    const budget = budgetOf(this.clock)
     for (const partition of partitions) {
+      if (budget.mustWait('retention')) await budget.nextSlice('retention')
       const isHosted = this.hosted.peek(partition.topicId, partition.partition) === partition
       if (this.stopped || !isHosted || partition.directory.failure !== null) continue
       await this.attempt(task, partition, () => work(partition))
-      if (slices.isOver) await slices.next()
     }
   }
 

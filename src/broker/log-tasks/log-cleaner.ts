@@ -1,7 +1,7 @@
+import { budgetOf } from '../../base/concurrency/background-budget.ts'
 import { BytePacer } from '../../base/concurrency/byte-pacer.ts'
 import { LogRateLimiter } from '../../base/log-rate-limiter.ts'
 import { type Clock, DiskError, type Entropy, type Log, type Timer } from '../../base/ports.ts'
-import { yieldToEventLoop } from '../../base/time-slices.ts'
 import type { Millis } from '../../base/units.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import { CleaningSchedule, type CleaningStep } from '../../log/compaction/cleaning-schedule.ts'
@@ -32,7 +32,8 @@ const overdueCauses = {
   'open-transaction': 'An open transaction blocks it. Run "odradek health".',
   blocked:
     'The broker is fenced or has no controller, the replica is moving to another directory, or its records are uncommitted or have future timestamps.',
-  backlog: 'The cleaner is too slow. Raise log.cleaner.io.max.bytes.per.second, log.cleaner.dedupe.buffer.size or log.cleaner.threads.',
+  backlog:
+    'The cleaner is too slow. Raise odradek.background.time.percent, log.cleaner.io.max.bytes.per.second, log.cleaner.dedupe.buffer.size or log.cleaner.threads.',
 } as const
 
 type OverdueCause = keyof typeof overdueCauses
@@ -226,7 +227,7 @@ export class LogCleaner {
       const outcome = await this.clean(partition)
       if (outcome === 'cleaned') this.failures.onSuccess(partition)
       // A pass that finds nothing awaits no I/O, so the rolls of all queued logs would share one event-loop iteration.
-      if (outcome === 'nothing') await yieldToEventLoop(this.clock)
+      if (outcome === 'nothing') await budgetOf(this.clock).nextSlice('compaction')
       return outcome
     } catch (error) {
       if (error instanceof DiskError) this.logFailure(partition, { kind: 'failed', error })

@@ -1,3 +1,4 @@
+import { budgetOf } from '../../base/concurrency/background-budget.ts'
 import { BytePacer } from '../../base/concurrency/byte-pacer.ts'
 import { type Clock, DiskError, type Log, type Timer } from '../../base/ports.ts'
 import { sleep } from '../../base/time-slices.ts'
@@ -109,5 +110,7 @@ export class Scrubber {
     do {
       await sleep(this.clock, Math.min(waitMsMax, this.pacer.delayMs(this.clock.mono())))
     } while (!this.stopped && allowedAt > this.clock.mono())
+    const budget = budgetOf(this.clock)
+    if (budget.mustWait('scrubbing')) await budget.nextSlice('scrubbing')
   }
 }

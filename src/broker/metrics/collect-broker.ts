@@ -1,3 +1,4 @@
+import { budgetOf } from '../../base/concurrency/background-budget.ts'
 import { logFamilies } from '../../base/metrics/families/logs.ts'
 import { trafficFamilies } from '../../base/metrics/families/traffic.ts'
 import { distributionOf } from '../../base/metrics/histogram.ts'
@@ -68,6 +69,7 @@ function collectDirectories(writer: MetricWriter, context: Context, manager: Log
   writer.add(logFamilies.tlsCachedBytes, ports.pageCache?.copiedBytes ?? 0)
   writer.addDistribution(logFamilies.flushTime, distributionOf(flushTimes, ports.clock.mono()))
   for (const [cause, ms] of manager.cleaner.overdueMs()) writer.add(logFamilies.compactionOverdue, ms / 1000, labels({ cause }))
+  for (const [task, ms] of budgetOf(ports.clock).usedMs) writer.add(logFamilies.backgroundTime, ms / 1000, labels({ task }))
   for (const directory of online) {
     const pairs = labels({ dir: directory.path })
     const logsToLoad = directory.isOpened ? 0 : manager.logsToLoad.get(directory.path)

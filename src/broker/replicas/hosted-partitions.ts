@@ -174,6 +174,11 @@ export class HostedPartitions {
     this.onBrokersChanged()
   }
 
+  /** Renames the logs of deleted topics that are still waiting for their turn. */
+  finishRemovals(): void {
+    this.removals.finish()
+  }
+
   private removeLeftovers(): void {
     this.removals.finish()
     this.options.disposal.removeLeftovers()
@@ -495,7 +500,7 @@ export class HostedPartitions {
       if (hosted === undefined) this.removeUnhosted({ topic: topic.name, partition: state.partition })
       else this.removals.add(hosted.name, this.release(hosted, 'record'))
     }
-    this.removals.runSlice()
+    this.removals.start()
     this.tryRemoving(`the spare copies of ${topic.name}`, () => this.options.disposal.removeSpareCopies())
     this.byTopic.delete(topic.id)
     this.options.settings.invalidate(topic.name)

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Clock } from '../../base/ports.ts'
+import { createBudget } from '../../base/concurrency/background-budget.ts'
 import { ManualClock } from '../../sim/manual-clock.ts'
 import { burstPartitionsMin } from '../context/broker-options.ts'
 import { OpenQueue } from './open-queue.ts'
@@ -16,7 +16,7 @@ async function eventsOf(...topics: readonly number[]): Promise<(number | string)
   for (const count of topics) {
     for (let partition = 0; partition < count; partition++) queue.add(() => Promise.resolve().then(() => void events.push(partition)))
     clock.after(0, () => events.push('others'))
-    await clock.settle()
+    await clock.advance(100)
   }
   return events
 }
@@ -39,29 +39,16 @@ test('a burst is reported once when many partitions are queued, and ends when th
   )
 })
 
-/** Returns how many partitions open in the second time slice, if each takes 0.5 ms and other work takes `othersMs` between slices. */
-async function openedInSecondSlice({ othersMs = 0, drains = false, count = 60 }): Promise<number | undefined> {
+test('beside clients, only start-up and a long queue get more than the usual share of the time', async () => {
   const clock = new ManualClock()
-  const slices: number[] = []
-  let [now, opened] = [0, 0]
-  const after: Clock['after'] = (delay, run) => {
-    slices.push(opened)
-    opened = 0
-    now += othersMs
-    return clock.after(delay, run)
+  createBudget(clock, { share: () => 0.25, traffic: () => clock.mono() })
+  const queue = new OpenQueue(clock, undefined)
+  const lastPauseMs = async (count: number, drains = false) => {
+    const times = new Set<number>()
+    for (let partition = 0; partition < count; partition++) queue.add(() => Promise.resolve(void times.add(clock.mono())))
+    await Promise.all([drains && queue.drain(), clock.advance(500)])
+    const [last = 0, previous = 0] = [...times].reverse()
+    return last - previous
   }
-  const queue = new OpenQueue({ mono: () => now, wall: () => 0, after, endOfIteration: (run) => clock.endOfIteration(run) }, undefined)
-  const open = (): Promise<void> => {
-    now += 0.5
-    opened += 1
-    return Promise.resolve()
-  }
-  for (let partition = 0; partition < count; partition++) queue.add(open)
-  await Promise.all([drains && queue.drain(), clock.settle()])
-  return slices[1]
-}
-
-test('a time slice lasts 1 ms, and up to 5 ms when the broker is busy or starting, or the queue is long', async () => {
-  const cases = [{}, { othersMs: 12 }, { othersMs: 100 }, { drains: true }, { count: 1_100 }]
-  assert.deepEqual(await Promise.all(cases.map(openedInSecondSlice)), [2, 6, 10, 10, 10])
+  assert.deepEqual([await lastPauseMs(60, true), await lastPauseMs(60), await lastPauseMs(1_100), await lastPauseMs(60)], [1, 3, 1, 3])
 })

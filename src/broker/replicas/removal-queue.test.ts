@@ -14,27 +14,27 @@ function removalsOf(names: readonly string[]) {
 test('removals run in order, a limited number per time slice', async () => {
   const { clock, removed, removals } = removalsOf(['a', 'b', 'c', 'd', 'e'])
   assert.deepEqual(removed, [])
-  removals.runSlice()
+  removals.start()
   assert.deepEqual(removed, ['a', 'b'])
-  await clock.settle()
+  await clock.advance(10)
   assert.deepEqual(removed, ['a', 'b', 'c', 'd', 'e'])
 })
 
 test('a removal whose name is needed again runs immediately, and only once', async () => {
   const { clock, removed, removals } = removalsOf(['a', 'b', 'c', 'd'])
-  removals.runSlice()
+  removals.start()
   removals.finishOne('d')
   removals.finishOne('a')
   assert.deepEqual(removed, ['a', 'b', 'd'])
-  await clock.settle()
+  await clock.advance(10)
   assert.deepEqual(removed, ['a', 'b', 'd', 'c'])
 })
 
 test('finish runs all remaining removals', async () => {
   const { clock, removed, removals } = removalsOf(['a', 'b', 'c', 'd', 'e'])
-  removals.runSlice()
+  removals.start()
   removals.finish()
   assert.deepEqual(removed, ['a', 'b', 'c', 'd', 'e'])
-  await clock.settle()
+  await clock.advance(10)
   assert.equal(removed.length, 5)
 })

@@ -1,35 +1,33 @@
 import { assert } from '../../base/assert.ts'
-import type { Clock, Timer } from '../../base/ports.ts'
+import { type BackgroundBudget, budgetOf } from '../../base/concurrency/background-budget.ts'
+import type { Clock } from '../../base/ports.ts'
 
-/** Renaming a directory takes 50 to 100 µs. */
+/** Maximum removals per time slice, however fast they are. */
 const perSliceDefault = 32
 
 /**
- * Deletes the logs of removed replicas, a limited number per time slice, because a deleted topic may have thousands. Logs that remain after
+ * Deletes the logs of removed replicas as background work, because a deleted topic may have thousands. Logs that remain after
  * a crash are deleted at the next start.
  */
 export class RemovalQueue {
-  private readonly clock: Clock
+  private readonly budget: BackgroundBudget
   private readonly perSlice: number
   private readonly waiting = new Map<string, () => void>()
-  private timer: Timer | null = null
+  private isRunning = false
 
   constructor(clock: Clock, perSlice = perSliceDefault) {
-    this.clock = clock
+    this.budget = budgetOf(clock)
     this.perSlice = perSlice
   }
 
-  /** `name` is the partition name. Nothing is removed before the next `runSlice`. */
+  /** `name` is the partition name. Nothing is removed before the next `start`. */
   add(name: string, remove: () => void): void {
     assert(!this.waiting.has(name), `${name} is removed twice`)
     this.waiting.set(name, remove)
   }
 
-  runSlice(): void {
-    this.timer?.cancel()
-    this.timer = null
-    this.removeUpTo(this.perSlice)
-    if (this.waiting.size > 0) this.timer = this.clock.after(0, () => this.runSlice())
+  start(): void {
+    if (!this.isRunning) void this.removeAll()
   }
 
   /** Runs the pending removal of a partition now, because a new replica needs its name. */
@@ -40,17 +38,20 @@ export class RemovalQueue {
   }
 
   finish(): void {
-    this.removeUpTo(Infinity)
-    this.timer?.cancel()
-    this.timer = null
+    for (const name of this.waiting.keys()) this.finishOne(name)
   }
 
-  private removeUpTo(count: number): void {
-    let left = count
+  private async removeAll(): Promise<void> {
+    this.isRunning = true
+    let removed = 0
     for (const name of this.waiting.keys()) {
-      if (left === 0) return
-      left -= 1
+      if (removed === this.perSlice || this.budget.mustWait('partitions')) {
+        await this.budget.nextSlice('partitions')
+        removed = 0
+      }
       this.finishOne(name)
+      removed += 1
     }
+    this.isRunning = false
   }
 }

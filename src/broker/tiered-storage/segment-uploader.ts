@@ -1,3 +1,4 @@
+import { type BackgroundBudget, budgetOf } from '../../base/concurrency/background-budget.ts'
 import { StoreError } from '../../base/object-store.ts'
 import { DiskError } from '../../base/ports.ts'
 import type { Millis, Offset } from '../../base/units.ts'
@@ -14,6 +15,8 @@ import { isDamage } from './partition-listing.ts'
 import { dueUploads, type Extent } from './tiering-rules.ts'
 
 const readChunkBytes = 1024 * 1024
+/** The store hashes or encrypts this much in under a millisecond. */
+const stepBytes = 256 * 1024
 /** Each follower waits this many task intervals longer than the one before, so that usually one replica repairs a segment. */
 const repairStaggerIntervals = 3
 const replacementIntervalsMax = 1_024
@@ -138,6 +141,7 @@ export class SegmentUploader {
       ...description,
       storedChunks: await this.storedChunks(description, source),
       data: { sizeBytes, chunks: () => source.chunks(readChunkBytes) },
+      pace: (pieces) => withinBudget(budgetOf(ports.clock), pieces),
       beforeCommit: () => {
         if (!this.tiered.isActive) throw new StoreError('unavailable', `${hosted.name} is no longer tiered on this broker`)
       },
@@ -194,5 +198,14 @@ export class SegmentUploader {
     await this.tiered.listing.refresh(this.unlistedOffset)
     this.unlistedOffset = null
     if (this.tiered.listing.contents.segments.some((it) => it.id === this.pending?.description.id)) this.pending = null
+  }
+}
+
+async function* withinBudget(budget: BackgroundBudget, pieces: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+  for await (const piece of pieces) {
+    for (let at = 0; at < piece.length; at += stepBytes) {
+      if (budget.mustWait('tiering')) await budget.nextSlice('tiering')
+      yield piece.subarray(at, at + stepBytes)
+    }
   }
 }

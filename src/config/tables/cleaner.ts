@@ -49,6 +49,6 @@ export const cleanerRows: readonly ConfigKey[] = [
   int('log.cleaner.threads', 1, 'medium', {
     mode: 'cluster-wide',
     valid: atLeast(0),
-    does: 'Number of logs compacted concurrently. Compaction runs in time slices of a few milliseconds, not on operating system threads.',
+    does: 'Number of logs compacted concurrently. They share the time of odradek.background.time.percent, and have no operating system threads.',
   }),
 ]

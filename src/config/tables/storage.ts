@@ -78,6 +78,11 @@ export const storageRows: readonly ConfigKey[] = [
     valid: between(-1, 1073741824),
     does: 'Size of the journal through which the durable writes of a log directory share their fsyncs. It is created on demand. -1 starts with 64 MiB, and grows under heavy load to 1 % of the disk, at most 1 GiB. 0 disables it.',
   }),
+  int('odradek.background.time.percent', 25, 'low', {
+    mode: 'cluster-wide',
+    valid: between(5, 90),
+    does: "Share of the event loop's time for compaction, opening and removing partitions, retention, scrubbing, uploads and checkpoints while clients are active. It is at least 50 after 30 s of continuous work, and at least 75 without clients.",
+  }),
   long('odradek.log.scrub.bytes.per.second', 4194304, 'low', {
     valid: atLeast(0),
     does: 'Rate at which the scrubber reads logs in the background to detect corruption. 0 disables scrubbing.',

@@ -54,6 +54,8 @@ export type FilterResult =
   | { readonly kind: 'dropped' }
   | { readonly kind: 'rewritten'; readonly batch: Buffer; readonly header: 'records' | 'empty'; readonly codec: Codec }
 
+type Allocate = (bytes: number) => Buffer
+
 /** The codec used when a batch's own codec is unavailable. gzip is always available and compresses nearly as well as zstd. */
 const fallbackCodec: Codec = 'gzip'
 const attributesWithoutRecords = ~(codecMask | deleteHorizonBit)
@@ -105,8 +107,8 @@ export class BatchFilter {
     return this.processed >= header.recordCount
   }
 
-  /** Call this after `walk` has returned true. */
-  *result(budget: WorkBudget): Sliced<FilterResult> {
+  /** Call this after `walk` has returned true. `allocate` is called once at most, and the result may lie in its memory. */
+  *result(budget: WorkBudget, allocate: Allocate = (bytes) => Buffer.allocUnsafe(bytes)): Sliced<FilterResult> {
     const { header, kept, retention } = this
     if (kept.length === 0) {
       if (retention.remainder === 'nothing') return { kind: 'dropped' }
@@ -115,8 +117,8 @@ export class BatchFilter {
     }
     const horizon = this.newDeleteHorizon()
     if (horizon === null && kept.length === header.recordCount) return { kind: 'kept' }
-    if (horizon === null || canRebase(kept, horizon)) return yield* this.rewritten(horizon, budget)
-    return kept.length === header.recordCount ? { kind: 'kept' } : yield* this.rewritten(null, budget)
+    if (horizon === null || canRebase(kept, horizon)) return yield* this.rewritten(horizon, budget, allocate)
+    return kept.length === header.recordCount ? { kind: 'kept' } : yield* this.rewritten(null, budget, allocate)
   }
 
   /**
@@ -141,12 +143,11 @@ export class BatchFilter {
     return false
   }
 
-  private *rewritten(newHorizon: Timestamp | null, budget: WorkBudget): Sliced<FilterResult> {
+  private *rewritten(newHorizon: Timestamp | null, budget: WorkBudget, allocate: Allocate): Sliced<FilterResult> {
     const { header, kept } = this
-    const plain = newHorizon === null ? yield* this.keptBytes(budget) : rebased(this.plain, kept, newHorizon)
-    const { codec, bytes } = yield* compressed(header.codec, plain, budget)
+    const { codec, batch } = yield* this.encoded(newHorizon, budget, allocate)
     const horizonBit = newHorizon === null ? 0 : deleteHorizonBit
-    const batch = this.withHeader([bytes], (header.attributes & ~codecMask) | codecBits(codec) | horizonBit)
+    this.writeHeader(batch, (header.attributes & ~codecMask) | codecBits(codec) | horizonBit)
     batch.writeInt32BE(kept.length, recordCountAtByte)
     if (newHorizon !== null) writeInt64At(batch, baseTimestampAtByte, newHorizon)
     if (header.timestampType === 'CreateTime') putExactInt64(batch, maxTimestampAtByte, maxTimestampOf(kept))
@@ -162,7 +163,8 @@ export class BatchFilter {
   private emptyBatch(): Buffer {
     const { retention, header } = this
     const anonymous = retention.remainder === 'offsets'
-    const batch = this.withHeader([], header.attributes & (anonymous ? timestampTypeBit : attributesWithoutRecords))
+    const batch = Buffer.allocUnsafe(batchHeaderBytes)
+    this.writeHeader(batch, header.attributes & (anonymous ? timestampTypeBit : attributesWithoutRecords))
     batch.writeInt32BE(0, recordCountAtByte)
     writeInt64At(batch, baseTimestampAtByte, -1)
     if (anonymous) {
@@ -174,16 +176,28 @@ export class BatchFilter {
     return batch
   }
 
-  private withHeader(records: readonly Buffer[], attributes: number): Buffer {
-    const batch = Buffer.concat([this.batch.subarray(0, batchHeaderBytes), ...records])
+  private writeHeader(batch: Buffer, attributes: number): void {
+    this.batch.copy(batch, 0, 0, batchHeaderBytes)
     batch.writeInt32BE(batch.length - recordsLogOverhead, lengthAtByte)
     batch.writeInt16BE(attributes, attributesAtByte)
-    return batch
   }
 
-  private *keptBytes(budget: WorkBudget): Sliced<Buffer> {
-    const out = Buffer.allocUnsafe(this.kept.reduce((sum, { from, to }) => sum + to - from, 0))
-    let at = 0
+  /** The retained records, after space for the batch header. */
+  private *encoded(newHorizon: Timestamp | null, budget: WorkBudget, allocate: Allocate): Sliced<{ codec: Codec; batch: Buffer }> {
+    const { header, kept } = this
+    const keptBytes = kept.reduce((sum, { from, to }) => sum + to - from, 0)
+    if (newHorizon === null && header.codec === 'none')
+      return { codec: 'none', batch: yield* this.copyKept(allocate(batchHeaderBytes + keptBytes), batchHeaderBytes, budget) }
+    const plain =
+      newHorizon === null ? yield* this.copyKept(Buffer.allocUnsafe(keptBytes), 0, budget) : rebased(this.plain, kept, newHorizon)
+    const { codec, bytes } = yield* compressed(header.codec, plain, budget)
+    const batch = allocate(batchHeaderBytes + bytes.length)
+    bytes.copy(batch, batchHeaderBytes)
+    return { codec, batch }
+  }
+
+  private *copyKept(out: Buffer, start: number, budget: WorkBudget): Sliced<Buffer> {
+    let at = start
     for (const { from, to } of this.kept) {
       at += this.plain.copy(out, at, from, to)
       if (budget.spend(to - from)) yield

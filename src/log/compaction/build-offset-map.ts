@@ -11,8 +11,8 @@ import type { CleaningRun } from './cleaning-run.ts'
 import type { OffsetMap } from './offset-map.ts'
 import type { TransactionEnds } from './transactions.ts'
 
-/** Records processed between two checks of the time slice. */
-export const recordsPerTimeCheck = 256
+/** Records processed between two checks of the time slice. In a new offset map, each can cause two page faults. */
+export const recordsPerTimeCheck = 64
 
 export interface BatchInSegment {
   readonly header: BatchHeader
@@ -82,7 +82,7 @@ async function addSegment(run: CleaningRun, map: OffsetMap, ends: TransactionEnd
     if (!batchCrcIsValid(batch, 0, batch.length)) throw new CorruptLogError(segment.logPath, 0, header.baseOffset, 'CRC-32C does not match')
     if (!header.isControl && !ends.isAborted(header) && !(await addBatch(run, map, header, batch, from))) return false
     map.advanceTo(header.lastOffset)
-    if (run.shouldYield) await run.yieldNow()
+    if (run.shouldYield()) await run.yieldNow()
   }
   return true
 }
@@ -98,7 +98,7 @@ async function addBatch(run: CleaningRun, map: OffsetMap, header: BatchHeader, b
       if (map.isFull) return false
       map.put(plain, cursor.keyAt, cursor.keyLength, offset)
     }
-    if (i % recordsPerTimeCheck === recordsPerTimeCheck - 1 && run.shouldYield) await run.yieldNow()
+    if (i % recordsPerTimeCheck === recordsPerTimeCheck - 1 && run.shouldYield()) await run.yieldNow()
   }
   return true
 }

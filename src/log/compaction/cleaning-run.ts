@@ -1,3 +1,4 @@
+import { type BackgroundBudget, budgetOf } from '../../base/concurrency/background-budget.ts'
 import type { BytePacer } from '../../base/concurrency/byte-pacer.ts'
 import { type Clock, DiskError } from '../../base/ports.ts'
 import { sleep } from '../../base/time-slices.ts'
@@ -7,15 +8,15 @@ import type { LocalLog } from '../local-log.ts'
 import { CorruptLogError } from '../outcomes.ts'
 import type { Scan, ScanEnd } from '../segments/scan.ts'
 import type { Segment } from '../segments/segment.ts'
-import { readSliceBytes, runInSlices } from '../run-in-slices.ts'
+import { runInSlices } from '../run-in-slices.ts'
 
 /** The cleaner was stopped, or the log was truncated or closed during the pass. No data is lost, and the pass can be retried. */
 export class CleaningAborted extends Error {
   override readonly name = 'CleaningAborted'
 }
 
-/** The longest time that the cleaner blocks the event loop, except within a single compressed batch. */
-const sliceMs: Millis = 3
+/** Bytes of codec work between two checks of the time budget. */
+const codecStepBytes = 128 * 1024
 /** While throttled, the cleaner checks at this interval whether it must abort. */
 const pauseMaxMs: Millis = 200
 /** The throttle accumulates this much delay before it makes the cleaner wait. */
@@ -46,7 +47,7 @@ export class CleaningRun {
   bytesRead = 0
   private readonly clock: Clock
   private generation: number
-  private sliceEnds: Millis
+  private readonly budget: BackgroundBudget
   /** The oldest segment that the current step of `unlessDeleted` needs. */
   private needed: Segment | null = null
   private window: Buffer = Buffer.alloc(0)
@@ -56,7 +57,7 @@ export class CleaningRun {
     this.options = options
     this.clock = log.ports.clock
     this.generation = log.retainedGeneration
-    this.sliceEnds = this.clock.mono() + sliceMs
+    this.budget = budgetOf(this.clock)
   }
 
   /** The pass was stopped, or the log has been closed, has failed or has been truncated since the pass began. */
@@ -99,26 +100,29 @@ export class CleaningRun {
     this.generation = this.log.retainedGeneration
   }
 
-  get shouldYield(): boolean {
-    return this.clock.mono() >= this.sliceEnds
+  shouldYield(): boolean {
+    return this.budget.mustWait('compaction')
   }
 
-  /** Yields to the event loop. @throws CleaningAborted */
+  /** Waits for the next time slice. @throws CleaningAborted */
   async yieldNow(): Promise<void> {
-    await this.pause(0)
+    await this.budget.nextSlice('compaction')
+    this.checkAborted()
   }
 
   /** Runs codec work, and pauses between its slices. @throws CleaningAborted */
   inSlices<T>(work: (budget: WorkBudget) => Sliced<T>): Promise<T> {
-    return runInSlices(this.clock, work(new WorkBudget(readSliceBytes)), () => this.yieldNow())
+    return runInSlices(this.clock, work(new WorkBudget(codecStepBytes)), async () => {
+      if (this.shouldYield()) await this.yieldNow()
+    })
   }
 
   /** Accounts for bytes read or written, and waits if the throttle requires it. @throws CleaningAborted */
   async spend(bytes: number): Promise<void> {
     const now = this.clock.mono()
     const delayMs = this.options.throttle.charge(now, bytes) - now
-    const wait = delayMs < throttleGrainMs ? 0 : delayMs
-    if (wait > 0 || this.shouldYield) await this.pause(wait)
+    if (delayMs >= throttleGrainMs) await this.pause(delayMs)
+    if (this.shouldYield()) await this.yieldNow()
   }
 
   /**
@@ -131,7 +135,6 @@ export class CleaningRun {
     if (this.window.length < wanted) this.window = Buffer.allocUnsafe(wanted)
     const window = this.window.subarray(0, wanted)
     const read = await this.log.options.shared.files.pinned(segment.logPath, (file) => file.readAsync(position, window))
-    this.sliceEnds = this.clock.mono() + sliceMs
     this.checkAborted()
     if (read < wanted) throw new CorruptLogError(segment.logPath, position + read, segment.baseOffset, 'the file is shorter than the log')
     this.bytesRead += read
@@ -161,6 +164,5 @@ export class CleaningRun {
       await sleep(this.clock, next)
       this.checkAborted()
     } while (this.clock.mono() < until)
-    this.sliceEnds = this.clock.mono() + sliceMs
   }
 }

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { createBudget } from '../../base/concurrency/background-budget.ts'
 import { buildBatch } from '../../protocol/records/batch-builder.ts'
 import { batchHeaderBytes, batchHeaders } from '../../protocol/records/batch-header.ts'
 import { decodeRecords } from '../../protocol/records/records.ts'
@@ -36,6 +37,8 @@ test('the cleaner compacts a batch that decompresses to 70 MiB, in slices', asyn
   const records = lengths.map((length) => ({ key: Buffer.from('k'), value: Buffer.alloc(length) }))
   log.appendAsLeader(buildBatch({ codec: 'zstd', timestamp: start }, records), 0, start)
   log.roll(start)
+  // The clock stands still, so a slice ends after 1 MiB of work instead.
+  createBudget(world.clock, { share: () => 0.25, traffic: () => 0, stepsPerSliceMax: 8 })
   const pauses = t.mock.method(world.clock, 'after')
   await clean(world, log)
   // Building the offset map and rewriting each decode the batch twice.

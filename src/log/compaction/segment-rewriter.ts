@@ -24,8 +24,8 @@ export interface CleanerStats {
   batchesInFallbackCodec: number
 }
 
-/** Output is buffered up to this size before it is written. */
-const outputBytesMax = 1024 * 1024
+/** Output is buffered up to this size before it is written. Each write blocks the event loop. */
+const outputBytesMax = 256 * 1024
 
 export interface RewriteRules {
   readonly map: OffsetMap
@@ -50,7 +50,10 @@ export class SegmentRewriter {
   private readonly ends: TransactionEnds
   /** The transactions with batches in the input, even empty ones (CleanedTransactionMetadata). */
   private open = new OpenTransactions()
-  private output: { readonly header: BatchHeader; readonly batch: Buffer }[] = []
+  /** Reused, because a new buffer for each batch makes V8 run a full garbage collection several times a second. */
+  private buffer: Buffer = Buffer.alloc(0)
+  /** The batches in the first `outputBytes` of `buffer`. */
+  private output: BatchHeader[] = []
   private outputBytes = 0
   /** The leader epoch of the previous batch. The log's first epoch needs no batch: OffsetForLeaderEpoch ends it where the next begins. */
   private epoch: Epoch = NO_EPOCH
@@ -139,10 +142,10 @@ export class SegmentRewriter {
       const result = await this.filterBatch(found, this.shouldDiscard(found, cleaned), isLast && found.endPosition === segment.size)
       this.epoch = header.leaderEpoch
       this.updateStats(header, result)
-      if (result.kind === 'kept') this.put(header, Buffer.from(batch))
+      if (result.kind === 'kept') this.put(header, batch)
       else if (result.kind === 'rewritten') this.put(readBatchHeader(result.batch, 0), result.batch)
       if (this.outputBytes >= outputBytesMax) await this.write(cleaned)
-      if (this.run.shouldYield) await this.run.yieldNow()
+      if (this.run.shouldYield()) await this.run.yieldNow()
     }
     await this.write(cleaned)
   }
@@ -167,9 +170,9 @@ export class SegmentRewriter {
       ? Buffer.alloc(0)
       : await this.run.inSlices((budget) => recordBytesInSlices(batch, 0, header, budget))
     const filter = new BatchFilter(header, batch, plain, retention, this.rules)
-    while (!filter.walk(recordsPerTimeCheck)) if (this.run.shouldYield) await this.run.yieldNow()
+    while (!filter.walk(recordsPerTimeCheck)) if (this.run.shouldYield()) await this.run.yieldNow()
     if (filter.hasRemovedTombstone || (header.isControl && retention.discardRecords)) this.expiredEndOffset = header.lastOffset + 1
-    return this.run.inSlices((budget) => filter.result(budget))
+    return this.run.inSlices((budget) => filter.result(budget, (bytes) => this.reserve(bytes)))
   }
 
   /**
@@ -202,8 +205,18 @@ export class SegmentRewriter {
     if (result.kind === 'rewritten' && result.header === 'records' && result.codec !== header.codec) stats.batchesInFallbackCodec += 1
   }
 
+  /** Returns the memory for the next batch of the output. */
+  private reserve(bytes: number): Buffer {
+    const end = this.outputBytes + bytes
+    if (end > this.buffer.length)
+      this.buffer = Buffer.concat([this.buffer.subarray(0, this.outputBytes)], end + Math.min(end, outputBytesMax))
+    return this.buffer.subarray(this.outputBytes, end)
+  }
+
+  /** The batch may be in its place already. */
   private put(header: BatchHeader, batch: Buffer): void {
-    this.output.push({ header, batch })
+    batch.copy(this.reserve(batch.length))
+    this.output.push(header)
     this.outputBytes += batch.length
   }
 
@@ -213,11 +226,7 @@ export class SegmentRewriter {
     const { output, outputBytes } = this
     this.output = []
     this.outputBytes = 0
-    cleaned.append(
-      Buffer.concat(output.map((it) => it.batch)),
-      output.map((it) => it.header),
-      this.run.log.config,
-    )
+    cleaned.append(this.buffer.subarray(0, outputBytes), output, this.run.log.config)
     await this.run.spend(outputBytes)
   }
 }

@@ -42,7 +42,7 @@ test('the cleaner yields to the event loop regularly, even within a batch', asyn
   const outcome = await tryToClean(world, log, { ioBufferBytes: 1 << 20, throttle: new BytePacer(Infinity) })
   assert.equal(outcome.kind, 'cleaned')
   assert.ok(world.clock.pauses.length >= 3, `${world.clock.pauses.length} pauses`)
-  assert.equal(Math.max(...world.clock.pauses), 0)
+  assert.ok(Math.max(...world.clock.pauses) < 2, 'without clients, the pauses are short')
   assert.equal((await recordsOf(log)).length, 7)
 })
 

@@ -1,3 +1,4 @@
+import { budgetOf } from '../../base/concurrency/background-budget.ts'
 import { isOutOfFiles, isOutOfSpace } from '../../base/ports.ts'
 import { type Millis, type Offset, partitionName, type TopicPartition } from '../../base/units.ts'
 import { byName, CheckpointError, type CheckpointedOffset, formatOffsets, parseOffsets } from '../checkpoints.ts'
@@ -109,7 +110,9 @@ export class DirectoryCheckpoints {
     }
     const due = all.flatMap((it) => (offsetOf[it] === null ? [] : this.prepareWrite(it, logs, offsetOf[it])))
     if (due.some((it) => it.checkpoint === 'logStarts')) await this.maybeCopyLogStarts()
+    const budget = budgetOf(this.ports.clock)
     for (const { checkpoint, content } of due) {
+      if (budget.mustWait('checkpoints')) await budget.nextSlice('checkpoints')
       const at = this.ports.clock.mono()
       await this.ports.disk.replaceSmall(this.pathOf(checkpoint), this.textOf(checkpoint))
       if (this.lowerings === lowerings) this.written.set(checkpoint, { ...content, at })

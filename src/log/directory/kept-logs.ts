@@ -3,6 +3,7 @@ import { type Millis, NO_UUID, partitionName, type Uuid } from '../../base/units
 import type { Reservation, ReservedReplica } from '../../protocol/deleted-topics.ts'
 import { endTransactionBatch } from '../../protocol/records/control-batches.ts'
 import { isStrayName } from '../directory-names.ts'
+import { budgetOf } from '../../base/concurrency/background-budget.ts'
 import { forEachConcurrently } from '../../base/concurrency/for-each-concurrently.ts'
 import { ignoreMissing, syncExisting } from '../journal/markers.ts'
 import type { LogConfig } from '../log-config.ts'
@@ -78,12 +79,15 @@ export class KeptLogs {
   /** Makes those changes durable, with the names of their directories. Rejects with DiskError. */
   readonly sync = sharedRuns(async () => {
     const { disk } = this.ports
+    const budget = budgetOf(this.ports.clock)
     const paths = [...this.unsynced]
     if (paths.length === 0) return
     this.unsynced.clear()
     try {
       await forEachConcurrently(paths, concurrentSyncsMax, async (path) => {
+        if (budget.mustWait('retention')) await budget.nextSlice('retention')
         await syncExisting(disk, path, [manifestName])
+        if (budget.mustWait('retention')) await budget.nextSlice('retention')
         await disk.syncDirectory(path).catch(ignoreMissing)
       })
       await disk.syncDirectory(this.options.path)

@@ -1,7 +1,7 @@
 // Downloads stored data in order to check it. An ETag cannot replace this: it need not be a checksum, and it hides a corrupt disk.
 import { type ObjectStore, StoreError } from '../../base/object-store.ts'
 import type { Clock } from '../../base/ports.ts'
-import { TimeSlices } from '../../base/time-slices.ts'
+import { budgetOf } from '../../base/concurrency/background-budget.ts'
 import { crc32c } from '../../protocol/records/crc32c.ts'
 import { firstEndingAfter } from './chain.ts'
 import type { OffsetRange } from './damage.ts'
@@ -35,9 +35,9 @@ export async function* readBack(
     if (into.length < length) into = Buffer.allocUnsafe(length)
     const request = { start, length, into }
     const downloaded = await withRetries(() => store.get(dataKey(upload), request))
-    const slices = new TimeSlices(clock)
+    const budget = budgetOf(clock)
     for (const { position, sizeBytes, crc, endOffset } of chunks) {
-      if (slices.isOver) await slices.next()
+      if (budget.mustWait('tiering')) await budget.nextSlice('tiering')
       const bytes = downloaded.subarray(position - start, position - start + sizeBytes)
       yield { startOffset, endOffset, bytes: crc32c(bytes) === crc ? bytes : null }
       startOffset = endOffset

@@ -1,5 +1,5 @@
 import type { Clock } from '../../base/ports.ts'
-import { TimeSlices } from '../../base/time-slices.ts'
+import { budgetOf } from '../../base/concurrency/background-budget.ts'
 import type { Offset } from '../../base/units.ts'
 import { type Sliced, WorkBudget } from '../../protocol/compression/work-budget.ts'
 import { MalformedError } from '../../protocol/reader.ts'
@@ -54,17 +54,17 @@ export class SegmentComparison {
       this.position += batches.length
       return true
     }
-    const slices = new TimeSlices(this.clock)
     for (const { at, header } of batchHeaders(batches)) {
       if (header.lastOffset < range.startOffset || header.baseOffset >= range.endOffset) continue
-      if (!(await this.matchesBatch(header, batches.subarray(at, at + header.sizeBytes), slices))) return false
+      if (!(await this.matchesBatch(header, batches.subarray(at, at + header.sizeBytes)))) return false
     }
     return true
   }
 
-  private async matchesBatch(stored: BatchHeader, bytes: Buffer, slices: TimeSlices): Promise<boolean> {
+  private async matchesBatch(stored: BatchHeader, bytes: Buffer): Promise<boolean> {
+    const budget = budgetOf(this.clock)
     while (this.position < this.local.sizeBytes) {
-      if (slices.isOver) await slices.next()
+      if (budget.mustWait('tiering')) await budget.nextSlice('tiering')
       const localBytes = await this.read(this.position, bytes.length)
       // The fields before the CRC have no checksum on the local disk. The caller compares the leader epochs.
       const isSame = bytes.subarray(crcAtByte).equals(localBytes.subarray(crcAtByte))
@@ -79,7 +79,9 @@ export class SegmentComparison {
       this.position += local.sizeBytes
       if (local.lastOffset < stored.baseOffset) continue
       if (!areCompactedVersions(local, stored)) return false
-      return runInSlices(this.clock, haveSameSharedRecords(await this.read(position, local.sizeBytes), bytes))
+      return runInSlices(this.clock, haveSameSharedRecords(await this.read(position, local.sizeBytes), bytes), () =>
+        budget.nextSlice('tiering'),
+      )
     }
     return true
   }

@@ -21,6 +21,8 @@ export interface SegmentSource extends Upload {
   readonly producerSnapshot: Buffer
   /** Set if an earlier attempt has stored the data object. */
   readonly storedChunks?: readonly Chunk[] | undefined
+  /** Wraps each pass of the store over the data. It may divide and delay the pieces. */
+  readonly pace?: (pieces: AsyncIterable<Buffer>) => AsyncIterable<Buffer>
   /** Called before the manifest is written. It throws to abandon the upload. */
   beforeCommit?(): void
 }
@@ -50,6 +52,7 @@ export async function uploadSegment(store: ObjectStore, source: SegmentSource): 
 
 async function uploadData(store: ObjectStore, source: SegmentSource): Promise<readonly Chunk[]> {
   const { sizeBytes } = source.data
+  const { pace = (pieces) => pieces } = source
   let chunks: readonly Chunk[] = []
   async function* indexed(): AsyncIterable<Buffer> {
     const builder = new ChunkBuilder()
@@ -61,7 +64,7 @@ async function uploadData(store: ObjectStore, source: SegmentSource): Promise<re
       yield piece
     }
   }
-  await store.put(dataKey(source), { sizeBytes, chunks: () => (chunks.length === 0 ? indexed() : source.data.chunks()) })
+  await store.put(dataKey(source), { sizeBytes, chunks: () => pace(chunks.length === 0 ? indexed() : source.data.chunks()) })
   if (sizeBytes > 0 && chunks.length === 0) throw new StoreError('corrupt', `${dataKey(source)} was acknowledged before it was complete`)
   return chunks
 }

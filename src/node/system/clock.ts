@@ -13,7 +13,7 @@ import { Timers } from './timers.ts'
 export class SystemClock implements Clock {
   private queue: (() => void)[] = []
   private armed = false
-  private readonly timers = new Timers(() => this.drainAfterMicrotasks())
+  private readonly timers = new Timers(() => this.afterMicrotasks(this.drain))
 
   mono(): Millis {
     return monoNow()
@@ -53,11 +53,11 @@ export class SystemClock implements Clock {
     const runs = this.queue
     this.queue = []
     for (const run of runs) run()
-    this.drainAfterMicrotasks()
+    this.afterMicrotasks(this.drain)
   }
 
-  private drainAfterMicrotasks(): void {
+  afterMicrotasks(run: () => void): void {
     // A tick that a microtask schedules runs after all microtasks.
-    queueMicrotask(() => nextTick(this.drain))
+    queueMicrotask(() => nextTick(run))
   }
 }

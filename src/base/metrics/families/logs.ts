@@ -13,6 +13,7 @@ export const logFamilies = {
     'The longest time for which the compaction of a replica has been due and unfinished, or 0.',
     ['cause'],
   ),
+  backgroundTime: counter('odradek_background_seconds_total', 'Time for which background work has occupied the event loop.', ['task']),
   sendfileBytes: counter('odradek_sendfile_bytes_total', 'Bytes sent to consumers from the page cache, without a copy.'),
   tlsCachedBytes: counter(
     'odradek_tls_cached_bytes_total',

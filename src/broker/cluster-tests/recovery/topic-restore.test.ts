@@ -183,6 +183,25 @@ test('the oldest deleted topic is erased before the disk is full, and the next o
   await world.until(() => filesOf(world, 1, 'u').length === 0, 7_000)
 })
 
+for (const action of ['restore', 'purge']) {
+  test(`a ${action} right after the deletion of a large topic finds every partition`, async () => {
+    const { world, client, remove, list } = await cluster(1, { 'odradek.background.time.percent': '5' }, { brokerMetadataPerSlice: 1 })
+    await ask(world, 1, apis.createTopics, {
+      topics: [{ name: 'wide', numPartitions: 100, replicationFactor: 1, assignments: [], configs: [] }],
+    })
+    await world.clock.advance(2_000)
+    const topicId = world.partition('wide', 0)?.topicId ?? NO_UUID
+    await write(world, 'a')
+    await remove(false, 'wide')
+    assert.ok(world.node(1).disk.exists('/data/1/wide-99'), 'the removal is still queued')
+    if (action === 'purge') {
+      await world.run(alterDeletedReplicas(client, 1, 'purge', purgeReplicasField.write({ topicIds: [topicId] })))
+      await world.clock.advance(5_000)
+    }
+    assert.equal((await list())[0]?.replicas.length, action === 'purge' ? undefined : 100)
+  })
+}
+
 test('a purge erases a topic, also on a broker that was down, and also after its deletion', async () => {
   const { world, client, remove, list } = await cluster(2, {}, { quorum: 'kraft' })
   await createTopic(world, 'u', 2)
