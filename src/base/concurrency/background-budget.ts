@@ -102,7 +102,7 @@ export class BackgroundBudget {
     const now = this.clock.mono()
     this.slice = null
     this.usedMs.set(task, (this.usedMs.get(task) ?? 0) + now - startedAt)
-    this.creditMs = Math.max(-creditMsMax, this.creditMs - (now - startedAt))
+    this.creditMs = Math.max(0 - creditMsMax, this.creditMs - (now - startedAt))
     this.creditedAt = now
     if (this.waiting.size === 0) return
     if (this.creditMs > 0 && stepsLeft > 0) this.resumeNext(now)

@@ -207,6 +207,7 @@ broker:
   num.replica.alter.log.dirs.threads: {"pattern":"[+-]?\\d+","min":-2147483648,"max":2147483647,"expected":"an integer of at least -2147483648 and at most 2147483647"}
   num.replica.fetchers: {"pattern":"[+-]?\\d+","min":1,"max":2147483647,"expected":"an integer of at least 1 and at most 2147483647"}
   odradek.adaptive.timeout.max.ms: {"pattern":"[+-]?\\d+","min":0,"max":2147483647,"expected":"an integer of at least 0 and at most 2147483647"}
+  odradek.background.time.percent: {"pattern":"[+-]?\\d+","min":5,"max":90,"expected":"an integer of at least 5 and at most 90"}
   odradek.broker.demotion.enable: {"pattern":"(?i)true|false","expected":"true or false"}
   odradek.broker.hang.timeout.ms: {"pattern":"[+-]?\\d+","min":0,"isLong":true,"expected":"an integer of at least 0"}
   odradek.broker.stall.exclusion.max.ms: {"pattern":"[+-]?\\d+","min":0,"isLong":true,"expected":"an integer of at least 0"}
