@@ -57,6 +57,8 @@ export function describeHosts(
   const current = [...present, ...expected.filter(({ id, host }) => !present.some((it) => it.id === id || it.host === host))]
   const former = [...(known?.removedNodes ?? []), ...(known?.nodes ?? []).filter((it) => it.isJoining !== true)]
   const removedNodes = former.filter(({ id }) => !current.some((it) => it.id === id))
+  const logDirs = valueOf('log.dirs') ?? ''
+  const sharedLogDirs = all.every((it) => it.get('log.dirs')?.trim() === logDirs) ? logDirs : ''
   const description: ClusterDescription = {
     ...known,
     version: 3,
@@ -69,7 +71,7 @@ export function describeHosts(
       http: portOf('odradek.http.listener') ?? 9644,
       schemaRegistry: portOf('odradek.schema.registry.listener'),
     },
-    dataDirectory: directoryPattern.exec(valueOf('log.dirs')?.split(',')[0] ?? '')?.[0] ?? '/var/lib/odradek',
+    dataDirectory: [sharedLogDirs, logDirs.split(',')[0] ?? ''].find((it) => directoryPattern.test(it)) ?? '/var/lib/odradek',
     settings: {},
     publicCa,
     initialControllers: nodes.flatMap((it) => it.manifest.initialControllers ?? [])[0] ?? known?.initialControllers ?? '',

@@ -284,3 +284,10 @@ test('a cluster without security needs no change of a host, and no other directo
   assert.match(await site.recover(), /Recovered/)
   assert.equal(readCluster(site.out).description.nodes.length, 4)
 })
+
+test('the disks that all hosts have stay in dataDirectory, where the operator adds the next', async () => {
+  const site = new Site({ dataDir: '/a,/b', brokers: 'per-directory', insecure: true })
+  rmSync(site.out, { recursive: true })
+  await site.recover()
+  assert.equal(readCluster(site.out).description.dataDirectory, '/a,/b')
+})
