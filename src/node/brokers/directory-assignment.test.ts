@@ -4,6 +4,7 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, w
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test, type TestContext } from 'node:test'
+import { type Disk, DiskError } from '../../base/ports.ts'
 import { configOf, staticController } from '../storage-fixture.test.ts'
 import { formatStorage } from '../storage-format.ts'
 import { systemPorts } from '../system/ports.ts'
@@ -64,12 +65,12 @@ for (const [brokers, replica] of [
   ['2', 'a/node.1001/t-0'],
   ['3', 'b/node.2001/t-0'],
 ] as const) {
-  test(`the first broker refuses the mode while it would hide ${replica}, also after an earlier run in the mode`, async (t) => {
+  test(`each broker refuses the mode while it would hide ${replica}, also after an earlier run in the mode`, async (t) => {
     const { path, start, claim } = host(t)
     await start('ab')
     await start('ab', brokers)
     mkdirSync(path(replica))
-    assert.throws(() => claim('ab', 0), /has replicas there.*t-0/)
+    for (const index of [0, 1]) assert.throws(() => claim('ab', index), /has replicas there.*t-0/)
     rmSync(path(replica), { recursive: true })
     await start('ab')
   })
@@ -88,9 +89,10 @@ test('a directory can be appended, but not inserted, reordered or swapped', asyn
   const { path, start, claim } = host(t)
   await start('ab')
   assert.throws(() => claim('cab', 0), /not formatted for the metadata log/)
-  assert.throws(() => claim('acb', 0), /belongs to broker 1001/)
+  for (const index of [0, 1, 2]) assert.throws(() => claim('acb', index), /belongs to broker 1001/)
   await start('abc')
   for (const disks of ['bac', 'acb', 'ac', 'bc']) assert.throws(() => claim(disks, 0), /belongs to broker/)
+  await assert.rejects(start('bac', '3'), /belongs to broker 1001/)
   renameSync(path('b'), path('away'))
   renameSync(path('c'), path('b'))
   assert.throws(() => claim('abc', 1), /belongs to broker 2001/)
@@ -126,3 +128,21 @@ for (const [lost, name] of ['a', 'b'].entries()) {
     await start('abc')
   })
 }
+
+test("a further broker refuses another node's disk", async (t) => {
+  const { path, start, claim } = host(t)
+  await start('ab')
+  const file = path('b/meta.properties')
+  writeFileSync(file, readFileSync(file, 'utf8').replace('node.id=1', 'node.id=2'))
+  assert.throws(() => claim('ab', 1), /formatted for node 2/)
+})
+
+test('a second start in another mode leaves the files of a running node', async (t) => {
+  const { path, start } = host(t)
+  await start('ab')
+  const locked: Disk = Object.create(ports.disk)
+  locked.lock = (file) => assert.fail(new DiskError('EAGAIN', file, 'lock'))
+  const node = configOf({ ...staticController, 'log.dirs': `${path('a')},${path('b')}` })
+  assert.throws(() => shareDirectories(locked, node), /in use by another process/)
+  assert.ok(existsSync(path('a/.odradek-brokers')) && existsSync(path('b/.odradek-owner')))
+})

@@ -1,10 +1,11 @@
 // Keeps the brokers of `--brokers per-directory` with their replicas when `log.dirs`, the mounts or the mode change.
 //
-// - Each entry of `log.dirs` names its broker in a file. A broker checks only its own entry.
+// - Each entry of `log.dirs` names its broker in a file. Once it does, a further broker checks only that entry.
 // - The first entry also lists all entries. The first broker reads another entry only while that list differs from the configuration.
 // - A start in another mode deletes these files, because any broker may then use any entry.
 import { join } from 'node:path'
 import { type Disk, DiskError } from '../../base/ports.ts'
+import type { NodeId } from '../../base/units.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import { needsReplay } from '../../log/journal/version-guard.ts'
 import { findBootstrap } from '../../metadata/quorum/bootstrap.ts'
@@ -23,14 +24,22 @@ const orderRemedy = 'Check the mounts and the order of log.dirs; append new dire
 export function claimDirectory(disk: Disk, node: ServerConfig, index: number): void {
   const entry = node.logDirs[index] ?? ''
   checkEntry(disk, node, index)
+  const isClaimed = disk.exists(join(entry, ownerName))
   if (index === 0) updateList(disk, node, entry)
-  if (!disk.exists(join(entry, ownerName))) disk.replaceSmallSync(join(entry, ownerName), `${brokerIdAt(node, index)}\n`)
+  else if (!isClaimed) {
+    // All brokers start at once. This one must not take a disk, or register without its replicas, in a layout that the first refuses.
+    checkEntry(disk, node, 0)
+    checkedNewList(disk, node)
+  }
+  if (!isClaimed) disk.replaceSmallSync(join(entry, ownerName), `${brokerIdAt(node, index)}\n`)
 }
 
 /** For a node whose brokers each use every entry. Throws StartProblem or DiskError. */
 export function shareDirectories(disk: Disk, node: ServerConfig): void {
   checkNoBrokerIsLeftOut(disk, node)
   const existing = (name: string): string[] => node.logDirs.filter((it) => existsIfReadable(disk, join(it, name)))
+  // With swapped disks, a voter would start without its log, and the deletion below would remove the evidence.
+  if (existing(ownerName).includes(node.metadataLogDir)) checkOwner(disk, node.metadataLogDir, node.nodeId)
   for (const entry of existing(listName)) checkRemovedEntries(disk, node, join(entry, listName))
   for (const name of [listName, ownerName]) {
     for (const entry of existing(name)) whileLocked(disk, entry, () => disk.remove(join(entry, name)))
@@ -38,15 +47,21 @@ export function shareDirectories(disk: Disk, node: ServerConfig): void {
 }
 
 function updateList(disk: Disk, node: ServerConfig, first: string): void {
-  const file = join(first, listName)
+  const text = checkedNewList(disk, node)
+  if (text !== null) whileLocked(disk, first, () => disk.replaceSmallSync(join(first, listName), text))
+}
+
+/** Checks the added and the removed entries. Null if the list is unchanged. */
+function checkedNewList(disk: Disk, node: ServerConfig): string | null {
+  const file = join(node.logDirs[0] ?? '', listName)
   const recorded = linesOf(disk, file)
   const lines = node.logDirs.map((entry, index) => `${brokerIdAt(node, index)}=${entry}`)
-  if (lines.slice(1).join() === recorded.join()) return
+  if (lines.slice(1).join() === recorded.join()) return null
   for (const [index, entry] of node.logDirs.entries()) {
     if (index > 0 && !recorded.includes(lines[index] ?? '') && !isOnDeadDisk(disk, entry)) checkEntry(disk, node, index)
   }
   checkRemovedEntries(disk, node, file)
-  whileLocked(disk, first, () => disk.replaceSmallSync(file, `${lines.slice(1).join('\n')}\n`))
+  return `${lines.slice(1).join('\n')}\n`
 }
 
 function checkEntry(disk: Disk, node: ServerConfig, index: number): void {
@@ -60,9 +75,7 @@ function checkEntry(disk: Disk, node: ServerConfig, index: number): void {
     throw usageProblem(`Cannot give ${entry} to broker ${id}: ${problem}`)
   }
   if (identity.nodeId !== node.nodeId) refuse(`it was formatted for node ${identity.nodeId}, not for node ${node.nodeId}. Check log.dirs.`)
-  const [owner = String(id)] = linesOf(disk, join(entry, ownerName))
-  if (owner !== String(id))
-    refuse(`it belongs to broker ${owner}. ${orderRemedy} If that broker is drained, delete ${join(entry, ownerName)}.`)
+  checkOwner(disk, entry, id)
   for (const other of [node.nodeId, ...furtherBrokersIn(disk, entry)].filter((it) => it !== id)) {
     const directory = other === node.nodeId ? entry : brokerDirectory(entry, other)
     const replica = replicaIn(disk, directory)
@@ -75,6 +88,15 @@ function checkEntry(disk: Disk, node: ServerConfig, index: number): void {
   const isVoterDisk = entry === node.metadataLogDir && node.zookeeper === null && node.processRoles.includes('controller')
   if (isVoterDisk && !disk.exists(join(entry, `${metadataTopic}-0`)) && findBootstrap(disk, entry) === null)
     refuse(`it was not formatted for the metadata log. ${orderRemedy}`)
+}
+
+function checkOwner(disk: Disk, entry: string, id: NodeId): void {
+  const file = join(entry, ownerName)
+  const [owner = String(id)] = linesOf(disk, file)
+  if (owner !== String(id))
+    throw usageProblem(
+      `Cannot give ${entry} to broker ${id}: it belongs to broker ${owner}. ${orderRemedy} If that broker is drained, delete ${file}.`,
+    )
 }
 
 function checkRemovedEntries(disk: Disk, node: ServerConfig, file: string): void {
