@@ -6,6 +6,7 @@ import { execFileSync } from 'node:child_process'
 import { existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { cliFor } from '../rig/cli.mjs'
 import { runBrokers } from '../rig/plain-server.mjs'
 import { consecutivePorts, temporaryDirectory, until } from '../rig/processes.mjs'
@@ -47,11 +48,15 @@ test('a disk that hangs or is not mounted stops only its own broker', { skip: pr
   await cli.ok('topic create hung --replica-assignment 1:2')
   await cli.ok('topic create sound --replica-assignment 1002')
   await produce('hung', 'before')
+  // The watchdog starts at its first tick after a topic exists.
+  await sleep(1000)
 
   const heal = slowDisks([machine], { pathPart: `${a}/`, writeMs: 600_000, fsyncMs: 600_000 })
   await Promise.all([produce('hung', 'during'), produce('sound', 'one')])
   await until('the hung broker leaves the ISR', async () => (await isr('hung')) === '1')
   await produce('sound', 'two')
+  // Broker 2 only follows, so it has no clients.
+  await host.logs(`Log directory ${a} of broker 2 hangs`)
   const stopped = host.stop()
   await host.logs('[broker 1002] Shutdown completed')
   process.kill(host.pidOf(2), 'SIGKILL')

@@ -5,6 +5,7 @@ import type { BrokerNode } from '../../broker/broker-node.ts'
 import { interBrokerSecurity } from '../../config/node-security.ts'
 import { brokerFamilies } from '../../base/metrics/families/broker.ts'
 import type { MetricWriter } from '../../base/metrics/writer.ts'
+import { childOfEnvironment } from '../brokers/child.ts'
 import type { MetricCollector } from '../parts.ts'
 import { DiskCallPublisher } from '../system/blocked-call.ts'
 import { diskActivity } from '../system/disk-activity.ts'
@@ -22,6 +23,8 @@ const restartBackoffMs: Millis = 60_000
 export class Watchdog implements MetricCollector {
   private readonly ports: NodePorts
   private readonly broker: BrokerNode
+  /** On the whole node: a broker of `--brokers per-directory` sees only its own. */
+  private readonly hasSeveralDirectories: boolean
   private readonly counters = new Int32Array(new SharedArrayBuffer(2 * Int32Array.BYTES_PER_ELEMENT))
   private worker: Worker | null = null
   private sent: WatchedBroker | null = null
@@ -30,6 +33,7 @@ export class Watchdog implements MetricCollector {
   constructor(ports: NodePorts, broker: BrokerNode) {
     this.ports = ports
     this.broker = broker
+    this.hasSeveralDirectories = broker.config.logDirs.length > 1 || childOfEnvironment()?.entry !== undefined
   }
 
   start(): void {
@@ -52,7 +56,7 @@ export class Watchdog implements MetricCollector {
   private isNeeded(): boolean {
     const { topics, brokers } = this.broker.metadata.image
     if (topics.size === 0) return false
-    return this.broker.config.logDirs.length > 1 || (this.ports.connectionBudget.count('client') > 0 && [...brokers.all()].length > 1)
+    return this.hasSeveralDirectories || (this.ports.connectionBudget.count('client') > 0 && [...brokers.all()].length > 1)
   }
 
   private update(): void {
