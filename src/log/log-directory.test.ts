@@ -1,6 +1,7 @@
 // @needs own-process
 import assert from 'node:assert/strict'
 import { describe, mock, test } from 'node:test'
+import { BackgroundBudget } from '../base/concurrency/background-budget.ts'
 import { DiskError } from '../base/ports.ts'
 import { Prng } from '../base/prng.ts'
 import { buildTestBatch } from '../sim/log-world.ts'
@@ -50,6 +51,25 @@ describe('a log directory', () => {
     assert.equal(await writesWith(1), 0)
     directory.abandon()
     assert.equal((await world.opened()).checkpointedHighWatermark('t', 0), 1)
+  })
+
+  test('writes no checkpoint after it has released its lock during a pause', async (t) => {
+    t.mock.method(BackgroundBudget.prototype, 'mustWait', () => true)
+    const pauses = t.mock.method(BackgroundBudget.prototype, 'nextSlice', () => Promise.resolve())
+    for (const pause of [0, 1, 2, 3]) {
+      const world = new World()
+      const directory = await world.opened()
+      await directory.create('t', 0, topicId, config)
+      const replace = t.mock.method(world.disk, 'replaceSmall')
+      const abandon = () => {
+        directory.abandon()
+        return Promise.resolve(replace.mock.resetCalls())
+      }
+      pauses.mock.mockImplementationOnce(abandon, pauses.mock.callCount() + pause)
+      await directory.closeCleanly(() => 0, 1)
+      assert.equal(replace.mock.callCount(), 0, `pause ${pause}`)
+      assert.equal((await world.opened()).cleanShutdown, false)
+    }
   })
 
   test('finds its partitions, checkpoints and topic ids again after a clean shutdown', async () => {

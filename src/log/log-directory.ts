@@ -675,7 +675,7 @@ export class LogDirectory {
       await this.kept.sync()
       await forEachConcurrently(this.live(), this.options.openConcurrency, (log) => log.close())
       await this.writeCheckpoints(highWatermarkOf)
-      await this.markers.markClean(brokerEpoch)
+      if (!this.abandoned) await this.markers.markClean(brokerEpoch)
     } finally {
       this.abandon()
     }
@@ -687,6 +687,7 @@ export class LogDirectory {
     for (const log of this.open.values()) log.abandon()
     this.open.clear()
     this.futureLogs.abandon()
+    this.checkpoints.abandon()
     this.journal.abandon()
     this.lock.release()
   }

@@ -50,6 +50,8 @@ export class DirectoryCheckpoints {
   private readonly ports: LogPorts
   private readonly directory: string
   private readonly hasLog: (name: string) => boolean
+  /** The directory's lock is released, so another process may own the files. */
+  private isAbandoned = false
   /** The entries of each file. */
   private stored: Record<Checkpoint, Map<string, CheckpointedOffset>> = {
     recoveryPoints: new Map(),
@@ -102,6 +104,7 @@ export class DirectoryCheckpoints {
 
   /** Brings all three files up to date durably, or without `highWatermarkOf` only the log start offsets. Rejects with DiskError. */
   async write(logs: readonly PartitionLog[], highWatermarkOf: HighWatermarkOf | null): Promise<void> {
+    if (this.isAbandoned) return
     const { lowerings } = this
     const offsetOf: Record<Checkpoint, HighWatermarkOf | null> = {
       recoveryPoints: highWatermarkOf && ((log) => log.recoveryPointBelow(highWatermarkOf(log) ?? Infinity)),
@@ -113,12 +116,18 @@ export class DirectoryCheckpoints {
     const budget = budgetOf(this.ports.clock)
     for (const { checkpoint, content } of due) {
       if (budget.mustWait('checkpoints')) await budget.nextSlice('checkpoints')
+      if (this.isAbandoned) return
       const at = this.ports.clock.mono()
       await this.ports.disk.replaceSmall(this.pathOf(checkpoint), this.textOf(checkpoint))
       if (this.lowerings === lowerings) this.written.set(checkpoint, { ...content, at })
       if (checkpoint === 'logStarts') logs.forEach((log, i) => this.durableLogStarts.set(log, content.offsets[i] ?? 0))
     }
     if (this.lowerings !== lowerings) this.writeNow('recoveryPoints')
+  }
+
+  /** Ends `write` before its next file. */
+  abandon(): void {
+    this.isAbandoned = true
   }
 
   private async maybeCopyLogStarts(): Promise<void> {
