@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { createBudget } from '../base/concurrency/background-budget.ts'
 import type { Sliced } from '../protocol/compression/work-budget.ts'
 import { ManualClock } from '../sim/manual-clock.ts'
 import { limitSlicedRuns, runInSlices } from './run-in-slices.ts'
@@ -40,3 +41,22 @@ test('under a memory limit, only as many computations run as fit', async () => {
   await clock.settle()
   assert.equal(Math.max(...(await counts)), 2)
 })
+
+for (const [resource, bytes] of Object.entries({ 'the only slot': 1, 'the large buffer': Infinity })) {
+  test(`background work that holds ${resource} is urgent only while a request waits for it`, async () => {
+    const clock = new ManualClock()
+    limitSlicedRuns(clock, bytes)
+    const budget = createBudget(clock, { share: () => 0.25, traffic: () => clock.mono() + 1 })
+    function* work(steps: number): Sliced<number> {
+      for (let step = 0; step < steps; step++) yield 'large-buffer'
+      return clock.mono()
+    }
+    const pause = () => budget.nextSlice('compaction')
+    const waitMsOf = async (second: typeof pause | undefined) => {
+      const from = clock.mono()
+      const [, endedAt] = await Promise.all([runInSlices(clock, work(100), pause), runInSlices(clock, work(1), second), clock.advance(400)])
+      return Math.round((endedAt - from) / 100) * 100
+    }
+    assert.deepEqual([await waitMsOf(undefined), await waitMsOf(pause)], [100, 300])
+  })
+}

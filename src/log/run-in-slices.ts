@@ -1,3 +1,4 @@
+import { budgetOf } from '../base/concurrency/background-budget.ts'
 import type { Clock } from '../base/ports.ts'
 import { yieldToEventLoop } from '../base/time-slices.ts'
 import { abandon, type Sliced } from '../protocol/compression/work-budget.ts'
@@ -10,6 +11,8 @@ export const readSliceBytes = 1_048_576
 /** The end of the queue of computations that need a large buffer. Each broker has its own clock, and so its own queue. */
 const largeBufferQueues = new WeakMap<Clock, Promise<void>>()
 const runSlots = new WeakMap<Clock, Slots>()
+/** The number of computations that wait for a slot or for the large buffer, other than background work. */
+const blockedRequests = new WeakMap<Clock, number>()
 
 /** Lets only as many of a broker's computations run at a time as fit into `bytes`. A buffer that doubles takes twice its final size. */
 export function limitSlicedRuns(clock: Clock, bytes: number): void {
@@ -18,14 +21,27 @@ export function limitSlicedRuns(clock: Clock, bytes: number): void {
 
 /**
  * Runs a computation and lets the event loop run between its slices. Computations that need a large buffer run one at a time, so the
- * broker's memory does not grow with the number of connections that send or search highly compressed batches. `pause` may reject to abandon
- * the computation.
+ * broker's memory does not grow with the number of connections that send or search highly compressed batches.
+ *
+ * Background work passes `backgroundPause`, which may reject to abandon the computation. It keeps its memory during a pause, so it is
+ * urgent while a request waits for that memory.
  */
-export function runInSlices<T>(clock: Clock, slices: Sliced<T>, pause = () => yieldToEventLoop(clock)): Promise<T> {
-  return runSlots.get(clock)?.run(() => run(clock, slices, pause)) ?? run(clock, slices, pause)
+export function runInSlices<T>(clock: Clock, slices: Sliced<T>, backgroundPause?: () => Promise<void>): Promise<T> {
+  const slots = runSlots.get(clock)
+  if (slots === undefined) return run(clock, slices, backgroundPause)
+  if (backgroundPause === undefined) countBlocked(clock, 1)
+  return slots.run(() => {
+    if (backgroundPause === undefined) countBlocked(clock, -1)
+    return run(clock, slices, backgroundPause)
+  })
 }
 
-async function run<T>(clock: Clock, slices: Sliced<T>, pause: () => Promise<void>): Promise<T> {
+function countBlocked(clock: Clock, change: number): void {
+  blockedRequests.set(clock, (blockedRequests.get(clock) ?? 0) + change)
+}
+
+async function run<T>(clock: Clock, slices: Sliced<T>, backgroundPause: (() => Promise<void>) | undefined): Promise<T> {
+  const budget = backgroundPause && budgetOf(clock)
   let release: (() => void) | undefined
   try {
     for (;;) {
@@ -34,11 +50,15 @@ async function run<T>(clock: Clock, slices: Sliced<T>, pause: () => Promise<void
       if (step.value === 'large-buffer' && release === undefined) {
         const previous = largeBufferQueues.get(clock)
         largeBufferQueues.set(clock, new Promise((resolve) => (release = resolve)))
+        if (backgroundPause === undefined) countBlocked(clock, 1)
         await previous
+        if (backgroundPause === undefined) countBlocked(clock, -1)
       }
-      await pause()
+      budget?.setUrgent(slices, (blockedRequests.get(clock) ?? 0) > 0)
+      await (backgroundPause?.() ?? yieldToEventLoop(clock))
     }
   } finally {
+    budget?.setUrgent(slices, false)
     abandon(slices)
     release?.()
   }

@@ -95,12 +95,12 @@ test('tasks that wait for I/O after each step get the same share', async () => {
 
 test('the share is higher without clients, by configuration, and while a task is urgent', async () => {
   const urgent = eventLoop()
-  urgent.budget.setUrgent('partitions', true)
+  urgent.budget.setUrgent(urgent, true)
   for (const { work, run } of [eventLoop({ hasClients: false }), eventLoop({ share: 0.75 }), urgent]) {
     void work('partitions')
     assert.deepEqual(await run(1_000), { percent: 75, longestMs: 3 })
   }
-  urgent.budget.setUrgent('partitions', false)
+  urgent.budget.setUrgent(urgent, false)
   assert.equal((await urgent.run(1_000)).percent, 25)
 })
 
@@ -112,4 +112,19 @@ test('a backlog of 30 s gets half of the time, until it has ended', async () => 
   await run(3_000)
   void work('compaction')
   assert.equal((await run(1_000)).percent, 25)
+})
+
+test('many short steps that each wait for I/O get their share beside a task that never waits', async () => {
+  const { budget, work, run } = eventLoop()
+  void work('compaction')
+  for (let sync = 0; sync < 8; sync++) void work('retention', { ioMs: 0.25 })
+  await run(1_000)
+  const usedMs = budget.usedMs.get('retention') ?? 0
+  assert.ok(Math.abs(usedMs - 125) <= 2, `${usedMs} ms`)
+})
+
+test('a configured share above a half holds while clients saturate the event loop', async () => {
+  const { work, run } = eventLoop({ clientMs: 8, share: 0.75 })
+  void work('compaction')
+  assert.deepEqual(await run(10_000), { percent: 75, longestMs: 24 })
 })

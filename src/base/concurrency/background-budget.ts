@@ -39,7 +39,8 @@ interface Slice {
  * 1. A slice is charged until its microtasks end. A task that waits for a disk or a remote store holds nothing, and pays nothing.
  * 2. Only time outside slices earns credit. Idle time earns one short slice at most, however many tasks start at once.
  * 3. Time by which clients delay a waiting task earns a longer slice, so the share holds under full load.
- * 4. Kinds of tasks take turns, and each kind is FIFO. Ten uploads delay a new partition no more than one does.
+ * 4. Kinds of tasks take turns, and each kind is FIFO. Ten uploads delay a new partition no more than one does. A turn lasts until
+ *    its credit is spent, so a kind with short steps between its waits for I/O gets more than one step.
  */
 export class BackgroundBudget {
   readonly usedMs = new Map<BackgroundTask, Millis>()
@@ -47,7 +48,7 @@ export class BackgroundBudget {
   private readonly options: BudgetOptions
   /** In the order of their turns. No list is empty. */
   private readonly waiting = new Map<BackgroundTask, (() => void)[]>()
-  private readonly urgent = new Set<BackgroundTask>()
+  private readonly urgent = new Set<object>()
   private slice: Slice | null = null
   private creditMs: Millis = 0
   private creditedAt: Millis = -Infinity
@@ -84,10 +85,10 @@ export class BackgroundBudget {
     })
   }
 
-  /** Raises the share while clients wait for the task itself. */
-  setUrgent(task: BackgroundTask, isUrgent: boolean): void {
-    if (isUrgent) this.urgent.add(task)
-    else this.urgent.delete(task)
+  /** Raises the share while clients wait for `work` itself. */
+  setUrgent(work: object, isUrgent: boolean): void {
+    if (isUrgent) this.urgent.add(work)
+    else this.urgent.delete(work)
   }
 
   private beginSlice(task: BackgroundTask, now: Millis): void {
@@ -105,7 +106,7 @@ export class BackgroundBudget {
     this.creditMs = Math.max(0 - creditMsMax, this.creditMs - (now - startedAt))
     this.creditedAt = now
     if (this.waiting.size === 0) return
-    if (this.creditMs > 0 && stepsLeft > 0) this.resumeNext(now)
+    if (this.creditMs > 0 && stepsLeft > 0) this.resumeNext(now, task)
     else this.pause()
   }
 
@@ -119,17 +120,20 @@ export class BackgroundBudget {
     this.clock.after(pauseMs, () => {
       const resumedAt = this.clock.mono()
       const lateMs = Math.max(0, resumedAt - now - pauseMs)
-      this.creditMs = Math.min(creditMsMax, sliceMs + lateMs * Math.min(1, ratio))
+      // Only the setting may take more than half of a busy event loop.
+      const busyRatio = Math.max(Math.min(1, ratio), ratioOf(this.options.share()))
+      this.creditMs = Math.min(creditMsMax, sliceMs + lateMs * busyRatio)
       this.backlog.until = resumedAt
       this.isPausing = false
       this.resumeNext(resumedAt)
     })
   }
 
-  private resumeNext(now: Millis): void {
-    const [next] = this.waiting
-    if (next === undefined) return
-    const [task, [resume, ...others]] = next
+  private resumeNext(now: Millis, current?: BackgroundTask): void {
+    const [first] = this.waiting.keys()
+    const task = current !== undefined && this.waiting.has(current) ? current : first
+    if (task === undefined) return
+    const [resume, ...others] = this.waiting.get(task) ?? []
     this.waiting.delete(task)
     if (others.length > 0) this.waiting.set(task, others)
     resume?.()
@@ -142,9 +146,12 @@ export class BackgroundBudget {
     if (count !== this.traffic.count) this.traffic = { count, changedAt: now }
     const hasBacklog = now - this.backlog.until <= breakMs && now - this.backlog.since >= backlogMs
     const isUnhindered = this.urgent.size > 0 || now - this.traffic.changedAt > breakMs
-    const share = Math.max(this.options.share(), hasBacklog ? backlogShare : 0, isUnhindered ? highShare : 0)
-    return share / (1 - share)
+    return ratioOf(Math.max(this.options.share(), hasBacklog ? backlogShare : 0, isUnhindered ? highShare : 0))
   }
+}
+
+function ratioOf(share: number): number {
+  return share / (1 - share)
 }
 
 /** No pause is shorter than a millisecond, so a share above a half needs longer slices. */

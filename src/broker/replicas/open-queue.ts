@@ -33,14 +33,14 @@ export class OpenQueue {
   add(open: () => Promise<void>): void {
     this.waiting.add({ open })
     if (this.waiting.size >= burstPartitionsMin) this.endBurst ??= this.onBurst?.()
-    if (this.waiting.size > longQueueMin) this.budget.setUrgent('partitions', true)
+    if (this.waiting.size > longQueueMin) this.budget.setUrgent(this, true)
     this.running ??= this.openAll()
   }
 
   /** Resolves when the queue is empty, using the longest time slices until then. Meant for startup, when no client is being served. */
   async drain(): Promise<void> {
     while (this.running !== null) {
-      this.budget.setUrgent('partitions', true)
+      this.budget.setUrgent(this, true)
       await this.running
     }
   }
@@ -55,7 +55,7 @@ export class OpenQueue {
       await this.budget.nextSlice('partitions')
       opened = 0
     }
-    this.budget.setUrgent('partitions', false)
+    this.budget.setUrgent(this, false)
     this.running = null
     this.endBurst?.()
     this.endBurst = undefined

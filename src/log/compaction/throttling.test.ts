@@ -66,3 +66,10 @@ test('a stopped cleaner aborts promptly, even while it is throttled', async () =
   assert.equal(outcome.kind, 'aborted')
   assert.ok(world.clock.waited < 1000)
 })
+
+test('a cleaner that is stopped while it waits for a time slice takes no further slice', async () => {
+  const { world, log } = await dirtyLog()
+  const isStopped = () => world.clock.pauses.length > 0
+  const outcome = await tryToClean(world, log, { ioBufferBytes: 1 << 20, throttle: new BytePacer(Infinity), isStopped })
+  assert.deepEqual([outcome.kind, world.clock.pauses.length], ['aborted', 1])
+})
