@@ -23,12 +23,12 @@ export class DeletedLogs {
   /** Set by tiered storage, which purges the topic's remote objects. */
   onPurged: ((topicId: Uuid) => void) | null = null
   readonly reservations: RestoreReservations
+  /** A request awaits this first. Right after a deletion, it would otherwise miss the logs that are not renamed yet. */
+  readonly drainRemovals: () => Promise<void>
   private readonly context: Context
-  /** A restore or a purge right after the deletion would otherwise miss the logs that are not renamed yet. */
-  private readonly finishRemovals: () => void
 
-  constructor(context: Context, controller: ControllerRequests, finishRemovals: () => void) {
-    this.finishRemovals = finishRemovals
+  constructor(context: Context, controller: ControllerRequests, drainRemovals: () => Promise<void>) {
+    this.drainRemovals = drainRemovals
     this.context = context
     this.reservations = new RestoreReservations(context, controller)
   }
@@ -82,7 +82,6 @@ export class DeletedLogs {
 
   /** The replicas from which a topic can be restored. */
   list(): readonly ListedReplica[] {
-    this.finishRemovals()
     const { deletedTopicRetentionMs } = this.context.view.config
     return this.online().flatMap((directory) => {
       this.attempt(`list the stray logs in ${directory.path}`, () => directory.findStrays())
@@ -104,7 +103,6 @@ export class DeletedLogs {
   }
 
   private logsOf(topicId: Uuid): readonly { readonly directory: LogDirectory; readonly log: KeptLog }[] {
-    this.finishRemovals()
     return this.online().flatMap((directory) =>
       directory.kept
         .all()

@@ -174,9 +174,9 @@ export class HostedPartitions {
     this.onBrokersChanged()
   }
 
-  /** Renames the logs of deleted topics that are still waiting for their turn. */
-  finishRemovals(): void {
-    this.removals.finish()
+  /** Resolves when the logs of all deleted topics are renamed. */
+  drainRemovals(): Promise<void> {
+    return this.removals.drain()
   }
 
   private removeLeftovers(): void {
@@ -521,7 +521,10 @@ export class HostedPartitions {
   }
 
   private removeUnhosted(at: TopicPartition): void {
-    this.tryRemoving(partitionName(at.topic, at.partition), () => this.options.disposal.removeUnhosted(at, 'record'))
+    const name = partitionName(at.topic, at.partition)
+    // The log may belong to a deleted topic of the same name. Only its queued removal knows that topic's settings, and whether it was purged.
+    this.removals.finishOne(name)
+    this.tryRemoving(name, () => this.options.disposal.removeUnhosted(at, 'record'))
   }
 
   private tryRemoving(description: string, remove: () => void): void {

@@ -14,6 +14,7 @@ export class RemovalQueue {
   private readonly perSlice: number
   private readonly waiting = new Map<string, () => void>()
   private isRunning = false
+  private lastRun = Promise.resolve()
 
   constructor(clock: Clock, perSlice = perSliceDefault) {
     this.budget = budgetOf(clock)
@@ -27,7 +28,13 @@ export class RemovalQueue {
   }
 
   start(): void {
-    if (!this.isRunning) void this.removeAll()
+    if (!this.isRunning) this.lastRun = this.removeAll()
+  }
+
+  /** Resolves when the queue is empty. The removals are urgent until then. */
+  drain(): Promise<void> {
+    this.budget.setUrgent(this, this.isRunning)
+    return this.lastRun
   }
 
   /** Runs the pending removal of a partition now, because a new replica needs its name. */
@@ -53,5 +60,6 @@ export class RemovalQueue {
       removed += 1
     }
     this.isRunning = false
+    this.budget.setUrgent(this, false)
   }
 }

@@ -85,7 +85,7 @@ export class ReplicaManager {
       isCordoned,
       onOutOfSpace: (directory) => events.onOutOfSpace(directory),
     })
-    this.deletedLogs = new DeletedLogs(context, metadata.channel, () => this.hosted.finishRemovals())
+    this.deletedLogs = new DeletedLogs(context, metadata.channel, () => this.hosted.drainRemovals())
     this.setAside = new SetAsideManager(context, this.deletedLogs)
     this.hosted = new HostedPartitions({
       brokerId,

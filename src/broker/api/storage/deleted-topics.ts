@@ -25,11 +25,16 @@ type AlterResponse = ResponseDraftOf<'alterReplicaLogDirs'>
 const rights = apis.alterReplicaLogDirs.rules
 
 /** The error code and the list for a DescribeLogDirs request with `deletedReplicasField`. */
-export function listDeletedReplicas(broker: HandlerContext, request: Tagged, context: RequestContext): Tagged & { errorCode: ErrorCode } {
+export async function listDeletedReplicas(
+  broker: HandlerContext,
+  request: Tagged,
+  context: RequestContext,
+): Promise<Tagged & { errorCode: ErrorCode }> {
   const access = accessOf(context)
   const { topics, use } = intendedUseField.read(request) ?? { topics: [], use: '' }
   if (!topics.every((name) => authorizeUse(access, use, name))) return { errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED }
   const isVisible = (name: string) => topics.includes(name) || access.has(apis.describeLogDirs.rules.deleted, name)
+  await broker.deletedLogs?.drainRemovals()
   const replicas = broker.deletedLogs?.list().filter((it) => isVisible(it.topic)) ?? []
   return { errorCode: ErrorCode.NONE, ...deletedReplicasField.write({ replicas }) }
 }
@@ -51,6 +56,7 @@ export function alterDeletedReplicas(broker: HandlerContext, request: Tagged, co
 
 async function reserve({ deletedLogs, log }: HandlerContext, reservation: Reservation, context: RequestContext): Promise<AlterResponse> {
   const { topicId, partition, newTopicId } = reservation
+  await deletedLogs?.drainRemovals()
   const topic = deletedLogs?.nameOf(topicId)
   if (deletedLogs === undefined || topic === undefined) return { results: [] }
   const access = accessOf(context)
@@ -78,6 +84,7 @@ async function stageOffsets(broker: HandlerContext, restore: OffsetsRestore, con
 
 async function purge({ deletedLogs, log }: HandlerContext, topicIds: readonly Uuid[], context: RequestContext): Promise<AlterResponse> {
   for (const topicId of topicIds) {
+    await deletedLogs?.drainRemovals()
     const topic = deletedLogs?.nameOf(topicId)
     if (deletedLogs === undefined || topic === undefined) continue
     if (!authorizeUse(accessOf(context), 'purge', topic)) return failed(ErrorCode.TOPIC_AUTHORIZATION_FAILED)

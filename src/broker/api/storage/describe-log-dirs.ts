@@ -44,7 +44,8 @@ function directoriesHandler(broker: HandlerContext, clock: Clock | undefined): H
       ...resultOf(directory, wanted, cordoned.includes(directory.path), hasTaggedFields),
       ...(wantsHealth && directory.isFull && fullDirectoryField.write({})),
     }))
-    if (deletedReplicasField.read(request) !== null) return { results, ...listDeletedReplicas(broker, request, context) }
+    if (deletedReplicasField.read(request) !== null)
+      return listDeletedReplicas(broker, request, context).then((listed) => ({ results, ...listed }))
     const setAside = listSetAside(broker, request)
     if (setAside !== null) return { errorCode: ErrorCode.NONE, results, ...setAside }
     if (broker.storedLogs !== undefined && storedLogsField.read(request) !== null)

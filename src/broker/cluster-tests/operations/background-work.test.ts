@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { BackgroundBudget } from '../../../base/concurrency/background-budget.ts'
+import { sleep } from '../../../base/time-slices.ts'
 import { ResourceType } from '../../../metadata/configs-image.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { buildBatch } from '../../../protocol/records/batch-builder.ts'
@@ -64,4 +65,22 @@ test('a leader and its follower both yield to a producer, as far as odradek.back
   assert.deepEqual(await openIn300Ms('no-clients'), [true, true])
   await write(world, 't')
   assert.deepEqual(await openIn300Ms('low-share'), [false, false])
+})
+
+test('retention and a removal that wait for their turn do not harm a deleted topic, or its successor', async (t) => {
+  const world = new ClusterWorld(1, 1, { 'log.retention.check.interval.ms': '200' })
+  await world.startAll()
+  const topicId = await createTopic(world, 't', 1)
+  await write(world, 't')
+  t.mock.method(BackgroundBudget.prototype, 'mustWait', () => true)
+  t.mock.method(BackgroundBudget.prototype, 'nextSlice', () => sleep(world.clock, 3_000))
+  await world.clock.advance(300)
+  const retention = t.mock.method(replicasOf(world, 1, 't')[0]?.log ?? assert.fail('no replica'), 'deleteOldSegments')
+  await ask(world, 1, apis.deleteTopics, { topics: [{ name: null, topicId }], timeoutMs: 5_000 })
+  await createTopic(world, 't', 1)
+  await write(world, 't')
+  await world.clock.advance(4_000)
+  assert.equal(retention.mock.callCount(), 0)
+  assert.ok(world.node(1).disk.exists('/data/1/t-0'))
+  await write(world, 't')
 })

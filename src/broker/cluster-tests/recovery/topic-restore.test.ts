@@ -12,7 +12,7 @@ import { AdminClient } from '../../../network/client/admin-client.ts'
 import { type Acl, CLUSTER_NAME } from '../../../network/security/acls/acl.ts'
 import { allow, deny } from '../../../network/security/acls/fixture.test.ts'
 import { apis } from '../../../protocol/apis.ts'
-import { purgeReplicasField, reserveReplicaField, stageOffsetsField } from '../../../protocol/deleted-topics.ts'
+import { deletedReplicasField, purgeReplicasField, reserveReplicaField, stageOffsetsField } from '../../../protocol/deleted-topics.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { OFFSETS_TOPIC } from '../../../protocol/internal-topics.ts'
 import { buildBatch } from '../../../protocol/records/batch-builder.ts'
@@ -184,7 +184,7 @@ test('the oldest deleted topic is erased before the disk is full, and the next o
 })
 
 for (const action of ['restore', 'purge']) {
-  test(`a ${action} right after the deletion of a large topic finds every partition`, async () => {
+  test(`a ${action} right after the deletion of a large topic finds every partition`, async (t) => {
     const { world, client, remove, list } = await cluster(1, { 'odradek.background.time.percent': '5' }, { brokerMetadataPerSlice: 1 })
     await ask(world, 1, apis.createTopics, {
       topics: [{ name: 'wide', numPartitions: 100, replicationFactor: 1, assignments: [], configs: [] }],
@@ -194,11 +194,39 @@ for (const action of ['restore', 'purge']) {
     await write(world, 'a')
     await remove(false, 'wide')
     assert.ok(world.node(1).disk.exists('/data/1/wide-99'), 'the removal is still queued')
+    const { disk } = world.node(1)
+    const rename = disk.rename.bind(disk)
+    const renamedAt = new Set<number>()
+    t.mock.method(disk, 'rename', (from: string, to: string) => {
+      if (from.includes('/wide-')) renamedAt.add(world.clock.mono())
+      rename(from, to)
+    })
     if (action === 'purge') {
       await world.run(alterDeletedReplicas(client, 1, 'purge', purgeReplicasField.write({ topicIds: [topicId] })))
       await world.clock.advance(5_000)
     }
     assert.equal((await list())[0]?.replicas.length, action === 'purge' ? undefined : 100)
+    assert.ok(renamedAt.size > 40, `the request blocked the broker: ${renamedAt.size} time slices`)
+  })
+
+  test(`a ${action} is not affected by a topic of the same name that is created on another broker during the removal`, async () => {
+    const { world, remove, list } = await cluster(2, { 'odradek.background.time.percent': '5' }, { brokerMetadataPerSlice: 1 })
+    const createOn = (id: NodeId) => {
+      const assignments = Array.from({ length: 40 }, (_, partitionIndex) => ({ partitionIndex, brokerIds: [id] }))
+      return ask(world, 1, apis.createTopics, {
+        topics: [{ name: 'wide', numPartitions: -1, replicationFactor: -1, assignments, configs: [] }],
+      })
+    }
+    await createOn(1)
+    await world.clock.advance(2_000)
+    await write(world, 'a')
+    await remove(action === 'purge', 'wide')
+    assert.ok(world.node(1).disk.exists('/data/1/wide-39'), 'the removal is still queued')
+    await createOn(2)
+    await world.clock.advance(2_000)
+    if (action === 'purge') return assert.deepEqual(await list(), [])
+    const listed = await ask(world, 1, apis.describeLogDirs, { topics: [], ...deletedReplicasField.write({ replicas: [] }) })
+    assert.equal(deletedReplicasField.read(listed)?.replicas.filter((it) => it.partitionCount === 40).length, 40)
   })
 }
 
