@@ -55,7 +55,6 @@ test('a disk that hangs or is not mounted stops only its own broker', { skip: pr
   await Promise.all([produce('hung', 'during'), produce('sound', 'one')])
   await until('the hung broker leaves the ISR', async () => (await isr('hung')) === '1')
   await produce('sound', 'two')
-  // Broker 2 only follows, so it has no clients.
   await host.logs(`Log directory ${a} of broker 2 hangs`)
   const stopped = host.stop()
   await host.logs('[broker 1002] Shutdown completed')
