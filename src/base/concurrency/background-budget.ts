@@ -21,7 +21,7 @@ export interface BudgetOptions {
   readonly share: () => number
   /** A counter that grows while clients are served. */
   readonly traffic: () => number
-  /** For simulations, whose clock stands still during a computation. */
+  /** For simulations, whose clock does not advance during a computation. */
   readonly stepsPerSliceMax?: number | undefined
 }
 

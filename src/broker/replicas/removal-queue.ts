@@ -21,7 +21,7 @@ export class RemovalQueue {
     this.perSlice = perSlice
   }
 
-  /** `name` is the partition name. Nothing is removed before the next `start`. */
+  /** `name` is the partition name. Call `start` after the last one. */
   add(name: string, remove: () => void): void {
     assert(!this.waiting.has(name), `${name} is removed twice`)
     this.waiting.set(name, remove)

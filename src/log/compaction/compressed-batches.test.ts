@@ -37,7 +37,7 @@ test('the cleaner compacts a batch that decompresses to 70 MiB, in slices', asyn
   const records = lengths.map((length) => ({ key: Buffer.from('k'), value: Buffer.alloc(length) }))
   log.appendAsLeader(buildBatch({ codec: 'zstd', timestamp: start }, records), 0, start)
   log.roll(start)
-  // The clock stands still, so a slice ends after 1 MiB of work instead.
+  // The clock does not advance, so a slice ends after 1 MiB of work instead.
   createBudget(world.clock, { share: () => 0.25, traffic: () => 0, stepsPerSliceMax: 8 })
   const pauses = t.mock.method(world.clock, 'after')
   await clean(world, log)

@@ -50,7 +50,7 @@ export class SegmentRewriter {
   private readonly ends: TransactionEnds
   /** The transactions with batches in the input, even empty ones (CleanedTransactionMetadata). */
   private open = new OpenTransactions()
-  /** Reused, because a new buffer for each batch makes V8 run a full garbage collection several times a second. */
+  /** Reused, because a new buffer for each batch causes more garbage collections, which block the event loop. */
   private buffer: Buffer = Buffer.alloc(0)
   /** The batches in the first `outputBytes` of `buffer`. */
   private output: BatchHeader[] = []
