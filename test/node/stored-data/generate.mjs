@@ -17,9 +17,10 @@ import { queueSettings, writeBackups, writeQueue } from './queues.mjs'
 import { writeSchemas } from './schemas.mjs'
 import { capture } from './simulated-storage.mjs'
 import { newSites, writeSites } from './sites.mjs'
+import { timerSettings, writeRecordedBackup, writeRemovedBroker, writeTimers } from './timers.mjs'
 
 const [distArgument, formatArgument] = process.argv.slice(2)
-if (distArgument === undefined || !/^[1-5]$/.test(formatArgument ?? '')) {
+if (distArgument === undefined || !/^[1-6]$/.test(formatArgument ?? '')) {
   process.stderr.write('Usage: node test/node/stored-data/generate.mjs DIST_OF_THE_RELEASE FORMAT_VERSION\n')
   process.exit(2)
 }
@@ -184,8 +185,21 @@ async function queuesFixture(quorum) {
   return { failedAt, backupIds, stoppedAt: world.clock.wall(), ...(await capture(world, ZooKeeperClient)) }
 }
 
+/** Node 3 is killed. @param {'kraft' | 'zookeeper'} quorum */
+async function timersFixture(quorum) {
+  const world = new ClusterWorld(3, 1, timerSettings, { quorum })
+  await world.startAll()
+  const jobs = await writeTimers(load, world)
+  const backupId = await writeRecordedBackup(load, world)
+  await writeRemovedBroker(load, world)
+  world.kill(3)
+  for (const id of [1, 2]) await world.stop(id, 60_000)
+  await world.clock.advance(5000)
+  return { jobs, backupId, stoppedAt: world.clock.wall(), ...(await capture(world, ZooKeeperClient)) }
+}
+
 const format = Number(formatArgument)
 const firstFixture = (/** @type {string} */ quorum) => (quorum === 'kraft' ? kraftFixture() : zookeeperFixture())
-const fixture = [firstFixture, featuresFixture, sitesFixture, historiesFixture, queuesFixture][format - 1]
+const fixture = [firstFixture, featuresFixture, sitesFixture, historiesFixture, queuesFixture, timersFixture][format - 1]
 writeArchive(format, 'zookeeper', await fixture('zookeeper'))
 writeArchive(format, 'kraft', await fixture('kraft'))
