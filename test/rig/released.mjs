@@ -60,6 +60,11 @@ export function releasedMain(commit) {
   return join(app, existsSync(join(app, 'odradek.cjs')) ? 'odradek.cjs' : 'main.js')
 }
 
+/** Imports a module of a release. @param {string} commit @param {string} path relative to its dist directory */
+export function loadReleased(commit, path) {
+  return import(pathToFileURL(join(releasedDist(commit), path)).href)
+}
+
 /** Runs a command of a release, split at spaces. Rejects if it fails. @param {string} commit @param {string} command */
 export function runReleased(commit, command) {
   return promisify(execFile)(process.execPath, [releasedMain(commit), ...command.split(' ')])

@@ -4,9 +4,8 @@
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
-import { pathToFileURL } from 'node:url'
 import { ownSupport, releasedSupport, supportPath } from '../../../dist/admin/release-support.js'
-import { releasedMain, releases, withoutHistory } from '../../rig/released.mjs'
+import { loadReleased, releases, withoutHistory } from '../../rig/released.mjs'
 
 test('the build states what it supports', () => {
   assert.deepEqual(JSON.parse(readFileSync(new URL(`../../../${supportPath}`, import.meta.url), 'utf8')), ownSupport)
@@ -14,7 +13,7 @@ test('the build states what it supports', () => {
 
 for (const [version, stated] of Object.entries(releasedSupport))
   test(`the table has the keys and feature levels of ${version}`, { skip: withoutHistory(releases[version]) }, async () => {
-    const load = (path) => import(new URL(`../${path}.js`, pathToFileURL(releasedMain(releases[version]))).href)
+    const load = (path) => loadReleased(releases[version], `${path}.js`)
     const { brokerConfigs, dynamicOnlyBrokerConfigs } = await load('config/broker-configs')
     const { topicConfigs, groupConfigs } = await load('config/topic-configs')
     const { supportedFeatures, queueControlFeature } = await load('metadata/supported-features')

@@ -1,0 +1,54 @@
+// @tier integration
+// The names that users of the last release can depend on still exist.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { load } from '../../rig/build.mjs'
+import { loadReleased, releases, withoutHistory } from '../../rig/released.mjs'
+
+const [version, commit] = Object.entries(releases).at(-1)
+const entryPoints = ['api', 'client/node', 'kafkajs', 'opentelemetry', 'testing']
+
+/** @param {import('commander').Command} command @returns {string[]} */
+function usesOf(command, parent = '') {
+  return [command.name(), ...command.aliases()].flatMap((name) => {
+    const words = parent + name
+    const flags = command.options.flatMap((it) => [it.short, it.long]).filter(Boolean)
+    return [words, ...flags.map((it) => `${words} ${it}`), ...command.commands.flatMap((it) => usesOf(it, `${words} `))]
+  })
+}
+
+/** Each function lists the names of the build whose modules `from` imports. */
+const interfaces = {
+  'commands and flags': async (from) => usesOf((await from('cli/program.js')).createProgram('main.js')),
+  'configuration keys': async (from) => {
+    const { brokerConfigs, dynamicOnlyBrokerConfigs } = await from('config/broker-configs.js')
+    const { topicConfigs, groupConfigs } = await from('config/topic-configs.js')
+    const tables = { broker: [...brokerConfigs, ...dynamicOnlyBrokerConfigs], topic: [...topicConfigs], group: [...groupConfigs] }
+    return Object.entries(tables).flatMap(([type, entries]) => entries.map(([name]) => `${type} ${name}`))
+  },
+  'metrics and labels': async (from) =>
+    (await from('base/metrics/catalogue.js')).catalogue
+      .flatMap((it) => it.families)
+      .flatMap(({ name, type, labels }) => [`${type} ${name}`, ...labels.map((it) => `${name}{${it}}`)]),
+  'log events': async (from) => Object.values((await from('base/log-events.js')).logEvents).flatMap(Object.keys),
+  'HTTP routes': async (from) =>
+    (await from('admin/http/api/routes.js')).apiRoutes.flatMap(({ method, path, query = {} }) =>
+      ['', ...Object.keys(query).map((it) => `?${it}`)].map((it) => `${method} ${path}${it}`),
+    ),
+  exports: async (from) => {
+    const namesOf = async (path) => Object.keys(await from(`${path}/index.js`)).map((it) => `${path}: ${it}`)
+    return (await Promise.all(entryPoints.map(namesOf))).flat()
+  },
+}
+
+for (const [what, namesOf] of Object.entries(interfaces))
+  test(`this build has the ${what} of ${version}`, { skip: withoutHistory(commit) }, async (t) => {
+    const released = await namesOf((path) => loadReleased(commit, path))
+    const current = new Set(await namesOf(load))
+    t.diagnostic(`${released.length} names`)
+    assert.notEqual(released.length, 0)
+    assert.deepEqual(
+      released.filter((it) => !current.has(it)),
+      [],
+    )
+  })
