@@ -7,7 +7,7 @@ metadata:
     app.kubernetes.io/name: odradek
   annotations:
     odradek.io/durability: replication
-    odradek.io/render: 431051188d60f96b
+    odradek.io/render: 98fda3ce1983a541
 spec:
   serviceName: odradek-headless
   replicas: 3

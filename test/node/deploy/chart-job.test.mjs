@@ -32,7 +32,8 @@ void test('with a pinned older image, the Job uses the commands of that image', 
 void test('only an image that is known to have it gets the single command', { skip: without('helm') }, () => {
   const programOf = (tag) => jobOf(render({ image: { tag }, topics: [{ name: 'a' }] })).spec.template.spec.containers[0].command[0]
   assert.deepEqual(['', '8.0.0', 'stable'].map(programOf), ['odradek', 'bash', 'bash'])
-  assert.throws(() => render({ image: { tag: 'v0.6.0' }, resourcesFile: 'topics: {}' }), /requires an image newer than 0.6/)
+  for (const tag of ['0.6.0', 'v0.6.0'])
+    assert.throws(() => render({ image: { tag }, resourcesFile: 'topics: {}' }), /requires an image newer than 0.6/)
 })
 
 void test('resourcesFile reaches the Job unchanged, and a change restarts no node', { skip: without('helm') }, () => {

@@ -90,4 +90,12 @@ describe("the chart's checks", { skip: without('helm') }, () => {
     assert.equal(status, 1)
     assert.match(stdout, /^Resume "payouts".\nThe change of image is refused/)
   })
+
+  test("of Argo CD's hook refuse a return to 0.6.0, but not the chart's own image", async () => {
+    const statusWith = async (tag) => {
+      const [{ command }] = render({ image: { tag } }).find((it) => it.kind === 'Pod').spec.containers
+      return (await execute(['env', 'obstacles_0_6=Delete the rate limit.', ...command])).status
+    }
+    assert.deepEqual([await statusWith('0.6.0'), await statusWith('')], [1, 0])
+  })
 })

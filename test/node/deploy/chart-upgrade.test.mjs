@@ -15,37 +15,39 @@ import { startControlPlane } from './control-plane.mjs'
 import { runAsAccount, withSecretsJob } from './secrets-job.mjs'
 import { usualValues } from './usual-values.mjs'
 
-const skip = without('kubernetes', 'helm') || needsHosts() || withoutHistory(releases['0.5.0'])
+const skip = without('kubernetes', 'helm') || needsHosts()
+const versions = ['0.5.0', '0.6.0']
 const zoneLabel = 'topology.kubernetes.io/zone'
 
-function releasedChart() {
+function releasedChart(version) {
   const [archive, oldChart] = [join(temporaryDirectory('archive'), 'chart.tar'), temporaryDirectory('chart')]
-  runOrThrow('git', ['archive', '-o', archive, `${releases['0.5.0']}:deploy/helm/odradek`], { cwd: root })
+  runOrThrow('git', ['archive', '-o', archive, `${releases[version]}:deploy/helm/odradek`], { cwd: root })
   runOrThrow('tar', ['-xf', archive], { cwd: oldChart })
   return oldChart
 }
 
-void test(
-  "the chart renders with only 0.5.0's defaults, as under --reuse-values, and keeps the immutable fields",
-  { skip: without('helm') || withoutHistory(releases['0.5.0']) },
-  () => {
-    const [oldChart, newChart] = [releasedChart(), temporaryDirectory('chart')]
-    cpSync(chartDirectory, newChart, { recursive: true })
-    cpSync(join(oldChart, 'values.yaml'), join(newChart, 'values.yaml'))
-    const [before, after] = [oldChart, newChart].map((chart) => {
-      const { metadata, spec } = render(securedValues, { chart }).find((it) => it.kind === 'StatefulSet')
-      return [metadata.name, spec.selector, spec.serviceName, spec.podManagementPolicy, spec.volumeClaimTemplates]
-    })
-    assert.deepEqual(after, before)
-  },
-)
+for (const version of versions)
+  void test(
+    `the chart renders with only ${version}'s defaults, as under --reuse-values, and keeps the immutable fields`,
+    { skip: without('helm') || withoutHistory(releases[version]) },
+    () => {
+      const [oldChart, newChart] = [releasedChart(version), temporaryDirectory('chart')]
+      cpSync(chartDirectory, newChart, { recursive: true })
+      cpSync(join(oldChart, 'values.yaml'), join(newChart, 'values.yaml'))
+      const [before, after] = [oldChart, newChart].map((chart) => {
+        const { metadata, spec } = render(securedValues, { chart }).find((it) => it.kind === 'StatefulSet')
+        return [metadata.name, spec.selector, spec.serviceName, spec.podManagementPolicy, spec.volumeClaimTemplates]
+      })
+      assert.deepEqual(after, before)
+    },
+  )
 
-if (runsAllVariants)
-  void test('a secured release of the 0.5.0 chart', { skip }, async (t) => {
+for (const version of runsAllVariants ? versions : [])
+  void test(`a secured release of the ${version} chart`, { skip: skip || withoutHistory(releases[version]) }, async (t) => {
     const apiServerFlags = { 'authorization-mode': 'RBAC', 'feature-gates': 'PodTopologyLabelsAdmission=true' }
     const controlPlane = await startControlPlane(t, { apiServerFlags })
     const { kubectl, helm } = controlPlane
-    const oldChart = releasedChart()
+    const oldChart = releasedChart(version)
 
     const get = async (namespace, ...what) => JSON.parse(await kubectl(['get', ...what, '-n', namespace, '-o', 'json']))
     const list = async (namespace, kinds) => (await get(namespace, kinds, '-l', 'app.kubernetes.io/name=odradek')).items
@@ -73,7 +75,8 @@ if (runsAllVariants)
       { namespace: 'reused', flag: '--reuse-values' },
     ]) {
       await t.test(`keeps its CA, passwords, volumes and pods in an upgrade with ${flag}`, async () => {
-        await helm(['install', 'odradek', oldChart, '-n', namespace, '--create-namespace', '--values=-'], securedValues)
+        const install = ['install', 'odradek', oldChart, '-n', namespace, '--create-namespace', '--values=-']
+        await withSecretsJob(controlPlane, namespace, helm(install, securedValues))
         await eventually('all pods exist', async () => (await list(namespace, 'pods')).length === 3)
         const [before, pods] = [await stateOf(namespace), await stateOf(namespace, 'pods')]
         for (const name of [
@@ -97,7 +100,7 @@ if (runsAllVariants)
 
     await t.test('keeps them in a rollback', async () => {
       const before = await stateOf('reused', 'secrets,pvc,statefulsets')
-      await helm(['rollback', 'odradek', '1', '-n', 'reused'])
+      await withSecretsJob(controlPlane, 'reused', helm(['rollback', 'odradek', '1', '-n', 'reused']))
       await assertKept('reused', before)
     })
 

@@ -110,6 +110,7 @@ describe('the chart', { skip: without('helm') }, () => {
       [{ auth: {}, oidc: {} }, /would let everyone/],
       [{ oidc: { ...oidc, audience: '' } }, /oidc.audience is required/],
       [{ image: { tag: '0.5.0' } }, /Before a rollback/],
+      [{ image: { tag: '0.6.0' } }, /Before a rollback/],
       [{ config: { 'sasl.enabled.mechanisms': 'OAUTHBEARER' } }, /would rename/],
       [{ config: { 'sasl.oauthbearer.jwks.endpoint.url': 'https://login.example/keys' } }, /older image/],
       [{ config: { 'allow.everyone.if.no.acl.found': true } }, /would close every topic/],

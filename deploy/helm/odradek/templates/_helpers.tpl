@@ -74,7 +74,7 @@ affinity:
 {{/* Not empty for a pinned image of 0.5 or earlier, which lacks the `odradek kubernetes` commands. */}}
 {{- define "odradek.isOldImage" -}}
 {{- $tag := toString .Values.image.tag -}}
-{{- if and (ne $tag .Chart.AppVersion) (regexMatch "^v?0\\.[0-5]\\.[0-9]+($|[-@])" $tag) }}true{{ end -}}
+{{- if regexMatch "^v?0\\.[0-5]\\.[0-9]+($|[-@])" $tag }}true{{ end -}}
 {{- end -}}
 
 {{- define "odradek.container" -}}

@@ -5,7 +5,7 @@ pinned tag gets the script unless resourcesFile or oidc is set.
 {{- define "odradek.setupFiles" -}}
 {{- $tag := .Values.image.tag | default "" | toString }}{{ $file := .Values.resourcesFile | default "" -}}
 {{- $isOld := regexMatch `^v?0\.[0-6]\.\d+` $tag -}}
-{{- if and $file $isOld (ne $tag .Chart.AppVersion) }}{{ fail "resourcesFile requires an image newer than 0.6. Change image.tag." }}{{ end -}}
+{{- if and $file $isOld }}{{ fail "resourcesFile requires an image newer than 0.6. Change image.tag." }}{{ end -}}
 {{- if contains "\x00" $file }}{{ fail "resourcesFile must be UTF-8. Save the file in that encoding." }}{{ end -}}
 {{- if regexMatch `^\S+\.(ya?ml|json)$` $file }}{{ fail (printf "resourcesFile takes the file's text. Use --set-file resourcesFile=%s." $file) }}{{ end -}}
 {{- if or $file (.Values.oidc).enabled (not $tag) -}}

@@ -17,7 +17,7 @@ odradek.console.oidc.admin.group: {{ quote $oidc.adminGroup }}
 {{- if not .Values.auth.enabled }}{{ fail "oidc requires auth.enabled=true." }}{{ end -}}
 {{- range list "issuer" "audience" "clientId" "adminGroup" }}{{ $_ := required (printf "oidc.%s is required." .) (get $.Values.oidc .) }}{{ end -}}
 {{- $tag := toString .Values.image.tag -}}
-{{- if and (regexMatch `^v?0\.[0-6]\.\d+` $tag) (ne $tag .Chart.AppVersion) -}}
+{{- if regexMatch `^v?0\.[0-6]\.\d+` $tag -}}
 {{- fail "oidc requires an image newer than 0.6. Before a rollback, set oidc.enabled=false." -}}
 {{- end -}}
 {{- range $key, $value := .Values.config -}}
