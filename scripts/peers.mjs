@@ -18,6 +18,7 @@ import {
   fetchStreamsJars,
   fetchZkDataJars,
   franzBinary,
+  guidePackagesDirectory,
   installNodeClients,
   installNodeSerializers,
   javaClassPath,
@@ -127,6 +128,7 @@ async function prepareNpm() {
   await step('Node serializers of test/rig/node-serializers', () => {
     if (!nodeSerializersComplete()) installNodeSerializers()
   })
+  await step('pg and BullMQ of test/rig/guide-packages', () => guidePackagesDirectory())
   await step('runtimes and tools of test/rig/toolchains', () => toolchainsDirectory())
   // Two tests that start together would otherwise both build an archive.
   for (const version of ['0.5.0', '0.6.0'])

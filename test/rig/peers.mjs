@@ -243,6 +243,9 @@ function installedOnce(name, source) {
 /** A directory whose node_modules has BullMQ. Only a benchmark needs it, so the first call installs it. */
 export const bullmqDirectory = () => installedOnce('bullmq', join(root, 'bench', 'queues', 'bullmq'))
 
+/** A directory whose node_modules has pg and BullMQ, for the guides. The first call installs them. */
+export const guidePackagesDirectory = () => installedOnce('guide-packages', join(root, 'test', 'rig', 'guide-packages'))
+
 /** A directory whose node_modules has @testcontainers/kafka. Only the full tier needs it, so the first call installs it. */
 export const testcontainersDirectory = () => installedOnce('testcontainers', join(root, 'test', 'rig', 'testcontainers'))
 
@@ -485,6 +488,13 @@ export const pythonProgram = (program, ...args) => [python() ?? 'python3', join(
 
 export const log4j = (file) => join(javaDirectory, file)
 
+/** The path of a PostgreSQL server program, or undefined. Debian keeps them off PATH, in a directory for each version. @param {string} name */
+export function postgresProgram(name) {
+  const debian = '/usr/lib/postgresql'
+  const versions = existsSync(debian) ? readdirSync(debian).sort((a, b) => Number(b) - Number(a)) : []
+  return versions.map((version) => join(debian, version, 'bin', name)).find((path) => existsSync(path)) ?? onPath(name)
+}
+
 export const wineBinary = '/usr/lib/wine/wine64'
 
 const missing = {
@@ -527,6 +537,10 @@ const missing = {
   },
   kcat() {
     return onPath('kcat') === undefined ? 'needs kcat (Debian: apt-get install kcat)' : undefined
+  },
+  postgres() {
+    const isInstalled = postgresProgram('initdb') !== undefined && onPath('psql') !== undefined
+    return isInstalled ? undefined : 'needs PostgreSQL (Debian: apt-get install postgresql)'
   },
   redis: () => (onPath('redis-server') === undefined ? 'needs Redis (Debian: apt-get install redis-server)' : undefined),
   cc: () => (onPath('cc') === undefined ? 'needs a C compiler (Debian: apt-get install g++)' : undefined),

@@ -7,31 +7,59 @@
 //   text after "type `KEYS`"                  is the response of `odradek dev` to the keys
 //   other text                                is further output of the latest program that was left running
 //
-// Any other block fails the test. `npm install` downloads nothing: it must name a package that the tests have pinned.
+// Any other block fails the test. `npm install` downloads nothing: it must name packages that the tests have pinned.
+// A guide that imports pg or BullMQ gets its own PostgreSQL or Redis server, through the environment.
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { stripVTControlCharacters } from 'node:util'
 import { startCluster } from 'odradek/testing'
 import { DevProcess, freeDevPort, main } from '../../cli/dev-process.mjs'
-import { nodeClientProgram, nodeClientsDirectory, root } from '../../rig/peers.mjs'
+import { startPostgres, startRedis } from '../../rig/databases.mjs'
+import { guidePackagesDirectory, nodeClientProgram, nodeClientsDirectory, root } from '../../rig/peers.mjs'
 import { until } from '../../rig/processes.mjs'
 import { createProject, withBrokers } from './sample-project.mjs'
 
 const timeoutMs = 180_000
 const devCommand = 'npx odradek dev\n'
-const packages = Object.fromEntries(
-  [
+const databases = {
+  postgres: { packages: ['pg'], start: startPostgres },
+  redis: { packages: ['bullmq', 'ioredis'], start: startRedis },
+}
+
+/** The servers that a guide needs, by their names in `without`. */
+export const databasesOf = (blocks) =>
+  Object.keys(databases).filter((name) => databases[name].packages.some((it) => blocks.some(({ code }) => code.includes(` from '${it}'`))))
+
+function projectFor(blocks) {
+  const packages = [
     ['kafkajs', root],
     ['@confluentinc/kafka-javascript', nodeClientsDirectory],
     ['@platformatic/kafka', nodeClientsDirectory],
-  ].map(([name, directory]) => [name, join(directory, 'node_modules', name)]),
-)
+    ...databasesOf(blocks).flatMap((name) => databases[name].packages.map((it) => [it, guidePackagesDirectory()])),
+  ]
+  return createProject(Object.fromEntries(packages.map(([name, directory]) => [name, join(directory, 'node_modules', name)])))
+}
+
+/** Writes a sample to the file that its lead names, and returns that name. */
+function save(project, { lead, code }) {
+  const [, verb, file] = /\b(as|to) `([\w.-]+)`:\s*$/.exec(lead) ?? assert.fail('the sample has no file name')
+  writeFileSync(join(project, file), code, { flag: verb === 'as' ? 'w' : 'a' })
+  return file
+}
+
+/** Creates a project with the files of a guide, and runs none of its commands. @param {readonly string[]} brokers */
+export function saveSamples(blocks, brokers) {
+  const project = projectFor(blocks)
+  for (const { lead, language, code } of blocks)
+    if (language !== 'sh' && language !== 'text') save(project, { lead, code: withBrokers(code, brokers) })
+  return project
+}
 
 /** @param {string} code @param {string} node the binary for the guide's programs */
 function scriptOf(code, node) {
   return code
-    .replaceAll(/^npm install (.*)/gm, 'test -f "node_modules/$1/package.json"')
+    .replaceAll(/^npm install (.*)/gm, 'for name in $1; do test -f "node_modules/$$name/package.json"; done')
     .replaceAll(/\bnode (?=.*\.mjs)/g, `"${node}" `)
     .replaceAll('npx odradek', `"${process.execPath}" "${main}"`)
     .replace(/^(?="[^|\n]*\n(?![^]))/m, 'exec ') // signals must reach the last command
@@ -53,7 +81,7 @@ async function expectOutput(program, expected) {
  * @param {{ heading: string, lead: string, language: string, code: string }[]} blocks
  * @param {string} project the directory in which the guide runs
  */
-export async function followGuide(blocks, project = createProject(packages)) {
+export async function followGuide(blocks, project = projectFor(blocks)) {
   const needsNewerNode = blocks.some(({ code }) => code.includes(" from '@"))
   const [node] = needsNewerNode ? nodeClientProgram('') : [process.execPath]
   const port = await freeDevPort()
@@ -62,7 +90,7 @@ export async function followGuide(blocks, project = createProject(packages)) {
   const cluster = connects && !startsDev ? await startCluster({ brokers: 3, schemaRegistry: true }) : undefined
   const brokers = cluster?.bootstrapServers ?? [0, 1, 2].map((at) => `127.0.0.1:${port + at}`)
   const env = { ODRADEK_BOOTSTRAP_SERVER: brokers[0], NODE_TEST_CONTEXT: undefined, FORCE_COLOR: undefined }
-  const programs = []
+  const [programs, servers] = [[], []]
   let dev, background, shown
 
   function start(code, terminal = false) {
@@ -86,16 +114,17 @@ export async function followGuide(blocks, project = createProject(packages)) {
       if (lead.trim() !== '') shown = keys === undefined ? background : dev
       await expectOutput(shown, code)
     } else {
-      const [, verb, file] = /\b(as|to) `([\w.-]+)`:\s*$/.exec(lead) ?? assert.fail('the sample has no file name')
+      const file = save(project, { lead, code })
       assert.ok(
         blocks.some((it) => it.code.includes(it.language === 'sh' ? file : `from './${file}'`)),
         `no command uses ${file}`,
       )
-      writeFileSync(join(project, file), code, { flag: verb === 'as' ? 'w' : 'a' })
     }
   }
 
   try {
+    for (const name of databasesOf(blocks)) servers.push(await databases[name].start())
+    Object.assign(env, ...servers.map((it) => it.env))
     for (const block of blocks) {
       const code = withBrokers(block.code, brokers).replaceAll('http://127.0.0.1:8081', cluster?.schemaRegistryUrl)
       await follow({ ...block, code }).catch((cause) => {
@@ -108,6 +137,6 @@ export async function followGuide(blocks, project = createProject(packages)) {
       if (program === dev) dev.press('q')
       else program.child.kill('SIGKILL')
     }
-    await Promise.all([dev?.ended, cluster?.stop()])
+    await Promise.all([dev?.ended, cluster?.stop(), ...servers.map((it) => it.stop())])
   }
 }

@@ -1,5 +1,6 @@
 // @tier integration
-// @seconds 60
+// @needs npm-registry
+// @seconds 70
 // Runs every block of the getting-started page and of the pages in docs/build. ./follow-guide.mjs has the conventions.
 import assert from 'node:assert/strict'
 import { readdirSync, readFileSync } from 'node:fs'
@@ -8,7 +9,7 @@ import { describe, test } from 'node:test'
 import { libraries } from '../../broker/outages/clients.mjs'
 import { blocksOf } from '../../rig/doc-samples.mjs'
 import { root, without } from '../../rig/peers.mjs'
-import { followGuide } from './follow-guide.mjs'
+import { databasesOf, followGuide } from './follow-guide.mjs'
 
 const read = (path) => readFileSync(join(root, path), 'utf8')
 const pages = ['docs/getting-started.md', ...readdirSync(join(root, 'docs', 'build')).map((name) => `docs/build/${name}`)]
@@ -31,7 +32,7 @@ function runsElsewhere(page, { heading, lead, language, code }) {
 
 describe('a reader can follow', { concurrency: 2 }, () => {
   for (const page of pages.filter((it) => !installTest.includes(`followGuide(blocksOf('${it}')`)))
-    test(page, { skip: without('nodeClients') }, async () => {
+    test(page, { skip: without('nodeClients', ...databasesOf(blocksOf(page))) }, async () => {
       const prose = read(page).replaceAll(/^```\w*\n.*?^```/gms, '')
       assert.doesNotMatch(prose, /^ {4}|```|~~~|`(npm|npx|node) /m, 'a sample outside a plain fence would not run')
       await followGuide(blocksOf(page).filter((block) => !runsElsewhere(page, block)))
