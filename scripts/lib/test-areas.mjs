@@ -173,6 +173,7 @@ export const areas = {
   'scripts/lib/release-archive': [productionPage],
   'scripts/prepare': installation,
   'test/rig/go/': [`${compat}franz-go`, `${compat}groups-franz-go`],
+  'test/rig/guide-packages/': ['test/system/examples/outbox-guide', 'test/system/examples/bullmq-guide', 'test/system/examples/guides'],
   'test/rig/java/': [compat],
   'test/rig/kafkajs-1/': ['test/api/client-mixed-groups'],
   'test/rig/node-clients/': [`${compat}platformatic-2`, 'test/broker/clients/'],
