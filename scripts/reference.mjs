@@ -1,5 +1,5 @@
-// npm run reference: generates the pages of docs/reference from the code. With --check it writes nothing, lists the stale pages, and exits
-// with status 1 if there are any.
+// npm run reference: generates pages of the manual from the code. With --check it writes nothing, lists the stale pages, and exits with
+// status 1 if there are any.
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -48,7 +48,7 @@ and a request for one closes the connection.
 |---|---|---|---|
 ${rows.join('\n')}
 
-The keys from 20000 belong to Odradek's [private protocol](private-protocol.md). They are advertised only to its own clients.
+The keys from 20000 are [private APIs](../internals/private-protocol.md) for Odradek's nodes and tools. They are advertised only to its own clients.
 
 As in Kafka, Produce is advertised from version 0 for the sake of older librdkafka releases. A request below version 3 closes the connection.
 
@@ -281,13 +281,13 @@ const files = {
   'deploy/helm/odradek/files/settings.yaml': () => chartSettings(load),
   'deploy/resources.schema.json': () => resourcesSchema(load),
   'docs/internals/architecture.md': architecturePage,
+  'docs/internals/private-protocol.md': () => privateProtocolPage(join(root, 'src'), load, generatedNote),
   'docs/reference/apis.md': apisPage,
   'docs/reference/authorization.md': authorizationPage,
   'docs/reference/configuration.md': configurationPage,
   'docs/reference/cli.md': cliPage,
   'docs/reference/log-events.md': logEventsPage,
   'docs/reference/metrics.md': metricsPage,
-  'docs/reference/private-protocol.md': () => privateProtocolPage(join(root, 'src'), load, generatedNote),
   'src/testing/types.ts': testingTypes,
 }
 let stale = 0

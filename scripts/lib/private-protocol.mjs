@@ -1,4 +1,4 @@
-// Generates docs/reference/private-protocol.md from the catalogue in src/protocol/private-protocol.ts, the schemas and the API table.
+// Generates docs/internals/private-protocol.md from the catalogue in src/protocol/private-protocol.ts, the schemas and the API table.
 import { readdirSync, readFileSync } from 'node:fs'
 import { join, sep } from 'node:path'
 
@@ -79,12 +79,12 @@ export async function privateProtocolPage(src, load, generatedNote) {
 
 ${generatedNote}
 
-Odradek adds ${ownApis.length} APIs and ${fields.length} tagged fields to [Kafka's protocol](apis.md). Its nodes and tools use them; applications need none.
+Odradek adds ${ownApis.length} APIs and ${fields.length} tagged fields to [Kafka's protocol](../reference/apis.md). Its nodes and tools use them; applications need none.
 Kafka and earlier releases skip the tagged fields that they do not know. ApiVersions lists the private APIs only to Odradek's own clients.
 
 "Sender" names the part of Odradek that sends a message or writes a record. A *tool* is the command line, the console or the Node API, and a
 *node* is a broker or a controller. The name grants nothing: with an authorizer, any principal that has the
-[rights for the request](authorization.md) may send it, with its private fields.
+[rights for the request](../reference/authorization.md) may send it, with its private fields.
 
 ## Add to the protocol
 

@@ -1,4 +1,4 @@
-// The catalogue of Odradek's own tagged fields and APIs, from which docs/reference/private-protocol.md is generated.
+// The catalogue of Odradek's own tagged fields and APIs, from which docs/internals/private-protocol.md is generated.
 import type { privateTags } from './private-tags.ts'
 
 /** Private tags and API keys start here. Kafka numbers both from 0. */
