@@ -5,6 +5,7 @@ import { dirname, join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { apiPages } from './lib/api-reference.mjs'
 import { chartSettings } from './lib/chart-settings.mjs'
+import { commandSections } from './lib/cli-reference.mjs'
 import { root } from './lib/paths.mjs'
 import { privateProtocolPage } from './lib/private-protocol.mjs'
 import { resourcesSchema } from './lib/resources-schema.mjs'
@@ -27,6 +28,7 @@ const { seriesPerFamilyMax } = await load('base/metrics/writer.js')
 const { softwareSeriesMax } = await load('network/server/collect-metrics.js')
 const { stages } = await load('broker/pipeline.js')
 const { createProgram } = await load('cli/program.js')
+const { clusterCommand } = await load('cli/cluster/command.js')
 
 const generatedNote = '_Generated from the code by `npm run reference`. Do not edit._'
 
@@ -162,21 +164,8 @@ Groups: ${withoutEffect(groupConfigs) || 'none'}.
 `
 }
 
-/**
- * The help of a command, followed by that of every subcommand that it lists.
- * @param {import('commander').Command} command @param {string[]} words @returns {string[]}
- */
-function helpSections(command, words) {
-  let help = ''
-  command.configureOutput({ writeOut: (it) => void (help += it), getOutHelpWidth: () => 80 }).outputHelp()
-  const listed = command.createHelp().visibleCommands(command)
-  const nested = listed.filter((it) => it.name() !== 'help').flatMap((it) => helpSections(it, [...words, it.name()]))
-  const heading = `${words.length > 1 ? '###' : '##'} ${['odradek', ...words].join(' ')}`
-  return [`${heading}\n\n\`\`\`\n${help.trimEnd()}\n\`\`\`\n`, ...nested]
-}
-
 function cliPage() {
-  const parts = helpSections(createProgram(join(dist, 'cli', 'main.js')), [])
+  const parts = commandSections(createProgram(join(dist, 'cli', 'main.js')), clusterCommand)
   return `# Command line
 
 ${generatedNote}
