@@ -171,7 +171,10 @@ export interface Admin {
   listQueues(): Promise<QueueSummary[]>
   /** The counts of the queue's jobs, and its settings. */
   describeQueue(name: string): Promise<QueueDescription>
-  /** Creates a topic, a share group and a dead-letter topic. It is safe to repeat, and rejects if they exist with other settings. */
+  /**
+   * Creates a topic, a share group and a dead-letter topic. It is safe to repeat, and rejects if they exist with other settings. The timer
+   * topic for delayed jobs is created on first use, or at once with `jobDelays: true`.
+   */
   createQueue(name: string, options?: QueueOptions): Promise<CreatedQueue>
   /** Returns a page of the jobs in one state, by partition and offset. */
   listJobs(name: string, options?: JobListOptions): Promise<JobPage>

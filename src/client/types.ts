@@ -344,7 +344,7 @@ export interface WorkerOptions {
    */
   readonly rateLimit?: { readonly max: number; readonly per: Duration } | undefined
   /**
-   * Brokers move delayed jobs to the queue when they are due. If they run release 0.6.0 or have that switched off, workers do it instead.
+   * Brokers move delayed jobs to the queue when they are due. If they cannot, or have that switched off, workers do it instead.
    * False exempts this worker, for example because its handlers block the event loop for seconds. Default: true.
    */
   readonly moveTimers?: boolean | undefined

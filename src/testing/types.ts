@@ -190,8 +190,8 @@ export interface Cluster {
   dropNextResponse(api: KafkaApiName, options?: RequestFilter): Promise<Injection>
 
   /**
-   * Moves the clock of all nodes forward, for retention, expiry and transaction timeouts. The clocks of clients do not move. The limit is
-   * 100 years for each call.
+   * Moves the clock of all nodes forward, for retention, expiry, transaction timeouts and delayed jobs. The clocks of clients do not
+   * move. The limit is 100 years for each call.
    */
   advanceClock(ms: Duration): Promise<void>
   /** Undoes all faults and latency, and cancels all injections. Resolves when every partition has a leader and a full ISR. */
