@@ -108,6 +108,15 @@ export const cases = [
     setUpSeconds: producing,
     figures: [cpuPerMB('producing 128 KB batches')],
   }),
+  defineCase({
+    name: 'small-records',
+    title: 'Produce 100 B records in 128 KB batches',
+    tool: 'raw-produce',
+    unit: 'records/s',
+    needsJava: false,
+    settings: { partitions: 6, recordSize: 100, batchBytes: 128_000 },
+    setUpSeconds: producing,
+  }),
   ...['lz4', 'zstd'].map((codec) =>
     defineCase({
       name: codec,
@@ -289,6 +298,7 @@ const caseSets = {
   default: [
     'raw-16k',
     'raw-128k',
+    'small-records',
     'lz4',
     'zstd',
     'java-1k',

@@ -48,7 +48,10 @@ async function recordRate(job) {
 }
 
 /** @type {(job: Job) => Promise<Outcome>} */
-const rawProduce = (job) => withTopic(job.subject, job.settings.partitions, (topic) => produceTo(topic, job))
+const rawProduce = (job) =>
+  withTopic(job.subject, job.settings.partitions, (topic) =>
+    job.unit === 'records/s' ? recordRate({ ...job, filledTopic: topic }) : produceTo(topic, job),
+  )
 
 /** The CPU use of an idle cluster, in percent of a core. @param {Job} job */
 async function idlePercent({ subject, scale }) {
