@@ -4,6 +4,7 @@
 //
 // The application sends one record to each of three partitions every 20 ms with acks=all, and never waits for a response first.
 // A window lasts until the work has ended, and at least 10 s. The table has the medians and ranges of the rounds.
+// "other CPU" is the part of a core that went to other processes, the kernel's writeback, and a virtual machine's host.
 //
 //   idle                 no other work
 //   compaction           900,000 records of 150 bytes, with 510,000 keys, become due for compaction on each broker
@@ -23,7 +24,7 @@ import { open } from './generator/connection.mjs'
 import { letterBytes, PreparedPartition } from './generator/frames.mjs'
 import { ProduceConnection, ProduceStats } from './generator/produce.mjs'
 import { waitForMemoryReturn } from './machine.mjs'
-import { compilerSeconds, waitUntilQuiet } from './meter.mjs'
+import { BackgroundCpu, compilerSeconds, waitUntilQuiet } from './meter.mjs'
 import { median } from './results.mjs'
 import { Subject } from './subject.mjs'
 import { compilerCoresMax } from './warm-up.mjs'
@@ -125,12 +126,14 @@ async function measure(subject, { producer, prepare, start, isDone, leavesTopic 
   await prepare?.(subject, topic)
   await waitUntilQuiet(subject.pids, 25)
   const stop = producer && (await startProducer(subject, written, producer))
+  const background = new BackgroundCpu(() => subject.pids)
   const startedAt = now()
   await start?.(subject, topic)
   await until('the work ends', () => subject.directories.every((it) => isDone?.(it, topic) ?? true), waiting)
   const workMs = now() - startedAt
   if (producer === quiet) await sleep(Math.max(0, windowMsMin - workMs))
   const latency = await stop?.()
+  const otherCores = background.cores()
   await subject.remove(written)
   if (leavesTopic) await subject.remove(topic)
   if (producer === saturating) await waitForMemoryReturn()
@@ -138,6 +141,7 @@ async function measure(subject, { producer, prepare, start, isDone, leavesTopic 
   return {
     ...(producer === quiet && { 'p50, ms': latency.p50, 'p99, ms': latency.p99, 'max, ms': latency.max }),
     ...(start && { 'work, s': workMs / 1000 }),
+    'other CPU, %': 100 * otherCores,
   }
 }
 
@@ -179,6 +183,9 @@ for (const system of values.systems.split(',')) {
         if (round >= 0) (rows[`${name}, ${system}`] ??= []).push(figures)
       }
     }
+  } catch (error) {
+    console.error(subject.cluster.logTails())
+    throw error
   } finally {
     await subject.stop()
   }
